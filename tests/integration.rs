@@ -34,16 +34,24 @@ const PARENT_HASH: Hash = Hash::new_from_array([4; 32]);
 #[test]
 fn gossip_discovers_peers_through_an_entrypoint() {
     let knows = |world: &World, node: usize, other: usize| {
-        view(world, node).peers.iter().any(|peer| peer.identity == identity(world, other))
+        view(world, node)
+            .peers
+            .iter()
+            .any(|peer| peer.identity == identity(world, other))
     };
 
     let mut world = cluster(2);
     world.kill(0);
     run_for_seconds(&mut world, 5);
-    assert!(!knows(&world, 1, 2) && !knows(&world, 2, 1), "they cannot meet without the entrypoint");
+    assert!(
+        !knows(&world, 1, 2) && !knows(&world, 2, 1),
+        "they cannot meet without the entrypoint"
+    );
 
     world.start(0);
-    run_until(&mut world, "nodes 1 and 2 meet", |world| knows(world, 1, 2) && knows(world, 2, 1));
+    run_until(&mut world, "nodes 1 and 2 meet", |world| {
+        knows(world, 1, 2) && knows(world, 2, 1)
+    });
     assert!(knows(&world, 0, 1) && knows(&world, 0, 2));
 }
 
@@ -56,12 +64,21 @@ fn turbine_recovers_a_block_from_any_32_of_its_64_shreds() {
 
     for seed in 0..200 {
         let mut shreds = random_shreds(&set, 32, seed);
-        assert!(matches!(recover(&shreds[..31]), Err(RecoverError::TooFew(31))), "seed {seed}");
+        assert!(
+            matches!(recover(&shreds[..31]), Err(RecoverError::TooFew(31))),
+            "seed {seed}"
+        );
 
         shreds.extend(recover(&shreds).expect("32 shreds are enough"));
         shreds.retain(|shred| shred.kind() == Kind::Data);
         shreds.sort_by_key(|shred| shred.index());
-        assert!(shreds.iter().map(Shred::payload).eq(set.data.iter().map(Shred::payload)), "seed {seed}");
+        assert!(
+            shreds
+                .iter()
+                .map(Shred::payload)
+                .eq(set.data.iter().map(Shred::payload)),
+            "seed {seed}"
+        );
 
         let bytes = Vec::from_iter(shreds.iter().map(Shred::data)).concat();
         let recovered = entry::decode_batch(&bytes).expect("the data shreds hold the entries");
@@ -87,20 +104,33 @@ fn poh_entries_that_were_tampered_with_are_rejected() {
     let breaks_at = |index| Err(EntryFault::InvalidEntryHash { index });
 
     // Even entries have a transfer, and odd ones are ticks.
-    assert_eq!(verify_after(|entries| entries[10].transactions = entries[12].transactions.clone()), breaks_at(10));
+    assert_eq!(
+        verify_after(|entries| entries[10].transactions = entries[12].transactions.clone()),
+        breaks_at(10)
+    );
     assert_eq!(verify_after(|entries| entries[10].transactions.clear()), breaks_at(10));
     assert_eq!(verify_after(|entries| entries.swap(10, 12)), breaks_at(10));
     assert_eq!(verify_after(|entries| drop(entries.remove(10))), breaks_at(10));
     assert_eq!(verify_after(|entries| entries[11].num_hashes += 1), breaks_at(11));
-    assert_eq!(verify_after(|entries| entries[79].hash = Hash::default()), breaks_at(79));
+    assert_eq!(
+        verify_after(|entries| entries[79].hash = Hash::default()),
+        breaks_at(79)
+    );
 
     let entries = record_transfers(PARENT_HASH);
-    assert_eq!(verify_entries(Hash::default(), &entries, u64::MAX), breaks_at(0), "another parent");
+    assert_eq!(
+        verify_entries(Hash::default(), &entries, u64::MAX),
+        breaks_at(0),
+        "another parent"
+    );
 
     // A leader cannot make its followers compute more hashes than a block may have: here, 40 ticks of 8.
     assert_eq!(
         verify_entries(PARENT_HASH, &entries, 319),
-        Err(EntryFault::TooManyHashes { claimed: 320, allowed: 319 })
+        Err(EntryFault::TooManyHashes {
+            claimed: 320,
+            allowed: 319
+        })
     );
 }
 
@@ -108,12 +138,20 @@ fn poh_entries_that_were_tampered_with_are_rejected() {
 #[test]
 fn leaders_rotate_every_four_slots_by_the_schedule() {
     let mut world = cluster(1);
-    run_until(&mut world, "node 0 roots slot 48", |world| view(world, 0).root >= Slot::new(48));
+    run_until(&mut world, "node 0 roots slot 48", |world| {
+        view(world, 0).root >= Slot::new(48)
+    });
 
     let mut leaders = Vec::new();
     for slot in (4..48).map(Slot::new) {
-        let leader = view(&world, 0).leaders.leader(slot).expect("the first epoch has a schedule");
-        assert_eq!(NODES.map(|node| view(&world, node).leaders.leader(slot)), [Some(leader); 3]);
+        let leader = view(&world, 0)
+            .leaders
+            .leader(slot)
+            .expect("the first epoch has a schedule");
+        assert_eq!(
+            NODES.map(|node| view(&world, node).leaders.leader(slot)),
+            [Some(leader); 3]
+        );
         assert!(is_signed_by(&world, slot, &leader), "slot {slot}");
         leaders.push(leader);
     }
@@ -121,21 +159,30 @@ fn leaders_rotate_every_four_slots_by_the_schedule() {
     for turn in leaders.chunks(4) {
         assert_eq!(turn, [turn[0]; 4]);
     }
-    assert_eq!(BTreeSet::from_iter(leaders), NODES.map(|node| identity(&world, node)).into(), "every node leads");
+    assert_eq!(
+        BTreeSet::from_iter(leaders),
+        NODES.map(|node| identity(&world, node)).into(),
+        "every node leads"
+    );
 }
 
 /// Tower BFT reaches consensus: the validators vote for the same blocks, and finalize them.
 #[test]
 fn tower_bft_consensus_votes_finalize_one_chain() {
     let mut world = cluster(3);
-    run_until(&mut world, "every node roots slot 20", |world| world.rooted_everywhere() >= Slot::new(20));
+    run_until(&mut world, "every node roots slot 20", |world| {
+        world.rooted_everywhere() >= Slot::new(20)
+    });
 
     for host in &world.hosts {
         assert!(host.observed.voted.len() >= 40 && host.observed.finalized >= Slot::new(16));
         for vote in &host.observed.votes {
             let slot = Slot::new(vote.last_slot().expect("a vote has a slot"));
             let mut bank_hashes = world.hosts.iter().filter_map(|other| other.observed.blocks.get(&slot));
-            assert!(bank_hashes.all(|hash| *hash == vote.hash), "the nodes disagree on slot {slot}");
+            assert!(
+                bank_hashes.all(|hash| *hash == vote.hash),
+                "the nodes disagree on slot {slot}"
+            );
         }
     }
     assert_eq!(world.outcome().conflict, None);
@@ -145,7 +192,9 @@ fn tower_bft_consensus_votes_finalize_one_chain() {
 #[test]
 fn tower_bft_consensus_confirms_nothing_with_half_of_the_stake() {
     let mut world = cluster(3);
-    run_until(&mut world, "every node roots slot 20", |world| world.rooted_everywhere() >= Slot::new(20));
+    run_until(&mut world, "every node roots slot 20", |world| {
+        world.rooted_everywhere() >= Slot::new(20)
+    });
 
     // Node 0 has half of the stake. Its last votes still land after it has died.
     world.kill(0);
@@ -154,7 +203,11 @@ fn tower_bft_consensus_confirms_nothing_with_half_of_the_stake() {
 
     run_for_seconds(&mut world, 10);
     assert!(world.hosts[1].observed.voted.len() > votes, "the others keep voting");
-    assert_eq!(view(&world, 1).confirmed.slot(), confirmed, "but their votes confirm nothing");
+    assert_eq!(
+        view(&world, 1).confirmed.slot(),
+        confirmed,
+        "but their votes confirm nothing"
+    );
 }
 
 /// Solana has no mempool. Gulf Stream sends a transaction straight to the upcoming leaders.
@@ -173,11 +226,20 @@ fn gulf_stream_forwards_a_transaction_to_the_leader() {
     world.start_journal();
     world.submit(rpc_node, vec![encode_transaction(&transfer).into()]);
     run_until(&mut world, "every node confirms the transfer", |world| {
-        NODES.iter().all(|node| view(world, *node).confirmed.balance(&recipient) == lamports)
+        NODES
+            .iter()
+            .all(|node| view(world, *node).confirmed.balance(&recipient) == lamports)
     });
 
     let marks = world.take_marks();
-    let steps = |node| Vec::from_iter(marks.of(node, &transfer.signatures[0]).into_iter().map(|mark| mark.step));
+    let steps = |node| {
+        Vec::from_iter(
+            marks
+                .of(node, &transfer.signatures[0])
+                .into_iter()
+                .map(|mark| mark.step),
+        )
+    };
     assert!(steps(rpc_node).contains(&Step::Forwarded(identity(&world, leader))));
     assert!(steps(leader).contains(&Step::Received(Source::Forwarded(identity(&world, rpc_node)))));
     assert!(steps(leader).iter().any(|step| matches!(step, Step::Executed(_))));
@@ -187,7 +249,9 @@ fn gulf_stream_forwards_a_transaction_to_the_leader() {
 #[test]
 fn gulf_stream_drops_a_transaction_with_a_forged_signature() {
     let mut world = cluster(4);
-    run_until(&mut world, "node 0 roots a block", |world| view(world, 0).root > Slot::ZERO);
+    run_until(&mut world, "node 0 roots a block", |world| {
+        view(world, 0).root > Slot::ZERO
+    });
     world.start_journal();
 
     let (faucet, lamports) = (World::faucet(world.config.seed), 1_000_000_000);
@@ -204,12 +268,17 @@ fn gulf_stream_drops_a_transaction_with_a_forged_signature() {
         world.submit(0, vec![encode_transaction(&forged).into()]);
         run_for_seconds(&mut world, 2);
         world.submit(0, vec![encode_transaction(&honest).into()]);
-        run_until(&mut world, "the honest transfer lands", |world| view(world, 0).confirmed.balance(&recipient) > 0);
+        run_until(&mut world, "the honest transfer lands", |world| {
+            view(world, 0).confirmed.balance(&recipient) > 0
+        });
 
         assert_eq!(view(&world, 0).confirmed.balance(&thief.pubkey()), 0, "round {round}");
         let marks = world.take_marks();
         let mut steps = marks.of(0, &forged.signatures[0]).into_iter().map(|mark| mark.step);
-        assert!(steps.any(|step| step == Step::Dropped(DropReason::BadSignature)), "round {round}");
+        assert!(
+            steps.any(|step| step == Step::Dropped(DropReason::BadSignature)),
+            "round {round}"
+        );
     }
 }
 
@@ -240,11 +309,19 @@ fn three_processes_recover_lost_shreds_over_quic_and_finalize_the_same_block() {
 
     // A block after this slot has crossed only lossy links.
     let lossy_from = localnet.slot(0, "processed");
-    until("node 0 finalizes such a block", || localnet.slot(0, "finalized") > lossy_from);
+    until("node 0 finalizes such a block", || {
+        localnet.slot(0, "finalized") > lossy_from
+    });
     let slot = localnet.slot(0, "finalized");
-    until("the others finalize it too", || NODES.iter().all(|node| localnet.slot(*node, "finalized") >= slot));
+    until("the others finalize it too", || {
+        NODES.iter().all(|node| localnet.slot(*node, "finalized") >= slot)
+    });
 
-    let blocks = NODES.map(|node| localnet.call(node, "getBlock", &json!([slot])).expect("a finalized block"));
+    let blocks = NODES.map(|node| {
+        localnet
+            .call(node, "getBlock", &json!([slot]))
+            .expect("a finalized block")
+    });
     assert!(blocks[0]["blockhash"].is_string());
     assert_eq!([&blocks[1], &blocks[2]], [&blocks[0]; 2]);
     localnet.down();
@@ -257,12 +334,22 @@ fn record_transfers(start: Hash) -> Vec<Entry> {
     let mut entries = Vec::new();
     for lamports in 0..40 {
         let transactions = vec![payments::transfer(&payer, &recipient, lamports, start)];
-        let record = chain.record(&sundog_poh::mixin(&transactions)).expect("there is room before the tick");
-        entries.push(Entry { num_hashes: record.num_hashes, hash: record.hash, transactions });
+        let record = chain
+            .record(&sundog_poh::mixin(&transactions))
+            .expect("there is room before the tick");
+        entries.push(Entry {
+            num_hashes: record.num_hashes,
+            hash: record.hash,
+            transactions,
+        });
 
         chain.advance(chain.remaining());
         let tick = chain.tick().expect("the tick is due");
-        entries.push(Entry { num_hashes: tick.num_hashes, hash: tick.hash, transactions: Vec::new() });
+        entries.push(Entry {
+            num_hashes: tick.num_hashes,
+            hash: tick.hash,
+            transactions: Vec::new(),
+        });
     }
     entries
 }
@@ -273,24 +360,36 @@ fn shred(entries: &[Entry]) -> FecSet {
     let (slot, parent, shred_version, reference_tick) = (Slot::new(9), Slot::new(8), 7, 5);
     let mut shredder = Shredder::new(slot, parent, shred_version, Hash::default()).expect("a valid parent");
 
-    let mut sets = shredder.shred(&entry::encode_batch(entries), reference_tick, false, &leader).expect("room");
+    let mut sets = shredder
+        .shred(&entry::encode_batch(entries), reference_tick, false, &leader)
+        .expect("room");
     assert_eq!(sets.len(), 1, "the entries fit into one FEC set");
     sets.remove(0)
 }
 
 fn random_shreds(set: &FecSet, count: usize, seed: u64) -> Vec<Shred<Signed>> {
     let shreds = [set.data.as_slice(), &set.code].concat();
-    shreds.choose_multiple(&mut ChaCha8Rng::seed_from_u64(seed), count).cloned().collect()
+    shreds
+        .choose_multiple(&mut ChaCha8Rng::seed_from_u64(seed), count)
+        .cloned()
+        .collect()
 }
 
 fn cluster(seed: u64) -> World {
-    World::new(WorldConfig { seed, ..WorldConfig::default() })
+    World::new(WorldConfig {
+        seed,
+        ..WorldConfig::default()
+    })
 }
 
 /// Fails unless the condition holds within a minute of virtual time.
 #[track_caller]
 fn run_until(world: &mut World, what: &str, condition: impl FnMut(&World) -> bool) {
-    assert!(world.run_until(Duration::from_secs(60), condition), "expected that {what}: {:#?}", world.outcome());
+    assert!(
+        world.run_until(Duration::from_secs(60), condition),
+        "expected that {what}: {:#?}",
+        world.outcome()
+    );
 }
 
 fn run_for_seconds(world: &mut World, seconds: u64) {
@@ -299,7 +398,11 @@ fn run_for_seconds(world: &mut World, seconds: u64) {
 
 /// The state that a node shows to its RPC clients.
 fn view(world: &World, node: usize) -> &sundog_node::View {
-    world.hosts[node].observed.view.as_ref().expect("a node publishes a view when it starts")
+    world.hosts[node]
+        .observed
+        .view
+        .as_ref()
+        .expect("a node publishes a view when it starts")
 }
 
 fn identity(world: &World, node: usize) -> Pubkey {
@@ -309,6 +412,13 @@ fn identity(world: &World, node: usize) -> Pubkey {
 /// Checks the signature of a block's first shred in node 0's ledger.
 fn is_signed_by(world: &World, slot: Slot, leader: &Pubkey) -> bool {
     let ledger = world.hosts[0].node.as_ref().expect("node 0 is running").ledger();
-    let bytes = ledger.data_shred(slot, ShredIndex::new(0)).expect("a readable ledger").expect("a block in each slot");
-    Shred::raw(bytes).parse().expect("a valid shred").verify(leader, sundog_types::sign::verify).is_ok()
+    let bytes = ledger
+        .data_shred(slot, ShredIndex::new(0))
+        .expect("a readable ledger")
+        .expect("a block in each slot");
+    Shred::raw(bytes)
+        .parse()
+        .expect("a valid shred")
+        .verify(leader, sundog_types::sign::verify)
+        .is_ok()
 }

@@ -19,13 +19,24 @@ fn main() -> io::Result<()> {
         writeln!(cargo, "cargo::rerun-if-changed={reflog}")?;
     }
     if let Some(commit) = given.or_else(|| git(&["rev-parse", "--short=8", "HEAD"])) {
-        writeln!(cargo, "cargo::rustc-env=SUNDOG_VERSION={} ({commit})", env!("CARGO_PKG_VERSION"))?;
+        writeln!(
+            cargo,
+            "cargo::rustc-env=SUNDOG_VERSION={} ({commit})",
+            env!("CARGO_PKG_VERSION")
+        )?;
     }
     Ok(())
 }
 
 /// Asks only our own repository, because a source archive may be unpacked inside another.
 fn git(arguments: &[&str]) -> Option<String> {
-    let output = Command::new("git").arg("--git-dir=../.git").args(arguments).output().ok()?;
-    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    let output = Command::new("git")
+        .arg("--git-dir=../.git")
+        .args(arguments)
+        .output()
+        .ok()?;
+    output
+        .status
+        .success()
+        .then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }

@@ -21,7 +21,13 @@ pub(crate) struct Context {
 
 impl Context {
     pub(crate) fn new(now: Now, rng: ChaCha8Rng, limits: PacketLimits) -> Self {
-        Self { now, rng, rate_limiter: RateLimiter::new(limits), metrics: Metrics::default(), effects: Vec::new() }
+        Self {
+            now,
+            rng,
+            rate_limiter: RateLimiter::new(limits),
+            metrics: Metrics::default(),
+            effects: Vec::new(),
+        }
     }
 
     /// Takes the caller's buffer until [`Self::end`].

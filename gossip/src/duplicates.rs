@@ -80,7 +80,11 @@ impl Reporter {
     }
 
     fn forget_oldest(&mut self) -> bool {
-        let oldest = self.partial.iter().min_by_key(|(_, partial)| partial.order).map(|(slot, _)| *slot);
+        let oldest = self
+            .partial
+            .iter()
+            .min_by_key(|(_, partial)| partial.order)
+            .map(|(slot, _)| *slot);
         oldest.is_some_and(|slot| self.partial.remove(&slot).is_some())
     }
 }
@@ -112,7 +116,11 @@ impl Duplicates {
             Ok(Some(proof)) => {
                 cx.metrics.proofs_reported += 1;
                 let slot = Slot::new(chunk.slot);
-                cx.effects.push(Effect::Duplicate { from: chunk.from, slot, proof: Box::new(proof) });
+                cx.effects.push(Effect::Duplicate {
+                    from: chunk.from,
+                    slot,
+                    proof: Box::new(proof),
+                });
             }
             Ok(None) => {}
             Err(why) => cx.metrics.chunks[why] += 1,
@@ -142,7 +150,9 @@ impl Duplicates {
         if num_chunks > CHUNKS_MAX || index >= num_chunks {
             return Err(ChunkDrop::Malformed);
         }
-        let inside = self.window.is_some_and(|(root, last)| chunk.slot > root && chunk.slot <= last);
+        let inside = self
+            .window
+            .is_some_and(|(root, last)| chunk.slot > root && chunk.slot <= last);
         if !inside {
             return Err(ChunkDrop::OutsideWindow);
         }
@@ -157,7 +167,10 @@ impl Duplicates {
         }
 
         // A reporter has one proof per slot in progress, and the newest wins.
-        let known = reporter.partial.get(&chunk.slot).map(|partial| (partial.wallclock, partial.num_chunks));
+        let known = reporter
+            .partial
+            .get(&chunk.slot)
+            .map(|partial| (partial.wallclock, partial.num_chunks));
         match known {
             Some((wallclock, _)) if wallclock > chunk.wallclock => return Err(ChunkDrop::Older),
             Some((wallclock, _)) if wallclock < chunk.wallclock => {
@@ -225,7 +238,11 @@ pub(crate) const DUPLICATES_BYTES_MAX: usize =
 
 /// The chunk in a place of the table, if it still belongs to the same proof as `like`.
 fn chunk_at<'a>(table: &'a Table, place: u16, like: &DuplicateShred) -> Option<&'a DuplicateShred> {
-    let label = Label { origin: like.from, kind: Kind::DuplicateShred, index: place };
+    let label = Label {
+        origin: like.from,
+        kind: Kind::DuplicateShred,
+        index: place,
+    };
     let same = |chunk: &DuplicateShred| {
         (chunk.slot, chunk.wallclock, chunk.num_chunks) == (like.slot, like.wallclock, like.num_chunks)
     };
@@ -240,8 +257,12 @@ fn holds(table: &Table, place: u16, chunk: &DuplicateShred) -> bool {
 }
 
 fn join(table: &Table, chunk: &DuplicateShred, partial: &Partial) -> Result<DuplicateProof, ChunkDrop> {
-    let chunks: Vec<&DuplicateShred> =
-        partial.places.iter().flatten().filter_map(|place| chunk_at(table, *place, chunk)).collect();
+    let chunks: Vec<&DuplicateShred> = partial
+        .places
+        .iter()
+        .flatten()
+        .filter_map(|place| chunk_at(table, *place, chunk))
+        .collect();
     if chunks.len() < usize::from(partial.num_chunks) {
         return Err(ChunkDrop::Missing);
     }
@@ -262,7 +283,10 @@ mod tests {
         sign::{Identity, Sign as _},
     };
 
-    const NOW: Now = Now { mono_us: 1, unix_ms: 1_000 };
+    const NOW: Now = Now {
+        mono_us: 1,
+        unix_ms: 1_000,
+    };
 
     fn node(number: u64) -> Identity {
         let mut secret = [6; 32];
@@ -271,7 +295,10 @@ mod tests {
     }
 
     fn proof(byte: u8) -> DuplicateProof {
-        DuplicateProof { first: vec![byte; 1_203], second: vec![byte ^ 1; 1_203] }
+        DuplicateProof {
+            first: vec![byte; 1_203],
+            second: vec![byte ^ 1; 1_203],
+        }
     }
 
     /// A table and the part of the machine that handles chunks.
@@ -287,7 +314,12 @@ mod tests {
             let mut duplicates = Duplicates::default();
             duplicates.set_root(Slot::new(10), 1_000_000);
             let table = Table::new(Pubkey::default(), Limits::default());
-            Self { table, duplicates, drops: Tally::default(), nodes: (0..nodes).map(node).collect() }
+            Self {
+                table,
+                duplicates,
+                drops: Tally::default(),
+                nodes: (0..nodes).map(node).collect(),
+            }
         }
 
         fn chunks(&self, number: usize, slot: u64, wallclock: u64) -> Vec<DuplicateShred> {
@@ -311,7 +343,11 @@ mod tests {
 
         /// How many proofs are incomplete.
         fn partial(&self) -> usize {
-            self.duplicates.reporters.values().map(|reporter| reporter.partial.len()).sum()
+            self.duplicates
+                .reporters
+                .values()
+                .map(|reporter| reporter.partial.len())
+                .sum()
         }
 
         fn dropped(&self, why: ChunkDrop) -> u64 {
@@ -343,7 +379,13 @@ mod tests {
             let chunk = world.chunks(0, slot, 1).remove(0);
             assert_eq!(world.hear(0, slot as u16 % 512, chunk), None);
         }
-        assert_eq!((world.dropped(ChunkDrop::OutsideWindow), world.duplicates.reporters.len()), (3, 0));
+        assert_eq!(
+            (
+                world.dropped(ChunkDrop::OutsideWindow),
+                world.duplicates.reporters.len()
+            ),
+            (3, 0)
+        );
         let chunk = world.chunks(0, 20, 1).remove(0);
         world.hear(0, 0, chunk);
         assert_eq!(world.partial(), 1);
@@ -362,7 +404,10 @@ mod tests {
         assert_eq!(world.hear(0, 1, old[1].clone()), None);
         assert_eq!(world.hear(0, 2, new[2].clone()), None);
         assert_eq!(world.hear(0, 3, old[2].clone()), None);
-        assert_eq!((world.dropped(ChunkDrop::Superseded), world.dropped(ChunkDrop::Older)), (1, 1));
+        assert_eq!(
+            (world.dropped(ChunkDrop::Superseded), world.dropped(ChunkDrop::Older)),
+            (1, 1)
+        );
         assert_eq!(world.hear(0, 4, new[0].clone()), None);
         assert_eq!(world.hear(0, 5, new[0].clone()), None);
         assert_eq!(world.dropped(ChunkDrop::Repeated), 1);
@@ -373,7 +418,11 @@ mod tests {
     fn malformed_and_contradicting_chunks_never_make_a_proof() {
         let mut world = World::new(1);
         let good = world.chunks(0, 20, 5);
-        let bad = |num_chunks, chunk_index| DuplicateShred { num_chunks, chunk_index, ..good[0].clone() };
+        let bad = |num_chunks, chunk_index| DuplicateShred {
+            num_chunks,
+            chunk_index,
+            ..good[0].clone()
+        };
         for (place, (num_chunks, index)) in [(0, 0), (3, 3), (1, 200), (4, 0), (255, 254)].into_iter().enumerate() {
             assert_eq!(world.hear(0, place as u16, bad(num_chunks, index)), None);
         }
@@ -381,12 +430,32 @@ mod tests {
         assert_eq!(world.hear(0, 10, good[0].clone()), None);
         assert_eq!(world.hear(0, 11, bad(2, 1)), None, "another number of chunks");
         assert_eq!(world.dropped(ChunkDrop::Contradicts), 1);
-        let lie = DuplicateShred { slot: 21, num_chunks: 1, chunk_index: 0, chunk: vec![1; 9], ..good[0].clone() };
+        let lie = DuplicateShred {
+            slot: 21,
+            num_chunks: 1,
+            chunk_index: 0,
+            chunk: vec![1; 9],
+            ..good[0].clone()
+        };
         assert_eq!(world.hear(0, 12, lie.clone()), None);
-        assert_eq!(world.hear(0, 13, DuplicateShred { chunk: Vec::new(), ..lie }), None);
+        assert_eq!(
+            world.hear(
+                0,
+                13,
+                DuplicateShred {
+                    chunk: Vec::new(),
+                    ..lie
+                }
+            ),
+            None
+        );
         assert_eq!(world.dropped(ChunkDrop::NoProof), 2);
         assert_eq!(world.hear(0, 14, good[1].clone()), None);
-        assert_eq!(world.hear(0, 15, good[2].clone()), Some(proof(20)), "the good ones still do");
+        assert_eq!(
+            world.hear(0, 15, good[2].clone()),
+            Some(proof(20)),
+            "the good ones still do"
+        );
     }
 
     #[test]
@@ -414,7 +483,11 @@ mod tests {
         assert_eq!(world.partial(), PARTIAL_MAX + 1);
         assert_eq!(world.dropped(ChunkDrop::Forgotten), 7);
         world.hear(1, 1, honest[1].clone());
-        assert_eq!(world.hear(1, 2, honest[2].clone()), Some(proof(50)), "others are not disturbed");
+        assert_eq!(
+            world.hear(1, 2, honest[2].clone()),
+            Some(proof(50)),
+            "others are not disturbed"
+        );
     }
 
     #[test]
@@ -422,7 +495,10 @@ mod tests {
         let mut world = World::new(1);
         let mut reported = 0;
         let mut report = |world: &mut World, slot: u64| {
-            let short = DuplicateProof { first: vec![1], second: vec![2] };
+            let short = DuplicateProof {
+                first: vec![1],
+                second: vec![2],
+            };
             let chunk = short.chunks(world.nodes[0].identity(), slot, slot).remove(0);
             let whole = world.hear(0, slot as u16 % 512, chunk).is_some();
             reported += usize::from(whole);
@@ -442,7 +518,9 @@ mod tests {
     #[test]
     fn of_too_many_nodes_those_with_the_least_stake_are_not_heard() {
         let mut world = World::new(0);
-        let stakes = (0..REPORTERS_MAX as u64 + 3).map(|n| (Pubkey::from(key(n)), 1_000 + n)).collect();
+        let stakes = (0..REPORTERS_MAX as u64 + 3)
+            .map(|n| (Pubkey::from(key(n)), 1_000 + n))
+            .collect();
         world.table.set_stakes(Arc::new(stakes));
         let chunk = |number| {
             let from = Pubkey::from(key(number));
@@ -456,7 +534,10 @@ mod tests {
         assert_eq!(world.dropped(ChunkDrop::TooManyReporters), 1);
         world.note(0, &chunk(REPORTERS_MAX as u64 + 1));
         assert_eq!(world.duplicates.reporters.len(), REPORTERS_MAX);
-        assert!(!world.duplicates.reporters.contains_key(&Pubkey::from(key(1))), "it had the least stake");
+        assert!(
+            !world.duplicates.reporters.contains_key(&Pubkey::from(key(1))),
+            "it had the least stake"
+        );
     }
 
     #[test]
@@ -466,7 +547,13 @@ mod tests {
             let from = Pubkey::from(key(number));
             let chunk = proof(1).chunks(from, 20, 1).remove(0);
             for slot in 0..PARTIAL_MAX as u64 + 3 {
-                world.note(0, &DuplicateShred { slot: 100 + slot, ..chunk.clone() });
+                world.note(
+                    0,
+                    &DuplicateShred {
+                        slot: 100 + slot,
+                        ..chunk.clone()
+                    },
+                );
             }
             let reporter = world.duplicates.reporters.get_mut(&from).expect("it came last");
             (0..REPORTED_MAX as u64 + 3).for_each(|slot| reporter.report(1_000 + slot));

@@ -67,7 +67,10 @@ impl Count for Copies {
             values.iter_mut().for_each(|value| value.labels.push(("copy", copy)));
             values
         };
-        [("first", &self.first), ("more", &self.more)].into_iter().flat_map(labelled).collect()
+        [("first", &self.first), ("more", &self.more)]
+            .into_iter()
+            .flat_map(labelled)
+            .collect()
     }
 
     fn add(&mut self, other: &Self) {

@@ -41,7 +41,10 @@ struct Marks {
 
 impl Marks {
     fn new(root: u64) -> Self {
-        Self { root, words: Box::new([0; WORDS]) }
+        Self {
+            root,
+            words: Box::new([0; WORDS]),
+        }
     }
 
     fn set_root(&mut self, root: u64) {
@@ -114,7 +117,10 @@ impl PeerSlots {
 
         if !slots.is_empty() {
             cx.metrics.slots_reported += slots.len() as u64;
-            cx.effects.push(Effect::Slots { from: value.from, slots });
+            cx.effects.push(Effect::Slots {
+                from: value.from,
+                slots,
+            });
         }
     }
 
@@ -173,7 +179,11 @@ impl PeerSlots {
         if value.parts.iter().any(|part| end(part) > *range.end()) {
             self.postpone(table, origin);
         }
-        if !value.parts.iter().any(|part| end(part) > *range.start() && part.first_slot <= *range.end()) {
+        if !value
+            .parts
+            .iter()
+            .any(|part| end(part) > *range.start() && part.first_slot <= *range.end())
+        {
             return Vec::new();
         }
         if !self.origins.contains_key(&origin) && !self.make_room(table) {
@@ -217,7 +227,11 @@ impl PeerSlots {
         let (mut values, mut places) = (VALUES_PER_ROUND, PLACES_PER_ROUND);
         while let Some(origin) = self.rereading.first().copied().filter(|_| values > 0 && places > 0) {
             places -= 1;
-            let label = Label { origin, kind: Kind::EpochSlots, index: u16::from(self.place) };
+            let label = Label {
+                origin,
+                kind: Kind::EpochSlots,
+                index: u16::from(self.place),
+            };
             if let Some(CrdsData::EpochSlots(_, value)) = table.get(&label).map(|stored| stored.value.data()) {
                 values -= 1;
                 let new = self.read(table, value);
@@ -262,7 +276,10 @@ mod tests {
         sign::{Identity, Sign as _},
     };
 
-    const NOW: Now = Now { mono_us: 1, unix_ms: 1_000 };
+    const NOW: Now = Now {
+        mono_us: 1,
+        unix_ms: 1_000,
+    };
     const WINDOW: u64 = 432_000;
 
     fn node(number: u64) -> Identity {
@@ -282,7 +299,11 @@ mod tests {
     }
 
     fn value(number: u64, parts: Vec<CompressedSlots>, wallclock: u64) -> EpochSlots {
-        EpochSlots { from: node(number).identity(), parts, wallclock }
+        EpochSlots {
+            from: node(number).identity(),
+            parts,
+            wallclock,
+        }
     }
 
     fn says(number: u64, slots: impl IntoIterator<Item = u64>) -> EpochSlots {
@@ -308,7 +329,11 @@ mod tests {
         assert_eq!(numbers(&tracker.read(&table, &says(2, 95..=106))), [106]);
         assert!(tracker.read(&table, &says(1, 1..=104)).is_empty());
         tracker.set_root(Slot::new(104), 2);
-        assert_eq!(numbers(&tracker.read(&table, &says(1, 90..=200))), [106], "the window is small");
+        assert_eq!(
+            numbers(&tracker.read(&table, &says(1, 90..=200))),
+            [106],
+            "the window is small"
+        );
     }
 
     #[test]
@@ -320,7 +345,11 @@ mod tests {
         assert!(tracker.read(&table, &value).is_empty());
         tracker.set_root(Slot::ZERO, WINDOW);
         let found = tracker.reread(&table);
-        assert_eq!(found, [(node(1).identity(), vec![Slot::new(5)])], "what came too early is not lost");
+        assert_eq!(
+            found,
+            [(node(1).identity(), vec![Slot::new(5)])],
+            "what came too early is not lost"
+        );
         assert!(tracker.reread(&table).is_empty());
         table.set_stakes(Arc::new(BTreeMap::from([(node(2).identity(), 1)])));
         tracker.forget_unstaked(&table);
@@ -374,7 +403,12 @@ mod tests {
             .flat_map(|(from, slots)| slots.into_iter().map(move |s| (from, s)))
             .collect();
         let expected = [(first, slot), (second, slot), (second, slot + 1)];
-        assert_eq!(found, expected.map(|(number, slot)| (node(number).identity(), Slot::new(slot))).into());
+        assert_eq!(
+            found,
+            expected
+                .map(|(number, slot)| (node(number).identity(), Slot::new(slot)))
+                .into()
+        );
     }
 
     #[test]
@@ -382,7 +416,10 @@ mod tests {
         let (mut tracker, table) = (tracker(10), table());
         let part = |slots: &[u64]| CompressedSlots::pack(slots).unwrap();
         let parts = vec![part(&[40, 50]), part(&[11, 40, 60]), part(&[5, 11, 12]), part(&[1, 2])];
-        assert_eq!(numbers(&tracker.read(&table, &value(1, parts, 0))), [11, 12, 40, 50, 60]);
+        assert_eq!(
+            numbers(&tracker.read(&table, &value(1, parts, 0))),
+            [11, 12, 40, 50, 60]
+        );
     }
 
     #[test]
@@ -392,16 +429,27 @@ mod tests {
             let mut encoder = DeflateEncoder::new(Vec::new(), Compression::best());
             encoder.write_all(&vec![0xff; 10_000_000]).unwrap();
             let bitmap = Bitmap::Deflated(encoder.finish().unwrap());
-            CompressedSlots { first_slot, count: 16_383, bitmap }
+            CompressedSlots {
+                first_slot,
+                count: 16_383,
+                bitmap,
+            }
         };
         let below = value(1, vec![all(0); 30], 0);
         let slots = tracker.read(&table, &below);
         assert_eq!(slots.len() as u64, SPAN);
         let reach = (1_000 + SPAN as usize).div_ceil(8) + 1;
-        assert_eq!(tracker.unread as usize, 30 - INFLATED_MAX / reach, "repeated parts are left");
+        assert_eq!(
+            tracker.unread as usize,
+            30 - INFLATED_MAX / reach,
+            "repeated parts are left"
+        );
         let mut room = INFLATED_MAX;
         assert_eq!(all(0).slots_within(&(20_000..=30_000), &mut room), Some(Vec::new()));
-        assert_eq!(all(50_000).slots_within(&(20_000..=30_000), &mut room), Some(Vec::new()));
+        assert_eq!(
+            all(50_000).slots_within(&(20_000..=30_000), &mut room),
+            Some(Vec::new())
+        );
         assert_eq!(room, INFLATED_MAX, "parts elsewhere cost nothing");
         assert_eq!(all(0).slots_within(&(1..=3), &mut room), Some(vec![1, 2, 3]));
         assert_eq!(room, INFLATED_MAX - 1);
@@ -414,10 +462,18 @@ mod tests {
         let plain = CompressedSlots::of_bitmap(8, 3, vec![0xff]);
         assert_eq!(numbers(&tracker.read(&table, &value(1, vec![plain], 0))), [8, 9, 10]);
         for bitmap in [Bitmap::Deflated(vec![0xff; 40]), Bitmap::Deflated(Vec::new())] {
-            let part = CompressedSlots { first_slot: 20, count: 100, bitmap };
+            let part = CompressedSlots {
+                first_slot: 20,
+                count: 100,
+                bitmap,
+            };
             assert!(tracker.read(&table, &value(1, vec![part], 0)).is_empty());
         }
-        let end = CompressedSlots { first_slot: u64::MAX - 1, count: u64::MAX, bitmap: Bitmap::Deflated(vec![3, 0]) };
+        let end = CompressedSlots {
+            first_slot: u64::MAX - 1,
+            count: u64::MAX,
+            bitmap: Bitmap::Deflated(vec![3, 0]),
+        };
         assert!(tracker.read(&table, &value(1, vec![end], 0)).is_empty());
     }
 
@@ -430,7 +486,10 @@ mod tests {
             file(&mut table, 0, says(number, [1]), number);
             assert_eq!(tracker.read(&table, &says(number, [1])).len(), 1);
         }
-        assert!(tracker.read(&table, &says(3, [1])).is_empty(), "all are known to the table");
+        assert!(
+            tracker.read(&table, &says(3, [1])).is_empty(),
+            "all are known to the table"
+        );
         assert_eq!((tracker.origins.len(), tracker.ignored), (3, 1));
         assert_eq!(tracker.read(&table, &says(1, [2])).len(), 1, "a known node is read");
         let mut smaller = Table::new(Pubkey::default(), Limits::default());
@@ -458,7 +517,10 @@ mod tests {
             assert!(marks.add(slot));
         }
         marks.set_root(5);
-        assert!(marks.add(SPAN + 5) && !marks.add(SPAN), "the places of what is below are free again");
+        assert!(
+            marks.add(SPAN + 5) && !marks.add(SPAN),
+            "the places of what is below are free again"
+        );
         marks.set_root(1_000_000);
         assert!(marks.words.iter().all(|word| *word == 0) && marks.add(1_000_001));
     }

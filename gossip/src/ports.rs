@@ -16,7 +16,10 @@ pub enum Input {
     /// A datagram that passed [`crate::check()`].
     Packet { from: SocketAddr, packet: Checked },
     /// We voted: the transaction (a legacy one) and the newest slot it votes for.
-    PublishVote { transaction: VersionedTransaction, slot: Slot },
+    PublishVote {
+        transaction: VersionedTransaction,
+        slot: Slot,
+    },
     /// The leader of a slot made two versions of it: the two shreds that prove it are published in chunks.
     PublishDuplicate { slot: Slot, proof: Box<DuplicateProof> },
     /// Any other value to publish. Its origin and wallclock are filled in.
@@ -47,14 +50,21 @@ pub enum Effect {
     Peers(Arc<Vec<Peer>>),
     /// A vote was received. It may also carry our own identity: from an earlier run, from another instance, or our own
     /// vote coming back. The transaction's own signatures are not verified.
-    Vote { from: Pubkey, transaction: VersionedTransaction },
+    Vote {
+        from: Pubkey,
+        transaction: VersionedTransaction,
+    },
     /// A node with stake reports that it has these slots complete. They are within the window of [`Input::Root`], but
     /// no farther above the root than [`SPAN`](crate::peer_slots::SPAN), and ascending. Each slot is reported once for
     /// each node.
     Slots { from: Pubkey, slots: Vec<Slot> },
     /// A node reports that a leader made two versions of a slot, and all chunks of its proof have arrived. Nothing in
     /// it is verified, not even that the shreds are shreds.
-    Duplicate { from: Pubkey, slot: Slot, proof: Box<DuplicateProof> },
+    Duplicate {
+        from: Pubkey,
+        slot: Slot,
+        proof: Box<DuplicateProof>,
+    },
     /// Another instance of this node started after this one. Two must not vote at once: stop this one.
     AnotherInstance {
         /// When it started, in microseconds since the Unix epoch.
@@ -68,6 +78,9 @@ pub enum Effect {
 
 impl Effect {
     pub(crate) fn vote(vote: &Vote) -> Self {
-        Self::Vote { from: vote.from, transaction: vote.transaction.clone().into() }
+        Self::Vote {
+            from: vote.from,
+            transaction: vote.transaction.clone().into(),
+        }
     }
 }

@@ -48,7 +48,10 @@ impl Backlog {
     #[must_use]
     pub fn takes(&self, handed_in: u64, blocks_left: u64) -> bool {
         let waiting = self.waiting.saturating_add(handed_in.saturating_sub(self.submitted));
-        let lands = self.landed_per_block.saturating_mul(blocks_left.min(2 * WAITING_BLOCKS)) / 2;
+        let lands = self
+            .landed_per_block
+            .saturating_mul(blocks_left.min(2 * WAITING_BLOCKS))
+            / 2;
         let lands = lands.min(self.landed_per_block.saturating_mul(LATE_PERCENT) / self.delay_percent.max(1));
         let at_first = TAKEN_AT_FIRST * blocks_left.min(VALID_BLOCKS) / VALID_BLOCKS;
         waiting < lands.max(at_first).clamp(TAKEN_AT_LEAST, SUBMISSIONS_MAX as u64)
@@ -69,7 +72,11 @@ impl Landings {
             Some((height, before)) if *height >= block_height => *before += landed,
             _ => self.blocks.push_back((block_height, landed)),
         }
-        while self.blocks.front().is_some_and(|(height, _)| height + COUNTED_BLOCKS <= block_height) {
+        while self
+            .blocks
+            .front()
+            .is_some_and(|(height, _)| height + COUNTED_BLOCKS <= block_height)
+        {
             self.blocks.pop_front();
         }
     }
@@ -86,8 +93,15 @@ mod tests {
 
     #[track_caller]
     fn check((waiting, landed_per_block): (u64, u64), blocks_left: u64, taken: u64) {
-        let backlog = Backlog { submitted: 100, waiting, landed_per_block, delay_percent: 0 };
-        let handed_in = (100..).find(|handed_in| !backlog.takes(*handed_in, blocks_left)).expect("there is an end");
+        let backlog = Backlog {
+            submitted: 100,
+            waiting,
+            landed_per_block,
+            delay_percent: 0,
+        };
+        let handed_in = (100..)
+            .find(|handed_in| !backlog.takes(*handed_in, blocks_left))
+            .expect("there is an end");
         assert_eq!(handed_in - 100, taken);
     }
 
@@ -107,10 +121,19 @@ mod tests {
     #[test]
     fn the_later_blocks_are_confirmed_the_less_is_taken() {
         let taken = |delay_percent| {
-            let backlog = Backlog { landed_per_block: 5_000, delay_percent, ..Backlog::default() };
-            (0..).take_while(|handed_in| backlog.takes(*handed_in, VALID_BLOCKS)).count()
+            let backlog = Backlog {
+                landed_per_block: 5_000,
+                delay_percent,
+                ..Backlog::default()
+            };
+            (0..)
+                .take_while(|handed_in| backlog.takes(*handed_in, VALID_BLOCKS))
+                .count()
         };
-        assert_eq!([1, LATE_PERCENT, 2 * LATE_PERCENT, 999].map(taken), [15_000, 5_000, 2_500, 2_048]);
+        assert_eq!(
+            [1, LATE_PERCENT, 2 * LATE_PERCENT, 999].map(taken),
+            [15_000, 5_000, 2_500, 2_048]
+        );
     }
 
     #[test]

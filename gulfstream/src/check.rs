@@ -69,7 +69,12 @@ impl VerifiedTransaction {
     /// The account that pays its fee.
     #[must_use]
     pub fn payer(&self) -> Pubkey {
-        self.transaction.message.static_account_keys().first().copied().unwrap_or_default()
+        self.transaction
+            .message
+            .static_account_keys()
+            .first()
+            .copied()
+            .unwrap_or_default()
     }
 
     /// Hash of the signed message, by which a bank recognises a repeated transaction
@@ -118,8 +123,15 @@ pub fn check_packets(packets: &[Bytes], verifier: &Verifier) -> Vec<Result<Verif
     for (packet, decoded) in packets.iter().zip(&shaped) {
         let Ok(decoded) = decoded else { continue };
         let (transaction, message) = (&decoded.transaction, decoded.message_bytes(packet));
-        let signed = transaction.signatures.iter().zip(transaction.message.static_account_keys());
-        checks.extend(signed.map(|(signature, signer)| Check { signer, message, signature }));
+        let signed = transaction
+            .signatures
+            .iter()
+            .zip(transaction.message.static_account_keys());
+        checks.extend(signed.map(|(signature, signer)| Check {
+            signer,
+            message,
+            signature,
+        }));
     }
     // Strict: no malleable S, no point of small order, no batch equation.
     let mut answers = verifier.holds_all(&checks).into_iter();
@@ -128,7 +140,11 @@ pub fn check_packets(packets: &[Bytes], verifier: &Verifier) -> Vec<Result<Verif
         // Consume all answers of this transaction, even after a signature that does not hold.
         let own = answers.by_ref().take(decoded.transaction.signatures.len());
         let signed = own.fold(true, |all, holds| all & holds) || verifier.is_impersonation(&decoded.transaction);
-        if signed { Ok(verified(packet, decoded)) } else { Err(DropReason::BadSignature) }
+        if signed {
+            Ok(verified(packet, decoded))
+        } else {
+            Err(DropReason::BadSignature)
+        }
     };
     packets.iter().zip(shaped).map(judge).collect()
 }
@@ -167,7 +183,10 @@ fn are_distinct(keys: &[Pubkey]) -> bool {
 fn broken_rule(transaction: &VersionedTransaction) -> Option<DropReason> {
     let message = &transaction.message;
     let (header, keys, instructions) = (message.header(), message.static_account_keys(), message.instructions());
-    let (signatures, signers) = (transaction.signatures.len(), usize::from(header.num_required_signatures));
+    let (signatures, signers) = (
+        transaction.signatures.len(),
+        usize::from(header.num_required_signatures),
+    );
     let lookups = message.address_table_lookups().unwrap_or_default();
     let loads = |lookup: &MessageAddressTableLookup| lookup.writable_indexes.len() + lookup.readonly_indexes.len();
     let accounts = keys.len() + lookups.iter().map(loads).sum::<usize>();
@@ -177,14 +196,29 @@ fn broken_rule(transaction: &VersionedTransaction) -> Option<DropReason> {
     };
     let is_v1 = matches!(message, VersionedMessage::V1(_));
     let rules = [
-        ((1..=SIGNATURES_MAX).contains(&signatures) && signatures == signers, DropReason::SignatureCount),
+        (
+            (1..=SIGNATURES_MAX).contains(&signatures) && signatures == signers,
+            DropReason::SignatureCount,
+        ),
         // The payer is the first signer and must be writable.
-        (header.num_readonly_signed_accounts < header.num_required_signatures, DropReason::SignatureCount),
-        (signers + usize::from(header.num_readonly_unsigned_accounts) <= keys.len(), DropReason::Unsanitary),
+        (
+            header.num_readonly_signed_accounts < header.num_required_signatures,
+            DropReason::SignatureCount,
+        ),
+        (
+            signers + usize::from(header.num_readonly_unsigned_accounts) <= keys.len(),
+            DropReason::Unsanitary,
+        ),
         (is_v1 || keys.len() <= STATIC_KEYS_MAX, DropReason::Unsanitary),
-        (!instructions.is_empty() || !matches!(message, VersionedMessage::Legacy(_)), DropReason::NoInstructions),
+        (
+            !instructions.is_empty() || !matches!(message, VersionedMessage::Legacy(_)),
+            DropReason::NoInstructions,
+        ),
         (instructions.len() <= INSTRUCTIONS_MAX, DropReason::TooManyInstructions),
-        (lookups.iter().all(|lookup| loads(lookup) > 0) && accounts <= ACCOUNTS_MAX, DropReason::Unsanitary),
+        (
+            lookups.iter().all(|lookup| loads(lookup) > 0) && accounts <= ACCOUNTS_MAX,
+            DropReason::Unsanitary,
+        ),
         (instructions.iter().all(is_sane), DropReason::Unsanitary),
         // Keys from lookup tables are not known here; the bank checks those.
         (keys.len() <= LOCKS_MAX, DropReason::TooManyLocks),
@@ -212,7 +246,9 @@ mod tests {
 
     #[test]
     fn a_version_1_transaction_may_have_4096_bytes_and_is_priced_by_its_config() {
-        let config = solana_message::v1::TransactionConfig::empty().with_priority_fee(900).with_compute_unit_limit(70);
+        let config = solana_message::v1::TransactionConfig::empty()
+            .with_priority_fee(900)
+            .with_compute_unit_limit(70);
         let packet = samples::version_1(config, 4_096);
         let verified = check(&packet).expect("it is valid");
         assert_eq!(verified.message_hash(), verified.transaction().message.hash());
@@ -221,7 +257,10 @@ mod tests {
         assert_eq!(verified.price().reward_lamports, 2_500 + 900);
         assert!(verified.price().cost_units < 3_000);
         assert_eq!(check(&samples::version_1(config, 4_097)), Err(DropReason::TooLarge));
-        assert_eq!(check(&samples::version_1(config.with_heap_size(1), 500)), Err(DropReason::Unsanitary));
+        assert_eq!(
+            check(&samples::version_1(config.with_heap_size(1), 500)),
+            Err(DropReason::Unsanitary)
+        );
         let mut forged = packet.to_vec();
         forged[2_000] ^= 1;
         assert_eq!(check(&forged), Err(DropReason::BadSignature));

@@ -73,7 +73,8 @@ impl TransactionContainer {
     /// Whether it holds exactly these bytes.
     pub(crate) fn contains(&self, packet: &[u8]) -> bool {
         let rank = signature_of(packet).and_then(|signature| self.by_signature.get(&signature));
-        rank.and_then(|rank| self.ranked.get(rank)).is_some_and(|held| held.packet() == packet)
+        rank.and_then(|rank| self.ranked.get(rank))
+            .is_some_and(|held| held.packet() == packet)
     }
 
     /// Stores a transaction that arrived at `since`. Returns the cheapest one, if that was evicted for it.
@@ -99,9 +100,15 @@ impl TransactionContainer {
         self.by_signature.insert(signature, rank);
         self.by_age.insert((since, rank));
 
-        let Some((cheapest, evicted)) = self.ranked.insert(rank, transaction) else { return Ok(None) };
+        let Some((cheapest, evicted)) = self.ranked.insert(rank, transaction) else {
+            return Ok(None);
+        };
         self.unindex(cheapest, &evicted);
-        if cheapest == rank { Err(DropReason::Outbid) } else { Ok(Some(evicted.signature())) }
+        if cheapest == rank {
+            Err(DropReason::Outbid)
+        } else {
+            Ok(Some(evicted.signature()))
+        }
     }
 
     /// Takes the next transaction if it fits in `bytes_max`, alternating between the best and the oldest overdue.
@@ -138,7 +145,10 @@ impl TransactionContainer {
         if self.is_block_full {
             self.overdue.clear();
         } else if self.has_taken {
-            let passed_over = self.ranked.keys().filter(|(_, Reverse(arrival))| *arrival <= self.arrivals_before_block);
+            let passed_over = self
+                .ranked
+                .keys()
+                .filter(|(_, Reverse(arrival))| *arrival <= self.arrivals_before_block);
             self.overdue = passed_over.copied().collect();
             self.overdue.sort_unstable_by_key(|(_, arrival)| *arrival);
         }
@@ -178,7 +188,11 @@ impl TransactionContainer {
 
     /// Calls `forward` with the best `count` transactions that no other leader has yet. It returns whether it sent one.
     pub(crate) fn forward_best(&mut self, count: usize, mut forward: impl FnMut(&Bytes) -> bool) {
-        let unforwarded = self.ranked.iter().rev().filter(|(_, transaction)| !transaction.forwarded);
+        let unforwarded = self
+            .ranked
+            .iter()
+            .rev()
+            .filter(|(_, transaction)| !transaction.forwarded);
         let ranks: Vec<Rank> = unforwarded.take(count).map(|(rank, _)| *rank).collect();
 
         for rank in ranks {
@@ -203,7 +217,11 @@ impl TransactionContainer {
 
     pub(crate) fn check_invariants(&self) {
         let indexes = [self.by_signature.len(), self.by_age.len()];
-        assert_eq!(indexes, [self.len(); 2], "each buffered transaction is indexed by signature and by age");
+        assert_eq!(
+            indexes,
+            [self.len(); 2],
+            "each buffered transaction is indexed by signature and by age"
+        );
     }
 
     /// How many are held.
@@ -227,7 +245,11 @@ mod tests {
             assert_eq!(buffer.insert(T0, samples::unsigned(number, 1_000)), Ok(None));
         }
         let newcomer = |price| samples::unsigned(u64::MAX - price, price);
-        assert_eq!(buffer.insert(T0, newcomer(1_000)), Err(DropReason::Outbid), "as cheap, but later");
+        assert_eq!(
+            buffer.insert(T0, newcomer(1_000)),
+            Err(DropReason::Outbid),
+            "as cheap, but later"
+        );
         assert_eq!(buffer.insert(T0, newcomer(0)), Err(DropReason::Outbid));
         assert!(matches!(buffer.insert(T0, newcomer(2_000)), Ok(Some(_))));
         assert_eq!(buffer.insert(T0, newcomer(2_000)), Err(DropReason::Duplicate));
@@ -238,7 +260,10 @@ mod tests {
                 && !buffer.contains(&[1])
         );
         assert_eq!(buffer.pop(9_999), Some(held(newcomer(2_000))));
-        assert_eq!((buffer.by_signature.len(), buffer.by_age.len()), (buffer.len(), buffer.len()));
+        assert_eq!(
+            (buffer.by_signature.len(), buffer.by_age.len()),
+            (buffer.len(), buffer.len())
+        );
         assert_eq!(buffer.expire(T0.after(SLOT * HELD_SLOTS)).len(), BUFFER_MAX - 1);
     }
 

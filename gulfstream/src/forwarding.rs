@@ -29,8 +29,16 @@ pub(crate) enum Port {
 
 impl Forwarding {
     pub(crate) fn new(relays_per_second: u64) -> Self {
-        let budget = Budget { per_second: relays_per_second, remaining: 0, refilled_at: None };
-        Self { addresses: BTreeMap::new(), budget, outbox: BTreeMap::new() }
+        let budget = Budget {
+            per_second: relays_per_second,
+            remaining: 0,
+            refilled_at: None,
+        };
+        Self {
+            addresses: BTreeMap::new(),
+            budget,
+            outbox: BTreeMap::new(),
+        }
     }
 
     pub(crate) fn set_peers(&mut self, peers: &[Peer]) {
@@ -70,7 +78,11 @@ impl Forwarding {
     pub(crate) fn flush(&mut self, out: &mut Effects<Effect>) {
         for ((to, _), (addr, packets)) in std::mem::take(&mut self.outbox) {
             for batch in packets.chunks(CHECK_BATCH_MAX) {
-                out.push(Effect::Forward { to, addr, transactions: batch.to_vec() });
+                out.push(Effect::Forward {
+                    to,
+                    addr,
+                    transactions: batch.to_vec(),
+                });
             }
         }
     }
@@ -89,7 +101,10 @@ struct Budget {
 
 impl Budget {
     fn refill(&mut self, now: Now) {
-        if self.refilled_at.is_none_or(|at| now.since(at) >= Duration::from_secs(1)) {
+        if self
+            .refilled_at
+            .is_none_or(|at| now.since(at) >= Duration::from_secs(1))
+        {
             self.refilled_at = Some(now);
             self.remaining = self.per_second;
         }
@@ -104,17 +119,29 @@ mod tests {
     #[test]
     fn only_relayed_packets_that_have_a_leader_use_the_budget() {
         let (now, packet, leader) = (Now::default(), Bytes::new(), Pubkey::from([2; 32]));
-        let mut leaders =
-            UpcomingLeaders::new(Pubkey::default(), Duration::from_millis(400), crate::ForwardingPolicy::NEXT_LEADERS);
+        let mut leaders = UpcomingLeaders::new(
+            Pubkey::default(),
+            Duration::from_millis(400),
+            crate::ForwardingPolicy::NEXT_LEADERS,
+        );
         leaders.schedule = vec![(Slot::ZERO, leader)].into();
         let mut forwarding = Forwarding::new(1);
         assert_eq!(forwarding.relay(now, &leaders, &packet), Err(DropReason::NoLeader));
 
         let tpu_quic = Some(SocketAddr::from(([127, 0, 0, 1], 8)));
-        forwarding.addresses.insert(leader, Addresses { tpu_quic, ..Addresses::default() });
+        forwarding.addresses.insert(
+            leader,
+            Addresses {
+                tpu_quic,
+                ..Addresses::default()
+            },
+        );
         assert_eq!(forwarding.relay(now, &leaders, &packet), Ok(()));
         assert_eq!(forwarding.relay(now, &leaders, &packet), Err(DropReason::RelayBudget));
         assert_eq!(forwarding.send(&leaders, Port::Tpu, &packet), Ok(()));
-        assert_eq!(forwarding.relay(now.after(Duration::from_secs(1)), &leaders, &packet), Ok(()));
+        assert_eq!(
+            forwarding.relay(now.after(Duration::from_secs(1)), &leaders, &packet),
+            Ok(())
+        );
     }
 }

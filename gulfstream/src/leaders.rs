@@ -28,7 +28,15 @@ pub(crate) struct UpcomingLeaders {
 impl UpcomingLeaders {
     pub(crate) fn new(me: Pubkey, slot_duration: Duration, policy: ForwardingPolicy) -> Self {
         let schedule = Arc::default();
-        Self { me, slot_duration, policy, schedule, leading: None, current_slot: Slot::ZERO, last_report: None }
+        Self {
+            me,
+            slot_duration,
+            policy,
+            schedule,
+            leading: None,
+            current_slot: Slot::ZERO,
+            last_report: None,
+        }
     }
 
     pub(crate) fn set_slot(&mut self, now: Now, slot: Slot) {
@@ -87,9 +95,15 @@ impl UpcomingLeaders {
 
     /// The first suitable leader from `first_slot` on, and the last slot of its window.
     pub(crate) fn next_window(&self, first_slot: Slot, suits: impl Fn(&Pubkey) -> bool) -> Option<(Pubkey, Slot)> {
-        let start = self.schedule.iter().position(|(slot, leader)| *slot >= first_slot && suits(leader))?;
+        let start = self
+            .schedule
+            .iter()
+            .position(|(slot, leader)| *slot >= first_slot && suits(leader))?;
         let (_, leader) = self.schedule[start];
-        let window = self.schedule[start..].iter().take(WINDOW_SLOTS).take_while(|(_, next)| *next == leader);
+        let window = self.schedule[start..]
+            .iter()
+            .take(WINDOW_SLOTS)
+            .take_while(|(_, next)| *next == leader);
         window.last().map(|(last_slot, _)| (leader, *last_slot))
     }
 
@@ -120,7 +134,11 @@ mod tests {
     /// Node `n` leads the `n`th window, and we lead slots 24 to 27. Only slot 0 was reported.
     fn at_slot(slot: u32) -> UpcomingLeaders {
         let mut leaders = UpcomingLeaders::new(node(6), SLOT, ForwardingPolicy::NEXT_LEADERS);
-        leaders.schedule = Arc::new((0..40_u8).map(|slot| (Slot::new(slot.into()), node(slot / 4))).collect());
+        leaders.schedule = Arc::new(
+            (0..40_u8)
+                .map(|slot| (Slot::new(slot.into()), node(slot / 4)))
+                .collect(),
+        );
         leaders.set_slot(Now::default(), Slot::ZERO);
         leaders.advance(Now::default().after(SLOT * slot));
         leaders
@@ -142,7 +160,10 @@ mod tests {
     #[test]
     fn the_policy_decides_whether_leftovers_wait_for_the_end_of_our_window() {
         let mut leaders = at_slot(24);
-        assert_eq!([26, 27].map(|slot| leaders.should_forward_after(Slot::new(slot))), [false, true]);
+        assert_eq!(
+            [26, 27].map(|slot| leaders.should_forward_after(Slot::new(slot))),
+            [false, true]
+        );
 
         leaders.policy = ForwardingPolicy::ALL_LEADERS;
         assert!(leaders.should_forward_after(Slot::new(26)));

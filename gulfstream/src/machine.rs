@@ -99,13 +99,19 @@ impl Gulfstream {
     #[must_use]
     pub fn clients_per_slot(&self) -> u64 {
         let held = self.transactions.len() as u64;
-        let left_over = self.transactions.oldest().filter(|oldest| Some(*oldest) <= self.produced_at);
+        let left_over = self
+            .transactions
+            .oldest()
+            .filter(|oldest| Some(*oldest) <= self.produced_at);
         if left_over.is_some_and(|oldest| self.pace.is_backlog(self.now, held, oldest)) {
             return pace::WITH_BACKLOG;
         }
 
         // Held transactions are expected to wait until we lead, so only then does their age indicate overload.
-        let oldest = earliest(self.sigverify.queues.oldest(), self.leaders.leading.and(self.transactions.oldest()));
+        let oldest = earliest(
+            self.sigverify.queues.oldest(),
+            self.leaders.leading.and(self.transactions.oldest()),
+        );
         let is_overloaded = oldest.is_some_and(|since| self.now.since(since) >= WAIT_MAX);
         if is_overloaded || self.pace.is_ahead_of_followers(self.now) {
             return pace::AT_LEAST;
@@ -115,7 +121,11 @@ impl Gulfstream {
         }
 
         let queued = (self.sigverify.queues.len() + self.transactions.len()) as u64;
-        if queued > self.pace.queue_max() { pace::AT_LEAST } else { self.pace.per_slot() }
+        if queued > self.pace.queue_max() {
+            pace::AT_LEAST
+        } else {
+            self.pace.per_slot()
+        }
     }
 
     /// Whether we lead, or will so soon that votes and forwarded transactions are held for our blocks.
@@ -221,7 +231,9 @@ impl Gulfstream {
     fn on_submit(&mut self, now: Now, packet: Bytes, last_valid: Option<u64>, retries_max: Option<u64>) {
         self.metrics.submitted += 1;
         let signature = signature_of(&packet).filter(|_| packet.len() <= size_limit(&packet));
-        let Some(signature) = signature else { return self.count_lost(None, DropReason::Malformed) };
+        let Some(signature) = signature else {
+            return self.count_lost(None, DropReason::Malformed);
+        };
         self.trail.mark(signature, Step::Submitted);
 
         // A client that limits retries does its own, and Agave forwards each of them.
@@ -243,7 +255,8 @@ impl Gulfstream {
 
         for (packet, result) in self.sigverify.queues.finish_batch(id).into_iter().zip(results) {
             let is_vote = packet.origin == Origin::Network(Source::Vote);
-            self.stages.note(Stage::Check, now.since(packet.received_at), u32::from(!is_vote));
+            self.stages
+                .note(Stage::Check, now.since(packet.received_at), u32::from(!is_vote));
 
             match (packet.origin, result) {
                 (Origin::Rpc(_), Ok(transaction)) => self.route_submitted(now, transaction),
@@ -295,7 +308,10 @@ impl Gulfstream {
     /// Sends a transaction from RPC to the upcoming leaders, which may include us. The relay budget does not apply,
     /// because the retry pool has limits of its own.
     fn send_submitted(&mut self, now: Now, mut transaction: VerifiedTransaction) {
-        transaction.forwarded = self.forwarding.send(&self.leaders, Port::Tpu, transaction.packet()).is_ok();
+        transaction.forwarded = self
+            .forwarding
+            .send(&self.leaders, Port::Tpu, transaction.packet())
+            .is_ok();
 
         if self.leaders.includes_us() && !self.retry_pool.is_forward_only(&transaction.signature()) {
             if !self.transactions.contains(transaction.packet()) {
@@ -321,7 +337,9 @@ impl Gulfstream {
         match self.transactions.insert(since, transaction) {
             Ok(evicted) => {
                 self.trail.mark(signature, Step::Held);
-                evicted.into_iter().for_each(|cheapest| self.count_dropped(cheapest, DropReason::Outbid));
+                evicted
+                    .into_iter()
+                    .for_each(|cheapest| self.count_dropped(cheapest, DropReason::Outbid));
             }
             Err(why) => self.count_dropped(signature, why),
         }
@@ -395,13 +413,21 @@ impl Machine for Gulfstream {
                     }
                 }
             }
-            Input::Submit { packet, last_valid_block_height, .. } if bundles::is_message(&packet) => {
+            Input::Submit {
+                packet,
+                last_valid_block_height,
+                ..
+            } if bundles::is_message(&packet) => {
                 self.trail.mark_bundle(&packet, &Step::Submitted);
                 if let Err(why) = self.bundles.on_submit(now, &packet, last_valid_block_height) {
                     self.count_dropped(None, why);
                 }
             }
-            Input::Submit { packet, last_valid_block_height, retries_max } => {
+            Input::Submit {
+                packet,
+                last_valid_block_height,
+                retries_max,
+            } => {
                 self.on_submit(now, packet, last_valid_block_height, retries_max);
             }
             Input::Checked { id, results } => self.on_verified(now, id, results),
@@ -409,7 +435,9 @@ impl Machine for Gulfstream {
             Input::Leaders(schedule) => self.leaders.schedule = schedule,
             Input::Peers(peers) => {
                 let staked = peers.iter().filter(|peer| peer.stake > 0);
-                self.sigverify.ingress.set_stakes(staked.map(|peer| (peer.identity, peer.stake)).collect_map());
+                self.sigverify
+                    .ingress
+                    .set_stakes(staked.map(|peer| (peer.identity, peer.stake)).collect_map());
                 self.forwarding.set_peers(&peers);
                 self.bundles.set_peers(&peers);
             }
@@ -432,11 +460,16 @@ impl Machine for Gulfstream {
             Input::Overtaken => {}
 
             Input::Confirmed { after } => self.retry_pool.confirmed(self.pace.confirmed(now, after)),
-            Input::Landed { block_height, signatures } => {
+            Input::Landed {
+                block_height,
+                signatures,
+            } => {
                 self.bundles.on_confirmed(&signatures);
                 self.pace.landed(signatures.len() as u64);
                 self.metrics.landed += self.retry_pool.landed(block_height, &signatures);
-                signatures.iter().for_each(|signature| self.transactions.remove(signature));
+                signatures
+                    .iter()
+                    .for_each(|signature| self.transactions.remove(signature));
             }
         }
 
@@ -450,7 +483,9 @@ impl Machine for Gulfstream {
         self.leaders.advance(now);
 
         for _ in 0..RETRIES_PER_CALL_MAX {
-            let Some(transaction) = self.retry_pool.next_retry(now) else { break };
+            let Some(transaction) = self.retry_pool.next_retry(now) else {
+                break;
+            };
             self.metrics.retried += 1;
             self.send_submitted(now, transaction);
         }
@@ -466,7 +501,10 @@ impl Machine for Gulfstream {
 
     fn poll_timeout(&self) -> Option<Now> {
         let transactions = earliest(self.retry_pool.next_due(), self.transactions.next_expiry());
-        earliest(earliest(transactions, self.sigverify.queues.due), self.bundles.poll_timeout(self.now))
+        earliest(
+            earliest(transactions, self.sigverify.queues.due),
+            self.bundles.poll_timeout(self.now),
+        )
     }
 
     fn check_invariants(&self) {
@@ -539,7 +577,11 @@ mod tests {
             let peers = [1, 2, 3, 4].map(peer).to_vec();
             gulfstream.handle(T0, Input::Peers(Arc::new(peers)), &mut out);
             assert!(out.is_empty());
-            Self { gulfstream, sent: Vec::new(), checked: 0 }
+            Self {
+                gulfstream,
+                sent: Vec::new(),
+                checked: 0,
+            }
         }
 
         /// Gives an input, runs the checks it asks for, and notes what is sent.
@@ -576,11 +618,24 @@ mod tests {
         }
 
         fn packet(&mut self, now: Now, source: Source, packet: &Bytes) {
-            self.give(now, Input::Packets { source, packets: vec![packet.clone()] });
+            self.give(
+                now,
+                Input::Packets {
+                    source,
+                    packets: vec![packet.clone()],
+                },
+            );
         }
 
         fn submit(&mut self, packet: Bytes, retries_max: Option<u64>) {
-            self.give(T0, Input::Submit { packet, last_valid_block_height: None, retries_max });
+            self.give(
+                T0,
+                Input::Submit {
+                    packet,
+                    last_valid_block_height: None,
+                    retries_max,
+                },
+            );
         }
 
         /// Checks what happens to a transfer from this source, or from RPC if there is none.
@@ -610,7 +665,14 @@ mod tests {
         let mut cluster = Cluster::new(&[2, 3]);
         let packet = samples::transfer(Sample::default());
         let signature = signature_of(&packet).expect("it is signed");
-        cluster.give(T0, Input::Submit { packet, last_valid_block_height: None, retries_max: None });
+        cluster.give(
+            T0,
+            Input::Submit {
+                packet,
+                last_valid_block_height: None,
+                retries_max: None,
+            },
+        );
         assert!(cluster.gulfstream.retry_pool.remove(&signature));
         cluster.gulfstream.check_invariants();
     }
@@ -641,7 +703,12 @@ mod tests {
     fn a_leader_keeps_what_it_gets() {
         for source in [None, Some(Source::Client(None)), Some(Source::Forwarded(node(2)))] {
             let mut cluster = Cluster::new(&[1, 2, 3]);
-            cluster.give(T0, Input::Leading { slot: Some(Slot::new(0)) });
+            cluster.give(
+                T0,
+                Input::Leading {
+                    slot: Some(Slot::new(0)),
+                },
+            );
             cluster.check(source, &[], 1);
         }
     }
@@ -662,8 +729,16 @@ mod tests {
         assert_eq!(cluster.dropped(DropReason::NotLeadingSoon), 1);
         // Nor is it forwarded at the end of this node's own slots, when other leftovers are.
         let mut cluster = Cluster::new(&[2, 3, 1]).check(source, &[], 1);
-        let other = samples::transfer(Sample { lamports: 2, ..Sample::default() });
-        cluster.give(T0, Input::Leading { slot: Some(Slot::new(11)) });
+        let other = samples::transfer(Sample {
+            lamports: 2,
+            ..Sample::default()
+        });
+        cluster.give(
+            T0,
+            Input::Leading {
+                slot: Some(Slot::new(11)),
+            },
+        );
         cluster.packet(T0, Source::Client(None), &other);
         cluster.give(T0, Input::Leading { slot: None });
         assert_eq!(cluster.sent, [(2, 7, 1), (3, 7, 1)]);
@@ -672,12 +747,29 @@ mod tests {
     #[test]
     fn leftovers_beyond_one_round_of_forwarding_follow_with_the_next_block() {
         let mut cluster = Cluster::new(&[1, 2]);
-        cluster.give(T0, Input::Leading { slot: Some(Slot::new(3)) });
+        cluster.give(
+            T0,
+            Input::Leading {
+                slot: Some(Slot::new(3)),
+            },
+        );
         for lamports in 0..LEFTOVERS_MAX as u64 + 10 {
-            cluster.submit(samples::transfer(Sample { lamports, ..Sample::default() }), Some(0));
+            cluster.submit(
+                samples::transfer(Sample {
+                    lamports,
+                    ..Sample::default()
+                }),
+                Some(0),
+            );
         }
         let sent = |cluster: &Cluster| cluster.sent.iter().map(|(_, _, count)| count).sum::<usize>();
-        cluster.give(slots(4), Input::Tip { slot: Slot::new(4), block_height: 3 });
+        cluster.give(
+            slots(4),
+            Input::Tip {
+                slot: Slot::new(4),
+                block_height: 3,
+            },
+        );
         cluster.give(slots(4), Input::Leading { slot: None });
         assert_eq!(sent(&cluster), LEFTOVERS_MAX);
         for _ in 0..2 {
@@ -695,7 +787,13 @@ mod tests {
         assert_eq!(cluster.sent, [(2, 8, 1), (3, 8, 1)]);
         let packet = samples::transfer(Sample::default());
         let signature = check(&packet).expect("good").signature();
-        cluster.give(T0, Input::Landed { block_height: 1, signatures: vec![signature] });
+        cluster.give(
+            T0,
+            Input::Landed {
+                block_height: 1,
+                signatures: vec![signature],
+            },
+        );
         assert_eq!(cluster.gulfstream.poll_timeout(), None);
         assert_eq!(cluster.gulfstream.metrics().landed, 1);
     }
@@ -704,7 +802,13 @@ mod tests {
     fn retries_and_the_choice_of_leaders_follow_a_shorter_slot_time() {
         let shorter = GulfstreamConfig::default().slot / 2;
         let mut cluster = Cluster::new(&[2, 3, 4]);
-        cluster.give(T0, Input::Tip { slot: Slot::new(4 - u64::from(RETRY_SLOTS)), block_height: 0 });
+        cluster.give(
+            T0,
+            Input::Tip {
+                slot: Slot::new(4 - u64::from(RETRY_SLOTS)),
+                block_height: 0,
+            },
+        );
         cluster.give(T0, Input::SlotTime(shorter));
         cluster.submit(samples::transfer(Sample::default()), None);
         cluster.sent.clear();
@@ -718,17 +822,41 @@ mod tests {
     #[test]
     fn what_rpc_took_is_kept_until_it_expires() {
         let mut cluster = Cluster::new(&[2, 3]).check(None, &[(2, 8, 1), (3, 8, 1)], 0);
-        cluster.give(T0, Input::Tip { slot: Slot::new(1), block_height: VALID_BLOCKS });
+        cluster.give(
+            T0,
+            Input::Tip {
+                slot: Slot::new(1),
+                block_height: VALID_BLOCKS,
+            },
+        );
         assert_eq!(cluster.gulfstream.backlog().waiting, 1);
-        cluster.give(T0, Input::Tip { slot: Slot::new(1), block_height: VALID_BLOCKS + 1 });
-        assert_eq!((cluster.gulfstream.backlog().waiting, cluster.gulfstream.poll_timeout()), (0, None));
-        assert_eq!((cluster.dropped(DropReason::Expired), cluster.lost(DropReason::Expired)), (1, 1));
+        cluster.give(
+            T0,
+            Input::Tip {
+                slot: Slot::new(1),
+                block_height: VALID_BLOCKS + 1,
+            },
+        );
+        assert_eq!(
+            (cluster.gulfstream.backlog().waiting, cluster.gulfstream.poll_timeout()),
+            (0, None)
+        );
+        assert_eq!(
+            (cluster.dropped(DropReason::Expired), cluster.lost(DropReason::Expired)),
+            (1, 1)
+        );
     }
 
     #[test]
     fn what_is_repeated_is_held_here_when_this_node_leads_by_then() {
         let mut cluster = Cluster::new(&[2, 3, 1, 1]).check(None, &[(2, 8, 1), (3, 8, 1)], 0);
-        cluster.give(T0, Input::Tip { slot: Slot::new(8), block_height: 0 });
+        cluster.give(
+            T0,
+            Input::Tip {
+                slot: Slot::new(8),
+                block_height: 0,
+            },
+        );
         cluster.wait(slots(RETRY_SLOTS));
         assert_eq!(cluster.gulfstream.held(), 1);
     }
@@ -771,7 +899,10 @@ mod tests {
             cluster.packet(T0, Source::Vote, &samples::vote(voter, 5));
         }
         for unit_price in 0..8 {
-            let sample = Sample { unit_price, ..Sample::default() };
+            let sample = Sample {
+                unit_price,
+                ..Sample::default()
+            };
             cluster.packet(T0, Source::Client(None), &samples::transfer(sample));
         }
         let taken = cluster.gulfstream.take(6, 99_999);
@@ -803,7 +934,10 @@ mod tests {
         for slot in [5, 7, 6] {
             cluster.packet(T0, Source::Vote, &samples::vote(1, slot));
         }
-        assert_eq!((cluster.gulfstream.held(), cluster.dropped(DropReason::OldVote)), (1, 1));
+        assert_eq!(
+            (cluster.gulfstream.held(), cluster.dropped(DropReason::OldVote)),
+            (1, 1)
+        );
     }
 
     #[test]
@@ -822,7 +956,10 @@ mod tests {
         assert!(cluster.gulfstream.take_votes(9, 9_999).is_empty());
         assert_eq!(cluster.gulfstream.take(9, 9_999).len(), 1);
         cluster.packet(slots(SEEN_SLOTS), Source::Vote, &samples::withdrawal());
-        assert_eq!((cluster.gulfstream.held(), cluster.dropped(DropReason::NotAVote)), (0, 1));
+        assert_eq!(
+            (cluster.gulfstream.held(), cluster.dropped(DropReason::NotAVote)),
+            (0, 1)
+        );
     }
 
     #[test]
@@ -833,7 +970,10 @@ mod tests {
         let leaders = (0..8).map(|slot| (Slot::new(slot), node(2))).collect();
         cluster.give(T0, Input::Leaders(Arc::new(leaders)));
         cluster.wait(slots(1));
-        assert_eq!((cluster.sent.as_slice(), cluster.gulfstream.poll_timeout()), (&[(2, 8, 1)][..], None));
+        assert_eq!(
+            (cluster.sent.as_slice(), cluster.gulfstream.poll_timeout()),
+            (&[(2, 8, 1)][..], None)
+        );
     }
 
     #[test]
@@ -861,25 +1001,62 @@ mod tests {
     #[test]
     fn whatever_rpc_takes_lands_waits_or_is_lost_for_a_reason() {
         let mut cluster = Cluster::new(&[2, 3]);
-        let good = |lamports| samples::transfer(Sample { lamports, ..Sample::default() });
+        let good = |lamports| {
+            samples::transfer(Sample {
+                lamports,
+                ..Sample::default()
+            })
+        };
         let mut forged = good(1).to_vec();
         forged[9] ^= 1;
         let long = vec![1; sundog_types::transaction::TRANSACTION_BYTES_MAX + 1];
-        let packets = [good(1), good(1), good(2), good(3), forged.into(), long.into(), Bytes::from_static(b"short")];
+        let packets = [
+            good(1),
+            good(1),
+            good(2),
+            good(3),
+            forged.into(),
+            long.into(),
+            Bytes::from_static(b"short"),
+        ];
         for packet in packets {
-            cluster.give(T0, Input::Submit { packet, last_valid_block_height: Some(5), retries_max: None });
+            cluster.give(
+                T0,
+                Input::Submit {
+                    packet,
+                    last_valid_block_height: Some(5),
+                    retries_max: None,
+                },
+            );
         }
         let signatures = signature_of(&good(2)).into_iter().collect();
-        cluster.give(T0, Input::Landed { block_height: 3, signatures });
+        cluster.give(
+            T0,
+            Input::Landed {
+                block_height: 3,
+                signatures,
+            },
+        );
         let reasons = [DropReason::Duplicate, DropReason::BadSignature, DropReason::Malformed];
         assert_eq!(reasons.map(|why| cluster.lost(why)), [1, 1, 2]);
         let counted = |cluster: &Cluster| {
             let metrics = cluster.gulfstream.metrics();
             let lost: u64 = DropReason::ALL.iter().map(|why| metrics.lost[*why]).sum();
-            (metrics.submitted, metrics.landed, lost, cluster.gulfstream.backlog().waiting)
+            (
+                metrics.submitted,
+                metrics.landed,
+                lost,
+                cluster.gulfstream.backlog().waiting,
+            )
         };
         assert_eq!(counted(&cluster), (7, 1, 4, 2));
-        cluster.give(T0, Input::Tip { slot: Slot::new(1), block_height: 6 });
+        cluster.give(
+            T0,
+            Input::Tip {
+                slot: Slot::new(1),
+                block_height: 6,
+            },
+        );
         assert_eq!(counted(&cluster), (7, 1, 6, 0));
     }
 
@@ -888,7 +1065,10 @@ mod tests {
         let mut cluster = Cluster::new(&[1]);
         let mut out = Vec::new();
         let packets: Vec<Bytes> = (0..20_000u32).map(|n| n.to_le_bytes().to_vec().into()).collect();
-        let flood = Input::Packets { source: Source::Client(Some(node(2))), packets };
+        let flood = Input::Packets {
+            source: Source::Client(Some(node(2))),
+            packets,
+        };
         // The pool never answers these checks.
         cluster.gulfstream.handle(T0, flood, &mut out);
         assert!(cluster.dropped(DropReason::LaneFull) > 0);
@@ -902,11 +1082,17 @@ mod tests {
         cluster.gulfstream.forwarding = Forwarding::new(1);
         cluster.gulfstream.forwarding.set_peers(&[2, 3].map(peer));
         for lamports in 1..4 {
-            let sample = Sample { lamports, ..Sample::default() };
+            let sample = Sample {
+                lamports,
+                ..Sample::default()
+            };
             cluster.packet(T0, Source::Client(None), &samples::transfer(sample));
         }
         assert_eq!(cluster.dropped(DropReason::RelayBudget), 2);
-        let sample = Sample { lamports: 9, ..Sample::default() };
+        let sample = Sample {
+            lamports: 9,
+            ..Sample::default()
+        };
         let later = T0.after(Duration::from_secs(1));
         cluster.packet(later, Source::Client(None), &samples::transfer(sample));
         assert_eq!(cluster.dropped(DropReason::RelayBudget), 2);
@@ -918,8 +1104,19 @@ mod tests {
         let mut slowed = Vec::new();
         for (slot, ms) in (1..).zip([10, 10, 200, 10, 320, 320, 320, 10, 10]) {
             let (now, signatures) = (slots(slot), vec![Signature::default(); 2_000]);
-            cluster.give(now, Input::Confirmed { after: Duration::from_millis(ms) });
-            cluster.give(now, Input::Landed { block_height: slot.into(), signatures });
+            cluster.give(
+                now,
+                Input::Confirmed {
+                    after: Duration::from_millis(ms),
+                },
+            );
+            cluster.give(
+                now,
+                Input::Landed {
+                    block_height: slot.into(),
+                    signatures,
+                },
+            );
             slowed.push(u8::from(cluster.gulfstream.clients_per_slot() < 2_000));
         }
         assert_eq!(slowed, [0, 0, 0, 0, 1, 1, 1, 0, 0]);
@@ -930,7 +1127,12 @@ mod tests {
         let mut cluster = Cluster::new(&[1, 2]).check(Source::Client(None), &[], 1);
         for slot in 0..4 {
             assert_eq!(cluster.sent, []);
-            cluster.give(slots(slot), Input::Leading { slot: Some(Slot::new(slot.into())) });
+            cluster.give(
+                slots(slot),
+                Input::Leading {
+                    slot: Some(Slot::new(slot.into())),
+                },
+            );
             cluster.give(slots(slot + 1), Input::Leading { slot: None });
         }
         assert_eq!(cluster.sent, [(2, 7, 1)]);
@@ -946,6 +1148,12 @@ mod tests {
         let marks = cluster.gulfstream.trail.take();
         assert!(marks.iter().all(|mark| mark.is_of(&[7; 64].into())));
         let steps: Vec<Step> = marks.into_iter().map(|mark| mark.step).collect();
-        assert_eq!(steps, [Step::Received(Source::Client(None)), Step::Dropped(DropReason::BadSignature)]);
+        assert_eq!(
+            steps,
+            [
+                Step::Received(Source::Client(None)),
+                Step::Dropped(DropReason::BadSignature)
+            ]
+        );
     }
 }

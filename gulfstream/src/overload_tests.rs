@@ -25,7 +25,14 @@ impl Leader {
     fn new() -> Self {
         let gulfstream = Gulfstream::new(GulfstreamConfig::default(), Pubkey::from([1; 32]), [3; 32]);
         let (now, sent, unchecked, executed, longest_wait) = Default::default();
-        Self { gulfstream, now, sent, unchecked, executed, longest_wait }
+        Self {
+            gulfstream,
+            now,
+            sent,
+            unchecked,
+            executed,
+            longest_wait,
+        }
     }
 
     fn give(&mut self, input: Input) {
@@ -45,18 +52,27 @@ impl Leader {
         for _ in 0..count {
             self.sent += 1;
             // The number also goes into the price, so that no two messages are the same.
-            let price = if self.sent.is_multiple_of(10) { self.sent } else { 1_000_000_000 - self.sent };
+            let price = if self.sent.is_multiple_of(10) {
+                self.sent
+            } else {
+                1_000_000_000 - self.sent
+            };
             let transaction = samples::unsigned(self.sent, price);
             packets.push(transaction.packet().clone());
             self.unchecked.push_back(transaction);
         }
-        self.give(Input::Packets { source: Source::Client(None), packets });
+        self.give(Input::Packets {
+            source: Source::Client(None),
+            packets,
+        });
     }
 
     /// Leads slot after slot. `clients` says how many transactions arrive in each step.
     fn lead(&mut self, clients: impl Fn(&Gulfstream) -> usize) {
         for slot in 0..SLOTS {
-            self.give(Input::Leading { slot: Some(Slot::new(slot)) });
+            self.give(Input::Leading {
+                slot: Some(Slot::new(slot)),
+            });
             for _ in 0..STEPS_PER_SLOT {
                 self.now = self.now.after(SLOT / STEPS_PER_SLOT);
                 self.send(clients(&self.gulfstream));
@@ -83,7 +99,11 @@ impl Leader {
 fn paced_clients_keep_a_slow_leader_busy_and_its_queue_short() {
     let mut leader = Leader::new();
     leader.lead(|gulfstream| gulfstream.clients_per_slot() as usize / STEPS_PER_SLOT as usize);
-    assert!(leader.executed >= PER_SLOT * SLOTS as usize * 99 / 100, "{}", leader.executed);
+    assert!(
+        leader.executed >= PER_SLOT * SLOTS as usize * 99 / 100,
+        "{}",
+        leader.executed
+    );
     assert!(leader.longest_wait <= 3 * SLOT / 2, "{:?}", leader.longest_wait);
 }
 
@@ -91,9 +111,14 @@ fn paced_clients_keep_a_slow_leader_busy_and_its_queue_short() {
 fn a_node_that_does_not_lead_reads_little_more_than_the_cluster_confirms() {
     let mut node = Leader::new();
     node.give(Input::Confirmed { after: Duration::ZERO });
-    node.give(Input::Landed { block_height: 1, signatures: vec![Default::default(); 1_000] });
+    node.give(Input::Landed {
+        block_height: 1,
+        signatures: vec![Default::default(); 1_000],
+    });
     assert_eq!(node.gulfstream.clients_per_slot(), 1_250);
-    node.give(Input::Leading { slot: Some(Slot::new(2)) });
+    node.give(Input::Leading {
+        slot: Some(Slot::new(2)),
+    });
     assert!(node.gulfstream.clients_per_slot() >= 3_000);
 }
 
@@ -133,14 +158,19 @@ fn with_leftovers() -> Leader {
 
 /// Leads a slot that takes this many transactions, and counts the cheap ones among them.
 fn cheap_taken(leader: &mut Leader, slot: u64, count: usize, is_full: bool) -> usize {
-    leader.give(Input::Leading { slot: Some(Slot::new(slot)) });
+    leader.give(Input::Leading {
+        slot: Some(Slot::new(slot)),
+    });
     let taken = leader.gulfstream.take(count, usize::MAX);
     assert_eq!(taken.len(), count);
     if is_full {
         leader.gulfstream.note_full_block();
     }
     leader.give(Input::Leading { slot: None });
-    taken.iter().filter(|transaction| transaction.price().reward_lamports < 1_000_000).count()
+    taken
+        .iter()
+        .filter(|transaction| transaction.price().reward_lamports < 1_000_000)
+        .count()
 }
 
 #[test]

@@ -84,13 +84,16 @@ impl Pace {
     /// Whether the followers are more than half a slot late with one of our busy blocks.
     pub(crate) fn is_ahead_of_followers(&self, now: Now) -> bool {
         let overdue = self.slot / 2..self.slot * AWAITED_SLOTS;
-        self.awaited.iter().any(|ended| overdue.contains(&now.since(*ended).saturating_sub(self.baseline)))
+        self.awaited
+            .iter()
+            .any(|ended| overdue.contains(&now.since(*ended).saturating_sub(self.baseline)))
     }
 
     /// Notes that a block was confirmed this long after its end. Returns the part of that delay that is due to load.
     pub(crate) fn confirmed(&mut self, now: Now, delay: Duration) -> Duration {
         // Only blocks that ended after this one are still awaited. The clock counts microseconds.
-        self.awaited.retain(|ended| now.since(*ended).as_micros() < delay.as_micros());
+        self.awaited
+            .retain(|ended| now.since(*ended).as_micros() < delay.as_micros());
         self.previous = self.per_slot();
         let confirmed = self.confirmed_per_slot();
         if delay < self.baseline {
@@ -104,7 +107,10 @@ impl Pace {
         self.is_delay_growing = percent >= self.delay_percent;
         self.delay_percent = self.delay_percent.midpoint(percent);
 
-        let span = self.confirmed_at.replace(now).map_or(self.slot, |before| now.since(before));
+        let span = self
+            .confirmed_at
+            .replace(now)
+            .map_or(self.slot, |before| now.since(before));
         match self.samples.back_mut() {
             // Blocks that are confirmed in quick succession say little about the rate one by one.
             Some(newest) if newest.span < self.slot / 2 => newest.span += span,
@@ -130,19 +136,28 @@ impl Pace {
             // Up to three times the confirmed rate, but hardly more than it near the target.
             let grown = confirmed + confirmed * 2 * spare.pow(2) / TARGET_PERCENT.pow(2) + confirmed / 16;
             let is_unused = confirmed < self.previous / 2 || confirmed <= 2 * AT_LEAST;
-            let kept = if is_unused { (2 * self.previous).min(AT_FIRST) } else { self.previous };
+            let kept = if is_unused {
+                (2 * self.previous).min(AT_FIRST)
+            } else {
+                self.previous
+            };
             grown.max(kept)
         } else {
             let lowered = |pace: u64| pace * HALVING_PERCENT / (HALVING_PERCENT + self.delay_percent - TARGET_PERCENT);
             // Clients of other nodes add to the load, so one step may not be enough.
-            if self.is_delay_growing { lowered(confirmed.min(self.previous)) } else { lowered(confirmed) }
+            if self.is_delay_growing {
+                lowered(confirmed.min(self.previous))
+            } else {
+                lowered(confirmed)
+            }
         };
         pace.max(AT_LEAST)
     }
 
     /// The pace of a node that does not lead. It cannot see the queue that it adds to, so it stays near the confirmed rate.
     pub(crate) fn per_slot_for_others(&self) -> u64 {
-        self.per_slot().min(AT_FIRST_FOR_OTHERS.max(self.confirmed_per_slot() * 5 / 4))
+        self.per_slot()
+            .min(AT_FIRST_FOR_OTHERS.max(self.confirmed_per_slot() * 5 / 4))
     }
 
     /// How many transactions may wait for the leader: a quarter of a slot's work.
@@ -155,7 +170,9 @@ impl Pace {
     /// Leaders take the transactions that pay most for a unit. The longer their queue, the more of their time goes to
     /// the fixed cost of small ones, while large ones wait until they expire. A halt is no reason to stop reading.
     pub(crate) fn is_backlog(&self, now: Now, held: u64, oldest: Now) -> bool {
-        let is_confirming = self.confirmed_at.is_some_and(|at| now.since(at) < self.slot * AWAITED_SLOTS);
+        let is_confirming = self
+            .confirmed_at
+            .is_some_and(|at| now.since(at) < self.slot * AWAITED_SLOTS);
         let is_long = held > QUEUE_MIN.max(self.confirmed_per_slot() * u64::from(BACKLOG_SLOTS));
         is_confirming && is_long && now.since(oldest) >= self.slot * BACKLOG_SLOTS / 2
     }
@@ -221,7 +238,11 @@ mod tests {
                     self.pace.landed(landed);
                 }
                 let pace = self.pace.per_slot();
-                let at_leader = if self.pace.is_ahead_of_followers(self.now) { AT_LEAST } else { pace };
+                let at_leader = if self.pace.is_ahead_of_followers(self.now) {
+                    AT_LEAST
+                } else {
+                    pace
+                };
                 transactions += (at_leader + (self.entrances - 1) * pace).min(2 * self.capacity);
             }
             transactions /= u64::from(STEPS);
@@ -249,7 +270,10 @@ mod tests {
     fn on_slow_and_fast_machines_followers_stay_busy_and_never_trail_enough_for_a_fork() {
         for capacity in [200, 400, 1_200, 5_000, 20_000] {
             let (percent, lag) = Cluster::new(capacity, 1).run(100);
-            assert!(percent >= 90 && lag < 2 * SLOT, "{capacity} a slot: {percent} %, {lag:?}");
+            assert!(
+                percent >= 90 && lag < 2 * SLOT,
+                "{capacity} a slot: {percent} %, {lag:?}"
+            );
         }
     }
 
@@ -259,7 +283,10 @@ mod tests {
             let mut cluster = Cluster::new(capacity, 2);
             cluster.run(20);
             let (percent, lag) = cluster.run(100);
-            assert!(percent >= 90 && lag < 2 * SLOT, "{capacity} a slot: {percent} %, {lag:?}");
+            assert!(
+                percent >= 90 && lag < 2 * SLOT,
+                "{capacity} a slot: {percent} %, {lag:?}"
+            );
         }
     }
 
@@ -311,7 +338,10 @@ mod tests {
 
         assert!(pace.is_backlog(at(10), 401, at(6)));
         assert!(!pace.is_backlog(at(10), 400, at(6)), "eight slots land them all");
-        assert!(!pace.is_backlog(at(10), 4_000, at(7)), "a burst may still be landed quickly");
+        assert!(
+            !pace.is_backlog(at(10), 4_000, at(7)),
+            "a burst may still be landed quickly"
+        );
         assert!(!pace.is_backlog(at(15), 4_000, at(6)), "the cluster has halted");
     }
 }

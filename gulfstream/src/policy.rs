@@ -22,11 +22,18 @@ pub struct ForwardingPolicy {
 
 impl ForwardingPolicy {
     /// The default, for slots that follow the clock.
-    pub const NEXT_LEADERS: Self =
-        Self { fanout: LEADERS_FANOUT, hold_slots: Some(HOLD_SLOTS), forwards_mid_window: false };
+    pub const NEXT_LEADERS: Self = Self {
+        fanout: LEADERS_FANOUT,
+        hold_slots: Some(HOLD_SLOTS),
+        forwards_mid_window: false,
+    };
 
     /// For a chain on which whole leader windows can pass while a packet is in flight, so that any leader may be next.
-    pub const ALL_LEADERS: Self = Self { fanout: usize::MAX, hold_slots: None, forwards_mid_window: true };
+    pub const ALL_LEADERS: Self = Self {
+        fanout: usize::MAX,
+        hold_slots: None,
+        forwards_mid_window: true,
+    };
 
     /// Chooses the leaders to forward to, given the leader of each slot from the current one on. We may be among them,
     /// and then keep our copy instead of sending it.

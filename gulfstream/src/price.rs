@@ -67,8 +67,14 @@ fn budget(message: &VersionedMessage) -> (u64, u64) {
     let keys = message.static_account_keys();
     let (mut limit, mut unit_price, mut default) = (None, 0, 0);
     for instruction in message.instructions() {
-        let Some(program) = keys.get(usize::from(instruction.program_id_index)) else { continue };
-        default += if is_builtin(program) { UNITS_DEFAULT_BUILTIN } else { UNITS_DEFAULT };
+        let Some(program) = keys.get(usize::from(instruction.program_id_index)) else {
+            continue;
+        };
+        default += if is_builtin(program) {
+            UNITS_DEFAULT_BUILTIN
+        } else {
+            UNITS_DEFAULT
+        };
         if compute_budget::check_id(program) {
             // Like the bank, this ignores bytes after the instruction.
             match ComputeBudgetInstruction::deserialize(&mut instruction.data.as_slice()) {
@@ -116,35 +122,75 @@ mod tests {
     #[track_caller]
     fn check(sample: Sample, reward_lamports: u64, cost_units: u64) {
         let transaction = samples::check(&samples::transfer(sample)).expect("good");
-        assert_eq!(transaction.price(), Price { reward_lamports, cost_units });
+        assert_eq!(
+            transaction.price(),
+            Price {
+                reward_lamports,
+                cost_units
+            }
+        );
     }
 
     // A transfer has 2 write locks, 1 signature and 12 bytes of data; a limit and a price add 5 and 9 bytes.
     #[test]
     fn without_a_budget_a_builtin_counts_little() {
-        check(Sample { unit_limit: None, unit_price: 0, ..Sample::default() }, 2_500, 3_000 + 720 + 600 + 3);
+        check(
+            Sample {
+                unit_limit: None,
+                unit_price: 0,
+                ..Sample::default()
+            },
+            2_500,
+            3_000 + 720 + 600 + 3,
+        );
     }
 
     #[test]
     fn the_priority_fee_is_the_price_times_the_limit_rounded_up() {
-        let sample = Sample { unit_limit: Some(1_001), unit_price: 1_000, ..Sample::default() };
+        let sample = Sample {
+            unit_limit: Some(1_001),
+            unit_price: 1_000,
+            ..Sample::default()
+        };
         check(sample, 2_500 + 2, 1_001 + 720 + 600 + 6);
     }
 
     #[test]
     fn the_limit_is_capped_and_no_price_overflows() {
-        let sample = Sample { unit_limit: Some(u32::MAX), unit_price: u64::MAX, ..Sample::default() };
-        let expected = (u128::from(u64::MAX) * 1_400_000).div_ceil(1_000_000).min(u128::from(u64::MAX));
-        check(sample, u64::try_from(expected).expect("capped"), 1_400_000 + 720 + 600 + 6);
+        let sample = Sample {
+            unit_limit: Some(u32::MAX),
+            unit_price: u64::MAX,
+            ..Sample::default()
+        };
+        let expected = (u128::from(u64::MAX) * 1_400_000)
+            .div_ceil(1_000_000)
+            .min(u128::from(u64::MAX));
+        check(
+            sample,
+            u64::try_from(expected).expect("capped"),
+            1_400_000 + 720 + 600 + 6,
+        );
     }
 
     #[test]
     fn a_budget_instruction_counts_with_extra_bytes_as_in_the_bank_but_not_when_it_is_cut() {
-        let sample = Sample { unit_limit: Some(1_000), unit_price: 1_000_000, ..Sample::default() };
+        let sample = Sample {
+            unit_limit: Some(1_000),
+            unit_price: 1_000_000,
+            ..Sample::default()
+        };
         let reward_after = |change: fn(&mut Vec<u8>)| {
-            let mut transaction = samples::check(&samples::transfer(sample)).expect("good").transaction().clone();
-            let VersionedMessage::Legacy(message) = &mut transaction.message else { panic!("a legacy message") };
-            message.instructions.iter_mut().for_each(|instruction| change(&mut instruction.data));
+            let mut transaction = samples::check(&samples::transfer(sample))
+                .expect("good")
+                .transaction()
+                .clone();
+            let VersionedMessage::Legacy(message) = &mut transaction.message else {
+                panic!("a legacy message")
+            };
+            message
+                .instructions
+                .iter_mut()
+                .for_each(|instruction| change(&mut instruction.data));
             price(&transaction).reward_lamports
         };
         assert_eq!(reward_after(|data| data.push(0)), 2_500 + 1_000);
@@ -153,9 +199,18 @@ mod tests {
 
     #[test]
     fn more_pay_for_the_same_work_goes_first() {
-        let cheap = Price { reward_lamports: 10, cost_units: 100 };
-        let dear = Price { reward_lamports: 11, cost_units: 100 };
-        let small = Price { reward_lamports: 10, cost_units: 90 };
+        let cheap = Price {
+            reward_lamports: 10,
+            cost_units: 100,
+        };
+        let dear = Price {
+            reward_lamports: 11,
+            cost_units: 100,
+        };
+        let small = Price {
+            reward_lamports: 10,
+            cost_units: 90,
+        };
         assert!(dear.priority() > cheap.priority() && small.priority() > cheap.priority());
     }
 }

@@ -52,7 +52,11 @@ pub(crate) struct RetryPool {
 impl RetryPool {
     /// An empty table, for slots of this duration.
     pub(crate) fn new(slot: Duration) -> Self {
-        Self { slot, budget: RETRIES_PER_SLOT_MIN, ..Self::default() }
+        Self {
+            slot,
+            budget: RETRIES_PER_SLOT_MIN,
+            ..Self::default()
+        }
     }
 
     pub(crate) const fn set_slot_time(&mut self, slot: Duration) {
@@ -78,7 +82,12 @@ impl RetryPool {
 
         // If RPC does not know when the transaction expires, allow it the lifetime of a blockhash.
         let last_valid_block_height = last_valid.unwrap_or(self.root_block_height.saturating_add(VALID_BLOCKS));
-        let waiting = Waiting { transaction: None, last_valid_block_height, retries_left, due: None };
+        let waiting = Waiting {
+            transaction: None,
+            last_valid_block_height,
+            retries_left,
+            due: None,
+        };
         self.waiting.insert(signature, waiting);
         Ok(())
     }
@@ -86,7 +95,9 @@ impl RetryPool {
     /// Schedules the first retry. Returns `false` if the transaction landed or expired while it was being verified.
     pub(crate) fn on_verified(&mut self, now: Now, transaction: &VerifiedTransaction) -> bool {
         let signature = transaction.signature();
-        let Some(waiting) = self.waiting.get_mut(&signature) else { return false };
+        let Some(waiting) = self.waiting.get_mut(&signature) else {
+            return false;
+        };
         waiting.transaction = Some(transaction.clone());
         let has_retries = waiting.retries_left != Some(0);
         self.schedule(&signature, has_retries.then(|| now.after(self.slot * RETRY_SLOTS)));
@@ -102,7 +113,9 @@ impl RetryPool {
     }
 
     fn schedule(&mut self, signature: &Signature, due: Option<Now>) {
-        let Some(waiting) = self.waiting.get_mut(signature) else { return };
+        let Some(waiting) = self.waiting.get_mut(signature) else {
+            return;
+        };
         if let Some(before) = std::mem::replace(&mut waiting.due, due) {
             self.due.remove(&(before, *signature));
         }
@@ -167,7 +180,10 @@ impl RetryPool {
     pub(crate) fn expire(&mut self, block_height: u64) -> Vec<Signature> {
         self.root_block_height = block_height;
 
-        let expired = self.waiting.iter().filter(|(_, waiting)| waiting.last_valid_block_height < block_height);
+        let expired = self
+            .waiting
+            .iter()
+            .filter(|(_, waiting)| waiting.last_valid_block_height < block_height);
         let expired: Vec<Signature> = expired.map(|(signature, _)| *signature).collect();
         expired.into_iter().filter(|signature| self.remove(signature)).collect()
     }
@@ -175,15 +191,25 @@ impl RetryPool {
     /// When the next transaction is due to be retried.
     pub(crate) fn next_due(&self) -> Option<Now> {
         let due = self.due.first().map(|(due, _)| *due)?;
-        Some(if self.budget > 0 { due } else { due.max(self.budget_refilled_at.after(self.slot)) })
+        Some(if self.budget > 0 {
+            due
+        } else {
+            due.max(self.budget_refilled_at.after(self.slot))
+        })
     }
 
     pub(crate) fn check_invariants(&self, metrics: &Metrics) {
         let accounted = self.waiting.len() as u64 + metrics.landed + metrics.lost.total();
-        assert_eq!(metrics.submitted, accounted, "each submission is pending, has landed, or is counted as lost");
+        assert_eq!(
+            metrics.submitted, accounted,
+            "each submission is pending, has landed, or is counted as lost"
+        );
         if let Some((due, signature)) = self.due.first() {
             let is_ready = |waiting: &Waiting| waiting.due == Some(*due) && waiting.transaction.is_some();
-            assert!(self.waiting.get(signature).is_some_and(is_ready), "the next retry is of a verified submission");
+            assert!(
+                self.waiting.get(signature).is_some_and(is_ready),
+                "the next retry is of a verified submission"
+            );
         }
     }
 

@@ -25,7 +25,11 @@ pub(crate) struct Sample {
 
 impl Default for Sample {
     fn default() -> Self {
-        Self { lamports: 1, unit_limit: Some(1_000_000), unit_price: 0 }
+        Self {
+            lamports: 1,
+            unit_limit: Some(1_000_000),
+            unit_price: 0,
+        }
     }
 }
 
@@ -73,8 +77,19 @@ pub(crate) fn transfer(sample: Sample) -> Bytes {
 /// A signed version 1 transfer with this config, padded to `bytes`.
 pub(crate) fn version_1(config: v1::TransactionConfig, bytes: usize) -> Bytes {
     let payer = keypair(7);
-    let Message { header, account_keys, recent_blockhash, instructions } = message(payer.pubkey(), Sample::default());
-    let mut message = v1::Message { header, config, lifetime_specifier: recent_blockhash, account_keys, instructions };
+    let Message {
+        header,
+        account_keys,
+        recent_blockhash,
+        instructions,
+    } = message(payer.pubkey(), Sample::default());
+    let mut message = v1::Message {
+        header,
+        config,
+        lifetime_specifier: recent_blockhash,
+        account_keys,
+        instructions,
+    };
     let padding = bytes - (1 + message.size() + 64);
     message.instructions[0].data.extend(vec![0; padding]);
     let message = VersionedMessage::V1(message);
@@ -84,9 +99,15 @@ pub(crate) fn version_1(config: v1::TransactionConfig, bytes: usize) -> Bytes {
 
 /// A transfer with a number in place of its signature.
 pub(crate) fn unsigned(number: u64, unit_price: u64) -> VerifiedTransaction {
-    let sample = Sample { unit_price, ..Sample::default() };
+    let sample = Sample {
+        unit_price,
+        ..Sample::default()
+    };
     let message = VersionedMessage::Legacy(message(Pubkey::from([7; 32]), sample));
-    VerifiedTransaction::unchecked(&VersionedTransaction { signatures: vec![signature(number)], message })
+    VerifiedTransaction::unchecked(&VersionedTransaction {
+        signatures: vec![signature(number)],
+        message,
+    })
 }
 
 fn signature(number: u64) -> Signature {

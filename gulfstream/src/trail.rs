@@ -41,9 +41,10 @@ impl Step {
     /// Whether the node gave up on a transaction, other than as a copy or in favor of other leaders.
     const fn is_loss(&self) -> bool {
         match self {
-            Self::Dropped(why) => {
-                !matches!(why, DropReason::Duplicate | DropReason::Stale | DropReason::NotLeadingSoon)
-            }
+            Self::Dropped(why) => !matches!(
+                why,
+                DropReason::Duplicate | DropReason::Stale | DropReason::NotLeadingSoon
+            ),
             step => matches!(step, Self::Rejected(_)),
         }
     }
@@ -71,12 +72,9 @@ impl Mark {
 
 /// Eight bytes that stand for a signature. A copy with a damaged byte has others.
 fn tag(signature: &Signature) -> u64 {
-    signature
-        .as_ref()
-        .as_chunks()
-        .0
-        .iter()
-        .fold(0, |tag: u64, word| tag.wrapping_mul(31).wrapping_add(u64::from_le_bytes(*word)))
+    signature.as_ref().as_chunks().0.iter().fold(0, |tag: u64, word| {
+        tag.wrapping_mul(31).wrapping_add(u64::from_le_bytes(*word))
+    })
 }
 
 /// The marks that were made since they were last taken.
@@ -102,7 +100,13 @@ impl Trail {
     fn push(&mut self, signature: Option<Signature>, step: Step, is_expiry: bool) {
         if let Some(signature) = signature.filter(|_| self.marks.len() < MARKS_MAX) {
             let lost = step.is_loss().then(|| Box::new(signature));
-            self.marks.push(Mark { tag: tag(&signature), lost, is_expiry, unix_ms: self.unix_ms, step });
+            self.marks.push(Mark {
+                tag: tag(&signature),
+                lost,
+                is_expiry,
+                unix_ms: self.unix_ms,
+                step,
+            });
         }
     }
 
@@ -132,7 +136,10 @@ mod tests {
         trail.mark_expiry(signature, Step::Rejected("too old".into()));
         trail.mark(signature, Step::Dropped(DropReason::Stale));
         trail.mark(signature, Step::Rejected("Blockhash not found".into()));
-        assert_eq!(Vec::from_iter(trail.take().iter().map(Mark::is_expiry)), [true, true, false, false]);
+        assert_eq!(
+            Vec::from_iter(trail.take().iter().map(Mark::is_expiry)),
+            [true, true, false, false]
+        );
     }
 
     #[test]

@@ -26,7 +26,10 @@ pub(crate) struct VoteStorage {
 impl VoteStorage {
     /// No votes.
     pub(crate) const fn new() -> Self {
-        Self { ranked: BoundedMap::new(VOTERS_MAX, Evict::Lowest), by_voter: BTreeMap::new() }
+        Self {
+            ranked: BoundedMap::new(VOTERS_MAX, Evict::Lowest),
+            by_voter: BTreeMap::new(),
+        }
     }
 
     /// Stores a vote; `stake` is the stake of its payer, the voter's node.
@@ -51,9 +54,15 @@ impl VoteStorage {
 
         let rank = (stake, voter);
         self.by_voter.insert(voter, rank);
-        let Some((least, _)) = self.ranked.insert(rank, (slot, vote)) else { return Ok(false) };
+        let Some((least, _)) = self.ranked.insert(rank, (slot, vote)) else {
+            return Ok(false);
+        };
         self.by_voter.remove(&least.1);
-        if least == rank { Err(DropReason::VotesFull) } else { Ok(true) }
+        if least == rank {
+            Err(DropReason::VotesFull)
+        } else {
+            Ok(true)
+        }
     }
 
     /// Removes votes by descending stake, until the next one would exceed `bytes_left`.

@@ -29,7 +29,9 @@ fn text(value: &Value) -> &str {
 }
 
 fn bytes(value: &Value) -> Vec<u8> {
-    base64::engine::general_purpose::STANDARD.decode(text(value)).expect("base64")
+    base64::engine::general_purpose::STANDARD
+        .decode(text(value))
+        .expect("base64")
 }
 
 #[test]
@@ -39,8 +41,16 @@ fn samples_are_accepted_and_read_as_in_the_reference() {
         let verified = check(&packet).unwrap_or_else(|why| panic!("{name}: {why:?}"));
         assert_eq!(verified.packet(), &packet, "{name}");
         assert_eq!(verified.signature().to_string(), text(&fields["id"]), "{name}");
-        assert_eq!(verified.message_hash().to_string(), text(&fields["message_hash"]), "{name}");
-        assert_eq!(Some(verified.is_vote()), case["agave"]["simple_vote"].as_bool(), "{name}");
+        assert_eq!(
+            verified.message_hash().to_string(),
+            text(&fields["message_hash"]),
+            "{name}"
+        );
+        assert_eq!(
+            Some(verified.is_vote()),
+            case["agave"]["simple_vote"].as_bool(),
+            "{name}"
+        );
         let decoded = decode_whole_transaction(&packet).expect("checked");
         assert_eq!(decoded.message_bytes(&packet), bytes(&fields["message"]), "{name}");
         check_fields(&verified.into_transaction().message, fields);
@@ -49,14 +59,23 @@ fn samples_are_accepted_and_read_as_in_the_reference() {
 
 fn check_fields(message: &VersionedMessage, fields: &Value) {
     let header = message.header();
-    let header =
-        [header.num_required_signatures, header.num_readonly_signed_accounts, header.num_readonly_unsigned_accounts];
+    let header = [
+        header.num_required_signatures,
+        header.num_readonly_signed_accounts,
+        header.num_readonly_unsigned_accounts,
+    ];
     assert_eq!(serde_json::json!(header), fields["header"]);
-    assert_eq!(message.recent_blockhash().to_string(), text(&fields["recent_blockhash"]));
+    assert_eq!(
+        message.recent_blockhash().to_string(),
+        text(&fields["recent_blockhash"])
+    );
     let keys: Vec<String> = message.static_account_keys().iter().map(Pubkey::to_string).collect();
     assert_eq!(serde_json::json!(keys), fields["account_keys"]);
-    let version =
-        if matches!(message, VersionedMessage::Legacy(_)) { serde_json::json!("legacy") } else { serde_json::json!(0) };
+    let version = if matches!(message, VersionedMessage::Legacy(_)) {
+        serde_json::json!("legacy")
+    } else {
+        serde_json::json!(0)
+    };
     assert_eq!(version, fields["version"]);
     let expected = list(&fields["instructions"]);
     assert_eq!(message.instructions().len(), expected.len());
@@ -101,9 +120,10 @@ fn signatures_are_verified_strictly() {
 fn the_transfers_of_the_faucet_and_the_benchmarks_pass_the_checks() {
     use sundog_types::payments::{numbered_transfer, transfer};
     let (payer, payee) = (solana_keypair::Keypair::new_from_array([1; 32]), [2; 32].into());
-    for paid in
-        [transfer(&payer, &payee, 5, Default::default()), numbered_transfer(&payer, &payee, 5, Default::default())]
-    {
+    for paid in [
+        transfer(&payer, &payee, 5, Default::default()),
+        numbered_transfer(&payer, &payee, 5, Default::default()),
+    ] {
         assert!(check(&bincode::serialize(&paid).expect("a transaction serialises")).is_ok());
     }
 }

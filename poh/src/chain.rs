@@ -71,7 +71,12 @@ impl Chain {
             hashes_per_tick.is_none_or(|hashes| hashes > 1),
             "a tick takes at least 2 hashes, or the configuration says none"
         );
-        Self { hash: start.to_bytes(), num_hashes: 0, hashes_per_tick, remaining: hashes_per_tick.unwrap_or(u64::MAX) }
+        Self {
+            hash: start.to_bytes(),
+            num_hashes: 0,
+            hashes_per_tick,
+            remaining: hashes_per_tick.unwrap_or(u64::MAX),
+        }
     }
 
     /// The state of the chain.
@@ -95,11 +100,17 @@ impl Chain {
 
     /// Checks the hash counts of a chain that should have this many hashes per tick.
     pub(crate) fn check_invariants(&self, hashes_per_tick: Option<u64>) {
-        assert_eq!(self.hashes_per_tick, hashes_per_tick, "poh: the chain must have the recorder's hashes per tick");
+        assert_eq!(
+            self.hashes_per_tick, hashes_per_tick,
+            "poh: the chain must have the recorder's hashes per tick"
+        );
         assert!(self.remaining > 0, "poh: one hash must be left for the tick");
         let per_tick = hashes_per_tick.unwrap_or(u64::MAX);
         let counted = self.num_hashes.checked_add(self.remaining);
-        assert!(counted.is_some_and(|hashes| hashes <= per_tick), "poh: an entry must not span a tick");
+        assert!(
+            counted.is_some_and(|hashes| hashes <= per_tick),
+            "poh: an entry must not span a tick"
+        );
     }
 
     /// Makes up to `count` plain hashes, but leaves the last one before a tick. Returns whether the tick must come
@@ -122,7 +133,11 @@ impl Chain {
         }
 
         // Every later hash now depends on these transactions, which proves that they came first.
-        self.hash = Sha256::new().chain_update(self.hash).chain_update(mixin).finalize().into();
+        self.hash = Sha256::new()
+            .chain_update(self.hash)
+            .chain_update(mixin)
+            .finalize()
+            .into();
         self.remaining -= 1;
         Some(self.step())
     }
@@ -156,7 +171,10 @@ impl Chain {
     fn step(&mut self) -> Step {
         let num_hashes = self.num_hashes + 1;
         self.num_hashes = 0;
-        Step { num_hashes, hash: self.hash() }
+        Step {
+            num_hashes,
+            hash: self.hash(),
+        }
     }
 }
 
@@ -185,7 +203,10 @@ mod tests {
         let before = chain.hash();
         assert_eq!(chain.record_batches(&[Hash::default(); 4]), None);
         assert_eq!((chain.hash(), chain.remaining()), (before, 4));
-        assert_eq!(chain.record_batches(&[Hash::default(); 3]).map(|steps| steps.len()), Some(3));
+        assert_eq!(
+            chain.record_batches(&[Hash::default(); 3]).map(|steps| steps.len()),
+            Some(3)
+        );
     }
 
     #[test]

@@ -30,7 +30,10 @@ pub(crate) fn mixins(entries: &[&[VersionedTransaction]]) -> Vec<Hash> {
     let signatures =
         |entry: &&[VersionedTransaction]| entry.iter().map(|transaction| transaction.signatures.len()).sum();
     let widths = entries.iter().map(signatures).collect();
-    let signatures = entries.iter().flat_map(|entry| entry.iter()).flat_map(|transaction| &transaction.signatures);
+    let signatures = entries
+        .iter()
+        .flat_map(|entry| entry.iter())
+        .flat_map(|transaction| &transaction.signatures);
     roots(widths, signatures.map(AsRef::as_ref).collect())
 }
 
@@ -43,7 +46,13 @@ fn roots(mut widths: Vec<usize>, signatures: Vec<&[u8]>) -> Vec<Hash> {
     let mut roots = level.into_iter();
     widths
         .iter()
-        .map(|width| if *width == 0 { Hash::default() } else { roots.next().expect("one a tree").into() })
+        .map(|width| {
+            if *width == 0 {
+                Hash::default()
+            } else {
+                roots.next().expect("one a tree").into()
+            }
+        })
         .collect()
 }
 
@@ -93,7 +102,10 @@ mod tests {
         };
         let mut level: Vec<_> = signatures.map(|signature| hash(0, &[signature.as_ref()])).collect();
         while level.len() > 1 {
-            level = level.chunks(2).map(|pair| hash(1, &[&pair[0], &pair[pair.len() - 1]])).collect();
+            level = level
+                .chunks(2)
+                .map(|pair| hash(1, &[&pair[0], &pair[pair.len() - 1]]))
+                .collect();
         }
         level.first().copied().unwrap_or_default().into()
     }
@@ -101,10 +113,16 @@ mod tests {
     #[test]
     fn trees_built_side_by_side_have_the_roots_of_each_alone() {
         let transaction = |seed: usize, count: usize| VersionedTransaction {
-            signatures: (0..count).map(|at| Signature::from([(seed * 31 + at * 7) as u8; 64])).collect(),
+            signatures: (0..count)
+                .map(|at| Signature::from([(seed * 31 + at * 7) as u8; 64]))
+                .collect(),
             ..VersionedTransaction::default()
         };
-        let entry = |width: usize| (0..width).map(|at| transaction(width + at, 1 + at % 3)).collect::<Vec<_>>();
+        let entry = |width: usize| {
+            (0..width)
+                .map(|at| transaction(width + at, 1 + at % 3))
+                .collect::<Vec<_>>()
+        };
         let entries: Vec<_> = [3, 0, 1, 64, 2, 0, 7, 33, 1].map(entry).into();
         let slices: Vec<_> = entries.iter().map(Vec::as_slice).collect();
         let expected: Vec<_> = entries.iter().map(|entry| by_the_book(entry)).collect();

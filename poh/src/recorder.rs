@@ -71,7 +71,11 @@ impl Recorder {
         assert!(config.ticks_per_slot > 0, "a slot has at least one tick");
         assert!(!config.tick.is_zero(), "a tick takes time");
         assert!(config.hashes_per_tick != Some(0) && config.hashes_per_tick != Some(1));
-        Self { config, run: None, metrics: Metrics::default() }
+        Self {
+            config,
+            run: None,
+            metrics: Metrics::default(),
+        }
     }
 
     /// The recorder's counters.
@@ -94,7 +98,11 @@ impl Recorder {
     pub fn poll_timeout_with_slack(&self, slack: Duration) -> Option<Now> {
         let punctual = self.poll_timeout()?;
         let run = self.run.as_ref()?;
-        let RecorderConfig { ticks_per_slot, tick, hashes_per_tick } = self.config;
+        let RecorderConfig {
+            ticks_per_slot,
+            tick,
+            hashes_per_tick,
+        } = self.config;
 
         let by_time = u64::try_from(slack.as_nanos() / tick.as_nanos()).unwrap_or(u64::MAX);
         let ticks = by_time.min(HASHES_PER_WAKE / hashes_per_tick.unwrap_or(1));
@@ -103,7 +111,10 @@ impl Recorder {
         }
 
         let slot_end = TickHeight::end_of(run.height.next().slot(ticks_per_slot), ticks_per_slot);
-        Some(run.tick_deadline(&self.config, run.height.saturating_add(ticks).min(slot_end).min(run.until)))
+        Some(run.tick_deadline(
+            &self.config,
+            run.height.saturating_add(ticks).min(slot_end).min(run.until),
+        ))
     }
 
     /// Makes the hashes and ticks that are due, as far as one call may.
@@ -143,7 +154,11 @@ impl Recorder {
 
     fn finish(&mut self, now: Now, generation: u64, slot: Slot, out: &mut Effects<RecorderEffect>) {
         let end = TickHeight::end_of(slot, self.config.ticks_per_slot);
-        let Some(run) = self.run.as_mut().filter(|run| run.generation == generation && run.height < end) else {
+        let Some(run) = self
+            .run
+            .as_mut()
+            .filter(|run| run.generation == generation && run.height < end)
+        else {
             return;
         };
         // The ticks of skipped slots are made by then, so this is the work of one slot.
@@ -232,7 +247,12 @@ impl Run {
         let Step { num_hashes, hash } = self.chain.tick().expect("only the tick's hash was left");
         self.height = self.height.next();
         let (generation, height) = (self.generation, self.height);
-        out.push(RecorderEffect::Tick { generation, height, num_hashes, hash });
+        out.push(RecorderEffect::Tick {
+            generation,
+            height,
+            num_hashes,
+            hash,
+        });
     }
 }
 
@@ -244,15 +264,36 @@ impl Machine for Recorder {
         match input {
             RecorderInput::Sleep => self.run = None,
             RecorderInput::Pace(config) => {
-                *self = Self { metrics: std::mem::take(&mut self.metrics), ..Self::new(config) }
+                *self = Self {
+                    metrics: std::mem::take(&mut self.metrics),
+                    ..Self::new(config)
+                }
             }
-            RecorderInput::Start { generation, tick_height, hash, since, until } => {
+            RecorderInput::Start {
+                generation,
+                tick_height,
+                hash,
+                since,
+                until,
+            } => {
                 let chain = Chain::new(hash, self.config.hashes_per_tick);
                 let (height, origin) = (tick_height, tick_height);
-                self.run = Some(Run { generation, chain, height, until, origin, since });
+                self.run = Some(Run {
+                    generation,
+                    chain,
+                    height,
+                    until,
+                    origin,
+                    since,
+                });
             }
             RecorderInput::Finish { generation, slot } => self.finish(now, generation, slot, out),
-            RecorderInput::Record { generation, id, slot, mixins } => {
+            RecorderInput::Record {
+                generation,
+                id,
+                slot,
+                mixins,
+            } => {
                 self.catch_up(now, out);
                 match self.record(generation, slot, &mixins, out) {
                     Ok(steps) => {
@@ -260,7 +301,11 @@ impl Machine for Recorder {
                         self.metrics.mixins += steps.len() as u64;
                         let steps = steps.into_iter();
                         let entries = steps.map(|step| (step.num_hashes, step.hash)).collect();
-                        out.push(RecorderEffect::Recorded { generation, id, entries });
+                        out.push(RecorderEffect::Recorded {
+                            generation,
+                            id,
+                            entries,
+                        });
                     }
                     Err(why) => {
                         self.metrics.refused[why] += 1;
@@ -278,7 +323,9 @@ impl Machine for Recorder {
     fn poll_timeout(&self) -> Option<Now> {
         let run = self.run.as_ref().filter(|run| run.height < run.until)?;
         let tick_due = run.tick_deadline(&self.config, run.height.next());
-        let Some(hashes_per_tick) = self.config.hashes_per_tick else { return Some(tick_due) };
+        let Some(hashes_per_tick) = self.config.hashes_per_tick else {
+            return Some(tick_due);
+        };
 
         let done = hashes_per_tick - run.chain.remaining();
         let wake = (done + HASHES_PER_WAKE).min(hashes_per_tick);
@@ -289,7 +336,10 @@ impl Machine for Recorder {
         let Some(run) = &self.run else { return };
         run.chain.check_invariants(self.config.hashes_per_tick);
         // A recorder may be started at or beyond its last tick, and then makes none.
-        assert!(run.height <= run.until.max(run.origin), "poh: no tick may follow the last one requested");
+        assert!(
+            run.height <= run.until.max(run.origin),
+            "poh: no tick may follow the last one requested"
+        );
     }
 }
 
@@ -300,10 +350,17 @@ mod tests {
     use sundog_types::entry::Entry;
 
     const TICK: Duration = Duration::from_micros(6_250);
-    const T0: Now = Now { mono_us: 1_000_000, unix_ms: 7 };
+    const T0: Now = Now {
+        mono_us: 1_000_000,
+        unix_ms: 7,
+    };
 
     fn recorder(hashes_per_tick: Option<u64>, until: u64) -> Recorder {
-        let config = RecorderConfig { ticks_per_slot: 4, tick: TICK, hashes_per_tick };
+        let config = RecorderConfig {
+            ticks_per_slot: 4,
+            tick: TICK,
+            hashes_per_tick,
+        };
         let mut recorder = Recorder::new(config);
         recorder.handle(T0, start(1, until), &mut Vec::new());
         recorder
@@ -312,12 +369,23 @@ mod tests {
     fn start(generation: u64, until: u64) -> RecorderInput {
         let (hash, since) = (Hash::default(), T0);
         let (tick_height, until) = (TickHeight::new(8), TickHeight::new(until));
-        RecorderInput::Start { generation, tick_height, hash, since, until }
+        RecorderInput::Start {
+            generation,
+            tick_height,
+            hash,
+            since,
+            until,
+        }
     }
 
     fn record(generation: u64, slot: u64, mixins: usize) -> RecorderInput {
         let (slot, mixins) = (Slot::new(slot), vec![Hash::new_from_array([9; 32]); mixins]);
-        RecorderInput::Record { generation, id: 5, slot, mixins }
+        RecorderInput::Record {
+            generation,
+            id: 5,
+            slot,
+            mixins,
+        }
     }
 
     /// The effects in order: the height of each tick, and the number of entries of each record as a negative number.
@@ -335,7 +403,11 @@ mod tests {
     fn check_refused(recorder: &mut Recorder, now: Now, input: RecorderInput, why: Refusal) {
         let mut out = Vec::new();
         recorder.handle(now, input, &mut out);
-        let told = RecorderEffect::Refused { generation: 1, id: 5, why };
+        let told = RecorderEffect::Refused {
+            generation: 1,
+            id: 5,
+            why,
+        };
         assert_eq!(out.last(), Some(&told));
         assert_eq!(recorder.metrics().refused[why], 1);
     }
@@ -403,8 +475,15 @@ mod tests {
         let (mut hash, mut entries) = (Hash::default(), Vec::new());
         for effect in &out {
             match effect {
-                RecorderEffect::Tick { num_hashes, hash: after, .. } => {
-                    let tick = Entry { num_hashes: *num_hashes, ..Entry::default() };
+                RecorderEffect::Tick {
+                    num_hashes,
+                    hash: after,
+                    ..
+                } => {
+                    let tick = Entry {
+                        num_hashes: *num_hashes,
+                        ..Entry::default()
+                    };
                     assert_eq!(next_hash(hash, &tick), *after);
                     entries.push(tick);
                     hash = *after;
@@ -417,7 +496,11 @@ mod tests {
                         assert_eq!(step.hash, *after);
                         // Any transaction will do: only the hash counts are looked at below.
                         let transactions = vec![Default::default()];
-                        entries.push(Entry { num_hashes: *num_hashes, hash: *after, transactions });
+                        entries.push(Entry {
+                            num_hashes: *num_hashes,
+                            hash: *after,
+                            transactions,
+                        });
                         hash = *after;
                     }
                 }
@@ -434,8 +517,18 @@ mod tests {
     #[test]
     fn a_record_for_another_time_is_refused() {
         check_refused(&mut recorder(None, 20), T0, record(1, 3, 1), Refusal::SlotNotBegun);
-        check_refused(&mut recorder(None, 20), T0.after(TICK * 4), record(1, 2, 1), Refusal::SlotOver);
-        check_refused(&mut recorder(None, 10), T0.after(TICK * 2), record(1, 2, 1), Refusal::SlotOver);
+        check_refused(
+            &mut recorder(None, 20),
+            T0.after(TICK * 4),
+            record(1, 2, 1),
+            Refusal::SlotOver,
+        );
+        check_refused(
+            &mut recorder(None, 10),
+            T0.after(TICK * 2),
+            record(1, 2, 1),
+            Refusal::SlotOver,
+        );
         let mut asleep = recorder(None, 20);
         asleep.handle(T0, RecorderInput::Sleep, &mut Vec::new());
         assert_eq!(asleep.poll_timeout(), None);

@@ -70,7 +70,11 @@ pub fn next_hash(start: Hash, entry: &Entry) -> Hash {
     }
     let mut chain = Chain::new(start, None);
     chain.advance(entry.num_hashes.saturating_sub(1));
-    let step = if entry.is_tick() { chain.tick() } else { chain.record(&mixin(&entry.transactions)) };
+    let step = if entry.is_tick() {
+        chain.tick()
+    } else {
+        chain.record(&mixin(&entry.transactions))
+    };
     step.expect("a chain without a tick length takes everything").hash
 }
 
@@ -89,9 +93,14 @@ pub fn hash_budget(ticks: u64, hashes_per_tick: Option<u64>) -> u64 {
 /// # Errors
 /// The first entry that is wrong, or a claim of more than `budget` hashes in all.
 pub fn verify_entries(start: Hash, entries: &[Entry], budget: u64) -> Result<(), EntryFault> {
-    let claimed = entries.iter().fold(0, |sum: u64, entry| sum.saturating_add(entry.num_hashes));
+    let claimed = entries
+        .iter()
+        .fold(0, |sum: u64, entry| sum.saturating_add(entry.num_hashes));
     if claimed > budget {
-        return Err(EntryFault::TooManyHashes { claimed, allowed: budget });
+        return Err(EntryFault::TooManyHashes {
+            claimed,
+            allowed: budget,
+        });
     }
     let fault = |index| EntryFault::InvalidEntryHash { index };
     let share = share(entries.len(), rayon::current_num_threads(), Kernel::best());
@@ -111,7 +120,11 @@ pub fn verify_entries(start: Hash, entries: &[Entry], budget: u64) -> Result<(),
 /// the kernel does without its lanes.
 fn share(entries: usize, threads: usize, kernel: Kernel) -> usize {
     let even = entries.div_ceil(threads);
-    if entries < kernel.lanes() && even <= kernel.few() { even } else { even.next_multiple_of(kernel.lanes()) }
+    if entries < kernel.lanes() && even <= kernel.few() {
+        even
+    } else {
+        even.next_multiple_of(kernel.lanes())
+    }
 }
 
 /// The first of some entries that does not follow from the one before it.
@@ -119,28 +132,54 @@ fn first_wrong(start: Hash, entries: &[Entry]) -> Option<usize> {
     let kernel = Kernel::best();
     let before = std::iter::once(start).chain(entries.iter().map(|entry| entry.hash));
     // The last hash of an entry with transactions mixes them in.
-    let plain = |entry: &Entry| if entry.is_tick() { entry.num_hashes } else { entry.num_hashes.saturating_sub(1) };
+    let plain = |entry: &Entry| {
+        if entry.is_tick() {
+            entry.num_hashes
+        } else {
+            entry.num_hashes.saturating_sub(1)
+        }
+    };
     let mut chains: Vec<sha256::Chain> = before
         .zip(entries)
-        .map(|(before, entry)| sha256::Chain { hash: before.to_bytes(), times: plain(entry) })
+        .map(|(before, entry)| sha256::Chain {
+            hash: before.to_bytes(),
+            times: plain(entry),
+        })
         .collect();
     kernel.chains(&mut chains);
     let records: Vec<usize> = (0..entries.len()).filter(|at| !entries[*at].is_tick()).collect();
-    let mixins = mixins(&records.iter().map(|at| entries[*at].transactions.as_slice()).collect::<Vec<_>>());
-    let mixed: Vec<[[u8; DIGEST]; 2]> =
-        records.iter().zip(mixins).map(|(at, mixin)| [chains[*at].hash, mixin.to_bytes()]).collect();
+    let mixins = mixins(
+        &records
+            .iter()
+            .map(|at| entries[*at].transactions.as_slice())
+            .collect::<Vec<_>>(),
+    );
+    let mixed: Vec<[[u8; DIGEST]; 2]> = records
+        .iter()
+        .zip(mixins)
+        .map(|(at, mixin)| [chains[*at].hash, mixin.to_bytes()])
+        .collect();
     let mut digests = vec![[0; DIGEST]; records.len()];
-    kernel.digests(&[], &mixed.iter().map(|pair| pair.as_flattened()).collect::<Vec<_>>(), &mut digests);
+    kernel.digests(
+        &[],
+        &mixed.iter().map(|pair| pair.as_flattened()).collect::<Vec<_>>(),
+        &mut digests,
+    );
     for (at, digest) in records.into_iter().zip(digests) {
         chains[at].hash = digest;
     }
-    chains.iter().zip(entries).position(|(chain, entry)| chain.hash != entry.hash.to_bytes())
+    chains
+        .iter()
+        .zip(entries)
+        .position(|(chain, entry)| chain.hash != entry.hash.to_bytes())
 }
 
 /// Whether every tick took `hashes_per_tick` hashes. `carried`: the hashes since the last tick, before and after the
 /// call. Without a number per tick nothing is checked or carried.
 pub fn verify_tick_hash_count(entries: &[Entry], hashes_per_tick: Option<u64>, carried: &mut u64) -> bool {
-    let Some(hashes_per_tick) = hashes_per_tick.filter(|hashes| *hashes > 0) else { return true };
+    let Some(hashes_per_tick) = hashes_per_tick.filter(|hashes| *hashes > 0) else {
+        return true;
+    };
     for entry in entries {
         *carried = carried.saturating_add(entry.num_hashes);
         if entry.is_tick() {
@@ -192,17 +231,27 @@ mod tests {
     use solana_transaction::versioned::VersionedTransaction;
 
     fn tick(num_hashes: u64) -> Entry {
-        Entry { num_hashes, ..Entry::default() }
+        Entry {
+            num_hashes,
+            ..Entry::default()
+        }
     }
 
     fn record(num_hashes: u64) -> Entry {
-        Entry { transactions: vec![VersionedTransaction::default()], ..tick(num_hashes) }
+        Entry {
+            transactions: vec![VersionedTransaction::default()],
+            ..tick(num_hashes)
+        }
     }
 
     #[track_caller]
     fn check(entries: &[Entry], last: bool, expected: Result<(), TickFault>) {
         let end = TickHeight::new(12);
-        let mut position = TickPosition { height: TickHeight::new(10), end, hashes: 0 };
+        let mut position = TickPosition {
+            height: TickHeight::new(10),
+            end,
+            hashes: 0,
+        };
         assert_eq!(verify_ticks(&mut position, entries, Some(4), last), expected);
     }
 
@@ -226,10 +275,21 @@ mod tests {
     #[test]
     fn hashes_are_carried_from_batch_to_batch() {
         let end = TickHeight::new(12);
-        let mut position = TickPosition { height: TickHeight::new(10), end, hashes: 0 };
+        let mut position = TickPosition {
+            height: TickHeight::new(10),
+            end,
+            hashes: 0,
+        };
         assert_eq!(verify_ticks(&mut position, &[record(3)], Some(4), false), Ok(()));
         assert_eq!(verify_ticks(&mut position, &[tick(1), tick(4)], Some(4), true), Ok(()));
-        assert_eq!(position, TickPosition { height: end, end, hashes: 0 });
+        assert_eq!(
+            position,
+            TickPosition {
+                height: end,
+                end,
+                hashes: 0
+            }
+        );
     }
 
     #[test]
@@ -237,7 +297,13 @@ mod tests {
         let entries = [tick(u64::MAX), tick(2)];
         let fault = verify_entries(Hash::default(), &entries, hash_budget(64, None));
         let allowed = 6_400_000;
-        assert_eq!(fault, Err(EntryFault::TooManyHashes { claimed: u64::MAX, allowed }));
+        assert_eq!(
+            fault,
+            Err(EntryFault::TooManyHashes {
+                claimed: u64::MAX,
+                allowed
+            })
+        );
     }
 
     #[test]
@@ -246,7 +312,10 @@ mod tests {
         let mut entries: Vec<Entry> = (1..100)
             .map(|num_hashes| {
                 hash = next_hash(hash, &tick(num_hashes));
-                Entry { hash, ..tick(num_hashes) }
+                Entry {
+                    hash,
+                    ..tick(num_hashes)
+                }
             })
             .collect();
         assert_eq!(verify_entries(Hash::default(), &entries, 10_000), Ok(()));
@@ -264,7 +333,10 @@ mod tests {
             0 => record(0),
             1 => record(1),
             2 => tick(0),
-            3 => Entry { transactions: vec![VersionedTransaction::default(); at as usize], ..record(at) },
+            3 => Entry {
+                transactions: vec![VersionedTransaction::default(); at as usize],
+                ..record(at)
+            },
             _ => tick(at),
         };
         let entries: Vec<Entry> = (0..200)
@@ -290,7 +362,10 @@ mod tests {
         let mut hash = Hash::default();
         let next = |_| {
             hash = next_hash(hash, &tick(num_hashes));
-            Entry { hash, ..tick(num_hashes) }
+            Entry {
+                hash,
+                ..tick(num_hashes)
+            }
         };
         (0..count).map(next).collect()
     }
@@ -298,7 +373,10 @@ mod tests {
     /// The result of verifying entries on two threads; they must have enough hashes to be shared.
     fn on_two_threads(entries: &[Entry]) -> Result<(), EntryFault> {
         assert!(entries.iter().map(|entry| entry.num_hashes).sum::<u64>() >= WORTH_SHARING);
-        let pool = rayon::ThreadPoolBuilder::new().num_threads(2).build().expect("two threads");
+        let pool = rayon::ThreadPoolBuilder::new()
+            .num_threads(2)
+            .build()
+            .expect("two threads");
         pool.install(|| verify_entries(Hash::default(), entries, u64::MAX))
     }
 
@@ -311,7 +389,11 @@ mod tests {
             // Only the count is wrong: the hash is what the next one starts from.
             wrong.iter().for_each(|at| entries[*at].num_hashes += 1);
             let index = *wrong.iter().min().expect("one is wrong");
-            assert_eq!(on_two_threads(&entries), Err(EntryFault::InvalidEntryHash { index }), "{wrong:?}");
+            assert_eq!(
+                on_two_threads(&entries),
+                Err(EntryFault::InvalidEntryHash { index }),
+                "{wrong:?}"
+            );
         }
     }
 
@@ -323,7 +405,11 @@ mod tests {
             for index in 0..count {
                 let mut entries = good.clone();
                 entries[index].num_hashes -= 1;
-                assert_eq!(on_two_threads(&entries), Err(EntryFault::InvalidEntryHash { index }), "of {count}");
+                assert_eq!(
+                    on_two_threads(&entries),
+                    Err(EntryFault::InvalidEntryHash { index }),
+                    "of {count}"
+                );
             }
         }
     }
@@ -336,9 +422,15 @@ mod tests {
                 for entries in 0..200 {
                     let share = share(entries, threads, kernel);
                     assert!(share * threads >= entries, "all are taken");
-                    assert!(share.is_multiple_of(lanes) || entries < lanes && share <= few, "{kernel:?}");
+                    assert!(
+                        share.is_multiple_of(lanes) || entries < lanes && share <= few,
+                        "{kernel:?}"
+                    );
                 }
-                assert_eq!(share(threads, threads, kernel), if threads < lanes && few > 0 { 1 } else { lanes });
+                assert_eq!(
+                    share(threads, threads, kernel),
+                    if threads < lanes && few > 0 { 1 } else { lanes }
+                );
                 assert_eq!(share(lanes * threads, threads, kernel), lanes);
             }
         }

@@ -35,11 +35,17 @@ fn number(value: &Value) -> u64 {
 }
 
 fn step(value: &Value) -> Option<Step> {
-    (!value.is_null()).then(|| Step { num_hashes: number(&value["num_hashes"]), hash: hash(&value["hash"]) })
+    (!value.is_null()).then(|| Step {
+        num_hashes: number(&value["num_hashes"]),
+        hash: hash(&value["hash"]),
+    })
 }
 
 fn transactions(value: &Value) -> Vec<VersionedTransaction> {
-    list(value).iter().map(|t| decode_whole_transaction(&bytes(t)).expect("a transaction").transaction).collect()
+    list(value)
+        .iter()
+        .map(|t| decode_whole_transaction(&bytes(t)).expect("a transaction").transaction)
+        .collect()
 }
 
 #[test]
@@ -77,7 +83,11 @@ fn signatures_are_mixed_in_as_in_the_reference() {
         let transactions = transactions(&case["transactions"]);
         assert_eq!(mixin(&transactions), hash(&case["mixin"]), "{}", case["name"]);
         let num_hashes = number(&case["num_hashes"]);
-        let entry = Entry { num_hashes, transactions, ..Entry::default() };
+        let entry = Entry {
+            num_hashes,
+            transactions,
+            ..Entry::default()
+        };
         let after = next_hash(hash(&case["start"]), &entry);
         assert_eq!(after, hash(&case["entry_hash"]), "{}", case["name"]);
     }
@@ -96,7 +106,12 @@ fn entries_verify_as_in_the_reference() {
             .collect();
         let verdict = verify_entries(hash(&case["start"]), &entries, hash_budget(64, None));
         assert!(!matches!(verdict, Err(EntryFault::TooManyHashes { .. })));
-        assert_eq!(Some(verdict.is_ok()), case["hashes_verify"].as_bool(), "{}", case["name"]);
+        assert_eq!(
+            Some(verdict.is_ok()),
+            case["hashes_verify"].as_bool(),
+            "{}",
+            case["name"]
+        );
         let ticks = entries.iter().filter(|entry| entry.is_tick()).count();
         assert_eq!(ticks as u64, number(&case["tick_count"]));
         for count in list(&case["tick_hash_count"]) {

@@ -31,20 +31,28 @@ fn replay(run: &Run) -> Result<u64, String> {
         let epochs = bank.epoch_schedule();
         let (epoch, index) = epochs.get_epoch_and_slot_index(block.slot);
         let schedule = schedules.entry(epoch).or_insert_with(|| {
-            let stakes = bank.epoch_stakes(Epoch::new(epoch)).expect("they are fixed an epoch ahead");
+            let stakes = bank
+                .epoch_stakes(Epoch::new(epoch))
+                .expect("they are fixed an epoch ahead");
             LeaderSchedule::new(Epoch::new(epoch), epochs.get_slots_in_epoch(epoch), &stakes)
         });
         let leader = schedule.get(index).expect("the epoch has this slot");
         let mut child = Bank::child(&bank, Slot::new(block.slot), leader);
         let mark = |child: &mut Bank, place: usize| {
-            let marked = block.markers.get(place).map(|marker| child.replay_marker(marker, Scheme::Bls));
+            let marked = block
+                .markers
+                .get(place)
+                .map(|marker| child.replay_marker(marker, Scheme::Bls));
             marked.transpose().map_err(|why| format!("slot {}: {why}", block.slot))
         };
         mark(&mut child, 0)?;
         for transaction in &block.transactions {
             let executed = child.execute(std::slice::from_ref(transaction));
             if let Some((_, error)) = executed.first_rejected() {
-                return Err(format!("slot {}: {} is refused: {error}", block.slot, transaction.signatures[0]));
+                return Err(format!(
+                    "slot {}: {} is refused: {error}",
+                    block.slot, transaction.signatures[0]
+                ));
             }
             child.commit(executed);
         }
@@ -54,7 +62,12 @@ fn replay(run: &Run) -> Result<u64, String> {
         }
         child.freeze();
         if child.hash() != block.bank_hash {
-            return Err(format!("slot {}: {} instead of {}", block.slot, child.hash(), block.bank_hash));
+            return Err(format!(
+                "slot {}: {} instead of {}",
+                block.slot,
+                child.hash(),
+                block.bank_hash
+            ));
         }
         // A root now and then frees memory, as in a node.
         if block.slot % 64 == 0 {
@@ -70,22 +83,38 @@ fn every_block_of_a_recorded_run_has_agaves_bank_hash() {
     for file in runs() {
         let run = Run::decode(&fs::read(&file).expect("read")).expect("a run");
         let epochs = replay(&run).unwrap_or_else(|why| panic!("{}, {}: {why}", file.display(), run.reference));
-        assert!(epochs >= 3 && run.blocks.len() > 250, "{} is too short to show much", file.display());
+        assert!(
+            epochs >= 3 && run.blocks.len() > 250,
+            "{} is too short to show much",
+            file.display()
+        );
     }
 }
 
 #[test]
 fn the_run_under_the_4_4_rules_has_version_1_transactions() {
     let run = Run::decode(
-        &fs::read(concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/vectors/runs/agave-4.4.0.zst")).expect("read"),
+        &fs::read(concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/fixtures/vectors/runs/agave-4.4.0.zst"
+        ))
+        .expect("read"),
     )
     .expect("a run");
     let transactions = run.blocks.iter().flat_map(|block| &block.transactions);
-    assert!(transactions.filter(|each| matches!(each.message, solana_message::VersionedMessage::V1(_))).count() > 100);
+    assert!(
+        transactions
+            .filter(|each| matches!(each.message, solana_message::VersionedMessage::V1(_)))
+            .count()
+            > 100
+    );
 }
 
 fn alpenglow_run() -> Run {
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/vectors/runs/agave-4.4.0-alpenglow.zst");
+    let file = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/fixtures/vectors/runs/agave-4.4.0-alpenglow.zst"
+    );
     Run::decode(&fs::read(file).expect("read")).expect("a run")
 }
 
@@ -100,10 +129,18 @@ fn footer(bytes: &[u8]) -> Box<Footer> {
 fn the_alpenglow_run_has_footers_of_both_clients_that_encode_to_the_same_bytes() {
     let run = alpenglow_run();
     let footers: Vec<_> = run.blocks.iter().map(|block| footer(&block.markers[1])).collect();
-    let ours = footers.iter().filter(|footer| footer.user_agent.starts_with(b"sundog")).count();
+    let ours = footers
+        .iter()
+        .filter(|footer| footer.user_agent.starts_with(b"sundog"))
+        .count();
     assert!(ours > 300 && footers.len() - ours > 300, "{ours} of {}", footers.len());
     for (block, footer) in run.blocks.iter().zip(&footers) {
-        assert_eq!(Marker::Footer(footer.clone()).encode(), block.markers[1], "slot {}", block.slot);
+        assert_eq!(
+            Marker::Footer(footer.clone()).encode(),
+            block.markers[1],
+            "slot {}",
+            block.slot
+        );
     }
 }
 
@@ -122,7 +159,11 @@ fn a_changed_payment_in_a_run_is_noticed() {
     let file = runs().remove(0);
     let mut run = Run::decode(&fs::read(&file).expect("read")).expect("a run");
     run.blocks.truncate(100);
-    let place = run.blocks.iter().position(|block| block.transactions.len() > 1).expect("somebody pays or votes");
+    let place = run
+        .blocks
+        .iter()
+        .position(|block| block.transactions.len() > 1)
+        .expect("somebody pays or votes");
     run.blocks[place].transactions.pop();
     let slot = run.blocks[place].slot;
     assert!(replay(&run).is_err_and(|why| why.starts_with(&format!("slot {slot}:"))));

@@ -27,7 +27,9 @@ fn unpack(archive: &Path, into: &mut Import) -> Result<(), SnapshotError> {
 fn import(archives: &[&str]) -> Result<Arc<Bank>, SnapshotError> {
     let mut import = Import::new(Arc::new(MemoryStore::new()), GENESIS.parse().expect("a hash"));
     let folder = sundog_tests::vectors("snapshots");
-    archives.iter().try_for_each(|name| unpack(&folder.join(name), &mut import))?;
+    archives
+        .iter()
+        .try_for_each(|name| unpack(&folder.join(name), &mut import))?;
     Ok(import.finish()?.bank)
 }
 
@@ -36,7 +38,10 @@ fn import(archives: &[&str]) -> Result<Arc<Bank>, SnapshotError> {
 #[track_caller]
 fn check(archives: &[&str], slot: u64, bank_hash: &str) {
     let bank = import(archives).unwrap_or_else(|why| panic!("{archives:?}: {why}"));
-    assert_eq!((bank.slot().get(), bank.hash()), (slot, bank_hash.parse::<Hash>().expect("a hash")));
+    assert_eq!(
+        (bank.slot().get(), bank.hash()),
+        (slot, bank_hash.parse::<Hash>().expect("a hash"))
+    );
     let accounts = snapshot::write_parts(&bank, snapshot::PART_BYTES, &mut |_, _| Ok(())).expect("it goes nowhere");
     let named = format!("-{}.tar.zst", snapshot::parts(&bank, &accounts).hash);
     assert!(archives.last().is_some_and(|name| name.ends_with(&named)), "{named}");
@@ -45,7 +50,11 @@ fn check(archives: &[&str], slot: u64, bank_hash: &str) {
 #[test]
 fn agaves_full_and_incremental_snapshots_load_with_its_bank_hashes() {
     check(&[FULL], 300, "GqyxS1Y71EiuyfmRUmCbJGdHXLjVq5TxxfLLHErK8Ne1");
-    check(&[FULL, INCREMENTAL], 350, "HRQhEt4f3PDRBm6hKExYHfLyP9r9ty4RXHhsaPAXm8b5");
+    check(
+        &[FULL, INCREMENTAL],
+        350,
+        "HRQhEt4f3PDRBm6hKExYHfLyP9r9ty4RXHhsaPAXm8b5",
+    );
 }
 
 #[test]

@@ -100,7 +100,11 @@ fn compressed_slot_lists_decode_within_bounds() {
                 _ => 0,
             };
             let allocated = MEMORY.total_allocated() - before;
-            assert!(allocated <= FREE + bound, "case {case}: {allocated} bytes for {}", hex(&wire));
+            assert!(
+                allocated <= FREE + bound,
+                "case {case}: {allocated} bytes for {}",
+                hex(&wire)
+            );
         }
     }
 }
@@ -134,16 +138,34 @@ fn signer(node: usize) -> Identity {
 
 impl Trial {
     fn new(seed: u64) -> Self {
-        let now = Now { mono_us: 5_000_000, unix_ms: 1_760_000_000_000 };
-        let addresses = Addresses { gossip: Some(address(99)), ..Addresses::default() };
-        let contact = Contact { addresses, outset_us: 1_760_000_000_000_000, ..Contact::default() };
+        let now = Now {
+            mono_us: 5_000_000,
+            unix_ms: 1_760_000_000_000,
+        };
+        let addresses = Addresses {
+            gossip: Some(address(99)),
+            ..Addresses::default()
+        };
+        let contact = Contact {
+            addresses,
+            outset_us: 1_760_000_000_000_000,
+            ..Contact::default()
+        };
         let mut config = GossipConfig::new(4_711, contact);
         config.allow_private = true;
         config.entrypoints = vec![address(0)];
         let gossip = Gossip::new(config, Arc::new(signer(99)), [7; 32], now).expect("good settings");
         let signers = (0..NODES).map(signer).collect();
         let own = signer(99).identity();
-        Self { gossip, own, rng: ChaCha8Rng::seed_from_u64(seed), now, signers, answers: Vec::new(), sent: 0 }
+        Self {
+            gossip,
+            own,
+            rng: ChaCha8Rng::seed_from_u64(seed),
+            now,
+            signers,
+            answers: Vec::new(),
+            sent: 0,
+        }
     }
 
     /// Lets time pass, mostly a little and sometimes a lot, and sometimes changes the wall clock.
@@ -180,7 +202,10 @@ impl Trial {
             assert!(bytes.len() <= 1_232, "a datagram of {} bytes", bytes.len());
             self.sent += 1;
             if self.sent.is_multiple_of(16) {
-                assert!(check(&bytes, &Verifier::without_memory()).is_ok(), "it sends what it would refuse");
+                assert!(
+                    check(&bytes, &Verifier::without_memory()).is_ok(),
+                    "it sends what it would refuse"
+                );
             }
             let node = usize::from(to.port().saturating_sub(9_000));
             if let (Ok(Protocol::PingMessage(ping)), true) = (Protocol::decode(&bytes), node < NODES) {
@@ -202,7 +227,10 @@ impl Trial {
     fn introduce(&mut self) {
         for node in 0..NODES {
             let signer = &self.signers[node];
-            let addresses = Addresses { gossip: Some(address(node)), ..Addresses::default() };
+            let addresses = Addresses {
+                gossip: Some(address(node)),
+                ..Addresses::default()
+            };
             let mut info = ContactInfo::new(signer.identity(), node as u64, 4_711, &addresses, None);
             info.wallclock = self.now.unix_ms;
             let value = CrdsValue::sign(CrdsData::ContactInfo(Box::new(info)), signer);
@@ -234,7 +262,13 @@ impl Trial {
             Protocol::PruneMessage(_, prune) => {
                 let (pubkey, destination) = (signer.identity(), self.own);
                 let signature = Signature::default();
-                let mut prune = Prune { pubkey, destination, signature, wallclock: near, ..prune };
+                let mut prune = Prune {
+                    pubkey,
+                    destination,
+                    signature,
+                    wallclock: near,
+                    ..prune
+                };
                 prune.signature = signer.sign(SignRole::Gossip, &prune.signed_bytes(false));
                 Protocol::PruneMessage(pubkey, prune)
             }
@@ -249,7 +283,10 @@ impl Trial {
         let input = match self.rng.gen_range(0..5) {
             0 => Input::Completed((slot..slot + self.rng.gen_range(1..50)).map(Slot::new).collect()),
             1 => Input::Lowest(Slot::new(slot)),
-            2 => Input::Root { slot: Slot::new(slot), window: self.rng.gen_range(0..1 << 20) },
+            2 => Input::Root {
+                slot: Slot::new(slot),
+                window: self.rng.gen_range(0..1 << 20),
+            },
             3 => {
                 let staked = (0..NODES).filter(|_| self.rng.r#gen()).collect::<Vec<_>>();
                 let stakes: BTreeMap<Pubkey, u64> = staked
@@ -259,8 +296,14 @@ impl Trial {
                 Input::Stakes(Arc::new(stakes))
             }
             _ => {
-                let proof = DuplicateProof { first: vec![1; 1_203], second: vec![2; 1_228] };
-                Input::PublishDuplicate { slot: Slot::new(slot), proof: Box::new(proof) }
+                let proof = DuplicateProof {
+                    first: vec![1; 1_203],
+                    second: vec![2; 1_228],
+                };
+                Input::PublishDuplicate {
+                    slot: Slot::new(slot),
+                    proof: Box::new(proof),
+                }
             }
         };
         self.give(input);
@@ -300,7 +343,11 @@ fn a_gossip_machine_survives_any_accepted_packet_at_any_time() {
         }
     }
     assert!(accepted >= cases / 5, "only {accepted} of {cases} were accepted");
-    assert!(trial.gossip.table().len() > NODES * 3, "{} values", trial.gossip.table().len());
+    assert!(
+        trial.gossip.table().len() > NODES * 3,
+        "{} values",
+        trial.gossip.table().len()
+    );
 }
 
 #[test]
@@ -309,7 +356,13 @@ fn huge_counts_allocate_nothing() {
     // A pull request starts with a list. Pull responses and pushes have theirs after the sender's key.
     for (tag, offset) in [(0_u32, 0), (1, 32), (2, 32)] {
         for count in [1 << 16, 1 << 24, u64::MAX] {
-            let wire = [&tag.to_le_bytes()[..], &vec![0; offset], &count.to_le_bytes(), &[0; 900]].concat();
+            let wire = [
+                &tag.to_le_bytes()[..],
+                &vec![0; offset],
+                &count.to_le_bytes(),
+                &[0; 900],
+            ]
+            .concat();
             let allocated = || {
                 let before = MEMORY.total_allocated();
                 assert!(Protocol::decode(&wire).is_err(), "tag {tag}, count {count}");

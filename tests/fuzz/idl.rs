@@ -17,8 +17,19 @@ fn data() -> Vec<Vec<u8>> {
     let label = [2, 0, 0, 0, b'h', b'i'];
     let locks = [3, 0, 0, 0, 0, 1, 4, 5, 2, 6];
     let fixed = [1; 32 + 8 + 16 + 2 + 4 + 1];
-    let account = [&[211, 8, 232, 43, 2, 152, 117, 119], &fixed[..], &label, &label, &[1, 2, 1, 3], &locks, &[9, 0]];
-    vec![account.concat(), [&[228, 220, 155, 71, 199, 189, 60, 45], &label[..], &locks].concat()]
+    let account = [
+        &[211, 8, 232, 43, 2, 152, 117, 119],
+        &fixed[..],
+        &label,
+        &label,
+        &[1, 2, 1, 3],
+        &locks,
+        &[9, 0],
+    ];
+    vec![
+        account.concat(),
+        [&[228, 220, 155, 71, 199, 189, 60, 45], &label[..], &locks].concat(),
+    ]
 }
 
 fn decodes(idl: &Idl, data: &[u8]) -> bool {
@@ -37,11 +48,14 @@ fn pointers(value: &Value, path: &str, found: &mut Vec<String>) {
     found.push(path.to_owned());
     match value {
         Value::Array(items) => {
-            items.iter().enumerate().for_each(|(index, item)| pointers(item, &format!("{path}/{index}"), found));
+            items
+                .iter()
+                .enumerate()
+                .for_each(|(index, item)| pointers(item, &format!("{path}/{index}"), found));
         }
-        Value::Object(fields) => {
-            fields.iter().for_each(|(key, field)| pointers(field, &format!("{path}/{key}"), found))
-        }
+        Value::Object(fields) => fields
+            .iter()
+            .for_each(|(key, field)| pointers(field, &format!("{path}/{key}"), found)),
         _ => {}
     }
 }
@@ -69,7 +83,13 @@ fn idls_with_any_part_replaced_are_survived() {
         let mut paths = Vec::new();
         pointers(&sample, "", &mut paths);
         let mut parts = vec![Value::Null, json!(u64::MAX), json!(-1), json!(""), json!([]), json!({})];
-        parts.extend(paths.iter().filter_map(|path| sample.pointer(path)).filter(|part| !part.is_number()).cloned());
+        parts.extend(
+            paths
+                .iter()
+                .filter_map(|path| sample.pointer(path))
+                .filter(|part| !part.is_number())
+                .cloned(),
+        );
         let mut accepted = 0;
         for (path, part) in paths.iter().flat_map(|path| parts.iter().map(move |part| (path, part))) {
             let mut mutated = sample.clone();
@@ -78,6 +98,9 @@ fn idls_with_any_part_replaced_are_survived() {
             accepted += 1;
             black_box((idl.to_json(), decodes(&idl, &data[0]), decodes(&idl, &data[1])));
         }
-        assert!(accepted >= paths.len() * parts.len() / 100, "only {accepted} IDLs were accepted");
+        assert!(
+            accepted >= paths.len() * parts.len() / 100,
+            "only {accepted} IDLs were accepted"
+        );
     }
 }

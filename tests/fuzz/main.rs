@@ -46,8 +46,9 @@ const FREE: usize = 4_096;
 static TURN: Mutex<()> = Mutex::new(());
 
 fn setting(name: &str, otherwise: u64) -> u64 {
-    std::env::var(name)
-        .map_or(otherwise, |text| text.parse().unwrap_or_else(|_| panic!("{name}: a number, not {text}")))
+    std::env::var(name).map_or(otherwise, |text| {
+        text.parse().unwrap_or_else(|_| panic!("{name}: a number, not {text}"))
+    })
 }
 
 /// The most bytes that a decoder may allocate in total, freed or not, for each byte of its input. This also bounds what
@@ -78,9 +79,16 @@ fn survives(samples: fn() -> Vec<Vec<u8>>, PerByte(factor): PerByte, decode: imp
                 break;
             }
         }
-        assert!(allocated <= bound, "seed {seed}, case {case}: {allocated} bytes allocated for {}", hex(&input));
+        assert!(
+            allocated <= bound,
+            "seed {seed}, case {case}: {allocated} bytes allocated for {}",
+            hex(&input)
+        );
     }
-    assert!(accepted >= cases / 100, "only {accepted} of {cases} inputs were accepted");
+    assert!(
+        accepted >= cases / 100,
+        "only {accepted} of {cases} inputs were accepted"
+    );
 }
 
 fn hex(bytes: &[u8]) -> String {
@@ -102,9 +110,24 @@ fn read_shred(bytes: &Bytes) -> bool {
     let Ok(shred) = Shred::raw(bytes.clone()).parse() else {
         return false;
     };
-    black_box((shred.parent(), shred.data().len(), shred.data_bytes().len(), shred.erasure_shard().len()));
-    black_box((shred.num_data(), shred.num_code(), shred.position(), shred.leaf_index(), shred.proof().len()));
-    black_box((shred.chained_merkle_root(), shred.retransmitter_signature(), shred.merkle_root().is_ok()));
+    black_box((
+        shred.parent(),
+        shred.data().len(),
+        shred.data_bytes().len(),
+        shred.erasure_shard().len(),
+    ));
+    black_box((
+        shred.num_data(),
+        shred.num_code(),
+        shred.position(),
+        shred.leaf_index(),
+        shred.proof().len(),
+    ));
+    black_box((
+        shred.chained_merkle_root(),
+        shred.retransmitter_signature(),
+        shred.merkle_root().is_ok(),
+    ));
     true
 }
 
@@ -124,7 +147,11 @@ fn mutated_repair_requests_are_survived() {
 #[test]
 fn mutated_repair_responses_are_survived() {
     let slot = Slot::new(5_000);
-    let asks = [Ask::Window { slot, index: 5 }, Ask::Highest { slot, index: 0 }, Ask::Orphan { slot }];
+    let asks = [
+        Ask::Window { slot, index: 5 },
+        Ask::Highest { slot, index: 0 },
+        Ask::Orphan { slot },
+    ];
     survives(samples::repair_responses, PerByte(2), |bytes| {
         let ping = decode_ping(bytes).is_some();
         let ancestors = AncestorHashes::decode(bytes).is_some();
@@ -156,8 +183,13 @@ fn mutated_transactions_of_every_version_are_survived() {
     // An instruction takes at least 3 bytes on the wire, and 56 in a vector that grows by doubling.
     survives(samples::transactions, PerByte(96), |bytes| {
         black_box((transaction::first_signature(bytes), transaction::size_limit(bytes)));
-        let Ok(decoded) = transaction::decode_transaction(bytes) else { return false };
-        assert_eq!(transaction::encode_transaction(&decoded.transaction), bytes[..decoded.length]);
+        let Ok(decoded) = transaction::decode_transaction(bytes) else {
+            return false;
+        };
+        assert_eq!(
+            transaction::encode_transaction(&decoded.transaction),
+            bytes[..decoded.length]
+        );
         black_box(sundog_gulfstream::price(&decoded.transaction));
         true
     });
@@ -166,7 +198,9 @@ fn mutated_transactions_of_every_version_are_survived() {
 #[test]
 fn mutated_bundles_are_survived() {
     survives(samples::bundles, PerByte(8), |bytes| {
-        let Ok(message) = sundog_gulfstream::bundles::Message::decode(bytes) else { return false };
+        let Ok(message) = sundog_gulfstream::bundles::Message::decode(bytes) else {
+            return false;
+        };
         assert_eq!(message.encode(), bytes);
         true
     });
@@ -181,7 +215,9 @@ fn mutated_timelines_are_survived() {
 #[test]
 fn mutated_sync_messages_are_survived() {
     // A block without shreds takes 16 bytes on the wire, and 32 in memory.
-    survives(samples::sync_messages, PerByte(16), |bytes| Message::decode(bytes).is_ok());
+    survives(samples::sync_messages, PerByte(16), |bytes| {
+        Message::decode(bytes).is_ok()
+    });
 }
 
 #[test]
@@ -190,8 +226,17 @@ fn the_fuzzer_detects_a_decoder_that_allocates_for_a_claimed_length() {
         let claimed = u16::from_le_bytes([bytes[0], bytes[1]]);
         Vec::<u8>::with_capacity(claimed.into()).capacity() > 0
     };
-    let outcome =
-        catch_unwind(|| survives(|| vec![vec![1, 0]], PerByte(1), |bytes| bytes.len() >= 2 && believes(bytes)));
+    let outcome = catch_unwind(|| {
+        survives(
+            || vec![vec![1, 0]],
+            PerByte(1),
+            |bytes| bytes.len() >= 2 && believes(bytes),
+        )
+    });
     let message = outcome.expect_err("it allocates up to 65,535 bytes for 2");
-    assert!(message.downcast_ref::<String>().is_some_and(|text| text.contains("bytes allocated for")));
+    assert!(
+        message
+            .downcast_ref::<String>()
+            .is_some_and(|text| text.contains("bytes allocated for"))
+    );
 }

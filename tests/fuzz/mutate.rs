@@ -38,7 +38,10 @@ impl<'a> Mutator<'a> {
     /// If there are no samples.
     pub(crate) fn new(seed: u64, samples: &'a [Vec<u8>]) -> Self {
         assert!(!samples.is_empty(), "there is nothing to mutate");
-        Self { samples, rng: ChaCha8Rng::seed_from_u64(seed) }
+        Self {
+            samples,
+            rng: ChaCha8Rng::seed_from_u64(seed),
+        }
     }
 
     fn sample(&mut self) -> &'a [u8] {
@@ -74,7 +77,11 @@ impl<'a> Mutator<'a> {
 
     /// A random position in the input, half of the time near its start, where most fields are.
     fn place(&mut self, bytes: &[u8]) -> usize {
-        let end = if self.rng.r#gen() { bytes.len() } else { bytes.len().min(128) };
+        let end = if self.rng.r#gen() {
+            bytes.len()
+        } else {
+            bytes.len().min(128)
+        };
         self.rng.gen_range(0..=end)
     }
 
@@ -87,8 +94,14 @@ impl<'a> Mutator<'a> {
 
     /// Sets a length, count or number of 1 to 8 bytes to a limit, or to something near the input's own length.
     fn claim(&mut self, bytes: &mut [u8]) {
-        let near = (bytes.len() as u64).wrapping_add(self.rng.gen_range(0..9)).wrapping_sub(4);
-        let claim = if self.rng.gen_ratio(1, 4) { near } else { CLAIMS[self.rng.gen_range(0..CLAIMS.len())] };
+        let near = (bytes.len() as u64)
+            .wrapping_add(self.rng.gen_range(0..9))
+            .wrapping_sub(4);
+        let claim = if self.rng.gen_ratio(1, 4) {
+            near
+        } else {
+            CLAIMS[self.rng.gen_range(0..CLAIMS.len())]
+        };
         let width = [1, 2, 4, 8][self.rng.gen_range(0..4)];
         let place = self.place(bytes);
         if let Some(field) = bytes.get_mut(place..place + width) {

@@ -68,7 +68,11 @@ pub(crate) fn shreds() -> Vec<Vec<u8>> {
         let bytes = std::fs::read(folder().join("shreds").join(name).with_extension("bin")).expect("a vector");
         let mut rest = &bytes[..];
         while let Some(variant) = rest.get(64) {
-            let size = if variant & 0x80 == 0 { CODE_SHRED_SIZE } else { DATA_SHRED_SIZE };
+            let size = if variant & 0x80 == 0 {
+                CODE_SHRED_SIZE
+            } else {
+                DATA_SHRED_SIZE
+            };
             let (shred, after) = rest.split_at(size);
             shreds.push(shred.to_vec());
             rest = after;
@@ -125,9 +129,20 @@ pub(crate) fn gossip() -> Vec<Vec<u8>> {
         let last_voted_hash = Hash::new_from_array([3; 32]);
         let shred_version = 4_711;
         let last_voted_slot = 1 << 40;
-        RestartLastVotedForkSlots { from, wallclock, offsets, last_voted_slot, last_voted_hash, shred_version }
+        RestartLastVotedForkSlots {
+            from,
+            wallclock,
+            offsets,
+            last_voted_slot,
+            last_voted_hash,
+            shred_version,
+        }
     };
-    let part = |bitmap| CompressedSlots { first_slot: 1 << 33, count: 16_383, bitmap };
+    let part = |bitmap| CompressedSlots {
+        first_slot: 1 << 33,
+        count: 16_383,
+        bitmap,
+    };
     // Two kilobytes of ones, compressed to a few bytes.
     let ones = CompressedSlots::pack(&(0..16_383).collect::<Vec<u64>>()).expect("they fit");
     let full = Bitmap::Plain(BitVec::from_blocks(vec![0xff; 900]));
@@ -155,7 +170,11 @@ pub(crate) fn gossip() -> Vec<Vec<u8>> {
         CrdsData::LowestSlot(0, LowestSlot::new(from, 77, wallclock)),
     ];
     let values: Vec<CrdsValue> = said.into_iter().map(|data| CrdsValue::sign(data, &signer)).collect();
-    found.extend(values.iter().map(|value| Protocol::PushMessage(from, vec![value.clone()]).encode()));
+    found.extend(
+        values
+            .iter()
+            .map(|value| Protocol::PushMessage(from, vec![value.clone()]).encode()),
+    );
     found.push(Protocol::PullResponse(from, vec![values[8].clone(); 7]).encode());
     found
 }
@@ -177,9 +196,18 @@ pub(crate) fn timelines() -> Vec<Vec<u8>> {
     let addresses = ["10.0.0.1:80", "[2001:db8::1]:9000"].map(|text| text.parse::<SocketAddr>().expect("an address"));
     let ways = [
         ArrivalPath::Own,
-        ArrivalPath::Turbine { layer: 2, from: Sender::Peer(from) },
-        ArrivalPath::Turbine { layer: 0, from: Sender::Address(addresses[0]) },
-        ArrivalPath::Turbine { layer: 9, from: Sender::Address(addresses[1]) },
+        ArrivalPath::Turbine {
+            layer: 2,
+            from: Sender::Peer(from),
+        },
+        ArrivalPath::Turbine {
+            layer: 0,
+            from: Sender::Address(addresses[0]),
+        },
+        ArrivalPath::Turbine {
+            layer: 9,
+            from: Sender::Address(addresses[1]),
+        },
         ArrivalPath::Repair { from },
         ArrivalPath::Recovered,
         ArrivalPath::Stored,
@@ -187,7 +215,11 @@ pub(crate) fn timelines() -> Vec<Vec<u8>> {
     ];
     let arrival = |number: u32| Arrival {
         at_ms: number * 37,
-        kind: if number.is_multiple_of(3) { Kind::Code } else { Kind::Data },
+        kind: if number.is_multiple_of(3) {
+            Kind::Code
+        } else {
+            Kind::Data
+        },
         index: number * 11,
         how: ways[number as usize % ways.len()],
     };
@@ -205,7 +237,11 @@ pub(crate) fn timelines() -> Vec<Vec<u8>> {
 
 /// Every message of bulk sync.
 pub(crate) fn sync_messages() -> Vec<Vec<u8>> {
-    let held = Held { root: Slot::new(900), highest: Slot::new(950), lowest: Slot::new(1) };
+    let held = Held {
+        root: Slot::new(900),
+        highest: Slot::new(950),
+        lowest: Slot::new(1),
+    };
     let hash = Hash::new_from_array([4; 32]);
     let hello = Hello {
         protocol: PROTOCOL,
@@ -227,18 +263,49 @@ pub(crate) fn sync_messages() -> Vec<Vec<u8>> {
     let (id, slot) = (77, Slot::new(800));
     let messages = [
         Message::Hello(hello),
-        Message::Hello(Hello { role: Role::Following, ..hello }),
-        Message::Refuse { why: Refusal::OtherGenesis, detail: "another genesis, ünlike ours".into() },
+        Message::Hello(Hello {
+            role: Role::Following,
+            ..hello
+        }),
+        Message::Refuse {
+            why: Refusal::OtherGenesis,
+            detail: "another genesis, ünlike ours".into(),
+        },
         Message::Ping(held),
         Message::Pong(held),
         Message::GetPeers,
-        Message::Peers(vec![peer("10.0.0.1:8003"), peer("[2001:db8::1]:8003"), peer("10.0.0.2:8003")]),
-        Message::GetBlocks { id, from: slot, count: 100 },
-        Message::Blocks { id, blocks: vec![block(800, 2), block(801, 0), block(803, 1)], next: slot, more: true },
-        Message::Blocks { id, blocks: (0..60).map(|slot| block(slot, 0)).collect(), next: slot, more: false },
-        Message::Announce { slot, block_id: Some(hash) },
+        Message::Peers(vec![
+            peer("10.0.0.1:8003"),
+            peer("[2001:db8::1]:8003"),
+            peer("10.0.0.2:8003"),
+        ]),
+        Message::GetBlocks {
+            id,
+            from: slot,
+            count: 100,
+        },
+        Message::Blocks {
+            id,
+            blocks: vec![block(800, 2), block(801, 0), block(803, 1)],
+            next: slot,
+            more: true,
+        },
+        Message::Blocks {
+            id,
+            blocks: (0..60).map(|slot| block(slot, 0)).collect(),
+            next: slot,
+            more: false,
+        },
+        Message::Announce {
+            slot,
+            block_id: Some(hash),
+        },
         Message::Announce { slot, block_id: None },
-        Message::GetBlock { id, slot, block_id: hash },
+        Message::GetBlock {
+            id,
+            slot,
+            block_id: hash,
+        },
         Message::NotHeld { id, lowest: slot },
     ];
     messages.iter().map(|message| message.encode().to_vec()).collect()
@@ -250,7 +317,11 @@ pub(crate) fn bundles() -> Vec<Vec<u8>> {
     let mut samples = Vec::new();
     for count in 1..=5 {
         let bundle = packets.iter().cycle().skip(count).take(count).cloned().collect();
-        samples.push(sundog_gulfstream::bundles::Message::submission(7, 1_000, bundle).encode().to_vec());
+        samples.push(
+            sundog_gulfstream::bundles::Message::submission(7, 1_000, bundle)
+                .encode()
+                .to_vec(),
+        );
     }
 
     let header = samples[0][..23].to_vec();

@@ -20,7 +20,9 @@ use std::path::{Path, PathBuf};
 #[must_use]
 pub fn vectors(kind: &str) -> PathBuf {
     let given = std::env::var_os("SUNDOG_VECTORS").map(|folder| Path::new(&folder).join(kind));
-    given
-        .filter(|folder| folder.is_dir())
-        .unwrap_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/vectors").join(kind))
+    given.filter(|folder| folder.is_dir()).unwrap_or_else(|| {
+        Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("fixtures/vectors")
+            .join(kind)
+    })
 }

@@ -35,17 +35,33 @@ pub fn program() -> &'static Path {
 /// Brings the binary up to date. Only Cargo knows its path, which depends on Cargo's version and settings.
 fn build() -> PathBuf {
     let mut cargo = Command::new(env!("CARGO"));
-    cargo.args(["build", "--release", "--bin", "sundog", "--message-format=json-render-diagnostics"]);
+    cargo.args([
+        "build",
+        "--release",
+        "--bin",
+        "sundog",
+        "--message-format=json-render-diagnostics",
+    ]);
     // Cargo sets these variables for the test's own package. Build scripts that depend on them would run again.
     for (name, _) in std::env::vars_os() {
-        if ["CARGO_PKG_", "CARGO_MANIFEST_"].iter().any(|prefix| name.to_string_lossy().starts_with(prefix)) {
+        if ["CARGO_PKG_", "CARGO_MANIFEST_"]
+            .iter()
+            .any(|prefix| name.to_string_lossy().starts_with(prefix))
+        {
             cargo.env_remove(name);
         }
     }
 
     // A relative `CARGO_TARGET_DIR` is relative to the top of the checkout, where the README's commands run.
-    let output = cargo.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).output().expect("cargo runs");
-    assert!(output.status.success(), "`cargo build --release` failed:\n{}", String::from_utf8_lossy(&output.stderr));
+    let output = cargo
+        .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/.."))
+        .output()
+        .expect("cargo runs");
+    assert!(
+        output.status.success(),
+        "`cargo build --release` failed:\n{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
 
     for line in String::from_utf8_lossy(&output.stdout).lines() {
         let message: Value = serde_json::from_str(line).unwrap_or_default();
@@ -68,8 +84,13 @@ pub fn until(what: &str, mut holds: impl FnMut() -> bool) {
 /// Flags that let the system choose all ports of a validator.
 pub fn any_ports() -> Vec<String> {
     let defaults = sundog_config::documented_defaults();
-    let keys = defaults.lines().filter_map(|line| line.split_once(" = ")).map(|(key, _)| key.trim_start_matches("# "));
-    keys.filter(|key| key.ends_with("-port")).flat_map(|key| [format!("--{key}"), "0".to_owned()]).collect()
+    let keys = defaults
+        .lines()
+        .filter_map(|line| line.split_once(" = "))
+        .map(|(key, _)| key.trim_start_matches("# "));
+    keys.filter(|key| key.ends_with("-port"))
+        .flat_map(|key| [format!("--{key}"), "0".to_owned()])
+        .collect()
 }
 
 /// The result of a command.
@@ -81,15 +102,25 @@ pub struct Ended {
 
 /// Runs the program to its end.
 pub fn run(arguments: &[String]) -> Ended {
-    let output = Command::new(program()).args(arguments).stdin(Stdio::null()).output().expect("the program starts");
+    let output = Command::new(program())
+        .args(arguments)
+        .stdin(Stdio::null())
+        .output()
+        .expect("the program starts");
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("the program prints UTF-8");
-    Ended { status: output.status, stdout: text(output.stdout), stderr: text(output.stderr) }
+    Ended {
+        status: output.status,
+        stdout: text(output.stdout),
+        stderr: text(output.stderr),
+    }
 }
 
 /// A number that must be there. Comparing options would pass without it, because `None` is less than any number.
 #[track_caller]
 pub fn integer(value: &Value) -> u64 {
-    let Some(number) = value.as_u64() else { panic!("expected a whole number, but found {value}") };
+    let Some(number) = value.as_u64() else {
+        panic!("expected a whole number, but found {value}")
+    };
     number
 }
 
@@ -104,7 +135,9 @@ pub fn metric_page(url: &str) -> String {
 /// The value of a metric that a node must report, named with its labels.
 #[track_caller]
 pub fn metric(url: &str, name: &str) -> u64 {
-    let Some(value) = metric_in(&metric_page(url), name) else { panic!("{url} has no metric {name}") };
+    let Some(value) = metric_in(&metric_page(url), name) else {
+        panic!("{url} has no metric {name}")
+    };
     value
 }
 
@@ -114,7 +147,10 @@ pub fn try_metric(url: &str, name: &str) -> Option<u64> {
 }
 
 fn metric_in(page: &str, name: &str) -> Option<u64> {
-    page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?.parse().ok()
+    page.lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?
+        .parse()
+        .ok()
 }
 
 /// A separate validator that follows a localnet, with default settings unless the test changes them.
@@ -130,7 +166,9 @@ impl Validator {
         std::fs::create_dir_all(directory).expect("a directory");
         write_keypair(&directory.join("identity.json"), &Keypair::new(), false).expect("a file");
         let mut command = Command::new(program());
-        command.args(["validator", "--stop-with-stdin", "--identity"]).arg(directory.join("identity.json"));
+        command
+            .args(["validator", "--stop-with-stdin", "--identity"])
+            .arg(directory.join("identity.json"));
         command.arg("--ledger").arg(directory.join("ledger"));
         command.arg("--genesis").arg(localnet.directory.join("genesis.bin"));
         command.arg("--entrypoint").arg(localnet.bound(0).gossip.to_string());
@@ -141,7 +179,10 @@ impl Validator {
     /// Starts a validator with these flags, on ports that the system chooses.
     pub fn new(directory: &Path, flags: Vec<String>) -> Self {
         let mut command = Command::new(program());
-        command.args(["validator", "--stop-with-stdin"]).args(flags).args(any_ports());
+        command
+            .args(["validator", "--stop-with-stdin"])
+            .args(flags)
+            .args(any_ports());
         Self::start(command, directory)
     }
 
@@ -150,7 +191,9 @@ impl Validator {
         let directory = localnet.directory.join(format!("node-{node}"));
         let _ = std::fs::remove_file(directory.join("addresses.json"));
         let mut command = Command::new(program());
-        command.args(Self::arguments(localnet, (node, flags))).arg("--stop-with-stdin");
+        command
+            .args(Self::arguments(localnet, (node, flags)))
+            .arg("--stop-with-stdin");
         Self::start(command, &directory)
     }
 
@@ -158,14 +201,27 @@ impl Validator {
     pub fn arguments(localnet: &Localnet, (node, flags): (usize, &[&str])) -> Vec<String> {
         let directory = localnet.directory.join(format!("node-{node}"));
         let file = |name: &str| directory.join(name).to_str().expect("UTF-8").to_owned();
-        let genesis = localnet.directory.join("genesis.bin").to_str().expect("UTF-8").to_owned();
+        let genesis = localnet
+            .directory
+            .join("genesis.bin")
+            .to_str()
+            .expect("UTF-8")
+            .to_owned();
         let entrypoint = localnet.bound(0).gossip.to_string();
         let own = ["identity.json", "vote-account.json", "ledger"].map(file);
         let named = ["--identity", "--vote-account", "--ledger", "--genesis", "--entrypoint"];
-        let named = named.map(str::to_owned).into_iter().zip(own.into_iter().chain([genesis, entrypoint]));
+        let named = named
+            .map(str::to_owned)
+            .into_iter()
+            .zip(own.into_iter().chain([genesis, entrypoint]));
         let named = named.flat_map(|(flag, value)| [flag, value]);
         let flags = flags.iter().map(|flag| (*flag).to_owned());
-        ["validator".to_owned()].into_iter().chain(named).chain(any_ports()).chain(flags).collect()
+        ["validator".to_owned()]
+            .into_iter()
+            .chain(named)
+            .chain(any_ports())
+            .chain(flags)
+            .collect()
     }
 
     /// Starts it, with its log beside its ledger, and waits until it listens.
@@ -181,7 +237,11 @@ impl Validator {
             let exit = process.try_wait().expect("it is ours");
             if let Ok(addresses) = std::fs::read(directory.join("addresses.json")) {
                 let bound = serde_json::from_slice(&addresses).expect("it is whole when it appears");
-                return Self { process, bound, log: path };
+                return Self {
+                    process,
+                    bound,
+                    log: path,
+                };
             }
             match exit {
                 Some(status) => break format!("ended ({status}) before it bound its ports"),
@@ -192,12 +252,19 @@ impl Validator {
 
         let _ = process.kill();
         let _ = process.wait();
-        panic!("the validator {failure}:\n{}", std::fs::read_to_string(&path).expect("it has a log"));
+        panic!(
+            "the validator {failure}:\n{}",
+            std::fs::read_to_string(&path).expect("it has a log")
+        );
     }
 
     /// The lines of its log.
     pub fn log(&self) -> Vec<String> {
-        std::fs::read_to_string(&self.log).expect("it has a log").lines().map(str::to_owned).collect()
+        std::fs::read_to_string(&self.log)
+            .expect("it has a log")
+            .lines()
+            .map(str::to_owned)
+            .collect()
     }
 
     /// The addresses where it listens.
@@ -236,12 +303,24 @@ impl Localnet {
     pub fn start_with(directory: &Path, arguments: &[&str], environment: &[(&str, &Path)]) -> Self {
         let mut command = Command::new(program());
         command.envs(environment.iter().copied());
-        command.args(["localnet", "--rpc-port", "0", "--dir"]).arg(directory).args(arguments);
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command
+            .args(["localnet", "--rpc-port", "0", "--dir"])
+            .arg(directory)
+            .args(arguments);
+        command
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
         let mut process = command.spawn().expect("the program starts");
         let (sender, lines) = sync_channel(LINES_MAX);
-        let stdout = process.stdout.take().map(|out| Box::new(out) as Box<dyn std::io::Read + Send>);
-        let stderr = process.stderr.take().map(|out| Box::new(out) as Box<dyn std::io::Read + Send>);
+        let stdout = process
+            .stdout
+            .take()
+            .map(|out| Box::new(out) as Box<dyn std::io::Read + Send>);
+        let stderr = process
+            .stderr
+            .take()
+            .map(|out| Box::new(out) as Box<dyn std::io::Read + Send>);
         for output in [stdout, stderr].into_iter().flatten() {
             let sender = sender.clone();
             std::thread::spawn(move || {
@@ -250,7 +329,12 @@ impl Localnet {
                 }
             });
         }
-        Self { directory: directory.into(), process, lines, printed: Vec::new() }
+        Self {
+            directory: directory.into(),
+            process,
+            lines,
+            printed: Vec::new(),
+        }
     }
 
     /// Waits until it reports that it is ready.
@@ -278,7 +362,9 @@ impl Localnet {
 
     /// Waits until it exits by itself, and returns its exit status and all that it printed.
     pub fn wait_for_end(&mut self) -> (ExitStatus, String) {
-        until("the localnet ends", || self.process.try_wait().expect("it is ours").is_some());
+        until("the localnet ends", || {
+            self.process.try_wait().expect("it is ours").is_some()
+        });
         self.printed.extend(self.lines.iter());
         (self.process.wait().expect("it has ended"), self.said())
     }
@@ -297,7 +383,9 @@ impl Localnet {
         let log = |node: usize| std::fs::read_to_string(self.directory.join(format!("node-{node}/validator.log")));
         let tail = |text: String| text.lines().rev().take(15).map(str::to_owned).collect::<Vec<_>>();
         let logs = (0..).map_while(|node| log(node).ok()).map(tail);
-        logs.enumerate().map(|(node, lines)| format!("\nnode {node}, newest first:\n{}", lines.join("\n"))).collect()
+        logs.enumerate()
+            .map(|(node, lines)| format!("\nnode {node}, newest first:\n{}", lines.join("\n")))
+            .collect()
     }
 
     /// The lines of a node's log, from all its runs.
@@ -309,7 +397,12 @@ impl Localnet {
     /// The value of a metric that a node must report, named with its labels.
     #[track_caller]
     pub fn metric(&self, node: usize, name: &str) -> u64 {
-        metric(self.cluster()["nodes"][node]["metrics"].as_str().expect("the node serves metrics"), name)
+        metric(
+            self.cluster()["nodes"][node]["metrics"]
+                .as_str()
+                .expect("the node serves metrics"),
+            name,
+        )
     }
 
     /// The directory of a node's ledger.
@@ -326,7 +419,11 @@ impl Localnet {
     /// The arguments of a localnet command for this localnet, or of a second start in its directory.
     pub fn arguments(&self, verb: &[&str]) -> Vec<String> {
         let dir = self.directory.to_str().expect("UTF-8");
-        ["localnet", "--dir", dir].iter().chain(verb).map(|s| (*s).to_owned()).collect()
+        ["localnet", "--dir", dir]
+            .iter()
+            .chain(verb)
+            .map(|s| (*s).to_owned())
+            .collect()
     }
 
     /// The arguments of any other command that reads this localnet's directory.
@@ -357,13 +454,18 @@ impl Localnet {
         let mut arguments = self.shreds_arguments(node, slot);
         arguments.push("--json".into());
         let ended = run(&arguments);
-        ended.status.success().then(|| serde_json::from_str(&ended.stdout).expect("it prints JSON"))
+        ended
+            .status
+            .success()
+            .then(|| serde_json::from_str(&ended.stdout).expect("it prints JSON"))
     }
 
     fn shreds_arguments(&self, node: usize, slot: u64) -> Vec<String> {
         let dir = self.directory.to_str().expect("UTF-8");
         let (slot, node) = (slot.to_string(), format!("node-{node}"));
-        ["ledger", "shreds", &slot, "--dir", dir, "--node", &node].map(str::to_owned).to_vec()
+        ["ledger", "shreds", &slot, "--dir", dir, "--node", &node]
+            .map(str::to_owned)
+            .to_vec()
     }
 
     /// `cluster.json`.
@@ -391,7 +493,10 @@ impl Localnet {
     /// A node's slot at a commitment. The node must respond.
     #[track_caller]
     pub fn slot(&self, node: usize, commitment: &str) -> u64 {
-        match self.client(node).request("getSlot", &json!([{"commitment": commitment}])) {
+        match self
+            .client(node)
+            .request("getSlot", &json!([{"commitment": commitment}]))
+        {
             Ok(slot) => slot,
             Err(error) => panic!("node {node} has no {commitment} slot: {error}"),
         }
@@ -406,16 +511,25 @@ impl Localnet {
 
     #[track_caller]
     fn client(&self, node: usize) -> Client {
-        Client::new(self.cluster()["nodes"][node]["rpc"].as_str().expect("the localnet has that node"))
+        Client::new(
+            self.cluster()["nodes"][node]["rpc"]
+                .as_str()
+                .expect("the localnet has that node"),
+        )
     }
 
     /// Stops it as a user does; it must exit successfully.
     pub fn down(&mut self) {
         self.ask(&["stop"]);
-        until("the localnet's process ends", || self.process.try_wait().expect("it is ours").is_some());
+        until("the localnet's process ends", || {
+            self.process.try_wait().expect("it is ours").is_some()
+        });
         let status = self.process.wait().expect("it has ended");
         assert!(status.success(), "{status}: {}", self.said());
-        assert!(!self.directory.join("cluster.json").exists(), "nobody takes it for running");
+        assert!(
+            !self.directory.join("cluster.json").exists(),
+            "nobody takes it for running"
+        );
     }
 }
 

@@ -37,7 +37,11 @@ impl Deployment {
     #[must_use]
     pub fn deploy(&self, elf: &[u8]) -> Vec<Instruction> {
         let written = [self.payer, self.data(), self.program, self.buffer];
-        let deploy = self.call(&(2_u32, elf.len() as u64), &written, &[rent::ID, clock::ID, system_program::ID]);
+        let deploy = self.call(
+            &(2_u32, elf.len() as u64),
+            &written,
+            &[rent::ID, clock::ID, system_program::ID],
+        );
         let create = create_account(&self.payer, &self.program, LAMPORTS, PROGRAM_BYTES, &LOADER);
         [self.fill_buffer(elf), vec![create, deploy]].concat()
     }
@@ -46,12 +50,22 @@ impl Deployment {
     #[must_use]
     pub fn upgrade(&self, elf: &[u8]) -> Vec<Instruction> {
         let written = [self.data(), self.program, self.buffer, self.payer];
-        [self.fill_buffer(elf), vec![self.call(&3_u32, &written, &[rent::ID, clock::ID])]].concat()
+        [
+            self.fill_buffer(elf),
+            vec![self.call(&3_u32, &written, &[rent::ID, clock::ID])],
+        ]
+        .concat()
     }
 
     fn fill_buffer(&self, elf: &[u8]) -> Vec<Instruction> {
         vec![
-            create_account(&self.payer, &self.buffer, LAMPORTS, BUFFER_BYTES + elf.len() as u64, &LOADER),
+            create_account(
+                &self.payer,
+                &self.buffer,
+                LAMPORTS,
+                BUFFER_BYTES + elf.len() as u64,
+                &LOADER,
+            ),
             self.call(&0_u32, &[self.buffer], &[]),
             self.call(&(1_u32, 0_u32, elf), &[self.buffer], &[]),
         ]
@@ -64,7 +78,10 @@ impl Deployment {
     /// An instruction of the loader. Each takes the authority last.
     fn call(&self, data: &impl serde::Serialize, written: &[Pubkey], read: &[Pubkey]) -> Instruction {
         let written = written.iter().map(|key| AccountMeta::new(*key, *key == self.payer));
-        let read = read.iter().chain([&self.payer]).map(|key| AccountMeta::new_readonly(*key, *key == self.payer));
+        let read = read
+            .iter()
+            .chain([&self.payer])
+            .map(|key| AccountMeta::new_readonly(*key, *key == self.payer));
         Instruction::new_with_bincode(LOADER, data, written.chain(read).collect())
     }
 }
@@ -75,9 +92,22 @@ impl Deployment {
 /// If the signers are not those that the instructions need.
 #[must_use]
 pub fn version_1(instructions: &[Instruction], signers: &[&Keypair], blockhash: Hash) -> VersionedTransaction {
-    let Message { header, account_keys, instructions, .. } = Message::new(instructions, Some(&signers[0].pubkey()));
-    let config = v1::TransactionConfig::empty().with_priority_fee(100).with_compute_unit_limit(1_400_000);
+    let Message {
+        header,
+        account_keys,
+        instructions,
+        ..
+    } = Message::new(instructions, Some(&signers[0].pubkey()));
+    let config = v1::TransactionConfig::empty()
+        .with_priority_fee(100)
+        .with_compute_unit_limit(1_400_000);
     let config = config.with_loaded_accounts_data_size_limit(4_000_000);
-    let message = v1::Message { header, config, lifetime_specifier: blockhash, account_keys, instructions };
+    let message = v1::Message {
+        header,
+        config,
+        lifetime_specifier: blockhash,
+        account_keys,
+        instructions,
+    };
     VersionedTransaction::try_new(VersionedMessage::V1(message), signers).expect("all signers are there")
 }

@@ -40,7 +40,12 @@ impl Run {
     /// # Errors
     /// Never in memory.
     pub fn encode(&self) -> io::Result<Vec<u8>> {
-        let markers: Vec<_> = self.blocks.iter().map(|block| &block.markers).filter(|all| !all.is_empty()).collect();
+        let markers: Vec<_> = self
+            .blocks
+            .iter()
+            .map(|block| &block.markers)
+            .filter(|all| !all.is_empty())
+            .collect();
         let mut bytes = bincode::serialize(self).map_err(io::Error::other)?;
         for of_block in markers {
             bincode::serialize_into(&mut bytes, of_block).map_err(io::Error::other)?;

@@ -12,7 +12,10 @@ fn main() -> io::Result<()> {
     for set in ["agave", "apps", "faults", "halts", "outages"] {
         for file in fs::read_dir(library.join(set))? {
             let (name, path) = file.map(|file| (file.file_name(), file.path()))?;
-            let name = name.to_str().and_then(|name| name.strip_suffix(".toml")).filter(|name| !name.starts_with("._"));
+            let name = name
+                .to_str()
+                .and_then(|name| name.strip_suffix(".toml"))
+                .filter(|name| !name.starts_with("._"));
             rows.extend(name.map(|name| format!("(\"{set}/{name}\", include_str!({path:?})),")));
         }
     }

@@ -68,7 +68,10 @@ impl Commitment {
     /// Nothing counted yet above `root`.
     #[must_use]
     pub fn new(root: Slot) -> Self {
-        Self { root, ..Self::default() }
+        Self {
+            root,
+            ..Self::default()
+        }
     }
 
     /// Sets whose votes count from a slot on, and for how much. Votes already counted are weighed again. Returns
@@ -79,7 +82,13 @@ impl Commitment {
             return false;
         }
         let from = if self.electorates.is_empty() { Slot::ZERO } else { from };
-        self.electorates.insert(from, Electorate { stakes: Arc::clone(stakes), total: stakes.total() });
+        self.electorates.insert(
+            from,
+            Electorate {
+                stakes: Arc::clone(stakes),
+                total: stakes.total(),
+            },
+        );
         if self.electorates.len() > MAX_ELECTORATES {
             self.electorates.pop_first();
         }
@@ -100,7 +109,10 @@ impl Commitment {
     }
 
     fn at(&self, slot: Slot) -> &Electorate {
-        self.electorates.range(..=slot).next_back().map_or(&self.nobody, |(_, electorate)| electorate)
+        self.electorates
+            .range(..=slot)
+            .next_back()
+            .map_or(&self.nobody, |(_, electorate)| electorate)
     }
 
     /// Whose votes count for a block of `slot`.
@@ -111,7 +123,9 @@ impl Commitment {
 
     /// Whether a voter counts for any slot from the root on, as far as is known.
     pub(crate) fn has_stake(&self, voter: &Pubkey) -> bool {
-        self.electorates.values().any(|electorate| electorate.stakes.of_vote_account(voter) > 0)
+        self.electorates
+            .values()
+            .any(|electorate| electorate.stakes.of_vote_account(voter) > 0)
     }
 
     /// Counts a vote with the block id that it names, or zero.
@@ -124,14 +138,21 @@ impl Commitment {
             return Err(DropReason::Stale);
         }
 
-        let oldest_stake = self.by_voter.get(&voter).and_then(BTreeSet::first).map_or(0, |(oldest, _)| {
-            // It may be from an epoch in which the voter had a different stake.
-            self.electorate(*oldest).of_vote_account(&voter)
-        });
+        let oldest_stake = self
+            .by_voter
+            .get(&voter)
+            .and_then(BTreeSet::first)
+            .map_or(0, |(oldest, _)| {
+                // It may be from an epoch in which the voter had a different stake.
+                self.electorate(*oldest).of_vote_account(&voter)
+            });
         let votes = self.by_voter.entry(voter).or_default();
         if votes.contains(&key) {
             // A vote that we first read from a bank had no block ID.
-            let known = self.tallies.get_mut(&key).and_then(|tally| tally.voters.get_mut(&voter));
+            let known = self
+                .tallies
+                .get_mut(&key)
+                .and_then(|tally| tally.voters.get_mut(&voter));
             if let Some(known) = known.filter(|known| **known == Hash::default()) {
                 *known = block_id;
             }
@@ -217,7 +238,11 @@ impl Commitment {
         let accounts = &self.electorate(slot).by_vote_account;
         let is_leader = |voter: &Pubkey| accounts.get(voter).is_some_and(|account| account.node == *leader);
         let votes = self.voters(slot, hash).map(|(voter, block_id)| {
-            if block_id == Hash::default() && is_leader(voter) { (voter, signed_id) } else { (voter, block_id) }
+            if block_id == Hash::default() && is_leader(voter) {
+                (voter, signed_id)
+            } else {
+                (voter, block_id)
+            }
         });
         self.superminority_id(slot, votes)
     }
@@ -234,13 +259,18 @@ impl Commitment {
     }
 
     pub(crate) fn latest_duplicate_confirmed(&self) -> Option<Slot> {
-        self.tallies.keys().rfind(|(slot, hash)| self.level(*slot, *hash) >= Level::Duplicate).map(|(slot, _)| *slot)
+        self.tallies
+            .keys()
+            .rfind(|(slot, hash)| self.level(*slot, *hash) >= Level::Duplicate)
+            .map(|(slot, _)| *slot)
     }
 
     /// The latest duplicate-confirmed block at or below `last`.
     pub(crate) fn latest_duplicate_confirmed_through(&self, last: Slot) -> Option<BlockKey> {
         let blocks = self.tallies.range(..=(last, Hash::new_from_array([u8::MAX; 32]))).rev();
-        blocks.map(|((slot, _), _)| *slot).find_map(|slot| Some((slot, self.duplicate_confirmed_hash(slot)?)))
+        blocks
+            .map(|((slot, _), _)| *slot)
+            .find_map(|slot| Some((slot, self.duplicate_confirmed_hash(slot)?)))
     }
 
     /// Removes votes below `root`, and the electorates that applied only to them. Returns whether there were any of
@@ -261,7 +291,11 @@ impl Commitment {
 
     pub(crate) fn check_invariants(&self, root: Slot) {
         assert_eq!(self.root, root, "tower: vote tallies must follow the root");
-        assert_eq!(self.tallies.is_empty(), self.by_voter.is_empty(), "tower: tallies must match the votes by voter");
+        assert_eq!(
+            self.tallies.is_empty(),
+            self.by_voter.is_empty(),
+            "tower: tallies must match the votes by voter"
+        );
         if let Some(((slot, _), oldest)) = self.tallies.first_key_value() {
             assert!(*slot >= root, "tower: no vote below the root may be counted");
             assert!(!oldest.voters.is_empty(), "tower: a tally must have a voter");
@@ -306,9 +340,18 @@ mod tests {
 
     fn electorate(stakes: &[u64]) -> Arc<EpochStakes> {
         let voters = (1_u8..).zip(stakes).map(|(number, &stake)| {
-            (key(number), VoteStake { node: key(number), authorized_voter: key(number), stake })
+            (
+                key(number),
+                VoteStake {
+                    node: key(number),
+                    authorized_voter: key(number),
+                    stake,
+                },
+            )
         });
-        Arc::new(EpochStakes { by_vote_account: voters.collect() })
+        Arc::new(EpochStakes {
+            by_vote_account: voters.collect(),
+        })
     }
 
     fn commitment(stakes: &[u64]) -> Commitment {
@@ -358,11 +401,23 @@ mod tests {
     #[test]
     fn a_vote_counts_once_and_only_with_stake() {
         let mut commitment = commitment(&[10]);
-        assert_eq!(commitment.add_vote(key(1), (Slot::new(4), HASH), Hash::default()), Ok(()));
-        assert_eq!(commitment.add_vote(key(1), (Slot::new(4), HASH), Hash::default()), Err(DropReason::Known));
-        assert_eq!(commitment.add_vote(key(2), (Slot::new(4), HASH), Hash::default()), Err(DropReason::Unstaked));
+        assert_eq!(
+            commitment.add_vote(key(1), (Slot::new(4), HASH), Hash::default()),
+            Ok(())
+        );
+        assert_eq!(
+            commitment.add_vote(key(1), (Slot::new(4), HASH), Hash::default()),
+            Err(DropReason::Known)
+        );
+        assert_eq!(
+            commitment.add_vote(key(2), (Slot::new(4), HASH), Hash::default()),
+            Err(DropReason::Unstaked)
+        );
         commitment.set_root(Slot::new(9));
-        assert_eq!(commitment.add_vote(key(1), (Slot::new(4), HASH), Hash::default()), Err(DropReason::Stale));
+        assert_eq!(
+            commitment.add_vote(key(1), (Slot::new(4), HASH), Hash::default()),
+            Err(DropReason::Stale)
+        );
         assert_eq!(commitment.len(), 0);
     }
 
@@ -372,9 +427,16 @@ mod tests {
         let block = (Slot::new(4), HASH);
         let _ = commitment.add_vote(key(1), (block.0, block.1), Hash::default());
         assert_eq!(commitment.level(block.0, block.1), Level::Propagated);
-        assert_eq!(commitment.add_vote(key(1), block, Hash::new_from_array([8; 32])), Err(DropReason::Known));
+        assert_eq!(
+            commitment.add_vote(key(1), block, Hash::new_from_array([8; 32])),
+            Err(DropReason::Known)
+        );
         let told: Vec<Hash> = commitment.voters(block.0, block.1).map(|(_, id)| id).collect();
-        assert_eq!(told, [Hash::new_from_array([8; 32])], "what the chain could not tell, gossip did");
+        assert_eq!(
+            told,
+            [Hash::new_from_array([8; 32])],
+            "what the chain could not tell, gossip did"
+        );
     }
 
     #[test]
@@ -389,7 +451,10 @@ mod tests {
         }
         assert_eq!(commitment.len(), 2 + MAX_VOTES_PER_VOTER);
         assert_eq!(commitment.level(Slot::new(4), HASH), Level::Optimistic);
-        assert_eq!(commitment.add_vote(key(3), (Slot::new(5), HASH), Hash::default()), Err(DropReason::Stale));
+        assert_eq!(
+            commitment.add_vote(key(3), (Slot::new(5), HASH), Hash::default()),
+            Err(DropReason::Stale)
+        );
     }
 
     #[test]
@@ -406,7 +471,10 @@ mod tests {
         let mut commitment = commitment(&[10, 30]);
         let (old, new) = (Slot::new(99), Slot::new(100));
         assert!(commitment.set_electorate(new, &electorate(&[30, 0, 10])));
-        assert!(!commitment.set_electorate(Slot::new(140), &electorate(&[30, 0, 10])), "the same goes on");
+        assert!(
+            !commitment.set_electorate(Slot::new(140), &electorate(&[30, 0, 10])),
+            "the same goes on"
+        );
         for voter in 1..=3 {
             let _ = commitment.add_vote(key(voter), (old, HASH), Hash::default());
             let _ = commitment.add_vote(key(voter), (new, HASH), Hash::default());
@@ -418,9 +486,15 @@ mod tests {
         first_alone.set_electorate(Slot::ZERO, &electorate(&[10, 30]));
         let _ = first_alone.add_vote(key(1), (old, HASH), Hash::default());
         let _ = first_alone.add_vote(key(1), (new, HASH), Hash::default());
-        assert_eq!([old, new].map(|slot| first_alone.level(slot, HASH)), [Level::Low, Level::Low]);
+        assert_eq!(
+            [old, new].map(|slot| first_alone.level(slot, HASH)),
+            [Level::Low, Level::Low]
+        );
         first_alone.set_electorate(new, &electorate(&[30, 0, 10]));
-        assert_eq!([old, new].map(|slot| first_alone.level(slot, HASH)), [Level::Low, Level::Optimistic]);
+        assert_eq!(
+            [old, new].map(|slot| first_alone.level(slot, HASH)),
+            [Level::Low, Level::Optimistic]
+        );
         assert!(first_alone.has_stake(&key(2)), "for the slots below");
         first_alone.set_root(new);
         assert!(!first_alone.has_stake(&key(2)) && first_alone.has_stake(&key(3)));
@@ -433,7 +507,10 @@ mod tests {
             assert!(commitment.set_electorate(Slot::new(from * 100), &electorate(&[1 + from])));
         }
         assert_eq!(commitment.electorates.len(), MAX_ELECTORATES);
-        assert_eq!((commitment.total(Slot::new(99)), commitment.total(Slot::new(1_699))), (0, 17));
+        assert_eq!(
+            (commitment.total(Slot::new(99)), commitment.total(Slot::new(1_699))),
+            (0, 17)
+        );
     }
 
     #[test]

@@ -31,7 +31,14 @@ struct Node<T> {
 impl<T> Forks<T> {
     /// A tree of one block.
     pub(crate) fn new(root: Slot, block: T) -> Self {
-        Self { nodes: vec![Node { slot: root, parent: root, children: 0, block: Box::new(block) }] }
+        Self {
+            nodes: vec![Node {
+                slot: root,
+                parent: root,
+                children: 0,
+                block: Box::new(block),
+            }],
+        }
     }
 
     pub(crate) fn root(&self) -> Slot {
@@ -66,7 +73,15 @@ impl<T> Forks<T> {
         let below = self.place(parent).expect("the parent is known");
         self.nodes[below].children += 1;
         let place = self.place(slot).expect_err("one block a slot");
-        self.nodes.insert(place, Node { slot, parent, children: 0, block: Box::new(block) });
+        self.nodes.insert(
+            place,
+            Node {
+                slot,
+                parent,
+                children: 0,
+                block: Box::new(block),
+            },
+        );
     }
 
     pub(crate) fn get(&self, slot: Slot) -> Option<&T> {
@@ -83,7 +98,10 @@ impl<T> Forks<T> {
 
     /// The parent of a block within the tree.
     pub(crate) fn parent(&self, slot: Slot) -> Option<Slot> {
-        self.place(slot).ok().filter(|place| *place > 0).map(|place| self.nodes[place].parent)
+        self.place(slot)
+            .ok()
+            .filter(|place| *place > 0)
+            .map(|place| self.nodes[place].parent)
     }
 
     /// [`Self::parent`] for walks down a fork: it looks first just below the block that it was asked about last.
@@ -119,12 +137,18 @@ impl<T> Forks<T> {
 
     /// Blocks that nothing is built on, ascending.
     pub(crate) fn leaves(&self) -> impl Iterator<Item = (Slot, &T)> + '_ {
-        self.nodes.iter().filter(|node| node.children == 0).map(|node| (node.slot, &*node.block))
+        self.nodes
+            .iter()
+            .filter(|node| node.children == 0)
+            .map(|node| (node.slot, &*node.block))
     }
 
     /// Removes a leaf that is not the root. Returns it, and its parent if that is a leaf now.
     pub(crate) fn remove_leaf(&mut self, slot: Slot) -> Option<(T, Option<&mut T>)> {
-        let place = self.place(slot).ok().filter(|place| *place > 0 && self.nodes[*place].children == 0)?;
+        let place = self
+            .place(slot)
+            .ok()
+            .filter(|place| *place > 0 && self.nodes[*place].children == 0)?;
         let node = self.nodes.remove(place);
         let below = self.place(node.parent).expect("it is there as long as its children");
         let parent = &mut self.nodes[below];
@@ -173,13 +197,24 @@ mod tests {
     #[test]
     fn blocks_are_found_in_whatever_order_they_come_and_are_asked_for() {
         let mut forks = Forks::new(s(3), 3);
-        let links = (30..50).map(|slot| (slot, 3)).chain([(90, 30), (9, 3), (91, 90), (10, 9), (60, 10)]);
-        links.clone().for_each(|(slot, parent)| forks.insert(s(slot), s(parent), slot));
+        let links = (30..50)
+            .map(|slot| (slot, 3))
+            .chain([(90, 30), (9, 3), (91, 90), (10, 9), (60, 10)]);
+        links
+            .clone()
+            .for_each(|(slot, parent)| forks.insert(s(slot), s(parent), slot));
         let parents = forks.parents();
         for slot in (0..100).rev().chain([60, 10, 9, 3, 91, 90, 30]) {
             let parent = links.clone().find(|link| link.0 == slot).map(|link| s(link.1));
-            assert_eq!((forks.parent(s(slot)), parents(s(slot))), (parent, parent), "slot {slot}");
-            assert_eq!(forks.get(s(slot)), Some(&slot).filter(|_| parent.is_some() || slot == 3));
+            assert_eq!(
+                (forks.parent(s(slot)), parents(s(slot))),
+                (parent, parent),
+                "slot {slot}"
+            );
+            assert_eq!(
+                forks.get(s(slot)),
+                Some(&slot).filter(|_| parent.is_some() || slot == 3)
+            );
         }
     }
 

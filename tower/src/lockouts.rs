@@ -45,7 +45,10 @@ impl Lockouts {
     /// An empty stack above `root`.
     #[must_use]
     pub fn new(root: Option<Slot>) -> Self {
-        Self { votes: Vec::new(), root }
+        Self {
+            votes: Vec::new(),
+            root,
+        }
     }
 
     /// A stack read from an account or a file. Entries that break the order of a stack (falling slots, at or below the
@@ -53,7 +56,10 @@ impl Lockouts {
     #[must_use]
     pub fn from_parts(votes: &[(u64, u32)], root: Option<u64>) -> Self {
         // With room for one more vote, which most callers try at once.
-        let mut this = Self { votes: Vec::with_capacity(votes.len().min(MAX_LOCKOUTS) + 1), root: root.map(Slot::new) };
+        let mut this = Self {
+            votes: Vec::with_capacity(votes.len().min(MAX_LOCKOUTS) + 1),
+            root: root.map(Slot::new),
+        };
         for &(slot, confirmations) in votes.iter().take(MAX_LOCKOUTS) {
             let slot = Slot::new(slot);
             let above = this.last_voted().is_none_or(|last| slot > last);
@@ -100,8 +106,14 @@ impl Lockouts {
     }
 
     pub(crate) fn check_invariants(&self) {
-        assert!(self.votes.len() <= MAX_LOCKOUTS, "tower: a tower has at most {MAX_LOCKOUTS} lockouts");
-        assert!(self.votes.is_sorted_by(|a, b| a.slot < b.slot), "tower: lockouts must ascend by slot");
+        assert!(
+            self.votes.len() <= MAX_LOCKOUTS,
+            "tower: a tower has at most {MAX_LOCKOUTS} lockouts"
+        );
+        assert!(
+            self.votes.is_sorted_by(|a, b| a.slot < b.slot),
+            "tower: lockouts must ascend by slot"
+        );
     }
 
     /// Removes all votes at or below the root.
@@ -133,7 +145,10 @@ impl Lockouts {
     pub fn forbidding(&self, slot: Slot, is_ancestor: impl Fn(Slot) -> bool) -> Option<Lockout> {
         let mut after = self.clone();
         after.vote(slot);
-        let forbidding = after.votes.into_iter().find(|vote| vote.slot != slot && !is_ancestor(vote.slot))?;
+        let forbidding = after
+            .votes
+            .into_iter()
+            .find(|vote| vote.slot != slot && !is_ancestor(vote.slot))?;
         // With the lockout that it has: the vote that would double it is not cast.
         self.votes.iter().copied().find(|vote| vote.slot == forbidding.slot)
     }
@@ -142,10 +157,16 @@ impl Lockouts {
     /// rooted and do not matter.
     pub(crate) fn is_covered_by(&self, other: &Self) -> bool {
         let within = |vote: &Lockout| {
-            let there = other.votes.binary_search_by_key(&vote.slot, |kept| kept.slot).map(|place| other.votes[place]);
+            let there = other
+                .votes
+                .binary_search_by_key(&vote.slot, |kept| kept.slot)
+                .map(|place| other.votes[place]);
             there.is_ok_and(|kept| kept.confirmations >= vote.confirmations)
         };
-        self.votes.iter().filter(|vote| Some(vote.slot) > other.root).all(within)
+        self.votes
+            .iter()
+            .filter(|vote| Some(vote.slot) > other.root)
+            .all(within)
     }
 
     /// The votes, oldest first.
@@ -163,7 +184,10 @@ impl Lockouts {
     /// Slots and confirmation counts, oldest first, as votes carry them.
     #[must_use]
     pub fn to_parts(&self) -> Vec<(u64, u32)> {
-        self.votes.iter().map(|vote| (vote.slot.get(), vote.confirmations)).collect()
+        self.votes
+            .iter()
+            .map(|vote| (vote.slot.get(), vote.confirmations))
+            .collect()
     }
 }
 
@@ -177,7 +201,11 @@ mod tests {
         for &slot in votes {
             stack.vote(Slot::new(slot));
         }
-        let text: Vec<String> = stack.votes().iter().map(|v| format!("{}:{}", v.slot, v.confirmations)).collect();
+        let text: Vec<String> = stack
+            .votes()
+            .iter()
+            .map(|v| format!("{}:{}", v.slot, v.confirmations))
+            .collect();
         assert_eq!(text.join(" "), expect);
     }
 
@@ -222,7 +250,11 @@ mod tests {
     #[test]
     fn a_forbidding_vote_names_the_last_slot_that_it_really_forbids() {
         let lockouts = Lockouts::from_parts(&[(64, 4), (65, 3), (66, 2), (67, 1)], None);
-        let until = |slot| lockouts.forbidding(Slot::new(slot), |_| false).map(|vote| vote.last_locked_out().get());
+        let until = |slot| {
+            lockouts
+                .forbidding(Slot::new(slot), |_| false)
+                .map(|vote| vote.last_locked_out().get())
+        };
         assert_eq!([68, 80, 81].map(until), [Some(80), Some(80), None]);
     }
 }

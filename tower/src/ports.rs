@@ -55,7 +55,12 @@ pub enum Input {
     Duplicate(Slot),
     /// A vote for a block seen in gossip, at the TPU or in a block, its signature and its authorised voter checked. The
     /// block id is zero if the vote names none: a leader does not know that of its own block.
-    VoteSeen { vote_account: Pubkey, slot: Slot, hash: Hash, block_id: Hash },
+    VoteSeen {
+        vote_account: Pubkey,
+        slot: Slot,
+        hash: Hash,
+        block_id: Hash,
+    },
     /// The stakes of an epoch from its first slot on, fixed by the root: whose votes for its blocks count. If this input
     /// does not come, the epoch's first block supplies the stakes.
     Epoch { first: Slot, stakes: Arc<EpochStakes> },
@@ -88,7 +93,11 @@ pub enum Effect {
     Save { id: u64, bytes: Vec<u8> },
     /// Sign and send a vote for `last_slot`, in a transaction with the last blockhash of another block. Repeated with a
     /// newer blockhash for a vote that has not landed.
-    Vote { vote: VoteOnWire, blockhash_of: Slot, last_slot: Slot },
+    Vote {
+        vote: VoteOnWire,
+        blockhash_of: Slot,
+        last_slot: Slot,
+    },
     /// The root moved to a block that was executed here: blocks that do not descend from it are gone.
     Root { slot: Slot },
     /// Build on this block from now on. It was executed here.

@@ -45,7 +45,14 @@ pub(crate) struct Propagation {
 impl Propagation {
     /// Watches an own block from now on. `below` is the newest own block under it.
     pub(crate) fn watch(&mut self, now: Now, slot: Slot, below: Option<Slot>) {
-        self.own.insert(slot, Support { below, resend_at: now.after(RESEND_AFTER), ..Support::default() });
+        self.own.insert(
+            slot,
+            Support {
+                below,
+                resend_at: now.after(RESEND_AFTER),
+                ..Support::default()
+            },
+        );
         if self.own.len() > MAX_OWN_BLOCKS {
             self.own.pop_first();
         }
@@ -76,7 +83,9 @@ impl Propagation {
     /// Whether the own block of `slot` is to be sent again now, because too few nodes have it. If so, counts it as sent.
     pub(crate) fn resend(&mut self, now: Now, slot: Slot) -> bool {
         let waits = |own: &&mut Support| !own.enough && now.reached(own.resend_at);
-        let Some(own) = self.own.get_mut(&slot).filter(waits) else { return false };
+        let Some(own) = self.own.get_mut(&slot).filter(waits) else {
+            return false;
+        };
         own.resent += 1;
         own.resend_at = now.after(RESEND_AFTER * (1 << own.resent.min(RESEND_DOUBLINGS)));
         true
@@ -85,7 +94,10 @@ impl Propagation {
     /// How much stake has the own block of `slot`, and all stake, in lamports, while that is too little; `None` too if it
     /// is not watched: rooted, or not an own one.
     pub(crate) fn lacking(&self, slot: Slot) -> Option<(u64, u64)> {
-        self.own.get(&slot).filter(|own| !own.enough).map(|own| (own.stake, own.total))
+        self.own
+            .get(&slot)
+            .filter(|own| !own.enough)
+            .map(|own| (own.stake, own.total))
     }
 
     /// Removes own blocks for which `keep` is false: those at or below a root, or thrown away.
@@ -112,9 +124,18 @@ mod tests {
 
     fn stakes(stakes: &[u64]) -> EpochStakes {
         let voters = (1_u8..).zip(stakes).map(|(number, &stake)| {
-            (key(number), VoteStake { node: key(number), authorized_voter: key(number), stake })
+            (
+                key(number),
+                VoteStake {
+                    node: key(number),
+                    authorized_voter: key(number),
+                    stake,
+                },
+            )
         });
-        EpochStakes { by_vote_account: voters.collect() }
+        EpochStakes {
+            by_vote_account: voters.collect(),
+        }
     }
 
     #[test]
@@ -125,7 +146,11 @@ mod tests {
         propagation.support(slot, &key(1), &stakes);
         propagation.support(slot, &key(1), &stakes);
         propagation.support(slot, &key(2), &stakes);
-        assert_eq!(propagation.lacking(slot), Some((33, 99)), "a third is not more than a third");
+        assert_eq!(
+            propagation.lacking(slot),
+            Some((33, 99)),
+            "a third is not more than a third"
+        );
         propagation.support(slot, &key(9), &stakes);
         assert!(propagation.lacking(slot).is_some(), "without stake nobody counts");
         propagation.support(slot, &key(3), &stakes);
@@ -150,7 +175,9 @@ mod tests {
         let (mut propagation, slot) = (Propagation::default(), Slot::new(9));
         propagation.watch(START, slot, None);
         let at = |seconds| START.after(Duration::from_secs(seconds));
-        let sent: Vec<u64> = (0..1_000).filter(|second| propagation.resend(at(*second), slot)).collect();
+        let sent: Vec<u64> = (0..1_000)
+            .filter(|second| propagation.resend(at(*second), slot))
+            .collect();
         assert_eq!(sent, [5, 15, 35, 75, 155, 315, 635, 955]);
         propagation.support(slot, &key(1), &stakes(&[1]));
         assert!(!propagation.resend(at(9_999), slot), "enough have it");
@@ -165,7 +192,10 @@ mod tests {
         assert_eq!(propagation.len(), MAX_OWN_BLOCKS);
         assert!(!propagation.own.contains_key(&Slot::ZERO));
         propagation.support(Slot::new(9), &key(1), &stakes(&[1]));
-        assert!(propagation.lacking(Slot::new(1)).is_none(), "the way down ends where it is forgotten");
+        assert!(
+            propagation.lacking(Slot::new(1)).is_none(),
+            "the way down ends where it is forgotten"
+        );
         propagation.retain(|slot| slot > Slot::new(200));
         assert_eq!(propagation.len(), 56);
     }

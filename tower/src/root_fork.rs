@@ -24,7 +24,11 @@ pub struct RootFork {
 /// A root of whose ancestors nothing is known.
 impl From<BlockKey> for RootFork {
     fn from(root: BlockKey) -> Self {
-        Self { root, oldest: root.0, gaps: BTreeMap::new() }
+        Self {
+            root,
+            oldest: root.0,
+            gaps: BTreeMap::new(),
+        }
     }
 }
 
@@ -71,7 +75,10 @@ impl RootFork {
         if !(self.oldest..=self.root.0).contains(&vote.slot) {
             return vote.confirmations as usize > threshold::DEPTH;
         }
-        self.gaps.range(..vote.slot).next_back().is_none_or(|(_, after)| *after <= vote.slot)
+        self.gaps
+            .range(..vote.slot)
+            .next_back()
+            .is_none_or(|(_, after)| *after <= vote.slot)
     }
 }
 
@@ -85,7 +92,10 @@ mod tests {
     }
 
     fn has(fork: &RootFork, slot: u64, confirmations: u32) -> bool {
-        fork.has(&Lockout { slot: Slot::new(slot), confirmations })
+        fork.has(&Lockout {
+            slot: Slot::new(slot),
+            confirmations,
+        })
     }
 
     #[test]

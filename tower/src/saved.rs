@@ -63,7 +63,11 @@ impl SavedTower {
         let last_vote = tower.last_vote().map_or_else(nothing, VoteOnWire::tower_sync);
         let slot = last_vote.slots.last().map_or(0, |&(slot, _)| slot);
         let last_timestamp = (slot, tower.last_timestamp());
-        Self { lockouts: tower.lockouts().clone(), last_vote, last_timestamp }
+        Self {
+            lockouts: tower.lockouts().clone(),
+            last_vote,
+            last_timestamp,
+        }
     }
 
     /// The tower that was saved, voting with `vote_account`.
@@ -89,13 +93,27 @@ impl SavedTower {
         data.extend((threshold::DEPTH as u64).to_le_bytes());
         data.extend(threshold::SIZE.to_le_bytes());
         let votes = self.lockouts.votes().iter();
-        let votes = votes.map(|v| Lockout::new_with_confirmation_count(v.slot.get(), v.confirmations)).collect();
+        let votes = votes
+            .map(|v| Lockout::new_with_confirmation_count(v.slot.get(), v.confirmations))
+            .collect();
         let root_slot = self.lockouts.root().map(Slot::get);
-        let state = VoteState1_14_11 { votes, root_slot, ..VoteState1_14_11::default() };
+        let state = VoteState1_14_11 {
+            votes,
+            root_slot,
+            ..VoteState1_14_11::default()
+        };
         data.extend(bincode::serialize(&state).expect("a vote state is plain data"));
-        let plain = VoteInstruction { switch_proof: None, ..self.last_vote.clone() };
-        let instruction = plain.encode().expect("a tower's votes ascend and its counts fit a byte");
-        let tag = KINDS.iter().position(|(kind, _)| *kind == plain.kind).expect("every kind has its tag");
+        let plain = VoteInstruction {
+            switch_proof: None,
+            ..self.last_vote.clone()
+        };
+        let instruction = plain
+            .encode()
+            .expect("a tower's votes ascend and its counts fit a byte");
+        let tag = KINDS
+            .iter()
+            .position(|(kind, _)| *kind == plain.kind)
+            .expect("every kind has its tag");
         data.extend((tag as u32).to_le_bytes());
         data.extend(&instruction[4..]);
         data.extend(self.last_timestamp.0.to_le_bytes());
@@ -125,7 +143,10 @@ impl SavedTower {
         let (found, rest) = head::<32>(data)?;
         let found = Pubkey::new_from_array(found);
         if found != *identity {
-            return Err(SavedError::OtherIdentity { found, expected: *identity });
+            return Err(SavedError::OtherIdentity {
+                found,
+                expected: *identity,
+            });
         }
         if !Signature::from(signature).verify(identity.as_ref(), data) {
             return Err(SavedError::BadSignature(*identity));
@@ -135,23 +156,32 @@ impl SavedTower {
 }
 
 fn head<const N: usize>(bytes: &[u8]) -> Result<([u8; N], &[u8]), SavedError> {
-    let (head, tail) = bytes.split_first_chunk().ok_or(SavedError::Malformed("it ends early"))?;
+    let (head, tail) = bytes
+        .split_first_chunk()
+        .ok_or(SavedError::Malformed("it ends early"))?;
     Ok((*head, tail))
 }
 
 fn decode_body(bytes: &[u8]) -> Result<SavedTower, SavedError> {
     let (_depth_and_size, mut rest) = head::<16>(bytes)?;
-    let options = bincode::DefaultOptions::new().with_fixint_encoding().allow_trailing_bytes();
+    let options = bincode::DefaultOptions::new()
+        .with_fixint_encoding()
+        .allow_trailing_bytes();
     let state: VoteState1_14_11 = options
         .with_limit(MAX_FILE_BYTES as u64)
         .deserialize_from(&mut rest)
         .map_err(|_| SavedError::Malformed("not a vote state"))?;
     let (tag, rest) = head::<4>(rest)?;
-    let split = rest.len().checked_sub(16).ok_or(SavedError::Malformed("it ends early"))?;
+    let split = rest
+        .len()
+        .checked_sub(16)
+        .ok_or(SavedError::Malformed("it ends early"))?;
     let (body, timestamp) = rest.split_at(split);
     let (slot, seconds) = head::<8>(timestamp)?;
     let (seconds, _) = head::<8>(seconds)?;
-    let (_, tag) = KINDS.get(u32::from_le_bytes(tag) as usize).ok_or(SavedError::Malformed("unknown kind of vote"))?;
+    let (_, tag) = KINDS
+        .get(u32::from_le_bytes(tag) as usize)
+        .ok_or(SavedError::Malformed("unknown kind of vote"))?;
     let mut last_vote = VoteInstruction::decode(&[&tag.to_le_bytes(), body].concat())
         .map_err(|_| SavedError::Malformed("not a vote"))?;
     let votes: Vec<(u64, u32)> = state.votes.iter().map(|v| (v.slot(), v.confirmation_count())).collect();
@@ -162,7 +192,11 @@ fn decode_body(bytes: &[u8]) -> Result<SavedTower, SavedError> {
     let lockouts = Lockouts::from_parts(&votes, state.root_slot);
     last_vote.slots.retain(|(slot, _)| Some(*slot) > last_vote.root);
     let last_timestamp = (u64::from_le_bytes(slot), i64::from_le_bytes(seconds));
-    Ok(SavedTower { lockouts, last_vote, last_timestamp })
+    Ok(SavedTower {
+        lockouts,
+        last_vote,
+        last_timestamp,
+    })
 }
 
 /// The last vote to write for a tower that has not voted.
@@ -194,7 +228,12 @@ mod tests {
         let mut tower = Tower::new(Slot::new(0));
         for slot in 1..=slots {
             let (hash, block_id) = (Hash::new_from_array([1; 32]), Hash::new_from_array([2; 32]));
-            let ballot = Ballot { slot: Slot::new(slot), hash, block_id, switch: false };
+            let ballot = Ballot {
+                slot: Slot::new(slot),
+                hash,
+                block_id,
+                switch: false,
+            };
             tower.cast(Pubkey::default(), ballot, 1_760_000_000);
         }
         tower

@@ -62,11 +62,21 @@ pub struct Question<'a> {
 /// for the candidate: Agave's `check_switch_threshold`.
 #[must_use]
 pub fn check(question: &Question<'_>) -> Switch {
-    let Question { root, last_vote, candidate, stakes, total, .. } = *question;
+    let Question {
+        root,
+        last_vote,
+        candidate,
+        stakes,
+        total,
+        ..
+    } = *question;
     let mut ancestors = Ancestors::new(question);
 
     // Fork choice only falls back to an ancestor of our vote when it has excluded a duplicate block in between.
-    if let Some(duplicate) = question.duplicate.filter(|_| ancestors.of_last_vote.contains(candidate)) {
+    if let Some(duplicate) = question
+        .duplicate
+        .filter(|_| ancestors.of_last_vote.contains(candidate))
+    {
         return Switch::Rollback { duplicate };
     }
     if question.known && (candidate == last_vote || ancestors.of_candidate.contains(last_vote)) {
@@ -103,7 +113,10 @@ pub fn check(question: &Question<'_>) -> Switch {
         }
     }
 
-    Switch::Failed { stake: locked_out_stake, total }
+    Switch::Failed {
+        stake: locked_out_stake,
+        total,
+    }
 }
 
 /// The two forks of a switch.
@@ -120,8 +133,17 @@ impl<'a> Ancestors<'a> {
         let of = |slot| Fork(successors((question.parents)(slot), |&slot| (question.parents)(slot)).collect());
         let of_purged_vote = || Fork(question.purged.into_iter().flatten().rev().copied().collect());
 
-        let of_last_vote = if question.known { of(question.last_vote) } else { of_purged_vote() };
-        Self { question, of_last_vote, of_candidate: of(question.candidate), is_valid: BTreeMap::new() }
+        let of_last_vote = if question.known {
+            of(question.last_vote)
+        } else {
+            of_purged_vote()
+        };
+        Self {
+            question,
+            of_last_vote,
+            of_candidate: of(question.candidate),
+            is_valid: BTreeMap::new(),
+        }
     }
 
     /// Whether `block` branches off our fork no later than the candidate does. A vote on a later branch still supports

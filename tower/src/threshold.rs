@@ -63,7 +63,11 @@ pub(crate) fn failures_of(
         // A vote that gets no deeper commits to nothing new.
         let unchanged = stack.votes().contains(&vote);
         let fails = stake.is_none_or(|stake| !unchanged && stake as f64 / total_stake as f64 <= size);
-        fails.then_some(Failed { depth, slot: vote.slot, stake: stake.unwrap_or(0) })
+        fails.then_some(Failed {
+            depth,
+            slot: vote.slot,
+            stake: stake.unwrap_or(0),
+        })
     };
     checks.iter().copied().filter_map(failed).collect()
 }

@@ -93,7 +93,11 @@ impl Tower {
     /// A tower without votes above `root`.
     #[must_use]
     pub fn new(root: Slot) -> Self {
-        Self { lockouts: Lockouts::new(Some(root)), last_vote: None, last_timestamp: 0 }
+        Self {
+            lockouts: Lockouts::new(Some(root)),
+            last_vote: None,
+            last_timestamp: 0,
+        }
     }
 
     /// A tower read from a file or an account. `last_vote` is dropped if it is not the stack's newest.
@@ -101,7 +105,11 @@ impl Tower {
     pub fn restore(lockouts: Lockouts, last_vote: Option<VoteOnWire>, last_timestamp: i64) -> Self {
         let newest = lockouts.last_voted().map(Slot::get);
         let last_vote = last_vote.filter(|vote| newest.is_some() && vote.last_slot() == newest);
-        Self { lockouts, last_vote, last_timestamp }
+        Self {
+            lockouts,
+            last_vote,
+            last_timestamp,
+        }
     }
 
     /// The stack of lockouts.
@@ -141,7 +149,10 @@ impl Tower {
             return Err(Abstain::NotNewer { last });
         }
         match self.lockouts.forbidding(slot, is_ancestor) {
-            Some(vote) => Err(Abstain::LockedOut { by: vote.slot, until: vote.last_locked_out() }),
+            Some(vote) => Err(Abstain::LockedOut {
+                by: vote.slot,
+                until: vote.last_locked_out(),
+            }),
             None => Ok(()),
         }
     }
@@ -154,7 +165,11 @@ impl Tower {
     pub fn supported(&self, slot: Slot, voted: impl Fn(Slot) -> u64, total: u64) -> Result<(), Abstain> {
         let failed = threshold::failures(&self.lockouts, slot, |slot| Some(voted(slot)), total);
         match failed.into_iter().find(threshold::Failed::forbids) {
-            Some(failed) => Err(Abstain::Threshold { slot: failed.slot, stake: failed.stake, total }),
+            Some(failed) => Err(Abstain::Threshold {
+                slot: failed.slot,
+                stake: failed.stake,
+                total,
+            }),
             None => Ok(()),
         }
     }
@@ -163,7 +178,11 @@ impl Tower {
     pub(crate) fn supported_early(&self, slot: Slot, voted: impl Fn(Slot) -> u64, total: u64) -> Result<(), Abstain> {
         let checks = [threshold::SHORT_CHECK];
         match threshold::failures_of(&checks, &self.lockouts, slot, |slot| Some(voted(slot)), total).pop() {
-            Some(failed) => Err(Abstain::Threshold { slot: failed.slot, stake: failed.stake, total }),
+            Some(failed) => Err(Abstain::Threshold {
+                slot: failed.slot,
+                stake: failed.stake,
+                total,
+            }),
             None => Ok(()),
         }
     }

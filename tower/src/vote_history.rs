@@ -46,7 +46,13 @@ pub(crate) struct VoteHistory {
 impl VoteHistory {
     /// `last_saved` is the latest vote in the tower file.
     pub(crate) fn new(start: Start, last_saved: Option<Slot>) -> Self {
-        Self { earlier: Start { known_to: start.known_to.max(last_saved), ..start }, ..Self::default() }
+        Self {
+            earlier: Start {
+                known_to: start.known_to.max(last_saved),
+                ..start
+            },
+            ..Self::default()
+        }
     }
 
     pub(crate) const fn on_caught_up(&mut self) {
@@ -68,7 +74,12 @@ impl VoteHistory {
     /// Extends the wait after a lost vote until this tower's shallow lockouts have expired.
     pub(crate) fn wait_out(&mut self, tower: &Lockouts) {
         let is_shallow = |vote: &&Lockout| vote.confirmations as usize <= threshold::DEPTH;
-        let last = tower.votes().iter().filter(is_shallow).map(Lockout::last_locked_out).max();
+        let last = tower
+            .votes()
+            .iter()
+            .filter(is_shallow)
+            .map(Lockout::last_locked_out)
+            .max();
         self.until = self.until.max(last.unwrap_or_default());
     }
 
@@ -128,7 +139,11 @@ mod tests {
         history.record_vote(&stack(&[(9, 2), (10, 1)]));
         assert!(!history.observe(&stack(&[(9, 2), (10, 1)])), "this run cast it");
         history.observe(&stack(&[(10, 1)]));
-        assert_eq!(history.allows(slot(11)), Ok(()), "what is too old to be checked does not land with the rest");
+        assert_eq!(
+            history.allows(slot(11)),
+            Ok(()),
+            "what is too old to be checked does not land with the rest"
+        );
     }
 
     #[test]
@@ -137,13 +152,23 @@ mod tests {
             let mut history = VoteHistory::new(Start::default(), Some(slot(6)));
             history.record_vote(&stack(&[(9, 2), (10, 1)]));
             history.observe(&other);
-            assert_eq!(history.allows(slot(11)), Err(Abstain::Forgotten { last: slot(10) }), "{other:?}");
+            assert_eq!(
+                history.allows(slot(11)),
+                Err(Abstain::Forgotten { last: slot(10) }),
+                "{other:?}"
+            );
         }
     }
 
     #[test]
     fn nothing_is_voted_for_before_the_ledger_is_replayed() {
-        let mut history = VoteHistory::new(Start { reexecute: true, ..Start::default() }, Some(slot(9)));
+        let mut history = VoteHistory::new(
+            Start {
+                reexecute: true,
+                ..Start::default()
+            },
+            Some(slot(9)),
+        );
         assert_eq!(history.allows(slot(10)), Err(Abstain::Reexecuting));
         history.on_ledger_replayed();
         assert_eq!(history.allows(slot(10)), Ok(()));
@@ -152,8 +177,15 @@ mod tests {
     #[test]
     fn a_vote_that_it_does_not_know_stops_it() {
         let mut history = VoteHistory::new(Start::default(), Some(slot(9)));
-        assert!(!history.observe(&stack(&[(9, 2), (12, 1)])), "nobody said to take it over");
-        assert_eq!(history.allows(slot(5_000)), Err(Abstain::Forgotten { last: slot(12) }), "for good");
+        assert!(
+            !history.observe(&stack(&[(9, 2), (12, 1)])),
+            "nobody said to take it over"
+        );
+        assert_eq!(
+            history.allows(slot(5_000)),
+            Err(Abstain::Forgotten { last: slot(12) }),
+            "for good"
+        );
     }
 
     #[test]
@@ -166,16 +198,32 @@ mod tests {
 
     #[test]
     fn what_a_restart_agreed_to_forget_is_no_news() {
-        let mut history = VoteHistory::new(Start { known_to: Some(slot(50)), ..Start::default() }, None);
+        let mut history = VoteHistory::new(
+            Start {
+                known_to: Some(slot(50)),
+                ..Start::default()
+            },
+            None,
+        );
         assert!(!history.observe(&stack(&[(49, 2), (50, 1)])));
         assert_eq!(history.allows(slot(41)), Ok(()), "the cluster was restarted at 40");
         history.observe(&stack(&[(51, 1)]));
-        assert_eq!(history.allows(slot(52)), Err(Abstain::Forgotten { last: slot(51) }), "another instance votes");
+        assert_eq!(
+            history.allows(slot(52)),
+            Err(Abstain::Forgotten { last: slot(51) }),
+            "another instance votes"
+        );
     }
 
     #[test]
     fn without_a_file_it_listens_first() {
-        let mut history = VoteHistory::new(Start { listen: true, ..Start::default() }, None);
+        let mut history = VoteHistory::new(
+            Start {
+                listen: true,
+                ..Start::default()
+            },
+            None,
+        );
         assert_eq!(history.allows(slot(1)), Err(Abstain::Listening));
         history.on_caught_up();
         assert_eq!(history.allows(slot(1)), Ok(()), "it never voted");
@@ -185,16 +233,34 @@ mod tests {
 
     #[test]
     fn told_to_vote_it_waits_for_the_shallow_lockouts_that_it_sees() {
-        let mut history = VoteHistory::new(Start { listen: true, permitted: true, ..Start::default() }, None);
-        assert!(history.observe(&stack(&[(10, 31), (33, 8), (40, 1)])), "the tower is taken over");
+        let mut history = VoteHistory::new(
+            Start {
+                listen: true,
+                permitted: true,
+                ..Start::default()
+            },
+            None,
+        );
+        assert!(
+            history.observe(&stack(&[(10, 31), (33, 8), (40, 1)])),
+            "the tower is taken over"
+        );
         assert!(!history.observe(&stack(&[(10, 31), (33, 8), (40, 1)])), "once");
         history.on_caught_up();
-        assert_eq!(history.allows(slot(296)), Err(Abstain::Waiting { until: slot(296) }), "40 and 2^8");
+        assert_eq!(
+            history.allows(slot(296)),
+            Err(Abstain::Waiting { until: slot(296) }),
+            "40 and 2^8"
+        );
         assert!(history.observe(&stack(&[(10, 31), (33, 9), (41, 1)])), "a newer one");
         assert_eq!(history.allows(slot(297)), Err(Abstain::Waiting { until: slot(297) }));
         assert_eq!(history.allows(slot(298)), Ok(()));
         history.wait_out(&stack(&[(10, 31), (300, 3)]));
-        assert_eq!(history.allows(slot(308)), Err(Abstain::Waiting { until: slot(308) }), "this run's own, at 300");
+        assert_eq!(
+            history.allows(slot(308)),
+            Err(Abstain::Waiting { until: slot(308) }),
+            "this run's own, at 300"
+        );
     }
 
     #[test]

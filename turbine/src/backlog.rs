@@ -42,7 +42,10 @@ impl Backlog {
     /// An empty queue that keeps each shred for this long.
     #[must_use]
     pub fn new(stale_after: Duration) -> Self {
-        Self { stale_after, queues: Default::default() }
+        Self {
+            stale_after,
+            queues: Default::default(),
+        }
     }
 
     /// Whether nothing waits.
@@ -74,7 +77,10 @@ impl Backlog {
     pub fn drop_stale(&mut self, now: Now) -> usize {
         let mut dropped = 0;
         for queue in &mut self.queues {
-            while queue.front().is_some_and(|oldest| now.since(oldest.since) > self.stale_after) {
+            while queue
+                .front()
+                .is_some_and(|oldest| now.since(oldest.since) > self.stale_after)
+            {
                 queue.pop_front();
                 dropped += 1;
             }
@@ -114,7 +120,10 @@ mod tests {
         }
 
         assert_eq!([400, 401].map(|ms| backlog.drop_stale(at(ms))), [0, 2]);
-        assert_eq!(Vec::from_iter(std::iter::from_fn(|| backlog.pop())), [vote, data, coding, spare]);
+        assert_eq!(
+            Vec::from_iter(std::iter::from_fn(|| backlog.pop())),
+            [vote, data, coding, spare]
+        );
         assert!(backlog.is_empty());
     }
 
@@ -122,8 +131,13 @@ mod tests {
     fn a_full_backlog_drops_its_coding_shreds_first() {
         let ([data, coding], mut backlog) = (shreds(), Backlog::new(STALE_AFTER));
         backlog.push(at(0), coding, Priority::Normal);
-        let dropped: usize = (0..SHREDS_MAX + 1).map(|_| backlog.push(at(0), data.clone(), Priority::Normal)).sum();
+        let dropped: usize = (0..SHREDS_MAX + 1)
+            .map(|_| backlog.push(at(0), data.clone(), Priority::Normal))
+            .sum();
         assert_eq!(dropped, 2);
-        assert_eq!(Vec::from_iter(std::iter::from_fn(|| backlog.pop())), vec![data; SHREDS_MAX]);
+        assert_eq!(
+            Vec::from_iter(std::iter::from_fn(|| backlog.pop())),
+            vec![data; SHREDS_MAX]
+        );
     }
 }

@@ -62,14 +62,20 @@ impl Versions {
     /// `now` is the current version. `earlier` holds those before it, each with the last slot that has it, ascending.
     #[must_use]
     pub fn new(now: u16, earlier: Vec<(Slot, u16)>) -> Self {
-        assert!(earlier.is_sorted_by_key(|(last, _)| *last), "versions follow each other");
+        assert!(
+            earlier.is_sorted_by_key(|(last, _)| *last),
+            "versions follow each other"
+        );
         Self { now, earlier }
     }
 
     /// The version of the shreds of a slot.
     #[must_use]
     pub fn of(&self, slot: Slot) -> u16 {
-        self.earlier.iter().find(|(last, _)| slot <= *last).map_or(self.now, |(_, version)| *version)
+        self.earlier
+            .iter()
+            .find(|(last, _)| slot <= *last)
+            .map_or(self.now, |(_, version)| *version)
     }
 }
 
@@ -97,7 +103,13 @@ impl TurbineConfig {
     /// # Errors
     /// The field that is wrong, and which values are allowed.
     pub fn validate(self) -> Result<Self, ConfigError> {
-        let positive = [self.repair_budget, self.slots_max, self.sets_max, self.marks_max, self.waiting_max];
+        let positive = [
+            self.repair_budget,
+            self.slots_max,
+            self.sets_max,
+            self.marks_max,
+            self.waiting_max,
+        ];
         if positive.contains(&0) || self.fanout == Some(0) || self.ticks_per_slot == 0 {
             return Err(ConfigError::Zero);
         }

@@ -25,7 +25,13 @@ impl Context {
                 continue;
             };
             self.metrics.sent[kind] += 1;
-            self.effects.push(Effect::Send { to, addresses, shred: shred.payload().clone(), kind, layer });
+            self.effects.push(Effect::Send {
+                to,
+                addresses,
+                shred: shred.payload().clone(),
+                kind,
+                layer,
+            });
         }
     }
 }

@@ -231,13 +231,19 @@ mod tests {
     use sundog_types::metrics::Value;
 
     fn drops(metrics: &Metrics) -> Vec<Value> {
-        let family = metrics.families().into_iter().find(|family| family.name == "turbine_dropped");
+        let family = metrics
+            .families()
+            .into_iter()
+            .find(|family| family.name == "turbine_dropped");
         family.expect("a metric").values
     }
 
     #[test]
     fn every_drop_has_a_name_of_its_own() {
-        let names: BTreeSet<_> = drops(&Metrics::default()).into_iter().map(|value| value.labels).collect();
+        let names: BTreeSet<_> = drops(&Metrics::default())
+            .into_iter()
+            .map(|value| value.labels)
+            .collect();
         assert_eq!(names.len(), DropReason::COUNT + ShredDrop::COUNT);
     }
 
@@ -246,8 +252,11 @@ mod tests {
         let mut metrics = Metrics::default();
         metrics.refuse(DropReason::Seen);
         metrics.refuse(ShredDrop::BadProof);
-        let counted: Vec<_> =
-            drops(&metrics).into_iter().filter(|value| value.count == 1).map(|value| value.labels[0].1).collect();
+        let counted: Vec<_> = drops(&metrics)
+            .into_iter()
+            .filter(|value| value.count == 1)
+            .map(|value| value.labels[0].1)
+            .collect();
         assert_eq!(counted, ["seen", "bad_proof"]);
     }
 }

@@ -63,7 +63,10 @@ pub enum Input {
     /// The answer to [`Effect::Verify`], with its id: for each item, whether the signature is valid.
     Verified { id: u64, valid: Vec<bool> },
     /// The answer to [`Effect::Recover`]: what [`RecoverJob::run`] returned.
-    Recovered { id: u64, outcome: Result<Vec<Shred<Signed>>, RecoverError> },
+    Recovered {
+        id: u64,
+        outcome: Result<Vec<Shred<Signed>>, RecoverError>,
+    },
     /// A whole set of this node's own shreds as leader: assembled and stored like others, and sent to the roots of
     /// their trees.
     Own { set: FecSet },
@@ -141,7 +144,11 @@ impl Route {
     /// The route to a peer. `None`: it takes no shreds.
     #[must_use]
     pub fn of(addresses: &Addresses) -> Option<Self> {
-        Self { tvu_quic: addresses.tvu_quic, tvu: addresses.tvu }.only(|_| true, |_| true)
+        Self {
+            tvu_quic: addresses.tvu_quic,
+            tvu: addresses.tvu,
+        }
+        .only(|_| true, |_| true)
     }
 
     /// The route with only those addresses that pass the tests. `None`: there are none.
@@ -229,9 +236,17 @@ pub enum Effect {
         layer: u8,
     },
     /// Send a datagram from the repair socket.
-    SendRepair { to: SocketAddr, bytes: Bytes, kind: RepairKind },
+    SendRepair {
+        to: SocketAddr,
+        bytes: Bytes,
+        kind: RepairKind,
+    },
     /// Send a datagram from the `serve_repair` socket.
-    SendServed { to: SocketAddr, bytes: Bytes, kind: ServedKind },
+    SendServed {
+        to: SocketAddr,
+        bytes: Bytes,
+        kind: ServedKind,
+    },
     /// Store these shreds: data shreds received, recovered or made, and code shreds received or made.
     Store { shreds: Vec<Shred<Signed>> },
     /// The first data shred of a slot arrived.
@@ -281,5 +296,9 @@ pub enum Effect {
     /// arrived since.
     Timeline { slot: Slot, timeline: Box<Timeline> },
     /// All data shreds of a block that was asked for by its id, in order. They are neither assembled nor stored.
-    Fetched { block: BlockRef, outline: Outline, shreds: Vec<Bytes> },
+    Fetched {
+        block: BlockRef,
+        outline: Outline,
+        shreds: Vec<Bytes>,
+    },
 }

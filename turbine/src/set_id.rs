@@ -13,11 +13,17 @@ pub(crate) struct SetId {
 impl SetId {
     /// The set to which a shred belongs.
     pub(crate) fn of(shred: View<'_>) -> Self {
-        Self { slot: shred.slot(), index: shred.fec_set_index() }
+        Self {
+            slot: shred.slot(),
+            index: shred.fec_set_index(),
+        }
     }
 
     pub(crate) const fn first_of(slot: Slot) -> Self {
-        Self { slot, index: FecSetIndex::ZERO }
+        Self {
+            slot,
+            index: FecSetIndex::ZERO,
+        }
     }
 
     pub(crate) const fn all_of(slot: Slot) -> Range<Self> {

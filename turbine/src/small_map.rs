@@ -64,7 +64,9 @@ impl<K: Ord, V> SmallMap<K, V> {
 
     /// Removes the entries that match, and returns them in key order.
     pub(crate) fn remove_if(&mut self, mut matches: impl FnMut(&K, &V) -> bool) -> Vec<(K, V)> {
-        self.entries.extract_if(.., |(key, value)| matches(key, value)).collect()
+        self.entries
+            .extract_if(.., |(key, value)| matches(key, value))
+            .collect()
     }
 
     pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = (&K, &V)> + Clone {

@@ -60,9 +60,14 @@ impl Votor {
         let (rank, vote, signature) = ballot;
         let slot = vote.slot();
         let ranks = self.epoch(slot).map(|epoch| epoch.ranks.clone());
-        let Some(ranks) = ranks.filter(|_| self.wants_vote(rank, vote).is_ok()) else { return };
+        let Some(ranks) = ranks.filter(|_| self.wants_vote(rank, vote).is_ok()) else {
+            return;
+        };
         let Some(member) = ranks.get(rank) else { return };
-        self.pools.entry(slot).or_default().count(rank, member.stake, vote, signature);
+        self.pools
+            .entry(slot)
+            .or_default()
+            .count(rank, member.stake, vote, signature);
         for claim in claims_of(vote) {
             let pool = self.pools.get(&slot).filter(|_| self.wants_certificate(claim).is_ok());
             if let Some(certificate) = pool.and_then(|pool| pool.certify(claim, &ranks, self.config.scheme)) {
@@ -97,7 +102,10 @@ impl Votor {
         self.outbox.forget_through(forgotten);
         self.pools = self.pools.split_off(&forgotten.next());
         self.ready = self.ready.split_off(&forgotten.next());
-        self.blocks.keep_from(&BlockRef { slot: forgotten.next(), ..BlockRef::default() });
+        self.blocks.keep_from(&BlockRef {
+            slot: forgotten.next(),
+            ..BlockRef::default()
+        });
         self.expired = self.expired.split_off(&block.slot.next());
         if block.slot > self.finalized.slot {
             self.finalized = block;
@@ -118,7 +126,10 @@ impl Votor {
             if self.begins_window(next) {
                 let ready = self.ready.entry(next).or_default();
                 let new = parents.iter().filter(|parent| ready.insert(**parent));
-                out.extend(new.map(|parent| Effect::Ready { slot: next, parent: *parent }));
+                out.extend(new.map(|parent| Effect::Ready {
+                    slot: next,
+                    parent: *parent,
+                }));
                 self.advance(now, next);
                 self.review(next, out);
             }
@@ -150,7 +161,9 @@ impl Votor {
             return;
         }
         let forgotten = self.current.saturating_sub(VOTES_BEHIND_SLOTS)..=slot.saturating_sub(VOTES_BEHIND_SLOTS);
-        self.pools.range_mut(forgotten).for_each(|(_, pool)| pool.forget_votes());
+        self.pools
+            .range_mut(forgotten)
+            .for_each(|(_, pool)| pool.forget_votes());
         self.current = slot;
         if self.is_started {
             self.timers.open(now, slot, self.slot_time(slot));
@@ -179,6 +192,8 @@ impl Votor {
 
     /// The certificates from the latest finalization on.
     pub(crate) fn recent_certificates(&self) -> impl Iterator<Item = &Certificate> {
-        self.pools.range(self.last_proven_final..).flat_map(|(_, pool)| pool.certificates.values())
+        self.pools
+            .range(self.last_proven_final..)
+            .flat_map(|(_, pool)| pool.certificates.values())
     }
 }

@@ -42,7 +42,9 @@ impl History {
     /// The last slot in which a vote may have been cast.
     #[must_use]
     pub fn last_slot(&self) -> Slot {
-        self.votes.last_key_value().map_or(self.floor, |(slot, _)| self.floor.max(*slot))
+        self.votes
+            .last_key_value()
+            .map_or(self.floor, |(slot, _)| self.floor.max(*slot))
     }
 
     pub(crate) fn in_slot(&self, slot: Slot) -> impl Iterator<Item = Vote> {
@@ -55,7 +57,13 @@ impl History {
     }
 
     pub(crate) fn notarized(&self, slot: Slot) -> Option<BlockRef> {
-        self.in_slot(slot).find_map(|vote| if let Vote::Notarize(block) = vote { Some(block) } else { None })
+        self.in_slot(slot).find_map(|vote| {
+            if let Vote::Notarize(block) = vote {
+                Some(block)
+            } else {
+                None
+            }
+        })
     }
 
     pub(crate) fn add(&mut self, vote: Vote) {
@@ -70,14 +78,27 @@ impl History {
     /// Checks the votes of the newest slot. The rules are written out again, so that a bug in the voting code cannot
     /// hide itself.
     pub(crate) fn check_invariants(&self) {
-        let Some((slot, votes)) = self.votes.last_key_value() else { return };
+        let Some((slot, votes)) = self.votes.last_key_value() else {
+            return;
+        };
         let is_initial = |vote: &Vote| matches!(vote, Vote::Notarize(_) | Vote::Skip(_));
-        let (first, later) = votes.split_first().expect("votor: a slot in the history must have a vote");
-        assert!(is_initial(first), "votor: the first vote in slot {slot} must notarize or skip: {votes:?}");
-        assert!(!later.iter().any(is_initial), "votor: slot {slot} must have only one initial vote: {votes:?}");
+        let (first, later) = votes
+            .split_first()
+            .expect("votor: a slot in the history must have a vote");
+        assert!(
+            is_initial(first),
+            "votor: the first vote in slot {slot} must notarize or skip: {votes:?}"
+        );
+        assert!(
+            !later.iter().any(is_initial),
+            "votor: slot {slot} must have only one initial vote: {votes:?}"
+        );
         if later.contains(&Vote::Finalize(*slot)) {
             let is_exclusive = matches!(votes[..], [Vote::Notarize(_), Vote::Finalize(_)]);
-            assert!(is_exclusive, "votor: a finalize vote excludes skips and fallbacks in slot {slot}: {votes:?}");
+            assert!(
+                is_exclusive,
+                "votor: a finalize vote excludes skips and fallbacks in slot {slot}: {votes:?}"
+            );
         }
     }
 
@@ -86,11 +107,16 @@ impl History {
             Ok(Message::Certificate(certificate)) => Some(certificate),
             _ => None,
         };
-        std::mem::take(&mut self.certificates).into_iter().filter_map(certificate).collect()
+        std::mem::take(&mut self.certificates)
+            .into_iter()
+            .filter_map(certificate)
+            .collect()
     }
 
     pub(crate) fn encode<'a>(&self, identity: &Pubkey, certificates: impl Iterator<Item = &'a Certificate>) -> Vec<u8> {
-        let datagrams: Vec<Vec<u8>> = certificates.map(|each| Message::Certificate(each.clone()).encode(0)).collect();
+        let datagrams: Vec<Vec<u8>> = certificates
+            .map(|each| Message::Certificate(each.clone()).encode(0))
+            .collect();
         let content = (identity, self.floor, &self.votes, datagrams);
         let content = bincode::serialize(&content).expect("plain values always encode");
         [&MAGIC[..], &Sha256::digest(&content), &content].concat()
@@ -112,6 +138,10 @@ impl History {
         let intact = parts.filter(|(checksum, content)| Sha256::digest(content)[..] == checksum[..]);
         let decoded = intact.and_then(|(_, content)| bincode::deserialize::<(Pubkey, Self)>(content).ok());
         let (owner, history) = decoded.ok_or(HistoryError::Damaged)?;
-        if owner == *identity { Ok(history) } else { Err(HistoryError::OtherIdentity(owner)) }
+        if owner == *identity {
+            Ok(history)
+        } else {
+            Err(HistoryError::OtherIdentity(owner))
+        }
     }
 }

@@ -110,7 +110,11 @@ impl Votor {
     /// Who votes on a slot, if that is known.
     #[must_use]
     pub fn epoch(&self, slot: Slot) -> Option<&EpochRanks> {
-        self.epochs.range(..=slot).next_back().map(|(_, epoch)| epoch).filter(|epoch| epoch.slots.contains(&slot))
+        self.epochs
+            .range(..=slot)
+            .next_back()
+            .map(|(_, epoch)| epoch)
+            .filter(|epoch| epoch.slots.contains(&slot))
     }
 
     pub(crate) fn own_rank(&self, slot: Slot) -> Option<Rank> {
@@ -120,7 +124,11 @@ impl Votor {
     /// The length of a slot. Beyond the known epochs it is that of the last one.
     #[must_use]
     pub fn slot_time(&self, slot: Slot) -> Duration {
-        self.epochs.range(..=slot).next_back().map(|(_, epoch)| epoch.slot_time).unwrap_or_default()
+        self.epochs
+            .range(..=slot)
+            .next_back()
+            .map(|(_, epoch)| epoch.slot_time)
+            .unwrap_or_default()
     }
 
     /// Gives the timeouts that are set from now on a shorter slot time, if a feature gate has brought one since their
@@ -138,8 +146,16 @@ impl Votor {
         let pool = self.pools.get(&self.last_proven_final)?;
         let (block, fast) = pool.finalized()?;
         let votes = |claim: Claim| Aggregate::of(&pool.certificates[&claim], self.config.scheme);
-        let finalize = votes(if fast { Claim::FastFinalize(block) } else { Claim::Finalize(block.slot) });
-        Some(Finality { block, finalize, notarize: (!fast).then(|| votes(Claim::Notarize(block))) })
+        let finalize = votes(if fast {
+            Claim::FastFinalize(block)
+        } else {
+            Claim::Finalize(block.slot)
+        });
+        Some(Finality {
+            block,
+            finalize,
+            notarize: (!fast).then(|| votes(Claim::Notarize(block))),
+        })
     }
 
     /// Adds to a footer who voted in a slot: all who skipped it, and all who notarized its strongest block.
@@ -153,7 +169,10 @@ impl Votor {
 
     /// The state of the slots that have votes or certificates, the newest first.
     pub fn rounds(&self) -> impl Iterator<Item = Round> {
-        self.pools.iter().rev().filter_map(|(slot, pool)| Some(pool.round(*slot, &self.epoch(*slot)?.ranks)))
+        self.pools
+            .iter()
+            .rev()
+            .filter_map(|(slot, pool)| Some(pool.round(*slot, &self.epoch(*slot)?.ranks)))
     }
 
     /// The stake that has been counted for a vote.
@@ -215,8 +234,22 @@ impl Machine for Votor {
             Input::Start => self.start(now, out),
             Input::Pause => self.is_started = false,
             Input::AbstainThrough(slot) => self.history.floor = self.history.floor.max(slot),
-            Input::Block { block, parent } => self.learn(block, Known { parent, is_replayed: true }, out),
-            Input::Parent { block, parent } => self.learn(block, Known { parent, is_replayed: false }, out),
+            Input::Block { block, parent } => self.learn(
+                block,
+                Known {
+                    parent,
+                    is_replayed: true,
+                },
+                out,
+            ),
+            Input::Parent { block, parent } => self.learn(
+                block,
+                Known {
+                    parent,
+                    is_replayed: false,
+                },
+                out,
+            ),
             Input::Vote { rank, vote, signature } => self.tally(now, (rank, vote, signature), out),
             Input::Certificate { certificate, relay } => self.certify(now, certificate, relay, out),
             Input::Signed { vote, signature } => self.on_signed(now, vote, signature, out),
@@ -247,15 +280,24 @@ impl Machine for Votor {
             self.last_proven_final <= self.finalized.slot,
             "votor: a slot with a finalization proof must be finalized"
         );
-        assert!(self.finalized.slot < self.current, "votor: the current slot must be above the finalized one");
+        assert!(
+            self.finalized.slot < self.current,
+            "votor: the current slot must be above the finalized one"
+        );
         assert!(
             self.expired.first().is_none_or(|slot| *slot > self.last_proven_final),
             "votor: a final slot cannot time out"
         );
         let forgotten = self.last_proven_final.saturating_sub(REWARD_DELAY_SLOTS);
-        assert!(self.history.floor >= forgotten, "votor: no vote may be cast in a forgotten slot");
+        assert!(
+            self.history.floor >= forgotten,
+            "votor: no vote may be cast in a forgotten slot"
+        );
         if let Some((oldest, _)) = self.pools.first_key_value() {
-            assert!(*oldest > forgotten, "votor: the pool of a forgotten slot must be dropped");
+            assert!(
+                *oldest > forgotten,
+                "votor: the pool of a forgotten slot must be dropped"
+            );
         }
         if let Some((slot, newest)) = self.pools.last_key_value() {
             newest.check_invariants(*slot, self.epoch(*slot).map_or(u64::MAX, |epoch| epoch.ranks.total()));

@@ -40,7 +40,14 @@ impl Outbox {
 
     /// Holds a new vote until it is signed and the next save is complete.
     pub(crate) fn push(&mut self, vote: Vote) {
-        self.votes.insert((vote.slot(), vote), Own { save: self.requested + 1, signature: None, is_sent: false });
+        self.votes.insert(
+            (vote.slot(), vote),
+            Own {
+                save: self.requested + 1,
+                signature: None,
+                is_sent: false,
+            },
+        );
     }
 
     /// Holds a vote from the history until it is signed again.
@@ -48,12 +55,21 @@ impl Outbox {
         // After a pause, the vote may be from this run and still wait for its save.
         let unsaved = self.votes.get(&(vote.slot(), vote)).filter(|own| own.save > self.saved);
         let save = unsaved.map_or(0, |own| own.save);
-        self.votes.insert((vote.slot(), vote), Own { save, signature: None, is_sent: false });
+        self.votes.insert(
+            (vote.slot(), vote),
+            Own {
+                save,
+                signature: None,
+                is_sent: false,
+            },
+        );
     }
 
     /// Returns whether the vote is still held.
     pub(crate) fn set_signature(&mut self, vote: Vote, signature: Signature) -> bool {
-        let Some(own) = self.votes.get_mut(&(vote.slot(), vote)) else { return false };
+        let Some(own) = self.votes.get_mut(&(vote.slot(), vote)) else {
+            return false;
+        };
         own.signature = Some(signature);
         true
     }
@@ -96,13 +112,20 @@ impl Outbox {
 
     /// The votes that were sent for later slots than this one.
     pub(crate) fn sent_after(&self, slot: Slot) -> impl Iterator<Item = Message> {
-        let later = self.votes.iter().filter(move |((voted, _), own)| own.is_sent && *voted > slot);
+        let later = self
+            .votes
+            .iter()
+            .filter(move |((voted, _), own)| own.is_sent && *voted > slot);
         later.filter_map(|((_, vote), own)| Some(Message::Vote(*vote, own.signature?)))
     }
 
     /// If a vote goes before it was sent, so do those that rest on it in its window. Their slots are final by now.
     pub(crate) fn forget_through(&mut self, slot: Slot) {
-        let unsent = self.votes.iter().rev().find(|((voted, _), own)| *voted <= slot && !own.is_sent);
+        let unsent = self
+            .votes
+            .iter()
+            .rev()
+            .find(|((voted, _), own)| *voted <= slot && !own.is_sent);
         let keep_from = unsent.map_or(slot.next(), |((voted, _), _)| window_of(*voted).end.max(slot.next()));
         self.unsent_window_end = self.unsent_window_end.max(keep_from);
         self.votes.retain(|(voted, _), _| *voted >= keep_from);
@@ -111,13 +134,27 @@ impl Outbox {
     /// Checks the state of saving, and the newest vote.
     pub(crate) fn check_invariants(&self, history: &History) {
         let is_saving = self.requested == self.saved + 1;
-        assert!(is_saving || self.requested == self.saved, "votor: at most one save may be under way");
-        assert!(is_saving || !self.is_dirty, "votor: an unsaved vote must have a save under way");
-        let Some(((slot, vote), own)) = self.votes.last_key_value() else { return };
+        assert!(
+            is_saving || self.requested == self.saved,
+            "votor: at most one save may be under way"
+        );
+        assert!(
+            is_saving || !self.is_dirty,
+            "votor: an unsaved vote must have a save under way"
+        );
+        let Some(((slot, vote), own)) = self.votes.last_key_value() else {
+            return;
+        };
         if own.is_sent {
-            assert!(own.save <= self.saved, "votor: a vote must be durable before it is sent: {vote:?}");
+            assert!(
+                own.save <= self.saved,
+                "votor: a vote must be durable before it is sent: {vote:?}"
+            );
         } else {
-            assert!(history.in_slot(*slot).any(|cast| cast == *vote), "votor: the history must have {vote:?}");
+            assert!(
+                history.in_slot(*slot).any(|cast| cast == *vote),
+                "votor: the history must have {vote:?}"
+            );
         }
     }
 }

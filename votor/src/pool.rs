@@ -57,7 +57,10 @@ pub(crate) fn fits(vote: Vote, earlier: impl Iterator<Item = Vote>) -> Result<()
 
 impl Pool {
     pub(crate) fn admits(&self, rank: Rank, vote: Vote) -> Result<(), Refusal> {
-        let earlier = self.votes.iter().filter(|(_, tally)| tally.signatures.contains_key(&rank));
+        let earlier = self
+            .votes
+            .iter()
+            .filter(|(_, tally)| tally.signatures.contains_key(&rank));
         fits(vote, earlier.map(|(vote, _)| *vote))
     }
 
@@ -123,7 +126,10 @@ impl Pool {
         }
 
         let (plain, fallback) = claim.votes();
-        let (signers, signature) = match (self.sum(plain, scheme), fallback.and_then(|vote| self.sum(vote, scheme))) {
+        let (signers, signature) = match (
+            self.sum(plain, scheme),
+            fallback.and_then(|vote| self.sum(vote, scheme)),
+        ) {
             (Some((plain, one)), Some((fallback, other))) => {
                 (Signers::new(plain, fallback), scheme.aggregate([one, other].iter()))
             }
@@ -131,13 +137,20 @@ impl Pool {
             (None, Some((fallback, sum))) => (Signers::new(Vec::new(), fallback), sum),
             (None, None) => return None,
         };
-        is_enough(ranks.stake_of(signers.all())).then_some(Certificate { claim, signature, signers })
+        is_enough(ranks.stake_of(signers.all())).then_some(Certificate {
+            claim,
+            signature,
+            signers,
+        })
     }
 
     /// The proof that a footer carries for all who cast a vote, if anybody did.
     pub(crate) fn reward_proof(&self, vote: Vote, scheme: Scheme) -> Option<Aggregate> {
         let (ranks, sum) = self.sum(vote, scheme)?;
-        Some(Aggregate { signature: scheme.compress(&sum), signers: Signers::new(ranks, Vec::new()) })
+        Some(Aggregate {
+            signature: scheme.compress(&sum),
+            signers: Signers::new(ranks, Vec::new()),
+        })
     }
 
     /// Who cast a vote, and the sum of their signatures. Validators can choose BLS keys that cancel out, and no verifier
@@ -151,23 +164,36 @@ impl Pool {
 
     /// Checks the pool of a slot whose validators have `total` stake.
     pub(crate) fn check_invariants(&self, slot: Slot, total: u64) {
-        assert!(self.certificates.len() <= CERTIFICATES_MAX, "votor: slot {slot} has too many certificates");
+        assert!(
+            self.certificates.len() <= CERTIFICATES_MAX,
+            "votor: slot {slot} has too many certificates"
+        );
         let mut initial: u64 = 0;
         for (vote, tally) in &self.votes {
             if matches!(vote, Vote::Notarize(_) | Vote::Skip(_)) {
                 initial = initial.saturating_add(tally.stake);
             }
         }
-        assert!(initial <= total, "votor: a validator's initial vote in slot {slot} must count once");
+        assert!(
+            initial <= total,
+            "votor: a validator's initial vote in slot {slot} must count once"
+        );
     }
 
     /// How far the slot's votes have come. A certificate counts for votes that did not arrive themselves.
     pub(crate) fn round(&self, slot: Slot, ranks: &Ranks) -> Round {
         let most = |is_wanted: fn(&Claim) -> bool| {
             let voted = self.votes.keys().flat_map(|vote| claims_of(*vote)).filter(is_wanted);
-            let certified = self.certificates.values().filter(|certificate| is_wanted(&certificate.claim));
+            let certified = self
+                .certificates
+                .values()
+                .filter(|certificate| is_wanted(&certificate.claim));
             let certified = certified.map(|certificate| ranks.stake_of(certificate.signers.all()));
-            let stake = voted.map(|claim| self.support(claim)).chain(certified).max().unwrap_or(0);
+            let stake = voted
+                .map(|claim| self.support(claim))
+                .chain(certified)
+                .max()
+                .unwrap_or(0);
             (u128::from(stake) * 1_000 / u128::from(ranks.total().max(1))) as u16
         };
         let mut round = Round {

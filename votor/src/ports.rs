@@ -32,7 +32,11 @@ pub enum Input {
     /// All of a block's data is here, but it was not replayed.
     Parent { block: BlockRef, parent: BlockRef },
     /// A vote with a valid signature.
-    Vote { rank: Rank, vote: Vote, signature: Signature },
+    Vote {
+        rank: Rank,
+        vote: Vote,
+        signature: Signature,
+    },
     /// A valid certificate. `relay` is false if it came in a block, which peers get anyway.
     Certificate { certificate: Certificate, relay: bool },
     /// The answer to [`Effect::Sign`].

@@ -51,8 +51,15 @@ impl Votor {
         if self.history.has_voted(slot) {
             return false;
         }
-        let in_slot = self.blocks.range(BlockRef { slot, ..BlockRef::default() }..);
-        let mut replayed = in_slot.take_while(|(block, _)| block.slot == slot).filter(|(_, known)| known.is_replayed);
+        let in_slot = self.blocks.range(
+            BlockRef {
+                slot,
+                ..BlockRef::default()
+            }..,
+        );
+        let mut replayed = in_slot
+            .take_while(|(block, _)| block.slot == slot)
+            .filter(|(_, known)| known.is_replayed);
         let Some((&block, _)) = replayed.find(|(block, known)| self.is_acceptable(**block, known.parent)) else {
             return false;
         };
@@ -72,7 +79,11 @@ impl Votor {
     }
 
     fn try_finalize(&mut self, slot: Slot, out: &mut Vec<Effect>) {
-        if self.history.notarized(slot).is_some_and(|block| self.has_certificate(Claim::Notarize(block))) {
+        if self
+            .history
+            .notarized(slot)
+            .is_some_and(|block| self.has_certificate(Claim::Notarize(block)))
+        {
             self.cast(Vote::Finalize(slot), out);
         }
     }
@@ -87,7 +98,9 @@ impl Votor {
     }
 
     fn try_fallbacks(&mut self, slot: Slot, out: &mut Vec<Effect>) {
-        let Some((pool, epoch)) = self.pools.get(&slot).zip(self.epoch(slot)) else { return };
+        let Some((pool, epoch)) = self.pools.get(&slot).zip(self.epoch(slot)) else {
+            return;
+        };
         if !self.history.has_voted(slot) {
             return;
         }

@@ -85,7 +85,10 @@ impl Timers {
     }
 
     pub(crate) fn take_due(&mut self, now: Now) -> Vec<Slot> {
-        self.deadlines.extract_if(.., |_, due| now.reached(*due)).map(|(slot, _)| slot).collect()
+        self.deadlines
+            .extract_if(.., |_, due| now.reached(*due))
+            .map(|(slot, _)| slot)
+            .collect()
     }
 
     pub(crate) fn next(&self) -> Option<Now> {

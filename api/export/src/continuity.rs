@@ -34,18 +34,36 @@ mod tests {
 
     /// The slots that are kept of a chain, which starts with a parent, and whether the export then succeeds.
     fn trimmed(cursor: Option<(u64, &str)>, chain: &[u64], end: u64) -> (Vec<u64>, Option<bool>) {
-        let cursor = cursor.map(|(slot, hash)| Cursor { slot, blockhash: hash.to_owned(), genesis_hash: None });
-        let block = |pair: &[u64]| SubscribeUpdateBlock { parent_slot: pair[0], slot: pair[1], ..Default::default() };
+        let cursor = cursor.map(|(slot, hash)| Cursor {
+            slot,
+            blockhash: hash.to_owned(),
+            genesis_hash: None,
+        });
+        let block = |pair: &[u64]| SubscribeUpdateBlock {
+            parent_slot: pair[0],
+            slot: pair[1],
+            ..Default::default()
+        };
         let mut blocks = chain.windows(2).map(block).map(Rows::new).collect();
         let result = trim(&mut blocks, cursor.as_ref(), end);
-        (blocks.iter().map(|rows| rows.block.slot).collect(), result.map(|result| result.is_ok()))
+        (
+            blocks.iter().map(|rows| rows.block.slot).collect(),
+            result.map(|result| result.is_ok()),
+        )
     }
 
     #[test]
     fn an_export_fails_where_slots_stop_growing_and_keeps_the_blocks_before() {
-        assert_eq!(trimmed(None, &[1, 2, 90, 91, 5, 6], 500), (vec![2, 90, 91], Some(false)));
+        assert_eq!(
+            trimmed(None, &[1, 2, 90, 91, 5, 6], 500),
+            (vec![2, 90, 91], Some(false))
+        );
         assert_eq!(trimmed(Some((4, "")), &[4, 4, 5], 500), (vec![], Some(false)));
-        assert_eq!(trimmed(None, &[91, 5, 6], 500), (vec![5, 6], None), "a new destination starts at the reset");
+        assert_eq!(
+            trimmed(None, &[91, 5, 6], 500),
+            (vec![5, 6], None),
+            "a new destination starts at the reset"
+        );
     }
 
     #[test]

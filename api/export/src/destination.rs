@@ -21,7 +21,11 @@ impl FromStr for Destination {
         let text = text.trim();
         let wrong = |why: String| Err(ExportError::Destination(why));
         let postgres = |text: String| conninfo::parse(&text).map(|_| Self::Postgres(text)).or_else(wrong);
-        let is_scheme = |scheme: &str| scheme.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '+');
+        let is_scheme = |scheme: &str| {
+            scheme
+                .chars()
+                .all(|letter| letter.is_ascii_alphanumeric() || letter == '+')
+        };
         let Some((scheme, rest)) = text.split_once("://").filter(|(scheme, _)| is_scheme(scheme)) else {
             return match text {
                 "" => wrong("it is empty".to_owned()),
@@ -36,7 +40,11 @@ impl FromStr for Destination {
         match scheme.as_str() {
             "postgres" | "postgresql" => postgres(url),
             // Part of the password would be taken for the host.
-            "nats" | "tls" if rest.rsplit_once('@').is_some_and(|(login, _)| login.contains(['/', '?', '#'])) => {
+            "nats" | "tls"
+                if rest
+                    .rsplit_once('@')
+                    .is_some_and(|(login, _)| login.contains(['/', '?', '#'])) =>
+            {
                 wrong("write /, ? and # in its credentials as %2F, %3F and %23".to_owned())
             }
             "nats" | "tls" => match url.parse::<async_nats::ServerAddr>() {
@@ -60,7 +68,9 @@ fn looks_like_settings(text: &str) -> bool {
 
 fn looks_like_server(text: &str) -> bool {
     let host = text.split('/').next().unwrap_or_default();
-    let has_port = host.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+    let has_port = host
+        .rsplit_once(':')
+        .is_some_and(|(_, port)| port.parse::<u16>().is_ok());
     let has_password = text.split_once(':').is_some_and(|(_, rest)| rest.contains('@'));
     has_port || has_password || host.contains('@') || text.contains("://")
 }
@@ -71,12 +81,20 @@ mod tests {
 
     #[test]
     fn the_usual_ways_to_name_a_destination_are_understood() {
-        let (postgres, directory) =
-            (|text: &str| Destination::Postgres(text.into()), |text: &str| Destination::Directory(text.into()));
+        let (postgres, directory) = (
+            |text: &str| Destination::Postgres(text.into()),
+            |text: &str| Destination::Directory(text.into()),
+        );
         for (text, meant) in [
             (" POSTGRES://Ann@db/chain\n", postgres("postgres://Ann@db/chain")),
-            ("host=db user=ann password='a b'", postgres("host=db user=ann password='a b'")),
-            ("password=a://b sslmode=verify-full", postgres("password=a://b sslmode=verify-full")),
+            (
+                "host=db user=ann password='a b'",
+                postgres("host=db user=ann password='a b'"),
+            ),
+            (
+                "password=a://b sslmode=verify-full",
+                postgres("password=a://b sslmode=verify-full"),
+            ),
             ("day=1/user=ann", directory("day=1/user=ann")),
             ("nats://localhost", Destination::Nats("nats://localhost".into())),
             ("file:///data/chain", directory("/data/chain")),
@@ -106,7 +124,10 @@ mod tests {
             "nats://secret/token@db",
         ] {
             let error = text.parse::<Destination>().err().expect(text).to_string();
-            assert!(error.contains("use postgres://") && !error.contains("secret"), "{error}");
+            assert!(
+                error.contains("use postgres://") && !error.contains("secret"),
+                "{error}"
+            );
         }
     }
 }

@@ -30,8 +30,9 @@ pub enum ExportError {
 
 /// An error with its causes.
 pub(crate) fn explained(error: &(dyn Error + 'static)) -> String {
-    let mut causes: Vec<String> =
-        std::iter::successors(Some(error), |error| (*error).source()).map(ToString::to_string).collect();
+    let mut causes: Vec<String> = std::iter::successors(Some(error), |error| (*error).source())
+        .map(ToString::to_string)
+        .collect();
     causes.dedup_by(|cause, before| before.contains(cause.as_str()));
     causes.join(": ")
 }
@@ -41,6 +42,9 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Awaits `work`, and reports `what` as unavailable if it times out.
 pub(crate) async fn within<T>(what: &'static str, work: impl Future<Output = T>) -> Result<T, ExportError> {
-    let late = |_| ExportError::Unavailable { what, why: format!("no response within {} s", TIMEOUT.as_secs()) };
+    let late = |_| ExportError::Unavailable {
+        what,
+        why: format!("no response within {} s", TIMEOUT.as_secs()),
+    };
     tokio::time::timeout(TIMEOUT, work).await.map_err(late)
 }

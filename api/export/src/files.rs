@@ -41,7 +41,10 @@ struct Files {
 }
 
 fn refused(directory: &Path, error: &io::Error) -> ExportError {
-    ExportError::Refused { what: "the file system", why: format!("{}: {error}", directory.display()) }
+    ExportError::Refused {
+        what: "the file system",
+        why: format!("{}: {error}", directory.display()),
+    }
 }
 
 pub(crate) fn open(directory: &Path) -> Result<Opened, ExportError> {
@@ -50,10 +53,18 @@ pub(crate) fn open(directory: &Path) -> Result<Opened, ExportError> {
             return Err(io::Error::other("it is a file; specify a directory"));
         }
         create_durably(directory)?;
-        let lock = File::options().create(true).append(true).open(directory.join(".lock"))?;
+        let lock = File::options()
+            .create(true)
+            .append(true)
+            .open(directory.join(".lock"))?;
         lock.try_lock()
             .map_err(|_| io::Error::other("another export is writing there; stop it, or use another directory"))?;
-        let files = Files { directory: directory.into(), held: Vec::new(), since: Instant::now(), _lock: lock };
+        let files = Files {
+            directory: directory.into(),
+            held: Vec::new(),
+            since: Instant::now(),
+            _lock: lock,
+        };
         Ok((Box::new(files) as Box<dyn Sink>, cursor(directory)?))
     };
     open().map_err(|error| refused(directory, &error))
@@ -90,14 +101,21 @@ fn cursor(directory: &Path) -> io::Result<Option<Cursor>> {
     let mut end = None;
     for (first, last, _) in &ranges {
         if first > last || end.replace(last) >= Some(first) {
-            return Err(io::Error::other(format!("its ranges overlap at slot {first}; export into a new directory")));
+            return Err(io::Error::other(format!(
+                "its ranges overlap at slot {first}; export into a new directory"
+            )));
         }
     }
 
-    let Some((.., newest)) = ranges.last() else { return Ok(None) };
+    let Some((.., newest)) = ranges.last() else {
+        return Ok(None);
+    };
     let cursor = fs::read(newest.join(CURSOR)).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
     cursor.map(Some).map_err(|error| {
-        io::Error::other(format!("cannot read {CURSOR} ({error}); remove {} to export it again", newest.display()))
+        io::Error::other(format!(
+            "cannot read {CURSOR} ({error}); remove {} to export it again",
+            newest.display()
+        ))
     })
 }
 
@@ -114,7 +132,11 @@ impl Sink for Files {
     async fn write(&mut self, blocks: Vec<Rows>) -> Result<(), ExportError> {
         self.held.extend(blocks);
         let is_full = self.held.iter().map(|block| block.bytes).sum::<usize>() >= HELD_BYTES_MAX;
-        if is_full || self.since.elapsed() >= HELD_TIME_MAX { self.flush() } else { Ok(()) }
+        if is_full || self.since.elapsed() >= HELD_TIME_MAX {
+            self.flush()
+        } else {
+            Ok(())
+        }
     }
 
     fn flush(&mut self) -> Result<(), ExportError> {
@@ -124,7 +146,9 @@ impl Sink for Files {
 }
 
 fn write_range(directory: &Path, blocks: &[Rows]) -> io::Result<()> {
-    let Some((first, last)) = blocks.first().zip(blocks.last()) else { return Ok(()) };
+    let Some((first, last)) = blocks.first().zip(blocks.last()) else {
+        return Ok(());
+    };
     let unfinished = directory.join(UNFINISHED);
     fs::create_dir_all(&unfinished)?;
     for (number, table) in TABLES.iter().enumerate() {
@@ -136,7 +160,10 @@ fn write_range(directory: &Path, blocks: &[Rows]) -> io::Result<()> {
     cursor.write_all(&serde_json::to_vec(&last.block)?)?;
     cursor.sync_all()?;
     File::open(&unfinished)?.sync_all()?;
-    fs::rename(unfinished, directory.join(format!("{RANGE}{:013}-{:013}", first.block.slot, last.block.slot)))?;
+    fs::rename(
+        unfinished,
+        directory.join(format!("{RANGE}{:013}-{:013}", first.block.slot, last.block.slot)),
+    )?;
     File::open(directory)?.sync_all()
 }
 
@@ -148,7 +175,11 @@ fn write_table(file: File, table: &Table, rows: &[&Row]) -> parquet::errors::Res
         Kind::Text | Kind::Json | Kind::Amounts => format!("OPTIONAL BYTE_ARRAY {name} (UTF8);"),
         Kind::Binary => format!("OPTIONAL BYTE_ARRAY {name};"),
     };
-    let schema = format!("message {} {{ {} }}", table.name, table.columns.iter().map(column).collect::<String>());
+    let schema = format!(
+        "message {} {{ {} }}",
+        table.name,
+        table.columns.iter().map(column).collect::<String>()
+    );
     let properties = WriterProperties::builder().set_compression(Compression::SNAPPY).build();
     let mut writer = SerializedFileWriter::new(file, parse_message_type(&schema)?.into(), properties.into())?;
     let mut group = writer.next_row_group()?;
@@ -188,17 +219,40 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let (mut files, _) = open(directory.path()).expect("it is empty");
         for slot in 1..=5 {
-            let block = Rows::new(SubscribeUpdateBlock { slot, ..Default::default() });
-            files.write(vec![Rows { bytes: HELD_BYTES_MAX / 2, ..block }]).await.expect("room");
+            let block = Rows::new(SubscribeUpdateBlock {
+                slot,
+                ..Default::default()
+            });
+            files
+                .write(vec![Rows {
+                    bytes: HELD_BYTES_MAX / 2,
+                    ..block
+                }])
+                .await
+                .expect("room");
         }
         assert!(open(directory.path()).is_err(), "one export at a time");
         drop(files);
-        assert_eq!(open(directory.path()).expect("it is free").1.map(|cursor| cursor.slot), Some(4));
-        assert!(directory.path().join("slots-0000000000001-0000000000002/blocks.parquet").exists());
+        assert_eq!(
+            open(directory.path()).expect("it is free").1.map(|cursor| cursor.slot),
+            Some(4)
+        );
+        assert!(
+            directory
+                .path()
+                .join("slots-0000000000001-0000000000002/blocks.parquet")
+                .exists()
+        );
     }
 
     fn write_slots(directory: &Path, slots: &[u64]) {
-        let block = |&slot| Rows::new(SubscribeUpdateBlock { slot, parent_slot: slot - 2, ..Default::default() });
+        let block = |&slot| {
+            Rows::new(SubscribeUpdateBlock {
+                slot,
+                parent_slot: slot - 2,
+                ..Default::default()
+            })
+        };
         write_range(directory, &slots.iter().map(block).collect::<Vec<_>>()).expect("room");
     }
 

@@ -83,7 +83,10 @@ impl Export {
                 () = stop => run.interrupted().await,
             };
             run.close()?;
-            ended.map(|()| Exported { slot: run.cursor.map(|cursor| cursor.slot), ..run.done })
+            ended.map(|()| Exported {
+                slot: run.cursor.map(|cursor| cursor.slot),
+                ..run.done
+            })
         })
     }
 
@@ -98,7 +101,13 @@ impl Export {
 
 fn genesis_hash_in(version: &str) -> Option<String> {
     let version: serde_json::Value = serde_json::from_str(version).ok()?;
-    Some(version["extra"]["genesis_hash"].as_str()?.parse::<sundog_types::Hash>().ok()?.to_string())
+    Some(
+        version["extra"]["genesis_hash"]
+            .as_str()?
+            .parse::<sundog_types::Hash>()
+            .ok()?
+            .to_string(),
+    )
 }
 
 struct Run<'a> {
@@ -138,7 +147,9 @@ impl Run<'_> {
     /// A destination only grows at its end, so it can never get the slots before its oldest block.
     async fn check_start(&mut self) -> Result<(), ExportError> {
         let Export { from_slot, to_slot, .. } = *self.export;
-        let Some((wanted, next)) = from_slot.or(to_slot).zip(self.next()) else { return Ok(()) };
+        let Some((wanted, next)) = from_slot.or(to_slot).zip(self.next()) else {
+            return Ok(());
+        };
         // Old rows may have been deleted, which must not stop an endless export from resuming.
         if to_slot.is_some()
             && let Some((slot, parent)) = within(DESTINATION, self.sink.as_mut().expect("it is open").oldest()).await?
@@ -148,7 +159,10 @@ impl Run<'_> {
             return Err(ExportError::Incomplete(why));
         }
         if from_slot.is_some_and(|from| from != next) {
-            tracing::warn!(next, "the destination is not empty, so the export resumes instead of using --from-slot");
+            tracing::warn!(
+                next,
+                "the destination is not empty, so the export resumes instead of using --from-slot"
+            );
         }
         Ok(())
     }
@@ -157,13 +171,15 @@ impl Run<'_> {
         if self.sink.is_none() {
             let silent =
                 |_| ExportError::Incomplete("the destination is not responding; run it again to resume".to_owned());
-            tokio::time::timeout(OPEN_GRACE, self.export.open()).await.map_err(silent)??;
+            tokio::time::timeout(OPEN_GRACE, self.export.open())
+                .await
+                .map_err(silent)??;
         }
         match (&self.obstacle, self.export.to_slot) {
             (Some(why), _) => Err(ExportError::Incomplete(why.clone())),
-            (None, Some(end)) => {
-                Err(ExportError::Incomplete(format!("it was stopped before slot {end}; run it again to resume")))
-            }
+            (None, Some(end)) => Err(ExportError::Incomplete(format!(
+                "it was stopped before slot {end}; run it again to resume"
+            ))),
             (None, None) => Ok(()),
         }
     }
@@ -195,7 +211,9 @@ impl Run<'_> {
 
     /// The destination's last block, if no later one was asked for.
     fn finished_at(&self) -> Option<&Cursor> {
-        self.cursor.as_ref().filter(|cursor| self.export.to_slot.is_some_and(|end| cursor.slot >= end))
+        self.cursor
+            .as_ref()
+            .filter(|cursor| self.export.to_slot.is_some_and(|end| cursor.slot >= end))
     }
 
     /// After a reset or a restore, the node has the same genesis but other blocks in the exported slots.
@@ -217,7 +235,9 @@ impl Run<'_> {
                 }
             }
         };
-        let Some(why) = &self.obstacle else { return compared.await };
+        let Some(why) = &self.obstacle else {
+            return compared.await;
+        };
         let Ok(result) = tokio::time::timeout(CATCH_UP_GRACE, compared).await else {
             return Err(ExportError::Incomplete(why.clone()));
         };
@@ -226,7 +246,10 @@ impl Run<'_> {
 
     async fn subscribe(&mut self) -> Result<Streaming<proto::SubscribeUpdate>, ExportError> {
         let client = GeyserClient::connect(self.export.node.clone()).await;
-        let client = client.map_err(|error| ExportError::Unavailable { what: NODE, why: explained(&error) })?;
+        let client = client.map_err(|error| ExportError::Unavailable {
+            what: NODE,
+            why: explained(&error),
+        })?;
         let mut client = client.max_decoding_message_size(BLOCK_BYTES_MAX);
         let genesis_hash = match client.get_version(proto::GetVersionRequest {}).await {
             Ok(response) => genesis_hash_in(&response.get_ref().version),
@@ -246,7 +269,10 @@ impl Run<'_> {
             .get_ref()
             .slot;
         let from = self.choose_start(kept.get_ref().first_available(), newest)?;
-        let whole = proto::SubscribeRequestFilterBlocks { include_accounts: Some(true), ..Default::default() };
+        let whole = proto::SubscribeRequestFilterBlocks {
+            include_accounts: Some(true),
+            ..Default::default()
+        };
         let request = proto::SubscribeRequest {
             blocks: [("export".to_owned(), whole)].into(),
             commitment,
@@ -254,13 +280,19 @@ impl Run<'_> {
             ..Default::default()
         };
         self.from = Some(from);
-        Ok(client.subscribe(stream::iter([request])).await.map_err(|status| self.failed(&status))?.into_inner())
+        Ok(client
+            .subscribe(stream::iter([request]))
+            .await
+            .map_err(|status| self.failed(&status))?
+            .into_inner())
     }
 
     /// The slot to subscribe from, on a node that has the finalized blocks from `oldest` to `newest`.
     fn choose_start(&mut self, oldest: u64, newest: u64) -> Result<u64, ExportError> {
-        if let Some(end) =
-            self.export.to_slot.filter(|end| self.cursor.is_none() && self.export.from_slot.is_none() && *end < oldest)
+        if let Some(end) = self
+            .export
+            .to_slot
+            .filter(|end| self.cursor.is_none() && self.export.from_slot.is_none() && *end < oldest)
         {
             return Err(ExportError::Incomplete(format!(
                 "the node's oldest block is in slot {oldest}; export from a node that keeps slot {end}"
@@ -280,7 +312,12 @@ impl Run<'_> {
     /// Compares genesis hashes. A destination without one gets it with the first block that continues its cursor.
     fn check_chain(&mut self, of_node: Option<String>) -> Result<(), ExportError> {
         self.genesis_hash = of_node;
-        if let Some(Cursor { slot, genesis_hash: Some(destination), .. }) = &self.cursor {
+        if let Some(Cursor {
+            slot,
+            genesis_hash: Some(destination),
+            ..
+        }) = &self.cursor
+        {
             let node = self.genesis_hash.get_or_insert_with(|| destination.clone());
             if node != destination {
                 tracing::error!(%destination, %node, "the genesis hashes differ");
@@ -317,14 +354,23 @@ impl Run<'_> {
                 bytes += rows.bytes;
                 blocks.push(rows);
             }
-            next = if bytes < BATCH_BYTES { updates.message().now_or_never() } else { None };
+            next = if bytes < BATCH_BYTES {
+                updates.message().now_or_never()
+            } else {
+                None
+            };
         }
         Ok(blocks)
     }
 
     async fn write(&mut self, blocks: Vec<Rows>) -> Result<(), ExportError> {
         let (mut cursor, mut done) = (self.cursor.clone(), self.done);
-        for Rows { block, tables: [transactions, writes, _], .. } in &blocks {
+        for Rows {
+            block,
+            tables: [transactions, writes, _],
+            ..
+        } in &blocks
+        {
             cursor = Some(block.clone());
             self.obstacle = None;
             done.blocks += 1;

@@ -120,26 +120,47 @@ pub(crate) struct Rows {
 impl Rows {
     pub(crate) fn new(mut block: SubscribeUpdateBlock) -> Self {
         // A node has these only for its newest blocks.
-        block.accounts.retain(|account| ROLLING_SYSVARS.iter().all(|sysvar| sysvar.as_ref() != account.pubkey));
-        block.accounts.sort_unstable_by(|one, other| one.pubkey.cmp(&other.pubkey));
+        block
+            .accounts
+            .retain(|account| ROLLING_SYSVARS.iter().all(|sysvar| sysvar.as_ref() != account.pubkey));
+        block
+            .accounts
+            .sort_unstable_by(|one, other| one.pubkey.cmp(&other.pubkey));
         block.transactions.sort_by_key(|info| info.index);
         let own = vec![
             Cell::Number(block.slot),
             Cell::Text(block.blockhash.clone()),
             Cell::Number(block.parent_slot),
             Cell::Text(block.parent_blockhash.clone()),
-            block.block_height.map_or(Cell::Null, |height| Cell::Number(height.block_height)),
-            block.block_time.and_then(|time| time.timestamp.try_into().ok()).map_or(Cell::Null, Cell::Number),
+            block
+                .block_height
+                .map_or(Cell::Null, |height| Cell::Number(height.block_height)),
+            block
+                .block_time
+                .and_then(|time| time.timestamp.try_into().ok())
+                .map_or(Cell::Null, Cell::Number),
             Cell::Number(block.transactions.len() as u64),
             Cell::Number(block.accounts.len() as u64),
         ];
         let (slot, bytes) = (block.slot, 3 * block.encoded_len());
-        let transactions = block.transactions.into_iter().map(|info| transaction(slot, info)).collect();
+        let transactions = block
+            .transactions
+            .into_iter()
+            .map(|info| transaction(slot, info))
+            .collect();
         let accounts = block.accounts.iter().map(|info| account(slot, info)).collect();
         let before = slot_before(slot, block.parent_slot);
-        let parent = Cursor { slot: before, blockhash: block.parent_blockhash, genesis_hash: None };
+        let parent = Cursor {
+            slot: before,
+            blockhash: block.parent_blockhash,
+            genesis_hash: None,
+        };
         Self {
-            block: Cursor { slot, blockhash: block.blockhash, genesis_hash: None },
+            block: Cursor {
+                slot,
+                blockhash: block.blockhash,
+                genesis_hash: None,
+            },
             parent,
             tables: [transactions, accounts, vec![own]],
             bytes,
@@ -155,8 +176,15 @@ pub(crate) fn slot_before(slot: u64, parent_slot: u64) -> u64 {
 
 fn transaction(slot: u64, info: SubscribeUpdateTransactionInfo) -> Row {
     let (protobuf, meta) = (info.encode_to_vec(), info.meta.unwrap_or_default());
-    let keys = info.transaction.and_then(|transaction| transaction.message).unwrap_or_default().account_keys;
-    let keys = keys.iter().chain(&meta.loaded_writable_addresses).chain(&meta.loaded_readonly_addresses);
+    let keys = info
+        .transaction
+        .and_then(|transaction| transaction.message)
+        .unwrap_or_default()
+        .account_keys;
+    let keys = keys
+        .iter()
+        .chain(&meta.loaded_writable_addresses)
+        .chain(&meta.loaded_readonly_addresses);
     let error = |bytes: &[u8]| {
         bincode::deserialize::<TransactionError>(bytes).map_or_else(|_| json(&bytes), |error| json(&error))
     };
@@ -194,7 +222,9 @@ fn json(value: &impl Serialize) -> Cell {
 }
 
 fn address(bytes: &[u8]) -> String {
-    Pubkey::try_from(bytes).map(|address| address.to_string()).unwrap_or_default()
+    Pubkey::try_from(bytes)
+        .map(|address| address.to_string())
+        .unwrap_or_default()
 }
 
 fn signature(bytes: &[u8]) -> Cell {

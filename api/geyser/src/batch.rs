@@ -57,7 +57,10 @@ impl Encoding {
                 gzip.write_all(&update.encode_to_vec())?;
                 gzip.finish()?;
             }
-            Self::Zstd => bytes.extend(zstd::bulk::compress(&update.encode_to_vec(), zstd::DEFAULT_COMPRESSION_LEVEL)?),
+            Self::Zstd => bytes.extend(zstd::bulk::compress(
+                &update.encode_to_vec(),
+                zstd::DEFAULT_COMPRESSION_LEVEL,
+            )?),
         }
         let length = u32::try_from(bytes.len() - start).map_err(io::Error::other)?;
         bytes[start - size_of::<u32>()..start].copy_from_slice(&length.to_be_bytes());

@@ -136,7 +136,12 @@ async fn respond(
         return Err(Status::unimplemented(why));
     }
     let charge = peer.purse().take(CALL_BYTES).ok_or_else(over_budget)?;
-    let call = Call(Arc::new(Mutex::new(CallState { charge, received: 0, largest_request: 0, subscription: None })));
+    let call = Call(Arc::new(Mutex::new(CallState {
+        charge,
+        received: 0,
+        largest_request: 0,
+        subscription: None,
+    })));
     let mut request = request.map(|body| metered(body, call.clone()));
     request.extensions_mut().insert(call.clone());
     let handled = timeout(REQUEST_TIMEOUT, TowerToHyperService::new(routes).call(request)).await;
@@ -169,11 +174,13 @@ fn streamed(subscription: Subscription, peer: Arc<dyn Peer>, headers: &HeaderMap
         Some(b"zstd") => Encoding::Zstd,
         _ => Encoding::Identity,
     };
-    Body::new(StreamBody::new(subscription.start(peer, encoding).map(|piece| match piece {
-        Ok(bytes) => Ok(Frame::data(bytes)),
-        Err(status) => {
-            let mut trailers = HeaderMap::new();
-            status.add_header(&mut trailers).map(|()| Frame::trailers(trailers))
-        }
-    })))
+    Body::new(StreamBody::new(subscription.start(peer, encoding).map(
+        |piece| match piece {
+            Ok(bytes) => Ok(Frame::data(bytes)),
+            Err(status) => {
+                let mut trailers = HeaderMap::new();
+                status.add_header(&mut trailers).map(|()| Frame::trailers(trailers))
+            }
+        },
+    )))
 }

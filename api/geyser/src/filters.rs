@@ -57,7 +57,9 @@ impl Filters {
         };
         let slices: Vec<_> = request.accounts_data_slice.iter().map(range).collect();
         if slices.len() > FILTERS_MAX || !slices.is_sorted_by(|one, next| one.end <= next.start) {
-            return Err(format!("use at most {FILTERS_MAX} data slices, in ascending order and without overlap"));
+            return Err(format!(
+                "use at most {FILTERS_MAX} data slices, in ascending order and without overlap"
+            ));
         }
         Ok(Self {
             level: level(request.commitment)?,
@@ -74,11 +76,23 @@ impl Filters {
 
     /// The accounts that the filters name one by one.
     pub(crate) fn listed_accounts(&self) -> Vec<Pubkey> {
-        self.accounts.iter().flat_map(|(_, filter)| &filter.addresses.listed).copied().collect()
+        self.accounts
+            .iter()
+            .flat_map(|(_, filter)| &filter.addresses.listed)
+            .copied()
+            .collect()
     }
 
     pub(crate) fn wants_content(&self) -> bool {
-        let Self { accounts, transactions, statuses, entries, blocks, metas, .. } = self;
+        let Self {
+            accounts,
+            transactions,
+            statuses,
+            entries,
+            blocks,
+            metas,
+            ..
+        } = self;
         accounts.len() + transactions.len() + statuses.len() + entries.len() + blocks.len() + metas.len() > 0
     }
 }
@@ -109,24 +123,42 @@ pub(crate) struct Addresses {
 impl Addresses {
     fn new(listed: &[String], cuckoo: Option<&proto::CuckooFilter>) -> Result<Self, String> {
         let is_other = |filter: &proto::CuckooFilter| {
-            (filter.hash_algorithm, filter.entries_per_bucket, filter.fingerprint_bits) != (0, 4, 16)
+            (
+                filter.hash_algorithm,
+                filter.entries_per_bucket,
+                filter.fingerprint_bits,
+            ) != (0, 4, 16)
         };
         if cuckoo.is_some_and(|filter| is_other(filter) || !filter.data.len().is_power_of_two()) {
-            return Err("a cuckoo filter needs SipHash and a power-of-two number of buckets, each with 4 entries of \
+            return Err(
+                "a cuckoo filter needs SipHash and a power-of-two number of buckets, each with 4 entries of \
                  16 bits"
-                .to_owned());
+                    .to_owned(),
+            );
         }
-        Ok(Self { listed: addresses(listed)?, cuckoo: cuckoo.map(Into::into) })
+        Ok(Self {
+            listed: addresses(listed)?,
+            cuckoo: cuckoo.map(Into::into),
+        })
     }
 
     pub(crate) fn has(&self, address: &Pubkey) -> bool {
         self.listed.contains(address)
-            || self.cuckoo.as_ref().map_or(self.listed.is_empty(), |cuckoo| cuckoo.contains(address.as_array()))
+            || self
+                .cuckoo
+                .as_ref()
+                .map_or(self.listed.is_empty(), |cuckoo| cuckoo.contains(address.as_array()))
     }
 }
 
 fn addresses(texts: &[String]) -> Result<BTreeSet<Pubkey>, String> {
-    texts.iter().map(|text| text.parse().map_err(|_| format!("`{text:.50}` is not an address in base58"))).collect()
+    texts
+        .iter()
+        .map(|text| {
+            text.parse()
+                .map_err(|_| format!("`{text:.50}` is not an address in base58"))
+        })
+        .collect()
 }
 
 enum Condition {
@@ -192,11 +224,21 @@ impl AccountFilter {
         })
     }
 
-    pub(crate) fn passes(&self, AccountWrite { address, account, writer }: &AccountWrite) -> bool {
+    pub(crate) fn passes(
+        &self,
+        AccountWrite {
+            address,
+            account,
+            writer,
+        }: &AccountWrite,
+    ) -> bool {
         self.addresses.has(address)
             && self.owners.has(account.owner())
             && self.by_transaction.is_none_or(|wanted| wanted == writer.is_some())
-            && self.conditions.iter().all(|condition| condition.is_met(account.lamports(), account.data()))
+            && self
+                .conditions
+                .iter()
+                .all(|condition| condition.is_met(account.lamports(), account.data()))
     }
 }
 
@@ -233,14 +275,21 @@ impl TransactionFilter {
             self.token_owners
                 .is_some_and(|owners| owners == TokenOwners::All || !sides.iter().all(|side| side.iter().any(is_same)))
         };
-        let named =
-            || executed.addresses().chain(sides.into_iter().flatten().filter(counts).map(|balance| &balance.owner));
-        self.vote.is_none_or(|wanted| wanted == is_simple_vote(&executed.transaction))
+        let named = || {
+            executed
+                .addresses()
+                .chain(sides.into_iter().flatten().filter(counts).map(|balance| &balance.owner))
+        };
+        self.vote
+            .is_none_or(|wanted| wanted == is_simple_vote(&executed.transaction))
             && self.failed.is_none_or(|wanted| wanted == executed.meta.status.is_err())
             && self.signature.is_none_or(|wanted| wanted == executed.signature())
             && named().any(|address| self.included.has(address))
             && !named().any(|address| self.excluded.contains(address))
-            && self.required.iter().all(|required| named().any(|address| address == required))
+            && self
+                .required
+                .iter()
+                .all(|required| named().any(|address| address == required))
     }
 }
 

@@ -32,7 +32,11 @@ const VERSIONS: u64 = 1_000;
 
 /// Roughly how much memory a block takes.
 pub(crate) fn estimated_bytes(block: &FrozenBlock) -> usize {
-    let writes = block.details.writes.iter().map(|write| WRITE_BYTES + write.account.data().len());
+    let writes = block
+        .details
+        .writes
+        .iter()
+        .map(|write| WRITE_BYTES + write.account.data().len());
     writes.sum::<usize>() + block.transactions.len() * TRANSACTION_BYTES
 }
 
@@ -48,8 +52,17 @@ impl Event {
     pub(crate) fn reached(slot: Slot, parent: Slot, bank_id: u64, level: Commitment, hash: Hash) -> Self {
         let (slot, parent, bank_id) = (slot.get(), Some(parent.get()), Some(bank_id));
         // The first three statuses are the levels.
-        let update = SubscribeUpdateSlot { slot, parent, status: level as i32, dead_error: None, bank_id };
-        Self { update, reached: Some((level, hash)) }
+        let update = SubscribeUpdateSlot {
+            slot,
+            parent,
+            status: level as i32,
+            dead_error: None,
+            bank_id,
+        };
+        Self {
+            update,
+            reached: Some((level, hash)),
+        }
     }
 }
 
@@ -115,7 +128,12 @@ impl Journal {
     /// The same for the node's newest finalized block. One whose events have not come yet is left for a later call.
     pub fn finalize(&mut self, slot: Slot, bank_hash: Hash) -> bool {
         let end = self.end();
-        if self.versions.get(&slot).and_then(|version| version.reached).is_some_and(|(_, hash)| hash == bank_hash) {
+        if self
+            .versions
+            .get(&slot)
+            .and_then(|version| version.reached)
+            .is_some_and(|(_, hash)| hash == bank_hash)
+        {
             self.raise(slot, Commitment::Confirmed);
             self.raise(slot, Commitment::Finalized);
         }
@@ -133,7 +151,11 @@ impl Journal {
     /// A block that is still in memory.
     #[must_use]
     pub fn block(&self, bank_hash: &Hash) -> Option<Arc<FrozenBlock>> {
-        self.blocks.iter().map(|(block, _)| block).find(|block| block.meta.bank_hash == *bank_hash).cloned()
+        self.blocks
+            .iter()
+            .map(|(block, _)| block)
+            .find(|block| block.meta.bank_hash == *bank_hash)
+            .cloned()
     }
 
     pub(crate) const fn first(&self) -> u64 {
@@ -153,12 +175,21 @@ impl Journal {
     }
 
     pub(crate) fn bank_id(&self, slot: Slot) -> u64 {
-        self.versions.get(&slot).map_or(slot.get().wrapping_mul(VERSIONS), |version| version.bank_id)
+        self.versions
+            .get(&slot)
+            .map_or(slot.get().wrapping_mul(VERSIONS), |version| version.bank_id)
     }
 
     fn create(&mut self, slot: Slot, parent: Slot) {
         let bank_id = self.bank_id(slot) + u64::from(self.versions.contains_key(&slot));
-        self.versions.insert(slot, Version { bank_id, parent, reached: None });
+        self.versions.insert(
+            slot,
+            Version {
+                bank_id,
+                parent,
+                reached: None,
+            },
+        );
         self.tell(slot, SlotStatus::SlotCreatedBank, None);
     }
 
@@ -184,17 +215,26 @@ impl Journal {
     /// Brings a block to a level, and before it its ancestors: the node does not name each.
     fn raise(&mut self, mut slot: Slot, level: Commitment) {
         let mut chain = Vec::new();
-        while let Some(Version { parent, reached: Some((reached, hash)), .. }) = self.versions.get(&slot)
+        while let Some(Version {
+            parent,
+            reached: Some((reached, hash)),
+            ..
+        }) = self.versions.get(&slot)
             && *reached < level
         {
             chain.push((slot, *hash));
             slot = *parent;
         }
-        chain.into_iter().rev().for_each(|(slot, hash)| self.reach(slot, level, hash));
+        chain
+            .into_iter()
+            .rev()
+            .for_each(|(slot, hash)| self.reach(slot, level, hash));
     }
 
     fn reach(&mut self, slot: Slot, level: Commitment, hash: Hash) {
-        let Some(version) = self.versions.get_mut(&slot) else { return };
+        let Some(version) = self.versions.get_mut(&slot) else {
+            return;
+        };
         version.reached = Some((level, hash));
         let Version { bank_id, parent, .. } = *version;
         if parent > self.forgotten(level) && self.versions.get(&parent).is_none_or(|known| known.reached.is_none()) {
@@ -210,7 +250,13 @@ impl Journal {
         let of_bank = matches!(status, SlotStatus::SlotCreatedBank | SlotStatus::SlotDead);
         let version = self.versions.get(&slot).filter(|_| of_bank);
         let (parent, bank_id) = version.map(|version| (version.parent.get(), version.bank_id)).unzip();
-        let update = SubscribeUpdateSlot { slot: slot.get(), parent, status: status.into(), dead_error, bank_id };
+        let update = SubscribeUpdateSlot {
+            slot: slot.get(),
+            parent,
+            status: status.into(),
+            dead_error,
+            bank_id,
+        };
         self.push(Event { update, reached: None });
     }
 
@@ -222,7 +268,9 @@ impl Journal {
     }
 
     fn forget_oldest(&mut self) -> bool {
-        let Some(event) = self.events.pop_front() else { return false };
+        let Some(event) = self.events.pop_front() else {
+            return false;
+        };
         self.first += 1;
         if let Some((level, _)) = event.reached {
             self.forgotten[level as usize] = self.forgotten(level).max(Slot::new(event.update.slot));

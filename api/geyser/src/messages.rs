@@ -18,24 +18,34 @@ pub(crate) fn transaction(executed: &ExecutedTransaction, index: usize) -> proto
     proto::SubscribeUpdateTransactionInfo {
         signature: bytes(executed.signature()),
         is_vote: is_simple_vote(&executed.transaction),
-        transaction: Some(proto::Transaction { signatures, message: Some(message(&executed.transaction.message)) }),
+        transaction: Some(proto::Transaction {
+            signatures,
+            message: Some(message(&executed.transaction.message)),
+        }),
         meta: Some(meta(&executed.meta)),
         index: index as u64,
     }
 }
 
 fn message(message: &VersionedMessage) -> proto::Message {
-    let instructions = message.instructions().iter().map(|instruction| proto::CompiledInstruction {
-        program_id_index: instruction.program_id_index.into(),
-        accounts: instruction.accounts.clone(),
-        data: instruction.data.clone(),
-    });
-    let lookups =
-        message.address_table_lookups().into_iter().flatten().map(|lookup| proto::MessageAddressTableLookup {
-            account_key: bytes(lookup.account_key),
-            writable_indexes: lookup.writable_indexes.clone(),
-            readonly_indexes: lookup.readonly_indexes.clone(),
+    let instructions = message
+        .instructions()
+        .iter()
+        .map(|instruction| proto::CompiledInstruction {
+            program_id_index: instruction.program_id_index.into(),
+            accounts: instruction.accounts.clone(),
+            data: instruction.data.clone(),
         });
+    let lookups =
+        message
+            .address_table_lookups()
+            .into_iter()
+            .flatten()
+            .map(|lookup| proto::MessageAddressTableLookup {
+                account_key: bytes(lookup.account_key),
+                writable_indexes: lookup.writable_indexes.clone(),
+                readonly_indexes: lookup.readonly_indexes.clone(),
+            });
     proto::Message {
         header: Some(proto::MessageHeader {
             num_required_signatures: message.header().num_required_signatures.into(),
@@ -52,7 +62,9 @@ fn message(message: &VersionedMessage) -> proto::Message {
 }
 
 fn config(message: &VersionedMessage) -> Option<proto::TransactionConfig> {
-    let VersionedMessage::V1(message) = message else { return None };
+    let VersionedMessage::V1(message) = message else {
+        return None;
+    };
     Some(proto::TransactionConfig {
         priority_fee: message.config.priority_fee,
         compute_unit_limit: message.config.compute_unit_limit,
@@ -83,8 +95,10 @@ fn meta(meta: &StatusMeta) -> proto::TransactionStatusMeta {
         loaded_writable_addresses: meta.loaded_addresses.writable.iter().map(bytes).collect(),
         loaded_readonly_addresses: meta.loaded_addresses.readonly.iter().map(bytes).collect(),
         return_data_none: returned.is_none(),
-        return_data: returned
-            .map(|returned| proto::ReturnData { program_id: bytes(returned.program_id), data: returned.data }),
+        return_data: returned.map(|returned| proto::ReturnData {
+            program_id: bytes(returned.program_id),
+            data: returned.data,
+        }),
         compute_units_consumed: meta.compute_units,
         cost_units: meta.cost_units,
     }
@@ -97,12 +111,17 @@ fn inner(invoked: &InnerInstructions) -> proto::InnerInstructions {
         data: instruction.data.clone(),
         stack_height: instruction.stack_height,
     });
-    proto::InnerInstructions { index: invoked.index.into(), instructions: instructions.collect() }
+    proto::InnerInstructions {
+        index: invoked.index.into(),
+        instructions: instructions.collect(),
+    }
 }
 
 fn token_balance(balance: &TokenBalance) -> proto::TokenBalance {
-    let shown =
-        token_amount_to_ui_amount_v3(balance.amount, &SplTokenAdditionalDataV2::with_decimals(balance.decimals));
+    let shown = token_amount_to_ui_amount_v3(
+        balance.amount,
+        &SplTokenAdditionalDataV2::with_decimals(balance.decimals),
+    );
     proto::TokenBalance {
         account_index: balance.account_index.into(),
         mint: balance.mint.to_string(),
@@ -131,7 +150,10 @@ pub(crate) fn reward(reward: &Reward, unit: CommissionUnit) -> proto::Reward {
         lamports: reward.lamports,
         post_balance: reward.post_balance,
         reward_type: kind.into(),
-        commission: unit.percent(reward).map(|percent| percent.to_string()).unwrap_or_default(),
+        commission: unit
+            .percent(reward)
+            .map(|percent| percent.to_string())
+            .unwrap_or_default(),
         commission_bps: unit.basis_points(reward).map(|bps| bps.to_string()).unwrap_or_default(),
     }
 }

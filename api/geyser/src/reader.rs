@@ -67,7 +67,9 @@ impl Reader {
     /// Moves on by one event or block.
     pub(crate) fn step(&mut self) -> Result<Updates, Status> {
         self.last_block = Weak::new();
-        let Some(position) = self.position else { return self.replay() };
+        let Some(position) = self.position else {
+            return self.replay();
+        };
         let event = self.journal.borrow().event(position).cloned();
         let event = event.ok_or_else(|| self.lagged())?;
         self.position = Some(position + 1);
@@ -84,7 +86,11 @@ impl Reader {
             }
             self.next = Some(slot.next());
         }
-        Ok(Box::new(content.chain(updates::of_event(&self.filters, event, &timeline))))
+        Ok(Box::new(content.chain(updates::of_event(
+            &self.filters,
+            event,
+            &timeline,
+        ))))
     }
 
     /// The timeline as of the block with this bank hash, which is streamed before the node builds on it.
@@ -104,7 +110,11 @@ impl Reader {
         drop(journal);
         let Some((slot, reached, hash)) = self.source.next_block(from, level) else {
             // A node that has just joined has no block yet.
-            return if from < self.source.first_kept() { Err(self.too_old(from)) } else { Ok(self.go_live(first)) };
+            return if from < self.source.first_kept() {
+                Err(self.too_old(from))
+            } else {
+                Ok(self.go_live(first))
+            };
         };
         let block = match self.block(slot, &hash) {
             Some(block) if (from..slot).contains(&block.meta.parent) => return Err(self.too_old(from)),
@@ -112,7 +122,11 @@ impl Reader {
             _ if slot > forgotten && reached < Commitment::Finalized => return Ok(self.go_live(first)),
             Some(block) => block,
             None if slot <= self.source.first_kept() => return Err(self.too_old(from)),
-            None => return Err(Status::unavailable(format!("the block of slot {slot} cannot be read now; try again"))),
+            None => {
+                return Err(Status::unavailable(format!(
+                    "the block of slot {slot} cannot be read now; try again"
+                )));
+            }
         };
         let (bank_id, mut statuses) = (self.journal.borrow().bank_id(slot), Vec::new());
         let timeline = self.source.timeline();
@@ -125,7 +139,9 @@ impl Reader {
             self.from[level as usize] = slot.next();
         }
         self.next = Some(slot.next());
-        Ok(Box::new(updates::of_block(&*self.source, &self.filters, block, bank_id, &timeline).chain(statuses)))
+        Ok(Box::new(
+            updates::of_block(&*self.source, &self.filters, block, bank_id, &timeline).chain(statuses),
+        ))
     }
 
     /// Goes on in the journal, at the first event from number `first` on that the ledger has not covered.
@@ -134,14 +150,20 @@ impl Reader {
         let covered = self.from[Commitment::Finalized as usize].get();
         let is_new = |number: &u64| journal.event(*number).is_none_or(|event| event.update.slot >= covered);
         // If events were forgotten since the ledger was asked, it is asked again.
-        self.position = (first..=journal.end()).find(is_new).filter(|_| journal.first() == first);
+        self.position = (first..=journal.end())
+            .find(is_new)
+            .filter(|_| journal.first() == first);
         updates::none()
     }
 
     fn block(&mut self, slot: Slot, hash: &Hash) -> Option<Arc<FrozenBlock>> {
         let recent = self.journal.borrow().block(hash);
-        let block =
-            recent.or_else(|| self.source.stored(slot).filter(|block| block.meta.bank_hash == *hash).map(Arc::new))?;
+        let block = recent.or_else(|| {
+            self.source
+                .stored(slot)
+                .filter(|block| block.meta.bank_hash == *hash)
+                .map(Arc::new)
+        })?;
         self.last_block = Arc::downgrade(&block);
         Some(block)
     }
@@ -162,6 +184,8 @@ impl Reader {
 
     fn out_of_range(&self, number: Slot) -> Status {
         let first = self.source.timeline().number(self.source.first_kept());
-        Status::out_of_range(format!("broadcast from {number} is not available, last available: {first}"))
+        Status::out_of_range(format!(
+            "broadcast from {number} is not available, last available: {first}"
+        ))
     }
 }

@@ -51,9 +51,15 @@ impl Server {
             let (reporter, health) = tonic_health::server::health_reporter();
             reporter.set_serving::<GeyserServer<Calls>>().await;
             let geyser = GeyserServer::new(Calls::new(journal, source, solana));
-            let geyser =
-                geyser.accept_compressed(Gzip).accept_compressed(Zstd).send_compressed(Gzip).send_compressed(Zstd);
-            Self { routes: Routes::new(geyser).add_service(health).prepare(), budget: Budget::new(BUDGET_BYTES) }
+            let geyser = geyser
+                .accept_compressed(Gzip)
+                .accept_compressed(Zstd)
+                .send_compressed(Gzip)
+                .send_compressed(Zstd);
+            Self {
+                routes: Routes::new(geyser).add_service(health).prepare(),
+                budget: Budget::new(BUDGET_BYTES),
+            }
         })
     }
 
@@ -94,7 +100,12 @@ impl Calls {
             |_| Status::resource_exhausted(format!("this node is already serving {STREAMS_MAX} streams; close one"));
         let permit = Arc::clone(&self.places).try_acquire_owned().map_err(full)?;
         let reader = Reader::new(self.journal.clone(), Arc::clone(&self.source));
-        Ok(Subscription { reader, requests, overflow: Arc::clone(&self.overflow), permit })
+        Ok(Subscription {
+            reader,
+            requests,
+            overflow: Arc::clone(&self.overflow),
+            permit,
+        })
     }
 
     /// The number by which clients know a ledger slot.
@@ -103,7 +114,9 @@ impl Calls {
     }
 
     fn bank(&self, commitment: Option<i32>) -> Result<Arc<dyn BankView>, Status> {
-        Ok(self.source.newest_bank(filters::level(commitment).map_err(Status::invalid_argument)?))
+        Ok(self
+            .source
+            .newest_bank(filters::level(commitment).map_err(Status::invalid_argument)?))
     }
 }
 
@@ -114,7 +127,11 @@ impl Geyser for Calls {
     type SubscribeGossipStream = Messages<proto::SubscribeUpdateGossip>;
 
     async fn subscribe(&self, request: Request<Streaming<proto::SubscribeRequest>>) -> Answer<Self::SubscribeStream> {
-        let call = request.extensions().get::<Call>().expect("the connection adds it").clone();
+        let call = request
+            .extensions()
+            .get::<Call>()
+            .expect("the connection adds it")
+            .clone();
         let meter = call.clone();
         let requests = request.into_inner().map(move |request| {
             let request = request?;
@@ -128,22 +145,32 @@ impl Geyser for Calls {
         &self,
         _: Request<Streaming<proto::SubscribeDeshredRequest>>,
     ) -> Answer<Self::SubscribeDeshredStream> {
-        Err(Status::unimplemented("transactions are streamed once they are executed; use Subscribe"))
+        Err(Status::unimplemented(
+            "transactions are streamed once they are executed; use Subscribe",
+        ))
     }
 
     async fn subscribe_gossip(&self, _: Request<proto::SubscribeGossipRequest>) -> Answer<Self::SubscribeGossipStream> {
-        Err(Status::unimplemented("gossip is not streamed; use the JSON-RPC method getClusterNodes"))
+        Err(Status::unimplemented(
+            "gossip is not streamed; use the JSON-RPC method getClusterNodes",
+        ))
     }
 
     async fn subscribe_replay_info(
         &self,
         _: Request<proto::SubscribeReplayInfoRequest>,
     ) -> Answer<proto::SubscribeReplayInfoResponse> {
-        Ok(proto::SubscribeReplayInfoResponse { first_available: Some(self.number(self.source.first_kept())) }.into())
+        Ok(proto::SubscribeReplayInfoResponse {
+            first_available: Some(self.number(self.source.first_kept())),
+        }
+        .into())
     }
 
     async fn ping(&self, request: Request<proto::PingRequest>) -> Answer<proto::PongResponse> {
-        Ok(proto::PongResponse { count: request.get_ref().count }.into())
+        Ok(proto::PongResponse {
+            count: request.get_ref().count,
+        }
+        .into())
     }
 
     async fn get_latest_blockhash(
@@ -153,19 +180,29 @@ impl Geyser for Calls {
         let bank = self.bank(request.get_ref().commitment)?;
         let (slot, latest) = (self.number(bank.slot()), bank.latest_blockhash());
         let (blockhash, last_valid_block_height) = (latest.hash.to_string(), latest.last_valid_block_height);
-        Ok(proto::GetLatestBlockhashResponse { slot, blockhash, last_valid_block_height }.into())
+        Ok(proto::GetLatestBlockhashResponse {
+            slot,
+            blockhash,
+            last_valid_block_height,
+        }
+        .into())
     }
 
     async fn get_block_height(
         &self,
         request: Request<proto::GetBlockHeightRequest>,
     ) -> Answer<proto::GetBlockHeightResponse> {
-        Ok(proto::GetBlockHeightResponse { block_height: self.bank(request.get_ref().commitment)?.block_height() }
-            .into())
+        Ok(proto::GetBlockHeightResponse {
+            block_height: self.bank(request.get_ref().commitment)?.block_height(),
+        }
+        .into())
     }
 
     async fn get_slot(&self, request: Request<proto::GetSlotRequest>) -> Answer<proto::GetSlotResponse> {
-        Ok(proto::GetSlotResponse { slot: self.number(self.bank(request.get_ref().commitment)?.slot()) }.into())
+        Ok(proto::GetSlotResponse {
+            slot: self.number(self.bank(request.get_ref().commitment)?.slot()),
+        }
+        .into())
     }
 
     async fn is_blockhash_valid(
@@ -173,14 +210,25 @@ impl Geyser for Calls {
         request: Request<proto::IsBlockhashValidRequest>,
     ) -> Answer<proto::IsBlockhashValidResponse> {
         let bank = self.bank(request.get_ref().commitment)?;
-        let valid = request.get_ref().blockhash.parse().is_ok_and(|hash| bank.last_valid_block_height(&hash).is_some());
-        Ok(proto::IsBlockhashValidResponse { slot: self.number(bank.slot()), valid }.into())
+        let valid = request
+            .get_ref()
+            .blockhash
+            .parse()
+            .is_ok_and(|hash| bank.last_valid_block_height(&hash).is_some());
+        Ok(proto::IsBlockhashValidResponse {
+            slot: self.number(bank.slot()),
+            valid,
+        }
+        .into())
     }
 
     async fn get_version(&self, _: Request<proto::GetVersionRequest>) -> Answer<proto::GetVersionResponse> {
         let version =
             json!({ "package": "sundog", "version": env!("CARGO_PKG_VERSION"), "proto": PROTO, "solana": self.solana });
         let extra = json!({ "genesis_hash": self.source.genesis_hash().map(|hash| hash.to_string()) });
-        Ok(proto::GetVersionResponse { version: json!({ "version": version, "extra": extra }).to_string() }.into())
+        Ok(proto::GetVersionResponse {
+            version: json!({ "version": version, "extra": extra }).to_string(),
+        }
+        .into())
     }
 }

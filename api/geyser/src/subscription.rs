@@ -57,11 +57,23 @@ pub(crate) struct Subscription {
 impl Subscription {
     /// Starts the task and returns the bytes of the response. Dropping them ends the task.
     pub(crate) fn start(self, peer: Arc<dyn Peer>, encoding: Encoding) -> Messages<Bytes> {
-        let Self { reader, requests, overflow, permit } = self;
+        let Self {
+            reader,
+            requests,
+            overflow,
+            permit,
+        } = self;
         let (output, mut pieces) = mpsc::channel(1);
         let mut pings = tokio::time::interval(PING_EVERY);
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let task = Task { reader, overflow, peer: Arc::clone(&peer), encoding, pings, output: output.clone() };
+        let task = Task {
+            reader,
+            overflow,
+            peer: Arc::clone(&peer),
+            encoding,
+            pings,
+            output: output.clone(),
+        };
         tokio::spawn(async move {
             tokio::select! {
                 () = output.closed() => {}
@@ -70,7 +82,12 @@ impl Subscription {
             }
         });
         let permit = Arc::new(permit);
-        let piece = move |bytes| Bytes::from_owner(Piece { bytes, _permit: Arc::clone(&permit) });
+        let piece = move |bytes| {
+            Bytes::from_owner(Piece {
+                bytes,
+                _permit: Arc::clone(&permit),
+            })
+        };
         stream::poll_fn(move |context| pieces.poll_recv(context).map_ok(&piece)).boxed()
     }
 }
@@ -102,7 +119,10 @@ impl Step {
         let mut bytes = batch.bytes.len();
         if let Some(block) = reader.last_block.upgrade().filter(|_| batch.rest.is_some()) {
             // The journal's estimate leaves out long logs and inner instructions.
-            let statuses = block.transactions.iter().flat_map(|executed| bincode::serialized_size(&executed.meta));
+            let statuses = block
+                .transactions
+                .iter()
+                .flat_map(|executed| bincode::serialized_size(&executed.meta));
             let block_bytes = estimated_bytes(&block) + statuses.sum::<u64>() as usize;
             // A later batch may hold the whole block as one message.
             bytes = block_bytes + bytes.max(BATCH_BYTES + block_bytes);
@@ -119,7 +139,10 @@ struct Reservation {
 
 impl Reservation {
     fn take(purse: &Arc<Purse>, bytes: usize) -> Option<Self> {
-        Some(Self { bytes, _guard: Box::new(purse.take(bytes)?) })
+        Some(Self {
+            bytes,
+            _guard: Box::new(purse.take(bytes)?),
+        })
     }
 }
 
@@ -153,10 +176,14 @@ impl Task {
 
     async fn handle(&mut self, request: proto::SubscribeRequest) -> Result<(), Status> {
         if let Some(ping) = request.ping {
-            return self.send_one(Kind::Pong(proto::SubscribeUpdatePong { id: ping.id })).await;
+            return self
+                .send_one(Kind::Pong(proto::SubscribeUpdatePong { id: ping.id }))
+                .await;
         }
         let from = request.from_slot.map(Slot::new);
-        let filters = self.in_turn(|| Filters::new(request).map_err(Status::invalid_argument)).await?;
+        let filters = self
+            .in_turn(|| Filters::new(request).map_err(Status::invalid_argument))
+            .await?;
         let listed = filters.listed_accounts();
         self.reader.ask(filters, from);
 
@@ -172,7 +199,11 @@ impl Task {
     /// Sends the updates of the next event or block.
     async fn advance(&mut self) -> Result<(), Status> {
         let (Step { mut batch, reader, .. }, memory) = self.reserve_step().await?;
-        let limit = if memory.bytes > PAUSED_BYTES_MAX { READ_TIMEOUT } else { Duration::MAX };
+        let limit = if memory.bytes > PAUSED_BYTES_MAX {
+            READ_TIMEOUT
+        } else {
+            Duration::MAX
+        };
         let encoding = self.encoding;
         loop {
             if let Some(sent) = self.send_unless_stalled(&batch.bytes, limit).await? {
@@ -220,8 +251,9 @@ impl Task {
             let attempt = self.in_turn(move || {
                 let step = Step::new(reader, encoding)?;
                 let bytes = step.bytes;
-                let memory =
-                    reserved.filter(|memory| memory.bytes >= bytes).or_else(|| Reservation::take(&purse, bytes));
+                let memory = reserved
+                    .filter(|memory| memory.bytes >= bytes)
+                    .or_else(|| Reservation::take(&purse, bytes));
                 Ok(memory.map(|memory| (step, memory)).ok_or(bytes))
             });
             match attempt.await? {
@@ -269,7 +301,11 @@ impl Task {
 
     async fn send(&self, bytes: &[u8]) -> Result<(), Status> {
         for piece in bytes.chunks(PIECE_BYTES) {
-            let room = self.output.reserve().await.map_err(|_| Status::cancelled("the client has disconnected"))?;
+            let room = self
+                .output
+                .reserve()
+                .await
+                .map_err(|_| Status::cancelled("the client has disconnected"))?;
             room.send(Ok(piece.to_vec()));
         }
         Ok(())

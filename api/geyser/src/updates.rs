@@ -24,13 +24,20 @@ pub(crate) fn none() -> Updates {
 }
 
 pub(crate) fn update(filters: Vec<String>, kind: Kind) -> SubscribeUpdate {
-    SubscribeUpdate { filters, update_oneof: Some(kind), created_at: Some(SystemTime::now().into()) }
+    SubscribeUpdate {
+        filters,
+        update_oneof: Some(kind),
+        created_at: Some(SystemTime::now().into()),
+    }
 }
 
 /// An update with the names of the filters that pass, if any does.
 fn matched<T>(filters: &Named<T>, passes: impl Fn(&T) -> bool, make: impl FnOnce() -> Kind) -> Option<SubscribeUpdate> {
-    let names: Vec<String> =
-        filters.iter().filter(|(_, filter)| passes(filter)).map(|(name, _)| name.clone()).collect();
+    let names: Vec<String> = filters
+        .iter()
+        .filter(|(_, filter)| passes(filter))
+        .map(|(name, _)| name.clone())
+        .collect();
     (!names.is_empty()).then(|| update(names, make()))
 }
 
@@ -59,14 +66,16 @@ pub(crate) fn of_block(
         (block.transactions.len(), Content::status),
         (block.details.entries.len(), Content::entry),
         (filters.blocks.len(), Content::block),
-        (1, |content, _| matched(&content.filters.metas, |()| true, || Kind::BlockMeta(content.meta()))),
+        (1, |content, _| {
+            matched(&content.filters.metas, |()| true, || Kind::BlockMeta(content.meta()))
+        }),
     ];
-    let starts = block
-        .details
-        .entries
-        .iter()
-        .scan(0, |start, entry| Some(std::mem::replace(start, *start + entry.transactions)));
-    let unit = CommissionUnit::of_block(block.slot, &block.meta.rewards, || source.newest_bank(Commitment::Processed));
+    let starts = block.details.entries.iter().scan(0, |start, entry| {
+        Some(std::mem::replace(start, *start + entry.transactions))
+    });
+    let unit = CommissionUnit::of_block(block.slot, &block.meta.rewards, || {
+        source.newest_bank(Commitment::Processed)
+    });
     let content = Content {
         slot: timeline.number(block.slot).get(),
         parent: timeline.number(block.meta.parent).get(),
@@ -76,7 +85,9 @@ pub(crate) fn of_block(
         bank_id,
         unit,
     };
-    let places = sections.into_iter().flat_map(|(count, make)| (0..count).map(move |index| (make, index)));
+    let places = sections
+        .into_iter()
+        .flat_map(|(count, make)| (0..count).map(move |index| (make, index)));
     Box::new(places.filter_map(move |(make, index)| make(&content, index)))
 }
 
@@ -96,18 +107,32 @@ impl Content {
         let write = &self.block.details.writes[index];
         let make = || {
             let (account, bank_id) = (Some(self.account_info(write)), Some(self.bank_id));
-            Kind::Account(proto::SubscribeUpdateAccount { account, slot: self.slot, is_startup: false, bank_id })
+            Kind::Account(proto::SubscribeUpdateAccount {
+                account,
+                slot: self.slot,
+                is_startup: false,
+                bank_id,
+            })
         };
         matched(&self.filters.accounts, |filter| filter.passes(write), make)
     }
 
     fn account_info(
         &self,
-        AccountWrite { address, account, writer }: &AccountWrite,
+        AccountWrite {
+            address,
+            account,
+            writer,
+        }: &AccountWrite,
     ) -> proto::SubscribeUpdateAccountInfo {
         let data = match &self.filters.slices[..] {
             [] => bytes::Bytes::copy_from_slice(account.data()),
-            slices => slices.iter().filter_map(|slice| account.data().get(slice.clone())).flatten().copied().collect(),
+            slices => slices
+                .iter()
+                .filter_map(|slice| account.data().get(slice.clone()))
+                .flatten()
+                .copied()
+                .collect(),
         };
         let writer = writer.and_then(|index| self.block.transactions.get(index as usize));
         proto::SubscribeUpdateAccountInfo {
@@ -127,7 +152,11 @@ impl Content {
         let executed = &self.block.transactions[index];
         let make = || {
             let transaction = Some(messages::transaction(executed, index));
-            Kind::Transaction(proto::SubscribeUpdateTransaction { transaction, slot: self.slot, bank_id: self.bank_id })
+            Kind::Transaction(proto::SubscribeUpdateTransaction {
+                transaction,
+                slot: self.slot,
+                bank_id: self.bank_id,
+            })
         };
         matched(&self.filters.transactions, |filter| filter.passes(executed), make)
     }
@@ -166,10 +195,18 @@ impl Content {
 
     fn block(&self, index: usize) -> Option<SubscribeUpdate> {
         let ((name, filter), meta, details) = (&self.filters.blocks[index], self.meta(), &self.block.details);
-        let transactions = self.block.transactions.iter().enumerate().filter(|_| filter.transactions);
+        let transactions = self
+            .block
+            .transactions
+            .iter()
+            .enumerate()
+            .filter(|_| filter.transactions);
         let transactions =
             transactions.filter(|(_, executed)| executed.addresses().any(|address| filter.included.has(address)));
-        let writes = details.writes.iter().filter(|write| filter.accounts && filter.included.has(&write.address));
+        let writes = details
+            .writes
+            .iter()
+            .filter(|write| filter.accounts && filter.included.has(&write.address));
         let block = proto::SubscribeUpdateBlock {
             slot: self.slot,
             blockhash: meta.blockhash,
@@ -179,7 +216,9 @@ impl Content {
             parent_slot: meta.parent_slot,
             parent_blockhash: meta.parent_blockhash,
             executed_transaction_count: meta.executed_transaction_count,
-            transactions: transactions.map(|(index, executed)| messages::transaction(executed, index)).collect(),
+            transactions: transactions
+                .map(|(index, executed)| messages::transaction(executed, index))
+                .collect(),
             updated_account_count: details.writes.len() as u64,
             accounts: writes.map(|write| self.account_info(write)).collect(),
             entries_count: meta.entries_count,
@@ -199,11 +238,19 @@ impl Content {
             slot: self.slot,
             blockhash: meta.blockhash.to_string(),
             rewards: Some(proto::Rewards {
-                rewards: meta.rewards.iter().map(|reward| messages::reward(reward, self.unit)).collect(),
+                rewards: meta
+                    .rewards
+                    .iter()
+                    .map(|reward| messages::reward(reward, self.unit))
+                    .collect(),
                 num_partitions: partitions.map(|num_partitions| proto::NumPartitions { num_partitions }),
             }),
-            block_time: Some(proto::UnixTimestamp { timestamp: meta.block_time }),
-            block_height: Some(proto::BlockHeight { block_height: meta.block_height }),
+            block_time: Some(proto::UnixTimestamp {
+                timestamp: meta.block_time,
+            }),
+            block_height: Some(proto::BlockHeight {
+                block_height: meta.block_height,
+            }),
             parent_slot: self.parent,
             parent_blockhash: meta.previous_blockhash.to_string(),
             executed_transaction_count: self.block.transactions.len() as u64,

@@ -31,7 +31,11 @@ impl Budget {
     /// A budget of `bytes` bytes.
     #[must_use]
     pub fn new(bytes: usize) -> Arc<Self> {
-        Arc::new(Self { bytes, taken: AtomicUsize::new(0), refused: AtomicU64::new(0) })
+        Arc::new(Self {
+            bytes,
+            taken: AtomicUsize::new(0),
+            refused: AtomicU64::new(0),
+        })
     }
 
     /// Bytes that are currently taken.
@@ -58,7 +62,10 @@ impl Purse {
     /// A purse that has taken nothing yet.
     #[must_use]
     pub fn new(budget: &Arc<Budget>) -> Arc<Self> {
-        Arc::new(Self { budget: Arc::clone(budget), taken: AtomicUsize::new(0) })
+        Arc::new(Self {
+            budget: Arc::clone(budget),
+            taken: AtomicUsize::new(0),
+        })
     }
 
     /// Takes bytes until the charge is dropped. `None` if that would leave too little for others.
@@ -71,7 +78,10 @@ impl Purse {
     /// A charge of no bytes, which can grow.
     #[must_use]
     pub fn nothing(self: &Arc<Self>) -> Charge {
-        Charge { purse: Arc::clone(self), bytes: 0 }
+        Charge {
+            purse: Arc::clone(self),
+            bytes: 0,
+        }
     }
 
     /// Bytes that this reader currently holds.
@@ -149,7 +159,10 @@ mod tests {
         let mut charge = purse.take(most - 100).expect("there is room");
         assert!(!charge.grow(200));
         assert!(charge.grow(50));
-        assert_eq!((budget.taken(), purse.taken(), budget.refused()), (most - 50, most - 50, 1));
+        assert_eq!(
+            (budget.taken(), purse.taken(), budget.refused()),
+            (most - 50, most - 50, 1)
+        );
         drop(charge);
         assert_eq!((budget.taken(), purse.taken()), (0, 0));
         assert!(purse.take(usize::MAX).is_none());
@@ -166,7 +179,9 @@ mod tests {
         };
         let all: Vec<Charge> = (0..64).map(greedy).collect();
         assert!(budget.taken() <= BUDGET_BYTES);
-        let small: Vec<Charge> = (0..2_048).filter_map(|_| Purse::new(&budget).take(SMALL_BYTES)).collect();
+        let small: Vec<Charge> = (0..2_048)
+            .filter_map(|_| Purse::new(&budget).take(SMALL_BYTES))
+            .collect();
         assert_eq!(small.len(), 2_048);
         assert!(budget.taken() <= BUDGET_BYTES);
         drop((all, small));

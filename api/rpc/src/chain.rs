@@ -99,7 +99,9 @@ pub trait Chain: Send + Sync {
         match self.health() {
             Health::Ok => Readiness::Following,
             Health::Behind(slots) => Readiness::Behind { slots },
-            Health::Waiting { percent, .. } => Readiness::AwaitingSupermajority { online_percent: percent },
+            Health::Waiting { percent, .. } => Readiness::AwaitingSupermajority {
+                online_percent: percent,
+            },
             Health::Unknown | Health::Leaderless(_) => Readiness::Starting,
         }
     }
@@ -147,7 +149,11 @@ pub trait Chain: Send + Sync {
     }
     /// The commitment of the data that a read at `requested` gets. Signature statuses do not follow it.
     fn served(&self, requested: Commitment) -> Commitment {
-        if self.reads_latest() { requested.min(Commitment::Confirmed) } else { requested }
+        if self.reads_latest() {
+            requested.min(Commitment::Confirmed)
+        } else {
+            requested
+        }
     }
 
     /// Completes when a status request for this transaction is to be answered. `None`: at once.
@@ -198,7 +204,10 @@ pub trait Chain: Send + Sync {
     }
     /// How many transactions at the start of a batch are signed. It may stop early, but never counts an unsigned one.
     fn count_signed(&self, transactions: &[VersionedTransaction]) -> usize {
-        transactions.iter().take_while(|transaction| self.is_signed(transaction)).count()
+        transactions
+            .iter()
+            .take_while(|transaction| self.is_signed(transaction))
+            .count()
     }
     /// Accepts a transaction and sends it to the next leaders.
     ///
@@ -303,7 +312,11 @@ impl Simulation {
     /// The simulation of a transaction that is refused before anything is executed.
     #[must_use]
     pub fn refused(error: TransactionError) -> Self {
-        Self { outcome: Err(error), loaded_accounts_data_size: 0, accounts: Vec::new() }
+        Self {
+            outcome: Err(error),
+            loaded_accounts_data_size: 0,
+            accounts: Vec::new(),
+        }
     }
 
     /// Why the transaction would fail.
@@ -387,6 +400,9 @@ pub trait BankView: Send + Sync {
     /// For each transaction on its own, whether [`Self::simulate`] would succeed, which a bank may find out with less
     /// work. It may answer `None` for any but the first.
     fn would_succeed(&self, transactions: &[VersionedTransaction]) -> Vec<Option<bool>> {
-        transactions.iter().map(|transaction| Some(self.simulate(transaction).error().is_none())).collect()
+        transactions
+            .iter()
+            .map(|transaction| Some(self.simulate(transaction).error().is_none()))
+            .collect()
     }
 }

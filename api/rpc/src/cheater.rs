@@ -34,7 +34,8 @@ pub trait Cheater: Send + Sync {
     /// # Errors
     /// What to write instead.
     fn gate_address(&self, text: &str) -> Result<Pubkey, String> {
-        text.parse().map_err(|_| "a feature gate needs an address in base58".to_owned())
+        text.parse()
+            .map_err(|_| "a feature gate needs an address in base58".to_owned())
     }
 
     /// Whether cheats must leave an account alone.

@@ -27,10 +27,15 @@ pub fn registered_idl(bank: &dyn BankView, program: &Pubkey) -> Option<Arc<Idl>>
 #[must_use]
 pub fn account(bank: &dyn BankView, address: &Pubkey, account: &AccountSharedData) -> Option<Value> {
     let shown = encode_account(bank, (address, account), UiAccountEncoding::JsonParsed).ok()?;
-    let UiAccountData::Json(mut parsed) = shown.data else { return None };
+    let UiAccountData::Json(mut parsed) = shown.data else {
+        return None;
+    };
     let name = parsed.parsed.get("type")?.as_str()?.to_owned();
     let mut fields = parsed.parsed["info"].take();
-    if let Some(fields) = fields.as_object_mut().filter(|_| parsed.program == "bpf-upgradeable-loader") {
+    if let Some(fields) = fields
+        .as_object_mut()
+        .filter(|_| parsed.program == "bpf-upgradeable-loader")
+    {
         // This is the whole ELF file.
         fields.remove("data");
     }
@@ -53,7 +58,9 @@ pub fn instruction(program: &Pubkey, accounts: &[Pubkey], data: &[u8]) -> Option
     let compiled = CompiledInstruction::new_from_raw_parts(count, data.to_vec(), (0..count).collect());
     let mut shown = parse_ui_instruction(&compiled, &keys, None);
     revise(&mut shown, &compiled, &keys);
-    let UiInstruction::Parsed(UiParsedInstruction::Parsed(mut parsed)) = shown else { return None };
+    let UiInstruction::Parsed(UiParsedInstruction::Parsed(mut parsed)) = shown else {
+        return None;
+    };
     if parsed.parsed.is_string() {
         return Some(json!({"program": parsed.program, "arguments": {"memo": parsed.parsed}, "account_names": []}));
     }
@@ -81,7 +88,9 @@ fn placeholder((position, address): (u8, &Pubkey)) -> Pubkey {
 fn take_accounts(label: &str, value: &mut Value, placeholders: &[String], names: &mut [Option<String>]) -> bool {
     match value {
         Value::String(text) => {
-            let Some(position) = placeholders.iter().position(|placeholder| placeholder == text) else { return false };
+            let Some(position) = placeholders.iter().position(|placeholder| placeholder == text) else {
+                return false;
+            };
             names[position].get_or_insert_with(|| label.to_owned());
             true
         }
@@ -104,7 +113,10 @@ fn compute_budget_instruction(data: &[u8]) -> Option<Value> {
     let (name, arguments) = match tag {
         1 => ("requestHeapFrame", json!({"bytes": word()?})),
         2 => ("setComputeUnitLimit", json!({"units": word()?})),
-        3 => ("setComputeUnitPrice", json!({"microLamports": u64::from_le_bytes(*operand.first_chunk()?)})),
+        3 => (
+            "setComputeUnitPrice",
+            json!({"microLamports": u64::from_le_bytes(*operand.first_chunk()?)}),
+        ),
         4 => ("setLoadedAccountsDataSizeLimit", json!({"bytes": word()?})),
         _ => return None,
     };
@@ -145,7 +157,10 @@ mod tests {
             parts(stake::ID, &[WALLET, sysvar::clock::ID, WALLET], &deactivate),
             json!(["deactivate", ["stakeAccount", "clockSysvar", "stakeAuthority"], {}])
         );
-        assert_eq!(parts(stake::ID, &[WALLET; 2], &deactivate)[1], json!(["stakeAccount", "stakeAuthority"]));
+        assert_eq!(
+            parts(stake::ID, &[WALLET; 2], &deactivate)[1],
+            json!(["stakeAccount", "stakeAuthority"])
+        );
     }
 
     #[test]

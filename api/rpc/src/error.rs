@@ -57,7 +57,12 @@ pub(crate) const IDENTITY_NOT_SCHEDULED: i64 = -32_022;
 impl RpcError {
     /// An error with nothing beyond its code and sentence.
     pub fn new(code: i64, message: impl Into<String>) -> Self {
-        Self { code, message: message.into(), data: None, http_status: 200 }
+        Self {
+            code,
+            message: message.into(),
+            data: None,
+            http_status: 200,
+        }
     }
 
     /// The same error with details.
@@ -114,7 +119,10 @@ impl RpcError {
     #[must_use]
     pub fn busy(message: impl Into<String>) -> Self {
         let error = Self::new(NODE_UNHEALTHY, message).with_data(json!({ "numSlotsBehind": null }));
-        Self { http_status: TOO_MANY_REQUESTS, ..error }
+        Self {
+            http_status: TOO_MANY_REQUESTS,
+            ..error
+        }
     }
 
     /// The cluster has no leaders left.
@@ -133,8 +141,11 @@ impl RpcError {
     /// The bank is only at `slot`.
     #[must_use]
     pub(crate) fn min_context_slot(slot: u64) -> Self {
-        Self::new(MIN_CONTEXT_SLOT_NOT_REACHED, "Minimum context slot has not been reached")
-            .with_data(json!({ "contextSlot": slot }))
+        Self::new(
+            MIN_CONTEXT_SLOT_NOT_REACHED,
+            "Minimum context slot has not been reached",
+        )
+        .with_data(json!({ "contextSlot": slot }))
     }
 
     /// A transaction of a version that the caller did not say it knows.

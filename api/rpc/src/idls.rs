@@ -57,7 +57,11 @@ impl Versions {
     /// Reads an account's data: `[[slot, IDL], ...]` in JSON, compressed with zstd. `setAccount` can write anything there.
     fn decode(data: &[u8]) -> Option<Self> {
         let mut json = Vec::new();
-        zstd::Decoder::new(data).ok()?.take(JSON_BYTES_MAX as u64).read_to_end(&mut json).ok()?;
+        zstd::Decoder::new(data)
+            .ok()?
+            .take(JSON_BYTES_MAX as u64)
+            .read_to_end(&mut json)
+            .ok()?;
         let listed: Vec<(u64, Value)> = serde_json::from_slice(&json).ok()?;
         let mut versions = Self::default();
         for (slot, idl) in listed {
@@ -88,8 +92,11 @@ impl Versions {
     /// The cheat that stores these IDLs as a program's. If they are too large together, it drops the lowest slots, but
     /// never `keep`.
     pub(crate) fn store(&self, bank: &dyn BankView, program: &Pubkey, keep: u64) -> Result<Cheat, RpcError> {
-        let mut entries: Vec<_> =
-            self.0.iter().map(|(slot, idl)| (*slot, format!("[{slot},{}]", idl.to_json()))).collect();
+        let mut entries: Vec<_> = self
+            .0
+            .iter()
+            .map(|(slot, idl)| (*slot, format!("[{slot},{}]", idl.to_json())))
+            .collect();
         while entries.iter().map(|(_, entry)| entry.len() + 1).sum::<usize>() >= JSON_BYTES_MAX {
             let oldest = entries.iter().position(|(slot, _)| *slot != keep);
             entries
@@ -104,8 +111,17 @@ impl Versions {
             ));
         }
         let lamports = bank.minimum_balance(data.len()).max(1);
-        let account = Account { lamports, data, owner: OWNER, executable: false, rent_epoch: u64::MAX };
-        Ok(Cheat::SetAccount { address: address_of(program), change: account.into() })
+        let account = Account {
+            lamports,
+            data,
+            owner: OWNER,
+            executable: false,
+            rent_epoch: u64::MAX,
+        };
+        Ok(Cheat::SetAccount {
+            address: address_of(program),
+            change: account.into(),
+        })
     }
 }
 
@@ -120,10 +136,16 @@ pub(crate) fn parse_account(bank: &dyn BankView, account: &AccountSharedData) ->
         return None;
     }
     for idl in Versions::of(bank, account.owner()).active(bank.slot().get()) {
-        let Ok(decoded) = idl.decode_account(account.data()) else { continue };
+        let Ok(decoded) = idl.decode_account(account.data()) else {
+            continue;
+        };
         if decoded.rest.iter().all(|byte| *byte == 0) {
             let program = idl.name().to_case(Case::Kebab);
-            return Some(ParsedAccount { program, parsed: decoded.value, space: account.data().len() as u64 });
+            return Some(ParsedAccount {
+                program,
+                parsed: decoded.value,
+                space: account.data().len() as u64,
+            });
         }
     }
     None

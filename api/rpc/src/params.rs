@@ -28,7 +28,9 @@ impl Params {
         };
         for config in values.iter_mut().filter_map(Value::as_object_mut) {
             for key in ["commitment", "preflightCommitment"] {
-                let Some(Value::String(name)) = config.get_mut(key) else { continue };
+                let Some(Value::String(name)) = config.get_mut(key) else {
+                    continue;
+                };
                 match Commitment::modern_name(name) {
                     Some(modern) => modern.clone_into(name),
                     // Agave answers as if there were none.
@@ -49,7 +51,9 @@ impl Params {
         }
         let got = self.0.len();
         if got < required {
-            return Err(RpcError::invalid_params(format!("`params` should have at least {required} argument(s)")));
+            return Err(RpcError::invalid_params(format!(
+                "`params` should have at least {required} argument(s)"
+            )));
         }
         if got > total {
             let error = RpcError::invalid_params(format!(
@@ -87,7 +91,12 @@ impl Params {
 
     /// One optional field of the configuration at `index`, which stays in place.
     pub(crate) fn field<T: DeserializeOwned>(&self, index: usize, name: &str) -> Result<Option<T>, RpcError> {
-        let value = self.0.get(index).and_then(|config| config.get(name)).cloned().unwrap_or_default();
+        let value = self
+            .0
+            .get(index)
+            .and_then(|config| config.get(name))
+            .cloned()
+            .unwrap_or_default();
         Self(vec![value]).take(0)
     }
 
@@ -103,7 +112,8 @@ impl Params {
 /// # Errors
 /// If it is not base58 or not 32 bytes.
 pub(crate) fn parse_address(text: &str) -> Result<Pubkey, RpcError> {
-    text.parse().map_err(|e| RpcError::invalid_params(format!("Invalid param: {e:?}")))
+    text.parse()
+        .map_err(|e| RpcError::invalid_params(format!("Invalid param: {e:?}")))
 }
 
 /// Many addresses in base58.
@@ -122,7 +132,8 @@ pub(crate) fn parse_addresses(texts: &[String], max: usize) -> Result<Vec<Pubkey
 /// # Errors
 /// If it is not base58 or not 64 bytes.
 pub(crate) fn parse_signature(text: &str) -> Result<Signature, RpcError> {
-    text.parse().map_err(|e| RpcError::invalid_params(format!("Invalid param: {e:?}")))
+    text.parse()
+        .map_err(|e| RpcError::invalid_params(format!("Invalid param: {e:?}")))
 }
 
 /// A hash in base58.
@@ -168,12 +179,15 @@ pub(crate) fn bank_at(
 /// If the caller asks for `processed`.
 pub(crate) fn at_least_confirmed(commitment: Option<CommitmentConfig>) -> Result<Commitment, RpcError> {
     match Commitment::of(commitment) {
-        Commitment::Processed => Err(RpcError::invalid_params("Method does not support commitment below `confirmed`")),
+        Commitment::Processed => Err(RpcError::invalid_params(
+            "Method does not support commitment below `confirmed`",
+        )),
         commitment => Ok(commitment),
     }
 }
 
 /// What a call names, as text.
 pub(crate) fn named<T: std::str::FromStr>(text: &str, what: &str) -> Result<T, RpcError> {
-    text.parse().map_err(|_| RpcError::invalid_params(format!("Invalid Request: Invalid {what} provided")))
+    text.parse()
+        .map_err(|_| RpcError::invalid_params(format!("Invalid Request: Invalid {what} provided")))
 }

@@ -24,13 +24,25 @@ impl PeerList {
     #[must_use]
     pub fn new(peers: Vec<PeerFacts>, max_peers: Option<usize>) -> Self {
         let connected_count = peers.iter().filter(|peer| peer.connected).count();
-        Self { count: peers.len(), connected_count, max_peers, peers }
+        Self {
+            count: peers.len(),
+            connected_count,
+            max_peers,
+            peers,
+        }
     }
 
     /// The list of a node that tracks no live facts.
     #[must_use]
     pub fn from_gossip(nodes: &[Peer], myself: &Pubkey) -> Self {
-        Self::new(nodes.iter().filter(|peer| peer.identity != *myself).map(PeerFacts::from).collect(), None)
+        Self::new(
+            nodes
+                .iter()
+                .filter(|peer| peer.identity != *myself)
+                .map(PeerFacts::from)
+                .collect(),
+            None,
+        )
     }
 }
 

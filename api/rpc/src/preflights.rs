@@ -39,7 +39,10 @@ pub(crate) struct Preflights(Mutex<VecDeque<Weak<QueuedSend>>>);
 
 impl Preflights {
     pub(crate) fn queue(&self, params: Option<Value>) -> Arc<QueuedSend> {
-        let send = Arc::new(QueuedSend(Mutex::new(State { params, ..State::default() })));
+        let send = Arc::new(QueuedSend(Mutex::new(State {
+            params,
+            ..State::default()
+        })));
         let mut queued = lock(&self.0);
         if queued.len() == QUEUED_MAX {
             queued.pop_front();
@@ -56,7 +59,10 @@ impl Preflights {
             let others = self.pop_others(send);
             // A call that is locked has its turn on another thread.
             let mut others: Vec<_> = others.iter().filter_map(|other| other.0.try_lock().ok()).collect();
-            run_batch(chain, std::iter::once(&mut *own).chain(others.iter_mut().map(|other| &mut **other)));
+            run_batch(
+                chain,
+                std::iter::once(&mut *own).chain(others.iter_mut().map(|other| &mut **other)),
+            );
         }
         own.request.take().expect("a call is answered once")
     }
@@ -81,7 +87,9 @@ fn run_batch<'a>(chain: &dyn Chain, calls: impl Iterator<Item = &'a mut State>) 
         let request = Params::new(call.params.take()).and_then(|params| SendRequest::read(chain, params));
         if let Ok(request) = call.request.insert(request)
             && !request.config.skip_preflight
-            && batch.first().is_none_or(|first| first.bank.slot() == request.bank.slot())
+            && batch
+                .first()
+                .is_none_or(|first| first.bank.slot() == request.bank.slot())
         {
             batch.push(request);
         }
@@ -90,7 +98,10 @@ fn run_batch<'a>(chain: &dyn Chain, calls: impl Iterator<Item = &'a mut State>) 
         return;
     }
 
-    let transactions: Vec<_> = batch.iter_mut().map(|request| mem::take(&mut request.decoded.transaction)).collect();
+    let transactions: Vec<_> = batch
+        .iter_mut()
+        .map(|request| mem::take(&mut request.decoded.transaction))
+        .collect();
     let signed = &transactions[..chain.count_signed(&transactions)];
     let mut answers = batch[0].bank.would_succeed(signed).into_iter();
     for (request, transaction) in batch.into_iter().zip(transactions) {
@@ -110,6 +121,11 @@ mod tests {
         assert_eq!(preflights.0.lock().unwrap().len(), QUEUED_MAX);
         drop(sends.remove(2));
         let others = preflights.pop_others(&sends[1]);
-        assert!(others.iter().map(Arc::as_ptr).eq(sends[2..=BATCH_MAX].iter().map(Arc::as_ptr)));
+        assert!(
+            others
+                .iter()
+                .map(Arc::as_ptr)
+                .eq(sends[2..=BATCH_MAX].iter().map(Arc::as_ptr))
+        );
     }
 }

@@ -28,7 +28,9 @@ pub struct Prices {
 
 impl Default for Prices {
     fn default() -> Self {
-        Self { blocks: Mutex::new(BoundedMap::new(BLOCKS_MAX, Evict::Lowest)) }
+        Self {
+            blocks: Mutex::new(BoundedMap::new(BLOCKS_MAX, Evict::Lowest)),
+        }
     }
 }
 
@@ -37,7 +39,10 @@ impl Prices {
     /// to the confirmed one, oldest first.
     #[must_use]
     pub fn recent(&self, history: &dyn History, confirmed: Slot, accounts: &[Pubkey]) -> Vec<(Slot, u64)> {
-        self.blocks(history, confirmed).into_iter().map(|(slot, block)| (slot, block.to_write(accounts, 0))).collect()
+        self.blocks(history, confirmed)
+            .into_iter()
+            .map(|(slot, block)| (slot, block.to_write(accounts, 0)))
+            .collect()
     }
 
     /// The last blocks up to the confirmed one, oldest first.
@@ -46,7 +51,10 @@ impl Prices {
         let first = confirmed.get().saturating_sub(SLOTS_MAX);
         let mut slots = history.slots(first..=confirmed.get(), Commitment::Confirmed, SLOTS_MAX as usize + 1);
         slots.drain(..slots.len().saturating_sub(BLOCKS_MAX));
-        slots.into_iter().filter_map(|slot| Some((slot, self.of_block(history, slot)?))).collect()
+        slots
+            .into_iter()
+            .filter_map(|slot| Some((slot, self.of_block(history, slot)?)))
+            .collect()
     }
 
     fn of_block(&self, history: &dyn History, slot: Slot) -> Option<Arc<BlockPrices>> {
@@ -94,7 +102,9 @@ impl Sample {
     pub(crate) fn at(&self, basis_points: u16) -> u64 {
         const WHOLE: usize = 10_000;
         assert!(usize::from(basis_points) <= WHOLE);
-        let Some(last) = self.0.len().checked_sub(1) else { return 0 };
+        let Some(last) = self.0.len().checked_sub(1) else {
+            return 0;
+        };
 
         let rank = last * usize::from(basis_points);
         let (below, above) = (self.0[rank / WHOLE], self.0[rank.div_ceil(WHOLE)]);
@@ -125,10 +135,18 @@ impl BlockPrices {
         let mut block = Self::default();
         for (index, executed) in (0..).zip(transactions) {
             let (message, is_vote) = (&executed.transaction.message, is_simple_vote(&executed.transaction));
-            block.offers.push(Offer { unit_price: unit_price(executed), total: priority_fee(executed), is_vote });
-            block.writes.extend(written(message, &executed.meta.loaded_addresses).map(|account| (*account, index)));
+            block.offers.push(Offer {
+                unit_price: unit_price(executed),
+                total: priority_fee(executed),
+                is_vote,
+            });
+            block
+                .writes
+                .extend(written(message, &executed.meta.loaded_addresses).map(|account| (*account, index)));
             for instruction in message.instructions() {
-                block.calls.push((*instruction.program_id(message.static_account_keys()), index));
+                block
+                    .calls
+                    .push((*instruction.program_id(message.static_account_keys()), index));
             }
         }
 
@@ -180,7 +198,9 @@ fn priority_fee(ExecutedTransaction { transaction, meta }: &ExecutedTransaction)
             signatures += instruction.data.first().copied().map_or(0, u64::from);
         }
     }
-    meta.fee.saturating_sub(signatures * LAMPORTS_PER_SIGNATURE).saturating_mul(1_000_000)
+    meta.fee
+        .saturating_sub(signatures * LAMPORTS_PER_SIGNATURE)
+        .saturating_mul(1_000_000)
 }
 
 /// What the transaction offered for a compute unit, in micro-lamports.
@@ -191,7 +211,8 @@ fn unit_price(executed: &ExecutedTransaction) -> u64 {
     }
     let keys = message.static_account_keys();
     let mut budget = message.instructions().iter().filter(|instruction| {
-        keys.get(usize::from(instruction.program_id_index)).is_some_and(compute_budget::check_id)
+        keys.get(usize::from(instruction.program_id_index))
+            .is_some_and(compute_budget::check_id)
     });
     let price = budget.find_map(|instruction| match instruction.data.as_slice() {
         [3, price @ ..] => price.try_into().ok().map(u64::from_le_bytes),
@@ -226,13 +247,26 @@ mod tests {
     fn executed(writes: u8, price: u64) -> ExecutedTransaction {
         let data = [&[3][..], &price.to_le_bytes()].concat();
         let message = Message {
-            header: MessageHeader { num_readonly_unsigned_accounts: 2, ..MessageHeader::default() },
+            header: MessageHeader {
+                num_readonly_unsigned_accounts: 2,
+                ..MessageHeader::default()
+            },
             account_keys: vec![key(writes), key(9), compute_budget::ID],
-            instructions: vec![CompiledInstruction { program_id_index: 2, accounts: vec![], data }],
+            instructions: vec![CompiledInstruction {
+                program_id_index: 2,
+                accounts: vec![],
+                data,
+            }],
             ..Message::default()
         };
-        let transaction = VersionedTransaction { signatures: vec![], message: VersionedMessage::Legacy(message) };
-        ExecutedTransaction { transaction, meta: StatusMeta::default() }
+        let transaction = VersionedTransaction {
+            signatures: vec![],
+            message: VersionedMessage::Legacy(message),
+        };
+        ExecutedTransaction {
+            transaction,
+            meta: StatusMeta::default(),
+        }
     }
 
     #[test]
@@ -252,6 +286,9 @@ mod tests {
     #[test]
     fn a_percentile_is_interpolated_and_rounded_up() {
         let sample = Sample::from_iter([u64::MAX, 0, 3]);
-        assert_eq!([0, 2_500, 5_000, 7_500, 10_000].map(|rank| sample.at(rank)), [0, 2, 3, u64::MAX / 2 + 2, u64::MAX]);
+        assert_eq!(
+            [0, 2_500, 5_000, 7_500, 10_000].map(|rank| sample.at(rank)),
+            [0, 2, 3, u64::MAX / 2 + 2, u64::MAX]
+        );
     }
 }

@@ -59,7 +59,10 @@ impl Step {
     fn of_simulation(simulation: &Simulation, before: &Accounts) -> Self {
         let mut step = match &simulation.outcome {
             Ok(meta) => Self::of_meta(meta),
-            Err(error) => Self { error: Some(error.clone()), ..Self::default() },
+            Err(error) => Self {
+                error: Some(error.clone()),
+                ..Self::default()
+            },
         };
         if step.error.is_some() {
             return step;
@@ -72,13 +75,22 @@ impl Step {
                 }
                 _ => before.clone(),
             };
-            step.changes.insert(*address, Change { before: before.clone(), after });
+            step.changes.insert(
+                *address,
+                Change {
+                    before: before.clone(),
+                    after,
+                },
+            );
         }
         step
     }
 
     fn bytes(&self) -> usize {
-        let accounts = self.changes.values().flat_map(|change| change.before.iter().chain(&change.after));
+        let accounts = self
+            .changes
+            .values()
+            .flat_map(|change| change.before.iter().chain(&change.after));
         let data: usize = accounts.map(|account| account.data().len()).sum();
         let logs: usize = self.logs.iter().map(|line| line.len() + size_of::<String>()).sum();
         data + logs + self.changes.len() * size_of::<(Pubkey, Change)>()
@@ -118,7 +130,12 @@ pub(crate) struct Profile {
 impl Profile {
     /// Profiles a transaction, given its simulation on the same bank.
     pub(crate) fn new(key: String, subject: Subject<'_>, simulation: &Simulation) -> Self {
-        let Subject { bank, transaction, loaded, has_instructions } = subject;
+        let Subject {
+            bank,
+            transaction,
+            loaded,
+            has_instructions,
+        } = subject;
         let message = &transaction.message;
         let keys: Vec<Pubkey> = [message.static_account_keys(), &loaded.writable, &loaded.readonly].concat();
         let before: Accounts = keys.iter().map(|key| (*key, bank.account(key))).collect_map();
@@ -137,7 +154,11 @@ impl Profile {
             key,
             slot: bank.slot().get(),
             transaction: whole,
-            balances: simulation.outcome.as_ref().map(|meta| meta.pre_balances.clone()).unwrap_or_default(),
+            balances: simulation
+                .outcome
+                .as_ref()
+                .map(|meta| meta.pre_balances.clone())
+                .unwrap_or_default(),
             instructions,
             readonly,
         }
@@ -160,7 +181,10 @@ impl Profile {
             return profile;
         };
         if sent.balances == profile.balances {
-            return Self { slot: profile.slot, ..sent.clone() };
+            return Self {
+                slot: profile.slot,
+                ..sent.clone()
+            };
         }
         profile.instructions = sent.instructions.clone();
         profile.instructions.iter_mut().for_each(|step| step.changes.clear());
@@ -171,7 +195,12 @@ impl Profile {
         let readonly: usize = self.readonly.values().map(|account| account.data().len()).sum();
         size_of::<Self>()
             + readonly
-            + self.instructions.iter().chain([&self.transaction]).map(Step::bytes).sum::<usize>()
+            + self
+                .instructions
+                .iter()
+                .chain([&self.transaction])
+                .map(Step::bytes)
+                .sum::<usize>()
     }
 }
 
@@ -201,7 +230,11 @@ fn profile_instructions(
         step.logs.drain(..logs_so_far.min(step.logs.len()));
         units_so_far += step.compute_units;
         logs_so_far += step.logs.len();
-        accounts.extend(step.changes.iter().map(|(address, change)| (*address, change.after.clone())));
+        accounts.extend(
+            step.changes
+                .iter()
+                .map(|(address, change)| (*address, change.after.clone())),
+        );
         steps.push(step);
     }
     steps
@@ -247,7 +280,10 @@ impl Recent {
 
     /// The oldest match: a transaction that is sent again may have landed meanwhile.
     fn find(&self, key: &str) -> Option<Arc<Profile>> {
-        self.entries.iter().find(|entry| entry.profile.key == key).map(|entry| Arc::clone(&entry.profile))
+        self.entries
+            .iter()
+            .find(|entry| entry.profile.key == key)
+            .map(|entry| Arc::clone(&entry.profile))
     }
 }
 
@@ -265,7 +301,14 @@ impl Profiles {
         let count = self.keys.fetch_add(1, Ordering::Relaxed).to_le_bytes();
         let hash = blake3::keyed_hash(node.as_array(), &[&count, transaction.message.hash().as_ref()].concat());
         let hex = hash.to_hex();
-        format!("{}-{}-4{}-8{}-{}", &hex[..8], &hex[8..12], &hex[12..15], &hex[15..18], &hex[18..30])
+        format!(
+            "{}-{}-4{}-8{}-{}",
+            &hex[..8],
+            &hex[8..12],
+            &hex[12..15],
+            &hex[15..18],
+            &hex[18..30]
+        )
     }
 
     pub(crate) fn keep_simulated(&self, tag: Option<String>, profile: Arc<Profile>) {
@@ -292,7 +335,12 @@ impl Profiles {
     /// The simulated profiles with a tag, oldest first.
     pub(crate) fn tagged(&self, tag: &str) -> Vec<Arc<Profile>> {
         let simulated = lock(&self.simulated);
-        simulated.entries.iter().filter(|entry| entry.tag == tag).map(|entry| Arc::clone(&entry.profile)).collect()
+        simulated
+            .entries
+            .iter()
+            .filter(|entry| entry.tag == tag)
+            .map(|entry| Arc::clone(&entry.profile))
+            .collect()
     }
 }
 
@@ -304,7 +352,10 @@ mod tests {
         Arc::new(Profile {
             key: key.to_string(),
             slot: 0,
-            transaction: Step { logs: vec!["x".repeat(log_bytes)], ..Step::default() },
+            transaction: Step {
+                logs: vec!["x".repeat(log_bytes)],
+                ..Step::default()
+            },
             instructions: Vec::new(),
             readonly: BTreeMap::new(),
             balances: Vec::new(),
@@ -315,7 +366,13 @@ mod tests {
     fn the_oldest_profiles_are_evicted_by_count_and_by_size() {
         let profiles = Profiles::default();
         let keep = |key, bytes| profiles.keep_simulated(Some("tag".to_owned()), profile(key, bytes));
-        let kept = || profiles.tagged("tag").iter().map(|profile| profile.key.clone()).collect::<Vec<_>>();
+        let kept = || {
+            profiles
+                .tagged("tag")
+                .iter()
+                .map(|profile| profile.key.clone())
+                .collect::<Vec<_>>()
+        };
         (0..=PROFILES_MAX).for_each(|key| keep(key, 0));
         assert_eq!((kept().len(), kept()[0].as_str()), (PROFILES_MAX, "1"));
 

@@ -53,7 +53,9 @@ pub enum Call {
 /// whole body.
 pub fn parse(body: &[u8]) -> Result<Body, RpcError> {
     if body.len() > BODY_BYTES_MAX {
-        return Err(RpcError::invalid_request(format!("Request is longer than {BODY_BYTES_MAX} bytes")));
+        return Err(RpcError::invalid_request(format!(
+            "Request is longer than {BODY_BYTES_MAX} bytes"
+        )));
     }
     parse_any_length(body)
 }
@@ -74,7 +76,14 @@ impl Call {
 
     /// Whether it sends a transaction that needs no valid signatures.
     pub(crate) fn impersonates(&self) -> bool {
-        let Self::Method { method, params: Some(params), .. } = self else { return false };
+        let Self::Method {
+            method,
+            params: Some(params),
+            ..
+        } = self
+        else {
+            return false;
+        };
         matches!(method.as_str(), "sendTransaction" | "sendBundle") && params[1]["skipSigVerify"] == true
     }
 
@@ -90,11 +99,19 @@ impl Call {
         };
         let invalid = |message| RpcError::invalid_request(message);
         Some(match fields.remove("method") {
-            _ if is_method && fields.get("jsonrpc").and_then(Value::as_str) != Some("2.0") => {
-                Self::Invalid { id, error: invalid("Unsupported JSON-RPC protocol version") }
-            }
-            Some(Value::String(method)) => Self::Method { id, method, params: fields.remove("params") },
-            _ => Self::Invalid { id, error: invalid("Invalid request") },
+            _ if is_method && fields.get("jsonrpc").and_then(Value::as_str) != Some("2.0") => Self::Invalid {
+                id,
+                error: invalid("Unsupported JSON-RPC protocol version"),
+            },
+            Some(Value::String(method)) => Self::Method {
+                id,
+                method,
+                params: fields.remove("params"),
+            },
+            _ => Self::Invalid {
+                id,
+                error: invalid("Invalid request"),
+            },
         })
     }
 

@@ -33,13 +33,20 @@ impl Page {
     /// The response of [`READY_PATH`] (protocol/rpc.md#readiness).
     #[must_use]
     pub fn of_readiness(readiness: Readiness) -> Self {
-        Self { status: if readiness.is_ready() { 200 } else { 503 }, body: format!("{readiness}\n") }
+        Self {
+            status: if readiness.is_ready() { 200 } else { 503 },
+            body: format!("{readiness}\n"),
+        }
     }
 
     /// The media type of its body.
     #[must_use]
     pub fn media_type(&self) -> &'static str {
-        if self.body.starts_with(['{', '[']) { "application/json; charset=utf-8" } else { "text/plain; charset=utf-8" }
+        if self.body.starts_with(['{', '[']) {
+            "application/json; charset=utf-8"
+        } else {
+            "text/plain; charset=utf-8"
+        }
     }
 }
 
@@ -67,15 +74,26 @@ pub fn get(chain: &dyn Chain, path: &str) -> Page {
         "/v0/circulating-supply" => lamports_as_sol(circulating_supply(&*chain.bank(Commitment::Finalized))),
         "/v0/total-supply" => lamports_as_sol(chain.bank(Commitment::Finalized).capitalization()),
         path if FILE_PREFIXES.iter().any(|prefix| path.starts_with(prefix)) => {
-            return Page { status: 404, body: "Not Found".to_owned() };
+            return Page {
+                status: 404,
+                body: "Not Found".to_owned(),
+            };
         }
-        _ => return Page { status: 405, body: METHOD_NOT_ALLOWED.to_owned() },
+        _ => {
+            return Page {
+                status: 405,
+                body: METHOD_NOT_ALLOWED.to_owned(),
+            };
+        }
     };
     Page { status: 200, body }
 }
 
 fn refusal(status: u16, why: &str) -> Page {
-    Page { status, body: json!({ "error": why }).to_string() }
+    Page {
+        status,
+        body: json!({ "error": why }).to_string(),
+    }
 }
 
 fn health(chain: &dyn Chain) -> &'static str {

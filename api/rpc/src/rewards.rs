@@ -23,7 +23,9 @@ impl CommissionUnit {
         if rewards.iter().all(|reward| reward.commission.is_none()) {
             return Self::Percent;
         }
-        let Some(gate) = newest_bank().account(&BASIS_POINTS_GATE) else { return Self::Percent };
+        let Some(gate) = newest_bank().account(&BASIS_POINTS_GATE) else {
+            return Self::Percent;
+        };
         match bincode::deserialize::<Option<u64>>(gate.data()) {
             Ok(Some(activated_at)) if activated_at <= slot.get() => Self::BasisPoints,
             _ => Self::Percent,
@@ -39,7 +41,10 @@ impl CommissionUnit {
     /// A reward's `commissionBps`. The ledger stores whole percents, so this is rounded down to one.
     #[must_use]
     pub fn basis_points(self, reward: &Reward) -> Option<u16> {
-        reward.commission.filter(|_| self == Self::BasisPoints).map(|percent| 100 * u16::from(percent))
+        reward
+            .commission
+            .filter(|_| self == Self::BasisPoints)
+            .map(|percent| 100 * u16::from(percent))
     }
 }
 

@@ -90,7 +90,9 @@ impl Work {
     /// Whether the next call waits for the cluster, a fork's source or a remote faucet, which takes seconds.
     #[must_use]
     pub fn will_wait(&self, chain: &dyn Chain) -> bool {
-        let Some(call @ Call::Method { method, params, .. }) = self.calls.as_slice().first() else { return false };
+        let Some(call @ Call::Method { method, params, .. }) = self.calls.as_slice().first() else {
+            return false;
+        };
         if method == "requestAirdrop" && chain.has_remote_faucet() {
             return true;
         }
@@ -104,7 +106,14 @@ impl Work {
     /// single transaction that is about to be confirmed.
     #[must_use]
     pub fn delay(&self, chain: &dyn Chain) -> Option<Delay> {
-        let Call::Method { method, params: Some(params), .. } = self.calls.as_slice().first()? else { return None };
+        let Call::Method {
+            method,
+            params: Some(params),
+            ..
+        } = self.calls.as_slice().first()?
+        else {
+            return None;
+        };
         if method == "sendTransaction" && params[1]["skipPreflight"] != true {
             return chain.startup_delay();
         }
@@ -117,7 +126,10 @@ impl Work {
     /// The reply, with the answers written so far.
     #[must_use]
     pub fn finish(self) -> Reply {
-        Reply { status: self.status, body: self.text.finish() }
+        Reply {
+            status: self.status,
+            body: self.text.finish(),
+        }
     }
 }
 
@@ -194,7 +206,10 @@ impl Rpc {
     /// As [`Self::begin`].
     pub fn begin_for(&self, caller: Caller, body: &[u8], purse: &Arc<Purse>, wanted: Weak<()>) -> Result<Work, Reply> {
         count(&self.bodies);
-        let too_large = || Reply { status: 413, body: Text::default() };
+        let too_large = || Reply {
+            status: 413,
+            body: Text::default(),
+        };
         let is_large = body.len() > BODY_BYTES_MAX;
         // A large body must be one within the usual limit, apart from its hex digits, or else register an IDL.
         let is_idl = is_large && request::may_hold_idl(body);
@@ -207,17 +222,28 @@ impl Rpc {
         } else {
             TIMES_WHEN_PARSED * body.len()
         });
-        let calls = if parsed.is_some() { request::parse_any_length(body) } else { Err(RpcError::over_budget()) };
+        let calls = if parsed.is_some() {
+            request::parse_any_length(body)
+        } else {
+            Err(RpcError::over_budget())
+        };
         let (mut calls, batch) = match calls {
             Ok(Body::Single(call)) => (vec![call], false),
             Ok(Body::Batch(calls)) => (calls, true),
             Err(error) => (vec![Call::Invalid { id: Value::Null, error }], false),
         };
-        if is_large && calls.iter().any(|call| matches!(call, Call::Method { .. }) && !call.is_cheat()) {
+        if is_large
+            && calls
+                .iter()
+                .any(|call| matches!(call, Call::Method { .. }) && !call.is_cheat())
+        {
             return Err(too_large());
         }
         let is_foreign = caller.origin != Origin::Local;
-        for call in calls.iter_mut().filter(|call| is_foreign && (call.is_cheat() || call.impersonates())) {
+        for call in calls
+            .iter_mut()
+            .filter(|call| is_foreign && (call.is_cheat() || call.impersonates()))
+        {
             let Call::Method { id, .. } = call else { continue };
             let error = RpcError::invalid_request(
                 "Cheatcodes are refused from a foreign Origin; serve the page from localhost",
@@ -248,7 +274,8 @@ impl Rpc {
             && chain.cheater().is_none()
             && chain.startup_delay().is_none()
         {
-            work.queued_send.get_or_insert_with(|| self.preflights.queue(params.take()));
+            work.queued_send
+                .get_or_insert_with(|| self.preflights.queue(params.take()));
         }
     }
 
@@ -297,7 +324,9 @@ impl Rpc {
                         text.json(&jito::statuses::get_landed_bundles(chain, params)?)?;
                     } else if let Some(send) = work.queued_send.take() {
                         self.count_call(&method)?;
-                        self.preflights.take(chain, &send)?.finish(chain, &self.profiles, text)?;
+                        self.preflights
+                            .take(chain, &send)?
+                            .finish(chain, &self.profiles, text)?;
                     } else {
                         self.run(chain, &method, params, text)?;
                     }
@@ -305,14 +334,21 @@ impl Rpc {
                     text.json(&id)?;
                     text.raw("}")
                 });
-                (id, written.map_err(|error| out_of_scope::refusal(&method).unwrap_or(error)))
+                (
+                    id,
+                    written.map_err(|error| out_of_scope::refusal(&method).unwrap_or(error)),
+                )
             }
         };
         if let Err(error) = written {
             count(&self.errors);
             if !work.batch {
                 let is_bad_request = is_block_engine && error.code == INVALID_PARAMS;
-                work.status = if is_bad_request { jito::BAD_REQUEST } else { error.http_status };
+                work.status = if is_bad_request {
+                    jito::BAD_REQUEST
+                } else {
+                    error.http_status
+                };
             }
             text.rewind(before);
             text.must(between);
@@ -334,7 +370,11 @@ impl Rpc {
         let index = self.count_call(method)?;
         self.switches.check(method)?;
         // Proofs, towers and forks are about consensus, which knows no time travel.
-        let ledger_view = if method.starts_with("sundog_") { chain.ledger_view() } else { None };
+        let ledger_view = if method.starts_with("sundog_") {
+            chain.ledger_view()
+        } else {
+            None
+        };
         let chain = ledger_view.as_deref().unwrap_or(chain);
         match METHODS[index].1 {
             Method::Short(run) => text.json(&run(chain, params)?),

@@ -115,7 +115,16 @@ impl Writer {
     #[must_use]
     pub(crate) fn new(purse: &Arc<Purse>, wanted: Weak<()>) -> Self {
         let (purse, done, open) = (Arc::clone(purse), Text::default(), Vec::new());
-        Self { purse, wanted, done, open, first: FIRST_BYTES, charge: None, refused: false, must: false }
+        Self {
+            purse,
+            wanted,
+            done,
+            open,
+            first: FIRST_BYTES,
+            charge: None,
+            refused: false,
+            must: false,
+        }
     }
 
     /// Whether somebody still waits for the text. Long work checks this from time to time, and stops if not.
@@ -206,7 +215,10 @@ impl Writer {
     /// Those of [`Self::raw`].
     pub(crate) fn share(&mut self, text: &Text) -> Result<(), RpcError> {
         if text.len() <= COPIED_BYTES {
-            let copied = text.pieces.iter().try_for_each(|piece| io::Write::write_all(self, piece));
+            let copied = text
+                .pieces
+                .iter()
+                .try_for_each(|piece| io::Write::write_all(self, piece));
             return copied.map_err(|_| RpcError::over_budget());
         }
         self.seal();
@@ -257,7 +269,11 @@ impl Writer {
             self.first = PIECE_BYTES;
         }
         let now = self.open.capacity();
-        let wanted = if self.must { MUST_BYTES } else { (2 * now).clamp(self.first, PIECE_BYTES) };
+        let wanted = if self.must {
+            MUST_BYTES
+        } else {
+            (2 * now).clamp(self.first, PIECE_BYTES)
+        };
         let mut charge = self.charge.take().unwrap_or_else(|| self.purse.nothing());
         if self.must {
             charge.overdraw(wanted);
@@ -316,7 +332,11 @@ mod tests {
         writer.json(&long).expect("there is room");
         let mut text = writer.finish();
         assert_eq!(text.len(), 200_002);
-        assert!((200_002..=4 * PIECE_BYTES).contains(&budget.taken()), "{}", budget.taken());
+        assert!(
+            (200_002..=4 * PIECE_BYTES).contains(&budget.taken()),
+            "{}",
+            budget.taken()
+        );
         let all = text.clone();
         while let Some(piece) = text.next_piece() {
             assert!(piece.len() <= PIECE_BYTES);
@@ -340,7 +360,15 @@ mod tests {
 
     #[test]
     fn taking_back_leaves_exactly_what_was_before() {
-        for keep in [0, 1, 500, PIECE_BYTES - 1, PIECE_BYTES, PIECE_BYTES + 1, 2 * PIECE_BYTES + 7] {
+        for keep in [
+            0,
+            1,
+            500,
+            PIECE_BYTES - 1,
+            PIECE_BYTES,
+            PIECE_BYTES + 1,
+            2 * PIECE_BYTES + 7,
+        ] {
             let (_budget, _reader, mut writer) = writer(1 << 20);
             let text: String = (0..keep).map(|n| char::from(b'a' + (n % 26) as u8)).collect();
             writer.raw(&text).expect("there is room");

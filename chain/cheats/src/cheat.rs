@@ -12,7 +12,12 @@ pub enum Cheat {
     /// Changes, creates or removes an account.
     SetAccount { address: Pubkey, change: AccountChange },
     /// Changes or creates an associated token account. `program` is the token program.
-    SetTokenAccount { owner: Pubkey, mint: Pubkey, program: Pubkey, change: TokenChange },
+    SetTokenAccount {
+        owner: Pubkey,
+        mint: Pubkey,
+        program: Pubkey,
+        change: TokenChange,
+    },
     /// Moves the Clock sysvar forward. A destination that has passed changes nothing.
     TimeTravel(Destination),
     /// Freezes the Clock sysvar's timestamp.
@@ -75,7 +80,15 @@ impl AccountChange {
 }
 
 impl From<Account> for AccountChange {
-    fn from(Account { lamports, data, owner, executable, rent_epoch }: Account) -> Self {
+    fn from(
+        Account {
+            lamports,
+            data,
+            owner,
+            executable,
+            rent_epoch,
+        }: Account,
+    ) -> Self {
         Self {
             lamports: Some(lamports),
             data: Some(data),

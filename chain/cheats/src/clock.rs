@@ -68,26 +68,47 @@ impl Offset {
     pub fn show(&self, before: &Clock, pace: &Pace) -> Clock {
         let slot = self.ledger.slot.saturating_add(self.slots);
         let (epoch, index) = pace.schedule.get_epoch_and_slot_index(slot);
-        let unix_timestamp = self.paused_at.unwrap_or(self.ledger.unix_timestamp.saturating_add(self.seconds));
+        let unix_timestamp = self
+            .paused_at
+            .unwrap_or(self.ledger.unix_timestamp.saturating_add(self.seconds));
         let epoch_start_timestamp = if epoch == before.epoch {
             before.epoch_start_timestamp
         } else {
             unix_timestamp.saturating_sub(pace.seconds(index))
         };
         let leader_schedule_epoch = pace.schedule.get_leader_schedule_epoch(slot);
-        Clock { slot, epoch_start_timestamp, epoch, leader_schedule_epoch, unix_timestamp }
+        Clock {
+            slot,
+            epoch_start_timestamp,
+            epoch,
+            leader_schedule_epoch,
+            unix_timestamp,
+        }
     }
 
     /// Like [`Self::show`], on a chain whose timeline may have paused the slot as well. There the time also waits
     /// for an offset that [`Cheat::HoldTime`](crate::Cheat::HoldTime) has lowered.
     #[must_use]
     pub fn show_on(&self, timeline: Option<&Timeline>, before: &Clock, pace: &Pace) -> Clock {
-        let Some(timeline) = timeline else { return self.show(before, pace) };
+        let Some(timeline) = timeline else {
+            return self.show(before, pace);
+        };
         match timeline.paused_at() {
-            Some(slot) => Self { ledger: Clock { slot, ..self.ledger }, slots: 0, ..*self }.show(before, pace),
+            Some(slot) => Self {
+                ledger: Clock { slot, ..self.ledger },
+                slots: 0,
+                ..*self
+            }
+            .show(before, pace),
             None => {
-                let seconds = self.seconds.max(before.unix_timestamp.saturating_sub(self.ledger.unix_timestamp));
-                Self { seconds, ..self.clone() }.show(before, pace)
+                let seconds = self
+                    .seconds
+                    .max(before.unix_timestamp.saturating_sub(self.ledger.unix_timestamp));
+                Self {
+                    seconds,
+                    ..self.clone()
+                }
+                .show(before, pace)
             }
         }
     }

@@ -91,7 +91,9 @@ impl GateSchedule {
 
     /// Records that the block in `slot` has activated a gate. Returns whether the gate has an entry.
     pub fn note_activation(&mut self, gate: &Pubkey, slot: u64) -> bool {
-        let Some(entry) = self.0.iter_mut().find(|entry| entry.gate == *gate) else { return false };
+        let Some(entry) = self.0.iter_mut().find(|entry| entry.gate == *gate) else {
+            return false;
+        };
         entry.activates_at = slot;
         entry.slot_time_from = entry.slot_time_from.map(|from| from.max(slot + SLOT_TIME_NOTICE_SLOTS));
         true
@@ -102,7 +104,9 @@ impl GateSchedule {
         let closer = |due: u64, earliest: u64| due.saturating_sub(distance).max(earliest).min(due);
         for entry in &mut self.0 {
             entry.activates_at = closer(entry.activates_at, slot + 1);
-            entry.slot_time_from = entry.slot_time_from.map(|from| closer(from, slot + SLOT_TIME_NOTICE_SLOTS));
+            entry.slot_time_from = entry
+                .slot_time_from
+                .map(|from| closer(from, slot + SLOT_TIME_NOTICE_SLOTS));
         }
     }
 }
@@ -115,7 +119,11 @@ mod tests {
     const GATE: Pubkey = Pubkey::new_from_array([1; 32]);
 
     fn schedule(activates_at: u64, slot_time_from: Option<u64>) -> GateSchedule {
-        GateSchedule(vec![ScheduledGate { gate: GATE, activates_at, slot_time_from }])
+        GateSchedule(vec![ScheduledGate {
+            gate: GATE,
+            activates_at,
+            slot_time_from,
+        }])
     }
 
     #[test]

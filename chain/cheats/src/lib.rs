@@ -58,34 +58,63 @@ pub const CHEATS_BYTES_MAX: usize = 11 << 20;
 #[must_use]
 pub fn program_account(authority: &Pubkey) -> Account {
     let data = authority.to_bytes().to_vec();
-    Account { lamports: 1, data, owner: native_loader::ID, executable: true, rent_epoch: u64::MAX }
+    Account {
+        lamports: 1,
+        data,
+        owner: native_loader::ID,
+        executable: true,
+        rent_epoch: u64::MAX,
+    }
 }
 
 /// The accounts that give a new chain cheatcodes, with one slot numbering for programs and clients.
 #[must_use]
 pub fn genesis_accounts(authority: &Pubkey) -> [(Pubkey, Account); 2] {
-    [(PROGRAM, program_account(authority)), (TIMELINE, Timeline::default().to_account())]
+    [
+        (PROGRAM, program_account(authority)),
+        (TIMELINE, Timeline::default().to_account()),
+    ]
 }
 
 /// The authority that the account at [`PROGRAM`] names. Lamports sent to that address create no authority.
 #[must_use]
 pub fn authority(program: &impl ReadableAccount) -> Option<Pubkey> {
-    Pubkey::try_from(program.data()).ok().filter(|_| native_loader::check_id(program.owner()))
+    Pubkey::try_from(program.data())
+        .ok()
+        .filter(|_| native_loader::check_id(program.owner()))
 }
 
 /// Whether a transaction calls the cheat program. On a chain with cheatcodes, only cheats can.
 #[must_use]
 pub fn is_cheat(transaction: &VersionedTransaction) -> bool {
     let message = &transaction.message;
-    let [instruction] = message.instructions() else { return false };
-    message.static_account_keys().get(usize::from(instruction.program_id_index)) == Some(&PROGRAM)
+    let [instruction] = message.instructions() else {
+        return false;
+    };
+    message
+        .static_account_keys()
+        .get(usize::from(instruction.program_id_index))
+        == Some(&PROGRAM)
 }
 
 /// The address of one of the program's own accounts. Nobody has its private key.
 fn own_address(kind: &str, name: &[u8]) -> Pubkey {
-    Pubkey::new_from_array(Sha256::new().chain_update(PROGRAM).chain_update(kind).chain_update(name).finalize().into())
+    Pubkey::new_from_array(
+        Sha256::new()
+            .chain_update(PROGRAM)
+            .chain_update(kind)
+            .chain_update(name)
+            .finalize()
+            .into(),
+    )
 }
 
 fn own_account(data: Vec<u8>) -> Account {
-    Account { lamports: 1, data, owner: PROGRAM, executable: false, rent_epoch: u64::MAX }
+    Account {
+        lamports: 1,
+        data,
+        owner: PROGRAM,
+        executable: false,
+        rent_epoch: u64::MAX,
+    }
 }

@@ -41,7 +41,9 @@ pub enum Payload {
 }
 
 fn options() -> impl Options {
-    bincode::options().with_fixint_encoding().with_limit(CHEATS_BYTES_MAX as u64)
+    bincode::options()
+        .with_fixint_encoding()
+        .with_limit(CHEATS_BYTES_MAX as u64)
 }
 
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
@@ -55,7 +57,11 @@ pub(crate) fn decompress(frame: &[u8]) -> Option<Vec<Cheat>> {
 
 /// Splits bytes into the payloads that stage them.
 fn stage(bytes: &[u8], sender: u64) -> Vec<Payload> {
-    let part = |(index, bytes): (u16, &[u8])| Payload::Stage { sender, index, bytes: bytes.to_vec() };
+    let part = |(index, bytes): (u16, &[u8])| Payload::Stage {
+        sender,
+        index,
+        bytes: bytes.to_vec(),
+    };
     (0..).zip(bytes.chunks(PART_BYTES)).map(part).collect()
 }
 
@@ -74,7 +80,11 @@ impl Payload {
             return Ok((Vec::new(), Self::Apply(cheats)));
         }
         let parts = stage(&bytes, sender);
-        let finish = Self::Finish { sender, parts: parts.len() as u16, digest: Sha256::digest(&bytes).into() };
+        let finish = Self::Finish {
+            sender,
+            parts: parts.len() as u16,
+            digest: Sha256::digest(&bytes).into(),
+        };
         Ok((parts, finish))
     }
 
@@ -97,15 +107,23 @@ impl Payload {
         }
         let parts = stage(&frame, sender);
         let digest = Sha256::digest(&frame).into();
-        let finish = Self::FinishCompressed { sender, parts: parts.len() as u16, digest };
+        let finish = Self::FinishCompressed {
+            sender,
+            parts: parts.len() as u16,
+            digest,
+        };
         Ok((parts, finish))
     }
 
     /// Whether this finishes an upload whose first part is staged. Applying it removes that part.
     #[must_use]
     pub(crate) fn is_staged(&self, state: &dyn State) -> bool {
-        let (Self::Finish { sender, .. } | Self::FinishCompressed { sender, .. }) = self else { return false };
-        state.account(&part_address(*sender, 0)).is_some_and(|part| *part.owner() == PROGRAM)
+        let (Self::Finish { sender, .. } | Self::FinishCompressed { sender, .. }) = self else {
+            return false;
+        };
+        state
+            .account(&part_address(*sender, 0))
+            .is_some_and(|part| *part.owner() == PROGRAM)
     }
 
     /// The payload in a cheat instruction's data.
@@ -120,7 +138,9 @@ impl Payload {
     /// If the payload is not from [`Self::of`] and exceeds [`CHEATS_BYTES_MAX`].
     #[must_use]
     pub fn sign(&self, authority: &Keypair, blockhash: Hash, nonce: u64) -> VersionedTransaction {
-        let data = options().serialize(&(nonce, self)).expect("a payload is within the limit");
+        let data = options()
+            .serialize(&(nonce, self))
+            .expect("a payload is within the limit");
         let config = v1::TransactionConfig::empty().with_compute_unit_limit(UNITS);
         let message = v1::Message {
             header: MessageHeader {
@@ -131,7 +151,11 @@ impl Payload {
             config: config.with_loaded_accounts_data_size_limit(LOADED_BYTES),
             lifetime_specifier: blockhash,
             account_keys: vec![authority.pubkey(), PROGRAM],
-            instructions: vec![CompiledInstruction { program_id_index: 1, accounts: Vec::new(), data }],
+            instructions: vec![CompiledInstruction {
+                program_id_index: 1,
+                accounts: Vec::new(),
+                data,
+            }],
         };
         VersionedTransaction::try_new(VersionedMessage::V1(message), &[authority]).expect("the authority is its signer")
     }

@@ -26,18 +26,30 @@ pub fn is_marker(account: &impl ReadableAccount) -> bool {
 /// Whether this chain assumes that the source has no account at an address, and has not been able to check.
 #[must_use]
 pub fn is_provisional(state: &dyn State, address: &Pubkey) -> bool {
-    state.account(&marker_address(address)).is_some_and(|marker| is_marker(&marker))
+    state
+        .account(&marker_address(address))
+        .is_some_and(|marker| is_marker(&marker))
 }
 
 /// The change that merges the source's account into a provisional one.
 pub(crate) fn merge(marker: &Account, local: &Account, source: &AccountChange) -> AccountChange {
-    let source_lamports = if marker.data == CREDITED { source.lamports.unwrap_or(0) } else { 0 };
+    let source_lamports = if marker.data == CREDITED {
+        source.lamports.unwrap_or(0)
+    } else {
+        0
+    };
     let lamports = Some(local.lamports.saturating_add(source_lamports));
     if local.owner == system_program::ID && local.data.is_empty() {
-        return AccountChange { lamports, ..source.clone() };
+        return AccountChange {
+            lamports,
+            ..source.clone()
+        };
     }
 
     // This chain has initialized the account, so its state stands. A wallet's balance at the source is still owed.
     let is_wallet = source.owner == Some(system_program::ID);
-    AccountChange { lamports: lamports.filter(|_| is_wallet), ..AccountChange::default() }
+    AccountChange {
+        lamports: lamports.filter(|_| is_wallet),
+        ..AccountChange::default()
+    }
 }

@@ -71,5 +71,7 @@ pub fn is_tombstone(account: &impl ReadableAccount) -> bool {
 /// Whether an account was ever closed on this chain.
 #[must_use]
 pub fn was_closed(state: &dyn State, address: &Pubkey) -> bool {
-    state.account(&tombstone(address).0).is_some_and(|account| *account.owner() == PROGRAM)
+    state
+        .account(&tombstone(address).0)
+        .is_some_and(|account| *account.owner() == PROGRAM)
 }

@@ -36,15 +36,34 @@ impl State for Accounts {
     }
 
     fn pace(&self) -> Pace {
-        Pace { slot: Duration::from_millis(400), schedule: EpochSchedule::custom(1_000, 1_000, false) }
+        Pace {
+            slot: Duration::from_millis(400),
+            schedule: EpochSchedule::custom(1_000, 1_000, false),
+        }
     }
 }
 
 impl Accounts {
     fn new() -> Self {
-        let clock = Clock { slot: 50, unix_timestamp: NOW, epoch_start_timestamp: NOW - 20, ..Clock::default() };
+        let clock = Clock {
+            slot: 50,
+            unix_timestamp: NOW,
+            epoch_start_timestamp: NOW - 20,
+            ..Clock::default()
+        };
         let data = bincode::serialize(&clock).unwrap();
-        Self([(sysvar::clock::ID, Account { lamports: 1, data, owner: sysvar::ID, ..Account::default() })].into())
+        Self(
+            [(
+                sysvar::clock::ID,
+                Account {
+                    lamports: 1,
+                    data,
+                    owner: sysvar::ID,
+                    ..Account::default()
+                },
+            )]
+            .into(),
+        )
     }
 
     fn land(&mut self, payload: &Payload) -> Result<(), Refusal> {
@@ -63,12 +82,24 @@ impl Accounts {
 }
 
 fn set(address: Pubkey, lamports: Option<u64>, data: Option<&[u8]>, owner: Option<Pubkey>) -> Cheat {
-    let change = AccountChange { lamports, data: data.map(<[u8]>::to_vec), owner, ..AccountChange::default() };
+    let change = AccountChange {
+        lamports,
+        data: data.map(<[u8]>::to_vec),
+        owner,
+        ..AccountChange::default()
+    };
     Cheat::SetAccount { address, change }
 }
 
 fn import(address: Pubkey, lamports: u64) -> Cheat {
-    Cheat::Import { address, account: Account { lamports, ..Account::default() }.into() }
+    Cheat::Import {
+        address,
+        account: Account {
+            lamports,
+            ..Account::default()
+        }
+        .into(),
+    }
 }
 
 #[test]
@@ -78,7 +109,15 @@ fn fields_that_are_left_out_stay_and_zero_lamports_remove_the_account() {
     assert_eq!(state.0.len(), 1);
     state.apply(set(A, Some(5), Some(b"data"), Some(B))).unwrap();
     state.apply(set(A, Some(7), None, None)).unwrap();
-    assert_eq!(state.0[&A], Account { lamports: 7, data: b"data".to_vec(), owner: B, ..Account::default() });
+    assert_eq!(
+        state.0[&A],
+        Account {
+            lamports: 7,
+            data: b"data".to_vec(),
+            owner: B,
+            ..Account::default()
+        }
+    );
     state.apply(set(A, Some(0), None, None)).unwrap();
     assert_eq!(state.account(&A), None);
 }
@@ -91,17 +130,32 @@ fn a_refused_cheat_cancels_those_beside_it() {
         (set(IDENTITY, Some(1), None, None), Refusal::Protected(IDENTITY)),
         (set(PROGRAM, Some(1), None, None), Refusal::Protected(PROGRAM)),
         (set(LEDGER_CLOCK, Some(1), None, None), Refusal::Protected(LEDGER_CLOCK)),
-        (set(sysvar::clock::ID, None, None, Some(B)), Refusal::Protected(sysvar::clock::ID)),
-        (Cheat::ResetAccount(sysvar::clock::ID), Refusal::Protected(sysvar::clock::ID)),
+        (
+            set(sysvar::clock::ID, None, None, Some(B)),
+            Refusal::Protected(sysvar::clock::ID),
+        ),
+        (
+            Cheat::ResetAccount(sysvar::clock::ID),
+            Refusal::Protected(sysvar::clock::ID),
+        ),
         (set(B, Some(1), None, Some(vote::ID)), Refusal::Protected(B)),
         (set(B, Some(1), None, Some(stake::ID)), Refusal::Protected(B)),
         (set(B, Some(u64::MAX), None, None), Refusal::Supply),
         (set(B, Some(1), Some(&large), None), Refusal::AccountTooLarge(B)),
-        (Cheat::SetProgramAuthority { program: B, authority: None }, Refusal::NotUpgradeable(B)),
+        (
+            Cheat::SetProgramAuthority {
+                program: B,
+                authority: None,
+            },
+            Refusal::NotUpgradeable(B),
+        ),
         (Cheat::TimeTravel(Destination::Epoch(u64::MAX)), Refusal::TooFar),
         (Cheat::TimeTravel(Destination::Timestamp(i64::MAX)), Refusal::TooFar),
     ] {
-        assert_eq!(plan(&state, &Payload::Apply(vec![set(A, Some(1), None, None), cheat])), Err(refusal));
+        assert_eq!(
+            plan(&state, &Payload::Apply(vec![set(A, Some(1), None, None), cheat])),
+            Err(refusal)
+        );
     }
 }
 
@@ -123,12 +177,24 @@ fn the_largest_account_is_staged_in_transactions_that_fit_and_appears_only_when_
     let data: Vec<u8> = (0..ACCOUNT_BYTES_MAX).map(|at| (at % 251) as u8).collect();
     let (parts, finish) = Payload::of(vec![set(A, Some(1), Some(&data), None)], 7).unwrap();
     let authority = Keypair::new_from_array([1; 32]);
-    assert!([&parts[0], &finish].iter().all(|payload| fits_size_limit(&payload.sign(&authority, Hash::default(), 0))));
+    assert!(
+        [&parts[0], &finish]
+            .iter()
+            .all(|payload| fits_size_limit(&payload.sign(&authority, Hash::default(), 0)))
+    );
     let mut state = Accounts::new();
-    state.0.extend(parts[1..].iter().flat_map(|part| plan(&Accounts::new(), part).unwrap()));
+    state
+        .0
+        .extend(parts[1..].iter().flat_map(|part| plan(&Accounts::new(), part).unwrap()));
     assert_eq!(state.land(&finish), Err(Refusal::Incomplete));
     assert_eq!(check(&state, &finish), Err(Refusal::Incomplete));
-    state.land(&Payload::Stage { sender: 7, index: 0, bytes: vec![0; 3_840] }).unwrap();
+    state
+        .land(&Payload::Stage {
+            sender: 7,
+            index: 0,
+            bytes: vec![0; 3_840],
+        })
+        .unwrap();
     assert_eq!(state.land(&finish), Err(Refusal::Incomplete));
     state.land(&parts[0]).unwrap();
     assert!(finish.is_staged(&state));
@@ -136,8 +202,18 @@ fn the_largest_account_is_staged_in_transactions_that_fit_and_appears_only_when_
     assert!(!finish.is_staged(&state));
     assert!(state.0[&A].data == data && state.0.len() == 2);
 
-    assert_eq!(Payload::of(vec![set(A, None, Some(&data), None); 2], 7), Err(Refusal::TooLarge));
-    assert_eq!(state.land(&Payload::Stage { sender: 7, index: u16::MAX, bytes: vec![0] }), Err(Refusal::TooLarge));
+    assert_eq!(
+        Payload::of(vec![set(A, None, Some(&data), None); 2], 7),
+        Err(Refusal::TooLarge)
+    );
+    assert_eq!(
+        state.land(&Payload::Stage {
+            sender: 7,
+            index: u16::MAX,
+            bytes: vec![0]
+        }),
+        Err(Refusal::TooLarge)
+    );
 }
 
 #[test]
@@ -147,15 +223,25 @@ fn data_for_a_new_address_is_stored_with_the_rent_exempt_minimum() {
     state.apply(put(AccountChange::default())).unwrap();
     assert_eq!(state.account(&A), None);
     for data in [vec![1, 2], vec![3; 50]] {
-        state.apply(put(AccountChange { data: Some(data.clone()), ..AccountChange::default() })).unwrap();
-        assert_eq!((&state.0[&A].data, state.0[&A].lamports), (&data, state.minimum_balance(2)));
+        state
+            .apply(put(AccountChange {
+                data: Some(data.clone()),
+                ..AccountChange::default()
+            }))
+            .unwrap();
+        assert_eq!(
+            (&state.0[&A].data, state.0[&A].lamports),
+            (&data, state.minimum_balance(2))
+        );
     }
 }
 
 #[test]
 fn large_cheats_are_compressed_if_that_helps_and_a_frame_beyond_the_limit_is_refused() {
     let noise = |length: usize| -> Vec<u8> {
-        (0..length as u32 / 32).flat_map(|block| sha2::Sha256::digest(block.to_le_bytes())).collect()
+        (0..length as u32 / 32)
+            .flat_map(|block| sha2::Sha256::digest(block.to_le_bytes()))
+            .collect()
     };
     let padded = [noise(8_000), vec![0; 1 << 20]].concat();
     for (data, part_count) in [(vec![0; 1 << 20], 0), (padded, 3), (noise(1 << 20), 274)] {
@@ -168,7 +254,10 @@ fn large_cheats_are_compressed_if_that_helps_and_a_frame_beyond_the_limit_is_ref
         assert!(state.0[&A].data == data && state.0.len() == 2);
     }
     let bomb = zstd::bulk::compress(&vec![0; CHEATS_BYTES_MAX + 1], 1).unwrap();
-    assert_eq!(Accounts::new().land(&Payload::ApplyCompressed(bomb)), Err(Refusal::Incomplete));
+    assert_eq!(
+        Accounts::new().land(&Payload::ApplyCompressed(bomb)),
+        Err(Refusal::Incomplete)
+    );
 }
 
 #[test]
@@ -176,12 +265,21 @@ fn slot_epoch_and_time_travel_together_and_never_back() {
     let mut state = Accounts::new();
     let mut after = |cheat| {
         state.apply(cheat).unwrap();
-        let Clock { slot, epoch, unix_timestamp, epoch_start_timestamp, .. } = state.clock();
+        let Clock {
+            slot,
+            epoch,
+            unix_timestamp,
+            epoch_start_timestamp,
+            ..
+        } = state.clock();
         (slot, epoch, unix_timestamp - NOW, epoch_start_timestamp - NOW)
     };
     assert_eq!(after(Cheat::TimeTravel(Destination::Slot(150))), (150, 0, 40, -20));
     assert_eq!(after(Cheat::TimeTravel(Destination::Epoch(2))), (2_000, 2, 780, 780));
-    assert_eq!(after(Cheat::TimeTravel(Destination::Timestamp(NOW + 1_380))), (3_500, 3, 1_380, 1_180));
+    assert_eq!(
+        after(Cheat::TimeTravel(Destination::Timestamp(NOW + 1_380))),
+        (3_500, 3, 1_380, 1_180)
+    );
     assert_eq!(after(Cheat::TimeTravel(Destination::Slot(5))), (3_500, 3, 1_380, 1_180));
 }
 
@@ -192,18 +290,40 @@ fn a_held_time_stands_at_the_destination_and_then_goes_on_from_there() {
     let shown_after = |state: &Accounts| {
         let held = Offset::read(&state.0[&LEDGER_CLOCK]).unwrap();
         [0, 1, 2, 3, 4].map(|seconds| {
-            let offset = Offset { ledger: Clock { unix_timestamp: NOW + seconds, ..held.ledger }, ..held };
-            offset.show_on(Some(&crate::Timeline::default()), &state.clock(), &state.pace()).unix_timestamp - NOW
+            let offset = Offset {
+                ledger: Clock {
+                    unix_timestamp: NOW + seconds,
+                    ..held.ledger
+                },
+                ..held
+            };
+            offset
+                .show_on(Some(&crate::Timeline::default()), &state.clock(), &state.pace())
+                .unix_timestamp
+                - NOW
         })
     };
-    state.apply(Cheat::TimeTravel(Destination::Timestamp(NOW + 60))).unwrap();
+    state
+        .apply(Cheat::TimeTravel(Destination::Timestamp(NOW + 60)))
+        .unwrap();
     state.apply(Cheat::HoldTime { until: NOW + 2 }).unwrap();
     assert_eq!(shown_after(&state), [60, 60, 60, 61, 62]);
-    state.apply(Cheat::TimeTravel(Destination::Timestamp(NOW + 61))).unwrap();
-    assert_eq!(shown_after(&state), [61, 62, 63, 64, 65], "travel during a hold is exact");
+    state
+        .apply(Cheat::TimeTravel(Destination::Timestamp(NOW + 61)))
+        .unwrap();
+    assert_eq!(
+        shown_after(&state),
+        [61, 62, 63, 64, 65],
+        "travel during a hold is exact"
+    );
     state.apply(Cheat::HoldTime { until: i64::MAX }).unwrap();
     assert_eq!(shown_after(&state), [61, 61, 61, 61, 62]);
-    state.apply(Cheat::SetClock { slot: 0, timestamp: NOW - 9 }).unwrap();
+    state
+        .apply(Cheat::SetClock {
+            slot: 0,
+            timestamp: NOW - 9,
+        })
+        .unwrap();
     state.apply(Cheat::HoldTime { until: i64::MIN }).unwrap();
     assert_eq!(shown_after(&state), [-9, -8, -7, -6, -5]);
 }
@@ -228,15 +348,27 @@ fn a_paused_clock_keeps_its_timestamp_and_resumes_from_it() {
 #[test]
 fn a_program_is_written_in_parts_and_reset_with_its_data() {
     let mut state = Accounts::new();
-    let write =
-        |offset, bytes: &[u8], authority| Cheat::WriteProgram { program: A, offset, bytes: bytes.to_vec(), authority };
+    let write = |offset, bytes: &[u8], authority| Cheat::WriteProgram {
+        program: A,
+        offset,
+        bytes: bytes.to_vec(),
+        authority,
+    };
     state.apply(write(2, b"cd", Some(B))).unwrap();
     state.apply(write(0, b"ab", None)).unwrap();
     let address = program::data_address(&state.0[&A]).unwrap();
     assert_eq!(state.0[&address].data[12..], [&[1][..], B.as_ref(), b"abcd"].concat());
-    state.apply(Cheat::SetProgramAuthority { program: A, authority: None }).unwrap();
+    state
+        .apply(Cheat::SetProgramAuthority {
+            program: A,
+            authority: None,
+        })
+        .unwrap();
     assert_eq!(state.0[&address].data[12..45], [0; 33]);
-    assert_eq!(state.apply(write(u64::MAX, b"x", None)), Err(Refusal::AccountTooLarge(address)));
+    assert_eq!(
+        state.apply(write(u64::MAX, b"x", None)),
+        Err(Refusal::AccountTooLarge(address))
+    );
     state.apply(Cheat::ResetAccount(A)).unwrap();
     assert_eq!(state.0.len(), 1);
 }
@@ -260,19 +392,48 @@ fn a_table_or_program_from_a_longer_chain_is_backdated() {
 fn a_token_account_gets_the_extensions_of_its_mint_and_wrapped_sol_its_lamports() {
     let mut state = Accounts::new();
     let with_fee_and_hook = [&[0; 165][..], &[1], &[1, 0, 2, 0, 9, 9], &[14, 0, 0, 0]].concat();
-    state.apply(set(B, Some(1), Some(&with_fee_and_hook), Some(token::TOKEN_2022))).unwrap();
+    state
+        .apply(set(B, Some(1), Some(&with_fee_and_hook), Some(token::TOKEN_2022)))
+        .unwrap();
     let mut account = |mint, program, change| {
-        state.apply(Cheat::SetTokenAccount { owner: A, mint, program, change }).unwrap();
+        state
+            .apply(Cheat::SetTokenAccount {
+                owner: A,
+                mint,
+                program,
+                change,
+            })
+            .unwrap();
         state.0[&token::associated_address(&A, &mint, &program)].clone()
     };
-    let amount = TokenChange { amount: Some(5), ..TokenChange::default() };
+    let amount = TokenChange {
+        amount: Some(5),
+        ..TokenChange::default()
+    };
     let extended = account(B, token::TOKEN_2022, amount.clone());
-    assert_eq!(extended.data[165..], [2, 2, 0, 8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 15, 0, 1, 0, 0]);
+    assert_eq!(
+        extended.data[165..],
+        [2, 2, 0, 8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 15, 0, 1, 0, 0]
+    );
     assert_eq!(token::mint_of(&extended), Some(B));
-    let frozen = account(B, token::TOKEN_2022, TokenChange { state: Some(2), ..TokenChange::default() });
+    let frozen = account(
+        B,
+        token::TOKEN_2022,
+        TokenChange {
+            state: Some(2),
+            ..TokenChange::default()
+        },
+    );
     assert_eq!((frozen.data[64], frozen.data[108]), (5, 2));
-    let wrapped = account(Pubkey::from_str_const("So11111111111111111111111111111111111111112"), token::TOKEN, amount);
-    assert_eq!((wrapped.lamports, wrapped.data.len(), wrapped.data[109]), (2_039_285, 165, 1));
+    let wrapped = account(
+        Pubkey::from_str_const("So11111111111111111111111111111111111111112"),
+        token::TOKEN,
+        amount,
+    );
+    assert_eq!(
+        (wrapped.lamports, wrapped.data.len(), wrapped.data[109]),
+        (2_039_285, 165, 1)
+    );
 }
 
 #[test]
@@ -284,12 +445,17 @@ fn token_accounts_keep_the_bytes_that_ledgers_hold_whatever_the_order_of_the_min
         (26, &[27, 0, 0, 0]),
     ];
     for subset in 0..16 {
-        let chosen: Vec<_> = (0..4).filter(|bit| subset >> bit & 1 == 1).map(|bit| layouts[bit]).collect();
+        let chosen: Vec<_> = (0..4)
+            .filter(|bit| subset >> bit & 1 == 1)
+            .map(|bit| layouts[bit])
+            .collect();
         let unknown_extension = [200, 0, 1, 0, 9];
         let mut mint = [&[0; 165][..], &[1], &unknown_extension].concat();
         mint.extend(chosen.iter().rev().flat_map(|(kind, _)| [*kind, 0, 0, 0]));
         let mut state = Accounts::new();
-        state.apply(set(B, Some(1), Some(&mint), Some(token::TOKEN_2022))).unwrap();
+        state
+            .apply(set(B, Some(1), Some(&mint), Some(token::TOKEN_2022)))
+            .unwrap();
         let change = TokenChange {
             amount: Some(5),
             delegate: Some(Some(B)),
@@ -297,33 +463,73 @@ fn token_accounts_keep_the_bytes_that_ledgers_hold_whatever_the_order_of_the_min
             close_authority: Some(Some(A)),
             state: None,
         };
-        state.apply(Cheat::SetTokenAccount { owner: A, mint: B, program: token::TOKEN_2022, change }).unwrap();
+        state
+            .apply(Cheat::SetTokenAccount {
+                owner: A,
+                mint: B,
+                program: token::TOKEN_2022,
+                change,
+            })
+            .unwrap();
 
         let some = [1, 0, 0, 0];
-        let mut expected = [B.as_ref(), A.as_ref(), &5_u64.to_le_bytes(), &some, B.as_ref(), &[1], &[0; 12]].concat();
+        let mut expected = [
+            B.as_ref(),
+            A.as_ref(),
+            &5_u64.to_le_bytes(),
+            &some,
+            B.as_ref(),
+            &[1],
+            &[0; 12],
+        ]
+        .concat();
         expected.extend([&3_u64.to_le_bytes()[..], &some, A.as_ref()].concat());
         expected.extend((subset > 0).then_some(2));
         expected.extend(chosen.iter().flat_map(|(_, bytes)| *bytes));
-        assert_eq!(state.0[&token::associated_address(&A, &B, &token::TOKEN_2022)].data, expected, "{chosen:?}");
+        assert_eq!(
+            state.0[&token::associated_address(&A, &B, &token::TOKEN_2022)].data,
+            expected,
+            "{chosen:?}"
+        );
     }
 }
 
 #[test]
 fn the_encoding_that_ledgers_hold_does_not_change() {
-    let token = TokenChange { amount: Some(1), delegate: Some(None), ..TokenChange::default() };
+    let token = TokenChange {
+        amount: Some(1),
+        delegate: Some(None),
+        ..TokenChange::default()
+    };
     let cheats = vec![
         set(A, Some(1), Some(b"x"), Some(B)),
-        Cheat::SetTokenAccount { owner: A, mint: B, program: A, change: token },
+        Cheat::SetTokenAccount {
+            owner: A,
+            mint: B,
+            program: A,
+            change: token,
+        },
         Cheat::TimeTravel(Destination::Epoch(3)),
         Cheat::PauseClock,
         Cheat::ResumeClock,
         Cheat::ResetAccount(A),
-        Cheat::WriteProgram { program: A, offset: 2, bytes: vec![3], authority: Some(B) },
-        Cheat::SetProgramAuthority { program: A, authority: None },
+        Cheat::WriteProgram {
+            program: A,
+            offset: 2,
+            bytes: vec![3],
+            authority: Some(B),
+        },
+        Cheat::SetProgramAuthority {
+            program: A,
+            authority: None,
+        },
         import(A, 4),
     ];
     let transaction = Payload::Apply(cheats).sign(&Keypair::new_from_array([1; 32]), Hash::default(), 5);
-    assert_eq!(transaction.message.hash().to_string(), "BUdNGszztDJ2U7PZVXEUMcP189yt3D3sHibeMbhc8L7k");
+    assert_eq!(
+        transaction.message.hash().to_string(),
+        "BUdNGszztDJ2U7PZVXEUMcP189yt3D3sHibeMbhc8L7k"
+    );
 }
 
 proptest! {
@@ -367,12 +573,34 @@ impl Accounts {
 #[test]
 fn an_import_adds_the_sources_account_to_a_provisional_one_exactly_once() {
     let mut accounts = Accounts::new();
-    accounts.fund_offline(A, Account { lamports: 1, ..Account::default() });
-    let mint = Account { lamports: 100, data: vec![7; 82], owner: B, ..Account::default() };
+    accounts.fund_offline(
+        A,
+        Account {
+            lamports: 1,
+            ..Account::default()
+        },
+    );
+    let mint = Account {
+        lamports: 100,
+        data: vec![7; 82],
+        owner: B,
+        ..Account::default()
+    };
     for _ in 0..2 {
-        accounts.apply(Cheat::Import { address: A, account: mint.clone().into() }).unwrap();
+        accounts
+            .apply(Cheat::Import {
+                address: A,
+                account: mint.clone().into(),
+            })
+            .unwrap();
         accounts.apply(Cheat::AssumeAbsent(A)).unwrap();
-        assert_eq!(accounts.0[&A], Account { lamports: 101, ..mint.clone() });
+        assert_eq!(
+            accounts.0[&A],
+            Account {
+                lamports: 101,
+                ..mint.clone()
+            }
+        );
         assert!(!provisional::is_provisional(&accounts, &A));
     }
 }
@@ -381,32 +609,74 @@ fn an_import_adds_the_sources_account_to_a_provisional_one_exactly_once() {
 fn a_balance_that_a_cheat_set_offline_replaces_the_sources_and_keeps_its_data() {
     let mut accounts = Accounts::new();
     accounts.apply(Cheat::AssumeAbsent(A)).unwrap();
-    let change = AccountChange { lamports: Some(5), ..AccountChange::default() };
+    let change = AccountChange {
+        lamports: Some(5),
+        ..AccountChange::default()
+    };
     accounts.apply(Cheat::PutAccount { address: A, change }).unwrap();
 
-    let mint = Account { lamports: 100, data: vec![7; 82], owner: B, ..Account::default() };
-    accounts.apply(Cheat::Import { address: A, account: mint.clone().into() }).unwrap();
+    let mint = Account {
+        lamports: 100,
+        data: vec![7; 82],
+        owner: B,
+        ..Account::default()
+    };
+    accounts
+        .apply(Cheat::Import {
+            address: A,
+            account: mint.clone().into(),
+        })
+        .unwrap();
     assert_eq!(accounts.0[&A], Account { lamports: 5, ..mint });
 }
 
 #[test]
 fn an_account_that_was_initialized_offline_keeps_its_state_and_gains_a_wallets_balance() {
-    let created = Account { lamports: 1, data: vec![1], owner: B, ..Account::default() };
+    let created = Account {
+        lamports: 1,
+        data: vec![1],
+        owner: B,
+        ..Account::default()
+    };
     for (source_owner, lamports) in [(Pubkey::default(), 101), (B, 1)] {
         let mut accounts = Accounts::new();
         accounts.fund_offline(A, created.clone());
-        let account = Account { lamports: 100, owner: source_owner, ..Account::default() }.into();
+        let account = Account {
+            lamports: 100,
+            owner: source_owner,
+            ..Account::default()
+        }
+        .into();
         accounts.apply(Cheat::Import { address: A, account }).unwrap();
-        assert_eq!(accounts.0[&A], Account { lamports, ..created.clone() });
+        assert_eq!(
+            accounts.0[&A],
+            Account {
+                lamports,
+                ..created.clone()
+            }
+        );
     }
 }
 
 #[test]
 fn an_account_stops_being_provisional_when_it_is_confirmed_reset_or_overwritten() {
-    let whole = Cheat::SetAccount { address: A, change: Account { lamports: 9, ..Account::default() }.into() };
+    let whole = Cheat::SetAccount {
+        address: A,
+        change: Account {
+            lamports: 9,
+            ..Account::default()
+        }
+        .into(),
+    };
     for cheat in [Cheat::ConfirmAbsent(A), Cheat::ResetAccount(A), whole] {
         let mut accounts = Accounts::new();
-        accounts.fund_offline(A, Account { lamports: 1, ..Account::default() });
+        accounts.fund_offline(
+            A,
+            Account {
+                lamports: 1,
+                ..Account::default()
+            },
+        );
         assert!(provisional::is_provisional(&accounts, &A));
         accounts.apply(cheat.clone()).unwrap();
         assert!(!provisional::is_provisional(&accounts, &A), "{cheat:?}");

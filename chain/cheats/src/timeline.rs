@@ -110,17 +110,25 @@ impl Timeline {
     /// Replaces the numbers in the data of the SlotHashes sysvar with ledger slots.
     pub fn slot_hashes_to_ledger(&self, data: &mut [u8]) {
         const ENTRY_BYTES: usize = 40;
-        let Some((length, entries)) = data.split_first_chunk_mut() else { return };
+        let Some((length, entries)) = data.split_first_chunk_mut() else {
+            return;
+        };
         let length = usize::try_from(u64::from_le_bytes(*length)).unwrap_or(usize::MAX);
         for entry in entries.chunks_exact_mut(ENTRY_BYTES).take(length) {
             let number = entry.first_chunk_mut().expect("an entry starts with its slot");
-            *number = self.ledger_slot_from(Slot::new(u64::from_le_bytes(*number))).get().to_le_bytes();
+            *number = self
+                .ledger_slot_from(Slot::new(u64::from_le_bytes(*number)))
+                .get()
+                .to_le_bytes();
         }
     }
 
     /// Numbers the block of `slot`, which is the newest, and all later ones `offset` ahead of the ledger.
     pub(crate) fn jump(&mut self, slot: u64, offset: u64) {
-        assert!(self.jumps.last().is_none_or(|last| last.slot <= slot), "a jump at slot {slot} rewrites the past");
+        assert!(
+            self.jumps.last().is_none_or(|last| last.slot <= slot),
+            "a jump at slot {slot} rewrites the past"
+        );
         self.jumps.pop_if(|last| last.slot == slot);
         self.jumps.push(Jump { slot, offset });
         if self.jumps.len() > JUMPS_MAX {
@@ -151,8 +159,14 @@ mod tests {
     fn numbers_that_were_jumped_over_have_no_block() {
         let mut timeline = Timeline::default();
         timeline.jump(10, 990);
-        assert_eq!([9, 10, 11].map(|slot| timeline.number(Slot::new(slot)).get()), [9, 1_000, 1_001]);
-        assert_eq!(ledger_slots(&timeline, [9, 10, 999, 1_000, 1_001]), [Some(9), None, None, Some(10), Some(11)]);
+        assert_eq!(
+            [9, 10, 11].map(|slot| timeline.number(Slot::new(slot)).get()),
+            [9, 1_000, 1_001]
+        );
+        assert_eq!(
+            ledger_slots(&timeline, [9, 10, 999, 1_000, 1_001]),
+            [Some(9), None, None, Some(10), Some(11)]
+        );
         assert_eq!(timeline.ledger_slot_from(Slot::new(500)), Slot::new(10));
     }
 
@@ -162,8 +176,15 @@ mod tests {
         timeline.jump(10, 990);
         timeline.restart(20);
         timeline.jump(30, 970);
-        assert_eq!(ledger_slots(&timeline, [9, 19, 20, 1_000]), [None, None, Some(20), Some(30)]);
-        assert_eq!(timeline.number(Slot::new(19)), Slot::new(1_009), "streams still finalize it under that number");
+        assert_eq!(
+            ledger_slots(&timeline, [9, 19, 20, 1_000]),
+            [None, None, Some(20), Some(30)]
+        );
+        assert_eq!(
+            timeline.number(Slot::new(19)),
+            Slot::new(1_009),
+            "streams still finalize it under that number"
+        );
     }
 
     #[test]

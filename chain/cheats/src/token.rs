@@ -22,7 +22,10 @@ pub const STATES: [&str; 3] = ["uninitialized", "initialized", "frozen"];
 const ASSOCIATED: Pubkey = Pubkey::from_str_const("ATokenGPvbdGVxr1b2hvZbsiqW5xWH25efTNsLJA8knL");
 /// Each program's mint for wrapped SOL.
 const NATIVE_MINTS: [(Pubkey, Pubkey); 2] = [
-    (TOKEN, Pubkey::from_str_const("So11111111111111111111111111111111111111112")),
+    (
+        TOKEN,
+        Pubkey::from_str_const("So11111111111111111111111111111111111111112"),
+    ),
     (TOKEN_2022, spl_token_2022_interface::native_mint::ID),
 ];
 /// The length without extensions. With them, a byte for the account type follows, and then the extensions.
@@ -40,7 +43,9 @@ pub fn mint_of(account: &impl ReadableAccount) -> Option<Pubkey> {
     let data = account.data();
     let has_layout = data.len() == BASE_BYTES || data.get(BASE_BYTES) == Some(&AccountType::Account.into());
     let is_token = has_layout && [TOKEN, TOKEN_2022].contains(account.owner());
-    data.first_chunk().filter(|_| is_token).map(|mint| Pubkey::new_from_array(*mint))
+    data.first_chunk()
+        .filter(|_| is_token)
+        .map(|mint| Pubkey::new_from_array(*mint))
 }
 
 /// The extensions that a mint requires of its token accounts. Ledgers depend on their order, which is that of the mint's
@@ -71,8 +76,9 @@ impl Draft<'_> {
         change: &TokenChange,
     ) -> Result<(), Refusal> {
         let address = associated_address(owner, mint, program);
-        let existing =
-            self.get(&address).filter(|account| account.owner == *program && account.data.len() >= BASE_BYTES);
+        let existing = self
+            .get(&address)
+            .filter(|account| account.owner == *program && account.data.len() >= BASE_BYTES);
         let mut account = existing.unwrap_or_else(|| self.new_token_account(owner, mint, program));
         let reserve = self.state.minimum_balance(account.data.len());
         // Unpacking would reject the uninitialized and damaged accounts that a test may want.
@@ -91,17 +97,34 @@ impl Draft<'_> {
     }
 
     fn new_token_account(&self, owner: &Pubkey, mint: &Pubkey, program: &Pubkey) -> Account {
-        let extended_mint = self.get(mint).filter(|mint| mint.owner == TOKEN_2022).unwrap_or_default();
+        let extended_mint = self
+            .get(mint)
+            .filter(|mint| mint.owner == TOKEN_2022)
+            .unwrap_or_default();
         let extensions = required_extensions(&extended_mint.data);
         let length =
             ExtensionType::try_calculate_account_len::<PodAccount>(&extensions).expect("their sizes are fixed");
         let mut data = vec![0; length];
         let mut token = PodStateWithExtensionsMut::<PodAccount>::unpack_uninitialized(&mut data).expect("it is zeroed");
         for extension in extensions {
-            token.init_account_extension_from_type(extension).expect("the length includes it");
+            token
+                .init_account_extension_from_type(extension)
+                .expect("the length includes it");
         }
-        *token.base = PodAccount { mint: *mint, owner: *owner, state: AccountState::Initialized.into(), ..*token.base };
-        token.init_account_type().expect("its extensions are those of an account");
-        Account { lamports: self.state.minimum_balance(length), data, owner: *program, ..Account::default() }
+        *token.base = PodAccount {
+            mint: *mint,
+            owner: *owner,
+            state: AccountState::Initialized.into(),
+            ..*token.base
+        };
+        token
+            .init_account_type()
+            .expect("its extensions are those of an account");
+        Account {
+            lamports: self.state.minimum_balance(length),
+            data,
+            owner: *program,
+            ..Account::default()
+        }
     }
 }

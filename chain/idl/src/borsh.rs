@@ -33,7 +33,11 @@ impl<'a> Scope<'a> {
             let (IdlTypeDefGeneric::Type { name } | IdlTypeDefGeneric::Const { name, .. }) = parameter;
             name == wanted
         };
-        let argument = self.parameters.iter().position(is_wanted).and_then(|index| self.arguments.get(index));
+        let argument = self
+            .parameters
+            .iter()
+            .position(is_wanted)
+            .and_then(|index| self.arguments.get(index));
         argument.zip(self.outer).ok_or(DecodeError::UnknownType)
     }
 
@@ -41,7 +45,12 @@ impl<'a> Scope<'a> {
     fn constant(&self, name: &str) -> Result<usize, DecodeError> {
         match self.argument(name)? {
             (IdlGenericArg::Const { value }, outer) => value.parse().or_else(|_| outer.constant(value)),
-            (IdlGenericArg::Type { ty: IdlType::Generic(name) }, outer) => outer.constant(name),
+            (
+                IdlGenericArg::Type {
+                    ty: IdlType::Generic(name),
+                },
+                outer,
+            ) => outer.constant(name),
             (IdlGenericArg::Type { .. }, _) => Err(DecodeError::UnknownType),
         }
     }
@@ -58,8 +67,16 @@ pub(crate) struct Decoder<'a> {
 
 impl<'a> Decoder<'a> {
     pub(crate) fn new(idl: &'a Idl, data: &'a [u8]) -> Self {
-        let budget = data.len().saturating_mul(BUDGET_PER_BYTE).clamp(BUDGET_MIN, VALUE_BYTES_MAX);
-        Self { idl, data, budget, depth: 0 }
+        let budget = data
+            .len()
+            .saturating_mul(BUDGET_PER_BYTE)
+            .clamp(BUDGET_MIN, VALUE_BYTES_MAX);
+        Self {
+            idl,
+            data,
+            budget,
+            depth: 0,
+        }
     }
 
     /// The data that has not been read.
@@ -72,7 +89,10 @@ impl<'a> Decoder<'a> {
     }
 
     pub(crate) fn arguments(&mut self, arguments: &[IdlField]) -> Result<Value, DecodeError> {
-        self.object(arguments.iter().map(|field| (field.name.clone(), &field.ty)), &Scope::default())
+        self.object(
+            arguments.iter().map(|field| (field.name.clone(), &field.ty)),
+            &Scope::default(),
+        )
     }
 
     fn spend(&mut self, bytes: usize) -> Result<(), DecodeError> {
@@ -187,7 +207,11 @@ impl<'a> Decoder<'a> {
         // Charging for the name bounds the time of the lookups too.
         self.spend(name.len())?;
         let definition = self.idl.definition(name)?;
-        let scope = Scope { parameters: &definition.generics, arguments, outer: Some(outer) };
+        let scope = Scope {
+            parameters: &definition.generics,
+            arguments,
+            outer: Some(outer),
+        };
         match &definition.ty {
             IdlTypeDefTy::Struct { fields } => self.fields(fields.as_ref(), &scope),
             IdlTypeDefTy::Type { alias } => self.value(alias, &scope),
@@ -207,9 +231,13 @@ impl<'a> Decoder<'a> {
             Some(IdlDefinedFields::Named(fields)) => {
                 self.object(fields.iter().map(|field| (field.name.clone(), &field.ty)), scope)
             }
-            Some(IdlDefinedFields::Tuple(types)) => {
-                self.object(types.iter().enumerate().map(|(index, ty)| (format!("field_{index}"), ty)), scope)
-            }
+            Some(IdlDefinedFields::Tuple(types)) => self.object(
+                types
+                    .iter()
+                    .enumerate()
+                    .map(|(index, ty)| (format!("field_{index}"), ty)),
+                scope,
+            ),
         }
     }
 

@@ -63,7 +63,11 @@ fn account_names(items: &[IdlInstructionAccountItem]) -> Vec<String> {
         match item {
             IdlInstructionAccountItem::Single(account) => names.push(account.name.clone()),
             IdlInstructionAccountItem::Composite(group) => {
-                names.extend(account_names(&group.accounts).iter().map(|member| format!("{}.{member}", group.name)));
+                names.extend(
+                    account_names(&group.accounts)
+                        .iter()
+                        .map(|member| format!("{}.{member}", group.name)),
+                );
             }
         }
     }

@@ -114,8 +114,16 @@ impl Idl {
         // Converting an old IDL drops its generic parameters, so the original is checked.
         let unknown = validate::unknown_type(&json);
         let idl = Self::parse(json)?;
-        if let Some(account) = idl.spec.accounts.iter().find(|account| !idl.types.contains_key(&account.name)) {
-            return Err(ParseError::Malformed(format!("account {} has no entry in `types`", account.name)));
+        if let Some(account) = idl
+            .spec
+            .accounts
+            .iter()
+            .find(|account| !idl.types.contains_key(&account.name))
+        {
+            return Err(ParseError::Malformed(format!(
+                "account {} has no entry in `types`",
+                account.name
+            )));
         }
         unknown.map_or(Ok(idl), |why| Err(ParseError::Malformed(why)))
     }
@@ -146,7 +154,11 @@ impl Idl {
         let (account, body) = identify(&self.spec.accounts, |account| &account.discriminator, data)?;
         let mut decoder = Decoder::new(self, body);
         let value = decoder.account(&account.name)?;
-        Ok(Decoded { name: &account.name, value, rest: decoder.rest() })
+        Ok(Decoded {
+            name: &account.name,
+            value,
+            rest: decoder.rest(),
+        })
     }
 
     /// Decodes an instruction's data.
@@ -157,11 +169,18 @@ impl Idl {
         let (instruction, body) = identify(&self.spec.instructions, |instruction| &instruction.discriminator, data)?;
         let mut decoder = Decoder::new(self, body);
         let value = decoder.arguments(&instruction.args)?;
-        Ok(Decoded { name: &instruction.name, value, rest: decoder.rest() })
+        Ok(Decoded {
+            name: &instruction.name,
+            value,
+            rest: decoder.rest(),
+        })
     }
 
     fn definition(&self, name: &str) -> Result<&spec::IdlTypeDef, DecodeError> {
-        self.types.get(name).map(|index| &self.spec.types[*index]).ok_or(DecodeError::UnknownType)
+        self.types
+            .get(name)
+            .map(|index| &self.spec.types[*index])
+            .ok_or(DecodeError::UnknownType)
     }
 }
 
@@ -172,8 +191,12 @@ fn identify<'a, T>(
     discriminator: fn(&T) -> &Vec<u8>,
     data: &'a [u8],
 ) -> Result<(&'a T, &'a [u8]), DecodeError> {
-    let matches = items.iter().filter_map(|item| Some((item, data.strip_prefix(discriminator(item).as_slice())?)));
-    matches.min_by_key(|(_, body)| body.len()).ok_or(DecodeError::UnknownDiscriminator)
+    let matches = items
+        .iter()
+        .filter_map(|item| Some((item, data.strip_prefix(discriminator(item).as_slice())?)));
+    matches
+        .min_by_key(|(_, body)| body.len())
+        .ok_or(DecodeError::UnknownDiscriminator)
 }
 
 /// Fixes what real IDLs contain and Anchor's converter refuses.

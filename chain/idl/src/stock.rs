@@ -11,8 +11,13 @@ use spl_token_2022_interface::{check_spl_token_program_account, error::TokenErro
 use std::fmt::{Debug, Display};
 
 /// The compute budget instructions by their first byte. Agave has no parser for them.
-const BUDGET_INSTRUCTIONS: [&str; 5] =
-    ["unused", "requestHeapFrame", "setComputeUnitLimit", "setComputeUnitPrice", "setLoadedAccountsDataSizeLimit"];
+const BUDGET_INSTRUCTIONS: [&str; 5] = [
+    "unused",
+    "requestHeapFrame",
+    "setComputeUnitLimit",
+    "setComputeUnitPrice",
+    "setLoadedAccountsDataSizeLimit",
+];
 /// Agave's parsers insist on an instruction's accounts, and none needs more than this.
 const ACCOUNTS: usize = 16;
 
@@ -35,15 +40,24 @@ pub fn name_instruction(program: &Pubkey, data: &[u8]) -> Option<InstructionName
         });
     }
 
-    let instruction = CompiledInstruction { program_id_index: 0, accounts: vec![0; ACCOUNTS], data: data.to_vec() };
+    let instruction = CompiledInstruction {
+        program_id_index: 0,
+        accounts: vec![0; ACCOUNTS],
+        data: data.to_vec(),
+    };
     let parsed = parse_instruction::parse(program, &instruction, &AccountKeys::new(&[*program], None), None).ok()?;
-    Some(InstructionName { instruction: parsed.parsed["type"].as_str().map(str::to_owned), program: parsed.program })
+    Some(InstructionName {
+        instruction: parsed.parsed["type"].as_str().map(str::to_owned),
+        program: parsed.program,
+    })
 }
 
 /// The name and message of an error. A custom one is only a number, whose meaning depends on the program.
 #[must_use]
 pub fn name_error(program: &Pubkey, error: &InstructionError) -> Option<(String, String)> {
-    let InstructionError::Custom(code) = *error else { return Some(named(error)) };
+    let InstructionError::Custom(code) = *error else {
+        return Some(named(error));
+    };
     match *program {
         system_program::ID => SystemError::try_from(code).ok().map(named),
         // bincode encodes a variant as its index, which is the error code.
@@ -55,7 +69,13 @@ pub fn name_error(program: &Pubkey, error: &InstructionError) -> Option<(String,
 
 /// An error's variant and its text.
 pub fn named(error: impl Debug + Display) -> (String, String) {
-    (format!("{error:?}").chars().take_while(char::is_ascii_alphanumeric).collect(), error.to_string())
+    (
+        format!("{error:?}")
+            .chars()
+            .take_while(char::is_ascii_alphanumeric)
+            .collect(),
+        error.to_string(),
+    )
 }
 
 #[cfg(test)]
@@ -67,12 +87,18 @@ mod tests {
     #[test]
     fn a_stock_programs_instruction_and_error_have_names_and_another_programs_do_not() {
         let transfer = name_instruction(&TOKEN, &[3, 1, 0, 0, 0, 0, 0, 0, 0]).expect("a transfer");
-        assert_eq!((transfer.program.as_str(), transfer.instruction.as_deref()), ("spl-token", Some("transfer")));
+        assert_eq!(
+            (transfer.program.as_str(), transfer.instruction.as_deref()),
+            ("spl-token", Some("transfer"))
+        );
         let error = InstructionError::Custom(12);
         assert_eq!(name_error(&TOKEN, &error).expect("a name").0, "InvalidInstruction");
 
         let other = Pubkey::new_from_array([7; 32]);
-        assert_eq!((name_instruction(&other, &[3]), name_error(&other, &error)), (None, None));
+        assert_eq!(
+            (name_instruction(&other, &[3]), name_error(&other, &error)),
+            (None, None)
+        );
         assert_eq!(name_instruction(&TOKEN, &[]), None);
     }
 }

@@ -17,7 +17,8 @@ fn with_field(ty: Value, mut types: Vec<Value>) -> Idl {
 }
 
 fn field(idl: &Idl, body: &[u8]) -> Result<Value, DecodeError> {
-    idl.decode_account(&[&[7], body].concat()).map(|mut decoded| decoded.value["x"].take())
+    idl.decode_account(&[&[7], body].concat())
+        .map(|mut decoded| decoded.value["x"].take())
 }
 
 fn defined(name: &str) -> Value {
@@ -36,7 +37,11 @@ fn every_type_decodes_and_every_truncation_is_refused() {
         (json!("i32"), vec![255; 4], json!(-1)),
         (json!("u64"), vec![255; 8], json!(u64::MAX)),
         (json!("i64"), i64::MIN.to_le_bytes().to_vec(), json!(i64::MIN)),
-        (json!("u128"), vec![255; 16], json!("340282366920938463463374607431768211455")),
+        (
+            json!("u128"),
+            vec![255; 16],
+            json!("340282366920938463463374607431768211455"),
+        ),
         (json!("i128"), vec![255; 16], json!("-1")),
         (json!("u256"), vec![171; 32], json!("ab".repeat(32))),
         (json!("f32"), 1.5_f32.to_le_bytes().to_vec(), json!("1.5")),
@@ -53,7 +58,11 @@ fn every_type_decodes_and_every_truncation_is_refused() {
         let idl = with_field(ty.clone(), Vec::new());
         assert_eq!(field(&idl, &body), Ok(expected), "{ty}");
         for length in 0..body.len() {
-            assert_eq!(field(&idl, &body[..length]), Err(DecodeError::Truncated), "{ty}, {length} bytes");
+            assert_eq!(
+                field(&idl, &body[..length]),
+                Err(DecodeError::Truncated),
+                "{ty}, {length} bytes"
+            );
         }
     }
 }
@@ -65,10 +74,15 @@ fn an_enum_shows_its_variant_with_its_fields() {
         {"name": "Pair", "fields": ["u8", "bool"]},
         {"name": "Until", "fields": [{"name": "day", "type": "u8"}]},
     ]);
-    let idl =
-        with_field(defined("Lock"), vec![json!({"name": "Lock", "type": {"kind": "enum", "variants": variants}})]);
+    let idl = with_field(
+        defined("Lock"),
+        vec![json!({"name": "Lock", "type": {"kind": "enum", "variants": variants}})],
+    );
     assert_eq!(field(&idl, &[0]), Ok(json!({"Open": null})));
-    assert_eq!(field(&idl, &[1, 5, 0]), Ok(json!({"Pair": {"field_0": 5, "field_1": false}})));
+    assert_eq!(
+        field(&idl, &[1, 5, 0]),
+        Ok(json!({"Pair": {"field_0": 5, "field_1": false}}))
+    );
     assert_eq!(field(&idl, &[2, 5]), Ok(json!({"Until": {"day": 5}})));
     assert_eq!(field(&idl, &[3]), Err(DecodeError::UnknownVariant));
 }
@@ -81,19 +95,34 @@ fn generic_arguments_are_read_in_the_scope_that_passed_them() {
         |name: &str, alias| json!({"name": name, "generics": parameters, "type": {"kind": "type", "alias": alias}});
     let passed_on = json!({"kind": "type", "type": {"generic": "N"}});
     let types = vec![
-        alias("Outer", generic("Inner", json!({"option": {"generic": "T"}}), passed_on)),
+        alias(
+            "Outer",
+            generic("Inner", json!({"option": {"generic": "T"}}), passed_on),
+        ),
         alias("Inner", json!({"array": [{"generic": "T"}, {"generic": "N"}]})),
     ];
-    let idl = with_field(generic("Outer", json!("i8"), json!({"kind": "const", "value": "2"})), types);
+    let idl = with_field(
+        generic("Outer", json!("i8"), json!({"kind": "const", "value": "2"})),
+        types,
+    );
     assert_eq!(field(&idl, &[0, 1, 255]), Ok(json!([null, -1])));
     assert!(Idl::parse_strict(idl.to_json()).is_ok());
 }
 
 #[test]
 fn undefined_endless_and_oversized_types_are_refused() {
-    assert_eq!(field(&with_field(defined("Missing"), Vec::new()), &[0]), Err(DecodeError::UnknownType));
-    assert_eq!(field(&with_field(json!({"generic": "T"}), Vec::new()), &[0]), Err(DecodeError::UnknownType));
-    assert_eq!(field(&with_field(defined("State"), Vec::new()), &[0]), Err(DecodeError::TooLarge));
+    assert_eq!(
+        field(&with_field(defined("Missing"), Vec::new()), &[0]),
+        Err(DecodeError::UnknownType)
+    );
+    assert_eq!(
+        field(&with_field(json!({"generic": "T"}), Vec::new()), &[0]),
+        Err(DecodeError::UnknownType)
+    );
+    assert_eq!(
+        field(&with_field(defined("State"), Vec::new()), &[0]),
+        Err(DecodeError::TooLarge)
+    );
     let empty = json!({"name": "Empty", "type": {"kind": "struct"}});
     assert_eq!(
         field(&with_field(json!({"vec": defined("Empty")}), vec![empty]), &[255; 4]),
@@ -102,7 +131,10 @@ fn undefined_endless_and_oversized_types_are_refused() {
 
     let bytes = with_field(json!({"vec": "u8"}), Vec::new());
     let list = |length: u32| field(&bytes, &[&length.to_le_bytes()[..], &vec![0; length as usize]].concat());
-    assert_eq!(list(200_000).map(|list| list.as_array().map(Vec::len)), Ok(Some(200_000)));
+    assert_eq!(
+        list(200_000).map(|list| list.as_array().map(Vec::len)),
+        Ok(Some(200_000))
+    );
     assert_eq!(list(1 << 20), Err(DecodeError::TooLarge));
 }
 
@@ -126,30 +158,50 @@ fn an_old_idl_gets_the_discriminators_and_names_of_the_new_format() {
     assert_eq!(idl.to_json()["errors"], json!([{"code": 6000, "name": "Full"}]));
 
     let data = [175, 175, 109, 31, 13, 152, 155, 237, 1, 1, 9];
-    let expected = Decoded { name: "initialize", value: json!({"start_at": 257}), rest: &[9] };
+    let expected = Decoded {
+        name: "initialize",
+        value: json!({"start_at": 257}),
+        rest: &[9],
+    };
     assert_eq!(idl.decode_instruction(&data), Ok(expected));
     let data = [&[255, 176, 4, 245, 188, 253, 124, 25][..], &[0; 32]].concat();
-    let expected = Decoded { name: "Counter", value: json!({"owner_key": "1".repeat(32)}), rest: &[] };
+    let expected = Decoded {
+        name: "Counter",
+        value: json!({"owner_key": "1".repeat(32)}),
+        rest: &[],
+    };
     assert_eq!(idl.decode_account(&data), Ok(expected));
     assert_eq!(idl.decode_account(&data[..7]), Err(DecodeError::UnknownDiscriminator));
 
-    assert_eq!(Idl::parse(idl.to_json()).expect("its own JSON").to_json(), idl.to_json());
+    assert_eq!(
+        Idl::parse(idl.to_json()).expect("its own JSON").to_json(),
+        idl.to_json()
+    );
 }
 
 #[test]
 fn what_is_not_an_idl_is_refused_with_the_reason() {
     let refusal = |json| Idl::parse(json).expect_err("no IDL");
     assert_eq!(refusal(json!([1])), ParseError::NoAddress);
-    assert_eq!(refusal(json!({"name": "old", "version": "1", "instructions": []})), ParseError::NoAddress);
+    assert_eq!(
+        refusal(json!({"name": "old", "version": "1", "instructions": []})),
+        ParseError::NoAddress
+    );
     let incomplete = json!({"address": ADDRESS, "metadata": {"name": "a", "version": "1", "spec": "0.1.0"}});
     assert_eq!(refusal(incomplete).to_string(), "missing field `instructions`");
-    assert_eq!(refusal(json!({"address": ADDRESS, "docs": ["x".repeat(IDL_BYTES_MAX)]})), ParseError::TooLarge);
+    assert_eq!(
+        refusal(json!({"address": ADDRESS, "docs": ["x".repeat(IDL_BYTES_MAX)]})),
+        ParseError::TooLarge
+    );
 }
 
 #[test]
 fn a_bool_or_option_tag_above_one_is_refused() {
     for ty in [json!("bool"), json!({"option": "u8"})] {
-        assert_eq!(field(&with_field(ty, Vec::new()), &[2, 0]), Err(DecodeError::InvalidFlag));
+        assert_eq!(
+            field(&with_field(ty, Vec::new()), &[2, 0]),
+            Err(DecodeError::InvalidFlag)
+        );
     }
 }
 

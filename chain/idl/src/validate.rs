@@ -12,7 +12,10 @@ pub(crate) fn unknown_type(idl: &Value) -> Option<String> {
     let types: BTreeSet<&str> = definitions().map(name).collect();
     for owner in definitions().chain(list(&idl["instructions"])) {
         let generics = list(&owner["generics"]).iter().map(name).collect();
-        let scope = Scope { types: &types, generics };
+        let scope = Scope {
+            types: &types,
+            generics,
+        };
         let body = &owner["type"];
         if let Some(unknown) = scope.unknown_in(&body["alias"]) {
             return Some(format!("alias {} has unknown type {unknown:?}", name(owner)));
@@ -49,7 +52,9 @@ impl Scope<'_> {
             "array" => list(inner).iter().find_map(|part| self.unknown_in(part)),
             "generic" => inner.as_str().filter(|generic| !self.generics.contains(generic)),
             "defined" if !self.types.contains(name(inner)) => Some(name(inner)),
-            "defined" => list(&inner["generics"]).iter().find_map(|argument| self.unknown_in(&argument["type"])),
+            "defined" => list(&inner["generics"])
+                .iter()
+                .find_map(|argument| self.unknown_in(&argument["type"])),
             "definedWithTypeArgs" | "genericLenArray" => None,
             other => Some(other),
         }

@@ -48,7 +48,11 @@ impl Download {
     #[must_use]
     pub fn new(now: Now, peers: usize) -> Self {
         let peers = (0..peers).map(|_| Peer::default()).collect();
-        Self { peers, held: BTreeSet::new(), waits: vec![now.after(2 * GRACE), now.after(GRACE)] }
+        Self {
+            peers,
+            held: BTreeSet::new(),
+            waits: vec![now.after(2 * GRACE), now.after(GRACE)],
+        }
     }
 
     fn any(&self, is: impl Fn(&Stage) -> bool) -> bool {
@@ -57,7 +61,13 @@ impl Download {
 
     fn offers(&self) -> impl Iterator<Item = (usize, &Arc<Checked>)> {
         let stages = self.peers.iter().map(|peer| &peer.stage).enumerate();
-        stages.filter_map(|(peer, stage)| if let Stage::Serves(offer, _) = stage { Some((peer, offer)) } else { None })
+        stages.filter_map(|(peer, stage)| {
+            if let Stage::Serves(offer, _) = stage {
+                Some((peer, offer))
+            } else {
+                None
+            }
+        })
     }
 
     fn advance(&mut self, out: &mut Effects<Effect>) {
@@ -82,7 +92,11 @@ impl Download {
     fn ask_offer(&mut self, peer: usize, out: &mut Effects<Effect>) {
         let holders = |slot: &Slot| self.peers.iter().filter(|other| other.roots.contains(slot)).count();
         let Peer { roots, tried, .. } = &self.peers[peer];
-        let best = roots.iter().copied().filter(|slot| !tried.contains(slot)).max_by_key(|slot| (holders(slot), *slot));
+        let best = roots
+            .iter()
+            .copied()
+            .filter(|slot| !tried.contains(slot))
+            .max_by_key(|slot| (holders(slot), *slot));
         self.peers[peer].stage = best.map_or(Stage::Out, |_| Stage::AskedOffer);
         self.peers[peer].tried.extend(best);
         out.extend(best.map(|slot| Effect::AskOffer { peer, slot }));
@@ -92,7 +106,9 @@ impl Download {
     fn ask_part(&mut self, peer: usize, offer: Arc<Checked>, out: &mut Effects<Effect>) {
         let is_asked = |id: &Hash| self.any(|stage| matches!(stage, Stage::Serves(_, Some(asked)) if asked == id));
         let missing = || offer.ids.iter().enumerate().filter(|(_, id)| !self.held.contains(id));
-        let Some((index, id)) = missing().find(|(_, id)| !is_asked(id)).or_else(|| missing().next()) else { return };
+        let Some((index, id)) = missing().find(|(_, id)| !is_asked(id)).or_else(|| missing().next()) else {
+            return;
+        };
         self.peers[peer].stage = Stage::Serves(Arc::clone(&offer), Some(*id));
         out.push(Effect::AskPart { peer, offer, index });
     }
@@ -103,14 +119,23 @@ impl Download {
             offer.slot().saturating_add(STALE_SLOTS) >= newest
                 && offer.ids.iter().rev().all(|id| self.held.contains(id))
         };
-        let Some((peer, offer)) = self.offers().find(|(_, offer)| is_done(offer)) else { return };
+        let Some((peer, offer)) = self.offers().find(|(_, offer)| is_done(offer)) else {
+            return;
+        };
         let is_same_root =
             |other: &Checked| other.offer.certificate.headers.first() == offer.offer.certificate.headers.first();
         for (peer, other) in self.offers().filter(|(_, other)| is_same_root(other)) {
-            let index = other.ids.iter().zip(&offer.ids).position(|(said, true_one)| said != true_one);
+            let index = other
+                .ids
+                .iter()
+                .zip(&offer.ids)
+                .position(|(said, true_one)| said != true_one);
             out.extend(index.map(|index| Effect::Lied { peer, index }));
         }
-        out.push(Effect::Complete { peer, offer: Arc::clone(offer) });
+        out.push(Effect::Complete {
+            peer,
+            offer: Arc::clone(offer),
+        });
         self.peers[peer].stage = Stage::Chosen;
     }
 }
@@ -120,7 +145,9 @@ impl Machine for Download {
     type Effect = Effect;
 
     fn handle(&mut self, now: Now, input: Self::Input, out: &mut Effects<Effect>) {
-        let Some(peer) = self.peers.get_mut(input.0) else { return };
+        let Some(peer) = self.peers.get_mut(input.0) else {
+            return;
+        };
         match (input.1, &mut peer.stage) {
             (Input::Roots(mut roots), Stage::Silent) => {
                 roots.sort_unstable_by(|one, other| other.cmp(one));
@@ -167,7 +194,12 @@ mod tests {
         forges: bool,
     }
 
-    const HONEST: Manner = Manner { slot: 9_000, ms: 100, fails_after: usize::MAX, forges: false };
+    const HONEST: Manner = Manner {
+        slot: 9_000,
+        ms: 100,
+        fails_after: usize::MAX,
+        forges: false,
+    };
 
     fn offer(manner: Manner) -> Arc<Checked> {
         let id = |part: u8| {
@@ -176,9 +208,22 @@ mod tests {
             Hash::new_from_array(id)
         };
         let slot = Slot::new(manner.slot);
-        let root = Draft { slot, transaction_count: 0, oldest: None, stakes: Vec::new(), parts: Vec::new() };
-        let headers = vec![sundog_types::header::Header { signature_count: manner.slot, ..Default::default() }];
-        let certificate = Certificate { headers, voted: slot, votes: Vec::new() };
+        let root = Draft {
+            slot,
+            transaction_count: 0,
+            oldest: None,
+            stakes: Vec::new(),
+            parts: Vec::new(),
+        };
+        let headers = vec![sundog_types::header::Header {
+            signature_count: manner.slot,
+            ..Default::default()
+        }];
+        let certificate = Certificate {
+            headers,
+            voted: slot,
+            votes: Vec::new(),
+        };
         Arc::new(Checked {
             offer: Offer { root, certificate },
             ids: (0..PARTS).map(id).collect(),
@@ -201,7 +246,11 @@ mod tests {
                     Effect::AskPart { peer, index: 8, .. } if peers[peer].forges => {}
                     Effect::AskPart { peer, .. } => {
                         asked[peer] += 1;
-                        let answer = if asked[peer] > peers[peer].fails_after { Input::Failed } else { Input::Part };
+                        let answer = if asked[peer] > peers[peer].fails_after {
+                            Input::Failed
+                        } else {
+                            Input::Part
+                        };
                         answers.insert((ms + peers[peer].ms, peer), answer);
                     }
                     Effect::Lied { peer, index } => lies.push((peer, index)),
@@ -220,31 +269,73 @@ mod tests {
     #[test]
     fn no_company_makes_an_honest_peer_slower_and_a_false_list_is_never_taken() {
         let others = [
-            Manner { ms: 1_000_000, ..HONEST },
-            Manner { fails_after: 5, ..HONEST },
-            Manner { forges: true, ms: 1, ..HONEST },
-            Manner { slot: 9_100, ms: 29_000, ..HONEST },
-            Manner { slot: 100, ms: 1, ..HONEST },
+            Manner {
+                ms: 1_000_000,
+                ..HONEST
+            },
+            Manner {
+                fails_after: 5,
+                ..HONEST
+            },
+            Manner {
+                forges: true,
+                ms: 1,
+                ..HONEST
+            },
+            Manner {
+                slot: 9_100,
+                ms: 29_000,
+                ..HONEST
+            },
+            Manner {
+                slot: 100,
+                ms: 1,
+                ..HONEST
+            },
         ];
         for company in 0..others.len().pow(3) {
-            let peers = [others[company % 5], others[company / 5 % 5], others[company / 25], HONEST];
+            let peers = [
+                others[company % 5],
+                others[company / 5 % 5],
+                others[company / 25],
+                HONEST,
+            ];
             let (chosen, ms, lies) = play(&peers);
             let chosen = peers[chosen.expect("one is honest")];
-            assert!(ms <= 6_000 && !chosen.forges && chosen.slot == HONEST.slot, "company {company}: {ms} ms");
-            let forgers: Vec<_> = (0..4).filter(|peer| peers[*peer].forges).map(|peer| (peer, 7)).collect();
+            assert!(
+                ms <= 6_000 && !chosen.forges && chosen.slot == HONEST.slot,
+                "company {company}: {ms} ms"
+            );
+            let forgers: Vec<_> = (0..4)
+                .filter(|peer| peers[*peer].forges)
+                .map(|peer| (peer, 7))
+                .collect();
             assert_eq!(lies, forgers);
         }
     }
 
     #[test]
     fn it_gives_up_when_all_peers_have_failed() {
-        assert_eq!(play(&[Manner { fails_after: 5, ..HONEST }; 3]).0, None);
+        assert_eq!(
+            play(
+                &[Manner {
+                    fails_after: 5,
+                    ..HONEST
+                }; 3]
+            )
+            .0,
+            None
+        );
     }
 
     #[test]
     fn a_silent_peer_is_waited_for_briefly_and_few_roots_of_another_are_tried() {
         let (mut download, mut out) = (Download::new(Now::default(), 2), Vec::new());
-        download.handle(Now::default(), (0, Input::Roots((0..100).map(Slot::new).collect())), &mut out);
+        download.handle(
+            Now::default(),
+            (0, Input::Roots((0..100).map(Slot::new).collect())),
+            &mut out,
+        );
         assert!(out.is_empty());
         let now = download.poll_timeout().expect("it waits");
         download.handle_timeout(now, &mut out);

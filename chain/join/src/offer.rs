@@ -73,17 +73,34 @@ impl Draft {
             None => None,
         };
         let stakes = vec![stakes_of(bank, bank.epoch())?];
-        Some(Self { slot: bank.slot(), transaction_count: bank.transaction_count(), oldest, stakes, parts })
+        Some(Self {
+            slot: bank.slot(),
+            transaction_count: bank.transaction_count(),
+            oldest,
+            stakes,
+            parts,
+        })
     }
 
     /// The offer, once enough blocks and votes have followed.
     #[must_use]
     pub fn certified(&self, blocks: &dyn Blocks, finalized: &Bank) -> Option<Offer> {
-        let certificate = prove::certificate(blocks, self.slot, Wanted { depth: DEPTH, rooted: true })?;
-        let (mut root, epoch) = (self.clone(), finalized.epoch_schedule().get_epoch(certificate.voted.get()));
+        let certificate = prove::certificate(
+            blocks,
+            self.slot,
+            Wanted {
+                depth: DEPTH,
+                rooted: true,
+            },
+        )?;
+        let (mut root, epoch) = (
+            self.clone(),
+            finalized.epoch_schedule().get_epoch(certificate.voted.get()),
+        );
         let covers = |stakes: &Stakes| stakes.epochs.contains_key(&epoch);
         if !root.stakes.iter().any(covers) {
-            root.stakes.push(stakes_of(finalized, finalized.epoch().min(Epoch::new(epoch))).filter(covers)?);
+            root.stakes
+                .push(stakes_of(finalized, finalized.epoch().min(Epoch::new(epoch))).filter(covers)?);
         }
         Some(Offer { root, certificate }).filter(|offer| offer.adds_up().is_ok())
     }
@@ -110,15 +127,24 @@ impl Offer {
         let last_known = |epoch: u64| known.epochs.range(..=epoch).next_back().map(|(_, stakes)| stakes);
         let is_unchanged = move |offered: &&Stakes| {
             offered.schedule == known.schedule
-                && offered.epochs.iter().all(|(epoch, stakes)| last_known(*epoch) == Some(stakes))
+                && offered
+                    .epochs
+                    .iter()
+                    .all(|(epoch, stakes)| last_known(*epoch) == Some(stakes))
         };
         self.root.stakes.iter().filter(is_unchanged).map(Stakes::checkpoint)
     }
 
     /// [`Self::checkpoints`], and the root as an anchor.
     pub fn anchored_checkpoints(&self) -> impl Iterator<Item = Checkpoint> {
-        let root = self.certificate.headers.first().map(|header| Anchor::new(self.root.slot, header.hash()));
-        let anchor = root.zip(self.checkpoints().next()).map(|(root, stakes)| root.checkpoint(stakes.epoch));
+        let root = self
+            .certificate
+            .headers
+            .first()
+            .map(|header| Anchor::new(self.root.slot, header.hash()));
+        let anchor = root
+            .zip(self.checkpoints().next())
+            .map(|(root, stakes)| root.checkpoint(stakes.epoch));
         self.checkpoints().chain(anchor)
     }
 
@@ -131,13 +157,21 @@ impl Offer {
         // Whoever gives a checkpoint knows that the first stakes may be long gone, and their keys for sale.
         let first = stakes_of(genesis, genesis.epoch()).filter(|_| given.is_empty());
         let mut trust = first.map(Trust::new).unwrap_or_default();
-        for stakes in self.root.stakes.iter().filter(|stakes| stakes.genesis_hash == genesis.genesis_hash()) {
+        for stakes in self
+            .root
+            .stakes
+            .iter()
+            .filter(|stakes| stakes.genesis_hash == genesis.genesis_hash())
+        {
             // Stakes that nobody vouches for are left out.
             let _ = trust.add(stakes, given);
         }
         let (schedule, slot) = (genesis.epoch_schedule(), self.root.slot);
         let mut stakes = BTreeMap::new();
-        let (epoch, newest) = (schedule.get_epoch(slot.get()), schedule.get_leader_schedule_epoch(slot.get()));
+        let (epoch, newest) = (
+            schedule.get_epoch(slot.get()),
+            schedule.get_leader_schedule_epoch(slot.get()),
+        );
         for each in epoch..=newest {
             match trust.of(each) {
                 Ok(known) => drop(stakes.insert(each, known.clone())),
@@ -151,7 +185,11 @@ impl Offer {
             return Err(Refusal::NotFinalized);
         }
         self.adds_up()?;
-        Ok(Checked { ids: self.root.parts.iter().map(part_id).collect(), offer: self, stakes })
+        Ok(Checked {
+            ids: self.root.parts.iter().map(part_id).collect(),
+            offer: self,
+            stakes,
+        })
     }
 
     fn adds_up(&self) -> Result<(), Refusal> {
@@ -160,7 +198,12 @@ impl Offer {
         }
         let mut sum = LatticeSum::default();
         self.root.parts.iter().for_each(|part| sum += &part.sum);
-        self.certificate.headers.first().filter(|header| header.lattice == sum).map(drop).ok_or(Refusal::Sum)
+        self.certificate
+            .headers
+            .first()
+            .filter(|header| header.lattice == sum)
+            .map(drop)
+            .ok_or(Refusal::Sum)
     }
 }
 
@@ -186,9 +229,21 @@ impl Checked {
     /// What its bank is made from, beside the parts.
     #[must_use]
     pub fn proven<'a>(&'a self, hard_forks: &'a HardForks) -> Proven<'a> {
-        let Draft { slot, transaction_count, ref oldest, .. } = self.offer.root;
+        let Draft {
+            slot,
+            transaction_count,
+            ref oldest,
+            ..
+        } = self.offer.root;
         let header = &self.offer.certificate.headers[0];
-        Proven { slot, header, oldest: oldest.as_ref(), stakes: self.stakes.clone(), hard_forks, transaction_count }
+        Proven {
+            slot,
+            header,
+            oldest: oldest.as_ref(),
+            stakes: self.stakes.clone(),
+            hard_forks,
+            transaction_count,
+        }
     }
 
     /// Checks that the peer names the stakes that the bank has come to. They differ if a validator has changed its
@@ -198,6 +253,10 @@ impl Checked {
     /// [`Refusal::Epoch`]: only a checkpoint can tell who is right.
     pub fn agrees_with(&self, bank: &Bank) -> Result<(), Refusal> {
         let agrees = self.offer.root.stakes.first() == stakes_of(bank, bank.epoch()).as_ref();
-        if agrees { Ok(()) } else { Err(Refusal::Epoch(bank.epoch().get())) }
+        if agrees {
+            Ok(())
+        } else {
+            Err(Refusal::Epoch(bank.epoch().get()))
+        }
     }
 }

@@ -25,7 +25,11 @@ pub enum Effect {
     /// Fetch and check a peer's offer.
     AskOffer { peer: usize, slot: Slot },
     /// Fetch a part of it, check it and keep it.
-    AskPart { peer: usize, offer: Arc<Checked>, index: usize },
+    AskPart {
+        peer: usize,
+        offer: Arc<Checked>,
+        index: usize,
+    },
     /// All parts of a peer's offer are here. If no bank can be made of it, the answer is [`Input::Failed`].
     Complete { peer: usize, offer: Arc<Checked> },
     /// A peer has given a false subtotal for this part of its offer.

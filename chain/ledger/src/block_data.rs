@@ -27,7 +27,9 @@ pub(crate) struct BlockData {
 }
 
 pub(crate) fn parse_shred(bytes: Bytes) -> Result<Shred<Parsed>, LedgerError> {
-    Shred::raw(bytes).parse().map_err(|_| LedgerError::Corrupt { what: "a shred" })
+    Shred::raw(bytes)
+        .parse()
+        .map_err(|_| LedgerError::Corrupt { what: "a shred" })
 }
 
 impl BlockData {
@@ -48,13 +50,19 @@ impl BlockData {
                 break;
             }
         }
-        Ok(Self { bytes: bytes.into(), ..data })
+        Ok(Self {
+            bytes: bytes.into(),
+            ..data
+        })
     }
 
     /// The complete entry batches.
     pub(crate) fn batches(&self) -> Vec<Bytes> {
         let starts = [0].iter().chain(&self.batch_ends);
-        starts.zip(&self.batch_ends).map(|(start, end)| self.bytes.slice(*start..*end)).collect()
+        starts
+            .zip(&self.batch_ends)
+            .map(|(start, end)| self.bytes.slice(*start..*end))
+            .collect()
     }
 
     pub(crate) fn get(&self, span: Span) -> Option<&[u8]> {
@@ -86,6 +94,10 @@ impl BlockData {
     fn span(&self, start: usize, length: usize) -> Option<Span> {
         let shred = self.shred_starts.partition_point(|first| *first <= start) - 1;
         let offset = (start - self.shred_starts[shred]).try_into().ok()?;
-        Some(Span { shred: shred.try_into().ok()?, offset, length: length.try_into().ok()? })
+        Some(Span {
+            shred: shred.try_into().ok()?,
+            offset,
+            length: length.try_into().ok()?,
+        })
     }
 }

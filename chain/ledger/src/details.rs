@@ -56,24 +56,57 @@ pub fn put_block(batch: &mut Batch, slot: Slot, transactions: &[ExecutedTransact
 fn put_details(batch: &mut Batch, earlier: usize, slot: Slot, transactions: usize, details: &BlockDetails) {
     details.header.iter().for_each(|header| put_header(batch, slot, header));
     let mut row = Vec::new();
-    for write in details.writes.iter().filter(|write| !ROLLING_SYSVARS.contains(&write.address)) {
+    for write in details
+        .writes
+        .iter()
+        .filter(|write| !ROLLING_SYSVARS.contains(&write.address))
+    {
         encode_write(&mut row, write);
     }
     batch.put(Space::Transactions, Detail::Writes.key(slot), row);
-    let length = |write: &Write| if let Write::Put(_, key, value) = write { key.len() + value.len() } else { 0 };
+    let length = |write: &Write| {
+        if let Write::Put(_, key, value) = write {
+            key.len() + value.len()
+        } else {
+            0
+        }
+    };
     let entries = details.entries.len();
     let shreds = entries * ENTRY_BYTES + transactions * TRANSACTION_BYTES;
     let bytes = shreds + batch.writes[earlier..].iter().map(length).sum::<usize>();
-    batch.put(Space::Transactions, Detail::Size.key(slot), encode(&Size { entries, transactions, bytes }));
+    batch.put(
+        Space::Transactions,
+        Detail::Size.key(slot),
+        encode(&Size {
+            entries,
+            transactions,
+            bytes,
+        }),
+    );
 }
 
-fn encode_write(row: &mut Vec<u8>, AccountWrite { address, account, writer }: &AccountWrite) {
+fn encode_write(
+    row: &mut Vec<u8>,
+    AccountWrite {
+        address,
+        account,
+        writer,
+    }: &AccountWrite,
+) {
     let data = account.data();
     let used = data.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
     row.extend([address.to_bytes(), account.owner().to_bytes()].as_flattened());
-    row.extend([account.lamports(), account.rent_epoch()].map(u64::to_le_bytes).as_flattened());
+    row.extend(
+        [account.lamports(), account.rent_epoch()]
+            .map(u64::to_le_bytes)
+            .as_flattened(),
+    );
     row.push(account.executable().into());
-    row.extend([writer.unwrap_or(NO_WRITER), data.len() as u32, used as u32].map(u32::to_le_bytes).as_flattened());
+    row.extend(
+        [writer.unwrap_or(NO_WRITER), data.len() as u32, used as u32]
+            .map(u32::to_le_bytes)
+            .as_flattened(),
+    );
     row.extend(&data[..used]);
 }
 
@@ -87,8 +120,19 @@ fn decode_writes(row: &[u8]) -> Result<Vec<AccountWrite>, ReadError> {
         }
         let mut data = row.bytes(used)?.to_vec();
         data.resize(length, 0);
-        let account = Account { lamports, data, owner, executable, rent_epoch }.into();
-        writes.push(AccountWrite { address, account, writer: (writer != NO_WRITER).then_some(writer) });
+        let account = Account {
+            lamports,
+            data,
+            owner,
+            executable,
+            rent_epoch,
+        }
+        .into();
+        writes.push(AccountWrite {
+            address,
+            account,
+            writer: (writer != NO_WRITER).then_some(writer),
+        });
     }
     Ok(writes)
 }
@@ -101,7 +145,11 @@ impl Ledger {
     /// If the store fails.
     pub fn block_batch(&self, block: &FrozenBlock) -> Result<Batch, LedgerError> {
         let (slot, transactions, mut batch) = (block.slot, &block.transactions, Batch::default());
-        let mut sweep = Sweep { store: &*self.store, room: usize::MAX, batch: &mut batch };
+        let mut sweep = Sweep {
+            store: &*self.store,
+            room: usize::MAX,
+            batch: &mut batch,
+        };
         sweep.rows(Space::Transactions, &keys::slot(slot), &Detail::Size.key(slot))?;
         if !batch.is_empty() {
             for family in [Family::SignatureTable, Family::AddressTable] {
@@ -110,7 +158,9 @@ impl Ledger {
         }
         if !transactions.is_empty() {
             let spans = match BlockData::read(self, slot) {
-                Ok(data) => data.locate(block).filter(|spans| spans.len() <= TRANSACTIONS_PER_BLOCK_MAX),
+                Ok(data) => data
+                    .locate(block)
+                    .filter(|spans| spans.len() <= TRANSACTIONS_PER_BLOCK_MAX),
                 Err(LedgerError::Corrupt { .. }) => None,
                 Err(error) => return Err(error),
             };
@@ -130,11 +180,17 @@ impl Ledger {
     /// # Errors
     /// If the store fails or the value does not decode.
     pub fn header(&self, slot: Slot) -> Result<Option<Header>, LedgerError> {
-        self.store.get(Space::Transactions, &Detail::Header.key(slot))?.map(|row| decode(&row, "a header")).transpose()
+        self.store
+            .get(Space::Transactions, &Detail::Header.key(slot))?
+            .map(|row| decode(&row, "a header"))
+            .transpose()
     }
 
     fn size(&self, slot: Slot) -> Result<Option<Size>, LedgerError> {
-        self.store.get(Space::Transactions, &Detail::Size.key(slot))?.map(|row| decode(&row, "a size")).transpose()
+        self.store
+            .get(Space::Transactions, &Detail::Size.key(slot))?
+            .map(|row| decode(&row, "a size"))
+            .transpose()
     }
 
     /// About how many bytes a block takes, before compression; 0 if that is not known.
@@ -170,8 +226,13 @@ impl Ledger {
     /// # Errors
     /// If the store fails or something does not decode.
     pub fn whole_block(&self, slot: Slot) -> Result<Option<(Block, BlockDetails)>, LedgerError> {
-        let Some(block) = self.block(slot)? else { return Ok(None) };
-        let row = self.store.get(Space::Transactions, &Detail::Writes.key(slot))?.unwrap_or_default();
+        let Some(block) = self.block(slot)? else {
+            return Ok(None);
+        };
+        let row = self
+            .store
+            .get(Space::Transactions, &Detail::Writes.key(slot))?
+            .unwrap_or_default();
         let writes = decode_writes(&row).map_err(|_| LedgerError::Corrupt { what: "an account" })?;
         let (header, size) = (self.header(slot)?, self.size(slot)?);
         // Read last, because shreds are removed first.
@@ -185,7 +246,15 @@ impl Ledger {
                     && entries.iter().map(|entry| entry.transactions).sum::<usize>() == block.transactions.len()
             }
         };
-        Ok(is_whole.then_some((block, BlockDetails { header, entries, writes, before: Vec::new() })))
+        Ok(is_whole.then_some((
+            block,
+            BlockDetails {
+                header,
+                entries,
+                writes,
+                before: Vec::new(),
+            },
+        )))
     }
 }
 

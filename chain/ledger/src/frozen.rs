@@ -24,11 +24,32 @@ pub struct FrozenBlock {
 impl FrozenBlock {
     /// A block with its details.
     #[must_use]
-    pub fn new(Block { slot, meta, transactions }: Block, details: BlockDetails) -> Self {
-        let sizes = || details.entries.iter().map(|entry| entry.transactions as u64).filter(|size| *size > 0);
+    pub fn new(
+        Block {
+            slot,
+            meta,
+            transactions,
+        }: Block,
+        details: BlockDetails,
+    ) -> Self {
+        let sizes = || {
+            details
+                .entries
+                .iter()
+                .map(|entry| entry.transactions as u64)
+                .filter(|size| *size > 0)
+        };
         let (entries, entry_transactions_max) = (sizes().count() as u64, sizes().max().unwrap_or(0));
         let changed = details.writes.iter().map(|write| write.address).collect();
-        Self { slot, meta, entries, entry_transactions_max, transactions, changed, details: Arc::new(details) }
+        Self {
+            slot,
+            meta,
+            entries,
+            entry_transactions_max,
+            transactions,
+            changed,
+            details: Arc::new(details),
+        }
     }
 
     /// The same block with other transactions, and without the details, which subscriptions do not read.

@@ -66,11 +66,24 @@ impl Ledger {
             };
             let block_time = match found.last().filter(|last| last.slot == slot) {
                 Some(last) => last.block_time,
-                None => self.slot_meta(slot)?.filter(SlotMeta::executed).map(|meta| meta.block_time),
+                None => self
+                    .slot_meta(slot)?
+                    .filter(SlotMeta::executed)
+                    .map(|meta| meta.block_time),
             };
-            let (signature, err, memo) =
-                (record.signature(), record.meta.status.clone().err(), memo(&record.transaction));
-            found.push(AddressRecord { signature, slot, index, err, memo, block_time });
+            let (signature, err, memo) = (
+                record.signature(),
+                record.meta.status.clone().err(),
+                memo(&record.transaction),
+            );
+            found.push(AddressRecord {
+                signature,
+                slot,
+                index,
+                err,
+                memo,
+                block_time,
+            });
         }
         Ok(found)
     }
@@ -83,12 +96,21 @@ impl Ledger {
         on_fork: &dyn Fn(Slot) -> bool,
     ) -> Result<Vec<(Slot, u32)>, LedgerError> {
         let place = |signature| {
-            Ok::<_, LedgerError>(self.transaction_on(signature, on_fork)?.map(|found| (found.slot, found.index)))
+            Ok::<_, LedgerError>(
+                self.transaction_on(signature, on_fork)?
+                    .map(|found| (found.slot, found.index)),
+            )
         };
         let before = page.before.as_ref().map_or(Ok(Some((Slot::new(u64::MAX), 0))), place)?;
         let Some(before) = before else { return Ok(Vec::new()) };
         let until = page.until.as_ref().map_or(Ok(None), place)?;
-        let query = Query { address, before, until, limit: page.limit.min(HISTORY_LIMIT), on_fork };
+        let query = Query {
+            address,
+            before,
+            until,
+            limit: page.limit.min(HISTORY_LIMIT),
+            on_fork,
+        };
         let mut places = query.indexed(self)?;
         places.extend(query.standalone(self)?);
         places.sort_unstable_by(|one, other| other.cmp(one));
@@ -129,7 +151,13 @@ impl Query<'_> {
     }
 
     fn standalone(&self, ledger: &Ledger) -> Result<Vec<Place>, LedgerError> {
-        let Self { address, before, until, limit, on_fork } = *self;
+        let Self {
+            address,
+            before,
+            until,
+            limit,
+            on_fork,
+        } = *self;
         let from = keys::address(address, until.unwrap_or_default().0);
         let mut to = keys::format_3::address(address, before.0, before.1);
         let mut found = Vec::new();
@@ -140,7 +168,9 @@ impl Query<'_> {
                 if found.len() < limit && on_fork(slot) {
                     let places = indexes.iter().rev().map(|index| (slot, u32::from_be_bytes(*index)));
                     found.extend(
-                        places.filter(|place| *place < before && Some(*place) > until).take(limit - found.len()),
+                        places
+                            .filter(|place| *place < before && Some(*place) > until)
+                            .take(limit - found.len()),
                     );
                 }
             }
@@ -158,7 +188,9 @@ fn decode_row<'a>(key: &'a [u8], value: &'a [u8]) -> Result<(Slot, &'a [[u8; 4]]
     let (key, index) = key.split_at(key.len().min(40));
     match if index.is_empty() { value } else { index }.as_chunks() {
         (indexes @ [_, ..], []) => Ok((keys::slot_at_end(key, 40)?, indexes)),
-        _ => Err(LedgerError::Corrupt { what: "an address history entry" }),
+        _ => Err(LedgerError::Corrupt {
+            what: "an address history entry",
+        }),
     }
 }
 

@@ -17,7 +17,10 @@ impl<'a> Overlay<'a> {
     /// `unwritten` is in the order of its writes, so a later duplicate block replaces an earlier one.
     #[must_use]
     pub fn new(ledger: &'a Ledger, unwritten: Vec<Arc<FrozenBlock>>) -> Self {
-        Self { ledger, unwritten: unwritten.into_iter().map(|block| (block.slot, block)).collect_map() }
+        Self {
+            ledger,
+            unwritten: unwritten.into_iter().map(|block| (block.slot, block)).collect_map(),
+        }
     }
 
     /// The metadata of a slot.
@@ -25,7 +28,9 @@ impl<'a> Overlay<'a> {
     /// # Errors
     /// If the ledger cannot be read.
     pub fn slot_meta(&self, slot: Slot) -> Result<Option<SlotMeta>, LedgerError> {
-        let Some(block) = self.unwritten.get(&slot) else { return self.ledger.slot_meta(slot) };
+        let Some(block) = self.unwritten.get(&slot) else {
+            return self.ledger.slot_meta(slot);
+        };
         Ok(Some(block.meta.clone()))
     }
 
@@ -34,8 +39,14 @@ impl<'a> Overlay<'a> {
     /// # Errors
     /// If the ledger cannot be read.
     pub fn block(&self, slot: Slot) -> Result<Option<Block>, LedgerError> {
-        let Some(block) = self.unwritten.get(&slot) else { return self.ledger.block(slot) };
-        Ok(Some(Block { slot, meta: block.meta.clone(), transactions: block.transactions.clone() }))
+        let Some(block) = self.unwritten.get(&slot) else {
+            return self.ledger.block(slot);
+        };
+        Ok(Some(Block {
+            slot,
+            meta: block.meta.clone(),
+            transactions: block.transactions.clone(),
+        }))
     }
 
     /// A block with its entries and account writes too.
@@ -46,7 +57,10 @@ impl<'a> Overlay<'a> {
         if let Some(block) = self.unwritten.get(&slot) {
             return Ok(Some(FrozenBlock::clone(block)));
         }
-        Ok(self.ledger.whole_block(slot)?.map(|(block, details)| FrozenBlock::new(block, details)))
+        Ok(self
+            .ledger
+            .whole_block(slot)?
+            .map(|(block, details)| FrozenBlock::new(block, details)))
     }
 
     /// A transaction from the slots that `on_fork` accepts.
@@ -60,10 +74,15 @@ impl<'a> Overlay<'a> {
     ) -> Result<Option<Located>, LedgerError> {
         for (block, index, record) in self.newest_first(on_fork) {
             if record.signature() == *signature {
-                return Ok(Some(Located { slot: block.slot, index, record: record.clone() }));
+                return Ok(Some(Located {
+                    slot: block.slot,
+                    index,
+                    record: record.clone(),
+                }));
             }
         }
-        self.ledger.transaction_on(signature, &|slot| self.is_written(slot) && on_fork(slot))
+        self.ledger
+            .transaction_on(signature, &|slot| self.is_written(slot) && on_fork(slot))
     }
 
     /// The transactions that name an address, newest first.
@@ -76,7 +95,10 @@ impl<'a> Overlay<'a> {
         page: &Page,
         on_fork: &dyn Fn(Slot) -> bool,
     ) -> Result<Vec<AddressRecord>, LedgerError> {
-        let mut rest = Page { limit: page.limit.min(HISTORY_LIMIT), ..*page };
+        let mut rest = Page {
+            limit: page.limit.min(HISTORY_LIMIT),
+            ..*page
+        };
         let mut found = Vec::new();
 
         // Parents are written first, so a fork's unwritten blocks are its newest.
@@ -88,7 +110,14 @@ impl<'a> Overlay<'a> {
             if rest.before.is_none() && record.addresses().any(|named| named == address) {
                 let (err, memo) = (record.meta.status.clone().err(), memo(&record.transaction));
                 let block_time = Some(block.meta.block_time);
-                found.push(AddressRecord { signature, slot: block.slot, index, err, memo, block_time });
+                found.push(AddressRecord {
+                    signature,
+                    slot: block.slot,
+                    index,
+                    err,
+                    memo,
+                    block_time,
+                });
                 rest.limit -= 1;
             }
             if rest.before == Some(signature) {
@@ -112,7 +141,12 @@ impl<'a> Overlay<'a> {
     ) -> impl Iterator<Item = (&FrozenBlock, u32, &ExecutedTransaction)> {
         let blocks = self.unwritten.values().rev().filter(|block| on_fork(block.slot));
         blocks.flat_map(|block| {
-            block.transactions.iter().enumerate().rev().map(|(index, record)| (&**block, index as u32, record))
+            block
+                .transactions
+                .iter()
+                .enumerate()
+                .rev()
+                .map(|(index, record)| (&**block, index as u32, record))
         })
     }
 }

@@ -23,10 +23,14 @@ pub(crate) fn pack(shred: &[u8]) -> Vec<u8> {
 
 /// The shred as it was received.
 pub(crate) fn unpack(packed: &[u8]) -> Result<Bytes, LedgerError> {
-    let (note, rest) = packed.split_first_chunk::<NOTE>().ok_or(LedgerError::Corrupt { what: "a data shred" })?;
+    let (note, rest) = packed
+        .split_first_chunk::<NOTE>()
+        .ok_or(LedgerError::Corrupt { what: "a data shred" })?;
     let [start, length] =
         [[note[0], note[1]], [note[2], note[3]]].map(|number| usize::from(u16::from_le_bytes(number)));
-    let (before, after) = rest.split_at_checked(start).ok_or(LedgerError::Corrupt { what: "a data shred" })?;
+    let (before, after) = rest
+        .split_at_checked(start)
+        .ok_or(LedgerError::Corrupt { what: "a data shred" })?;
     let mut shred = Vec::with_capacity(rest.len() + length);
     shred.extend(before);
     shred.resize(start + length, 0);

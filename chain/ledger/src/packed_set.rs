@@ -49,8 +49,11 @@ pub(crate) fn pack(shreds: &[&Shred<Signed>]) -> Option<Vec<u8>> {
             continue;
         }
         xor(&mut before, &bare);
-        let (mode, bytes) =
-            if zero_words(&bare) >= zero_words(&before) { (AS_IT_IS, &bare) } else { (DIFFERENCE, &before) };
+        let (mode, bytes) = if zero_words(&bare) >= zero_words(&before) {
+            (AS_IT_IS, &bare)
+        } else {
+            (DIFFERENCE, &before)
+        };
         packed.push(mode);
         append_without_zeros(&mut packed, bytes);
         before = bare;
@@ -63,10 +66,22 @@ pub(crate) fn pack(shreds: &[&Shred<Signed>]) -> Option<Vec<u8>> {
 fn code_half(shreds: &[&Shred<Signed>]) -> Option<CodeHalf> {
     let first = shreds.first()?;
     let is_standard = first.kind() == Kind::Data && first.variant().proof_entries() == usize::from(PROOF_ENTRIES);
-    let of_set = |shred: &Shred<Signed>| (shred.variant(), shred.slot(), shred.fec_set_index(), shred.merkle_root());
-    let in_order =
-        (0..).zip(shreds).all(|(place, shred)| of_set(shred) == of_set(first) && shred.leaf_index() == place);
-    first.proof().last_chunk().copied().filter(|_| shreds.len() == SHREDS_PER_KIND && is_standard && in_order)
+    let of_set = |shred: &Shred<Signed>| {
+        (
+            shred.variant(),
+            shred.slot(),
+            shred.fec_set_index(),
+            shred.merkle_root(),
+        )
+    };
+    let in_order = (0..)
+        .zip(shreds)
+        .all(|(place, shred)| of_set(shred) == of_set(first) && shred.leaf_index() == place);
+    first
+        .proof()
+        .last_chunk()
+        .copied()
+        .filter(|_| shreds.len() == SHREDS_PER_KIND && is_standard && in_order)
 }
 
 /// The shreds as they were received.
@@ -82,7 +97,10 @@ pub(crate) fn unpack(packed: &[u8]) -> Result<Vec<Bytes>, LedgerError> {
 /// The shreds with zeros for their proofs, which saves hashing the set when only its data is needed.
 pub(crate) fn unpack_without_proofs(packed: &[u8]) -> Result<Vec<Bytes>, LedgerError> {
     let bare = Bytes::from(try_unpack(packed).ok_or(CORRUPT)?.1);
-    Ok(bare.chunks(DATA_SHRED_SIZE).map(|shred| bare.slice_ref(shred)).collect())
+    Ok(bare
+        .chunks(DATA_SHRED_SIZE)
+        .map(|shred| bare.slice_ref(shred))
+        .collect())
 }
 
 /// The top of the code half, and the shreds one after the other.
@@ -111,13 +129,24 @@ fn xor(target: &mut Payload, other: &Payload) {
 }
 
 fn zero_words(shred: &Payload) -> usize {
-    shred.as_chunks::<WORD>().0.iter().filter(|word| **word == [0; WORD]).count()
+    shred
+        .as_chunks::<WORD>()
+        .0
+        .iter()
+        .filter(|word| **word == [0; WORD])
+        .count()
 }
 
 fn append_without_zeros(pieces: &mut Vec<u8>, shred: &Payload) {
     let mut rest = &shred[..];
     while !rest.is_empty() {
-        let words = WORD * rest.as_chunks::<WORD>().0.iter().take_while(|word| **word == [0; WORD]).count();
+        let words = WORD
+            * rest
+                .as_chunks::<WORD>()
+                .0
+                .iter()
+                .take_while(|word| **word == [0; WORD])
+                .count();
         let zeros = words + rest[words..].iter().take_while(|byte| **byte == 0).count();
         let after = &rest[zeros..];
         let run = after.as_chunks::<WORD>().0.iter().position(|word| *word == [0; WORD]);

@@ -26,12 +26,26 @@ impl Ledger {
         if from >= below {
             return Ok(batch);
         }
-        let mut sweep = Sweep { store: &*self.store, room: limit, batch: &mut batch };
+        let mut sweep = Sweep {
+            store: &*self.store,
+            room: limit,
+            batch: &mut batch,
+        };
         // Shreds go first, since they are the bulk; the metadata that says what is stored goes last.
         sweep.blocks(&keys::slot(from), &keys::slot(below))?;
         sweep.runs(below)?;
         use Family::{AddressTable, Alternate, Duplicate, Meta, Outline, Rooted, Settled, SignatureTable, Timeline};
-        for family in [SignatureTable, AddressTable, Alternate, Outline, Timeline, Duplicate, Settled, Meta, Rooted] {
+        for family in [
+            SignatureTable,
+            AddressTable,
+            Alternate,
+            Outline,
+            Timeline,
+            Duplicate,
+            Settled,
+            Meta,
+            Rooted,
+        ] {
             sweep.rows(Space::Slots, &family.key(from), &family.key(below))?;
         }
         if sweep.room > 0 {
@@ -61,7 +75,12 @@ impl Ledger {
             }
         }
         let room = 2 * MAX_SHREDS_PER_SLOT as usize + TRANSACTIONS_PER_BLOCK_MAX;
-        Sweep { store: &*self.store, room, batch: &mut batch }.blocks(&first, &last)?;
+        Sweep {
+            store: &*self.store,
+            room,
+            batch: &mut batch,
+        }
+        .blocks(&first, &last)?;
         use Family::{AddressTable, Meta, Outline, Settled, SignatureTable, Timeline};
         for family in [SignatureTable, AddressTable, Outline, Timeline, Settled, Meta] {
             batch.delete(Space::Slots, family.key(slot).to_vec());

@@ -48,14 +48,20 @@ impl Ledger {
         let stored = <[u8; 32]>::try_from(&stored[..]).map_err(|_| LedgerError::Corrupt { what: "a genesis hash" })?;
         let stored = Hash::new_from_array(stored);
         if stored != *genesis {
-            return Err(LedgerError::OtherGenesis { stored, wanted: *genesis });
+            return Err(LedgerError::OtherGenesis {
+                stored,
+                wanted: *genesis,
+            });
         }
         match self.number(keys::FORMAT_NAME, "its format")?.unwrap_or(0) {
             keys::FORMAT => Ok(()),
             3 => self.leave_format_3(),
             // Its rows are read as they are, but earlier versions must not open the ledger again.
             4 => self.mark_format(Batch::default()),
-            stored => Err(LedgerError::OtherFormat { stored, wanted: keys::FORMAT }),
+            stored => Err(LedgerError::OtherFormat {
+                stored,
+                wanted: keys::FORMAT,
+            }),
         }
     }
 
@@ -63,11 +69,12 @@ impl Ledger {
     /// transactions are removed, or they would be there in both formats.
     fn leave_format_3(&self) -> Result<(), LedgerError> {
         let (mut batch, above) = (Batch::default(), keys::slot(self.root()?.unwrap_or_default().next()));
-        Sweep { store: &*self.store, room: usize::MAX, batch: &mut batch }.rows(
-            Space::Transactions,
-            &above,
-            &[0xff; 13],
-        )?;
+        Sweep {
+            store: &*self.store,
+            room: usize::MAX,
+            batch: &mut batch,
+        }
+        .rows(Space::Transactions, &above, &[0xff; 13])?;
         self.mark_format(batch)
     }
 
@@ -77,7 +84,10 @@ impl Ledger {
     }
 
     pub(crate) fn number(&self, name: &[u8], what: &'static str) -> Result<Option<u64>, LedgerError> {
-        self.store.get(Space::Singles, name)?.map(|bytes| keys::number(&bytes, what)).transpose()
+        self.store
+            .get(Space::Singles, name)?
+            .map(|bytes| keys::number(&bytes, what))
+            .transpose()
     }
 
     /// The rooted slot, if there is one yet.
@@ -149,7 +159,10 @@ impl Ledger {
 
     fn with_root_mark(&self, slot: Slot, value: &[u8]) -> Result<SlotMeta, LedgerError> {
         let meta: SlotMeta = decode(value, "metadata of a slot")?;
-        Ok(SlotMeta { rooted: self.is_rooted(slot)?, ..meta })
+        Ok(SlotMeta {
+            rooted: self.is_rooted(slot)?,
+            ..meta
+        })
     }
 
     /// How the shreds of a slot arrived: the bytes that [`put_timeline`](crate::put_timeline) was given.
@@ -174,7 +187,9 @@ impl Ledger {
     /// # Errors
     /// If the store fails or the metadata does not decode.
     pub fn settled(&self, slot: Slot) -> Result<Option<Hash>, LedgerError> {
-        let Some(meta) = self.slot_meta(slot)?.filter(SlotMeta::executed) else { return Ok(None) };
+        let Some(meta) = self.slot_meta(slot)?.filter(SlotMeta::executed) else {
+            return Ok(None);
+        };
         let kept = self.store.get(Space::Slots, &Family::Settled.key(slot))?;
         let settled = meta.rooted || kept.is_some_and(|kept| kept[..] == *meta.bank_hash.as_ref());
         Ok(settled.then_some(meta.bank_hash))
@@ -205,7 +220,9 @@ impl Ledger {
     /// # Errors
     /// If the store fails or the shred does not decode.
     pub fn data_shred(&self, slot: Slot, index: ShredIndex) -> Result<Option<Bytes>, LedgerError> {
-        self.data_shred_from(slot, index, |set, place| Ok(packed_set::unpack(&set)?.swap_remove(place)))
+        self.data_shred_from(slot, index, |set, place| {
+            Ok(packed_set::unpack(&set)?.swap_remove(place))
+        })
     }
 
     /// Like [`Self::data_shred`]. `take` gets one shred out of a whole FEC set.
@@ -219,7 +236,9 @@ impl Ledger {
             return packed::unpack(&shred).map(Some);
         }
         let place = index.get() % SHREDS_PER_KIND as u32;
-        let set = self.store.get(Space::FecSets, &keys::indexed(slot, index.get() - place))?;
+        let set = self
+            .store
+            .get(Space::FecSets, &keys::indexed(slot, index.get() - place))?;
         set.map(|set| take(set, place as usize)).transpose()
     }
 
@@ -228,7 +247,8 @@ impl Ledger {
     /// # Errors
     /// If the store fails or the shred does not decode.
     pub fn highest_data_shred(&self, slot: Slot) -> Result<Option<Bytes>, LedgerError> {
-        self.highest_data_index(slot)?.map_or(Ok(None), |index| self.data_shred(slot, index))
+        self.highest_data_index(slot)?
+            .map_or(Ok(None), |index| self.data_shred(slot, index))
     }
 
     /// How many data shreds a slot has, as its highest one tells.
@@ -236,7 +256,9 @@ impl Ledger {
     /// # Errors
     /// If the store fails or a key does not decode.
     pub fn shred_count(&self, slot: Slot) -> Result<u64, LedgerError> {
-        Ok(self.highest_data_index(slot)?.map_or(0, |index| u64::from(index.get()) + 1))
+        Ok(self
+            .highest_data_index(slot)?
+            .map_or(0, |index| u64::from(index.get()) + 1))
     }
 
     pub(crate) fn highest_data_index(&self, slot: Slot) -> Result<Option<ShredIndex>, LedgerError> {
@@ -290,7 +312,9 @@ impl Ledger {
                 None => Ok::<_, LedgerError>(None),
             };
             let found = [next(Space::FecSets)?, next(Space::DataShreds)?];
-            let Some(slot) = found.into_iter().flatten().min() else { break };
+            let Some(slot) = found.into_iter().flatten().min() else {
+                break;
+            };
             slots.push(slot);
             from = slot.next();
         }

@@ -36,9 +36,14 @@ impl Ledger {
     /// # Errors
     /// If the store fails or the value does not decode.
     pub fn restarts(&self) -> Result<Restarts, LedgerError> {
-        let Some(bytes) = self.store.get(Space::Singles, keys::RESTARTS)? else { return Ok(Restarts::default()) };
+        let Some(bytes) = self.store.get(Space::Singles, keys::RESTARTS)? else {
+            return Ok(Restarts::default());
+        };
         let (forks, void_tower): Kept = decode(&bytes, "the list of hard forks")?;
-        let mut restarts = Restarts { void_tower, ..Restarts::default() };
+        let mut restarts = Restarts {
+            void_tower,
+            ..Restarts::default()
+        };
         for (slot, count) in forks {
             (0..count).for_each(|_| restarts.forks.add(slot));
         }
@@ -52,10 +57,22 @@ impl Ledger {
     /// If the store fails.
     pub fn purge_above(&self, slot: Slot, limit: usize) -> Result<Batch, LedgerError> {
         let mut batch = Batch::default();
-        let mut sweep = Sweep { store: &*self.store, room: limit, batch: &mut batch };
+        let mut sweep = Sweep {
+            store: &*self.store,
+            room: limit,
+            batch: &mut batch,
+        };
         sweep.blocks(&keys::slot(slot.next()), &[0xff; 13])?;
         use Family::{AddressTable, Alternate, Duplicate, Meta, Outline, SignatureTable, Timeline};
-        for family in [SignatureTable, AddressTable, Alternate, Outline, Timeline, Duplicate, Meta] {
+        for family in [
+            SignatureTable,
+            AddressTable,
+            Alternate,
+            Outline,
+            Timeline,
+            Duplicate,
+            Meta,
+        ] {
             sweep.rows(Space::Slots, &family.key(slot.next()), &family.key(Slot::new(u64::MAX)))?;
         }
         Ok(batch)
@@ -75,7 +92,10 @@ mod tests {
         let ledger = Ledger::new(Arc::<MemoryStore>::clone(&store));
         assert_eq!(ledger.restarts().unwrap(), Restarts::default());
         let forks = HardForks::new(&[Slot::new(7), Slot::new(7), Slot::new(90)]);
-        let restarts = Restarts { forks, void_tower: Some(Hash::new_from_array([5; 32])) };
+        let restarts = Restarts {
+            forks,
+            void_tower: Some(Hash::new_from_array([5; 32])),
+        };
         let mut batch = Batch::default();
         put_restarts(&mut batch, &restarts);
         store.commit(&batch, true).unwrap();
@@ -83,7 +103,13 @@ mod tests {
         let mut torn = Batch::default();
         torn.put(Space::Singles, keys::RESTARTS, vec![1, 2]);
         store.commit(&torn, true).unwrap();
-        assert!(ledger.restarts().unwrap_err().to_string().contains("list of hard forks"));
+        assert!(
+            ledger
+                .restarts()
+                .unwrap_err()
+                .to_string()
+                .contains("list of hard forks")
+        );
     }
 
     #[test]
@@ -111,8 +137,12 @@ mod tests {
             rounds += 1;
         }
         assert!(rounds >= 8 * 7 / 10, "{rounds}");
-        let slots: Vec<u64> =
-            ledger.slots(Slot::ZERO, Slot::new(99), 99).unwrap().into_iter().map(|(slot, _)| slot.get()).collect();
+        let slots: Vec<u64> = ledger
+            .slots(Slot::ZERO, Slot::new(99), 99)
+            .unwrap()
+            .into_iter()
+            .map(|(slot, _)| slot.get())
+            .collect();
         assert_eq!(slots, (1..=12).collect::<Vec<_>>());
         assert_eq!(ledger.shred_slots(Slot::ZERO, 99).unwrap().len(), 12);
         assert!(

@@ -57,9 +57,17 @@ struct Stored<'a> {
 
 impl<'a> Stored<'a> {
     fn read(row: &mut Reader<'a>) -> Result<Self, ReadError> {
-        let span = Span { shred: row.u32()?, offset: row.u16()?, length: row.u32()? };
+        let span = Span {
+            shred: row.u32()?,
+            offset: row.u16()?,
+            length: row.u32()?,
+        };
         let (fingerprint, size) = (row.u64()?, row.u32()?);
-        Ok(Self { span, fingerprint, meta: row.bytes(size as usize)? })
+        Ok(Self {
+            span,
+            fingerprint,
+            meta: row.bytes(size as usize)?,
+        })
     }
 
     fn all(row: &'a [u8]) -> Result<Vec<Self>, LedgerError> {
@@ -76,21 +84,31 @@ impl<'a> Stored<'a> {
             return Ok(None);
         }
         let transaction = decode_whole_transaction(bytes).map_err(|_| CORRUPT)?.transaction;
-        Ok(Some(ExecutedTransaction { transaction, meta: decode(self.meta, "a transaction")? }))
+        Ok(Some(ExecutedTransaction {
+            transaction,
+            meta: decode(self.meta, "a transaction")?,
+        }))
     }
 }
 
 /// The transactions of a block in order, or `None` if its shreds are gone.
 pub(crate) fn block_transactions(ledger: &Ledger, slot: Slot) -> Result<Option<Vec<ExecutedTransaction>>, LedgerError> {
     let (from, to) = (keys::results(slot, 0), keys::results(slot, u32::MAX));
-    let rows = ledger.store.range(Space::Transactions, &from, &to, TRANSACTIONS_PER_BLOCK_MAX / ROW_RESULTS)?;
+    let rows = ledger.store.range(
+        Space::Transactions,
+        &from,
+        &to,
+        TRANSACTIONS_PER_BLOCK_MAX / ROW_RESULTS,
+    )?;
     if rows.first().is_none_or(|(key, _)| key[..] != from) {
         return Standalone { store: &*ledger.store }.transactions(slot).map(Some);
     }
     let (data, mut transactions) = (BlockData::read(ledger, slot)?, Vec::new());
     for (_, row) in &rows {
         for stored in Stored::all(row)? {
-            let Some(executed) = stored.join(data.get(stored.span).unwrap_or_default())? else { return Ok(None) };
+            let Some(executed) = stored.join(data.get(stored.span).unwrap_or_default())? else {
+                return Ok(None);
+            };
             transactions.push(executed);
         }
     }
@@ -107,7 +125,11 @@ pub(crate) struct TransactionReader<'a> {
 
 impl<'a> TransactionReader<'a> {
     pub(crate) const fn new(ledger: &'a Ledger) -> Self {
-        Self { ledger, set: None, standalone: Vec::new() }
+        Self {
+            ledger,
+            set: None,
+            standalone: Vec::new(),
+        }
     }
 
     pub(crate) fn get(&mut self, (slot, index): Place) -> Result<Option<ExecutedTransaction>, LedgerError> {
@@ -115,7 +137,10 @@ impl<'a> TransactionReader<'a> {
         let Some(row) = self.ledger.store.get(Space::Transactions, &key)? else {
             let is_it = |located: &&Located| (located.slot, located.index) == (slot, index);
             if !self.standalone.iter().any(|located| is_it(&located)) {
-                self.standalone = Standalone { store: &*self.ledger.store }.row_at(slot, index)?;
+                self.standalone = Standalone {
+                    store: &*self.ledger.store,
+                }
+                .row_at(slot, index)?;
             }
             return Ok(self.standalone.iter().find(is_it).map(|located| located.record.clone()));
         };
@@ -130,7 +155,9 @@ impl<'a> TransactionReader<'a> {
         let (start, mut bytes) = (usize::from(span.offset), Vec::new());
         let end = start + span.length as usize;
         for index in span.shred..u32::MAX {
-            let Some(shred) = self.shred(slot, ShredIndex::new(index))? else { break };
+            let Some(shred) = self.shred(slot, ShredIndex::new(index))? else {
+                break;
+            };
             bytes.extend_from_slice(parse_shred(shred)?.data());
             if let Some(found) = bytes.get(start..end) {
                 return Ok(found.to_vec());

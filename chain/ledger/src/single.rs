@@ -27,7 +27,10 @@ impl SingleShreds {
     /// Reads from a ledger.
     #[must_use]
     pub fn new(ledger: Ledger) -> Self {
-        Self { ledger, last: Mutex::default() }
+        Self {
+            ledger,
+            last: Mutex::default(),
+        }
     }
 
     /// The ledger.
@@ -48,7 +51,10 @@ impl SingleShreds {
                 return Ok(known.shreds[place].clone());
             }
             last.truncate(UNPACKED_MAX - 1);
-            last.push_front(Unpacked { shreds: packed_set::unpack(&set)?, stored: set });
+            last.push_front(Unpacked {
+                shreds: packed_set::unpack(&set)?,
+                stored: set,
+            });
             Ok(last[0].shreds[place].clone())
         })
     }
@@ -58,6 +64,8 @@ impl SingleShreds {
     /// # Errors
     /// If the store fails or the shred does not decode.
     pub fn highest(&self, slot: Slot) -> Result<Option<Bytes>, LedgerError> {
-        self.ledger.highest_data_index(slot)?.map_or(Ok(None), |index| self.get(slot, index))
+        self.ledger
+            .highest_data_index(slot)?
+            .map_or(Ok(None), |index| self.get(slot, index))
     }
 }

@@ -22,14 +22,21 @@ const FORKS_PER_SIGNATURE_MAX: usize = 64;
 /// Stores all executed transactions of a block, so that they can be read without its shreds.
 pub fn put_transactions(batch: &mut Batch, slot: Slot, transactions: &[ExecutedTransaction]) {
     let mut row = Vec::new();
-    for (first, some) in (0..).step_by(ROW_TRANSACTIONS).zip(transactions.chunks(ROW_TRANSACTIONS)) {
+    for (first, some) in (0..)
+        .step_by(ROW_TRANSACTIONS)
+        .zip(transactions.chunks(ROW_TRANSACTIONS))
+    {
         row.clear();
-        some.iter().for_each(|each| bincode::serialize_into(&mut row, each).expect("what is in memory always encodes"));
+        some.iter()
+            .for_each(|each| bincode::serialize_into(&mut row, each).expect("what is in memory always encodes"));
         batch.put(Space::Transactions, keys::indexed(slot, first).to_vec(), row.clone());
     }
     // Readers stop at this gap, should a longer version of the block have left rows behind it.
     if transactions.len().is_multiple_of(ROW_TRANSACTIONS) {
-        batch.delete(Space::Transactions, keys::indexed(slot, transactions.len() as u32).to_vec());
+        batch.delete(
+            Space::Transactions,
+            keys::indexed(slot, transactions.len() as u32).to_vec(),
+        );
     }
     // Readers would prefer the results that refer to shreds.
     for number in 0..=(transactions.len() / ROW_RESULTS) as u32 {
@@ -37,15 +44,17 @@ pub fn put_transactions(batch: &mut Batch, slot: Slot, transactions: &[ExecutedT
     }
     // Sorted, because the database inserts neighbours faster.
     let numbered = || transactions.iter().zip(0_u32..);
-    let mut signatures: Vec<_> =
-        numbered().map(|(each, index)| keys::signature(&each.signature(), slot, index)).collect();
+    let mut signatures: Vec<_> = numbered()
+        .map(|(each, index)| keys::signature(&each.signature(), slot, index))
+        .collect();
     signatures.sort_unstable();
     let signatures = Bytes::from(signatures.into_flattened());
     for key in signatures.chunks(keys::SIGNATURE_BYTES) {
         batch.put(Space::Signatures, signatures.slice_ref(key), Bytes::new());
     }
-    let mut named: Vec<(&Pubkey, u32)> =
-        numbered().flat_map(|(each, index)| each.addresses().map(move |address| (address, index))).collect();
+    let mut named: Vec<(&Pubkey, u32)> = numbered()
+        .flat_map(|(each, index)| each.addresses().map(move |address| (address, index)))
+        .collect();
     named.sort_by_key(|(address, _)| *address);
     for same in named.chunk_by(|one, other| one.0 == other.0) {
         let indexes: Vec<u8> = same.iter().flat_map(|(_, index)| index.to_be_bytes()).collect();
@@ -57,8 +66,13 @@ pub fn put_transactions(batch: &mut Batch, slot: Slot, transactions: &[ExecutedT
 pub(crate) fn forget_indexes(batch: &mut Batch, key: &[u8], value: &[u8]) {
     let row = decode_row(key, value).unwrap_or_default();
     for Located { slot, index, record } in &row {
-        batch.delete(Space::Signatures, keys::signature(&record.signature(), *slot, *index).to_vec());
-        record.addresses().for_each(|address| batch.delete(Space::Addresses, keys::address(address, *slot).to_vec()));
+        batch.delete(
+            Space::Signatures,
+            keys::signature(&record.signature(), *slot, *index).to_vec(),
+        );
+        record
+            .addresses()
+            .for_each(|address| batch.delete(Space::Addresses, keys::address(address, *slot).to_vec()));
     }
     // A row with one transaction may be of format 3.
     if let [Located { slot, index, record }] = &row[..] {
@@ -75,9 +89,14 @@ fn decode_row(key: &[u8], mut value: &[u8]) -> Result<Vec<Located>, LedgerError>
     let options = bincode::options().with_fixint_encoding().with_limit(value.len() as u64);
     let mut row = Vec::new();
     while row.is_empty() || !value.is_empty() {
-        let record =
-            options.deserialize_from(&mut value).map_err(|_| LedgerError::Corrupt { what: "a transaction" })?;
-        row.push(Located { slot, index: first.saturating_add(row.len() as u32), record });
+        let record = options
+            .deserialize_from(&mut value)
+            .map_err(|_| LedgerError::Corrupt { what: "a transaction" })?;
+        row.push(Located {
+            slot,
+            index: first.saturating_add(row.len() as u32),
+            record,
+        });
     }
     Ok(row)
 }
@@ -96,7 +115,9 @@ impl Standalone<'_> {
             ends.map(|slot| keys::signature(signature, slot, 0).to_vec()),
             ends.map(|slot| keys::format_3::signature(signature, slot)),
         ] {
-            let rows = self.store.range_back(Space::Signatures, &from, &to, FORKS_PER_SIGNATURE_MAX)?;
+            let rows = self
+                .store
+                .range_back(Space::Signatures, &from, &to, FORKS_PER_SIGNATURE_MAX)?;
             for (key, value) in rows.iter().filter(|(key, _)| key.len() == from.len()) {
                 // In both formats, key and value together end with slot and position.
                 let row = [&key[..], value].concat();
@@ -110,7 +131,9 @@ impl Standalone<'_> {
     pub(crate) fn row_at(&self, slot: Slot, index: u32) -> Result<Vec<Located>, LedgerError> {
         for first in [index - index % ROW_TRANSACTIONS as u32, index] {
             let key = keys::indexed(slot, first);
-            let Some(value) = self.store.get(Space::Transactions, &key)? else { continue };
+            let Some(value) = self.store.get(Space::Transactions, &key)? else {
+                continue;
+            };
             let row = decode_row(&key, &value)?;
             if row.iter().any(|found| found.index == index) {
                 return Ok(row);
@@ -122,7 +145,10 @@ impl Standalone<'_> {
     pub(crate) fn transactions(&self, slot: Slot) -> Result<Vec<ExecutedTransaction>, LedgerError> {
         let (from, to) = (keys::slot(slot), keys::Detail::Header.key(slot));
         let mut transactions = Vec::new();
-        for (key, value) in self.store.range(Space::Transactions, &from, &to, TRANSACTIONS_PER_BLOCK_MAX)? {
+        for (key, value) in self
+            .store
+            .range(Space::Transactions, &from, &to, TRANSACTIONS_PER_BLOCK_MAX)?
+        {
             if key[..] != keys::indexed(slot, transactions.len() as u32) {
                 break;
             }

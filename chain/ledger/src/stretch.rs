@@ -35,8 +35,13 @@ impl Ledger {
         bytes_max: usize,
         unmarked: &[Slot],
     ) -> Result<Stretch, LedgerError> {
-        let mut stretch = Stretch { blocks: Vec::new(), next: first.saturating_add(slots) };
-        let Some(span) = slots.checked_sub(1) else { return Ok(stretch) };
+        let mut stretch = Stretch {
+            blocks: Vec::new(),
+            next: first.saturating_add(slots),
+        };
+        let Some(span) = slots.checked_sub(1) else {
+            return Ok(stretch);
+        };
         let limit = usize::try_from(slots).unwrap_or(usize::MAX);
         let last = first.saturating_add(span);
         let mut rooted = self.rooted_slots(first, last, limit)?;

@@ -34,12 +34,21 @@ fn signature(number: u32) -> Signature {
 }
 
 fn executed(number: u32) -> ExecutedTransaction {
-    let mut transaction = Transaction { signatures: vec![signature(number)], ..Transaction::default() };
+    let mut transaction = Transaction {
+        signatures: vec![signature(number)],
+        ..Transaction::default()
+    };
     transaction.message.header.num_required_signatures = 1;
     transaction.message.account_keys = vec![address(number % 97), EVERYONE];
-    let mut meta = StatusMeta { fee: number.into(), ..StatusMeta::default() };
+    let mut meta = StatusMeta {
+        fee: number.into(),
+        ..StatusMeta::default()
+    };
     meta.loaded_addresses.readonly = vec![address(1_000 + number)];
-    ExecutedTransaction { transaction: VersionedTransaction::from(transaction), meta }
+    ExecutedTransaction {
+        transaction: VersionedTransaction::from(transaction),
+        meta,
+    }
 }
 
 /// A block with two entry batches, so that some transactions follow the padding of an FEC set.
@@ -54,9 +63,25 @@ fn block(slot: u64, numbers: Range<u32>) -> (FrozenBlock, Vec<Shred<Signed>>) {
     for batch in entries.chunks(entries.len().div_ceil(2).max(2)) {
         shred(Slot::new(slot), &encode_batch(batch), &mut shreds);
     }
-    let meta = SlotMeta { blockhash: Hash::from([1; 32]), ..SlotMeta::default() };
-    let details = BlockDetails { entries: entries.iter().map(Into::into).collect(), ..BlockDetails::default() };
-    (FrozenBlock::new(Block { slot: Slot::new(slot), meta, transactions }, details), shreds)
+    let meta = SlotMeta {
+        blockhash: Hash::from([1; 32]),
+        ..SlotMeta::default()
+    };
+    let details = BlockDetails {
+        entries: entries.iter().map(Into::into).collect(),
+        ..BlockDetails::default()
+    };
+    (
+        FrozenBlock::new(
+            Block {
+                slot: Slot::new(slot),
+                meta,
+                transactions,
+            },
+            details,
+        ),
+        shreds,
+    )
 }
 
 fn shred(slot: Slot, batch: &[u8], shreds: &mut Vec<Shred<Signed>>) {
@@ -68,14 +93,32 @@ fn shred(slot: Slot, batch: &[u8], shreds: &mut Vec<Shred<Signed>>) {
         for (index, payload) in (first..).zip(&mut set) {
             let data = pieces.next().unwrap_or_default();
             let (index, fec_set_index) = (ShredIndex::new(index), FecSetIndex::new(first));
-            CommonHeader { variant, slot, index, version: 1, fec_set_index }.write(payload);
-            let flags = if index.get() == first + 31 && pieces.len() == 0 { DATA_COMPLETE } else { 0 };
-            DataHeader { parent_offset: 1, flags, end: (DATA_HEADERS + data.len()) as u16 }.write(payload);
+            CommonHeader {
+                variant,
+                slot,
+                index,
+                version: 1,
+                fec_set_index,
+            }
+            .write(payload);
+            let flags = if index.get() == first + 31 && pieces.len() == 0 {
+                DATA_COMPLETE
+            } else {
+                0
+            };
+            DataHeader {
+                parent_offset: 1,
+                flags,
+                end: (DATA_HEADERS + data.len()) as u16,
+            }
+            .write(payload);
             payload[DATA_HEADERS..][..data.len()].copy_from_slice(data);
         }
         assert!(write_proofs(&mut set, &[9; 20]));
-        shreds
-            .extend(set.into_iter().map(|bytes| Shred::raw(bytes.into()).parse().unwrap().trust_own_ledger().unwrap()));
+        shreds.extend(
+            set.into_iter()
+                .map(|bytes| Shred::raw(bytes.into()).parse().unwrap().trust_own_ledger().unwrap()),
+        );
     }
 }
 
@@ -87,7 +130,10 @@ struct Fixture {
 impl Fixture {
     fn new() -> Self {
         let store = Arc::new(MemoryStore::new());
-        Self { ledger: Ledger::new(store.clone()), store }
+        Self {
+            ledger: Ledger::new(store.clone()),
+            store,
+        }
     }
 
     fn write(&self, change: impl FnOnce(&mut Batch)) {
@@ -115,12 +161,21 @@ impl Fixture {
     fn root_and_merge(&self, root: u64) -> usize {
         self.write(|batch| set_root(batch, Slot::new(root), &[]));
         let batches = std::iter::repeat_with(|| self.ledger.merge_indexes().unwrap());
-        batches.take_while(|batch| !batch.is_empty()).map(|batch| self.commit(&batch)).count()
+        batches
+            .take_while(|batch| !batch.is_empty())
+            .map(|batch| self.commit(&batch))
+            .count()
     }
 
     fn history(&self, of: &Pubkey, before: Option<u32>, until: Option<u32>, limit: usize) -> Vec<AddressRecord> {
-        let page = Page { before: before.map(signature), until: until.map(signature), limit };
-        self.ledger.signatures_for_address(of, &page, &|slot| slot.get() % 10 != 9).unwrap()
+        let page = Page {
+            before: before.map(signature),
+            until: until.map(signature),
+            limit,
+        };
+        self.ledger
+            .signatures_for_address(of, &page, &|slot| slot.get() % 10 != 9)
+            .unwrap()
     }
 
     fn index_rows(&self) -> usize {
@@ -169,7 +224,13 @@ fn lookups_agree_with_standalone_blocks_before_and_after_merging() {
                 old.ledger.positions(&signature(number)).unwrap()
             );
         }
-        for of in [EVERYONE, address(3), address(1_000 + 150), address(1_000 + 1_794), address(99_999)] {
+        for of in [
+            EVERYONE,
+            address(3),
+            address(1_000 + 150),
+            address(1_000 + 1_794),
+            address(99_999),
+        ] {
             for (before, until, limit) in [
                 (None, None, 1_000),
                 (None, None, 0),
@@ -177,7 +238,10 @@ fn lookups_agree_with_standalone_blocks_before_and_after_merging() {
                 (Some(3 * 103 + 1), Some(3 * 11 + 1), 1_000),
                 (None, Some(3 * 503), 1_000),
             ] {
-                assert_eq!(new.history(&of, before, until, limit), old.history(&of, before, until, limit));
+                assert_eq!(
+                    new.history(&of, before, until, limit),
+                    old.history(&of, before, until, limit)
+                );
             }
         }
     }
@@ -194,14 +258,28 @@ fn busy_blocks_fill_a_run_sooner_and_a_run_is_purged_with_its_last_slot() {
     assert_eq!(fixture.index_rows(), 4 * 1_024, "a row for each bucket");
     let purge = |below| {
         let batches = std::iter::repeat_with(|| fixture.ledger.purge(Slot::new(below), 100).unwrap());
-        batches.take_while(|batch| !batch.is_empty()).for_each(|batch| fixture.commit(&batch));
-        (1..=9).filter(|slot| fixture.ledger.transaction(&signature(slot * 8_192 + 77)).unwrap().is_some()).count()
+        batches
+            .take_while(|batch| !batch.is_empty())
+            .for_each(|batch| fixture.commit(&batch));
+        (1..=9)
+            .filter(|slot| {
+                fixture
+                    .ledger
+                    .transaction(&signature(slot * 8_192 + 77))
+                    .unwrap()
+                    .is_some()
+            })
+            .count()
     };
     assert_eq!((purge(4), fixture.index_rows()), (6, 4 * 1_024));
     assert_eq!((purge(5), fixture.index_rows()), (5, 2 * 1_024));
     assert_eq!(fixture.history(&address(1_000 + 5 * 8_192), None, None, 9).len(), 1);
     assert_eq!(purge(10), 0);
-    assert!(Space::ALL.iter().all(|space| *space == Space::Singles || fixture.store.len(*space) == 0));
+    assert!(
+        Space::ALL
+            .iter()
+            .all(|space| *space == Space::Singles || fixture.store.len(*space) == 0)
+    );
 }
 
 #[test]
@@ -222,7 +300,13 @@ fn results_are_never_joined_with_the_shreds_of_another_version() {
     fixture.add(&block(4, 0..100));
     let other = block(4, 200..240);
     fixture.write(|batch| put_shreds(batch, &other.1));
-    assert_eq!((fixture.ledger.block(slot).unwrap(), fixture.ledger.transaction_at(slot, 0).unwrap()), (None, None));
+    assert_eq!(
+        (
+            fixture.ledger.block(slot).unwrap(),
+            fixture.ledger.transaction_at(slot, 0).unwrap()
+        ),
+        (None, None)
+    );
     fixture.add(&other);
     assert_eq!(fixture.ledger.transactions(slot).unwrap(), other.0.transactions);
     assert_eq!(fixture.history(&EVERYONE, None, None, 1_000).len(), 40);
@@ -304,7 +388,10 @@ fn unwritten_blocks_read_as_they_will_once_they_are_written() {
 
     let signatures = || (1..10).map(signature);
     for each in signatures() {
-        assert_eq!(overlay.transaction_on(&each, on_fork).unwrap(), whole.transaction_on(&each, on_fork).unwrap());
+        assert_eq!(
+            overlay.transaction_on(&each, on_fork).unwrap(),
+            whole.transaction_on(&each, on_fork).unwrap()
+        );
     }
 
     let bounds = || signatures().map(Some).chain([None]);
@@ -312,7 +399,11 @@ fn unwritten_blocks_read_as_they_will_once_they_are_written() {
         for (named, limit) in [(EVERYONE, 1), (EVERYONE, 4), (EVERYONE, 9), (address(8), 9)] {
             let page = Page { before, until, limit };
             let expected = whole.signatures_for_address(&named, &page, on_fork).unwrap();
-            assert_eq!(overlay.signatures_for_address(&named, &page, on_fork).unwrap(), expected, "{page:?}");
+            assert_eq!(
+                overlay.signatures_for_address(&named, &page, on_fork).unwrap(),
+                expected,
+                "{page:?}"
+            );
         }
     }
 }

@@ -14,7 +14,11 @@ impl Ledger {
     /// # Errors
     /// If the store fails or something does not decode.
     pub fn positions(&self, signature: &Signature) -> Result<Vec<(Slot, u32)>, LedgerError> {
-        Ok(self.located(signature, &|_| false)?.iter().map(|found| (found.slot, found.index)).collect())
+        Ok(self
+            .located(signature, &|_| false)?
+            .iter()
+            .map(|found| (found.slot, found.index))
+            .collect())
     }
 
     /// A transaction in each block that has it, newest first. Blocks older than one that `is_enough` may be left out.
@@ -25,7 +29,9 @@ impl Ledger {
                 return Ok(true);
             }
             // The indexes have only a part of the signature.
-            let record = reader.get((slot, index))?.filter(|record| record.signature() == *signature);
+            let record = reader
+                .get((slot, index))?
+                .filter(|record| record.signature() == *signature);
             let Some(record) = record else { return Ok(true) };
             found.push(Located { slot, index, record });
             Ok(!is_enough(slot))
@@ -47,7 +53,10 @@ impl Ledger {
         signature: &Signature,
         on_fork: &dyn Fn(Slot) -> bool,
     ) -> Result<Option<Located>, LedgerError> {
-        Ok(self.located(signature, on_fork)?.into_iter().find(|found| on_fork(found.slot)))
+        Ok(self
+            .located(signature, on_fork)?
+            .into_iter()
+            .find(|found| on_fork(found.slot)))
     }
 
     /// A transaction, from the rooted block that contains it, or else from the newest block that does.
@@ -86,8 +95,14 @@ impl Ledger {
     /// # Errors
     /// If the store fails or something does not decode.
     pub fn block(&self, slot: Slot) -> Result<Option<Block>, LedgerError> {
-        let Some(meta) = self.slot_meta(slot)?.filter(|meta| meta.executed() && !meta.dead) else { return Ok(None) };
-        Ok(block_transactions(self, slot)?.map(|transactions| Block { slot, meta, transactions }))
+        let Some(meta) = self.slot_meta(slot)?.filter(|meta| meta.executed() && !meta.dead) else {
+            return Ok(None);
+        };
+        Ok(block_transactions(self, slot)?.map(|transactions| Block {
+            slot,
+            meta,
+            transactions,
+        }))
     }
 
     /// The changes that merge the index tables of rooted blocks into one run. Empty if too few blocks have been rooted

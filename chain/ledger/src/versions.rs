@@ -30,8 +30,11 @@ pub fn put_alternate(batch: &mut Batch, block: BlockRef, outline: &Outline, shre
 
 impl Ledger {
     fn outline_at(&self, key: &[u8]) -> Result<Option<Outline>, LedgerError> {
-        let decode =
-            |bytes: Bytes| bincode::deserialize(&bytes).map_err(|_| LedgerError::Corrupt { what: "a block outline" });
+        let decode = |bytes: Bytes| {
+            bincode::deserialize(&bytes).map_err(|_| LedgerError::Corrupt {
+                what: "a block outline",
+            })
+        };
         self.store.get(Space::Slots, key)?.map(decode).transpose()
     }
 
@@ -66,7 +69,9 @@ impl Ledger {
     /// If the store fails or a row does not decode.
     pub fn alternate_shreds(&self, block: BlockRef) -> Result<Vec<Bytes>, LedgerError> {
         let [first, end] = [0, MAX_SHREDS_PER_SLOT].map(|index| alternate_key(block, Some(index)));
-        let rows = self.store.range(Space::Slots, &first, &end, MAX_SHREDS_PER_SLOT as usize)?;
+        let rows = self
+            .store
+            .range(Space::Slots, &first, &end, MAX_SHREDS_PER_SLOT as usize)?;
         rows.iter().map(|(_, row)| packed::unpack(row)).collect()
     }
 }
@@ -83,7 +88,10 @@ mod tests {
         let store = Arc::new(MemoryStore::new());
         let ledger = Ledger::new(store.clone());
         let slot = Slot::new(5);
-        let outline = Outline { parent: BlockRef::default(), roots: vec![Hash::from([1; 32])] };
+        let outline = Outline {
+            parent: BlockRef::default(),
+            roots: vec![Hash::from([1; 32])],
+        };
         let block = BlockRef { slot, id: outline.id() };
         let shreds = [Bytes::from(vec![1; 1_203]), Bytes::from(vec![2; 1_203])];
         let mut batch = Batch::default();
@@ -92,10 +100,24 @@ mod tests {
         store.commit(&batch, false).unwrap();
         assert_eq!(ledger.outline(slot).unwrap().as_ref(), Some(&outline));
         store.commit(&ledger.forget(slot, 0).unwrap(), false).unwrap();
-        assert_eq!((ledger.outline(slot).unwrap(), ledger.alternate_outline(block).unwrap()), (None, Some(outline)));
+        assert_eq!(
+            (ledger.outline(slot).unwrap(), ledger.alternate_outline(block).unwrap()),
+            (None, Some(outline))
+        );
         assert_eq!(ledger.alternate_shreds(block).unwrap(), shreds);
-        assert_eq!(ledger.alternate_shred(block, ShredIndex::new(1)).unwrap().as_ref(), shreds.last());
-        assert!(ledger.alternate_shreds(BlockRef { id: Hash::default(), ..block }).unwrap().is_empty());
+        assert_eq!(
+            ledger.alternate_shred(block, ShredIndex::new(1)).unwrap().as_ref(),
+            shreds.last()
+        );
+        assert!(
+            ledger
+                .alternate_shreds(BlockRef {
+                    id: Hash::default(),
+                    ..block
+                })
+                .unwrap()
+                .is_empty()
+        );
         store.commit(&ledger.purge(slot.next(), 100).unwrap(), false).unwrap();
         assert!(
             ledger.alternate_outline(block).unwrap().is_none() && ledger.alternate_shreds(block).unwrap().is_empty()

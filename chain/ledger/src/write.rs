@@ -63,7 +63,11 @@ pub fn put_duplicate(batch: &mut Batch, slot: Slot, proof: Bytes) {
 
 /// Stores the bank hash of the version of a slot that the cluster settled on, by votes for it or for its descendants.
 pub fn put_settled(batch: &mut Batch, slot: Slot, hash: &Hash) {
-    batch.put(Space::Slots, Family::Settled.key(slot).to_vec(), Bytes::copy_from_slice(hash.as_ref()));
+    batch.put(
+        Space::Slots,
+        Family::Settled.key(slot).to_vec(),
+        Bytes::copy_from_slice(hash.as_ref()),
+    );
 }
 
 /// Records that this node has led, or is about to lead, `slot`. Commit it durably before the first shred of the slot is

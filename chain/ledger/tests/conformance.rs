@@ -37,7 +37,10 @@ fn key(number: u8) -> Pubkey {
 /// A transaction with this signature that names these addresses; the last is the program, called with `data`.
 fn record(signature: u8, addresses: &[Pubkey], data: &[u8]) -> ExecutedTransaction {
     let signatures = vec![Signature::from([signature; 64])];
-    let mut transaction = Transaction { signatures, ..Transaction::default() };
+    let mut transaction = Transaction {
+        signatures,
+        ..Transaction::default()
+    };
     let message = &mut transaction.message;
     message.header.num_required_signatures = 1;
     message.account_keys = addresses.to_vec();
@@ -48,7 +51,10 @@ fn record(signature: u8, addresses: &[Pubkey], data: &[u8]) -> ExecutedTransacti
     bytes.extend([1, program, 0, u8::try_from(data.len()).unwrap()]);
     bytes.extend(data);
     let transaction: VersionedTransaction = bincode::deserialize(&bytes).unwrap();
-    ExecutedTransaction { transaction, meta: StatusMeta::default() }
+    ExecutedTransaction {
+        transaction,
+        meta: StatusMeta::default(),
+    }
 }
 
 fn full_meta() -> StatusMeta {
@@ -60,18 +66,32 @@ fn full_meta() -> StatusMeta {
         amount: u64::MAX,
         decimals: 9,
     };
-    let call = InnerInstruction { program_id_index: 3, accounts: vec![0, 1], data: vec![9; 40], stack_height: Some(2) };
+    let call = InnerInstruction {
+        program_id_index: 3,
+        accounts: vec![0, 1],
+        data: vec![9; 40],
+        stack_height: Some(2),
+    };
     StatusMeta {
         status: Err(TransactionError::InsufficientFundsForRent { account_index: 4 }),
         fee: 5_000,
         pre_balances: vec![1, 2, 3],
         post_balances: vec![3, 2, 1],
-        inner_instructions: Some(vec![InnerInstructions { index: 0, instructions: vec![call] }]),
+        inner_instructions: Some(vec![InnerInstructions {
+            index: 0,
+            instructions: vec![call],
+        }]),
         logs: Some(vec!["Program log: hello".into(), String::new()]),
         pre_token_balances: vec![token.clone()],
         post_token_balances: vec![token],
-        loaded_addresses: LoadedAddresses { writable: vec![key(20)], readonly: vec![key(21), key(22)] },
-        return_data: Some(ReturnData { program_id: key(8), data: vec![1, 2, 3] }),
+        loaded_addresses: LoadedAddresses {
+            writable: vec![key(20)],
+            readonly: vec![key(21), key(22)],
+        },
+        return_data: Some(ReturnData {
+            program_id: key(8),
+            data: vec![1, 2, 3],
+        }),
         compute_units: Some(150),
         cost_units: Some(1_700),
     }
@@ -106,8 +126,13 @@ fn shreds() -> Vec<Shred<Signed>> {
 /// The data shreds of the sets of 32 and 32.
 fn whole_sets() -> Vec<Vec<Shred<Signed>>> {
     let mut sets: BTreeMap<_, Vec<Shred<Signed>>> = BTreeMap::new();
-    for shred in shreds().into_iter().filter(|shred| shred.kind() == Kind::Data && shred.proof().len() == 6 * 20) {
-        sets.entry((shred.slot(), shred.fec_set_index())).or_default().push(shred);
+    for shred in shreds()
+        .into_iter()
+        .filter(|shred| shred.kind() == Kind::Data && shred.proof().len() == 6 * 20)
+    {
+        sets.entry((shred.slot(), shred.fec_set_index()))
+            .or_default()
+            .push(shred);
     }
     sets.into_values().filter(|set| set.len() == 32).collect()
 }
@@ -122,7 +147,10 @@ fn a_set_that_came_in_pieces_before_it_was_whole_is_read_as_one() {
         assert_eq!(store.len(Space::DataShreds), 5);
         assert_eq!(ledger.shred_slots(Slot::ZERO, 9).unwrap(), [at]);
         assert_eq!(ledger.highest_data_shred(at).unwrap().as_ref(), Some(set[23].payload()));
-        assert_eq!(ledger.data_shred(at, set[3].index()).unwrap().as_ref(), Some(set[3].payload()));
+        assert_eq!(
+            ledger.data_shred(at, set[3].index()).unwrap().as_ref(),
+            Some(set[3].payload())
+        );
         assert_eq!(ledger.data_shred(at, first).unwrap(), None);
         write(&store, |batch| put_shreds(batch, &set));
         let payloads: Vec<_> = set.iter().map(|shred| shred.payload().clone()).collect();
@@ -130,7 +158,9 @@ fn a_set_that_came_in_pieces_before_it_was_whole_is_read_as_one() {
         assert_eq!(ledger.highest_data_shred(at).unwrap().as_ref(), payloads.last());
         assert_eq!(ledger.data_shred(at, first).unwrap().as_ref(), payloads.first());
         assert_eq!(ledger.shred_slots(Slot::ZERO, 9).unwrap(), [at]);
-        write(&store, |batch| batch.writes.append(&mut ledger.forget(at, 0).unwrap().writes));
+        write(&store, |batch| {
+            batch.writes.append(&mut ledger.forget(at, 0).unwrap().writes)
+        });
         assert_eq!(ledger.data_shreds(at).unwrap(), [] as [bytes::Bytes; 0]);
     }
 }
@@ -141,7 +171,9 @@ fn full_shreds_are_stored_verbatim_so_that_they_compress() {
     for set in whole_sets() {
         let mut batch = Batch::default();
         put_shreds(&mut batch, &set);
-        let Some(Write::Put(Space::FecSets, _, row)) = batch.writes.last() else { panic!("the set is one row") };
+        let Some(Write::Put(Space::FecSets, _, row)) = batch.writes.last() else {
+            panic!("the set is one row")
+        };
         for data in set.iter().map(|shred| shred.data()).filter(|data| data.len() > 800) {
             assert!(row.windows(data.len()).any(|stored| stored == data));
             checked += 1;
@@ -182,17 +214,28 @@ fn of_two_versions_of_a_set_what_was_kept_later_is_read() {
     let payloads = |shreds: &[Shred<Signed>]| shreds.iter().map(|s| s.payload().clone()).collect::<Vec<_>>();
     let (store, ledger) = fresh();
     let single = SingleShreds::new(ledger.clone());
-    let both = || (single.get(at, set[4].index()).unwrap().unwrap(), single.highest(at).unwrap().unwrap());
+    let both = || {
+        (
+            single.get(at, set[4].index()).unwrap().unwrap(),
+            single.highest(at).unwrap().unwrap(),
+        )
+    };
     write(&store, |batch| put_shreds(batch, &set));
     assert_eq!(both(), (set[4].payload().clone(), set[31].payload().clone()));
     write(&store, |batch| put_shreds(batch, &other[..31]));
     assert_eq!(both(), (other[4].payload().clone(), set[31].payload().clone()));
     let mixed = [&other[..31], &set[31..]].concat();
     assert_eq!(ledger.data_shreds(at).unwrap(), payloads(&mixed));
-    assert_eq!(ledger.data_shred(at, set[4].index()).unwrap().as_ref(), Some(other[4].payload()));
+    assert_eq!(
+        ledger.data_shred(at, set[4].index()).unwrap().as_ref(),
+        Some(other[4].payload())
+    );
     assert_eq!(ledger.highest_data_shred(at).unwrap().as_ref(), Some(set[31].payload()));
     write(&store, |batch| put_shreds(batch, &other[31..]));
-    assert_eq!(ledger.highest_data_shred(at).unwrap().as_ref(), Some(other[31].payload()));
+    assert_eq!(
+        ledger.highest_data_shred(at).unwrap().as_ref(),
+        Some(other[31].payload())
+    );
     assert_eq!(both(), (other[4].payload().clone(), other[31].payload().clone()));
     write(&store, |batch| put_shreds(batch, &set));
     assert_eq!(both(), (set[4].payload().clone(), set[31].payload().clone()));
@@ -230,7 +273,10 @@ fn data_shreds_are_read_back_and_code_shreds_are_not_kept() {
     write(&store, |batch| put_shreds(batch, &shreds));
     for shred in &shreds {
         if shred.kind() == Kind::Data {
-            by_slot.entry(shred.slot()).or_default().insert(shred.index(), shred.clone());
+            by_slot
+                .entry(shred.slot())
+                .or_default()
+                .insert(shred.index(), shred.clone());
         }
     }
     let (whole, single) = (store.len(Space::FecSets), store.len(Space::DataShreds));
@@ -253,10 +299,13 @@ fn a_stretch_of_the_rooted_chain_is_read_up_to_its_bytes() {
     let (store, ledger) = fresh();
     let shreds = shreds();
     let sizes: BTreeMap<Slot, usize> =
-        shreds.iter().filter(|s| s.kind() == Kind::Data).fold(BTreeMap::new(), |mut sizes, shred| {
-            *sizes.entry(shred.slot()).or_default() += shred.payload().len();
-            sizes
-        });
+        shreds
+            .iter()
+            .filter(|s| s.kind() == Kind::Data)
+            .fold(BTreeMap::new(), |mut sizes, shred| {
+                *sizes.entry(shred.slot()).or_default() += shred.payload().len();
+                sizes
+            });
     let (&left_out, _) = sizes.iter().nth(1).expect("several slots");
     let rooted: Vec<Slot> = sizes.keys().copied().filter(|slot| *slot != left_out).collect();
     write(&store, |batch| {
@@ -265,24 +314,45 @@ fn a_stretch_of_the_rooted_chain_is_read_up_to_its_bytes() {
     });
     // Some are marked, one is not yet, and one was marked meanwhile.
     let read = |bytes_max| {
-        let stretch = ledger.rooted_blocks(slot(0), u64::MAX, bytes_max, &rooted[1..]).unwrap();
+        let stretch = ledger
+            .rooted_blocks(slot(0), u64::MAX, bytes_max, &rooted[1..])
+            .unwrap();
         for block in &stretch.blocks {
             assert_eq!(block.shreds, ledger.data_shreds(block.slot).unwrap());
         }
-        (stretch.blocks.iter().map(|block| block.slot).collect::<Vec<_>>(), stretch.next)
+        (
+            stretch.blocks.iter().map(|block| block.slot).collect::<Vec<_>>(),
+            stretch.next,
+        )
     };
     assert_eq!(read(usize::MAX), (rooted.clone(), slot(u64::MAX)));
     assert_eq!(read(0), (rooted[..1].to_vec(), rooted[1]));
     assert_eq!(read(sizes[&rooted[0]]), (rooted[..1].to_vec(), rooted[1]));
     assert_eq!(read(sizes[&rooted[0]] + 1), (rooted[..2].to_vec(), rooted[2]));
-    assert_eq!(ledger.rooted_blocks(rooted[1], 1, usize::MAX, &rooted).unwrap().blocks.len(), 1);
-    assert_eq!(ledger.rooted_blocks(rooted[1], 0, usize::MAX, &rooted).unwrap().next, rooted[1]);
+    assert_eq!(
+        ledger
+            .rooted_blocks(rooted[1], 1, usize::MAX, &rooted)
+            .unwrap()
+            .blocks
+            .len(),
+        1
+    );
+    assert_eq!(
+        ledger.rooted_blocks(rooted[1], 0, usize::MAX, &rooted).unwrap().next,
+        rooted[1]
+    );
 }
 
 #[test]
 fn metadata_is_read_back_with_the_mark_of_a_root() {
     let (store, ledger) = fresh();
-    let reward = Reward { pubkey: key(1), lamports: -5, post_balance: 7, kind: RewardKind::Fee, commission: Some(10) };
+    let reward = Reward {
+        pubkey: key(1),
+        lamports: -5,
+        post_balance: 7,
+        kind: RewardKind::Fee,
+        commission: Some(10),
+    };
     let meta = SlotMeta {
         parent: slot(6),
         last_index: Some(31),
@@ -306,13 +376,24 @@ fn metadata_is_read_back_with_the_mark_of_a_root() {
     write(&store, |batch| put_meta(batch, slot(7), &meta));
     assert_eq!(ledger.root().unwrap(), Some(slot(8)));
     assert_eq!(ledger.slot_meta(slot(6)).unwrap(), Some(meta.clone()));
-    assert_eq!(ledger.slot_meta(slot(7)).unwrap(), Some(SlotMeta { rooted: true, ..meta }));
+    assert_eq!(
+        ledger.slot_meta(slot(7)).unwrap(),
+        Some(SlotMeta { rooted: true, ..meta })
+    );
     assert_eq!(ledger.slot_meta(slot(11)).unwrap(), None);
-    assert_eq!(ledger.rooted_slots(slot(0), slot(u64::MAX), 9).unwrap(), [slot(5), slot(7), slot(8)]);
+    assert_eq!(
+        ledger.rooted_slots(slot(0), slot(u64::MAX), 9).unwrap(),
+        [slot(5), slot(7), slot(8)]
+    );
     assert_eq!(ledger.rooted_slots(slot(6), slot(7), 9).unwrap(), [slot(7)]);
     assert_eq!(ledger.rooted_slots(slot(0), slot(9), 2).unwrap(), [slot(5), slot(7)]);
     assert_eq!(ledger.lowest_slot().unwrap(), Some(slot(5)));
-    let marks: Vec<_> = ledger.slots(slot(6), slot(8), 9).unwrap().iter().map(|(s, m)| (s.get(), m.rooted)).collect();
+    let marks: Vec<_> = ledger
+        .slots(slot(6), slot(8), 9)
+        .unwrap()
+        .iter()
+        .map(|(s, m)| (s.get(), m.rooted))
+        .collect();
     assert_eq!(marks, [(6, false), (7, true), (8, true)]);
 }
 
@@ -329,7 +410,10 @@ fn the_timeline_and_the_proof_of_a_slot_are_read_back_and_replaced() {
         assert_eq!(missing.unwrap(), None, "slot {from} has only the other one");
     }
     // Neither is taken for metadata or a root.
-    assert_eq!((ledger.lowest_slot().unwrap(), ledger.slot_meta(slot(7)).unwrap()), (None, None));
+    assert_eq!(
+        (ledger.lowest_slot().unwrap(), ledger.slot_meta(slot(7)).unwrap()),
+        (None, None)
+    );
     assert!(!ledger.is_rooted(slot(8)).unwrap());
 }
 
@@ -337,10 +421,18 @@ fn the_timeline_and_the_proof_of_a_slot_are_read_back_and_replaced() {
 fn a_block_is_its_transactions_in_order_once_it_was_executed() {
     let (store, ledger) = fresh();
     let records = [record(1, &[key(1), key(9)], b"a"), record(2, &[key(2), key(9)], b"b")];
-    let late = [ExecutedTransaction { meta: full_meta(), ..record(3, &[key(3), key(9)], b"c") }];
-    write(&store, |batch| put_transactions(batch, slot(4), &[&records[..], &late].concat()));
+    let late = [ExecutedTransaction {
+        meta: full_meta(),
+        ..record(3, &[key(3), key(9)], b"c")
+    }];
+    write(&store, |batch| {
+        put_transactions(batch, slot(4), &[&records[..], &late].concat())
+    });
     assert_eq!(ledger.block(slot(4)).unwrap(), None);
-    let mut meta = SlotMeta { full: true, ..SlotMeta::default() };
+    let mut meta = SlotMeta {
+        full: true,
+        ..SlotMeta::default()
+    };
     write(&store, |batch| put_meta(batch, slot(4), &meta));
     assert_eq!(ledger.block(slot(4)).unwrap(), None);
     meta.blockhash = Hash::new_from_array([4; 32]);
@@ -354,14 +446,28 @@ fn a_block_is_its_transactions_in_order_once_it_was_executed() {
 fn a_transaction_on_two_forks_is_told_from_the_rooted_one() {
     let (store, ledger) = fresh();
     let here = record(1, &[key(1), key(9)], b"");
-    let there = ExecutedTransaction { meta: full_meta(), ..here.clone() };
-    write(&store, |batch| put_transactions(batch, slot(4), &[numbered(10..17), vec![here.clone()]].concat()));
-    write(&store, |batch| put_transactions(batch, slot(5), &[numbered(10..13), vec![there]].concat()));
+    let there = ExecutedTransaction {
+        meta: full_meta(),
+        ..here.clone()
+    };
+    write(&store, |batch| {
+        put_transactions(batch, slot(4), &[numbered(10..17), vec![here.clone()]].concat())
+    });
+    write(&store, |batch| {
+        put_transactions(batch, slot(5), &[numbered(10..13), vec![there]].concat())
+    });
     let signature = here.signature();
     assert_eq!(ledger.positions(&signature).unwrap(), [(slot(5), 3), (slot(4), 7)]);
     assert_eq!(ledger.transaction(&signature).unwrap().unwrap().slot, slot(5));
     let on_four = ledger.transaction_on(&signature, &|s| s == slot(4)).unwrap();
-    assert_eq!(on_four, Some(Located { slot: slot(4), index: 7, record: here }));
+    assert_eq!(
+        on_four,
+        Some(Located {
+            slot: slot(4),
+            index: 7,
+            record: here
+        })
+    );
     write(&store, |batch| set_root(batch, slot(4), &[]));
     assert_eq!(ledger.transaction(&signature).unwrap().unwrap().index, 7);
     assert_eq!(ledger.transaction(&Signature::from([9; 64])).unwrap(), None);
@@ -377,7 +483,16 @@ fn history_shows_the_memos_of_all_three_memo_programs() {
         let (store, ledger) = fresh();
         let block = [record(1, &[key(1), program.parse().unwrap()], b"hi")];
         write(&store, |batch| put_transactions(batch, slot(1), &block));
-        let lines = ledger.signatures_for_address(&key(1), &Page { limit: 1, ..Page::default() }, &|_| true).unwrap();
+        let lines = ledger
+            .signatures_for_address(
+                &key(1),
+                &Page {
+                    limit: 1,
+                    ..Page::default()
+                },
+                &|_| true,
+            )
+            .unwrap();
         assert_eq!(lines[0].memo.as_deref(), Some("[2] hi"), "{program}");
     }
 }
@@ -391,11 +506,19 @@ fn an_addresss_history_is_newest_first_page_by_page() {
     for (number, block) in (0..).zip([0..1, 1..3, 3..5, 5..6]) {
         write(&store, |batch| put_transactions(batch, slot(number), &said[block]));
     }
-    let meta = SlotMeta { blockhash: Hash::new_from_array([4; 32]), block_time: 77, ..SlotMeta::default() };
+    let meta = SlotMeta {
+        blockhash: Hash::new_from_array([4; 32]),
+        block_time: 77,
+        ..SlotMeta::default()
+    };
     write(&store, |batch| put_meta(batch, slot(3), &meta));
     let ask = |before: Option<u8>, until: Option<u8>, limit| {
         let name = |number: u8| Signature::from([number; 64]);
-        let page = Page { before: before.map(name), until: until.map(name), limit };
+        let page = Page {
+            before: before.map(name),
+            until: until.map(name),
+            limit,
+        };
         ledger.signatures_for_address(&key(1), &page, &|_| true).unwrap()
     };
     let numbers = |lines: Vec<AddressRecord>| lines.iter().map(|l| l.signature.as_ref()[0]).collect::<Vec<_>>();
@@ -407,14 +530,34 @@ fn an_addresss_history_is_newest_first_page_by_page() {
     assert_eq!(numbers(ask(Some(99), None, 9)), [0u8; 0], "an unknown start");
     assert_eq!(numbers(ask(None, Some(99), 2)), [6, 5], "an unknown end is no end");
     let lines = ask(None, None, 4);
-    assert_eq!((lines[0].slot, lines[0].index, lines[0].block_time), (slot(3), 0, Some(77)));
+    assert_eq!(
+        (lines[0].slot, lines[0].index, lines[0].block_time),
+        (slot(3), 0, Some(77))
+    );
     assert_eq!(lines[1].memo.as_deref(), Some("[2] hi"));
-    assert_eq!((lines[3].err.clone(), lines[3].block_time), (full_meta().status.err(), None));
+    assert_eq!(
+        (lines[3].err.clone(), lines[3].block_time),
+        (full_meta().status.err(), None)
+    );
     // Loaded addresses count as named.
-    let loaded = ledger.signatures_for_address(&key(21), &Page { limit: 9, ..Page::default() }, &|_| true).unwrap();
+    let loaded = ledger
+        .signatures_for_address(
+            &key(21),
+            &Page {
+                limit: 9,
+                ..Page::default()
+            },
+            &|_| true,
+        )
+        .unwrap();
     assert_eq!(numbers(loaded), [3]);
-    let page = Page { limit: 9, ..Page::default() };
-    let even = ledger.signatures_for_address(&key(1), &page, &|s| s == slot(2)).unwrap();
+    let page = Page {
+        limit: 9,
+        ..Page::default()
+    };
+    let even = ledger
+        .signatures_for_address(&key(1), &page, &|s| s == slot(2))
+        .unwrap();
     assert_eq!(numbers(even), [5, 4]);
 }
 
@@ -424,19 +567,36 @@ fn a_question_about_history_ends_after_so_many_rows() {
     write(&store, |batch| {
         (8..HISTORY_SCAN_MAX as u64 + 99).for_each(|at| put_transactions(batch, slot(at), &numbered(1..2)))
     });
-    let page = Page { limit: usize::MAX, ..Page::default() };
-    assert_eq!(ledger.signatures_for_address(&key(1), &page, &|_| true).unwrap().len(), HISTORY_LIMIT);
-    assert!(ledger.signatures_for_address(&key(1), &page, &|s| s == slot(8)).unwrap().is_empty());
+    let page = Page {
+        limit: usize::MAX,
+        ..Page::default()
+    };
+    assert_eq!(
+        ledger.signatures_for_address(&key(1), &page, &|_| true).unwrap().len(),
+        HISTORY_LIMIT
+    );
+    assert!(
+        ledger
+            .signatures_for_address(&key(1), &page, &|s| s == slot(8))
+            .unwrap()
+            .is_empty()
+    );
 }
 
 /// Transactions with these signatures.
 fn numbered(signatures: std::ops::Range<u8>) -> Vec<ExecutedTransaction> {
-    signatures.map(|number| record(number, &[key(1), key(2)], b"")).collect()
+    signatures
+        .map(|number| record(number, &[key(1), key(2)], b""))
+        .collect()
 }
 
 /// The signatures in the history of the payer of [`numbered`].
 fn history(ledger: &Ledger, before: Option<u8>) -> Vec<u8> {
-    let page = Page { before: before.map(|number| Signature::from([number; 64])), until: None, limit: 99 };
+    let page = Page {
+        before: before.map(|number| Signature::from([number; 64])),
+        until: None,
+        limit: 99,
+    };
     let lines = ledger.signatures_for_address(&key(1), &page, &|_| true).unwrap();
     lines.iter().map(|line| line.signature.as_ref()[0]).collect()
 }
@@ -472,8 +632,16 @@ fn blocks_of_format_3_are_read_and_purged_beside_newer_ones() {
         set_root(batch, slot(1), &[]);
         for (number, each) in (0_u32..).zip(numbered(0..24)) {
             let (at, index) = (u64::from(1 + number / 12).to_be_bytes(), (number % 12).to_be_bytes());
-            batch.put(Space::Transactions, [&at[..], &index].concat(), bincode::serialize(&each).unwrap());
-            batch.put(Space::Signatures, [each.signature().as_ref(), &at].concat(), index.to_vec());
+            batch.put(
+                Space::Transactions,
+                [&at[..], &index].concat(),
+                bincode::serialize(&each).unwrap(),
+            );
+            batch.put(
+                Space::Signatures,
+                [each.signature().as_ref(), &at].concat(),
+                index.to_vec(),
+            );
             let line = [each.signature().as_ref(), &[0, 0]].concat();
             each.addresses()
                 .for_each(|key| batch.put(Space::Addresses, [key.as_ref(), &at, &index].concat(), line.clone()));
@@ -483,7 +651,10 @@ fn blocks_of_format_3_are_read_and_purged_beside_newer_ones() {
     // The block above the root is executed again.
     write(&store, |batch| put_transactions(batch, slot(2), &numbered(12..24)));
     ledger.claim(&Hash::default()).unwrap();
-    assert_eq!([1, 2].map(|at| ledger.transactions(slot(at)).unwrap()).concat(), numbered(0..24));
+    assert_eq!(
+        [1, 2].map(|at| ledger.transactions(slot(at)).unwrap()).concat(),
+        numbered(0..24)
+    );
     for number in 0..24_u8 {
         let place = (slot(u64::from(1 + number / 12)), u32::from(number % 12));
         assert_eq!(ledger.positions(&Signature::from([number; 64])).unwrap(), [place]);
@@ -517,7 +688,10 @@ fn a_directory_belongs_to_one_genesis_and_the_error_names_both() {
     let refused = ledger.claim(&other).expect_err("another chain");
     assert!(matches!(refused, LedgerError::OtherGenesis { stored, wanted } if stored == ours && wanted == other));
     let text = refused.to_string();
-    assert!(text.contains(&ours.to_string()) && text.contains(&other.to_string()), "{text}");
+    assert!(
+        text.contains(&ours.to_string()) && text.contains(&other.to_string()),
+        "{text}"
+    );
 }
 
 /// Everything of slots 0 to 9, with roots.
@@ -528,7 +702,11 @@ fn ten_slots() -> (Arc<MemoryStore>, Ledger) {
         write(&store, |batch| {
             let shred = |index: u8| [&u64::from(number).to_be_bytes()[..], &u32::from(index).to_be_bytes()].concat();
             (0..8).for_each(|index| {
-                batch.put(Space::DataShreds, shred(index), [vec![0; 4], vec![number; 1_203]].concat())
+                batch.put(
+                    Space::DataShreds,
+                    shred(index),
+                    [vec![0; 4], vec![number; 1_203]].concat(),
+                )
             });
             put_transactions(batch, at, &[record(number, &[key(1), key(2)], b"")]);
             put_meta(batch, at, &SlotMeta::default());
@@ -541,7 +719,13 @@ fn ten_slots() -> (Arc<MemoryStore>, Ledger) {
 }
 
 fn rows(store: &MemoryStore) -> Vec<usize> {
-    let spaces = [Space::DataShreds, Space::Slots, Space::Transactions, Space::Signatures, Space::Addresses];
+    let spaces = [
+        Space::DataShreds,
+        Space::Slots,
+        Space::Transactions,
+        Space::Signatures,
+        Space::Addresses,
+    ];
     spaces.iter().map(|space| store.len(*space)).collect()
 }
 
@@ -553,7 +737,10 @@ fn purging_forgets_what_is_old_and_nothing_else() {
     store.commit(&batch, false).unwrap();
     assert_eq!(rows(&store), [24, 12, 3, 3, 6]);
     assert_eq!(ledger.lowest_slot().unwrap(), Some(slot(7)));
-    assert_eq!((ledger.timeline(slot(6)).unwrap(), ledger.duplicate(slot(6)).unwrap()), (None, None));
+    assert_eq!(
+        (ledger.timeline(slot(6)).unwrap(), ledger.duplicate(slot(6)).unwrap()),
+        (None, None)
+    );
     assert!(ledger.timeline(slot(7)).unwrap().is_some() && ledger.duplicate(slot(7)).unwrap().is_some());
     assert_eq!(ledger.root().unwrap(), Some(slot(9)));
     assert!(ledger.purge(slot(7), 4_096).unwrap().is_empty());
@@ -563,28 +750,57 @@ fn purging_forgets_what_is_old_and_nothing_else() {
 #[test]
 fn a_block_that_lost_leaves_nothing_but_the_proof_that_there_were_two() {
     let (store, ledger) = ten_slots();
-    write(&store, |batch| put_settled(batch, slot(4), &Hash::new_from_array([4; 32])));
+    write(&store, |batch| {
+        put_settled(batch, slot(4), &Hash::new_from_array([4; 32]))
+    });
     let before = rows(&store);
     store.commit(&ledger.forget(slot(4), 8).unwrap(), false).unwrap();
     // Eight shreds; metadata, timeline and what was settled; a transaction with its rows.
-    let gone: Vec<usize> = before.iter().zip(rows(&store)).map(|(before, now)| before - now).collect();
+    let gone: Vec<usize> = before
+        .iter()
+        .zip(rows(&store))
+        .map(|(before, now)| before - now)
+        .collect();
     assert_eq!(gone, [8, 3, 1, 1, 2]);
     assert!(ledger.data_shreds(slot(4)).unwrap().is_empty() && ledger.transactions(slot(4)).unwrap().is_empty());
-    assert_eq!((ledger.slot_meta(slot(4)).unwrap(), ledger.timeline(slot(4)).unwrap()), (None, None));
+    assert_eq!(
+        (ledger.slot_meta(slot(4)).unwrap(), ledger.timeline(slot(4)).unwrap()),
+        (None, None)
+    );
     assert!(ledger.duplicate(slot(4)).unwrap().is_some());
-    assert!([3, 5].iter().all(|other| ledger.data_shreds(slot(*other)).unwrap().len() == 8), "its neighbours stay");
+    assert!(
+        [3, 5]
+            .iter()
+            .all(|other| ledger.data_shreds(slot(*other)).unwrap().len() == 8),
+        "its neighbours stay"
+    );
     store.commit(&ledger.forget(slot(4), 8).unwrap(), false).unwrap();
     store.crash();
-    assert_eq!(ledger.data_shreds(slot(4)).unwrap().len(), 0, "nothing was durable here");
+    assert_eq!(
+        ledger.data_shreds(slot(4)).unwrap().len(),
+        0,
+        "nothing was durable here"
+    );
 }
 
 #[test]
 fn shreds_that_wait_to_be_written_go_with_the_block_that_lost() {
     let (store, ledger) = fresh();
     let batch = ledger.forget(slot(4), 3).unwrap();
-    assert_eq!(batch.writes.iter().filter(|write| matches!(write, Write::Delete(Space::DataShreds, _))).count(), 3);
+    assert_eq!(
+        batch
+            .writes
+            .iter()
+            .filter(|write| matches!(write, Write::Delete(Space::DataShreds, _)))
+            .count(),
+        3
+    );
     let endless = ledger.forget(slot(4), u32::MAX).unwrap();
-    assert!(endless.writes.len() < 40_000, "no more than a slot may have: {}", endless.writes.len());
+    assert!(
+        endless.writes.len() < 40_000,
+        "no more than a slot may have: {}",
+        endless.writes.len()
+    );
     store.commit(&batch, false).unwrap();
     assert!(store.is_empty());
 }
@@ -595,7 +811,12 @@ fn chain() -> (Arc<MemoryStore>, Ledger) {
     for number in 1..=40 {
         let hash = Hash::new_from_array([number; 32]);
         let parent = slot(u64::from(number) - 1);
-        let meta = SlotMeta { parent, bank_hash: hash, blockhash: hash, ..SlotMeta::default() };
+        let meta = SlotMeta {
+            parent,
+            bank_hash: hash,
+            blockhash: hash,
+            ..SlotMeta::default()
+        };
         write(&store, |batch| put_meta(batch, slot(number.into()), &meta));
     }
     let rooted: Vec<_> = (1..20).map(slot).collect();
@@ -608,23 +829,54 @@ fn ancestors_are_told_of_what_is_rooted_or_settled_and_of_nothing_else() {
     let (store, ledger) = chain();
     let slots = |of: u64| -> Vec<u64> {
         let hashes = ledger.ancestor_hashes(slot(of), 30).unwrap();
-        assert!(hashes.iter().all(|(at, hash)| u64::from(hash.to_bytes()[0]) == at.get()));
+        assert!(
+            hashes
+                .iter()
+                .all(|(at, hash)| u64::from(hash.to_bytes()[0]) == at.get())
+        );
         hashes.iter().map(|(at, _)| at.get()).collect()
     };
     assert_eq!(slots(20), (1..=20).rev().collect::<Vec<_>>());
     assert_eq!((slots(30), slots(50)), (vec![], vec![]));
-    write(&store, |batch| put_settled(batch, slot(35), &Hash::new_from_array([35; 32])));
-    write(&store, |batch| put_settled(batch, slot(36), &Hash::new_from_array([99; 32])));
-    assert_eq!(slots(35), (6..=35).rev().collect::<Vec<_>>(), "no more than may be in an answer");
-    assert_eq!(slots(36), Vec::<u64>::new(), "another version is settled than the one here");
-    write(&store, |batch| put_meta(batch, slot(30), &SlotMeta { parent: slot(29), ..SlotMeta::default() }));
-    assert_eq!(slots(35), (31..=35).rev().collect::<Vec<_>>(), "as far as they were executed");
+    write(&store, |batch| {
+        put_settled(batch, slot(35), &Hash::new_from_array([35; 32]))
+    });
+    write(&store, |batch| {
+        put_settled(batch, slot(36), &Hash::new_from_array([99; 32]))
+    });
+    assert_eq!(
+        slots(35),
+        (6..=35).rev().collect::<Vec<_>>(),
+        "no more than may be in an answer"
+    );
+    assert_eq!(
+        slots(36),
+        Vec::<u64>::new(),
+        "another version is settled than the one here"
+    );
+    write(&store, |batch| {
+        put_meta(
+            batch,
+            slot(30),
+            &SlotMeta {
+                parent: slot(29),
+                ..SlotMeta::default()
+            },
+        )
+    });
+    assert_eq!(
+        slots(35),
+        (31..=35).rev().collect::<Vec<_>>(),
+        "as far as they were executed"
+    );
 }
 
 #[test]
 fn slots_with_shreds_are_listed_in_order() {
     let (store, ledger) = ten_slots();
-    write(&store, |batch| batch.delete(Space::DataShreds, [&7u64.to_be_bytes()[..], &[0; 4]].concat()));
+    write(&store, |batch| {
+        batch.delete(Space::DataShreds, [&7u64.to_be_bytes()[..], &[0; 4]].concat())
+    });
     assert_eq!(ledger.shred_slots(slot(6), 9).unwrap(), [6, 7, 8, 9].map(slot));
     assert_eq!(ledger.shred_slots(slot(0), 3).unwrap(), [0, 1, 2].map(slot));
     assert!(ledger.shred_slots(slot(10), 9).unwrap().is_empty());
@@ -650,7 +902,9 @@ fn purging_in_small_steps_comes_to_the_same() {
 #[test]
 fn purging_removes_what_does_not_decode() {
     let (store, ledger) = ten_slots();
-    write(&store, |batch| batch.put(Space::Transactions, [0u8; 12].to_vec(), b"broken".to_vec()));
+    write(&store, |batch| {
+        batch.put(Space::Transactions, [0u8; 12].to_vec(), b"broken".to_vec())
+    });
     store.commit(&ledger.purge(slot(10), 4_096).unwrap(), false).unwrap();
     assert_eq!(store.len(Space::Transactions), 0);
 }
@@ -659,8 +913,13 @@ fn purging_removes_what_does_not_decode() {
 #[test]
 fn a_stored_transaction_keeps_its_layout() {
     let (store, _) = fresh();
-    let whole = ExecutedTransaction { meta: full_meta(), ..record(1, &[key(1), key(9)], b"data") };
-    write(&store, |batch| put_transactions(batch, slot(1), std::slice::from_ref(&whole)));
+    let whole = ExecutedTransaction {
+        meta: full_meta(),
+        ..record(1, &[key(1), key(9)], b"data")
+    };
+    write(&store, |batch| {
+        put_transactions(batch, slot(1), std::slice::from_ref(&whole))
+    });
     let token = [(1_u8, key(5), key(6), key(7), u64::MAX, 9_u8)].to_vec();
     let called = (3_u8, vec![0_u8, 1], vec![9_u8; 40], Some(2_u32));
     let balances = (vec![1_u64, 2, 3], vec![3_u64, 2, 1]);
@@ -678,18 +937,30 @@ fn a_stored_transaction_keeps_its_layout() {
 #[test]
 fn truncated_values_are_named_and_not_taken_for_missing() {
     let (store, ledger) = fresh();
-    let whole = ExecutedTransaction { meta: full_meta(), ..record(1, &[key(1), key(9)], b"") };
+    let whole = ExecutedTransaction {
+        meta: full_meta(),
+        ..record(1, &[key(1), key(9)], b"")
+    };
     write(&store, |batch| {
         put_transactions(batch, slot(1), std::slice::from_ref(&whole));
         put_meta(batch, slot(1), &SlotMeta::default());
         put_led(batch, slot(1));
         set_root(batch, slot(1), &[]);
     });
-    for space in [Space::Transactions, Space::Slots, Space::Singles, Space::Signatures, Space::Addresses] {
+    for space in [
+        Space::Transactions,
+        Space::Slots,
+        Space::Singles,
+        Space::Signatures,
+        Space::Addresses,
+    ] {
         for (name, value) in store.range(space, &[], &[0xff; 80], 99).unwrap() {
             for length in 0..value.len() {
                 write(&store, |batch| batch.put(space, name.clone(), value.slice(..length)));
-                let page = Page { limit: 9, ..Page::default() };
+                let page = Page {
+                    limit: 9,
+                    ..Page::default()
+                };
                 let reads = [
                     ledger.transactions(slot(1)).is_err(),
                     ledger.slot_meta(slot(1)).is_err(),

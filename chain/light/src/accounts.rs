@@ -27,14 +27,26 @@ impl State {
     /// That of an account; `None` if it has no lamports, and so does not exist.
     pub fn of(account: &impl ReadableAccount) -> Option<Self> {
         let (lamports, executable, owner) = (account.lamports(), account.executable(), *account.owner());
-        (lamports > 0).then(|| Self { lamports, data: Bytes::copy_from_slice(account.data()), executable, owner })
+        (lamports > 0).then(|| Self {
+            lamports,
+            data: Bytes::copy_from_slice(account.data()),
+            executable,
+            owner,
+        })
     }
 
     /// What it adds to the sum.
     fn element(&self, address: &Pubkey) -> LatticeSum {
         let (mut hasher, mut bytes) = (blake3::Hasher::new(), [0; LATTICE_BYTES]);
-        hasher.update(&self.lamports.to_le_bytes()).update(&self.data).update(&[self.executable.into()]);
-        hasher.update(self.owner.as_ref()).update(address.as_ref()).finalize_xof().fill(&mut bytes);
+        hasher
+            .update(&self.lamports.to_le_bytes())
+            .update(&self.data)
+            .update(&[self.executable.into()]);
+        hasher
+            .update(self.owner.as_ref())
+            .update(address.as_ref())
+            .finalize_xof()
+            .fill(&mut bytes);
         LatticeSum::from_bytes(&bytes)
     }
 }
@@ -90,11 +102,17 @@ impl WriteSet {
     /// If one is missing, false or repeated.
     pub fn verify(self, block: &Confirmed) -> Result<Written, Refusal> {
         block.has_parent(&self.parent)?;
-        let mut all = AllAccounts { sum: self.parent.lattice, ..AllAccounts::default() };
+        let mut all = AllAccounts {
+            sum: self.parent.lattice,
+            ..AllAccounts::default()
+        };
         for Change { address, before, after } in &self.changes {
             all.change(address, before.as_ref(), after.as_ref())?;
         }
-        Ok(Written { slot: all.verify(block)?, changes: self.changes })
+        Ok(Written {
+            slot: all.verify(block)?,
+            changes: self.changes,
+        })
     }
 }
 
@@ -125,7 +143,9 @@ impl AllAccounts {
         before.inspect(|state| self.sum -= &state.element(address));
         after.inspect(|state| self.sum += &state.element(address));
         if *address == clock::ID {
-            self.slot = after.and_then(|clock| Reader::new(&clock.data).u64().ok()).map(Slot::new);
+            self.slot = after
+                .and_then(|clock| Reader::new(&clock.data).u64().ok())
+                .map(Slot::new);
         }
         if *address == LEDGER_CLOCK {
             self.offset = after.and_then(|state| Offset::from_parts(&state.owner, &state.data));

@@ -40,7 +40,10 @@ impl Anchor {
     /// The block with this slot and bank hash.
     #[must_use]
     pub fn new(slot: Slot, bank_hash: Hash) -> Self {
-        Self { slot, prefix: std::array::from_fn(|index| bank_hash.as_ref()[index]) }
+        Self {
+            slot,
+            prefix: std::array::from_fn(|index| bank_hash.as_ref()[index]),
+        }
     }
 
     /// The block's slot.
@@ -53,7 +56,10 @@ impl Anchor {
     #[must_use]
     pub fn from_checkpoint(checkpoint: &Checkpoint) -> Option<Self> {
         let (slot, prefix) = checkpoint.hash.as_ref().strip_prefix(&TAG)?.split_first_chunk()?;
-        Some(Self { slot: Slot::new(u64::from_le_bytes(*slot)), prefix: prefix.try_into().ok()? })
+        Some(Self {
+            slot: Slot::new(u64::from_le_bytes(*slot)),
+            prefix: prefix.try_into().ok()?,
+        })
     }
 
     /// The checkpoint to hand out beside the stakes of `epoch`. Verifiers that predate anchors accept and ignore it.
@@ -61,7 +67,10 @@ impl Anchor {
     pub fn checkpoint(&self, epoch: u64) -> Checkpoint {
         let mut bytes = [0; 32];
         bytes.copy_from_slice(&[&TAG[..], &self.slot.get().to_le_bytes(), &self.prefix].concat());
-        Checkpoint { epoch, hash: Hash::new_from_array(bytes) }
+        Checkpoint {
+            epoch,
+            hash: Hash::new_from_array(bytes),
+        }
     }
 
     fn matches(&self, bank_hash: &Hash) -> bool {
@@ -88,7 +97,11 @@ impl Anchor {
                 return Err(AncestryError::Unavailable(self.slot));
             }
         }
-        if reached == goal { Ok(()) } else { Err(AncestryError::OtherChain(self.slot)) }
+        if reached == goal {
+            Ok(())
+        } else {
+            Err(AncestryError::OtherChain(self.slot))
+        }
     }
 }
 
@@ -108,7 +121,9 @@ pub fn verify_ancestry(
     anchors.dedup();
     let mut nearest = None;
     for anchor in anchors {
-        let Err(error) = anchor.connect(Anchor::new(slot, bank_hash), fetch) else { return Ok(()) };
+        let Err(error) = anchor.connect(Anchor::new(slot, bank_hash), fetch) else {
+            return Ok(());
+        };
         nearest.get_or_insert(error);
     }
     Err(nearest.unwrap_or(AncestryError::NoAnchor))
@@ -120,16 +135,31 @@ mod tests {
 
     /// A chain longer than two pages, with every other slot skipped.
     fn chain(genesis: u64) -> HeaderPage {
-        let first = Header { signature_count: genesis, ..Header::default() };
-        let child = |parent: &Header| Some(Header { parent_hash: parent.hash(), ..Header::default() });
-        (0..1_100).map(|height| Slot::new(2 * height)).zip(std::iter::successors(Some(first), child)).collect()
+        let first = Header {
+            signature_count: genesis,
+            ..Header::default()
+        };
+        let child = |parent: &Header| {
+            Some(Header {
+                parent_hash: parent.hash(),
+                ..Header::default()
+            })
+        };
+        (0..1_100)
+            .map(|height| Slot::new(2 * height))
+            .zip(std::iter::successors(Some(first), child))
+            .collect()
     }
 
     fn verify(anchor: &(Slot, Header), block: &(Slot, Header), served: &[(Slot, Header)]) -> Result<(), AncestryError> {
-        verify_ancestry(&[Anchor::new(anchor.0, anchor.1.hash())], (block.0, block.1.hash()), &mut |after, last| {
-            let wanted = served.iter().filter(|(slot, _)| after < *slot && *slot <= last);
-            Some(wanted.take(HEADERS_MAX).cloned().collect())
-        })
+        verify_ancestry(
+            &[Anchor::new(anchor.0, anchor.1.hash())],
+            (block.0, block.1.hash()),
+            &mut |after, last| {
+                let wanted = served.iter().filter(|(slot, _)| after < *slot && *slot <= last);
+                Some(wanted.take(HEADERS_MAX).cloned().collect())
+            },
+        )
     }
 
     #[test]
@@ -141,7 +171,10 @@ mod tests {
             let anchor = &trusted[anchor];
             assert_eq!(verify(anchor, &trusted[block], &trusted), Ok(()));
             for served in [&trusted, &other, &spliced] {
-                assert_eq!(verify(anchor, &other[block], served), Err(AncestryError::OtherChain(anchor.0)));
+                assert_eq!(
+                    verify(anchor, &other[block], served),
+                    Err(AncestryError::OtherChain(anchor.0))
+                );
             }
         }
     }
@@ -150,9 +183,15 @@ mod tests {
     fn withheld_headers_and_missing_anchors_prove_nothing() {
         let chain = chain(1);
         for served in [0, 1, 512, 600] {
-            assert_eq!(verify(&chain[0], &chain[600], &chain[..served]), Err(AncestryError::Unavailable(Slot::ZERO)));
+            assert_eq!(
+                verify(&chain[0], &chain[600], &chain[..served]),
+                Err(AncestryError::Unavailable(Slot::ZERO))
+            );
         }
-        assert_eq!(verify_ancestry(&[], Default::default(), &mut |_, _| None), Err(AncestryError::NoAnchor));
+        assert_eq!(
+            verify_ancestry(&[], Default::default(), &mut |_, _| None),
+            Err(AncestryError::NoAnchor)
+        );
     }
 
     #[test]
@@ -160,7 +199,10 @@ mod tests {
         let hash = Hash::new_from_array([3; 32]);
         let anchor = Anchor::new(Slot::new(258), hash);
         let checkpoint: Checkpoint = anchor.checkpoint(7).to_string().parse().expect("EPOCH:HASH");
-        assert_eq!(checkpoint.hash.as_ref(), [&b"bank"[..], &[2, 1, 0, 0, 0, 0, 0, 0], &[3; 20]].concat());
+        assert_eq!(
+            checkpoint.hash.as_ref(),
+            [&b"bank"[..], &[2, 1, 0, 0, 0, 0, 0, 0], &[3; 20]].concat()
+        );
         assert_eq!(Anchor::from_checkpoint(&checkpoint), Some(anchor));
         assert_eq!(Anchor::from_checkpoint(&Checkpoint { epoch: 7, hash }), None);
     }

@@ -49,13 +49,25 @@ impl Certificate {
     /// # Errors
     /// If anything in it is false, or the votes are too few.
     pub fn verify(&self, trust: &Trust) -> Result<Confirmed, Refusal> {
-        let (first, later) =
-            self.headers.split_first().filter(|(_, later)| later.len() < HEADERS_MAX).ok_or(Refusal::Malformed)?;
+        let (first, later) = self
+            .headers
+            .split_first()
+            .filter(|(_, later)| later.len() < HEADERS_MAX)
+            .ok_or(Refusal::Malformed)?;
         let link = |parent: Hash, child: &Header| (child.parent_hash == parent).then(|| child.hash());
-        let voted = (self.voted, later.iter().try_fold(first.hash(), link).ok_or(Refusal::Chain)?);
+        let voted = (
+            self.voted,
+            later.iter().try_fold(first.hash(), link).ok_or(Refusal::Chain)?,
+        );
         if let Some(proof) = FinalityProof::of(&self.votes) {
             let percent = proof?.verify(voted, trust.at(self.voted)?)?;
-            return Ok(Confirmed { header: first.clone(), depth: later.len(), voted, percent, root: Some(self.voted) });
+            return Ok(Confirmed {
+                header: first.clone(),
+                depth: later.len(),
+                voted,
+                percent,
+                root: Some(self.voted),
+            });
         }
         let mut tally = Tally::new(trust.at(self.voted)?, voted);
         for bytes in &self.votes {
@@ -64,7 +76,13 @@ impl Certificate {
         }
         let percent = tally.percent();
         let root = tally.supermajority().ok_or(Refusal::Minority { percent })?;
-        Ok(Confirmed { header: first.clone(), depth: later.len(), voted, percent, root })
+        Ok(Confirmed {
+            header: first.clone(),
+            depth: later.len(),
+            voted,
+            percent,
+            root,
+        })
     }
 }
 
@@ -74,7 +92,11 @@ impl Confirmed {
     /// # Errors
     /// If it is of another fork.
     pub fn leads_to(&self, later: &Self) -> Result<(), Refusal> {
-        if later.header.hash() == self.voted.1 { Ok(()) } else { Err(Refusal::Chain) }
+        if later.header.hash() == self.voted.1 {
+            Ok(())
+        } else {
+            Err(Refusal::Chain)
+        }
     }
 
     /// Checks, too, that the voters of `later` have rooted this block.
@@ -83,12 +105,20 @@ impl Confirmed {
     /// If they have not.
     pub fn finalized_by(&self, later: &Self) -> Result<(), Refusal> {
         self.leads_to(later)?;
-        if later.root >= Some(self.voted.0) { Ok(()) } else { Err(Refusal::NotFinalized) }
+        if later.root >= Some(self.voted.0) {
+            Ok(())
+        } else {
+            Err(Refusal::NotFinalized)
+        }
     }
 
     /// Checks that a header is that of this block's parent.
     pub(crate) fn has_parent(&self, parent: &Header) -> Result<(), Refusal> {
-        if parent.hash() == self.header.parent_hash { Ok(()) } else { Err(Refusal::OtherBlock) }
+        if parent.hash() == self.header.parent_hash {
+            Ok(())
+        } else {
+            Err(Refusal::OtherBlock)
+        }
     }
 }
 
@@ -97,8 +127,14 @@ pub(crate) fn signed(bytes: &[u8]) -> Option<VersionedTransaction> {
     let decoded = decode_whole_transaction(bytes).ok()?;
     let (message, transaction) = (decoded.message_bytes(bytes), decoded.transaction);
     transaction.sanitize().ok()?;
-    let mut signers = transaction.message.static_account_keys().iter().zip(&transaction.signatures);
-    signers.all(|(key, signature)| sign::verify(key, message, signature)).then_some(transaction)
+    let mut signers = transaction
+        .message
+        .static_account_keys()
+        .iter()
+        .zip(&transaction.signatures);
+    signers
+        .all(|(key, signature)| sign::verify(key, message, signature))
+        .then_some(transaction)
 }
 
 /// The votes for one block.
@@ -111,20 +147,28 @@ pub(crate) struct Tally<'a> {
 
 impl<'a> Tally<'a> {
     pub(crate) const fn new(stakes: &'a EpochStakes, block: (Slot, Hash)) -> Self {
-        Self { stakes, block, voters: BTreeMap::new() }
+        Self {
+            stakes,
+            block,
+            voters: BTreeMap::new(),
+        }
     }
 
     pub(crate) fn count(&mut self, vote: &ParsedVote) -> Result<(), Refusal> {
         if (Slot::new(vote.last_slot), vote.voted.hash) != self.block {
             return Err(Refusal::Vote("it is for another block"));
         }
-        let staked =
-            self.stakes.by_vote_account.get(&vote.vote_account).filter(|staked| staked.authorized_voter == vote.voter);
+        let staked = self
+            .stakes
+            .by_vote_account
+            .get(&vote.vote_account)
+            .filter(|staked| staked.authorized_voter == vote.voter);
         let staked = staked.ok_or(Refusal::Vote("its signer has no stake in this epoch"))?;
         if self.voters.contains_key(&vote.vote_account) {
             return Err(Refusal::Vote("it is repeated"));
         }
-        self.voters.insert(vote.vote_account, (vote.voted.root.map(Slot::new), staked.stake.into()));
+        self.voters
+            .insert(vote.vote_account, (vote.voted.root.map(Slot::new), staked.stake.into()));
         Ok(())
     }
 

@@ -53,34 +53,54 @@ pub(crate) struct FinalityProof {
 }
 
 fn parse(bytes: Bytes) -> Option<Shred<Parsed>> {
-    Shred::raw(bytes).parse().ok().filter(|shred| shred.kind() == Kind::Data)
+    Shred::raw(bytes)
+        .parse()
+        .ok()
+        .filter(|shred| shred.kind() == Kind::Data)
 }
 
 /// The index of the shred that begins a block's footer.
 fn footer_index(footers: &dyn Footers, slot: Slot, outline: &Outline) -> Option<u32> {
     let shred = |index| parse(footers.data_shred(slot, ShredIndex::new(index))?);
-    (1..outline.roots.len() as u32).rev().take(SETS_SEARCHED).map(|set| set * SET).find(|index| {
-        let is_footer = shred(*index).is_some_and(|first| Marker::bank_hash_in(first.data()).is_some());
-        is_footer && shred(index - 1).is_some_and(|before| before.data_complete())
-    })
+    (1..outline.roots.len() as u32)
+        .rev()
+        .take(SETS_SEARCHED)
+        .map(|set| set * SET)
+        .find(|index| {
+            let is_footer = shred(*index).is_some_and(|first| Marker::bank_hash_in(first.data()).is_some());
+            is_footer && shred(index - 1).is_some_and(|before| before.data_complete())
+        })
 }
 
 /// The finalization that a block's footer carries.
 pub(crate) fn in_footer(footers: &dyn Footers, slot: Slot) -> Option<Finality> {
     let first = footer_index(footers, slot, &footers.outline(slot)?)?;
     let shreds = (first..first + SET).map_while(|index| parse(footers.data_shred(slot, ShredIndex::new(index))?));
-    let batch: Vec<u8> = shreds.map(|shred| shred.data_bytes()).take_while(|data| !data.is_empty()).flatten().collect();
-    if let Some(Marker::Footer(footer)) = Marker::decode(&batch).ok()? { footer.finality } else { None }
+    let batch: Vec<u8> = shreds
+        .map(|shred| shred.data_bytes())
+        .take_while(|data| !data.is_empty())
+        .flatten()
+        .collect();
+    if let Some(Marker::Footer(footer)) = Marker::decode(&batch).ok()? {
+        footer.finality
+    } else {
+        None
+    }
 }
 
 impl FinalityProof {
     /// The encoded proof for the block that a finalization names.
     pub(crate) fn make(footers: &dyn Footers, finality: &Finality) -> Option<Bytes> {
         let slot = finality.block.slot;
-        let outline = footers.outline(slot).filter(|outline| outline.id() == finality.block.id)?;
+        let outline = footers
+            .outline(slot)
+            .filter(|outline| outline.id() == finality.block.id)?;
         let first = footer_index(footers, slot, &outline)?;
         let proven = |index: u32| {
-            Some((footers.data_shred(slot, ShredIndex::new(index))?, outline.proof((index / SET) as usize)))
+            Some((
+                footers.data_shred(slot, ShredIndex::new(index))?,
+                outline.proof((index / SET) as usize),
+            ))
         };
         let proof = Self {
             shred_version: footers.shred_version(slot),
@@ -106,14 +126,21 @@ impl FinalityProof {
             let place = (shred.index().get() / SET, self.sets);
             proves_set(finality.block.id, place, prefix(&shred.merkle_root().ok()?), proof).then_some(shred)
         };
-        let [Some(before), Some(first)] = self.shreds.each_ref().map(in_block) else { return Err(Refusal::OtherBlock) };
+        let [Some(before), Some(first)] = self.shreds.each_ref().map(in_block) else {
+            return Err(Refusal::OtherBlock);
+        };
         let begins_batch = before.data_complete() && before.index().next() == first.index();
         if finality.block.slot != slot || !begins_batch || Marker::bank_hash_in(first.data()) != Some(bank_hash) {
             return Err(Refusal::OtherBlock);
         }
-        let ranks = self.ranks(stakes).ok_or(Refusal::Vote("its keys are not those of the trusted stakes"))?;
+        let ranks = self
+            .ranks(stakes)
+            .ok_or(Refusal::Vote("its keys are not those of the trusted stakes"))?;
         let certificates = finality.certificates(Scheme::Bls).ok_or(Refusal::Malformed)?;
-        if certificates.iter().any(|each| ranks.verify(each, Scheme::Bls, self.shred_version).is_err()) {
+        if certificates
+            .iter()
+            .any(|each| ranks.verify(each, Scheme::Bls, self.shred_version).is_err())
+        {
             return Err(Refusal::Vote("it is not signed by enough stake"));
         }
         let stake = u128::from(ranks.stake_of(finality.finalize.signers.all()));
@@ -124,7 +151,12 @@ impl FinalityProof {
         let voters = || stakes.by_vote_account.iter().zip(&self.keys);
         let are_trusted = voters().all(|((_, vote), key)| vote.authorized_voter == key_digest(key));
         let members = voters().filter_map(|((account, vote), key)| {
-            Some(Member { vote_account: *account, node: vote.node, stake: vote.stake, key: Key::of_vote_account(key)? })
+            Some(Member {
+                vote_account: *account,
+                node: vote.node,
+                stake: vote.stake,
+                key: Key::of_vote_account(key)?,
+            })
         });
         (are_trusted && self.keys.len() == stakes.by_vote_account.len()).then(|| Ranks::new(members.collect()))
     }

@@ -43,7 +43,10 @@ fn node(left: &Hash, right: &Hash) -> Hash {
 }
 
 fn signatures(entry: &Entry) -> impl Iterator<Item = &Signature> {
-    entry.transactions.iter().flat_map(|transaction| &transaction.signatures)
+    entry
+        .transactions
+        .iter()
+        .flat_map(|transaction| &transaction.signatures)
 }
 
 /// The mixin of an entry, and the path of the signature at a place (protocol/poh.md#mixin).
@@ -51,7 +54,10 @@ fn tree(entry: &Entry, mut place: usize) -> (Hash, Vec<(bool, Hash)>) {
     let (mut level, mut path) = (signatures(entry).map(leaf).collect::<Vec<_>>(), Vec::new());
     while level.len() > 1 {
         path.push((place % 2 == 1, *level.get(place ^ 1).unwrap_or(&level[place])));
-        level = level.chunks(2).map(|pair| node(&pair[0], &pair[pair.len() - 1])).collect();
+        level = level
+            .chunks(2)
+            .map(|pair| node(&pair[0], &pair[pair.len() - 1]))
+            .collect();
         place /= 2;
     }
     (level.pop().unwrap_or_default(), path)
@@ -64,7 +70,10 @@ impl Inclusion {
         let is_it = |transaction: &&VersionedTransaction| transaction.signatures.first() == Some(signature);
         let mut numbered = entries.iter().enumerate();
         let (at, transaction) = numbered.find_map(|(at, entry)| Some((at, entry.transactions.iter().find(is_it)?)))?;
-        let (_, path) = tree(&entries[at], signatures(&entries[at]).position(|each| each == signature)?);
+        let (_, path) = tree(
+            &entries[at],
+            signatures(&entries[at]).position(|each| each == signature)?,
+        );
         let previous = entries[..at].last().map_or(parent.blockhash, |entry| entry.hash);
         let start = (1..entries[at].num_hashes).fold(previous, |hash, _| sha(&[hash.as_ref()]));
         let (mut later, mut tail) = (Vec::new(), 0_u32);
@@ -75,7 +84,14 @@ impl Inclusion {
                 later.push((std::mem::take(&mut tail), tree(entry, 0).0));
             }
         }
-        Some(Self { parent, transaction: encode_transaction(transaction).into(), path, start, later, tail })
+        Some(Self {
+            parent,
+            transaction: encode_transaction(transaction).into(),
+            path,
+            start,
+            later,
+            tail,
+        })
     }
 
     /// Returns the transaction with this signature, which is in the block. It may have failed there.
@@ -87,18 +103,37 @@ impl Inclusion {
         let transaction = signed(&self.transaction).filter(|found| found.signatures.first() == Some(signature));
         let transaction = transaction.ok_or(Refusal::Signature)?;
         block.has_parent(&self.parent)?;
-        if self.later.iter().map(|(plain, _)| *plain).chain([self.tail]).map(u64::from).sum::<u64>() > HASHES_MAX {
+        if self
+            .later
+            .iter()
+            .map(|(plain, _)| *plain)
+            .chain([self.tail])
+            .map(u64::from)
+            .sum::<u64>()
+            > HASHES_MAX
+        {
             return Err(Refusal::Malformed);
         }
-        let climb =
-            |hash, (is_left, other): &(bool, Hash)| if *is_left { node(other, &hash) } else { node(&hash, other) };
+        let climb = |hash, (is_left, other): &(bool, Hash)| {
+            if *is_left {
+                node(other, &hash)
+            } else {
+                node(&hash, other)
+            }
+        };
         let own = (0, self.path.iter().fold(leaf(signature), climb));
         let plain = |count: u32| std::iter::repeat_n(&[][..], count as usize);
-        let steps =
-            [&own].into_iter().chain(&self.later).flat_map(|(count, mixin)| plain(*count).chain([mixin.as_ref()]));
+        let steps = [&own]
+            .into_iter()
+            .chain(&self.later)
+            .flat_map(|(count, mixin)| plain(*count).chain([mixin.as_ref()]));
         // The chain runs through all blocks. A way that passes the parent's end began in an earlier one.
         let step = |hash: Hash, mixin| Some(sha(&[hash.as_ref(), mixin])).filter(|next| *next != self.parent.blockhash);
         let end = steps.chain(plain(self.tail)).try_fold(self.start, step);
-        if end == Some(block.header.blockhash) { Ok(transaction) } else { Err(Refusal::OtherBlock) }
+        if end == Some(block.header.blockhash) {
+            Ok(transaction)
+        } else {
+            Err(Refusal::OtherBlock)
+        }
     }
 }

@@ -71,13 +71,23 @@ pub struct Wanted {
 /// The shortest certificate for the block of a slot. `None` if too few votes have landed yet.
 #[must_use]
 pub fn certificate(blocks: &dyn Blocks, slot: Slot, wanted: Wanted) -> Option<Certificate> {
-    let depth = wanted.depth.max(if wanted.rooted && blocks.footers().is_none() { ROOT_DEPTH } else { 0 });
-    let later = blocks.slots_from(slot.saturating_add(1), depth.saturating_add(SEARCHED_MAX).min(HEADERS_MAX - 1));
+    let depth = wanted.depth.max(if wanted.rooted && blocks.footers().is_none() {
+        ROOT_DEPTH
+    } else {
+        0
+    });
+    let later = blocks.slots_from(
+        slot.saturating_add(1),
+        depth.saturating_add(SEARCHED_MAX).min(HEADERS_MAX - 1),
+    );
     let chain = [&[slot], &later[..]].concat();
     if let Some(footers) = blocks.footers() {
         let (at, proof) = later.get(depth..)?.iter().find_map(|carrier| {
             let finality = finality::in_footer(footers, *carrier)?;
-            let at = chain.binary_search(&finality.block.slot).ok().filter(|at| *at >= depth)?;
+            let at = chain
+                .binary_search(&finality.block.slot)
+                .ok()
+                .filter(|at| *at >= depth)?;
             Some((at, FinalityProof::make(footers, &finality)?))
         })?;
         return with_headers(blocks, &chain[..=at], vec![proof]);
@@ -87,18 +97,30 @@ pub fn certificate(blocks: &dyn Blocks, slot: Slot, wanted: Wanted) -> Option<Ce
         let mut touched = std::collections::BTreeSet::new();
         for transaction in blocks.transactions(*block) {
             let Some(vote) = parse_vote(&transaction) else { continue };
-            let Some(at) = chain.binary_search(&Slot::new(vote.last_slot)).ok().filter(|at| *at >= depth) else {
+            let Some(at) = chain
+                .binary_search(&Slot::new(vote.last_slot))
+                .ok()
+                .filter(|at| *at >= depth)
+            else {
                 continue;
             };
-            landed.entry(at).or_default().push((vote, encode_transaction(&transaction).into()));
+            landed
+                .entry(at)
+                .or_default()
+                .push((vote, encode_transaction(&transaction).into()));
             touched.insert(at);
         }
         for at in touched {
-            let (voted, Some(stakes)) = (chain[at], blocks.stakes_at(chain[at])) else { continue };
+            let (voted, Some(stakes)) = (chain[at], blocks.stakes_at(chain[at])) else {
+                continue;
+            };
             let mut tally = Tally::new(&stakes, (voted, blocks.header(voted)?.hash()));
             let counted = landed[&at].iter().filter(|(vote, _)| tally.count(vote).is_ok());
             let votes = counted.map(|(_, bytes)| bytes.clone()).collect();
-            if tally.supermajority().is_some_and(|root| !wanted.rooted || root >= Some(slot)) {
+            if tally
+                .supermajority()
+                .is_some_and(|root| !wanted.rooted || root >= Some(slot))
+            {
                 return with_headers(blocks, &chain[..=at], votes);
             }
         }
@@ -107,10 +129,17 @@ pub fn certificate(blocks: &dyn Blocks, slot: Slot, wanted: Wanted) -> Option<Ce
 }
 
 fn with_headers(blocks: &dyn Blocks, chain: &[Slot], votes: Vec<Bytes>) -> Option<Certificate> {
-    let headers = chain.iter().map(|slot| blocks.header(*slot)).collect::<Option<Vec<_>>>()?;
+    let headers = chain
+        .iter()
+        .map(|slot| blocks.header(*slot))
+        .collect::<Option<Vec<_>>>()?;
     // The node may have changed forks meanwhile.
     let is_chain = headers.is_sorted_by(|parent, child| parent.hash() == child.parent_hash);
-    is_chain.then_some(Certificate { headers, voted: *chain.last()?, votes })
+    is_chain.then_some(Certificate {
+        headers,
+        voted: *chain.last()?,
+        votes,
+    })
 }
 
 /// How many blocks above `slot` the first one lies whose stakes the node still knows. With short epochs it forgets a
@@ -118,12 +147,18 @@ fn with_headers(blocks: &dyn Blocks, chain: &[Slot], votes: Vec<Bytes>) -> Optio
 #[must_use]
 pub fn depth_of_known_stakes(blocks: &dyn Blocks, slot: Slot) -> Option<usize> {
     let later = blocks.slots_from(slot.saturating_add(1), HEADERS_MAX - SEARCHED_MAX);
-    [slot].into_iter().chain(later).position(|slot| blocks.stakes_at(slot).is_some())
+    [slot]
+        .into_iter()
+        .chain(later)
+        .position(|slot| blocks.stakes_at(slot).is_some())
 }
 
 /// The first page of headers in the slots above `after`, up to `last`. `None` if one is missing.
 #[must_use]
 pub fn headers(blocks: &dyn Blocks, after: Slot, last: Slot) -> Option<HeaderPage> {
-    let slots = blocks.slots_from(after.saturating_add(1), HEADERS_MAX).into_iter().take_while(|slot| *slot <= last);
+    let slots = blocks
+        .slots_from(after.saturating_add(1), HEADERS_MAX)
+        .into_iter()
+        .take_while(|slot| *slot <= last);
     slots.map(|slot| Some((slot, blocks.header(slot)?))).collect()
 }

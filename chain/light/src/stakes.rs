@@ -25,16 +25,24 @@ impl Stakes {
         // Only then is it certain that the epoch has slots.
         fixed(epoch)?;
         let last = schedule.get_leader_schedule_epoch(schedule.get_first_slot_in_epoch(epoch.get()));
-        let epochs =
-            (epoch.get()..=last).map(|epoch| Some((epoch, fixed(Epoch::new(epoch))?))).collect::<Option<_>>()?;
-        Some(Self { genesis_hash, schedule: schedule.clone(), epochs })
+        let epochs = (epoch.get()..=last)
+            .map(|epoch| Some((epoch, fixed(Epoch::new(epoch))?)))
+            .collect::<Option<_>>()?;
+        Some(Self {
+            genesis_hash,
+            schedule: schedule.clone(),
+            epochs,
+        })
     }
 
     /// The short value that stands for them.
     #[must_use]
     pub fn checkpoint(&self) -> Checkpoint {
         let epoch = self.epochs.keys().next().copied().unwrap_or_default();
-        Checkpoint { epoch, hash: Hash::new_from_array(Sha256::digest(wire::encode(self)).into()) }
+        Checkpoint {
+            epoch,
+            hash: Hash::new_from_array(Sha256::digest(wire::encode(self)).into()),
+        }
     }
 }
 
@@ -54,11 +62,17 @@ impl Trust {
     /// # Errors
     /// If none of the `given` checkpoints stands for them, or they are of another chain than the earlier ones.
     pub fn add(&mut self, stakes: &Stakes, given: &[Checkpoint]) -> Result<(), Refusal> {
-        let is_foreign = self.0.as_ref().is_some_and(|known| known.genesis_hash != stakes.genesis_hash);
+        let is_foreign = self
+            .0
+            .as_ref()
+            .is_some_and(|known| known.genesis_hash != stakes.genesis_hash);
         if is_foreign || !given.contains(&stakes.checkpoint()) {
             return Err(Refusal::Stakes(stakes.checkpoint()));
         }
-        self.0.get_or_insert_with(|| stakes.clone()).epochs.extend(stakes.epochs.clone());
+        self.0
+            .get_or_insert_with(|| stakes.clone())
+            .epochs
+            .extend(stakes.epochs.clone());
         Ok(())
     }
 
@@ -75,6 +89,9 @@ impl Trust {
     /// # Errors
     /// If they are not known.
     pub fn of(&self, epoch: u64) -> Result<&EpochStakes, Refusal> {
-        self.0.as_ref().and_then(|known| known.epochs.get(&epoch)).ok_or(Refusal::Epoch(epoch))
+        self.0
+            .as_ref()
+            .and_then(|known| known.epochs.get(&epoch))
+            .ok_or(Refusal::Epoch(epoch))
     }
 }

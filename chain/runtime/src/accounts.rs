@@ -81,7 +81,13 @@ impl RootedAccounts {
     /// Reads from `store`, with a cache of `capacity` bytes.
     #[must_use]
     pub fn with_capacity(store: Arc<dyn Store>, capacity: usize) -> Self {
-        Self { store, cache: RwLock::default(), capacity, owners: Mutex::default(), retained: Retained::default() }
+        Self {
+            store,
+            cache: RwLock::default(),
+            capacity,
+            owners: Mutex::default(),
+            retained: Retained::default(),
+        }
     }
 
     /// The underlying store.
@@ -190,7 +196,11 @@ impl RootedAccounts {
 
     /// Bytes of the accounts that the store does not have yet.
     pub(crate) fn unwritten_bytes(&self) -> usize {
-        self.unwritten().0.values().map(|(account, _)| ENTRY_BYTES + account.data().len()).sum()
+        self.unwritten()
+            .0
+            .values()
+            .map(|(account, _)| ENTRY_BYTES + account.data().len())
+            .sum()
     }
 
     /// Bytes of account data in the cache.
@@ -223,7 +233,11 @@ pub(crate) fn pages(
     let mut from = Some(Vec::new());
     std::iter::from_fn(move || {
         let page = store.range(Space::Accounts, &from.take()?, &[0xff; 33], size);
-        let last = page.as_ref().ok().filter(|page| page.len() == size).and_then(|page| page.last());
+        let last = page
+            .as_ref()
+            .ok()
+            .filter(|page| page.len() == size)
+            .and_then(|page| page.last());
         from = last.map(|(key, _)| [key, &[0][..]].concat());
         Some(page)
     })
@@ -274,7 +288,9 @@ pub(crate) fn put_all<'a>(
 /// Whether the store has an account as of this slot or a later one. While a snapshot is read, it may have no lamports.
 pub(crate) fn has_newer(store: &dyn Store, key: &Pubkey, slot: u64) -> Result<bool, StoreError> {
     let stored = store.get(Space::Accounts, key.as_ref())?;
-    Ok(stored.and_then(|bytes| decode(&bytes)).is_some_and(|(_, stored)| stored >= slot))
+    Ok(stored
+        .and_then(|bytes| decode(&bytes))
+        .is_some_and(|(_, stored)| stored >= slot))
 }
 
 pub(crate) fn encode(account: &AccountSharedData, slot: u64) -> Vec<u8> {

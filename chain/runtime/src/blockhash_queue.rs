@@ -35,8 +35,15 @@ pub struct BlockhashQueue {
 impl BlockhashQueue {
     /// Starts with the genesis hash, at index 0.
     pub(crate) fn new(genesis_hash: Hash, lamports_per_signature: u64) -> Self {
-        let registered = Registered { index: 0, lamports_per_signature };
-        Self { hashes: [(genesis_hash, registered)].into_iter().collect_map(), last: genesis_hash, last_index: 0 }
+        let registered = Registered {
+            index: 0,
+            lamports_per_signature,
+        };
+        Self {
+            hashes: [(genesis_hash, registered)].into_iter().collect_map(),
+            last: genesis_hash,
+            last_index: 0,
+        }
     }
 
     /// Registers the hash of a block's last tick.
@@ -46,7 +53,13 @@ impl BlockhashQueue {
         if self.hashes.len() as u64 >= BLOCKHASHES_MAX {
             self.hashes.retain(|_, registered| registered.index >= oldest);
         }
-        self.hashes.insert(hash, Registered { index: self.last_index, lamports_per_signature });
+        self.hashes.insert(
+            hash,
+            Registered {
+                index: self.last_index,
+                lamports_per_signature,
+            },
+        );
         self.last = hash;
     }
 
@@ -59,26 +72,38 @@ impl BlockhashQueue {
     /// A queue with these hashes. `None` if the last is not among them.
     pub(crate) fn restore(hashes: BTreeMap<Hash, Registered>, last_index: u64) -> Option<Self> {
         let last = *hashes.iter().find(|(_, registered)| registered.index == last_index)?.0;
-        Some(Self { hashes, last, last_index })
+        Some(Self {
+            hashes,
+            last,
+            last_index,
+        })
     }
 
     /// How many blocks ago a hash was registered.
     #[must_use]
     pub(crate) fn age(&self, hash: &Hash) -> Option<u64> {
-        self.hashes.get(hash).map(|registered| self.last_index - registered.index)
+        self.hashes
+            .get(hash)
+            .map(|registered| self.last_index - registered.index)
     }
 
     /// The lamports per signature registered with a hash.
     #[must_use]
     pub fn lamports_per_signature(&self, hash: &Hash) -> Option<u64> {
-        self.hashes.get(hash).map(|registered| registered.lamports_per_signature)
+        self.hashes
+            .get(hash)
+            .map(|registered| registered.lamports_per_signature)
     }
 
     /// The newest hashes with their lamports per signature, for the RecentBlockhashes sysvar (protocol/banks.md#sysvars).
     pub(crate) fn newest(&self) -> Vec<(Hash, u64)> {
         let mut newest: Vec<_> = self.hashes.iter().collect();
         newest.compact_sort_by_key(|(_, registered)| std::cmp::Reverse(registered.index));
-        newest.into_iter().take(SYSVAR_ENTRIES).map(|(hash, known)| (*hash, known.lamports_per_signature)).collect()
+        newest
+            .into_iter()
+            .take(SYSVAR_ENTRIES)
+            .map(|(hash, known)| (*hash, known.lamports_per_signature))
+            .collect()
     }
 }
 

@@ -60,7 +60,11 @@ pub(crate) fn estimate_catching_up(
     // A jump needs two thirds of the stake, because the clock never goes back and one skewed node can hold the median.
     let total: u128 = by_time.values().sum();
     let reached = first_above(by_time.into_iter().rev(), total * 2 / 3)?;
-    Some(if reached.saturating_sub(drifting) > LAG_SECONDS_MAX { reached } else { drifting })
+    Some(if reached.saturating_sub(drifting) > LAG_SECONDS_MAX {
+        reached
+    } else {
+        drifting
+    })
 }
 
 /// The median of the voters' own timestamps, for a chain whose slots do not measure time.
@@ -93,9 +97,15 @@ fn bounded(estimate: i64, slot: u64, start: EpochStart<'_>) -> i64 {
     let fast = by_slots.saturating_mul(DRIFT_FAST_PERCENT) / 100;
     let slow = by_slots.saturating_mul(DRIFT_SLOW_PERCENT) / 100;
     if by_votes.saturating_sub(by_slots) > slow {
-        start.timestamp.saturating_add(seconds(by_slots)).saturating_add(seconds(slow))
+        start
+            .timestamp
+            .saturating_add(seconds(by_slots))
+            .saturating_add(seconds(slow))
     } else if by_slots.saturating_sub(by_votes) > fast {
-        start.timestamp.saturating_add(seconds(by_slots)).saturating_sub(seconds(fast))
+        start
+            .timestamp
+            .saturating_add(seconds(by_slots))
+            .saturating_sub(seconds(fast))
     } else {
         estimate
     }
@@ -115,11 +125,17 @@ mod tests {
     fn start() -> EpochStart<'static> {
         static TIMES: LazyLock<SlotTimes> =
             LazyLock::new(|| SlotTimes::constant(SlotTime::of_genesis(Duration::from_millis(400), None, 1.0)));
-        EpochStart { slot: 0, timestamp: 1_000, times: &TIMES }
+        EpochStart {
+            slot: 0,
+            timestamp: 1_000,
+            times: &TIMES,
+        }
     }
 
     fn at(slot: u64, samples: &[(u64, i64, u64)]) -> Option<i64> {
-        let samples = samples.iter().map(|&(slot, timestamp, stake)| Sample { slot, timestamp, stake });
+        let samples = samples
+            .iter()
+            .map(|&(slot, timestamp, stake)| Sample { slot, timestamp, stake });
         estimate(slot, samples, start())
     }
 
@@ -131,25 +147,50 @@ mod tests {
 
     #[test]
     fn the_median_weighs_by_stake() {
-        assert_eq!(at(100, &[(100, 1_039, 1), (100, 1_040, 3), (100, 1_050, 1)]), Some(1_040));
+        assert_eq!(
+            at(100, &[(100, 1_039, 1), (100, 1_040, 3), (100, 1_050, 1)]),
+            Some(1_040)
+        );
     }
 
     #[test]
     fn catching_up_takes_a_real_lag_and_more_than_two_thirds_of_the_stake() {
         let caught_up = |timestamps: [i64; 3]| {
             let voters = timestamps.into_iter().zip([1_000, 600, 400]);
-            estimate_catching_up(100, voters.map(|(timestamp, stake)| Sample { slot: 100, timestamp, stake }), start())
+            estimate_catching_up(
+                100,
+                voters.map(|(timestamp, stake)| Sample {
+                    slot: 100,
+                    timestamp,
+                    stake,
+                }),
+                start(),
+            )
         };
         assert_eq!(caught_up([9_999, 1_040, 9_998]), Some(9_998));
-        assert_eq!(caught_up([9_999, 1_040, 1_040]), Some(1_100), "one skewed node stays within the drift bound");
+        assert_eq!(
+            caught_up([9_999, 1_040, 1_040]),
+            Some(1_100),
+            "one skewed node stays within the drift bound"
+        );
         assert_eq!(caught_up([1_102; 3]), Some(1_100));
         assert_eq!(caught_up([1_103; 3]), Some(1_103));
     }
 
     #[test]
     fn a_pause_that_skipped_slots_is_not_counted_twice() {
-        let after_vote_for =
-            |slot| estimate_catching_up(100, [Sample { slot, timestamp: 1_040, stake: 1 }].into_iter(), start());
+        let after_vote_for = |slot| {
+            estimate_catching_up(
+                100,
+                [Sample {
+                    slot,
+                    timestamp: 1_040,
+                    stake: 1,
+                }]
+                .into_iter(),
+                start(),
+            )
+        };
         assert_eq!(at(100, &[(0, 1_040, 1)]), Some(1_080), "Solana's rule overshoots");
         assert_eq!(after_vote_for(0), Some(1_040));
         assert_eq!(after_vote_for(95), Some(1_042), "a short gap is extrapolated as usual");

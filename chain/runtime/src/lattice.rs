@@ -61,7 +61,10 @@ impl Lattice {
         }
         let size = count.div_ceil(threads).max(PARALLEL_FROM);
         let parts: Vec<usize> = (0..count).step_by(size).collect();
-        let sums: Vec<LtHash> = parts.into_par_iter().map(|start| sum(start..(start + size).min(count))).collect();
+        let sums: Vec<LtHash> = parts
+            .into_par_iter()
+            .map(|start| sum(start..(start + size).min(count)))
+            .collect();
         sums.iter().for_each(|part| self.0.mix_in(part));
     }
 
@@ -87,7 +90,8 @@ impl Lattice {
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let (elements, rest) = bytes.as_chunks::<2>();
         let elements: Vec<u16> = elements.iter().map(|two| u16::from_le_bytes(*two)).collect();
-        rest.is_empty().then_some(Self(Box::new(LtHash(elements.try_into().ok()?))))
+        rest.is_empty()
+            .then_some(Self(Box::new(LtHash(elements.try_into().ok()?))))
     }
 }
 
@@ -144,7 +148,9 @@ impl Paged {
     }
 
     fn flush(&mut self) {
-        self.sum.apply(self.page.len(), &|index| (&self.page[index].0, None, &self.page[index].1));
+        self.sum.apply(self.page.len(), &|index| {
+            (&self.page[index].0, None, &self.page[index].1)
+        });
         self.page.clear();
     }
 
@@ -164,7 +170,14 @@ mod tests {
         let version = |lamports| AccountSharedData::new(lamports, 5_000, &key);
         let (mut elements, mut sum, mut expected) = <(Elements, Lattice, Lattice)>::default();
 
-        for (before, after) in [(None, 1), (Some(1), 2), (Some(7), 3), (Some(3), 3), (Some(3), 0), (Some(0), 4)] {
+        for (before, after) in [
+            (None, 1),
+            (Some(1), 2),
+            (Some(7), 3),
+            (Some(3), 3),
+            (Some(3), 0),
+            (Some(0), 4),
+        ] {
             let after = version(after);
             elements.apply(&mut sum, (&key, before.map(version), &after));
             expected.apply(1, &|_| (&key, before.map(version), &after));

@@ -22,7 +22,9 @@ pub(crate) struct Seeded(u64);
 
 impl Seeded {
     pub(crate) fn new(parent: &Hash) -> Self {
-        Self(u64::from_le_bytes(parent.as_bytes()[..8].try_into().expect("eight bytes")))
+        Self(u64::from_le_bytes(
+            parent.as_bytes()[..8].try_into().expect("eight bytes"),
+        ))
     }
 }
 
@@ -51,7 +53,12 @@ pub(crate) struct Layer {
 
 impl Layer {
     pub(crate) fn new(slot: u64, height: u64, seed: Seeded) -> Self {
-        Self { slot, height, accounts: Accounts::with_hasher(seed), data_bytes: 0 }
+        Self {
+            slot,
+            height,
+            accounts: Accounts::with_hasher(seed),
+            data_bytes: 0,
+        }
     }
 
     pub(crate) fn get(&self, key: &Pubkey) -> Option<Stored> {
@@ -89,7 +96,10 @@ impl Layers {
             self.full.push(std::mem::take(&mut self.last).into());
         }
         self.runs.forget(self.first);
-        self.runs.push(layer.height, layer.accounts.keys().map(|key| fingerprint(key.as_ref())).collect());
+        self.runs.push(
+            layer.height,
+            layer.accounts.keys().map(|key| fingerprint(key.as_ref())).collect(),
+        );
     }
 
     /// The account from the topmost layer that contains it.
@@ -110,7 +120,10 @@ impl Layers {
     }
 
     fn layer(&self, index: usize) -> &Weak<Layer> {
-        let chunk = self.full.get(index / CHUNK_LAYERS).map_or(&self.last[..], |chunk| chunk);
+        let chunk = self
+            .full
+            .get(index / CHUNK_LAYERS)
+            .map_or(&self.last[..], |chunk| chunk);
         &chunk[index % CHUNK_LAYERS]
     }
 }
@@ -123,14 +136,18 @@ mod tests {
         let mut layer = Layer::new(10 * height, height, Seeded::default());
         for (key, lamports) in accounts {
             let key = Pubkey::new_from_array([*key; 32]);
-            layer.accounts.insert(key, AccountSharedData::new(*lamports, 0, &Pubkey::default()));
+            layer
+                .accounts
+                .insert(key, AccountSharedData::new(*lamports, 0, &Pubkey::default()));
         }
         Arc::new(layer)
     }
 
     #[test]
     fn the_newest_layer_answers_and_those_that_are_gone_do_not() {
-        let held: Vec<_> = (5..80).map(|height| layer(height, &[(1, height), (height as u8, 7)])).collect();
+        let held: Vec<_> = (5..80)
+            .map(|height| layer(height, &[(1, height), (height as u8, 7)]))
+            .collect();
         let mut layers = Layers::default();
         held.iter().for_each(|layer| layers.push(layer));
         let slot = |layers: &Layers, key: u8| layers.get(&Pubkey::new_from_array([key; 32])).map(|(_, slot)| slot);
@@ -139,9 +156,19 @@ mod tests {
         assert_eq!(slot(&layers, 90), None);
         let mut held = held;
         held.drain(..40);
-        assert_eq!([slot(&layers, 6), slot(&layers, 44), slot(&layers, 45)], [None, None, Some(450)]);
+        assert_eq!(
+            [slot(&layers, 6), slot(&layers, 44), slot(&layers, 45)],
+            [None, None, Some(450)]
+        );
         layers.push(&layer(80, &[]));
-        assert_eq!([slot(&layers, 6), slot(&layers, 1), slot(&layers, 45)], [None, Some(790), Some(450)]);
-        assert_eq!((layers.first, layers.len()), (37, 44), "a chunk goes when all in it are gone");
+        assert_eq!(
+            [slot(&layers, 6), slot(&layers, 1), slot(&layers, 45)],
+            [None, Some(790), Some(450)]
+        );
+        assert_eq!(
+            (layers.first, layers.len()),
+            (37, 44),
+            "a chunk goes when all in it are gone"
+        );
     }
 }

@@ -48,7 +48,10 @@ impl Owners {
     /// Takes the newest state of an account.
     pub(crate) fn follow(&mut self, key: Pubkey, account: &AccountSharedData) {
         if let Some(before) = self.owner_of.remove(&key)
-            && self.accounts_of.get_mut(&before).is_some_and(|keys| keys.remove(&key) && keys.is_empty())
+            && self
+                .accounts_of
+                .get_mut(&before)
+                .is_some_and(|keys| keys.remove(&key) && keys.is_empty())
         {
             self.accounts_of.remove(&before);
         }
@@ -57,7 +60,11 @@ impl Owners {
             self.accounts_of.entry(*account.owner()).or_default().insert(key);
         }
         if self.owner_of.len() > LISTED_MAX {
-            let (&largest, _) = self.accounts_of.iter().max_by_key(|(_, keys)| keys.len()).expect("it is full");
+            let (&largest, _) = self
+                .accounts_of
+                .iter()
+                .max_by_key(|(_, keys)| keys.len())
+                .expect("it is full");
             for key in self.accounts_of.remove(&largest).unwrap_or_default() {
                 self.owner_of.remove(&key);
             }
@@ -77,7 +84,8 @@ impl Owners {
     /// The accounts of a program. `None` if they are not listed.
     pub(crate) fn accounts_of(&mut self, owner: &Pubkey) -> Option<BTreeSet<Pubkey>> {
         self.catch_up();
-        self.lists(owner).then(|| self.accounts_of.get(owner).cloned().unwrap_or_default())
+        self.lists(owner)
+            .then(|| self.accounts_of.get(owner).cloned().unwrap_or_default())
     }
 }
 
@@ -96,7 +104,9 @@ mod tests {
     #[test]
     fn an_account_is_listed_with_its_newest_owner_until_it_is_closed() {
         let mut owners = Owners::default();
-        [1, 2].into_iter().for_each(|owner| owners.follow(key(9), &owned_by(owner)));
+        [1, 2]
+            .into_iter()
+            .for_each(|owner| owners.follow(key(9), &owned_by(owner)));
         assert_eq!(
             [0, 1, 2].map(|owner| owners.accounts_of(&key(owner))),
             [None, Some([].into()), Some([key(9)].into())]
@@ -109,7 +119,10 @@ mod tests {
     fn when_it_is_full_the_largest_program_gives_way_and_at_last_all_do() {
         let mut owners = Owners::default();
         (0..LISTED_MAX + 9).for_each(|number| owners.follow(key(number), &owned_by(if number < 5 { 1 } else { 2 })));
-        assert_eq!([1, 2].map(|owner| owners.accounts_of(&key(owner)).map(|keys| keys.len())), [Some(5), None]);
+        assert_eq!(
+            [1, 2].map(|owner| owners.accounts_of(&key(owner)).map(|keys| keys.len())),
+            [Some(5), None]
+        );
         (0..2 * LISTED_MAX).for_each(|number| owners.follow(key(number), &owned_by(3 + number / 64)));
         assert!(owners.owner_of.len() <= LISTED_MAX && owners.unlisted.len() == UNLISTED_MAX + 1);
         assert_eq!(owners.accounts_of(&key(1)), None);
@@ -122,6 +135,9 @@ mod tests {
         assert!(owners.owner_of.is_empty());
         owners.defer(vec![(key(9), owned_by(2))]);
         assert_eq!((owners.owner_of.len(), owners.deferred.len()), (2, 1));
-        assert_eq!([1, 2].map(|owner| owners.accounts_of(&key(owner))), [Some([key(8)].into()), Some([key(9)].into())]);
+        assert_eq!(
+            [1, 2].map(|owner| owners.accounts_of(&key(owner))),
+            [Some([key(8)].into()), Some([key(9)].into())]
+        );
     }
 }

@@ -29,9 +29,14 @@ struct Place<'a> {
 
 impl<'a> Place<'a> {
     fn slice(&self, offset: u16, length: usize, instruction: u16) -> Result<&'a [u8], Fault> {
-        let from = if instruction == OWN { Some(&self.data) } else { self.instructions.get(usize::from(instruction)) };
+        let from = if instruction == OWN {
+            Some(&self.data)
+        } else {
+            self.instructions.get(usize::from(instruction))
+        };
         let start = usize::from(offset);
-        from.and_then(|from| from.get(start..start + length)).ok_or(Fault::InvalidDataOffsets)
+        from.and_then(|from| from.get(start..start + length))
+            .ok_or(Fault::InvalidDataOffsets)
     }
 
     fn signature(&self) -> Result<&'a [u8], Fault> {
@@ -50,10 +55,16 @@ impl<'a> Place<'a> {
 /// The signatures that the data of Ed25519 or secp256r1 names.
 fn places<'a>(data: &'a [u8], instructions: &'a [&'a [u8]]) -> Result<impl Iterator<Item = Place<'a>>, Fault> {
     let count = usize::from(*data.first().ok_or(Fault::InvalidInstructionDataSize)?);
-    let entries = data.get(START..START + count * OFFSETS).ok_or(Fault::InvalidInstructionDataSize)?;
+    let entries = data
+        .get(START..START + count * OFFSETS)
+        .ok_or(Fault::InvalidInstructionDataSize)?;
     Ok(entries.chunks_exact(OFFSETS).map(move |entry| {
         let fields = std::array::from_fn(|index| u16::from_le_bytes([entry[2 * index], entry[2 * index + 1]]));
-        Place { fields, data, instructions }
+        Place {
+            fields,
+            data,
+            instructions,
+        }
     }))
 }
 
@@ -69,7 +80,11 @@ pub(crate) fn ed25519(data: &[u8], instructions: &[&[u8]], is_strict: bool) -> R
         let key = place.key(32)?.try_into().map_err(|_| Fault::InvalidPublicKey)?;
         let key = ed25519_dalek::VerifyingKey::from_bytes(key).map_err(|_| Fault::InvalidPublicKey)?;
         let message = place.message()?;
-        let checked = if is_strict { key.verify_strict(message, &signature) } else { key.verify(message, &signature) };
+        let checked = if is_strict {
+            key.verify_strict(message, &signature)
+        } else {
+            key.verify(message, &signature)
+        };
         checked.map_err(|_| Fault::InvalidSignature)?;
     }
     Ok(())
@@ -99,12 +114,17 @@ pub(crate) fn secp256k1(data: &[u8], instructions: &[&[u8]]) -> Result<(), Fault
     if count == 0 && data.len() > 1 {
         return Err(Fault::InvalidInstructionDataSize);
     }
-    let entries = data.get(1..1 + count * SECP256K1_OFFSETS).ok_or(Fault::InvalidInstructionDataSize)?;
+    let entries = data
+        .get(1..1 + count * SECP256K1_OFFSETS)
+        .ok_or(Fault::InvalidInstructionDataSize)?;
     for entry in entries.chunks_exact(SECP256K1_OFFSETS) {
         let field = |at: usize| usize::from(u16::from_le_bytes([entry[at], entry[at + 1]]));
         let from = |at: usize| instructions.get(usize::from(entry[at]));
         let slice = |start: usize, length: usize, at: usize| {
-            from(at).ok_or(Fault::InvalidDataOffsets)?.get(start..start + length).ok_or(Fault::InvalidSignature)
+            from(at)
+                .ok_or(Fault::InvalidDataOffsets)?
+                .get(start..start + length)
+                .ok_or(Fault::InvalidSignature)
         };
         let signed = from(2)
             .ok_or(Fault::InvalidInstructionDataSize)?
@@ -115,7 +135,11 @@ pub(crate) fn secp256k1(data: &[u8], instructions: &[&[u8]]) -> Result<(), Fault
             return Err(Fault::InvalidRecoveryId);
         }
         let (address, message) = (slice(field(3), 20, 5)?, slice(field(6), field(8), 10)?);
-        let key = secp256k1_recover(&Keccak256::digest(message), signed[64] ^ u8::from(is_negated), &signature);
+        let key = secp256k1_recover(
+            &Keccak256::digest(message),
+            signed[64] ^ u8::from(is_negated),
+            &signature,
+        );
         if Keccak256::digest(key.map_err(|_| Fault::InvalidSignature)?.0)[12..] != *address {
             return Err(Fault::InvalidSignature);
         }
@@ -133,7 +157,10 @@ fn with_low_s(signature: &[u8]) -> Option<(Vec<u8>, bool)> {
     }
     let (low, borrow) = ORDER.1.overflowing_sub(s.1);
     let lower = s.min((ORDER.0 - s.0 - u128::from(borrow), low));
-    Some(([&signature[..32], &lower.0.to_be_bytes(), &lower.1.to_be_bytes()].concat(), lower != s))
+    Some((
+        [&signature[..32], &lower.0.to_be_bytes(), &lower.1.to_be_bytes()].concat(),
+        lower != s,
+    ))
 }
 
 #[cfg(test)]
@@ -183,9 +210,20 @@ mod tests {
         let hash: [u8; 32] = Keccak256::digest(message).into();
         let generator_x = libsecp256k1::curve::AFFINE_G.x.b32();
         let half_order = (u128::MAX >> 1, ORDER.1 >> 1);
-        let edges = [(0, 0), (0, 1), (0, 2), (0, u128::MAX), half_order, (half_order.0, half_order.1 + 1)];
-        let edges = edges.into_iter().chain([(ORDER.0, ORDER.1 - 1), ORDER, (u128::MAX, u128::MAX)]);
-        let mut scalars: Vec<Vec<u8>> = edges.map(|(high, low)| [high, low].map(u128::to_be_bytes).concat()).collect();
+        let edges = [
+            (0, 0),
+            (0, 1),
+            (0, 2),
+            (0, u128::MAX),
+            half_order,
+            (half_order.0, half_order.1 + 1),
+        ];
+        let edges = edges
+            .into_iter()
+            .chain([(ORDER.0, ORDER.1 - 1), ORDER, (u128::MAX, u128::MAX)]);
+        let mut scalars: Vec<Vec<u8>> = edges
+            .map(|(high, low)| [high, low].map(u128::to_be_bytes).concat())
+            .collect();
         // With the generator's x as r and the hash as s, the key is the point at infinity.
         scalars.extend([[0x11; 32], [0x77; 32], [0xee; 32], generator_x, hash].map(Vec::from));
         let mut accepted = [0; 5];
@@ -197,7 +235,10 @@ mod tests {
                 let check = |address: &[u8]| secp256k1(&offsets, &[&signed, address, message]);
                 match expected {
                     Ok(address) => {
-                        assert_eq!([check(&address), check(&[0; 20])], [Ok(()), Err(Fault::InvalidSignature)]);
+                        assert_eq!(
+                            [check(&address), check(&[0; 20])],
+                            [Ok(()), Err(Fault::InvalidSignature)]
+                        );
                         accepted[usize::from(recovery)] += 1;
                     }
                     Err(fault) => assert_eq!(check(&[0; 20]), Err(fault), "{signed:?}"),
@@ -221,7 +262,10 @@ mod tests {
             [ed25519(&[0, 0], &[], true), ed25519(&[0, 0, 0], &[], true)],
             [Ok(()), Err(Fault::InvalidInstructionDataSize)]
         );
-        assert_eq!([secp256k1(&[0], &[]), secp256k1(&[0, 0], &[])], [Ok(()), Err(Fault::InvalidInstructionDataSize)]);
+        assert_eq!(
+            [secp256k1(&[0], &[]), secp256k1(&[0, 0], &[])],
+            [Ok(()), Err(Fault::InvalidInstructionDataSize)]
+        );
         assert_eq!(secp256r1(&[0, 0], &[]), Err(Fault::InvalidInstructionDataSize));
     }
 }

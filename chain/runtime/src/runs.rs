@@ -60,7 +60,13 @@ impl Run {
             sum += *start;
             *start = sum;
         }
-        Self { newest, blocks, entries, starts, shift }
+        Self {
+            newest,
+            blocks,
+            entries,
+            starts,
+            shift,
+        }
     }
 
     fn of_block(height: u64, mut prints: Vec<u64>) -> Self {
@@ -101,7 +107,9 @@ impl Run {
         } else {
             bucket.partition_point(|entry| *entry < print)
         };
-        let equal = bucket[first..].iter().take_while(move |entry| **entry & !DEPTH == print);
+        let equal = bucket[first..]
+            .iter()
+            .take_while(move |entry| **entry & !DEPTH == print);
         equal.map(|entry| self.newest - (entry & DEPTH))
     }
 }
@@ -131,7 +139,9 @@ impl Runs {
         let runs = self.0.iter().rev().take_while(|run| run.newest >= from);
         // Most buckets are not in the CPU's cache. Read before any branch depends on them, they are fetched together.
         std::hint::black_box(runs.clone().fold(0, |all, run| all ^ run.first_in_bucket(print)));
-        runs.flat_map(|run| run.heights(print)).take_while(|height| *height >= from).find_map(&mut ask)
+        runs.flat_map(|run| run.heights(print))
+            .take_while(|height| *height >= from)
+            .find_map(&mut ask)
     }
 
     /// Entries in all runs.

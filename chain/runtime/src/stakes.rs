@@ -84,8 +84,16 @@ struct History<'a>(&'a StakeHistory);
 
 impl integer_history::StakeHistoryGetEntry for History<'_> {
     fn get_entry(&self, epoch: u64) -> Option<integer_history::StakeHistoryEntry> {
-        let StakeHistoryEntry { effective, activating, deactivating } = *self.0.get(epoch)?;
-        Some(integer_history::StakeHistoryEntry { effective, activating, deactivating })
+        let StakeHistoryEntry {
+            effective,
+            activating,
+            deactivating,
+        } = *self.0.get(epoch)?;
+        Some(integer_history::StakeHistoryEntry {
+            effective,
+            activating,
+            deactivating,
+        })
     }
 }
 
@@ -104,7 +112,12 @@ pub(crate) struct Stakes {
 
 impl Stakes {
     pub(crate) fn new(epoch: u64, history: StakeHistory, warmup: Warmup) -> Self {
-        Self { epoch, history: Arc::new(history), warmup, ..Self::default() }
+        Self {
+            epoch,
+            history: Arc::new(history),
+            warmup,
+            ..Self::default()
+        }
     }
 
     /// Updates the stakes for an account that was written.
@@ -113,19 +126,30 @@ impl Stakes {
         let is_vote = live
             && vote::check_id(account.owner())
             && VoteStateVersions::is_correct_size_and_initialized(account.data());
-        let vote = is_vote.then(|| VoteStateV4::deserialize(account.data(), key).ok()).flatten();
+        let vote = is_vote
+            .then(|| VoteStateV4::deserialize(account.data(), key).ok())
+            .flatten();
         set(&mut self.votes, key, vote.map(Arc::new));
         let is_stake = live && stake::check_id(account.owner());
-        let state = is_stake.then(|| bincode::deserialize::<StakeStateV2>(account.data()).ok()).flatten();
+        let state = is_stake
+            .then(|| bincode::deserialize::<StakeStateV2>(account.data()).ok())
+            .flatten();
         let stake = state.and_then(|state| state.stake());
         let before = self.delegations.get(key).copied();
         if before == stake {
             return;
         }
-        for (stake, count) in [(before, u64::saturating_sub as fn(u64, u64) -> u64), (stake, u64::saturating_add)] {
-            let Some(Stake { delegation, .. }) = stake else { continue };
+        for (stake, count) in [
+            (before, u64::saturating_sub as fn(u64, u64) -> u64),
+            (stake, u64::saturating_add),
+        ] {
+            let Some(Stake { delegation, .. }) = stake else {
+                continue;
+            };
             let effective = self.status(&delegation, self.epoch).effective;
-            let sum = Arc::make_mut(&mut self.by_voter).entry(delegation.voter_pubkey).or_default();
+            let sum = Arc::make_mut(&mut self.by_voter)
+                .entry(delegation.voter_pubkey)
+                .or_default();
             *sum = count(*sum, effective);
         }
         set(&mut self.delegations, key, stake);
@@ -133,11 +157,20 @@ impl Stakes {
 
     /// The effective, activating and deactivating parts of a delegation in an epoch.
     pub(crate) fn status(&self, delegation: &Delegation, epoch: u64) -> StakeHistoryEntry {
-        let Warmup { slower_from, in_integers } = self.warmup;
+        let Warmup {
+            slower_from,
+            in_integers,
+        } = self.warmup;
         if !in_integers {
             return delegation.stake_activating_and_deactivating(epoch, &*self.history, slower_from);
         }
-        let Delegation { voter_pubkey, stake, activation_epoch, deactivation_epoch, .. } = *delegation;
+        let Delegation {
+            voter_pubkey,
+            stake,
+            activation_epoch,
+            deactivation_epoch,
+            ..
+        } = *delegation;
         let delegation = integer_state::Delegation {
             voter_pubkey,
             stake,
@@ -145,9 +178,16 @@ impl Stakes {
             deactivation_epoch,
             ..Default::default()
         };
-        let integer_history::StakeHistoryEntry { effective, activating, deactivating } =
-            delegation.stake_activating_and_deactivating_v2(epoch, &History(&self.history), slower_from);
-        StakeHistoryEntry { effective, activating, deactivating }
+        let integer_history::StakeHistoryEntry {
+            effective,
+            activating,
+            deactivating,
+        } = delegation.stake_activating_and_deactivating_v2(epoch, &History(&self.history), slower_from);
+        StakeHistoryEntry {
+            effective,
+            activating,
+            deactivating,
+        }
     }
 
     /// Effective stake of a vote account in this epoch.
@@ -157,7 +197,10 @@ impl Stakes {
 
     /// Enters an epoch: records the stake of the one that ends, and computes what is effective in the next.
     pub(crate) fn enter(&mut self, epoch: u64) {
-        let ended = self.delegations.values().map(|stake| self.status(&stake.delegation, self.epoch));
+        let ended = self
+            .delegations
+            .values()
+            .map(|stake| self.status(&stake.delegation, self.epoch));
         let sum = ended.fold(StakeHistoryEntry::default(), std::ops::Add::add);
         Arc::make_mut(&mut self.history).add(self.epoch, sum);
         self.epoch = epoch;
@@ -174,9 +217,18 @@ impl Stakes {
         let voter = |(key, state): (&Pubkey, &Arc<VoteStateV4>)| {
             let stake = self.of(key);
             let authorized_voter = state.authorized_voters.get_authorized_voter(epoch)?;
-            (stake > 0).then_some((*key, VoteStake { node: state.node_pubkey, authorized_voter, stake }))
+            (stake > 0).then_some((
+                *key,
+                VoteStake {
+                    node: state.node_pubkey,
+                    authorized_voter,
+                    stake,
+                },
+            ))
         };
-        EpochStakes { by_vote_account: self.votes.iter().filter_map(voter).collect_map() }
+        EpochStakes {
+            by_vote_account: self.votes.iter().filter_map(voter).collect_map(),
+        }
     }
 
     /// Every vote account as clients and the tower see it, by address.
@@ -186,7 +238,11 @@ impl Stakes {
             node: state.node_pubkey,
             stake: self.of(key),
             commission: u8::try_from(state.inflation_rewards_commission_bps / 100).unwrap_or(u8::MAX),
-            lockouts: state.votes.iter().map(|v| (v.lockout.slot(), v.lockout.confirmation_count())).collect(),
+            lockouts: state
+                .votes
+                .iter()
+                .map(|v| (v.lockout.slot(), v.lockout.confirmation_count()))
+                .collect(),
             root: state.root_slot,
             epoch_credits: state.epoch_credits.clone(),
             last_timestamp: (state.last_timestamp.slot, state.last_timestamp.timestamp),
@@ -210,11 +266,24 @@ mod tests {
 
     #[test]
     fn a_large_delegation_warms_up_nine_percent_of_the_cluster_an_epoch_and_a_bootstrap_one_counts_at_once() {
-        let mut stakes = Stakes::new(3, StakeHistory::default(), Warmup { slower_from: Some(0), in_integers: false });
+        let mut stakes = Stakes::new(
+            3,
+            StakeHistory::default(),
+            Warmup {
+                slower_from: Some(0),
+                in_integers: false,
+            },
+        );
         let delegation = |stake, activation_epoch| Delegation::new(&Pubkey::default(), stake, activation_epoch);
         let all = [delegation(2_000, u64::MAX), delegation(500, 3)];
-        let stake = |delegation| Stake { delegation, credits_observed: 0 };
-        let keyed = [1, 2].map(|byte| Pubkey::new_from_array([byte; 32])).into_iter().zip(all.map(stake));
+        let stake = |delegation| Stake {
+            delegation,
+            credits_observed: 0,
+        };
+        let keyed = [1, 2]
+            .map(|byte| Pubkey::new_from_array([byte; 32]))
+            .into_iter()
+            .zip(all.map(stake));
         stakes.delegations = Arc::new(keyed.collect());
         let mut counts = Vec::new();
         for epoch in 3..9 {

@@ -53,7 +53,12 @@ pub(crate) struct Landed<'a> {
 impl BlockStatuses {
     pub(crate) fn new(slot: u64, block_height: u64, seed: Seeded) -> Self {
         let (messages, signatures) = (IndexMap::with_hasher(seed), IndexMap::with_hasher(seed));
-        Self { slot, block_height, messages, signatures }
+        Self {
+            slot,
+            block_height,
+            messages,
+            signatures,
+        }
     }
 
     /// Adds a transaction. `age`: how many blocks old its blockhash is; `None` if it has a nonce instead.
@@ -65,9 +70,18 @@ impl BlockStatuses {
 
     /// The transactions that landed on a blockhash, if `blockhash` still finds the one of their age.
     pub(crate) fn landed(&self, blockhash: &dyn Fn(u64) -> Option<Hash>) -> Vec<Landed<'_>> {
-        let with_age = self.messages.iter().zip(&self.signatures).filter(|((_, age), _)| **age != NO_AGE);
+        let with_age = self
+            .messages
+            .iter()
+            .zip(&self.signatures)
+            .filter(|((_, age), _)| **age != NO_AGE);
         let landed = with_age.filter_map(|((message, age), (signature, status))| {
-            Some(Landed { blockhash: blockhash(u64::from(*age))?, message, signature, status })
+            Some(Landed {
+                blockhash: blockhash(u64::from(*age))?,
+                message,
+                signature,
+                status,
+            })
         });
         landed.collect()
     }
@@ -84,9 +98,21 @@ impl BlockStatuses {
     pub(crate) fn decode(mut bytes: &[u8]) -> bincode::Result<Self> {
         type Fields = (u64, u64, Vec<Hash>, Vec<(Signature, Status)>);
         let (slot, block_height, messages, signatures): Fields = bincode::deserialize_from(&mut bytes)?;
-        let ages: Vec<u8> = if bytes.is_empty() { Vec::new() } else { bincode::deserialize_from(&mut bytes)? };
-        let messages = messages.into_iter().zip(ages.into_iter().chain(std::iter::repeat(NO_AGE))).collect();
-        Ok(Self { slot, block_height, messages, signatures: signatures.into_iter().collect() })
+        let ages: Vec<u8> = if bytes.is_empty() {
+            Vec::new()
+        } else {
+            bincode::deserialize_from(&mut bytes)?
+        };
+        let messages = messages
+            .into_iter()
+            .zip(ages.into_iter().chain(std::iter::repeat(NO_AGE)))
+            .collect();
+        Ok(Self {
+            slot,
+            block_height,
+            messages,
+            signatures: signatures.into_iter().collect(),
+        })
     }
 
     /// How many transactions it has.
@@ -116,7 +142,9 @@ impl BlockStatuses {
 
 /// The part of a message hash that names a transaction in a snapshot.
 pub(crate) fn part_of(hash: &[u8], offset: u64) -> KeyPart {
-    hash[offset as usize..][..KEY_BYTES].try_into().expect("the offset is at most 12")
+    hash[offset as usize..][..KEY_BYTES]
+        .try_into()
+        .expect("the offset is at most 12")
 }
 
 /// The transactions that landed before the snapshot from which this node started, as far as they could land again.
@@ -160,7 +188,10 @@ pub(crate) struct StatusCache {
 impl StatusCache {
     pub(crate) fn restore(mut blocks: Vec<BlockStatuses>, earlier: Option<Earlier>) -> Self {
         blocks.compact_sort_by_key(|block| block.slot);
-        let mut cache = Self { earlier: earlier.map(Arc::new), ..Self::default() };
+        let mut cache = Self {
+            earlier: earlier.map(Arc::new),
+            ..Self::default()
+        };
         blocks.into_iter().for_each(|block| cache.push(Arc::new(block)));
         cache
     }
@@ -173,7 +204,10 @@ impl StatusCache {
         let height = block.block_height;
         self.earlier = self.earlier.take().filter(|earlier| height <= earlier.until);
         self.messages.push(height, block.prints().collect());
-        self.signatures.push(height, block.signatures.keys().map(|key| fingerprint(key.as_ref())).collect());
+        self.signatures.push(
+            height,
+            block.signatures.keys().map(|key| fingerprint(key.as_ref())).collect(),
+        );
         self.blocks.push(block);
         let oldest = self.oldest();
         self.messages.forget(oldest);
@@ -181,7 +215,10 @@ impl StatusCache {
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {
-        self.blocks.iter().map(|block| block.messages.len() * TRANSACTION_BYTES).sum()
+        self.blocks
+            .iter()
+            .map(|block| block.messages.len() * TRANSACTION_BYTES)
+            .sum()
     }
 
     /// The height of the oldest block.
@@ -197,7 +234,9 @@ impl StatusCache {
     /// Whether one of the last `age` blocks (or of all, if `None`) has a transaction with this message hash.
     pub(crate) fn contains(&self, message: &Hash, age: Option<u64>) -> bool {
         let Some(newest) = self.blocks.last() else { return false };
-        let from = age.map_or(0, |age| (newest.block_height + 1).saturating_sub(age)).max(self.oldest());
+        let from = age
+            .map_or(0, |age| (newest.block_height + 1).saturating_sub(age))
+            .max(self.oldest());
         let has = |height| self.at(height).filter(|block| block.contains(message)).map(|_| ());
         self.messages.find(message_print(message), from, has).is_some()
     }
@@ -205,13 +244,16 @@ impl StatusCache {
     /// Whether a transaction with this message hash landed on this blockhash before the snapshot from which this node
     /// started.
     pub(crate) fn landed_earlier(&self, blockhash: &Hash, message: &Hash) -> bool {
-        self.earlier.as_ref().is_some_and(|earlier| earlier.contains(blockhash, message))
+        self.earlier
+            .as_ref()
+            .is_some_and(|earlier| earlier.contains(blockhash, message))
     }
 
     /// The slot and status of a transaction.
     pub(crate) fn status(&self, signature: &Signature) -> Option<(u64, Status)> {
         let status = |height| self.at(height)?.status(signature);
-        self.signatures.find(fingerprint(signature.as_ref()), self.oldest(), status)
+        self.signatures
+            .find(fingerprint(signature.as_ref()), self.oldest(), status)
     }
 }
 
@@ -228,7 +270,12 @@ mod tests {
         let mut cache = StatusCache::default();
         for slot in 0..400 {
             let mut block = BlockStatuses::new(slot, slot, Seeded::default());
-            block.insert(message((slot % 251) as u8), Some(0), Signature::from([slot as u8; 64]), Ok(()));
+            block.insert(
+                message((slot % 251) as u8),
+                Some(0),
+                Signature::from([slot as u8; 64]),
+                Ok(()),
+            );
             cache.push(Arc::new(block));
         }
         assert_eq!(cache.blocks.len(), STATUS_BLOCKS_MAX);
@@ -242,7 +289,12 @@ mod tests {
     fn statuses_read_back_also_as_the_first_format_stored_them() {
         let mut block = BlockStatuses::new(9, 7, Seeded::default());
         block.insert(message(1), Some(3), Signature::from([1; 64]), Ok(()));
-        block.insert(message(2), None, Signature::from([2; 64]), Err(TransactionError::AccountInUse));
+        block.insert(
+            message(2),
+            None,
+            Signature::from([2; 64]),
+            Err(TransactionError::AccountInUse),
+        );
         assert_eq!(BlockStatuses::decode(&block.encode()).expect("it is whole"), block);
         let first = block.encode();
         let first = &first[..first.len() - 8 - 2];

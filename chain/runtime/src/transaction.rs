@@ -24,17 +24,35 @@ pub(crate) fn pick(
     in_slot_hashes: &dyn Fn(u64) -> bool,
 ) -> Result<LoadedAddresses, AddressLoaderError> {
     let table = AddressLookupTable::deserialize(data).map_err(|_| AddressLoaderError::InvalidAccountData)?;
-    let LookupTableMeta { deactivation_slot, last_extended_slot, last_extended_slot_start_index, .. } = table.meta;
+    let LookupTableMeta {
+        deactivation_slot,
+        last_extended_slot,
+        last_extended_slot_start_index,
+        ..
+    } = table.meta;
     if deactivation_slot != u64::MAX && deactivation_slot != slot && !in_slot_hashes(deactivation_slot) {
         return Err(AddressLoaderError::LookupTableAccountNotFound);
     }
-    let usable = if slot > last_extended_slot { table.addresses.len() } else { last_extended_slot_start_index.into() };
-    let usable = table.addresses.get(..usable).ok_or(AddressLoaderError::InvalidAccountData)?;
+    let usable = if slot > last_extended_slot {
+        table.addresses.len()
+    } else {
+        last_extended_slot_start_index.into()
+    };
+    let usable = table
+        .addresses
+        .get(..usable)
+        .ok_or(AddressLoaderError::InvalidAccountData)?;
     let pick = |indexes: &[u8]| -> Result<Vec<Pubkey>, AddressLoaderError> {
         let pick = |index: &u8| usable.get(usize::from(*index)).copied();
-        indexes.iter().map(|index| pick(index).ok_or(AddressLoaderError::InvalidLookupIndex)).collect()
+        indexes
+            .iter()
+            .map(|index| pick(index).ok_or(AddressLoaderError::InvalidLookupIndex))
+            .collect()
     };
-    Ok(LoadedAddresses { writable: pick(&lookup.writable_indexes)?, readonly: pick(&lookup.readonly_indexes)? })
+    Ok(LoadedAddresses {
+        writable: pick(&lookup.writable_indexes)?,
+        readonly: pick(&lookup.readonly_indexes)?,
+    })
 }
 
 /// Checks all signatures of the transactions, on as many threads as are free. The error is the index of the first
@@ -50,8 +68,16 @@ pub fn verify_signatures(
     transactions: &[VersionedTransaction],
     verifier: &Verifier,
 ) -> Result<(), usize> {
-    let messages: Vec<Vec<u8>> = transactions.iter().map(|transaction| transaction.message.serialize()).collect();
-    verify_messages(authority, transactions, &messages.iter().map(Vec::as_slice).collect::<Vec<_>>(), verifier)
+    let messages: Vec<Vec<u8>> = transactions
+        .iter()
+        .map(|transaction| transaction.message.serialize())
+        .collect();
+    verify_messages(
+        authority,
+        transactions,
+        &messages.iter().map(Vec::as_slice).collect::<Vec<_>>(),
+        verifier,
+    )
 }
 
 /// Like [`verify_signatures`], for a caller that has the bytes of each message.
@@ -80,8 +106,11 @@ fn first_unsigned(transactions: &[VersionedTransaction], messages: &[&[u8]], ver
     if transactions.len() < 2 * VERIFIED_TOGETHER {
         return verifier.first_unsigned(transactions, messages);
     }
-    transactions.par_chunks(VERIFIED_TOGETHER).enumerate().find_map_first(|(chunk, some)| {
-        let start = chunk * VERIFIED_TOGETHER;
-        Some(start + verifier.first_unsigned(some, &messages[start..][..some.len()])?)
-    })
+    transactions
+        .par_chunks(VERIFIED_TOGETHER)
+        .enumerate()
+        .find_map_first(|(chunk, some)| {
+            let start = chunk * VERIFIED_TOGETHER;
+            Some(start + verifier.first_unsigned(some, &messages[start..][..some.len()])?)
+        })
 }

@@ -39,7 +39,10 @@ impl Store for Memory {
     ) -> Result<Vec<(bytes::Bytes, bytes::Bytes)>, StoreError> {
         let pairs = self.0.read().unwrap();
         let range = pairs.range((space, from.to_vec())..(space, to.to_vec()));
-        Ok(range.take(limit).map(|((_, key), value)| (key.clone().into(), value.clone())).collect())
+        Ok(range
+            .take(limit)
+            .map(|((_, key), value)| (key.clone().into(), value.clone()))
+            .collect())
     }
 
     fn range_back(
@@ -65,8 +68,10 @@ impl Store for Memory {
 }
 
 fn vectors() -> PathBuf {
-    std::env::var_os("SUNDOG_VECTORS")
-        .map_or_else(|| PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/vectors"), PathBuf::from)
+    std::env::var_os("SUNDOG_VECTORS").map_or_else(
+        || PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/vectors"),
+        PathBuf::from,
+    )
 }
 
 fn json(name: &str) -> Value {
@@ -79,7 +84,9 @@ fn bytes(value: &Value) -> Vec<u8> {
 }
 
 fn base58(value: &Value) -> [u8; 32] {
-    let bytes = bs58::decode(value.as_str().expect("base58")).into_vec().expect("base58");
+    let bytes = bs58::decode(value.as_str().expect("base58"))
+        .into_vec()
+        .expect("base58");
     bytes.try_into().expect("32 bytes")
 }
 
@@ -101,7 +108,10 @@ fn list(value: &Value) -> &Vec<Value> {
 
 fn genesis(file: &Value, name: &str) -> GenesisConfig {
     let configs = list(&file["genesis"]["configs"]);
-    let config = configs.iter().find(|config| config["name"] == name).expect("it is listed");
+    let config = configs
+        .iter()
+        .find(|config| config["name"] == name)
+        .expect("it is listed");
     let bytes = std::fs::read(vectors().join(config["file"].as_str().expect("a path"))).expect("the genesis is there");
     GenesisConfig::decode(&bytes).expect("it is a genesis")
 }
@@ -143,11 +153,22 @@ fn mixin(transaction: &VersionedTransaction) -> Hash {
     let mut level: Vec<[u8; 32]> = transaction
         .signatures
         .iter()
-        .map(|signature| Sha256::new().chain_update([0]).chain_update(signature).finalize().into())
+        .map(|signature| {
+            Sha256::new()
+                .chain_update([0])
+                .chain_update(signature)
+                .finalize()
+                .into()
+        })
         .collect();
     while level.len() > 1 {
         let node = |pair: &[[u8; 32]]| {
-            Sha256::new().chain_update([1]).chain_update(pair[0]).chain_update(pair[pair.len() - 1]).finalize().into()
+            Sha256::new()
+                .chain_update([1])
+                .chain_update(pair[0])
+                .chain_update(pair[pair.len() - 1])
+                .finalize()
+                .into()
         };
         level = level.chunks(2).map(node).collect();
     }
@@ -162,8 +183,16 @@ fn check_account(listed: &Value, found: Option<AccountSharedData>, at: &str) {
         return;
     }
     assert_eq!(*account.owner(), key(&listed["owner"]), "owner, {at}");
-    assert_eq!(account.executable(), listed["executable"].as_bool().unwrap(), "executable, {at}");
-    assert_eq!(account.data().len() as u64, number(&listed["data_length"]), "length, {at}");
+    assert_eq!(
+        account.executable(),
+        listed["executable"].as_bool().unwrap(),
+        "executable, {at}"
+    );
+    assert_eq!(
+        account.data().len() as u64,
+        number(&listed["data_length"]),
+        "length, {at}"
+    );
     if !listed["data"].is_null() {
         let mut data = bytes(&listed["data"]);
         data.resize(account.data().len(), 0);
@@ -184,7 +213,9 @@ fn check_transaction(bank: &mut Bank, listed: &Value, at: &str) {
         Ok(()),
         "{at}"
     );
-    let before = listed.get("cost_before").map(|_| bank.cost_before(&transaction).expect("it can be prepared"));
+    let before = listed
+        .get("cost_before")
+        .map(|_| bank.cost_before(&transaction).expect("it can be prepared"));
     let executed = bank.execute(std::slice::from_ref(&transaction));
     let rejected = executed.first_rejected();
     for (part, cost) in [("cost_before", before), ("cost_after", executed.costs()[0])] {
@@ -198,26 +229,52 @@ fn check_transaction(bank: &mut Bank, listed: &Value, at: &str) {
         assert_eq!(error, listed["error"].as_str().unwrap(), "{at}");
         return;
     }
-    let [done] = committed.as_slice() else { panic!("{at}: {rejected:?}") };
+    let [done] = committed.as_slice() else {
+        panic!("{at}: {rejected:?}")
+    };
     let done = &done.meta;
     let error = done.status.as_ref().err().map(|error| format!("{error:?}"));
     assert_eq!(error.as_deref(), listed["error"].as_str(), "{at}");
     assert_eq!(listed["result"] == "ok", done.status.is_ok(), "{at}");
-    assert_eq!(done.fee, number(&listed["base_fee"]) + number(&listed["prioritization_fee"]), "fee, {at}");
+    assert_eq!(
+        done.fee,
+        number(&listed["base_fee"]) + number(&listed["prioritization_fee"]),
+        "fee, {at}"
+    );
     assert_eq!(bank.balance(&payer), number(&listed["fee_payer_after"]), "payer, {at}");
-    assert_eq!(done.compute_units, listed["compute_units"].as_u64().or(Some(0)), "units, {at}");
+    assert_eq!(
+        done.compute_units,
+        listed["compute_units"].as_u64().or(Some(0)),
+        "units, {at}"
+    );
 }
 
 fn check_cost(cost: &Cost, listed: &Value, at: &str) {
-    let parts =
-        [cost.signatures, cost.write_locks, cost.data, cost.programs, cost.loaded_accounts, cost.allocated_bytes];
-    let names = ["signatures", "write_locks", "data", "programs", "loaded_accounts", "allocated_bytes"];
+    let parts = [
+        cost.signatures,
+        cost.write_locks,
+        cost.data,
+        cost.programs,
+        cost.loaded_accounts,
+        cost.allocated_bytes,
+    ];
+    let names = [
+        "signatures",
+        "write_locks",
+        "data",
+        "programs",
+        "loaded_accounts",
+        "allocated_bytes",
+    ];
     assert_eq!(parts, names.map(|name| number(&listed[name])), "{at}");
     assert_eq!(cost.units(), number(&listed["sum"]), "{at}");
 }
 
 fn check_frozen(bank: &Bank, block: &Value, at: &str) {
-    let accounts = block.get("accounts_written").or(block.get("accounts_beside_genesis")).expect("accounts");
+    let accounts = block
+        .get("accounts_written")
+        .or(block.get("accounts_beside_genesis"))
+        .expect("accounts");
     for listed in list(accounts) {
         check_account(listed, bank.account(&key(&listed["pubkey"])), at);
     }
@@ -230,20 +287,48 @@ fn check_frozen(bank: &Bank, block: &Value, at: &str) {
         }
     }
     assert_eq!(bank.last_blockhash(), hash(&block["last_blockhash"]), "blockhash, {at}");
-    assert_eq!(bank.signature_count(), number(&block["signature_count"]), "signatures, {at}");
-    assert_eq!(bank.transaction_count(), number(&block["transaction_count"]), "transactions, {at}");
+    assert_eq!(
+        bank.signature_count(),
+        number(&block["signature_count"]),
+        "signatures, {at}"
+    );
+    assert_eq!(
+        bank.transaction_count(),
+        number(&block["transaction_count"]),
+        "transactions, {at}"
+    );
     assert_eq!(bank.block_height(), number(&block["block_height"]), "height, {at}");
     assert_eq!(bank.epoch().get(), number(&block["epoch"]), "epoch, {at}");
     assert_eq!(bank.leader(), key(&block["collector"]), "leader, {at}");
-    assert_eq!(bank.capitalization(), number(&block["capitalization"]), "capitalisation, {at}");
-    assert_eq!(bank.clock().unix_timestamp, block["unix_timestamp"].as_i64().unwrap(), "time, {at}");
-    assert_eq!(bank.lamports_per_signature(), number(&block["lamports_per_signature_registered"]), "price, {at}");
+    assert_eq!(
+        bank.capitalization(),
+        number(&block["capitalization"]),
+        "capitalisation, {at}"
+    );
+    assert_eq!(
+        bank.clock().unix_timestamp,
+        block["unix_timestamp"].as_i64().unwrap(),
+        "time, {at}"
+    );
+    assert_eq!(
+        bank.lamports_per_signature(),
+        number(&block["lamports_per_signature_registered"]),
+        "price, {at}"
+    );
     let fees = bank.fees();
     assert_eq!(fees.base + fees.priority, number(&block["fees"]["total"]), "fees, {at}");
-    assert_eq!(fees.priority, number(&block["fees"]["of_which_priority"]), "priority fees, {at}");
+    assert_eq!(
+        fees.priority,
+        number(&block["fees"]["of_which_priority"]),
+        "priority fees, {at}"
+    );
     assert_eq!(fees.burnt, number(&block["fees"]["burnt"]), "burnt, {at}");
     let checksum = Hash::new_from_array(bank.lattice().checksum());
-    assert_eq!(bank.lattice().to_bytes(), bytes(&block["accounts_lt_hash"]), "lattice hash, {at}");
+    assert_eq!(
+        bank.lattice().to_bytes(),
+        bytes(&block["accounts_lt_hash"]),
+        "lattice hash, {at}"
+    );
     assert_eq!(checksum, hash(&block["accounts_lt_hash_checksum"]), "checksum, {at}");
     assert_eq!(bank.hash(), hash(&block["hash"]), "bank hash, {at}");
 }
@@ -360,11 +445,23 @@ fn replay_short(
 fn check_short(bank: &Bank, block: &Value, at: &str) {
     let reward = |reward: &Reward| {
         let kind = format!("{:?}", reward.kind);
-        (kind, reward.pubkey, reward.lamports, reward.post_balance, reward.commission.map(u64::from))
+        (
+            kind,
+            reward.pubkey,
+            reward.lamports,
+            reward.post_balance,
+            reward.commission.map(u64::from),
+        )
     };
     let listed = |listed: &Value| {
         let kind = listed[0].as_str().expect("a kind").to_owned();
-        (kind, key(&listed[1]), listed[2].as_i64().expect("lamports"), number(&listed[3]), listed[4].as_u64())
+        (
+            kind,
+            key(&listed[1]),
+            listed[2].as_i64().expect("lamports"),
+            number(&listed[3]),
+            listed[4].as_u64(),
+        )
     };
     let mut rewards: Vec<_> = bank.rewards().iter().map(reward).collect();
     let mut expected: Vec<_> = list(&block["rewards"]).iter().map(listed).collect();
@@ -374,14 +471,31 @@ fn check_short(bank: &Bank, block: &Value, at: &str) {
     for listed in block["accounts_written"].as_array().into_iter().flatten() {
         let account = bank.account(&key(&listed[0])).unwrap_or_default();
         let found = (account.lamports(), account.data().len() as u64);
-        assert_eq!(found, (number(&listed[1]), number(&listed[2])), "lamports and length, {at}: {}", listed[0]);
+        assert_eq!(
+            found,
+            (number(&listed[1]), number(&listed[2])),
+            "lamports and length, {at}: {}",
+            listed[0]
+        );
         let digest = Hash::new_from_array(Sha256::digest(account.data()).into());
         assert_eq!(digest, hash(&listed[3]), "data, {at}: {}", listed[0]);
     }
     assert_eq!(bank.epoch().get(), number(&block["epoch"]), "epoch, {at}");
-    assert_eq!(bank.signature_count(), number(&block["signature_count"]), "signatures, {at}");
-    assert_eq!(bank.capitalization(), number(&block["capitalization"]), "capitalisation, {at}");
-    assert_eq!(bank.clock().unix_timestamp, block["unix_timestamp"].as_i64().unwrap(), "time, {at}");
+    assert_eq!(
+        bank.signature_count(),
+        number(&block["signature_count"]),
+        "signatures, {at}"
+    );
+    assert_eq!(
+        bank.capitalization(),
+        number(&block["capitalization"]),
+        "capitalisation, {at}"
+    );
+    assert_eq!(
+        bank.clock().unix_timestamp,
+        block["unix_timestamp"].as_i64().unwrap(),
+        "time, {at}"
+    );
     let checksum = Hash::new_from_array(bank.lattice().checksum());
     assert_eq!(checksum, hash(&block["accounts_lt_hash_checksum"]), "checksum, {at}");
     assert_eq!(bank.hash(), hash(&block["hash"]), "bank hash, {at}");
@@ -392,7 +506,12 @@ fn rewards_stakes_and_later_gates_give_the_reference_hash_over_epochs() {
     let file = json("epochs.json");
     for ledger in list(&file["ledgers"]) {
         let name = ledger["name"].as_str().unwrap();
-        replay_short(&genesis(&file, ledger["genesis"].as_str().unwrap()), name, ledger, &mut |_| None);
+        replay_short(
+            &genesis(&file, ledger["genesis"].as_str().unwrap()),
+            name,
+            ledger,
+            &mut |_| None,
+        );
     }
 }
 
@@ -400,7 +519,10 @@ fn rewards_stakes_and_later_gates_give_the_reference_hash_over_epochs() {
 fn a_node_that_starts_again_in_any_block_pays_the_same_rewards() {
     let file = json("epochs.json");
     for name in ["gates", "partitions"] {
-        let ledger = list(&file["ledgers"]).iter().find(|ledger| ledger["name"] == name).expect("it is listed");
+        let ledger = list(&file["ledgers"])
+            .iter()
+            .find(|ledger| ledger["name"] == name)
+            .expect("it is listed");
         let store = Arc::new(Memory::default());
         // Banks before the first boundary are alike.
         replay_short(&genesis(&file, name), name, ledger, &mut |bank| {
@@ -447,7 +569,11 @@ fn the_lattice_hash_of_an_account_is_the_reference_one() {
     for listed in list(&section["sums"]) {
         if let Some(step) = listed["step"].as_array() {
             let (key, account) = &accounts[number(&step[1]) as usize];
-            if step[0] == "in" { sum.add(key, account) } else { sum.remove(key, account) }
+            if step[0] == "in" {
+                sum.add(key, account)
+            } else {
+                sum.remove(key, account)
+            }
         }
         assert_eq!(sum.to_bytes(), bytes(&listed["lt_hash"]));
         assert_eq!(Hash::new_from_array(sum.checksum()), hash(&listed["checksum"]));

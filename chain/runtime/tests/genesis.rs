@@ -44,7 +44,10 @@ fn every_genesis_decodes_and_encodes_to_the_same_bytes_and_hash() {
         let config = GenesisConfig::decode(&bytes).expect("a genesis");
         assert_eq!(config.encode(), bytes);
         assert_eq!(base58(config.hash()), expected["genesis_hash"].as_str().unwrap());
-        assert_eq!(u64::from(config.shred_version()), expected["shred_version"].as_u64().unwrap());
+        assert_eq!(
+            u64::from(config.shred_version()),
+            expected["shred_version"].as_u64().unwrap()
+        );
         assert_eq!(config.creation_time, expected["creation_time"].as_i64().unwrap());
         assert_eq!(config.ticks_per_slot(), expected["ticks_per_slot"].as_u64().unwrap());
         assert_eq!(config.hashes_per_tick(), expected["hashes_per_tick"].as_u64());
@@ -52,7 +55,10 @@ fn every_genesis_decodes_and_encodes_to_the_same_bytes_and_hash() {
         assert_eq!(config.tick_duration(), tick);
         assert_eq!(config.slot_duration(), Duration::from_millis(400));
         assert_eq!(config.nanoseconds_per_slot(), 400_000_000);
-        assert_eq!(config.epoch_schedule.slots_per_epoch, expected["slots_per_epoch"].as_u64().unwrap());
+        assert_eq!(
+            config.epoch_schedule.slots_per_epoch,
+            expected["slots_per_epoch"].as_u64().unwrap()
+        );
         let governor = &expected["fee_rate_governor"];
         assert_eq!(
             config.fee_rate_governor.target_lamports_per_signature,
@@ -72,9 +78,16 @@ fn the_accounts_are_those_listed() {
             assert_eq!(account.owner, key(&expected["owner"]));
             assert_eq!(account.executable, expected["executable"].as_bool().unwrap());
             assert_eq!(account.data.len() as u64, expected["data_length"].as_u64().unwrap());
-            assert_eq!(base58(Sha256::digest(&account.data)), expected["data_sha256"].as_str().unwrap());
+            assert_eq!(
+                base58(Sha256::digest(&account.data)),
+                expected["data_sha256"].as_str().unwrap()
+            );
         }
-        assert!(accounts.is_empty(), "accounts beside the listed ones: {:?}", accounts.keys());
+        assert!(
+            accounts.is_empty(),
+            "accounts beside the listed ones: {:?}",
+            accounts.keys()
+        );
     }
 }
 
@@ -90,7 +103,10 @@ fn slot_zero_ends_with_the_blockhash_of_bank_0() {
         let config = GenesisConfig::decode(&by_name[ledger["genesis"].as_str().unwrap()]).unwrap();
         let ticks = config.slot_zero_ticks();
         assert_eq!(ticks.len() as u64, config.ticks_per_slot());
-        assert_eq!(base58(ticks.last().unwrap().1), ledger["banks"][0]["last_blockhash"].as_str().unwrap());
+        assert_eq!(
+            base58(ticks.last().unwrap().1),
+            ledger["banks"][0]["last_blockhash"].as_str().unwrap()
+        );
     }
 }
 
@@ -109,7 +125,9 @@ fn the_gates_are_exactly_those_of_the_reference() {
 fn reference_localnet(genesis: &Value) -> LocalnetGenesis {
     let account = |k: &Pubkey| {
         let accounts = genesis["accounts"].as_array().unwrap();
-        accounts.iter().find(|a| key(&a["pubkey"]) == *k).unwrap()["lamports"].as_u64().unwrap()
+        accounts.iter().find(|a| key(&a["pubkey"]) == *k).unwrap()["lamports"]
+            .as_u64()
+            .unwrap()
     };
     let validator = |v: &Value| {
         let (identity, vote) = (key(&v["identity"]["pubkey"]), key(&v["vote"]["pubkey"]));
@@ -124,7 +142,12 @@ fn reference_localnet(genesis: &Value) -> LocalnetGenesis {
         }
     };
     let faucet = key(&genesis["faucet"]["pubkey"]);
-    let validators = genesis["validators"].as_array().unwrap().iter().map(validator).collect();
+    let validators = genesis["validators"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(validator)
+        .collect();
     LocalnetGenesis {
         faucet_lamports: account(&faucet),
         hashes_per_tick: Some(12),
@@ -136,13 +159,18 @@ fn reference_localnet(genesis: &Value) -> LocalnetGenesis {
 fn the_builder_makes_the_reference_genesis_and_adds_only_programs() {
     let genesis = genesis();
     let (expected, bytes) = configs(&genesis).swap_remove(0);
-    let mut built = reference_localnet(&genesis).build(&GenesisRules::new(Rules::V3_1)).expect("a genesis");
+    let mut built = reference_localnet(&genesis)
+        .build(&GenesisRules::new(Rules::V3_1))
+        .expect("a genesis");
     let reference = GenesisConfig::decode(&bytes).unwrap();
     let full = built.encode();
     assert_eq!(GenesisConfig::decode(&full).expect("our own genesis"), built);
     assert!(full.len() < (64 << 20) / 3, "{} bytes", full.len());
 
-    let loaders = [solana_sdk_ids::bpf_loader::ID, solana_sdk_ids::bpf_loader_upgradeable::ID];
+    let loaders = [
+        solana_sdk_ids::bpf_loader::ID,
+        solana_sdk_ids::bpf_loader_upgradeable::ID,
+    ];
     let executable = built.accounts.values().filter(|account| account.executable).count();
     assert_eq!(executable, 10, "four core programs and six of SPL");
     for name in [
@@ -169,24 +197,49 @@ fn the_builder_makes_the_reference_genesis_and_adds_only_programs() {
 fn what_people_bring_along_replaces_programs_and_no_validator() {
     let mut localnet = reference_localnet(&genesis());
     let plain = localnet.build(&GenesisRules::new(Rules::V3_1)).expect("a genesis");
-    let (memo, new) = ("MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr".parse().unwrap(), Pubkey::new_from_array([7; 32]));
-    localnet.brought.extend([memo, new].iter().flat_map(|address| program_accounts(*address, b"code", None)));
+    let (memo, new) = (
+        "MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr".parse().unwrap(),
+        Pubkey::new_from_array([7; 32]),
+    );
+    localnet.brought.extend(
+        [memo, new]
+            .iter()
+            .flat_map(|address| program_accounts(*address, b"code", None)),
+    );
     let built = localnet.build(&GenesisRules::new(Rules::V3_1)).expect("a genesis");
     assert_eq!(built.accounts.len(), plain.accounts.len() + 3, "one is there anyway");
-    assert!(localnet.brought.iter().all(|(address, account)| built.accounts[address] == *account));
+    assert!(
+        localnet
+            .brought
+            .iter()
+            .all(|(address, account)| built.accounts[address] == *account)
+    );
     let taken = localnet.validators[1].identity;
     localnet.brought.insert(taken, built.accounts[&new].clone());
-    assert_eq!(localnet.build(&GenesisRules::new(Rules::V3_1)), Err(BuildError::SameKey(taken)));
+    assert_eq!(
+        localnet.build(&GenesisRules::new(Rules::V3_1)),
+        Err(BuildError::SameKey(taken))
+    );
 }
 
 #[test]
 fn the_leaders_of_short_epochs_can_be_fixed_several_epochs_ahead() {
     let localnet = reference_localnet(&genesis());
     let ahead = |slots| {
-        LocalnetGenesis { slots_per_epoch: 32, leaders_ahead: Some(slots), ..localnet.clone() }
-            .build(&GenesisRules::new(Rules::V3_1))
+        LocalnetGenesis {
+            slots_per_epoch: 32,
+            leaders_ahead: Some(slots),
+            ..localnet.clone()
+        }
+        .build(&GenesisRules::new(Rules::V3_1))
     };
-    assert_eq!(ahead(128).expect("a genesis").epoch_schedule.get_leader_schedule_epoch(32), 5);
+    assert_eq!(
+        ahead(128)
+            .expect("a genesis")
+            .epoch_schedule
+            .get_leader_schedule_epoch(32),
+        5
+    );
     assert!(ahead(129).is_err() && ahead(0).is_err());
 }
 
@@ -201,10 +254,19 @@ fn the_builder_names_what_is_wrong() {
     };
     let first = good.validators[0].clone();
     assert_eq!(refused(&|l| l.validators.clear()), BuildError::NoValidator);
-    assert_eq!(refused(&|l| l.validators[0].delegated = 0), BuildError::NoStake(first.identity));
-    assert_eq!(refused(&|l| l.validators[1].vote = first.stake), BuildError::SameKey(first.stake));
+    assert_eq!(
+        refused(&|l| l.validators[0].delegated = 0),
+        BuildError::NoStake(first.identity)
+    );
+    assert_eq!(
+        refused(&|l| l.validators[1].vote = first.stake),
+        BuildError::SameKey(first.stake)
+    );
     assert_eq!(refused(&|l| l.faucet = first.vote), BuildError::SameKey(first.vote));
-    assert_eq!(refused(&|l| l.validators[0].identity = FEATURE_GATES[0].id), BuildError::SameKey(FEATURE_GATES[0].id));
+    assert_eq!(
+        refused(&|l| l.validators[0].identity = FEATURE_GATES[0].id),
+        BuildError::SameKey(FEATURE_GATES[0].id)
+    );
     assert_eq!(refused(&|l| l.faucet_lamports = u64::MAX), BuildError::TooMuch);
     assert_eq!(refused(&|l| l.validators[2].delegated = u64::MAX), BuildError::TooMuch);
     let unusable = |change: &dyn Fn(&mut LocalnetGenesis), name: &str| match refused(change) {
@@ -241,7 +303,11 @@ fn mutated_bytes_neither_panic_nor_pass_as_the_same_chain() {
     let original = GenesisConfig::decode(&bytes).unwrap().hash();
     let tail = bytes.len() - 260;
     for step in 0..2_000usize {
-        let at = if step % 2 == 0 { tail + step % 260 } else { step * 7_919 % bytes.len() };
+        let at = if step % 2 == 0 {
+            tail + step % 260
+        } else {
+            step * 7_919 % bytes.len()
+        };
         let mut mutated = bytes.clone();
         mutated[at] ^= 1 << (step % 8);
         if let Ok(config) = GenesisConfig::decode(&mutated) {

@@ -6,8 +6,11 @@ use solana_sdk_ids::sysvar;
 
 /// The large sysvars that every block writes, 158 KB together. They only repeat what blocks say, so no history of them is
 /// kept.
-pub const ROLLING_SYSVARS: [Pubkey; 3] =
-    [sysvar::slot_hashes::ID, sysvar::slot_history::ID, sysvar::recent_blockhashes::ID];
+pub const ROLLING_SYSVARS: [Pubkey; 3] = [
+    sysvar::slot_hashes::ID,
+    sysvar::slot_history::ID,
+    sysvar::recent_blockhashes::ID,
+];
 
 /// An entry without its transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,7 +23,11 @@ pub struct EntryOutline {
 
 impl From<&Entry> for EntryOutline {
     fn from(entry: &Entry) -> Self {
-        Self { num_hashes: entry.num_hashes, hash: entry.hash, transactions: entry.transactions.len() }
+        Self {
+            num_hashes: entry.num_hashes,
+            hash: entry.hash,
+            transactions: entry.transactions.len(),
+        }
     }
 }
 

@@ -32,7 +32,11 @@ impl<K, V> BoundedMap<K, V> {
     #[must_use]
     pub const fn new(capacity: usize, evict: Evict) -> Self {
         assert!(capacity > 0, "a map without room");
-        Self { entries: BTreeMap::new(), capacity, evict }
+        Self {
+            entries: BTreeMap::new(),
+            capacity,
+            evict,
+        }
     }
 
     /// Bytes that the map holds, at most. What keys and values hold on the heap is not counted.
@@ -133,13 +137,22 @@ impl<K: Ord + Clone, V> Recent<K, V> {
     #[must_use]
     pub const fn new(capacity: usize) -> Self {
         assert!(capacity > 0, "a map without room");
-        Self { noted: BTreeMap::new(), order: BTreeMap::new(), next: 0, capacity }
+        Self {
+            noted: BTreeMap::new(),
+            order: BTreeMap::new(),
+            next: 0,
+            capacity,
+        }
     }
 
     /// Notes a key at this time, replacing what was noted for it before. Returns the entry that is forgotten for it.
     pub fn note(&mut self, now: Now, key: K, value: V) -> Option<(K, V)> {
         self.remove(&key);
-        let forgotten = if self.noted.len() == self.capacity { self.forget_oldest() } else { None };
+        let forgotten = if self.noted.len() == self.capacity {
+            self.forget_oldest()
+        } else {
+            None
+        };
         let place = self.next;
         self.next += 1;
         self.order.insert(place, key.clone());
@@ -166,7 +179,8 @@ impl<K: Ord + Clone, V> Recent<K, V> {
     /// Forgets the keys for which `keep` is false.
     pub fn retain(&mut self, mut keep: impl FnMut(&K, &V) -> bool) {
         let order = &mut self.order;
-        self.noted.retain(|key, note| keep(key, &note.value) || order.remove(&note.place).is_none());
+        self.noted
+            .retain(|key, note| keep(key, &note.value) || order.remove(&note.place).is_none());
     }
 
     /// Forgets a key and returns its value.
@@ -236,7 +250,10 @@ impl<K: Ord + Clone, V> Recent<K, V> {
 #[must_use]
 pub fn before(now: Now, earlier: Duration) -> Now {
     let us = u64::try_from(earlier.as_micros()).unwrap_or(u64::MAX);
-    Now { mono_us: now.mono_us.saturating_sub(us), unix_ms: now.unix_ms.saturating_sub(us / 1_000) }
+    Now {
+        mono_us: now.mono_us.saturating_sub(us),
+        unix_ms: now.unix_ms.saturating_sub(us / 1_000),
+    }
 }
 
 /// Bytes that a B-tree map with this many entries holds, at most. Its nodes have room for 11 entries, an edge for each
@@ -251,7 +268,10 @@ pub const fn held_by<K, V>(entries: usize) -> usize {
 mod tests {
     use super::*;
 
-    const START: Now = Now { mono_us: 1_000, unix_ms: 1 };
+    const START: Now = Now {
+        mono_us: 1_000,
+        unix_ms: 1,
+    };
 
     fn keys<V>(map: &BoundedMap<u32, V>) -> Vec<u32> {
         map.keys().copied().collect()
@@ -263,7 +283,10 @@ mod tests {
         for key in [5, 1, 9, 5] {
             assert_eq!((lowest.insert(key, ()), highest.insert(key, ())), (None, None));
         }
-        assert_eq!((lowest.insert(7, ()), highest.insert(7, ())), (Some((1, ())), Some((9, ()))));
+        assert_eq!(
+            (lowest.insert(7, ()), highest.insert(7, ())),
+            (Some((1, ())), Some((9, ())))
+        );
         assert_eq!((keys(&lowest), keys(&highest)), (vec![5, 7, 9], vec![1, 5, 7]));
         assert_eq!(highest.insert(8, ()), Some((8, ())), "the new one is farthest");
         assert!(highest.get_or_insert_with(8, || ()).is_none() && highest.get_or_insert_with(0, || ()).is_some());
@@ -276,7 +299,10 @@ mod tests {
     #[test]
     fn a_full_memory_forgets_what_was_noted_longest_ago() {
         let mut recent = Recent::new(2);
-        let forgotten: Vec<_> = [1, 2, 1, 3].into_iter().filter_map(|key| recent.note(START, key, ())).collect();
+        let forgotten: Vec<_> = [1, 2, 1, 3]
+            .into_iter()
+            .filter_map(|key| recent.note(START, key, ()))
+            .collect();
         assert_eq!(forgotten, [(2, ())]);
         assert_eq!(recent.keys().copied().collect::<Vec<_>>(), [1, 3]);
     }
@@ -288,7 +314,10 @@ mod tests {
             recent.note(START, key, 0);
         }
         *recent.get_mut(&1).expect("noted").1 += 5;
-        assert_eq!((recent.get(&1), recent.oldest()), (Some((START, &5)), Some((START, &1))));
+        assert_eq!(
+            (recent.get(&1), recent.oldest()),
+            (Some((START, &5)), Some((START, &1)))
+        );
     }
 
     #[test]

@@ -99,8 +99,17 @@ mod tests {
 
     #[test]
     fn people_read_names_and_json_has_lowercase_keys() {
-        assert_eq!(format!("{Tower} needs {}", Tower.quorum()), "Tower BFT needs two thirds");
-        assert_eq!(format!("{Alpenglow} needs {}", Alpenglow.quorum()), "Alpenglow needs 60 %");
-        assert_eq!(serde_json::to_string(&[Tower, Alpenglow]).unwrap(), r#"["tower","alpenglow"]"#);
+        assert_eq!(
+            format!("{Tower} needs {}", Tower.quorum()),
+            "Tower BFT needs two thirds"
+        );
+        assert_eq!(
+            format!("{Alpenglow} needs {}", Alpenglow.quorum()),
+            "Alpenglow needs 60 %"
+        );
+        assert_eq!(
+            serde_json::to_string(&[Tower, Alpenglow]).unwrap(),
+            r#"["tower","alpenglow"]"#
+        );
     }
 }

@@ -62,7 +62,10 @@ pub fn encode_batch(entries: &[Entry]) -> Vec<u8> {
         bytes.extend(entry.num_hashes.to_le_bytes());
         bytes.extend(entry.hash.to_bytes());
         bytes.extend((entry.transactions.len() as u64).to_le_bytes());
-        entry.transactions.iter().for_each(|transaction| append_transaction(&mut bytes, transaction));
+        entry
+            .transactions
+            .iter()
+            .for_each(|transaction| append_transaction(&mut bytes, transaction));
     }
     bytes
 }
@@ -100,7 +103,11 @@ impl WireTransaction<'_> {
 pub fn decode_batch_with_wire(bytes: &[u8]) -> Result<(Vec<Entry>, Vec<WireTransaction<'_>>), EntryError> {
     let (mut entries, mut wire) = (Vec::new(), Vec::new());
     let mut reader = Reader::new(bytes);
-    let count = if bytes.is_empty() { 0 } else { reader.u64().map_err(|_| EntryError::Cut(0))? };
+    let count = if bytes.is_empty() {
+        0
+    } else {
+        reader.u64().map_err(|_| EntryError::Cut(0))?
+    };
     for entry in 0..count {
         entries.push(decode_entry(&mut reader, entry, &mut wire)?);
     }
@@ -122,10 +129,17 @@ fn decode_entry<'a>(
         let decoded = decode_transaction(reader.rest());
         let decoded = decoded.map_err(|source| EntryError::Transaction(entry, transaction, source))?;
         let bytes = reader.bytes(decoded.length).map_err(cut)?;
-        wire.push(WireTransaction { bytes, message: decoded.message_bytes(bytes) });
+        wire.push(WireTransaction {
+            bytes,
+            message: decoded.message_bytes(bytes),
+        });
         transactions.push(decoded.transaction);
     }
-    Ok(Entry { num_hashes, hash, transactions })
+    Ok(Entry {
+        num_hashes,
+        hash,
+        transactions,
+    })
 }
 
 #[cfg(test)]
@@ -139,8 +153,13 @@ mod tests {
 
     fn message() -> impl Strategy<Value = VersionedMessage> {
         let keys = vec(any::<[u8; 32]>().prop_map(Pubkey::from), 0..140);
-        let instruction = (any::<u8>(), vec(any::<u8>(), 0..4), vec(any::<u8>(), 0..200))
-            .prop_map(|(program_id_index, accounts, data)| CompiledInstruction { program_id_index, accounts, data });
+        let instruction = (any::<u8>(), vec(any::<u8>(), 0..4), vec(any::<u8>(), 0..200)).prop_map(
+            |(program_id_index, accounts, data)| CompiledInstruction {
+                program_id_index,
+                accounts,
+                data,
+            },
+        );
         let lookup = (any::<[u8; 32]>(), vec(any::<u8>(), 0..3), vec(any::<u8>(), 0..3));
         let lookups = vec(lookup, 0..3);
         (0..0x80u8, keys, vec(instruction, 0..4), proptest::option::of(lookups)).prop_map(
@@ -152,15 +171,22 @@ mod tests {
                 };
                 let recent_blockhash = Hash::new_from_array([signers; 32]);
                 let Some(lookups) = lookups else {
-                    return VersionedMessage::Legacy(Message { header, account_keys, recent_blockhash, instructions });
+                    return VersionedMessage::Legacy(Message {
+                        header,
+                        account_keys,
+                        recent_blockhash,
+                        instructions,
+                    });
                 };
                 let lookups = lookups.into_iter();
                 let address_table_lookups = lookups
-                    .map(|(key, writable_indexes, readonly_indexes)| v0::MessageAddressTableLookup {
-                        account_key: Pubkey::from(key),
-                        writable_indexes,
-                        readonly_indexes,
-                    })
+                    .map(
+                        |(key, writable_indexes, readonly_indexes)| v0::MessageAddressTableLookup {
+                            account_key: Pubkey::from(key),
+                            writable_indexes,
+                            readonly_indexes,
+                        },
+                    )
                     .collect();
                 VersionedMessage::V0(v0::Message {
                     header,
@@ -180,7 +206,11 @@ mod tests {
             (signatures, message()).prop_map(|(signatures, message)| VersionedTransaction { signatures, message });
         let entry =
             (any::<u64>(), any::<[u8; 32]>(), vec(transaction, 0..3)).prop_map(|(num_hashes, hash, transactions)| {
-                Entry { num_hashes, hash: Hash::new_from_array(hash), transactions }
+                Entry {
+                    num_hashes,
+                    hash: Hash::new_from_array(hash),
+                    transactions,
+                }
             });
         vec(entry, 0..4)
     }

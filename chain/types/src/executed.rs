@@ -144,6 +144,11 @@ impl ExecutedTransaction {
     /// Every address that the transaction names or loaded.
     pub fn addresses(&self) -> impl Iterator<Item = &Pubkey> {
         let loaded = &self.meta.loaded_addresses;
-        self.transaction.message.static_account_keys().iter().chain(&loaded.writable).chain(&loaded.readonly)
+        self.transaction
+            .message
+            .static_account_keys()
+            .iter()
+            .chain(&loaded.writable)
+            .chain(&loaded.readonly)
     }
 }

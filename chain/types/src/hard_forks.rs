@@ -64,7 +64,10 @@ impl HardForks {
             Hash::new_from_array(hash.chain_update(count.to_le_bytes()).finalize().into())
         });
         let (pairs, _) = hash.as_bytes().as_chunks::<2>();
-        pairs.iter().fold(0, |folded, pair| folded ^ u16::from_be_bytes(*pair)).saturating_add(1)
+        pairs
+            .iter()
+            .fold(0, |folded, pair| folded ^ u16::from_be_bytes(*pair))
+            .saturating_add(1)
     }
 }
 
@@ -72,7 +75,9 @@ impl FromIterator<(Slot, u64)> for HardForks {
     /// Counts of the same slot add up.
     fn from_iter<T: IntoIterator<Item = (Slot, u64)>>(counted: T) -> Self {
         let mut forks = Self::default();
-        counted.into_iter().for_each(|(slot, count)| *forks.0.entry(slot).or_default() += count);
+        counted
+            .into_iter()
+            .for_each(|(slot, count)| *forks.0.entry(slot).or_default() += count);
         forks
     }
 }
@@ -105,8 +110,14 @@ mod tests {
     fn a_block_is_extended_by_the_hard_forks_that_it_reaches() {
         let forks = forks(&[100, 100, 200]);
         let between = |parent, slot| forks.between(Slot::new(parent), Slot::new(slot));
-        assert_eq!((between(98, 99), between(99, 100), between(100, 101)), (None, Some(2), None));
-        assert_eq!((between(99, 104), between(99, 200), between(200, 201)), (Some(2), Some(3), None));
+        assert_eq!(
+            (between(98, 99), between(99, 100), between(100, 101)),
+            (None, Some(2), None)
+        );
+        assert_eq!(
+            (between(99, 104), between(99, 200), between(200, 201)),
+            (Some(2), Some(3), None)
+        );
     }
 
     #[test]
@@ -114,7 +125,12 @@ mod tests {
         let genesis = Hash::new_from_array([3; 32]);
         let version = |slots: &[u64]| forks(slots).shred_version(&genesis);
         assert_eq!(version(&[200, 100]), version(&[100, 200]));
-        let versions = [version(&[]), version(&[100]), version(&[100, 100]), version(&[100, 200])];
+        let versions = [
+            version(&[]),
+            version(&[100]),
+            version(&[100, 100]),
+            version(&[100, 200]),
+        ];
         assert_eq!(std::collections::BTreeSet::from(versions).len(), 4);
     }
 

@@ -27,7 +27,11 @@ impl LatticeSum {
     /// The numbers as bytes.
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
-        self.0.as_flattened().iter().flat_map(|number| number.to_le_bytes()).collect()
+        self.0
+            .as_flattened()
+            .iter()
+            .flat_map(|number| number.to_le_bytes())
+            .collect()
     }
 
     fn combine(&mut self, other: &Self, how: impl Fn(u16, u16) -> u16) {
@@ -65,11 +69,19 @@ impl Header {
     /// The bank hash.
     #[must_use]
     pub fn hash(&self) -> Hash {
-        let blocks = Sha256::new().chain_update(self.parent_hash).chain_update(self.signature_count.to_le_bytes());
+        let blocks = Sha256::new()
+            .chain_update(self.parent_hash)
+            .chain_update(self.signature_count.to_le_bytes());
         let blocks = blocks.chain_update(self.blockhash).finalize();
-        let mut hash = Sha256::new().chain_update(blocks).chain_update(self.lattice.to_bytes()).finalize();
+        let mut hash = Sha256::new()
+            .chain_update(blocks)
+            .chain_update(self.lattice.to_bytes())
+            .finalize();
         if let Some(count) = self.hard_forks {
-            hash = Sha256::new().chain_update(hash).chain_update(count.to_le_bytes()).finalize();
+            hash = Sha256::new()
+                .chain_update(hash)
+                .chain_update(count.to_le_bytes())
+                .finalize();
         }
         Hash::new_from_array(hash.into())
     }

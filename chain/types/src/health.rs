@@ -61,13 +61,24 @@ pub enum Readiness {
 
 impl Readiness {
     /// Every value of [`Self::name`].
-    pub const NAMES: [&str; 8] =
-        ["following", "halted", "awaiting-supermajority", "starting", "cut-off", "behind", "stranded", "stalled"];
+    pub const NAMES: [&str; 8] = [
+        "following",
+        "halted",
+        "awaiting-supermajority",
+        "starting",
+        "cut-off",
+        "behind",
+        "stranded",
+        "stalled",
+    ];
 
     /// A halted cluster counts as ready, because a rolling update that would repair it waits for each node to be.
     #[must_use]
     pub const fn is_ready(self) -> bool {
-        matches!(self, Self::Following | Self::Halted { .. } | Self::AwaitingSupermajority { .. })
+        matches!(
+            self,
+            Self::Following | Self::Halted { .. } | Self::AwaitingSupermajority { .. }
+        )
     }
 
     /// The first word of `/ready`, and the label of `sundog_readiness`.
@@ -92,10 +103,16 @@ impl std::fmt::Display for Readiness {
         match self {
             Self::Following => f.write_str("this node is confirming new blocks"),
             Self::Halted { online_percent } => {
-                write!(f, "the cluster is confirming no blocks, with {online_percent}% of the stake online")
+                write!(
+                    f,
+                    "the cluster is confirming no blocks, with {online_percent}% of the stake online"
+                )
             }
             Self::AwaitingSupermajority { online_percent } => {
-                write!(f, "the cluster is restarting, with {online_percent}% of the stake online")
+                write!(
+                    f,
+                    "the cluster is restarting, with {online_percent}% of the stake online"
+                )
             }
             Self::Starting => f.write_str("this node has not confirmed a new block yet"),
             Self::CutOff { online_percent } => write!(

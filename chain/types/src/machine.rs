@@ -21,7 +21,10 @@ impl Now {
     #[must_use]
     pub fn after(self, later: Duration) -> Self {
         let us = u64::try_from(later.as_micros()).unwrap_or(u64::MAX);
-        Self { mono_us: self.mono_us.saturating_add(us), unix_ms: self.unix_ms.saturating_add(us / 1_000) }
+        Self {
+            mono_us: self.mono_us.saturating_add(us),
+            unix_ms: self.unix_ms.saturating_add(us / 1_000),
+        }
     }
 
     /// How long ago `earlier` was; zero if it is still to come.
@@ -86,10 +89,19 @@ mod tests {
 
     #[test]
     fn a_deadline_is_reached_by_the_monotonic_clock_alone() {
-        let start = Now { mono_us: 10, unix_ms: 1_000 };
+        let start = Now {
+            mono_us: 10,
+            unix_ms: 1_000,
+        };
         let due = start.after(Duration::from_millis(5));
         assert!(!start.reached(due));
-        assert!(Now { mono_us: 5_010, unix_ms: 0 }.reached(due));
+        assert!(
+            Now {
+                mono_us: 5_010,
+                unix_ms: 0
+            }
+            .reached(due)
+        );
     }
 
     #[test]

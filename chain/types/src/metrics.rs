@@ -47,11 +47,18 @@ impl Count for u64 {
 /// Only what was counted at least once is published.
 impl Count for BTreeMap<&'static str, u64> {
     fn values(&self, by: &'static str, _: &'static str) -> Vec<Value> {
-        self.iter().map(|(label, count)| Value { labels: vec![(by, *label)], count: *count }).collect()
+        self.iter()
+            .map(|(label, count)| Value {
+                labels: vec![(by, *label)],
+                count: *count,
+            })
+            .collect()
     }
 
     fn add(&mut self, other: &Self) {
-        other.iter().for_each(|(label, count)| *self.entry(label).or_default() += count);
+        other
+            .iter()
+            .for_each(|(label, count)| *self.entry(label).or_default() += count);
     }
 }
 
@@ -89,7 +96,13 @@ impl<R: Ord> IndexMut<R> for Tally<R> {
 
 impl<R: Reason> Count for Tally<R> {
     fn values(&self, by: &'static str, _: &'static str) -> Vec<Value> {
-        R::ALL.iter().map(|reason| Value { labels: vec![(by, reason.name())], count: self[*reason] }).collect()
+        R::ALL
+            .iter()
+            .map(|reason| Value {
+                labels: vec![(by, reason.name())],
+                count: self[*reason],
+            })
+            .collect()
     }
 
     fn add(&mut self, other: &Self) {

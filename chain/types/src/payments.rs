@@ -11,7 +11,11 @@ use solana_transaction::versioned::VersionedTransaction;
 /// A signed transfer of `lamports` from `payer` to `to`.
 #[must_use]
 pub fn transfer(payer: &Keypair, to: &Pubkey, lamports: u64, blockhash: Hash) -> VersionedTransaction {
-    signed(payer, &[instruction::transfer(&payer.pubkey(), to, lamports)], blockhash)
+    signed(
+        payer,
+        &[instruction::transfer(&payer.pubkey(), to, lamports)],
+        blockhash,
+    )
 }
 
 /// A transaction that needs no other signature than the payer's.
@@ -19,7 +23,10 @@ pub fn transfer(payer: &Keypair, to: &Pubkey, lamports: u64, blockhash: Hash) ->
 pub fn signed(payer: &Keypair, instructions: &[Instruction], blockhash: Hash) -> VersionedTransaction {
     let message = Message::new_with_blockhash(instructions, Some(&payer.pubkey()), &blockhash);
     let signature = payer.sign_message(&message.serialize());
-    VersionedTransaction { signatures: vec![signature], message: VersionedMessage::Legacy(message) }
+    VersionedTransaction {
+        signatures: vec![signature],
+        message: VersionedMessage::Legacy(message),
+    }
 }
 
 /// The compute budget program.
@@ -30,7 +37,11 @@ const UNITS: u32 = 10_000;
 /// The instructions that ask for compute units, and that bid a price for each, in micro-lamports.
 #[must_use]
 pub fn budget(units: u32, price: u64) -> [Instruction; 2] {
-    [[&[2][..], &units.to_le_bytes()].concat(), [&[3][..], &price.to_le_bytes()].concat()].map(|data| Instruction {
+    [
+        [&[2][..], &units.to_le_bytes()].concat(),
+        [&[3][..], &price.to_le_bytes()].concat(),
+    ]
+    .map(|data| Instruction {
         program_id: COMPUTE_BUDGET,
         accounts: Vec::new(),
         data,
@@ -47,7 +58,11 @@ pub fn numbered_transfer(
     (blockhash, number): (Hash, u32),
 ) -> VersionedTransaction {
     let [limit, _] = budget(UNITS + number % 1_000_000, 0);
-    signed(payer, &[limit, instruction::transfer(&payer.pubkey(), to, lamports)], blockhash)
+    signed(
+        payer,
+        &[limit, instruction::transfer(&payer.pubkey(), to, lamports)],
+        blockhash,
+    )
 }
 
 #[cfg(test)]

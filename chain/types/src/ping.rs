@@ -37,7 +37,11 @@ impl Ping {
     #[must_use]
     pub fn new(token: [u8; 32], signer: &dyn Sign) -> Self {
         let signature = signer.sign(SignRole::PingPong, &token);
-        Self { from: signer.identity(), token, signature }
+        Self {
+            from: signer.identity(),
+            token,
+            signature,
+        }
     }
 }
 
@@ -57,14 +61,24 @@ impl Pong {
     pub fn answer(token: &[u8; 32], signer: &dyn Sign) -> Self {
         let hash = pong_hash(token);
         let signature = signer.sign(SignRole::PingPong, hash.as_ref());
-        Self { from: signer.identity(), hash, signature }
+        Self {
+            from: signer.identity(),
+            hash,
+            signature,
+        }
     }
 }
 
 /// The hash that a pong to a ping with `token` must carry.
 #[must_use]
 pub fn pong_hash(token: &[u8; 32]) -> Hash {
-    Hash::new_from_array(Sha256::new().chain_update(PONG_PREFIX).chain_update(token).finalize().into())
+    Hash::new_from_array(
+        Sha256::new()
+            .chain_update(PONG_PREFIX)
+            .chain_update(token)
+            .finalize()
+            .into(),
+    )
 }
 
 /// A node at an address.
@@ -163,7 +177,10 @@ impl AddressProofs {
     pub fn expects(&self, now: Now, place: &Place, hash: &Hash) -> bool {
         let last = period(now);
         let periods = [Some(last), last.checked_sub(1)];
-        periods.into_iter().flatten().any(|period| pong_hash(&self.token(period, place)) == *hash)
+        periods
+            .into_iter()
+            .flatten()
+            .any(|period| pong_hash(&self.token(period, place)) == *hash)
     }
 
     /// Notes that a place has answered.
@@ -198,8 +215,13 @@ impl AddressProofs {
             IpAddr::V4(ip) => ip.to_ipv6_mapped().octets(),
             IpAddr::V6(ip) => ip.octets(),
         };
-        let token = Sha256::new().chain_update(self.secret).chain_update(period.to_le_bytes());
-        let token = token.chain_update(identity).chain_update(ip).chain_update(address.port().to_le_bytes());
+        let token = Sha256::new()
+            .chain_update(self.secret)
+            .chain_update(period.to_le_bytes());
+        let token = token
+            .chain_update(identity)
+            .chain_update(ip)
+            .chain_update(address.port().to_le_bytes());
         token.finalize().into()
     }
 
@@ -257,30 +279,61 @@ fn uncount<K: Ord>(counts: &mut BTreeMap<K, u32>, key: &K) {
 mod tests {
     use super::*;
 
-    const PAUSE: PingPause = PingPause { first: Duration::from_secs(2), longest: Duration::from_secs(6) };
+    const PAUSE: PingPause = PingPause {
+        first: Duration::from_secs(2),
+        longest: Duration::from_secs(6),
+    };
 
     fn at(seconds: u64) -> Now {
-        Now { mono_us: seconds * 1_000_000, unix_ms: seconds * 1_000 }
+        Now {
+            mono_us: seconds * 1_000_000,
+            unix_ms: seconds * 1_000,
+        }
     }
 
     fn place(number: u32, port: u16) -> Place {
         let mut bytes = [0; 32];
         bytes[..4].copy_from_slice(&number.to_le_bytes());
-        (Pubkey::new_from_array(bytes), SocketAddr::from((number.to_be_bytes(), port)))
+        (
+            Pubkey::new_from_array(bytes),
+            SocketAddr::from((number.to_be_bytes(), port)),
+        )
     }
 
     #[test]
     fn a_place_is_proven_by_its_own_token_alone() {
         let mut proofs = AddressProofs::new([1; 32], PAUSE, 10);
-        assert_eq!(proofs.status(at(0), &place(1, 1)), AddressStatus { proven: false, due: true });
+        assert_eq!(
+            proofs.status(at(0), &place(1, 1)),
+            AddressStatus {
+                proven: false,
+                due: true
+            }
+        );
         let hash = pong_hash(&proofs.ping(at(0), place(1, 1)));
         assert!(proofs.expects(at(10), &place(1, 1), &hash) && proofs.expects(at(119), &place(1, 1), &hash));
         assert!(!proofs.expects(at(10), &place(1, 2), &hash), "another port");
-        assert!(!proofs.expects(at(10), &(place(2, 1).0, place(1, 1).1), &hash), "another identity");
+        assert!(
+            !proofs.expects(at(10), &(place(2, 1).0, place(1, 1).1), &hash),
+            "another identity"
+        );
         assert!(!proofs.expects(at(120), &place(1, 1), &hash), "too late");
         proofs.prove(at(10), place(1, 1));
-        assert_eq!(proofs.status(at(20), &place(1, 1)), AddressStatus { proven: true, due: false });
-        assert_eq!(proofs.status(at(171), &place(1, 1)), AddressStatus { proven: true, due: true }, "it is renewed");
+        assert_eq!(
+            proofs.status(at(20), &place(1, 1)),
+            AddressStatus {
+                proven: true,
+                due: false
+            }
+        );
+        assert_eq!(
+            proofs.status(at(171), &place(1, 1)),
+            AddressStatus {
+                proven: true,
+                due: true
+            },
+            "it is renewed"
+        );
         assert!(!proofs.status(at(1_290), &place(1, 1)).proven);
     }
 
@@ -301,7 +354,10 @@ mod tests {
     fn a_full_tracker_forgets_the_oldest_and_strangers_evict_nobody() {
         let mut proofs = AddressProofs::new([1; 32], PAUSE, 100);
         (0..=100).for_each(|number| proofs.prove(at(u64::from(number)), place(number, 1)));
-        assert_eq!((proofs.len(), proofs.addresses.len(), proofs.hosts.len()), (100, 100, 100));
+        assert_eq!(
+            (proofs.len(), proofs.addresses.len(), proofs.hosts.len()),
+            (100, 100, 100)
+        );
         assert!(!proofs.has_proven(&place(0, 1).1) && proofs.has_proven(&place(1, 1).1));
         for stranger in 1_000..2_000 {
             proofs.ping(at(200), place(stranger, 1));
@@ -309,6 +365,13 @@ mod tests {
         assert_eq!((proofs.pinged_len(), proofs.len()), (100, 100));
         assert!(proofs.held_bytes() <= AddressProofs::held_bytes_at(100));
         proofs.forget_old(at(10_000));
-        assert_eq!((proofs.len(), proofs.pinged_len(), proofs.on_host(&Host::of(&place(1, 1).1))), (0, 0, 0));
+        assert_eq!(
+            (
+                proofs.len(),
+                proofs.pinged_len(),
+                proofs.on_host(&Host::of(&place(1, 1).1))
+            ),
+            (0, 0, 0)
+        );
     }
 }

@@ -30,7 +30,10 @@ pub fn quote_without(text: &str, secrets: &[String]) -> String {
     }
 
     let text = mask_keys(&printable(&text));
-    shortened(&Vec::from_iter(text.trim().split(' ').map(mask_url)).join(" "), CHARS_MAX)
+    shortened(
+        &Vec::from_iter(text.trim().split(' ').map(mask_url)).join(" "),
+        CHARS_MAX,
+    )
 }
 
 /// Cleans a whole message, which keeps its lines and URLs. Libraries put foreign text into their errors without asking.
@@ -67,13 +70,18 @@ fn shortened(text: &str, chars_max: usize) -> String {
 fn mask_keys(text: &str) -> String {
     let is_keypair = |word: &str| {
         // A signature has the same length, but its second half is not the public key of its first.
-        word.parse::<Signature>().is_ok_and(|bytes| Keypair::try_from(bytes.as_ref()).is_ok())
+        word.parse::<Signature>()
+            .is_ok_and(|bytes| Keypair::try_from(bytes.as_ref()).is_ok())
     };
     let is_key_list =
         |list: &str| list.split(',').filter(|item| item.trim().parse::<u8>().is_ok()).count() >= KEY_NUMBERS_MIN;
 
     let text = mask_runs(text, |letter| letter.is_ascii_alphanumeric(), is_keypair);
-    mask_runs(&text, |letter| letter.is_ascii_digit() || matches!(letter, ',' | ' '), is_key_list)
+    mask_runs(
+        &text,
+        |letter| letter.is_ascii_digit() || matches!(letter, ',' | ' '),
+        is_key_list,
+    )
 }
 
 /// Masks each longest run of the given letters that is a secret. A list of numbers counts only inside brackets, since
@@ -92,7 +100,9 @@ fn mask_runs(text: &str, is_part: impl Fn(char) -> bool, is_secret: impl Fn(&str
 /// Keeps only the scheme and host of a URL. Providers put their keys into the user, the path or the query, whereas a
 /// link to this machine, such as the dashboard's, is only useful whole.
 fn mask_url(word: &str) -> String {
-    let Some((scheme, rest)) = word.split_once("://") else { return word.to_owned() };
+    let Some((scheme, rest)) = word.split_once("://") else {
+        return word.to_owned();
+    };
     let url = rest.trim_end_matches(['"', '\'', '`', ')', ',', ';', '.']);
     let authority = url.split(['/', '?', '#']).next().unwrap_or_default();
     let is_local = authority.starts_with("127.0.0.1:") && !url.contains('?');
@@ -101,7 +111,11 @@ fn mask_url(word: &str) -> String {
     }
 
     // An unescaped slash in a password would leave the user where the host belongs.
-    let shown = if url.contains('@') { MASK.to_owned() } else { format!("{authority}/{MASK}") };
+    let shown = if url.contains('@') {
+        MASK.to_owned()
+    } else {
+        format!("{authority}/{MASK}")
+    };
     format!("{scheme}://{shown}{}", &rest[url.len()..])
 }
 
@@ -118,7 +132,10 @@ mod tests {
         for clean in [quote, scrub] {
             assert_eq!(clean(&format!("found {numbers} at 1")), "found [***] at 1");
             assert_eq!(clean(&numbers.replace(' ', "")[..60]), "[***");
-            assert_eq!(clean(&format!("string \"{base58}\", expected")), "string \"***\", expected");
+            assert_eq!(
+                clean(&format!("string \"{base58}\", expected")),
+                "string \"***\", expected"
+            );
 
             let public = format!("{} of {} [1, 2]", keypair.sign_message(b""), keypair.pubkey());
             assert_eq!(clean(&public), public);
@@ -130,13 +147,19 @@ mod tests {
     #[test]
     fn control_characters_become_spaces() {
         let text = "a\x1b[2J\0\u{ffff}é\n\tb";
-        assert_eq!([printable(text), printable_lines(text)], ["a [2J  é  b", "a [2J  é\n\tb"]);
+        assert_eq!(
+            [printable(text), printable_lines(text)],
+            ["a [2J  é  b", "a [2J  é\n\tb"]
+        );
     }
 
     #[test]
     fn a_url_keeps_only_its_host() {
         for (text, quoted) in [
-            ("\"https://rpc.example/v2/KEY\", expected", "\"https://rpc.example/***\", expected"),
+            (
+                "\"https://rpc.example/v2/KEY\", expected",
+                "\"https://rpc.example/***\", expected",
+            ),
             ("wss://rpc.example?api-key=KEY", "wss://rpc.example/***"),
             ("postgres://me:pass/word@db/name", "postgres://***"),
             (
@@ -150,7 +173,10 @@ mod tests {
 
     #[test]
     fn a_secret_that_contains_another_is_masked_whole() {
-        assert_eq!(quote_without("bad abcdef!", &["abc".into(), String::new(), "abcdef".into()]), "bad ***!");
+        assert_eq!(
+            quote_without("bad abcdef!", &["abc".into(), String::new(), "abcdef".into()]),
+            "bad ***!"
+        );
     }
 
     proptest! {

@@ -49,7 +49,10 @@ impl Rate {
     /// A share of this rate: the average divided by `of_rate`, and the burst by `of_burst`.
     #[must_use]
     pub const fn part(self, of_rate: u32, of_burst: u32) -> Self {
-        Self { per_second: self.per_second / of_rate, burst: self.burst / of_burst }
+        Self {
+            per_second: self.per_second / of_rate,
+            burst: self.burst / of_burst,
+        }
     }
 
     /// Nanoseconds in which `uses` uses are refilled.
@@ -140,7 +143,12 @@ impl<K: Ord + Copy> Buckets<K> {
     /// An empty table for `capacity` keys.
     #[must_use]
     pub const fn new(capacity: usize) -> Self {
-        Self { capacity, used: BTreeMap::new(), others: Bucket::new(), swept: None }
+        Self {
+            capacity,
+            used: BTreeMap::new(),
+            others: Bucket::new(),
+            swept: None,
+        }
     }
 
     /// Takes one use from the key's bucket. Returns whether one was left.
@@ -165,7 +173,11 @@ impl<K: Ord + Copy> Buckets<K> {
     /// How many uses the key has left.
     #[must_use]
     pub fn left(&self, now: Now, key: &K, rate: Rate) -> u64 {
-        let others = if self.used.len() >= self.capacity { self.others } else { Bucket::new() };
+        let others = if self.used.len() >= self.capacity {
+            self.others
+        } else {
+            Bucket::new()
+        };
         self.used.get(key).copied().unwrap_or(others).left(now, rate)
     }
 
@@ -208,7 +220,10 @@ mod tests {
     use super::*;
 
     const RATE: Rate = Rate::new(10, 3);
-    const START: Now = Now { mono_us: 5_000_000, unix_ms: 0 };
+    const START: Now = Now {
+        mono_us: 5_000_000,
+        unix_ms: 0,
+    };
 
     #[test]
     fn a_bucket_gives_its_burst_at_once_and_then_its_rate() {
@@ -242,7 +257,9 @@ mod tests {
     #[test]
     fn a_full_table_never_grows_and_gives_the_places_of_the_silent_away() {
         let mut table = Buckets::new(50);
-        let admitted = (0..1_000).filter(|key| table.take(START, *key, Rate::new(10, 1))).count();
+        let admitted = (0..1_000)
+            .filter(|key| table.take(START, *key, Rate::new(10, 1)))
+            .count();
         assert_eq!(admitted, 50 + 1, "newcomers share one bucket");
         assert_eq!(table.len(), 50);
         let later = START.after(Duration::from_secs(1));
@@ -253,7 +270,11 @@ mod tests {
     #[test]
     fn newcomers_to_a_full_table_may_share_a_rate_of_their_own() {
         let mut table = Buckets::new(1);
-        let mut admitted = |key| (0..100).filter(|_| table.take_or_share(START, key, RATE, Rate::new(10, 7))).count();
+        let mut admitted = |key| {
+            (0..100)
+                .filter(|_| table.take_or_share(START, key, RATE, Rate::new(10, 7)))
+                .count()
+        };
         assert_eq!([1, 2, 3].map(&mut admitted), [3, 7, 0]);
     }
 }

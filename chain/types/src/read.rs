@@ -46,7 +46,11 @@ impl<'a> Reader<'a> {
     /// # Errors
     /// [`ReadError::Trailing`] if bytes are left.
     pub const fn finish(self) -> Result<(), ReadError> {
-        if self.0.is_empty() { Ok(()) } else { Err(ReadError::Trailing(self.0.len())) }
+        if self.0.is_empty() {
+            Ok(())
+        } else {
+            Err(ReadError::Trailing(self.0.len()))
+        }
     }
 
     /// Reads `count` bytes.
@@ -186,7 +190,10 @@ mod tests {
     #[test]
     fn numbers_are_read_in_order_and_the_end_is_noticed() {
         let mut reader = Reader::new(&[7, 1, 2, 0, 0, 0, 1, 9]);
-        assert_eq!((reader.u8(), reader.u16(), reader.u32()), (Ok(7), Ok(513), Ok(0x0100_0000)));
+        assert_eq!(
+            (reader.u8(), reader.u16(), reader.u32()),
+            (Ok(7), Ok(513), Ok(0x0100_0000))
+        );
         assert_eq!(reader.clone().finish(), Err(ReadError::Trailing(1)));
         assert_eq!(reader.flag(), Err(ReadError::Flag(9)));
         assert_eq!(reader.u8(), Err(ReadError::Truncated));
@@ -197,7 +204,11 @@ mod tests {
     fn a_compact_integer_has_one_encoding() {
         let read = |bytes: &[u8], bits| Reader::new(bytes).varint(bits);
         assert_eq!(read(&[0x80, 0x01], 16), Ok(128));
-        assert_eq!(read(&[0x80, 0x00], 16), Err(ReadError::Compact), "longer than necessary");
+        assert_eq!(
+            read(&[0x80, 0x00], 16),
+            Err(ReadError::Compact),
+            "longer than necessary"
+        );
         assert_eq!(read(&[0xff, 0xff, 0x03], 16), Ok(65_535));
         assert_eq!(read(&[0xff, 0xff, 0x04], 16), Err(ReadError::Compact), "too large");
         assert_eq!(read(&[0x80], 16), Err(ReadError::Truncated));

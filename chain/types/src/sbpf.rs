@@ -51,7 +51,16 @@ pub fn repeat(counter: u8, body: &[Op]) -> Vec<Op> {
 pub const fn op(opcode: u8, destination: u8, source: u8, offset: i16, immediate: i32) -> Op {
     let [offset_low, offset_high] = offset.to_le_bytes();
     let [first, second, third, fourth] = immediate.to_le_bytes();
-    [opcode, source << 4 | destination, offset_low, offset_high, first, second, third, fourth]
+    [
+        opcode,
+        source << 4 | destination,
+        offset_low,
+        offset_high,
+        first,
+        second,
+        third,
+        fourth,
+    ]
 }
 
 /// The ELF file of a program that starts at its first instruction.
@@ -66,8 +75,22 @@ pub fn elf(code: &[Op]) -> Vec<u8> {
     let length = code.len() as u64;
 
     let ident = *b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0";
-    let header = (ident, 3_u16, 247_u16, 1_u32, CODE_ADDRESS, 64_u64, 0_u64, 3_u32, [64_u16, 56, 1, 64, 0, 0]);
-    let segment = (1_u32, 1_u32, [HEADERS_BYTES, CODE_ADDRESS, CODE_ADDRESS, length, length, 8]);
+    let header = (
+        ident,
+        3_u16,
+        247_u16,
+        1_u32,
+        CODE_ADDRESS,
+        64_u64,
+        0_u64,
+        3_u32,
+        [64_u16, 56, 1, 64, 0, 0],
+    );
+    let segment = (
+        1_u32,
+        1_u32,
+        [HEADERS_BYTES, CODE_ADDRESS, CODE_ADDRESS, length, length, 8],
+    );
     let mut file = bincode::serialize(&(header, segment)).expect("plain numbers always encode");
     file.extend(code);
     file

@@ -35,14 +35,20 @@ impl LeaderSchedule {
     #[must_use]
     pub fn new(epoch: Epoch, slots_in_epoch: u64, stakes: &EpochStakes) -> Self {
         let accounts = stakes.by_vote_account.iter();
-        let items = accounts.map(|(account, vote)| (vote.stake, *account, vote.node)).collect();
+        let items = accounts
+            .map(|(account, vote)| (vote.stake, *account, vote.node))
+            .collect();
         Self::draw(epoch, slots_in_epoch, items)
     }
 
     /// The same draw as [`Self::new`], naming each slot's vote account in place of its node.
     #[must_use]
     pub fn of_vote_accounts(epoch: Epoch, slots_in_epoch: u64, stakes: &EpochStakes) -> Self {
-        let items = stakes.by_vote_account.iter().map(|(account, vote)| (vote.stake, *account, *account)).collect();
+        let items = stakes
+            .by_vote_account
+            .iter()
+            .map(|(account, vote)| (vote.stake, *account, *account))
+            .collect();
         Self::draw(epoch, slots_in_epoch, items)
     }
 
@@ -63,7 +69,12 @@ impl LeaderSchedule {
         nodes.dedup();
         // Without stake there is no leader: the schedule is empty, as if the epoch were unknown.
         let Ok(weights) = WeightedIndex::new(items.iter().map(|(stake, ..)| *stake)) else {
-            return Self { epoch, slots: 0, nodes: Vec::new(), windows: Vec::new() };
+            return Self {
+                epoch,
+                slots: 0,
+                nodes: Vec::new(),
+                windows: Vec::new(),
+            };
         };
         let places: Vec<u32> = items
             .iter()
@@ -75,8 +86,15 @@ impl LeaderSchedule {
         let mut seed = [0; 32];
         seed[..8].copy_from_slice(&epoch.get().to_le_bytes());
         let mut rng = ChaCha20Rng::from_seed(seed);
-        let windows = (0..slots.div_ceil(LEADER_WINDOW_SLOTS)).map(|_| places[weights.sample(&mut rng)]).collect();
-        Self { epoch, slots, nodes, windows }
+        let windows = (0..slots.div_ceil(LEADER_WINDOW_SLOTS))
+            .map(|_| places[weights.sample(&mut rng)])
+            .collect();
+        Self {
+            epoch,
+            slots,
+            nodes,
+            windows,
+        }
     }
 
     /// The number of slots it covers; 0 if no node had stake.
@@ -140,7 +158,10 @@ impl Leaders {
     /// Starts with the epoch schedule and without any leader schedule.
     #[must_use]
     pub fn new(epoch_schedule: EpochSchedule) -> Self {
-        Self { epoch_schedule, schedules: BoundedMap::new(SCHEDULES_MAX, Evict::Lowest) }
+        Self {
+            epoch_schedule,
+            schedules: BoundedMap::new(SCHEDULES_MAX, Evict::Lowest),
+        }
     }
 
     /// Adds the schedule of an epoch, replacing an earlier one for that epoch. When full, the oldest epoch is dropped,
@@ -166,7 +187,11 @@ impl Leaders {
     #[must_use]
     pub fn known_end(&self) -> Slot {
         let last = self.schedules.iter().rev().find(|(_, schedule)| !schedule.is_empty());
-        let end = |epoch: &Epoch| self.epoch_schedule.get_last_slot_in_epoch(epoch.get()).saturating_add(1);
+        let end = |epoch: &Epoch| {
+            self.epoch_schedule
+                .get_last_slot_in_epoch(epoch.get())
+                .saturating_add(1)
+        };
         last.map_or(Slot::ZERO, |(epoch, _)| Slot::new(end(epoch)))
     }
 
@@ -212,10 +237,16 @@ mod tests {
 
     fn stakes(all: &[(u8, u8, u64)]) -> EpochStakes {
         let accounts = all.iter().map(|(account, node, stake)| {
-            let vote = VoteStake { node: key(*node), authorized_voter: key(*node), stake: *stake };
+            let vote = VoteStake {
+                node: key(*node),
+                authorized_voter: key(*node),
+                stake: *stake,
+            };
             (key(*account), vote)
         });
-        EpochStakes { by_vote_account: accounts.collect() }
+        EpochStakes {
+            by_vote_account: accounts.collect(),
+        }
     }
 
     fn schedule(epoch: u64, slots: u64) -> Arc<LeaderSchedule> {
@@ -255,8 +286,9 @@ mod tests {
         }
         for from in 0..128 {
             for within in [0, 1, 3, 40, 128] {
-                let slow =
-                    (from..(from + within).min(128)).map(Slot::new).find(|slot| leaders.leader(*slot) == Some(key(2)));
+                let slow = (from..(from + within).min(128))
+                    .map(Slot::new)
+                    .find(|slot| leaders.leader(*slot) == Some(key(2)));
                 let found = leaders.next_slot_of(&key(2), Slot::new(from), within);
                 assert_eq!(found, slow, "from {from} within {within}");
             }

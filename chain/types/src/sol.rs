@@ -44,7 +44,9 @@ impl Sol {
     /// The number of SOL, unless it has a fraction.
     #[must_use]
     pub fn whole(self) -> Option<u64> {
-        self.lamports.is_multiple_of(LAMPORTS_PER_SOL).then_some(self.lamports / LAMPORTS_PER_SOL)
+        self.lamports
+            .is_multiple_of(LAMPORTS_PER_SOL)
+            .then_some(self.lamports / LAMPORTS_PER_SOL)
     }
 }
 
@@ -61,14 +63,25 @@ impl FromStr for Sol {
         if fraction.len() > DECIMALS {
             return Err(SolError::TooPrecise(text.to_owned()));
         }
-        digits.parse().map(Self::from_lamports).map_err(|_| SolError::TooLarge(text.to_owned()))
+        digits
+            .parse()
+            .map(Self::from_lamports)
+            .map_err(|_| SolError::TooLarge(text.to_owned()))
     }
 }
 
 impl fmt::Display for Sol {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = format!("{}.{:0DECIMALS$}", self.lamports / LAMPORTS_PER_SOL, self.lamports % LAMPORTS_PER_SOL);
-        f.write_str(if f.alternate() { &text } else { text.trim_end_matches('0').trim_end_matches('.') })
+        let text = format!(
+            "{}.{:0DECIMALS$}",
+            self.lamports / LAMPORTS_PER_SOL,
+            self.lamports % LAMPORTS_PER_SOL
+        );
+        f.write_str(if f.alternate() {
+            &text
+        } else {
+            text.trim_end_matches('0').trim_end_matches('.')
+        })
     }
 }
 
@@ -104,7 +117,10 @@ mod tests {
     #[test]
     fn only_the_alternate_form_has_trailing_zeros() {
         let amounts = [0, 1, 1_500_000_000, 20_000_000_000].map(Sol::from_lamports);
-        assert_eq!(amounts.map(|amount| amount.to_string()), ["0", "0.000000001", "1.5", "20"]);
+        assert_eq!(
+            amounts.map(|amount| amount.to_string()),
+            ["0", "0.000000001", "1.5", "20"]
+        );
         assert_eq!(format!("{:#}", amounts[2]), "1.500000000");
     }
 

@@ -65,7 +65,9 @@ pub fn median(counts: &Counts) -> Option<Duration> {
     let (mut left, mut lower) = (counts.iter().sum::<u64>() as f64 / 2.0, 0);
     for (count, upper) in counts.iter().map(|count| *count as f64).zip(BOUNDS_US) {
         if count > 0.0 && count >= left {
-            return Some(Duration::from_micros(lower + ((upper - lower) as f64 * left / count) as u64));
+            return Some(Duration::from_micros(
+                lower + ((upper - lower) as f64 * left / count) as u64,
+            ));
         }
         (left, lower) = (left - count, upper);
     }
@@ -84,6 +86,9 @@ mod tests {
         let median = |stage| median(&stages.of(stage).counts);
         assert_eq!(median(Stage::Block), Some(Duration::from_millis(200)));
         assert_eq!(stages.of(Stage::Block).sum, Duration::from_millis(3 * 200 * 401));
-        assert_eq!((median(Stage::Check), median(Stage::Votes)), (None, Some(Duration::from_secs(64))));
+        assert_eq!(
+            (median(Stage::Check), median(Stage::Votes)),
+            (None, Some(Duration::from_secs(64)))
+        );
     }
 }

@@ -27,7 +27,10 @@ impl EpochStakes {
     /// The total stake of the epoch, in lamports.
     #[must_use]
     pub fn total(&self) -> u64 {
-        self.by_vote_account.values().map(|v| v.stake).fold(0, u64::saturating_add)
+        self.by_vote_account
+            .values()
+            .map(|v| v.stake)
+            .fold(0, u64::saturating_add)
     }
 
     /// Stake of a vote account, 0 if it has none.

@@ -100,7 +100,11 @@ pub trait Store: Send + Sync {
     /// # Errors
     /// If the storage below fails.
     fn keys(&self, space: Space, from: &[u8], to: &[u8], limit: usize) -> Result<Vec<Bytes>, StoreError> {
-        Ok(self.range(space, from, to, limit)?.into_iter().map(|(key, _)| key).collect())
+        Ok(self
+            .range(space, from, to, limit)?
+            .into_iter()
+            .map(|(key, _)| key)
+            .collect())
     }
 
     /// Calls `each` with every key and value of a space in ascending order of keys, until it returns `false`.

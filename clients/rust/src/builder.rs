@@ -67,12 +67,16 @@ impl Builder {
 
     /// Fetches accounts from this cluster when they are first needed. Implies [`Self::cheatcodes`].
     pub fn fork(self, url: impl Into<String>) -> Self {
-        Self { fork: Some(url.into()), ..self }
+        Self {
+            fork: Some(url.into()),
+            ..self
+        }
     }
 
     /// Loads a `.so` file at genesis.
     pub fn program(self, address: impl Display, file: impl AsRef<Path>) -> Self {
-        self.flags(["--bpf-program", &address.to_string()]).flags([file.as_ref()])
+        self.flags(["--bpf-program", &address.to_string()])
+            .flags([file.as_ref()])
     }
 
     /// Loads a file from `solana account --output json` at genesis.
@@ -82,13 +86,17 @@ impl Builder {
 
     /// Adds any other flags of `sundog localnet`, such as `["--fast", "--alpenglow"]`.
     pub fn flags(mut self, flags: impl IntoIterator<Item = impl AsRef<OsStr>>) -> Self {
-        self.flags.extend(flags.into_iter().map(|flag| flag.as_ref().to_owned()));
+        self.flags
+            .extend(flags.into_iter().map(|flag| flag.as_ref().to_owned()));
         self
     }
 
     /// Keeps the ledgers and logs in this directory, and resumes the chain that is there.
     pub fn directory(self, directory: impl Into<PathBuf>) -> Self {
-        Self { directory: Some(directory.into()), ..self }
+        Self {
+            directory: Some(directory.into()),
+            ..self
+        }
     }
 
     /// Sets the JSON-RPC port of node 0.
@@ -98,7 +106,10 @@ impl Builder {
 
     /// Runs this binary instead of `SUNDOG_PROGRAM` or the `sundog` on `PATH`.
     pub fn binary(self, binary: impl Into<PathBuf>) -> Self {
-        Self { binary: binary.into(), ..self }
+        Self {
+            binary: binary.into(),
+            ..self
+        }
     }
 
     /// Limits the start, and each [`Localnet::call`]. The default is two minutes.
@@ -117,9 +128,13 @@ impl Builder {
         let directory = std::path::absolute(directory).map_err(Error::new)?;
 
         let mut command = Keeper::command(scratch.path(), &self.binary);
-        command.args(["localnet", "--quiet", "--rpc-port", &self.rpc_port.to_string(), "--dir"]).arg(&directory);
+        command
+            .args(["localnet", "--quiet", "--rpc-port", &self.rpc_port.to_string(), "--dir"])
+            .arg(&directory);
         if let Some(url) = self.fork {
-            command.env(FORK_VARIABLE, url).arg(format!("--fork=env:{FORK_VARIABLE}"));
+            command
+                .env(FORK_VARIABLE, url)
+                .arg(format!("--fork=env:{FORK_VARIABLE}"));
         }
         command.args(self.flags);
 

@@ -48,15 +48,25 @@ impl Keeper {
     /// The command for [`Self::spawn`]. The caller adds the binary's arguments.
     pub(crate) fn command(scratch: &Path, binary: &Path) -> Command {
         let mut command = Command::new("/bin/sh");
-        command.args(["-c", SCRIPT, "sh"]).args([scratch, binary]).env("SUNDOG_EVENTS", scratch.join(EVENTS));
+        command
+            .args(["-c", SCRIPT, "sh"])
+            .args([scratch, binary])
+            .env("SUNDOG_EVENTS", scratch.join(EVENTS));
         command
     }
 
     pub(crate) fn spawn(mut command: Command, scratch: TempDir) -> io::Result<Self> {
         let log = File::create(scratch.path().join(LOG))?;
         // The script signals its whole group, and must survive Ctrl-C to clean up.
-        command.process_group(0).stdin(Stdio::piped()).stdout(log.try_clone()?).stderr(log);
-        Ok(Self { shell: Mutex::new(command.spawn()?), scratch })
+        command
+            .process_group(0)
+            .stdin(Stdio::piped())
+            .stdout(log.try_clone()?)
+            .stderr(log);
+        Ok(Self {
+            shell: Mutex::new(command.spawn()?),
+            scratch,
+        })
     }
 
     /// Also prints the start's warnings, such as those about flags that have no effect.
@@ -125,7 +135,16 @@ mod tests {
         let keeper = Keeper::spawn(command, scratch).unwrap();
         keeper.wait_until_ready(Duration::from_secs(120)).unwrap();
 
-        let _inherited = keeper.shell.lock().unwrap().stdin.as_ref().unwrap().as_fd().try_clone_to_owned().unwrap();
+        let _inherited = keeper
+            .shell
+            .lock()
+            .unwrap()
+            .stdin
+            .as_ref()
+            .unwrap()
+            .as_fd()
+            .try_clone_to_owned()
+            .unwrap();
         drop(keeper);
         assert!(!path.exists());
     }

@@ -42,7 +42,13 @@ pub struct Node {
 
 impl Localnet {
     pub(crate) fn new(keeper: Keeper, binary: PathBuf, directory: PathBuf, timeout: Duration) -> Result<Self, Error> {
-        let mut localnet = Self { keeper, binary, directory, timeout, cluster: Value::Null };
+        let mut localnet = Self {
+            keeper,
+            binary,
+            directory,
+            timeout,
+            cluster: Value::Null,
+        };
         localnet.cluster = localnet.read_cluster()?;
         Ok(localnet)
     }
@@ -92,7 +98,9 @@ impl Localnet {
     pub fn fund(&self, address: impl Display, lamports: u64) -> Result<String, Error> {
         let sol = format!("{}.{:09}", lamports / LAMPORTS_PER_SOL, lamports % LAMPORTS_PER_SOL);
         let output = self.run("airdrop", ["--json", &sol, &address.to_string()])?;
-        Ok(text(&serde_json::from_str::<Value>(&output).map_err(Error::new)?["signature"]))
+        Ok(text(
+            &serde_json::from_str::<Value>(&output).map_err(Error::new)?["signature"],
+        ))
     }
 
     /// Calls a JSON-RPC method, such as a cheatcode, at [`Self::rpc_url`].
@@ -103,7 +111,11 @@ impl Localnet {
         self.read_cluster()?;
 
         // No proxy can reach this machine's own addresses.
-        let request = ureq::post(self.rpc_url()).config().proxy(None).timeout_global(Some(self.timeout)).build();
+        let request = ureq::post(self.rpc_url())
+            .config()
+            .proxy(None)
+            .timeout_global(Some(self.timeout))
+            .build();
         let mut response: Value = request
             .send_json(json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params}))
             .and_then(|mut response| response.body_mut().with_config().limit(RESPONSE_BYTES_MAX).read_json())
@@ -121,7 +133,8 @@ impl Localnet {
     /// # Errors
     /// If the gate is unknown or unsupported, or time travel does not reach it.
     pub fn activate_feature(&self, gate: impl Display) -> Result<(), Error> {
-        self.order(["activate-feature", &gate.to_string(), "--travel"]).map(drop)
+        self.order(["activate-feature", &gate.to_string(), "--travel"])
+            .map(drop)
     }
 
     /// Runs any `sundog localnet` command, such as `["kill", "2"]`, and returns its output.
@@ -141,7 +154,12 @@ impl Localnet {
     }
 
     fn run(&self, name: &str, words: impl IntoIterator<Item = impl AsRef<OsStr>>) -> Result<String, Error> {
-        let output = Command::new(&self.binary).arg(name).args(words).arg("--dir").arg(&self.directory).output();
+        let output = Command::new(&self.binary)
+            .arg(name)
+            .args(words)
+            .arg("--dir")
+            .arg(&self.directory)
+            .output();
         let output = output.map_err(|why| Error::new(format!("cannot run {}: {why}", self.binary.display())))?;
         if !output.status.success() {
             let cause = String::from_utf8_lossy(&output.stderr);

@@ -54,7 +54,11 @@ pub(crate) struct ClusterInfo {
 impl ClusterInfo {
     pub(crate) fn new(config: &GossipConfig, signer: Arc<dyn Sign>, now: Now) -> Self {
         let id = signer.identity();
-        let peers = config.roster.as_ref().map(|roster| roster.peers.clone()).unwrap_or_default();
+        let peers = config
+            .roster
+            .as_ref()
+            .map(|roster| roster.peers.clone())
+            .unwrap_or_default();
         Self {
             id,
             shred_version: config.shred_version,
@@ -103,7 +107,9 @@ impl ClusterInfo {
     }
 
     pub(crate) fn is_missing_staked_nodes(&self) -> bool {
-        self.gate.staked().any(|node| *node != self.id && self.table.contact(node).is_none())
+        self.gate
+            .staked()
+            .any(|node| *node != self.id && self.table.contact(node).is_none())
     }
 
     /// How long ago each staked node's newest value arrived, with the node's stake.
@@ -181,7 +187,10 @@ impl ClusterInfo {
         };
 
         // Peers would send these again with every response, unless our pull filters cover them (`failed_inserts`).
-        let is_failed_insert = matches!(verdict, Err(DropReason::OwnName | DropReason::Stale | DropReason::TooOld));
+        let is_failed_insert = matches!(
+            verdict,
+            Err(DropReason::OwnName | DropReason::Stale | DropReason::TooOld)
+        );
         if route == GossipRoute::PullResponse && is_failed_insert {
             self.table.refuse(cx.now, *value.hash());
         }
@@ -219,7 +228,11 @@ impl ClusterInfo {
             (None, Some(known)) => known.shred_version == self.shred_version,
             (None, None) => return Err(DropReason::UnknownOrigin),
         };
-        if is_on_our_chain { Ok(()) } else { Err(DropReason::OtherChain) }
+        if is_on_our_chain {
+            Ok(())
+        } else {
+            Err(DropReason::OtherChain)
+        }
     }
 
     fn is_expired(&self, now: Now, value: &CrdsValue) -> bool {
@@ -236,7 +249,9 @@ impl ClusterInfo {
     ) -> Result<Option<SocketAddr>, DropReason> {
         let known = self.table.contact(&value.origin());
         let old_address = known.and_then(ContactInfo::gossip);
-        let is_heartbeat = known.zip(value.contact()).is_some_and(|(old, new)| new.differs_only_in_wallclock(old));
+        let is_heartbeat = known
+            .zip(value.contact())
+            .is_some_and(|(old, new)| new.differs_only_in_wallclock(old));
 
         self.table.offer(cx.now, value.clone()).taken()?;
         self.push_by(cx.now.after(self.push_delay));
@@ -286,7 +301,10 @@ impl ClusterInfo {
         let Some(other) = value.contact() else { return };
         let our_address = self.my_contact_info().and_then(|own| own.contact()?.gossip());
         if (other.outset, other.gossip()) > (self.publisher.outset_us(), our_address) {
-            cx.effects.push(Effect::AnotherInstance { outset_us: other.outset, gossip: other.gossip() });
+            cx.effects.push(Effect::AnotherInstance {
+                outset_us: other.outset,
+                gossip: other.gossip(),
+            });
         }
     }
 }
@@ -294,7 +312,11 @@ impl ClusterInfo {
 /// Our own values.
 impl ClusterInfo {
     pub(crate) fn my_contact_info(&self) -> Option<&CrdsValue> {
-        let label = Label { origin: self.id, kind: Kind::ContactInfo, index: 0 };
+        let label = Label {
+            origin: self.id,
+            kind: Kind::ContactInfo,
+            index: 0,
+        };
         self.table.get(&label).map(|entry| &entry.value)
     }
 
@@ -309,7 +331,9 @@ impl ClusterInfo {
 
         let contact = self.publisher.contact(self.shred_version);
         let previous = published.map(|value| value.wallclock());
-        self.publisher.sign(now, contact, previous).expect("others accept our contact info")
+        self.publisher
+            .sign(now, contact, previous)
+            .expect("others accept our contact info")
     }
 
     pub(crate) fn refresh_my_contact_info(&mut self, cx: &mut Context) {
@@ -352,7 +376,10 @@ impl ClusterInfo {
     /// Publishes every chunk of a proof with the same wallclock, which is how receivers group them.
     pub(crate) fn publish_duplicate_proof(&mut self, cx: &mut Context, slot: Slot, proof: &DuplicateProof) {
         let chunks = self.publisher.duplicate(slot, proof);
-        let previous = chunks.iter().filter_map(|chunk| self.last_wallclock(cx.now, chunk)).max();
+        let previous = chunks
+            .iter()
+            .filter_map(|chunk| self.last_wallclock(cx.now, chunk))
+            .max();
         for chunk in chunks {
             self.publish_after(cx, chunk, previous);
         }
@@ -369,7 +396,11 @@ impl ClusterInfo {
 
         // Peers may hold a value from our previous run with a later wallclock, and reject ours until we overtake it.
         for (kind, index) in self.publisher.republish_due(cx.now) {
-            if let Some(entry) = self.table.get(&Label { origin: self.id, kind, index }) {
+            if let Some(entry) = self.table.get(&Label {
+                origin: self.id,
+                kind,
+                index,
+            }) {
                 cx.metrics.republished += 1;
                 self.publish(cx, entry.value.data().clone());
             }
@@ -382,7 +413,10 @@ impl ClusterInfo {
     /// a newer instance, whose contact info wins regardless of wallclock, and move votes and slots to other indexes.
     pub(crate) fn recover_from_clock_change(&mut self, cx: &mut Context) -> Option<Duration> {
         let ours = self.table.values_of(&self.id).map(|(_, entry)| &entry.value);
-        let ahead: Vec<_> = ours.filter(|value| is_from_the_future(cx.now, value.wallclock())).cloned().collect();
+        let ahead: Vec<_> = ours
+            .filter(|value| is_from_the_future(cx.now, value.wallclock()))
+            .cloned()
+            .collect();
         let latest = ahead.iter().map(|value| value.wallclock()).max()?;
 
         self.publisher.restart(cx.now);
@@ -439,8 +473,11 @@ pub(crate) mod tests {
 
     /// A node that has published its contact info.
     pub(crate) fn node(number: u8) -> (Context, ClusterInfo) {
-        let mut cx =
-            Context::new(START, rand_chacha::ChaCha8Rng::from_seed([number; 32]), config(number).packet_limits);
+        let mut cx = Context::new(
+            START,
+            rand_chacha::ChaCha8Rng::from_seed([number; 32]),
+            config(number).packet_limits,
+        );
         let mut cluster = ClusterInfo::new(&config(number), signer(number), START);
         cluster.refresh_my_contact_info(&mut cx);
         (cx, cluster)
@@ -455,7 +492,9 @@ pub(crate) mod tests {
         let (mut cx, mut cluster) = node(1);
         assert_eq!(cluster.push_deadline.take(), Some(START));
 
-        cluster.insert(&mut cx, &contact_info(2), GossipRoute::PushMessage).unwrap();
+        cluster
+            .insert(&mut cx, &contact_info(2), GossipRoute::PushMessage)
+            .unwrap();
         assert_eq!(cluster.push_deadline, Some(START.after(config(1).push_delay)));
     }
 
@@ -476,7 +515,10 @@ pub(crate) mod tests {
     fn a_node_whose_clock_was_set_back_returns_as_a_newer_instance() {
         let (mut cx, mut cluster) = node(1);
         cx.now.unix_ms -= 60_000;
-        assert_eq!(cluster.recover_from_clock_change(&mut cx), Some(Duration::from_secs(60)));
+        assert_eq!(
+            cluster.recover_from_clock_change(&mut cx),
+            Some(Duration::from_secs(60))
+        );
 
         let contact = cluster.table.contact(&cluster.id).unwrap();
         assert_eq!((contact.outset, contact.wallclock), (1, cx.now.unix_ms));

@@ -33,7 +33,12 @@ impl Registry {
     /// Serves `peers` until the first refresh. Later lists omit the addresses outside `space`.
     #[must_use]
     pub(crate) const fn new(space: AddressSpace, now: Now, peers: Arc<Vec<Peer>>) -> Self {
-        Self { peers, space, outdated: Outdated::Peers, refreshed_at: now }
+        Self {
+            peers,
+            space,
+            outdated: Outdated::Peers,
+            refreshed_at: now,
+        }
     }
 
     /// The list as of the last [`Self::refresh`].
@@ -50,7 +55,10 @@ impl Registry {
     /// Returns a new list if one is due.
     pub(crate) fn refresh(&mut self, now: Now, table: &Table, shred_version: u16) -> Option<Arc<Vec<Peer>>> {
         let peers = match self.outdated {
-            Outdated::Peers => table.origins().filter_map(|id| self.read_peer(now, id, table, shred_version)).collect(),
+            Outdated::Peers => table
+                .origins()
+                .filter_map(|id| self.read_peer(now, id, table, shred_version))
+                .collect(),
             Outdated::Seen if now.since(self.refreshed_at) >= HEARTBEAT_REFRESH_INTERVAL => self.with_heartbeats(table),
             Outdated::Seen | Outdated::No => return None,
         };
@@ -62,7 +70,9 @@ impl Registry {
     }
 
     fn read_peer(&self, now: Now, identity: &Pubkey, table: &Table, shred_version: u16) -> Option<Peer> {
-        let contact = table.contact(identity).filter(|contact| contact.shred_version == shred_version)?;
+        let contact = table
+            .contact(identity)
+            .filter(|contact| contact.shred_version == shred_version)?;
         Some(Peer {
             identity: *identity,
             addresses: contact.sockets_if(|address| self.space.allows(address)),

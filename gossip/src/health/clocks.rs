@@ -51,7 +51,8 @@ struct PeerClock {
 
 impl PeerClock {
     fn skew_ms(&self) -> i64 {
-        self.previous_ms.map_or(self.min_ms, |previous| previous.min(self.min_ms))
+        self.previous_ms
+            .map_or(self.min_ms, |previous| previous.min(self.min_ms))
     }
 }
 
@@ -63,10 +64,19 @@ impl Clocks {
         }
 
         let skew = skew_ms(now, wallclock);
-        let new_window = || PeerClock { address, min_ms: skew, previous_ms: None, window_start: now, sampled_at: now };
+        let new_window = || PeerClock {
+            address,
+            min_ms: skew,
+            previous_ms: None,
+            window_start: now,
+            sampled_at: now,
+        };
         let clock = self.peers.entry(identity).or_insert_with(new_window);
         if now.since(clock.window_start) >= WINDOW {
-            *clock = PeerClock { previous_ms: Some(clock.min_ms), ..new_window() };
+            *clock = PeerClock {
+                previous_ms: Some(clock.min_ms),
+                ..new_window()
+            };
         }
 
         clock.min_ms = clock.min_ms.min(skew);
@@ -86,9 +96,15 @@ impl Clocks {
         let we_are_ahead: Vec<i64> = skews.clone().filter(|skew| *skew > SKEW_MAX_MS).collect();
         let we_are_behind: Vec<i64> = skews.filter(|skew| *skew < -SKEW_MAX_MS).collect();
 
-        let mut majority = [we_are_ahead, we_are_behind].into_iter().find(|side| side.len() * 2 > self.peers.len())?;
+        let mut majority = [we_are_ahead, we_are_behind]
+            .into_iter()
+            .find(|side| side.len() * 2 > self.peers.len())?;
         majority.compact_sort();
-        Some(ClockOff { by_ms: majority[majority.len() / 2], agreeing: majority.len(), known: self.peers.len() })
+        Some(ClockOff {
+            by_ms: majority[majority.len() / 2],
+            agreeing: majority.len(),
+            known: self.peers.len(),
+        })
     }
 
     /// The peers whose clocks are too far behind ours.
@@ -128,7 +144,10 @@ pub(crate) fn skew_ms(now: Now, wallclock: u64) -> i64 {
 mod tests {
     use super::*;
 
-    const START: Now = Now { mono_us: 0, unix_ms: 1_760_000_000_000 };
+    const START: Now = Now {
+        mono_us: 0,
+        unix_ms: 1_760_000_000_000,
+    };
 
     fn node(number: u8) -> Place {
         (Pubkey::new_from_array([number; 32]), ([127, 0, 0, number], 1).into())
@@ -139,9 +158,15 @@ mod tests {
     fn check(behind: &[i64], expect: Option<(i64, usize, usize)>) {
         let mut clocks = Clocks::default();
         for (number, seconds) in (0..).zip(behind) {
-            clocks.note(START, node(number), START.unix_ms.saturating_add_signed(-seconds * 1_000));
+            clocks.note(
+                START,
+                node(number),
+                START.unix_ms.saturating_add_signed(-seconds * 1_000),
+            );
         }
-        let off = clocks.off(|_| false).map(|off| (off.by_ms / 1_000, off.agreeing, off.known));
+        let off = clocks
+            .off(|_| false)
+            .map(|off| (off.by_ms / 1_000, off.agreeing, off.known));
         assert_eq!(off, expect, "{behind:?}");
     }
 
@@ -196,7 +221,10 @@ mod tests {
         for number in CLOCKS_MAX..250 {
             clocks.note(START, node(u8::try_from(number).expect("few")), 0);
         }
-        assert_eq!((clocks.peers.len(), clocks.held_bytes()), (CLOCKS_MAX, CLOCKS_BYTES_MAX));
+        assert_eq!(
+            (clocks.peers.len(), clocks.held_bytes()),
+            (CLOCKS_MAX, CLOCKS_BYTES_MAX)
+        );
         assert_eq!(clocks.off(|_| true), None);
     }
 }

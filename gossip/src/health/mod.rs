@@ -36,7 +36,9 @@ impl HealthMonitor {
         pings: &mut Pings,
         table: &Table,
     ) -> bool {
-        let Some(node @ (_, address)) = gossip_node(peer, pings.space()) else { return false };
+        let Some(node @ (_, address)) = gossip_node(peer, pings.space()) else {
+            return false;
+        };
         let is_skewed = is_skewed(cx.now, peer);
 
         // A skewed peer's messages are dropped before anything else would ping it.
@@ -161,13 +163,24 @@ mod tests {
     #[test]
     fn only_the_entrypoint_itself_can_say_that_it_is_on_another_chain() {
         let (cx, _) = node(1);
-        let config = GossipConfig { shred_version: 7, entrypoints: vec![address(2)], ..config(1) };
+        let config = GossipConfig {
+            shred_version: 7,
+            entrypoints: vec![address(2)],
+            ..config(1)
+        };
         let cluster = ClusterInfo::new(&config, signer(1), cx.now);
         let entrypoints = Entrypoints::new(&config, &cluster.id(), cx.now);
         let value = contact_info(2);
 
         let warning = |from| shred_version_mismatch(cx.now, from, value.contact().unwrap(), &cluster, &entrypoints);
-        assert_eq!(warning(address(2)), Some(Trouble::OtherShredVersion { address: address(2), theirs: 1, ours: 7 }));
+        assert_eq!(
+            warning(address(2)),
+            Some(Trouble::OtherShredVersion {
+                address: address(2),
+                theirs: 1,
+                ours: 7
+            })
+        );
         assert_eq!(warning(address(3)), None);
     }
 }

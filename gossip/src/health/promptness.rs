@@ -53,7 +53,11 @@ impl Promptness {
         }
 
         let is_prompt = self.last_quick_pong.is_some_and(|at| now.since(at) < PROMPT_TTL);
-        if is_prompt { Reception::Prompt } else { Reception::Unknown }
+        if is_prompt {
+            Reception::Prompt
+        } else {
+            Reception::Unknown
+        }
     }
 
     /// Records how late a timer fired, or how long a probe took.
@@ -80,7 +84,9 @@ impl Promptness {
 
     /// Records a peer's pong. Returns whether it changed the verdict from unknown to prompt.
     pub(crate) fn note_answer(&mut self, now: Now, peer: &Place) -> bool {
-        let Some(probed_at) = self.probed_at.filter(|_| self.probed.contains(peer)) else { return false };
+        let Some(probed_at) = self.probed_at.filter(|_| self.probed.contains(peer)) else {
+            return false;
+        };
         self.probed.clear();
 
         self.note(now, now.since(probed_at));
@@ -103,14 +109,20 @@ impl Promptness {
 mod tests {
     use super::*;
 
-    const START: Now = Now { mono_us: 0, unix_ms: 1_760_000_000_000 };
+    const START: Now = Now {
+        mono_us: 0,
+        unix_ms: 1_760_000_000_000,
+    };
 
     fn at(ms: u64) -> Now {
         START.after(Duration::from_millis(ms))
     }
 
     fn peer(number: u16) -> Place {
-        (sundog_types::Pubkey::new_from_array([1; 32]), ([127, 0, 0, 1], number).into())
+        (
+            sundog_types::Pubkey::new_from_array([1; 32]),
+            ([127, 0, 0, 1], number).into(),
+        )
     }
 
     #[test]
@@ -118,18 +130,27 @@ mod tests {
         let mut prompt = Promptness::default();
         assert!(prompt.is_ping_due(at(0)) && prompt.reception(at(0)) == Reception::Unknown);
         prompt.note_pings(at(0), vec![peer(1), peer(2)]);
-        assert!(!prompt.is_ping_due(at(100)) && !prompt.note_answer(at(100), &peer(3)), "it was not pinged");
+        assert!(
+            !prompt.is_ping_due(at(100)) && !prompt.note_answer(at(100), &peer(3)),
+            "it was not pinged"
+        );
         assert!(prompt.note_answer(at(200), &peer(2)));
         assert_eq!(
             (prompt.reception(at(20_199)), prompt.reception(at(20_200))),
             (Reception::Prompt, Reception::Unknown)
         );
-        assert!(!prompt.note_answer(at(25_000), &peer(1)), "one answer is enough: the others are not waited for");
+        assert!(
+            !prompt.note_answer(at(25_000), &peer(1)),
+            "one answer is enough: the others are not waited for"
+        );
         assert!(prompt.is_ping_due(at(30_000)));
         prompt.note_pings(at(30_000), vec![peer(1)]);
         assert!(!prompt.note_answer(at(37_000), &peer(1)));
         let late = Reception::Late(Duration::from_secs(7));
-        assert_eq!((prompt.reception(at(66_999)), prompt.reception(at(67_000))), (late, Reception::Unknown));
+        assert_eq!(
+            (prompt.reception(at(66_999)), prompt.reception(at(67_000))),
+            (late, Reception::Unknown)
+        );
     }
 
     #[test]

@@ -102,13 +102,23 @@ impl fmt::Display for Trouble {
                  slot that the operators agreed on; if the genesis differs instead, give this node the genesis and \
                  settings of the cluster you want to join, or use another entrypoint"
             ),
-            Self::EntrypointsSilent { entrypoints, silent, known } => {
+            Self::EntrypointsSilent {
+                entrypoints,
+                silent,
+                known,
+            } => {
                 let seconds = silent.as_secs();
-                write!(f, "none of {entrypoints} entrypoints has responded for {seconds} s, and no peer is known; ")?;
+                write!(
+                    f,
+                    "none of {entrypoints} entrypoints has responded for {seconds} s, and no peer is known; "
+                )?;
                 if *known > 0 {
                     write!(f, "trying {known} peers from an earlier run instead; ")?;
                 }
-                write!(f, "check their addresses, and that UDP packets get through in both directions")
+                write!(
+                    f,
+                    "check their addresses, and that UDP packets get through in both directions"
+                )
             }
         }
     }
@@ -138,7 +148,10 @@ mod tests {
     #[test]
     fn a_trouble_is_told_once_a_minute_each_kind_for_itself() {
         let mut reports = Reports::default();
-        let at = |seconds: u64| Now { mono_us: seconds * 1_000_000, unix_ms: 0 };
+        let at = |seconds: u64| Now {
+            mono_us: seconds * 1_000_000,
+            unix_ms: 0,
+        };
         assert!(reports.allow(at(0), TroubleKind::Clock));
         assert!(!reports.allow(at(59), TroubleKind::Clock));
         assert!(reports.allow(at(59), TroubleKind::Entrypoints));
@@ -147,9 +160,24 @@ mod tests {
 
     #[test]
     fn the_text_says_which_way_the_clock_is_off() {
-        let off = |by_ms| Trouble::ClockOff(ClockOff { by_ms, agreeing: 3, known: 4 }).to_string();
-        assert!(off(21_250).contains("21.3 s ahead of the clocks of 3 of 4 peers"), "{}", off(21_250));
-        assert!(off(-15_001).contains("15.1 s behind the clocks of 3 of 4 peers"), "{}", off(-15_001));
+        let off = |by_ms| {
+            Trouble::ClockOff(ClockOff {
+                by_ms,
+                agreeing: 3,
+                known: 4,
+            })
+            .to_string()
+        };
+        assert!(
+            off(21_250).contains("21.3 s ahead of the clocks of 3 of 4 peers"),
+            "{}",
+            off(21_250)
+        );
+        assert!(
+            off(-15_001).contains("15.1 s behind the clocks of 3 of 4 peers"),
+            "{}",
+            off(-15_001)
+        );
         assert!(off(i64::MIN).contains("NTP"));
     }
 }

@@ -18,7 +18,9 @@ pub struct ValueCache {
 
 impl Default for ValueCache {
     fn default() -> Self {
-        Self { places: Mutex::new(vec![None; VALUES_MAX]) }
+        Self {
+            places: Mutex::new(vec![None; VALUES_MAX]),
+        }
     }
 }
 
@@ -26,7 +28,9 @@ impl ValueCache {
     /// A cache that keeps nothing.
     #[must_use]
     pub fn disabled() -> &'static Self {
-        static DISABLED: ValueCache = ValueCache { places: Mutex::new(Vec::new()) };
+        static DISABLED: ValueCache = ValueCache {
+            places: Mutex::new(Vec::new()),
+        };
         &DISABLED
     }
 
@@ -80,7 +84,10 @@ mod tests {
 
     fn value(number: u64) -> CrdsValue {
         let signer = Identity::new(Keypair::new_from_array([1; 32]));
-        CrdsValue::sign(CrdsData::LowestSlot(0, LowestSlot::new(signer.identity(), 7, number)), &signer)
+        CrdsValue::sign(
+            CrdsData::LowestSlot(0, LowestSlot::new(signer.identity(), 7, number)),
+            &signer,
+        )
     }
 
     fn push(numbers: &[u64]) -> Vec<u8> {
@@ -92,7 +99,9 @@ mod tests {
         let (cache, verifier) = (ValueCache::default(), Counting::default());
         for (datagrams, verified) in [([push(&[1, 2]), push(&[2, 1])], 2), ([push(&[2]), push(&[3, 1])], 3)] {
             let results = check_all(&datagrams, &verifier, &cache);
-            let encoded = results.into_iter().map(|checked| checked.expect("it is signed").message().encode());
+            let encoded = results
+                .into_iter()
+                .map(|checked| checked.expect("it is signed").message().encode());
             assert!(encoded.eq(datagrams));
             assert_eq!(verifier.0.get(), verified);
         }
@@ -106,9 +115,21 @@ mod tests {
         forged[lowest_byte_of_wallclock] = 9;
 
         for _ in 0..2 {
-            let results = check_all(&[&push(&[1]), &forged, &forged, &push(&[2])], &Counting::default(), &cache);
+            let results = check_all(
+                &[&push(&[1]), &forged, &forged, &push(&[2])],
+                &Counting::default(),
+                &cache,
+            );
             let errors = Vec::from_iter(results.into_iter().map(Result::err));
-            assert_eq!(errors, [None, Some(DropReason::BadSignature), Some(DropReason::BadSignature), None]);
+            assert_eq!(
+                errors,
+                [
+                    None,
+                    Some(DropReason::BadSignature),
+                    Some(DropReason::BadSignature),
+                    None
+                ]
+            );
         }
     }
 
@@ -118,7 +139,10 @@ mod tests {
         let values = Vec::from_iter((0..2 * VALUES_MAX as u64).map(value));
         values.iter().for_each(|value| cache.insert(value.clone()));
 
-        let kept = values.iter().filter(|value| cache.find(value.bytes()).is_some()).count();
+        let kept = values
+            .iter()
+            .filter(|value| cache.find(value.bytes()).is_some())
+            .count();
         assert!((VALUES_MAX / 2..=VALUES_MAX).contains(&kept), "{kept}");
         assert_eq!(cache.find(values[values.len() - 1].bytes()).as_ref(), values.last());
     }

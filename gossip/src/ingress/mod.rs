@@ -37,7 +37,9 @@ impl Checked {
 /// [`DropReason::Undecodable`], [`DropReason::OutOfBounds`], [`DropReason::NothingLeft`] or
 /// [`DropReason::BadSignature`].
 pub fn check(bytes: &[u8], verifier: &impl Verify) -> Result<Checked, DropReason> {
-    check_all(&[bytes], verifier, ValueCache::disabled()).pop().expect("every datagram has a result")
+    check_all(&[bytes], verifier, ValueCache::disabled())
+        .pop()
+        .expect("every datagram has a result")
 }
 
 /// Like [`check`] for each datagram, but verifies their values in one batch. It skips the values in `cache`, and adds the
@@ -50,7 +52,10 @@ pub fn check_all<B: AsRef<[u8]>>(
 ) -> Vec<Result<Checked, DropReason>> {
     let mut results = Vec::with_capacity(datagrams.len());
     for datagrams in datagrams.chunks(BATCH_DATAGRAMS) {
-        let mut batch = Batch { cache, unverified: Vec::new() };
+        let mut batch = Batch {
+            cache,
+            unverified: Vec::new(),
+        };
         let first = results.len();
         for bytes in datagrams {
             results.push(batch.decode(bytes.as_ref()).map(|message| Checked { message }));
@@ -89,23 +94,41 @@ impl Batch<'_> {
 
     /// The decoded value that `bytes` start with.
     fn find(&self, bytes: &[u8]) -> Option<CrdsValue> {
-        let in_batch = || self.unverified.iter().find(|value| bytes.starts_with(value.bytes())).cloned();
+        let in_batch = || {
+            self.unverified
+                .iter()
+                .find(|value| bytes.starts_with(value.bytes()))
+                .cloned()
+        };
         self.cache.find(bytes).or_else(in_batch)
     }
 
     /// Adds the values with valid signatures to the cache, and returns the others.
     fn verify(self, verifier: &impl Verify) -> Vec<CrdsValue> {
         // A `Check` borrows its key and signature, so those have to be stored first.
-        let signed: Vec<_> =
-            self.unverified.iter().map(|value| (value.origin(), value.signed_bytes(), value.signature())).collect();
-        let checks: Vec<_> =
-            signed.iter().map(|(signer, message, signature)| Check { signer, message, signature }).collect();
+        let signed: Vec<_> = self
+            .unverified
+            .iter()
+            .map(|value| (value.origin(), value.signed_bytes(), value.signature()))
+            .collect();
+        let checks: Vec<_> = signed
+            .iter()
+            .map(|(signer, message, signature)| Check {
+                signer,
+                message,
+                signature,
+            })
+            .collect();
         let verdicts = verifier.holds_all(&checks);
         assert_eq!(verdicts.len(), self.unverified.len(), "every value has a verdict");
 
         let mut forged = Vec::new();
         for (value, is_valid) in self.unverified.into_iter().zip(verdicts) {
-            if is_valid { self.cache.insert(value) } else { forged.push(value) }
+            if is_valid {
+                self.cache.insert(value)
+            } else {
+                forged.push(value)
+            }
         }
         forged
     }

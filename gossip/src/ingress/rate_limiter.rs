@@ -167,7 +167,10 @@ impl RateLimiter {
         } else {
             Trust::Stranger
         };
-        Sender { host: Host::of(from), trust }
+        Sender {
+            host: Host::of(from),
+            trust,
+        }
     }
 
     /// Decides whether a datagram of this size is worth decoding and verifying.
@@ -182,7 +185,11 @@ impl RateLimiter {
 
         // The host's own bucket comes first, so that one flooding host does not drain the shared ones.
         let is_peer = sender.trust == Trust::Peer;
-        let host_rate = if is_peer { self.limits.of_peer } else { self.limits.of_stranger };
+        let host_rate = if is_peer {
+            self.limits.of_peer
+        } else {
+            self.limits.of_stranger
+        };
         if !self.datagrams[sender.trust as usize].take(now, sender.host, host_rate) {
             return Err(DropReason::AddressRate);
         }
@@ -193,7 +200,11 @@ impl RateLimiter {
             return Err(DropReason::StrangerRate);
         }
 
-        if self.all_datagrams.take(now, self.limits.of_all) { Ok(()) } else { Err(DropReason::PacketRate) }
+        if self.all_datagrams.take(now, self.limits.of_all) {
+            Ok(())
+        } else {
+            Err(DropReason::PacketRate)
+        }
     }
 
     /// Whether to answer a ping.
@@ -210,9 +221,12 @@ impl RateLimiter {
     /// Whether to ping a new address that this sender advertised.
     pub(crate) fn allows_introduction(&mut self, now: Now, sender: Sender) -> bool {
         if sender.trust == Trust::Peer {
-            return self.introductions.take(now, sender.host, self.limits.introductions_of_peer);
+            return self
+                .introductions
+                .take(now, sender.host, self.limits.introductions_of_peer);
         }
-        self.unverified_introductions.take(now, self.limits.introductions_of_strangers)
+        self.unverified_introductions
+            .take(now, self.limits.introductions_of_strangers)
     }
 
     /// Whether to serve a pull request from a verified node.
@@ -249,12 +263,16 @@ impl RateLimiter {
     /// Whether we recently sent a pull request to this address.
     #[must_use]
     pub(crate) fn was_requested(&self, now: Now, address: &SocketAddr) -> bool {
-        self.requested.get(address).is_some_and(|(sent_at, ())| now.since(sent_at) < RESPONSE_TIMEOUT)
+        self.requested
+            .get(address)
+            .is_some_and(|(sent_at, ())| now.since(sent_at) < RESPONSE_TIMEOUT)
     }
 
     /// Whether we recently sent a ping to this address.
     pub(crate) fn was_pinged(&self, now: Now, address: &SocketAddr) -> bool {
-        self.pinged.get(address).is_some_and(|(sent_at, ())| now.since(sent_at) < RESPONSE_TIMEOUT)
+        self.pinged
+            .get(address)
+            .is_some_and(|(sent_at, ())| now.since(sent_at) < RESPONSE_TIMEOUT)
     }
 
     /// Forgets the requests and pings that have timed out.
@@ -266,7 +284,11 @@ impl RateLimiter {
     /// An upper bound on the memory in use, in bytes.
     #[must_use]
     pub(crate) fn held_bytes(&self) -> usize {
-        let by_host = self.datagrams.iter().chain([&self.pings, &self.introductions]).map(Buckets::held_bytes);
+        let by_host = self
+            .datagrams
+            .iter()
+            .chain([&self.pings, &self.introductions])
+            .map(Buckets::held_bytes);
         let by_identity = self.pulls.held_bytes() + self.prunes.held_bytes() + self.values.held_bytes();
         by_host.sum::<usize>() + by_identity + self.requested.held_bytes() + self.pinged.held_bytes()
     }
@@ -282,21 +304,29 @@ pub(crate) const RATE_LIMITER_BYTES_MAX: usize = 5 * Buckets::<Host>::held_bytes
 /// How many signatures a datagram of this size may contain. A full one can cost ten times as much to verify as a ping.
 #[must_use]
 pub(crate) fn estimate_signatures(bytes: usize) -> u32 {
-    u32::try_from(bytes.div_ceil(BYTES_PER_SIGNATURE)).unwrap_or(u32::MAX).max(1)
+    u32::try_from(bytes.div_ceil(BYTES_PER_SIGNATURE))
+        .unwrap_or(u32::MAX)
+        .max(1)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const START: Now = Now { mono_us: 0, unix_ms: 1_760_000_000_000 };
+    const START: Now = Now {
+        mono_us: 0,
+        unix_ms: 1_760_000_000_000,
+    };
 
     fn address(number: u32, port: u16) -> SocketAddr {
         SocketAddr::from((std::net::Ipv4Addr::from_bits(0x0a00_0000 + number), port))
     }
 
     fn sender(number: u32, trust: Trust) -> Sender {
-        Sender { host: Host::of(&address(number, 1)), trust }
+        Sender {
+            host: Host::of(&address(number, 1)),
+            trust,
+        }
     }
 
     fn limiter() -> RateLimiter {
@@ -307,8 +337,13 @@ mod tests {
     fn no_number_of_forged_addresses_takes_the_place_of_a_known_peer() {
         let mut limiter = limiter();
         let forged = |number| sender(number, Trust::Stranger);
-        let taken = (0..100_000).filter(|number| limiter.accept(START, forged(*number), 100).is_ok()).count();
-        assert_eq!((taken, limiter.datagrams[Trust::Stranger as usize].len()), (2_048, HOSTS_MAX));
+        let taken = (0..100_000)
+            .filter(|number| limiter.accept(START, forged(*number), 100).is_ok())
+            .count();
+        assert_eq!(
+            (taken, limiter.datagrams[Trust::Stranger as usize].len()),
+            (2_048, HOSTS_MAX)
+        );
         for trust in [Trust::Peer, Trust::Pinged] {
             assert_eq!(limiter.accept(START, sender(5, trust), 100), Ok(()));
             assert_eq!(limiter.accept(START, sender(200_000, trust), 100), Ok(()));
@@ -321,19 +356,30 @@ mod tests {
         for (bytes, checks) in [(0, 1), (132, 1), (133, 2), (PACKET_BYTES, 10)] {
             assert_eq!(estimate_signatures(bytes), checks, "{bytes} bytes");
             let mut limiter = limiter();
-            let taken = (0..10_000).filter(|number| limiter.accept(START, stranger(*number), bytes).is_ok()).count();
+            let taken = (0..10_000)
+                .filter(|number| limiter.accept(START, stranger(*number), bytes).is_ok())
+                .count();
             assert_eq!(taken, 2_048 / checks as usize, "of {bytes} bytes");
         }
         let of_strangers = Rate::new(1, 1);
-        let mut strict = RateLimiter::new(PacketLimits { of_strangers, ..PacketLimits::default() });
-        assert_eq!(strict.accept(START, stranger(1), PACKET_BYTES), Ok(()), "the least limit still lets some through");
+        let mut strict = RateLimiter::new(PacketLimits {
+            of_strangers,
+            ..PacketLimits::default()
+        });
+        assert_eq!(
+            strict.accept(START, stranger(1), PACKET_BYTES),
+            Ok(()),
+            "the least limit still lets some through"
+        );
     }
 
     #[test]
     fn no_number_of_forged_addresses_that_were_pinged_takes_the_place_of_a_known_peer() {
         let mut limiter = limiter();
         let forged = |number| sender(number, Trust::Pinged);
-        let taken = (0..100_000).filter(|number| limiter.accept(START, forged(*number), 100).is_ok()).count();
+        let taken = (0..100_000)
+            .filter(|number| limiter.accept(START, forged(*number), 100).is_ok())
+            .count();
         assert_eq!(taken, 2_048);
         for trust in [Trust::Peer, Trust::Stranger] {
             assert_eq!(limiter.accept(START, sender(5, trust), 100), Ok(()));
@@ -344,7 +390,9 @@ mod tests {
     fn one_host_alone_reaches_its_own_limit_first() {
         for (trust, burst) in [(Trust::Peer, 1_024), (Trust::Pinged, 128), (Trust::Stranger, 128)] {
             let mut limiter = limiter();
-            let taken = (0..5_000).filter(|_| limiter.accept(START, sender(1, trust), 1).is_ok()).count();
+            let taken = (0..5_000)
+                .filter(|_| limiter.accept(START, sender(1, trust), 1).is_ok())
+                .count();
             assert_eq!(taken, burst, "{trust:?}");
             assert_eq!(limiter.accept(START, sender(1, trust), 1), Err(DropReason::AddressRate));
             assert_eq!(limiter.accept(START, sender(2, trust), 1), Ok(()));

@@ -19,7 +19,9 @@ impl Gossip {
             Protocol::PushMessage(relayer, values) => self.handle_push_message(from, relayer, &values),
             Protocol::PruneMessage(_, prune) => {
                 self.push.handle_prune(cx, &prune, cluster)?;
-                self.recorder.record(cx.now.unix_ms, from, Some(prune.pubkey), |_| Body::Prune(prune.prunes.into()));
+                self.recorder.record(cx.now.unix_ms, from, Some(prune.pubkey), |_| {
+                    Body::Prune(prune.prunes.into())
+                });
             }
             Protocol::PullRequest(filter, caller) => self.handle_pull_request(from, &filter, &caller)?,
             Protocol::PullResponse(responder, values) => self.handle_pull_response(from, responder, &values),
@@ -38,10 +40,22 @@ impl Gossip {
 
     /// Shows contact infos to the health monitor first, because the ones that reveal a problem are about to be dropped.
     fn inspect_contacts(&mut self, from: SocketAddr, message: &Protocol) {
-        let Self { cx, cluster, pings, health, entrypoints, .. } = self;
+        let Self {
+            cx,
+            cluster,
+            pings,
+            health,
+            entrypoints,
+            ..
+        } = self;
         let is_request = matches!(message, Protocol::PullRequest(..));
 
-        for peer in message.values().iter().filter_map(CrdsValue::contact).filter(|peer| peer.from != cluster.id()) {
+        for peer in message
+            .values()
+            .iter()
+            .filter_map(CrdsValue::contact)
+            .filter(|peer| peer.from != cluster.id())
+        {
             // A relayed contact info may be old, so it says nothing about its origin's clock.
             let is_skewed = peer.gossip() == Some(from) && health.sample_clock(cx, peer, pings, cluster.table());
 
@@ -71,10 +85,15 @@ impl Gossip {
                 self.pull.pace.note_useful(self.cx.now);
             }
 
-            let delivery = Delivery { label: value.label(), relayer, outcome };
+            let delivery = Delivery {
+                label: value.label(),
+                relayer,
+                outcome,
+            };
             self.push.record_delivery(&mut self.cx, delivery, &mut self.cluster);
         }
-        self.recorder.record(self.cx.now.unix_ms, from, relayer, |values| Body::Push(values.into()));
+        self.recorder
+            .record(self.cx.now.unix_ms, from, relayer, |values| Body::Push(values.into()));
     }
 
     fn handle_pull_request(
@@ -107,9 +126,16 @@ impl Gossip {
         }
 
         let staked = self.cluster.table().stake(&contact.from) > 0;
-        let caller = Caller { address: from, staked, wallclock: contact.wallclock };
+        let caller = Caller {
+            address: from,
+            staked,
+            wallclock: contact.wallclock,
+        };
         let sent = self.pull.respond(&mut self.cx, filter, &caller, &self.cluster);
-        self.recorder.record(self.cx.now.unix_ms, from, Some(contact.from), |_| Body::PullRequest(sent));
+        self.recorder
+            .record(self.cx.now.unix_ms, from, Some(contact.from), |_| {
+                Body::PullRequest(sent)
+            });
         Ok(())
     }
 
@@ -133,7 +159,9 @@ impl Gossip {
         }
 
         let responder = self.verified(responder, from);
-        self.recorder.record(self.cx.now.unix_ms, from, responder, |values| Body::PullResponse(values.into()));
+        self.recorder.record(self.cx.now.unix_ms, from, responder, |values| {
+            Body::PullResponse(values.into())
+        });
     }
 
     /// The identity that a message claims, if it came from that node's verified address.

@@ -70,7 +70,11 @@ pub struct History {
 impl History {
     /// The messages, newest first.
     pub fn messages(&self) -> impl Iterator<Item = &Message> {
-        self.chunks.iter().flat_map(|chunk| chunk.iter()).chain(&self.newest).rev()
+        self.chunks
+            .iter()
+            .flat_map(|chunk| chunk.iter())
+            .chain(&self.newest)
+            .rev()
     }
 
     /// How many have arrived, including those that were evicted.
@@ -115,8 +119,17 @@ impl Recorder {
     pub(super) fn record_value(&mut self, value: &CrdsValue, outcome: Result<(), DropReason>) {
         if self.is_enabled {
             let label = value.label();
-            let slot = if let CrdsData::Vote(_, vote) = value.data() { vote.slot() } else { None };
-            self.values.push(LoggedValue { origin: label.origin, kind: label.kind, slot, outcome });
+            let slot = if let CrdsData::Vote(_, vote) = value.data() {
+                vote.slot()
+            } else {
+                None
+            };
+            self.values.push(LoggedValue {
+                origin: label.origin,
+                kind: label.kind,
+                slot,
+                outcome,
+            });
         }
     }
 
@@ -140,7 +153,12 @@ impl Recorder {
             Body::PullResponse(_) => &mut self.log.pull_responses,
             Body::Prune(_) => &mut self.log.prunes,
         };
-        Arc::make_mut(history).push(Message { at, address, sender, body });
+        Arc::make_mut(history).push(Message {
+            at,
+            address,
+            sender,
+            body,
+        });
     }
 }
 
@@ -151,7 +169,10 @@ mod tests {
     #[test]
     fn a_flood_evicts_only_the_oldest_of_its_own_kind_and_leaves_copies_alone() {
         let address = SocketAddr::from(([127, 0, 0, 1], 8_000));
-        let mut recorder = Recorder { is_enabled: true, ..Recorder::default() };
+        let mut recorder = Recorder {
+            is_enabled: true,
+            ..Recorder::default()
+        };
         recorder.record(0, address, None, |_| Body::Prune(Arc::default()));
         let copy = recorder.log.clone();
 
@@ -161,7 +182,15 @@ mod tests {
         }
 
         let MessageLog { pushes, prunes, .. } = recorder.log;
-        assert!(pushes.messages().map(|message| message.at).eq((2 * capacity..3 * capacity).rev()));
-        assert_eq!((pushes.total(), prunes.messages().count(), copy.pushes.total()), (3 * capacity, 1, 0));
+        assert!(
+            pushes
+                .messages()
+                .map(|message| message.at)
+                .eq((2 * capacity..3 * capacity).rev())
+        );
+        assert_eq!(
+            (pushes.total(), prunes.messages().count(), copy.pushes.total()),
+            (3 * capacity, 1, 0)
+        );
     }
 }

@@ -109,7 +109,11 @@ impl Gossip {
     /// Where a node takes Alpenglow's messages.
     #[must_use]
     pub fn alpenglow_socket(&self, node: &Pubkey) -> Option<SocketAddr> {
-        self.cluster.table().contact(node)?.socket(ALPENGLOW_KEY).filter(|socket| self.pings.space().allows(socket))
+        self.cluster
+            .table()
+            .contact(node)?
+            .socket(ALPENGLOW_KEY)
+            .filter(|socket| self.pings.space().allows(socket))
     }
 
     /// The peers as of the last round, ourselves included, by identity.
@@ -173,12 +177,25 @@ impl Gossip {
     /// The same as `RateLimiter::accept`.
     pub fn accept(&mut self, now: Now, from: SocketAddr, bytes: usize) -> Result<(), DropReason> {
         let sender = self.cx.rate_limiter.sender(now, &from, self.pings.has_proven(&from));
-        self.cx.rate_limiter.accept(now, sender, bytes).inspect_err(|why| self.cx.metrics.dropped[*why] += 1)
+        self.cx
+            .rate_limiter
+            .accept(now, sender, bytes)
+            .inspect_err(|why| self.cx.metrics.dropped[*why] += 1)
     }
 
     /// One iteration of the gossip loop. Agave: `ClusterInfo::run_gossip`.
     fn run_round(&mut self) {
-        let Self { cx, cluster, pings, push, pull, entrypoints, health, rounds, .. } = self;
+        let Self {
+            cx,
+            cluster,
+            pings,
+            push,
+            pull,
+            entrypoints,
+            health,
+            rounds,
+            ..
+        } = self;
         let now = cx.now;
 
         health.record_round_delay(now, now.since(rounds.next_round()));
@@ -262,7 +279,8 @@ impl Machine for Gossip {
                 self.duplicates.set_root(slot, window);
             }
             Input::Stakes(stakes) => {
-                self.pull.set_staked(stakes.values().filter(|stake| **stake > 0).count());
+                self.pull
+                    .set_staked(stakes.values().filter(|stake| **stake > 0).count());
                 cluster.set_stakes(stakes);
                 self.push.set_own_stake(cluster.own_stake());
                 self.peer_slots.forget_unstaked(cluster.table());
@@ -276,7 +294,11 @@ impl Machine for Gossip {
         self.cx.begin(now, out);
         if now.reached(self.rounds.next_round()) {
             self.run_round();
-        } else if self.cluster.push_deadline().is_some_and(|deadline| now.reached(deadline)) {
+        } else if self
+            .cluster
+            .push_deadline()
+            .is_some_and(|deadline| now.reached(deadline))
+        {
             self.push.flush(&mut self.cx, &mut self.cluster, &self.pings);
         }
         self.cx.end(out);

@@ -66,7 +66,11 @@ impl Rounds {
         if self.is_starting_fast {
             self.is_starting_fast = now.since(self.started) < FAST_START_MAX && is_missing_staked_nodes();
         }
-        self.next_round = now.after(if self.is_starting_fast { FAST_ROUND_INTERVAL } else { self.round_interval });
+        self.next_round = now.after(if self.is_starting_fast {
+            FAST_ROUND_INTERVAL
+        } else {
+            self.round_interval
+        });
 
         let should_refresh = now.reached(self.next_refresh);
         if should_refresh {
@@ -77,7 +81,11 @@ impl Rounds {
         if should_purge {
             self.next_purge = now.after(PURGE_INTERVAL);
         }
-        Round { should_refresh, should_purge, is_starting_fast: self.is_starting_fast }
+        Round {
+            should_refresh,
+            should_purge,
+            is_starting_fast: self.is_starting_fast,
+        }
     }
 }
 
@@ -89,7 +97,10 @@ mod tests {
     #[test]
     fn a_fast_start_ends_when_all_staked_nodes_are_known_or_time_is_up() {
         for (elapsed_ms, is_missing, interval_ms) in [(399, true, 5), (399, false, 100), (400, true, 100)] {
-            let mut rounds = Rounds { is_starting_fast: true, ..Rounds::new(&config(1), START) };
+            let mut rounds = Rounds {
+                is_starting_fast: true,
+                ..Rounds::new(&config(1), START)
+            };
             let now = START.after(Duration::from_millis(elapsed_ms));
             rounds.start(now, || is_missing);
             assert_eq!(rounds.next_round.since(now).as_millis(), interval_ms);

@@ -36,13 +36,22 @@ pub const ADDRESSES_MAX: usize = 126_976;
 pub const NODES_PER_HOST_MAX: u32 = 512;
 
 /// The wait before we repeat a ping. Agave always waits 20 s, which makes joining over a lossy network slow.
-const BACKOFF: PingPause = PingPause { first: Duration::from_millis(200), longest: Duration::from_secs(20) };
+const BACKOFF: PingPause = PingPause {
+    first: Duration::from_millis(200),
+    longest: Duration::from_secs(20),
+};
 
 /// Pings to one advertised address. Only one node can listen there, so the burst only has to cover packet loss.
-pub const ADVERTISED_ADDRESS_RATE: Rate = Rate { per_second: 1, burst: 8 };
+pub const ADVERTISED_ADDRESS_RATE: Rate = Rate {
+    per_second: 1,
+    burst: 8,
+};
 
 /// Pings to all advertised ports of one [`Host`].
-pub const ADVERTISED_HOST_RATE: Rate = Rate { per_second: 8, burst: 64 };
+pub const ADVERTISED_HOST_RATE: Rate = Rate {
+    per_second: 8,
+    burst: 64,
+};
 
 /// How many advertised addresses, and how many hosts, get their own token bucket. The rest share one.
 pub(crate) const ADVERTISED_MAX: usize = 16_384;
@@ -88,7 +97,11 @@ impl Pings {
     }
 
     pub(crate) fn with_config(self, config: &GossipConfig) -> Self {
-        Self { space: AddressSpace::new(config.allow_private), trusts_everyone: config.roster.is_some(), ..self }
+        Self {
+            space: AddressSpace::new(config.allow_private),
+            trusts_everyone: config.roster.is_some(),
+            ..self
+        }
     }
 
     pub(crate) fn space(&self) -> AddressSpace {
@@ -141,7 +154,11 @@ impl Pings {
         if let Some(ping) = self.ping_if_named(cx.now, node, table.stake(&identity) > 0) {
             send_ping(cx, address, ping);
         }
-        if is_verified || self.awaits_pong(&node) { Ok(is_verified) } else { Err(DropReason::Introductions) }
+        if is_verified || self.awaits_pong(&node) {
+            Ok(is_verified)
+        } else {
+            Err(DropReason::Introductions)
+        }
     }
 
     /// Holds back a contact info until its gossip address is verified. Other values pass.
@@ -189,7 +206,9 @@ impl Pings {
 
     fn take_advertised_token(&mut self, now: Now, address: SocketAddr) -> bool {
         self.advertised_addresses.take(now, address, ADVERTISED_ADDRESS_RATE)
-            && self.advertised_hosts.take(now, Host::of(&address), ADVERTISED_HOST_RATE)
+            && self
+                .advertised_hosts
+                .take(now, Host::of(&address), ADVERTISED_HOST_RATE)
     }
 
     /// Answers a ping, even from an unverified peer: a pong is no larger, so it amplifies nothing.
@@ -250,7 +269,10 @@ impl Pings {
     }
 
     pub(crate) fn check_invariants(&self) {
-        assert!(self.waiting.len() <= WAITING_MAX, "gossip: too many contact infos wait for a pong");
+        assert!(
+            self.waiting.len() <= WAITING_MAX,
+            "gossip: too many contact infos wait for a pong"
+        );
     }
 }
 

@@ -7,7 +7,10 @@ use solana_keypair::Keypair;
 use std::net::IpAddr;
 use sundog_types::{Pubkey, ping::PROOF_LASTS, sign::Identity};
 
-const START: Now = Now { mono_us: 0, unix_ms: 1_760_000_000_000 };
+const START: Now = Now {
+    mono_us: 0,
+    unix_ms: 1_760_000_000_000,
+};
 
 fn pings() -> Pings {
     let signer = Arc::new(Identity::new(Keypair::new_from_array([1; 32])));
@@ -29,7 +32,10 @@ fn a_pong_proves_the_address_it_comes_from_and_no_other() {
     let ping = pings.ping_if_due(START, place(9)).expect("first meeting");
     assert!(pings.pong(START, place(8).1, &answer(&ping), false).is_err());
     assert!(pings.pong(START, place(9).1, &answer(&ping), false).is_ok());
-    assert!(pings.pong(START, place(9).1, &answer(&ping), false).is_err(), "a ping is answered once");
+    assert!(
+        pings.pong(START, place(9).1, &answer(&ping), false).is_err(),
+        "a ping is answered once"
+    );
     assert!(pings.is_verified(START, &place(9)));
     assert!(!pings.is_verified(START, &place(8)));
     assert!(!pings.is_verified(START.after(PROOF_LASTS), &place(9)));
@@ -52,13 +58,21 @@ fn a_pong_is_good_for_the_secret_before_and_not_for_older_ones() {
         let mut pings = pings();
         let ping = pings.ping_if_due(START, place(9)).expect("first meeting");
         let now = START.after(Duration::from_secs(later));
-        assert_eq!(pings.pong(now, place(9).1, &answer(&ping), false).is_ok(), good, "{later} s");
+        assert_eq!(
+            pings.pong(now, place(9).1, &answer(&ping), false).is_ok(),
+            good,
+            "{later} s"
+        );
     }
     let mut pings = pings();
     let ping = pings.ping_if_due(START, place(9)).expect("first meeting");
     pings.ping_if_due(START.after(Duration::from_secs(61)), place(1));
     pings.ping_if_due(START.after(Duration::from_secs(122)), place(2));
-    assert!(pings.pong(START.after(Duration::from_secs(123)), place(9).1, &answer(&ping), false).is_err());
+    assert!(
+        pings
+            .pong(START.after(Duration::from_secs(123)), place(9).1, &answer(&ping), false)
+            .is_err()
+    );
 }
 
 #[test]
@@ -88,7 +102,9 @@ fn an_address_that_others_name_is_pinged_a_few_times_in_whatever_names() {
     let mut pings = pings();
     let mut heard = |seconds: u64, address| {
         let now = START.after(Duration::from_secs(seconds));
-        (0..1_000).filter(|number| pings.ping_if_named(now, (node(*number), address), false).is_some()).count()
+        (0..1_000)
+            .filter(|number| pings.ping_if_named(now, (node(*number), address), false).is_some())
+            .count()
     };
     assert_eq!(heard(0, at(1, 1)), 8);
     assert_eq!(heard(60, at(1, 1)), 8);
@@ -104,8 +120,14 @@ fn naming_an_address_in_other_names_keeps_nobody_away() {
         pings.ping_if_named(START, (node(number), at(1, 1)), false);
     }
     assert!(pings.ping_if_named(START, (node(5_000), at(1, 1)), false).is_none());
-    assert!(pings.ping_if_named(START, (node(5_001), at(1, 1)), true).is_some(), "it has stake");
-    assert!(pings.ping_if_due(START, (node(5_002), at(1, 1))).is_some(), "it called by itself");
+    assert!(
+        pings.ping_if_named(START, (node(5_001), at(1, 1)), true).is_some(),
+        "it has stake"
+    );
+    assert!(
+        pings.ping_if_due(START, (node(5_002), at(1, 1))).is_some(),
+        "it called by itself"
+    );
 }
 
 /// Proves a place, if the limits allow it.
@@ -115,7 +137,9 @@ fn prove(pings: &mut Pings, number: u32, address: SocketAddr, staked: bool) -> R
         secret[..4].copy_from_slice(&number.to_le_bytes());
         secret
     }));
-    let ping = pings.ping_if_due(START, (signer.identity(), address)).expect("first meeting");
+    let ping = pings
+        .ping_if_due(START, (signer.identity(), address))
+        .expect("first meeting");
     pings.pong(START, address, &Pong::answer(&ping.token, &signer), staked)
 }
 
@@ -140,15 +164,28 @@ fn a_contact_info_waits_for_a_pong_from_its_own_address() {
     let mut pings = Pings::new(signer(1), [0; 32]).with_config(&config(1));
     let value = contact_info(2);
     let relayer = pings.sender(&cx, &address(3));
-    assert_eq!(pings.verify_gossip_addr(&mut cx, &value, relayer, cluster.table()), Err(DropReason::Unproven));
+    assert_eq!(
+        pings.verify_gossip_addr(&mut cx, &value, relayer, cluster.table()),
+        Err(DropReason::Unproven)
+    );
 
-    let [Effect::Send { to, bytes }] = &cx.effects[..] else { panic!("{:?}", cx.effects) };
-    let Ok(Protocol::PingMessage(ping)) = Protocol::decode(bytes) else { panic!("not a ping") };
+    let [Effect::Send { to, bytes }] = &cx.effects[..] else {
+        panic!("{:?}", cx.effects)
+    };
+    let Ok(Protocol::PingMessage(ping)) = Protocol::decode(bytes) else {
+        panic!("not a ping")
+    };
     assert_eq!(*to, address(2));
 
     let pong = Pong::answer(&ping.token, &*signer(2));
-    assert_eq!(pings.pong(cx.now, address(3), &pong, false), Err(DropReason::Unexpected));
+    assert_eq!(
+        pings.pong(cx.now, address(3), &pong, false),
+        Err(DropReason::Unexpected)
+    );
     assert_eq!(pings.pong(cx.now, address(2), &pong, false), Ok(()));
     assert_eq!(pings.take_waiting(&(pong.from, address(2))), Some(value.clone()));
-    assert_eq!(pings.verify_gossip_addr(&mut cx, &value, relayer, cluster.table()), Ok(()));
+    assert_eq!(
+        pings.verify_gossip_addr(&mut cx, &value, relayer, cluster.table()),
+        Ok(())
+    );
 }

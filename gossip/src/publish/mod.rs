@@ -113,8 +113,16 @@ impl Publisher {
     /// Our contact info for a chain.
     #[must_use]
     pub(crate) fn contact(&self, shred_version: u16) -> CrdsData {
-        let Contact { addresses, version, outset_us } = &self.contact;
-        let alpenglow = if self.advertises_direct_votes { addresses.tpu_vote } else { None };
+        let Contact {
+            addresses,
+            version,
+            outset_us,
+        } = &self.contact;
+        let alpenglow = if self.advertises_direct_votes {
+            addresses.tpu_vote
+        } else {
+            None
+        };
         let mut info = ContactInfo::new(self.me, *outset_us, shred_version, addresses, alpenglow);
         info.version = *version;
         CrdsData::ContactInfo(Box::new(info))
@@ -161,9 +169,22 @@ impl Publisher {
             // Nobody wants them.
             self.slots.pending.clear();
         }
-        let pages = if self.stake.is_some() { self.slots.due(now) } else { Vec::new() };
+        let pages = if self.stake.is_some() {
+            self.slots.due(now)
+        } else {
+            Vec::new()
+        };
         let from = self.me;
-        let epoch_slots = |(place, parts)| CrdsData::EpochSlots(place, EpochSlots { from, parts, wallclock: 0 });
+        let epoch_slots = |(place, parts)| {
+            CrdsData::EpochSlots(
+                place,
+                EpochSlots {
+                    from,
+                    parts,
+                    wallclock: 0,
+                },
+            )
+        };
         pages.into_iter().map(epoch_slots).collect()
     }
 
@@ -173,7 +194,11 @@ impl Publisher {
         if slot == published {
             return None;
         }
-        self.lowest = OwnLowest { slot, published: slot, by_this_run: true };
+        self.lowest = OwnLowest {
+            slot,
+            published: slot,
+            by_this_run: true,
+        };
         Some(CrdsData::LowestSlot(0, LowestSlot::new(self.me, slot.get(), 0)))
     }
 
@@ -186,7 +211,8 @@ impl Publisher {
         let wallclock = value.wallclock();
         match value.data() {
             CrdsData::Vote(place, vote) => {
-                self.votes.note_earlier(*place, Slot::new(vote.slot().unwrap_or(0)), wallclock);
+                self.votes
+                    .note_earlier(*place, Slot::new(vote.slot().unwrap_or(0)), wallclock);
             }
             CrdsData::EpochSlots(place, _) => self.slots.note_earlier(*place, wallclock),
             CrdsData::LowestSlot(_, value) if !self.lowest.by_this_run => {
@@ -194,7 +220,11 @@ impl Publisher {
             }
             CrdsData::DuplicateShred(place, _) => {
                 let silent = self.duplicates.iter().all(Option::is_none);
-                if silent && self.earlier_duplicate.is_none_or(|earlier| earlier < (wallclock, *place)) {
+                if silent
+                    && self
+                        .earlier_duplicate
+                        .is_none_or(|earlier| earlier < (wallclock, *place))
+                {
                     self.earlier_duplicate = Some((wallclock, *place));
                     self.next_duplicate = (*place + 1) % DUPLICATE_INDEXES;
                 }
@@ -216,7 +246,10 @@ impl Publisher {
     /// The label under which `data` will be stored.
     #[must_use]
     pub(crate) fn label(&self, data: &CrdsData) -> Label {
-        Label { origin: self.me, ..data.label() }
+        Label {
+            origin: self.me,
+            ..data.label()
+        }
     }
 
     /// Signs `data` as ours, with the current wallclock or a later one: it must be later than `before`, the last one
@@ -242,16 +275,25 @@ mod tests {
     use solana_keypair::Keypair;
     use sundog_types::sign::Identity;
 
-    const NOW: Now = Now { mono_us: 1, unix_ms: 1_000_000 };
+    const NOW: Now = Now {
+        mono_us: 1,
+        unix_ms: 1_000_000,
+    };
 
     fn publisher() -> Publisher {
-        let contact = Contact { outset_us: 1, ..Contact::default() };
+        let contact = Contact {
+            outset_us: 1,
+            ..Contact::default()
+        };
         let signer = Arc::new(Identity::new(Keypair::new_from_array([1; 32])));
         Publisher::new(&GossipConfig::new(7, contact), signer, NOW)
     }
 
     fn proof() -> DuplicateProof {
-        DuplicateProof { first: vec![1; 1_203], second: vec![2; 1_203] }
+        DuplicateProof {
+            first: vec![1; 1_203],
+            second: vec![2; 1_203],
+        }
     }
 
     #[test]
@@ -277,12 +319,18 @@ mod tests {
         for slot in 0..proofs {
             for data in publisher.duplicate(Slot::new(slot), &proof()) {
                 let label = publisher.label(&data);
-                assert!(matches!(data, CrdsData::DuplicateShred(place, _) if place < DUPLICATE_INDEXES), "{label:?}");
+                assert!(
+                    matches!(data, CrdsData::DuplicateShred(place, _) if place < DUPLICATE_INDEXES),
+                    "{label:?}"
+                );
             }
         }
         assert_eq!(publisher.duplicates.len(), usize::from(DUPLICATE_INDEXES));
         assert!(publisher.held_bytes() <= PUBLISHER_BYTES_MAX);
-        assert!(publisher.duplicate(Slot::new(proofs - 1), &proof()).is_empty(), "still published");
+        assert!(
+            publisher.duplicate(Slot::new(proofs - 1), &proof()).is_empty(),
+            "still published"
+        );
         // The ring is not a multiple of three: the newest proof overwrote one chunk of the oldest.
         assert!(publisher.duplicate(Slot::new(0), &proof()).is_empty());
         assert_eq!(publisher.duplicate(Slot::new(proofs), &proof()).len(), 3);

@@ -54,7 +54,11 @@ impl Part {
         };
         // Slots are counted in whole bytes, and a part must cover fewer than the maximum.
         let limit = first + SLOTS_PER_PART - 8;
-        if end > limit { 0 } else { slots.partition_point(|slot| *slot < limit) }
+        if end > limit {
+            0
+        } else {
+            slots.partition_point(|slot| *slot < limit)
+        }
     }
 
     /// A copy with these slots added, all of which must be within reach.
@@ -236,7 +240,10 @@ impl OwnSlots {
     }
 
     fn page(&self) -> Page {
-        (self.place, self.closed.iter().cloned().chain(self.open.pack()).collect())
+        (
+            self.place,
+            self.closed.iter().cloned().chain(self.open.pack()).collect(),
+        )
     }
 }
 
@@ -279,7 +286,11 @@ mod tests {
     }
 
     fn value(parts: &[CompressedSlots]) -> EpochSlots {
-        EpochSlots { from: Pubkey::default(), parts: parts.to_vec(), wallclock: 0 }
+        EpochSlots {
+            from: Pubkey::default(),
+            parts: parts.to_vec(),
+            wallclock: 0,
+        }
     }
 
     fn length(parts: &[CompressedSlots]) -> usize {
@@ -314,7 +325,11 @@ mod tests {
                 let batch: Vec<u64> = (0..rng.gen_range(1..60))
                     .map(|_| {
                         slot += rng.gen_range(1..=1 + seed * 3) + if rng.gen_bool(0.001) { 40_000 } else { 0 };
-                        if rng.gen_bool(0.05) { slot - rng.gen_range(0..900) } else { slot }
+                        if rng.gen_bool(0.05) {
+                            slot - rng.gen_range(0..900)
+                        } else {
+                            slot
+                        }
                     })
                     .collect();
                 told.extend(batch.iter().copied());
@@ -326,7 +341,10 @@ mod tests {
                     held.insert(place, parts);
                 }
             }
-            assert!(held.len() < usize::from(EPOCH_SLOTS_INDEXES), "the ring did not come round");
+            assert!(
+                held.len() < usize::from(EPOCH_SLOTS_INDEXES),
+                "the ring did not come round"
+            );
             let heard: BTreeSet<u64> = held.values().flat_map(|parts| value(parts).slots()).collect();
             assert_eq!(heard, told, "seed {seed}");
         }
@@ -365,7 +383,11 @@ mod tests {
             now = now.after(EVERY);
         }
         assert_eq!(held.len(), usize::from(EPOCH_SLOTS_INDEXES));
-        assert!(held.values().flat_map(|parts| value(parts).slots()).any(|said| said > slot - 5_000));
+        assert!(
+            held.values()
+                .flat_map(|parts| value(parts).slots())
+                .any(|said| said > slot - 5_000)
+        );
     }
 
     #[test]

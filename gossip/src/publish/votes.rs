@@ -31,18 +31,31 @@ impl OwnVotes {
         let oldest = |smaller: bool| {
             let casts = (0..VOTES).filter_map(|place| Some((place, cast(place)?)));
             let casts = casts.filter(|(_, cast)| !smaller || cast.slot < slot);
-            casts.min_by_key(|(_, cast)| (cast.wallclock, cast.slot)).map(|(place, _)| place)
+            casts
+                .min_by_key(|(_, cast)| (cast.wallclock, cast.slot))
+                .map(|(place, _)| place)
         };
         let same = (0..VOTES).find(|place| cast(*place).is_some_and(|cast| cast.slot == slot));
         let free = || (0..VOTES).find(|place| cast(*place).is_none());
-        let place = same.or_else(free).or_else(|| oldest(true)).or_else(|| oldest(false)).unwrap_or(0);
-        self.places[usize::from(place)] = Some(Cast { wallclock, slot, earlier: false });
+        let place = same
+            .or_else(free)
+            .or_else(|| oldest(true))
+            .or_else(|| oldest(false))
+            .unwrap_or(0);
+        self.places[usize::from(place)] = Some(Cast {
+            wallclock,
+            slot,
+            earlier: false,
+        });
         (self.first + place) % VOTE_INDEXES
     }
 
     /// Moves on to other places, since others may refuse votes in the current ones.
     pub(crate) fn restart(&mut self) {
-        *self = Self { first: (self.first + VOTES) % VOTE_INDEXES, ..Self::default() };
+        *self = Self {
+            first: (self.first + VOTES) % VOTE_INDEXES,
+            ..Self::default()
+        };
     }
 
     /// Notes that others hold a vote of an earlier run in this place. Votes of this run stay.
@@ -51,7 +64,11 @@ impl OwnVotes {
         if let Some(known) = self.places.get_mut(usize::from(place))
             && known.is_none_or(|cast| cast.earlier && cast.wallclock < wallclock)
         {
-            *known = Some(Cast { wallclock, slot, earlier: true });
+            *known = Some(Cast {
+                wallclock,
+                slot,
+                earlier: true,
+            });
         }
     }
 }

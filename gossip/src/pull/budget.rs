@@ -9,7 +9,10 @@ use sundog_types::rate::{Bucket, Buckets, Host, Rate};
 
 /// How many values we test against filters. This costs at most a quarter of a core, and is three times what a cluster
 /// of 5,000 needs.
-pub(super) const SCAN_RATE: Rate = Rate { per_second: 500_000, burst: 131_072 };
+pub(super) const SCAN_RATE: Rate = Rate {
+    per_second: 500_000,
+    burst: 131_072,
+};
 
 /// How many hosts get their own token bucket. The rest share one.
 pub(crate) const CALLERS_MAX: usize = 4_096;
@@ -37,7 +40,12 @@ pub(super) struct Budget {
 
 impl Budget {
     pub(super) const fn new(rate: Rate) -> Self {
-        Self { rate, total: Bucket::new(), unstaked: Bucket::new(), by_host: Buckets::new(CALLERS_MAX) }
+        Self {
+            rate,
+            total: Bucket::new(),
+            unstaked: Bucket::new(),
+            by_host: Buckets::new(CALLERS_MAX),
+        }
     }
 
     pub(super) fn set_rate(&mut self, rate: Rate) {
@@ -46,9 +54,15 @@ impl Budget {
 
     /// How many tokens this caller may spend now.
     pub(super) fn available(&self, now: Now, caller: &Caller) -> u64 {
-        let for_host = self.by_host.left(now, &Host::of(&caller.address), host_share(self.rate));
+        let for_host = self
+            .by_host
+            .left(now, &Host::of(&caller.address), host_share(self.rate));
         let available = self.total.left(now, self.rate).min(for_host);
-        if caller.staked { available } else { available.min(self.unstaked.left(now, unstaked_share(self.rate))) }
+        if caller.staked {
+            available
+        } else {
+            available.min(self.unstaked.left(now, unstaked_share(self.rate)))
+        }
     }
 
     /// Takes tokens from every bucket that applies to the caller. If one has too few, takes none and returns `false`.
@@ -58,7 +72,11 @@ impl Budget {
         if !is_within_share || !self.total.has(now, self.rate, tokens) {
             return false;
         }
-        if !self.by_host.bucket(now, Host::of(&caller.address)).take_many(now, host_share(self.rate), tokens) {
+        if !self
+            .by_host
+            .bucket(now, Host::of(&caller.address))
+            .take_many(now, host_share(self.rate), tokens)
+        {
             return false;
         }
 
@@ -77,15 +95,24 @@ impl Budget {
 /// How many bytes of responses we send: 1 KiB for each staked node every 100 ms, saved up for at most half a second.
 pub(super) fn response_rate(staked_nodes: usize) -> Rate {
     let bytes_per_100_ms = 1_024 * staked_nodes.max(2) as u64;
-    Rate { per_second: saturating_u32(10 * bytes_per_100_ms), burst: saturating_u32(5 * bytes_per_100_ms) }
+    Rate {
+        per_second: saturating_u32(10 * bytes_per_100_ms),
+        burst: saturating_u32(5 * bytes_per_100_ms),
+    }
 }
 
 const fn host_share(total: Rate) -> Rate {
-    Rate { per_second: total.per_second / 4, burst: total.burst / 2 }
+    Rate {
+        per_second: total.per_second / 4,
+        burst: total.burst / 2,
+    }
 }
 
 const fn unstaked_share(total: Rate) -> Rate {
-    Rate { per_second: total.per_second / 2, burst: total.burst / 2 }
+    Rate {
+        per_second: total.per_second / 2,
+        burst: total.burst / 2,
+    }
 }
 
 fn saturating_u32(number: u64) -> u32 {

@@ -71,7 +71,10 @@ impl Entrypoints {
     #[must_use]
     pub fn new(config: &GossipConfig, our_id: &Pubkey, now: Now) -> Self {
         let our_address = config.contact.addresses.gossip;
-        let known = config.known.iter().filter(|peer| peer.identity != *our_id && Some(peer.gossip) != our_address);
+        let known = config
+            .known
+            .iter()
+            .filter(|peer| peer.identity != *our_id && Some(peer.gossip) != our_address);
         let mut entrypoints = Self {
             our_address,
             entrypoints: Vec::new(),
@@ -94,8 +97,20 @@ impl Entrypoints {
             if Some(address) == self.our_address || self.has_address(address) {
                 continue;
             }
-            let new = Entrypoint { address, identity: None, attempts: 0, next_pull: now, last_ping: None };
-            self.entrypoints.push(previous.iter().copied().find(|kept| kept.address == address).unwrap_or(new));
+            let new = Entrypoint {
+                address,
+                identity: None,
+                attempts: 0,
+                next_pull: now,
+                last_ping: None,
+            };
+            self.entrypoints.push(
+                previous
+                    .iter()
+                    .copied()
+                    .find(|kept| kept.address == address)
+                    .unwrap_or(new),
+            );
         }
     }
 
@@ -140,7 +155,9 @@ impl Entrypoints {
         self.next_known_pull = now.after(self.probe_interval);
 
         let mut peers = (0..self.known.len()).map(|_| round_robin(&self.known, &mut self.probe_cursor));
-        self.probed = peers.find(|peer| table.contact(&peer.identity).is_none()).map(|peer| peer.gossip);
+        self.probed = peers
+            .find(|peer| table.contact(&peer.identity).is_none())
+            .map(|peer| peer.gossip);
         self.probed
     }
 
@@ -150,7 +167,9 @@ impl Entrypoints {
         self.next_known_pull = now.after(backoff(passes));
 
         let batch_size = FALLBACK_BATCH.min(self.known.len());
-        (0..batch_size).map(|_| round_robin(&self.known, &mut self.fallback_cursor).gossip).collect()
+        (0..batch_size)
+            .map(|_| round_robin(&self.known, &mut self.fallback_cursor).gossip)
+            .collect()
     }
 
     /// Whether to repeat our request to a node that has just pinged us. It dropped the first one, because it had not
@@ -159,7 +178,9 @@ impl Entrypoints {
         if self.probed.take_if(|probed| *probed == from).is_some() {
             return true;
         }
-        let Some(entrypoint) = self.entrypoints.iter_mut().find(|each| each.address == from) else { return false };
+        let Some(entrypoint) = self.entrypoints.iter_mut().find(|each| each.address == from) else {
+            return false;
+        };
 
         // Pings can be spoofed, so they must not trigger requests faster than our own retries do.
         if entrypoint.identity.is_some() || entrypoint.last_ping.is_some_and(|at| now.since(at) < RETRY_MIN) {
@@ -172,7 +193,9 @@ impl Entrypoints {
     /// Learns an entrypoint's identity from a newly inserted contact info. Returns whether it belongs to an entrypoint.
     pub(crate) fn note_contact(&mut self, contact: &ContactInfo) -> bool {
         let Some(address) = contact.gossip() else { return false };
-        let Some(entrypoint) = self.entrypoints.iter_mut().find(|each| each.address == address) else { return false };
+        let Some(entrypoint) = self.entrypoints.iter_mut().find(|each| each.address == address) else {
+            return false;
+        };
 
         entrypoint.identity = Some(contact.from);
         self.silent_since = None;
@@ -186,7 +209,12 @@ impl Entrypoints {
             let has_moved = table.contact(&node).and_then(ContactInfo::gossip) != Some(entrypoint.address);
             let is_silent = table.seen(&node).is_none_or(|seen| now.since(seen) >= SILENT_AFTER);
             if has_moved || is_silent {
-                *entrypoint = Entrypoint { identity: None, attempts: 0, next_pull: now, ..*entrypoint };
+                *entrypoint = Entrypoint {
+                    identity: None,
+                    attempts: 0,
+                    next_pull: now,
+                    ..*entrypoint
+                };
             }
         }
 
@@ -197,14 +225,20 @@ impl Entrypoints {
 
     /// How long all entrypoints have been silent. Returns `None` if one is responding, or if there are none.
     pub(crate) fn silent_for(&self, now: Now) -> Option<Duration> {
-        self.silent_since.filter(|_| !self.is_empty()).map(|since| now.since(since))
+        self.silent_since
+            .filter(|_| !self.is_empty())
+            .map(|since| now.since(since))
     }
 
     /// The warning for the operator, if no entrypoint has responded for a while.
     #[must_use]
     pub fn trouble(&self, now: Now) -> Option<Trouble> {
         let silent = self.silent_for(now).filter(|silent| *silent >= WARN_AFTER)?;
-        Some(Trouble::EntrypointsSilent { entrypoints: self.len(), silent, known: self.known_len() })
+        Some(Trouble::EntrypointsSilent {
+            entrypoints: self.len(),
+            silent,
+            known: self.known_len(),
+        })
     }
 
     /// Whether an entrypoint has this address.
@@ -216,7 +250,9 @@ impl Entrypoints {
     /// Whether an entrypoint has this identity.
     #[must_use]
     pub fn has_node(&self, node: &Pubkey) -> bool {
-        self.entrypoints.iter().any(|entrypoint| entrypoint.identity == Some(*node))
+        self.entrypoints
+            .iter()
+            .any(|entrypoint| entrypoint.identity == Some(*node))
     }
 
     /// The number of entrypoints.
@@ -259,7 +295,10 @@ mod tests {
         sign::{Identity, Sign as _},
     };
 
-    const START: Now = Now { mono_us: 0, unix_ms: 1_760_000_000_000 };
+    const START: Now = Now {
+        mono_us: 0,
+        unix_ms: 1_760_000_000_000,
+    };
     const ME: Pubkey = Pubkey::new_from_array([9; 32]);
 
     fn at(port: u16) -> SocketAddr {
@@ -269,7 +308,10 @@ mod tests {
     fn entrypoints(ports: &[u16], known: &[u16]) -> Entrypoints {
         let mut config = GossipConfig::new(1, Contact::default());
         config.entrypoints = ports.iter().map(|port| at(*port)).collect();
-        let peer = |port: &u16| KnownPeer { identity: Pubkey::new_from_array([1; 32]), gossip: at(*port) };
+        let peer = |port: &u16| KnownPeer {
+            identity: Pubkey::new_from_array([1; 32]),
+            gossip: at(*port),
+        };
         config.known = known.iter().map(peer).collect();
         Entrypoints::new(&config, &ME, START)
     }
@@ -279,13 +321,21 @@ mod tests {
         let tick = |tenth: u64| START.after(Duration::from_millis(100 * tenth));
         let table = Table::new(ME, Limits::default());
         (0..seconds * 10)
-            .flat_map(|tenth| entrypoints.due(tick(tenth), alone, &table).into_iter().map(move |a| (tenth, a.port())))
+            .flat_map(|tenth| {
+                entrypoints
+                    .due(tick(tenth), alone, &table)
+                    .into_iter()
+                    .map(move |a| (tenth, a.port()))
+            })
             .collect()
     }
 
     fn contact(secret: u8, port: u16) -> (ContactInfo, CrdsValue) {
         let signer = Identity::new(Keypair::new_from_array([secret; 32]));
-        let addresses = Addresses { gossip: Some(at(port)), ..Addresses::default() };
+        let addresses = Addresses {
+            gossip: Some(at(port)),
+            ..Addresses::default()
+        };
         let mut info = ContactInfo::new(signer.identity(), 1, 1, &addresses, None);
         info.wallclock = START.unix_ms + u64::from(port);
         let value = CrdsValue::sign(CrdsData::ContactInfo(Box::new(info.clone())), &signer);
@@ -303,7 +353,10 @@ mod tests {
     #[test]
     fn known_peers_are_asked_at_once_without_entrypoints_and_after_two_seconds_of_their_silence() {
         let first = |mut entrypoints: Entrypoints| {
-            asked(&mut entrypoints, 5, true).into_iter().find(|(_, port)| *port >= 10).map(|(tenth, _)| tenth)
+            asked(&mut entrypoints, 5, true)
+                .into_iter()
+                .find(|(_, port)| *port >= 10)
+                .map(|(tenth, _)| tenth)
         };
         assert_eq!(first(entrypoints(&[], &[10, 11])), Some(0));
         assert_eq!(first(entrypoints(&[1, 2], &[10, 11])), Some(20));
@@ -316,7 +369,11 @@ mod tests {
     fn a_node_alone_goes_through_all_known_peers_and_one_in_company_asks_one_now_and_then() {
         let ports: Vec<u16> = (10..110).collect();
         let mut alone = entrypoints(&[], &ports);
-        let met: Vec<u16> = asked(&mut alone, 5, true).into_iter().map(|(_, port)| port).take(100).collect();
+        let met: Vec<u16> = asked(&mut alone, 5, true)
+            .into_iter()
+            .map(|(_, port)| port)
+            .take(100)
+            .collect();
         assert_eq!(met, ports);
         assert_eq!(asked(&mut entrypoints(&[], &ports), 60, false).len(), 8);
     }
@@ -331,7 +388,10 @@ mod tests {
         table.offer(START, value);
         let asked = [0, 1, 2].map(|turn| node.due(START.after(RETRY_MAX * turn), false, &table));
         assert_eq!(asked, [[at(10)], [at(12)], [at(10)]]);
-        assert_eq!([12, 10, 10].map(|port| node.ask_after_ping(START, at(port))), [false, true, false]);
+        assert_eq!(
+            [12, 10, 10].map(|port| node.ask_after_ping(START, at(port))),
+            [false, true, false]
+        );
     }
 
     #[test]
@@ -362,7 +422,10 @@ mod tests {
             "it listens elsewhere, so who listens there?"
         );
         one.note_contact(&contact(6, 1).0);
-        assert!(one.has_node(&contact(6, 1).0.from), "another node took the address over");
+        assert!(
+            one.has_node(&contact(6, 1).0.from),
+            "another node took the address over"
+        );
     }
 
     #[test]

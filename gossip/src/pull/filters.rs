@@ -40,18 +40,29 @@ pub struct FilterSize {
 pub fn build(table: &Table, size: FilterSize, rng: &mut ChaCha8Rng) -> Vec<CrdsFilter> {
     let items = table.hashes_len().max(size.items_min).max(ITEMS_MIN);
     let capacity = Bloom::capacity(available_bits(size.caller_bytes));
-    assert!(capacity > 0, "a contact info of {} bytes leaves no room for a filter", size.caller_bytes);
+    assert!(
+        capacity > 0,
+        "a contact info of {} bytes leaves no room for a filter",
+        size.caller_bytes
+    );
 
     // The first `mask_bits` bits of a hash are the number of its partition.
     let partitions = items.div_ceil(capacity).next_power_of_two();
     let mask_bits = partitions.trailing_zeros();
-    let sample_size = partitions.div_ceil(SAMPLE_RATE).clamp(FILTERS_MIN, FILTERS_MAX).min(partitions);
+    let sample_size = partitions
+        .div_ceil(SAMPLE_RATE)
+        .clamp(FILTERS_MIN, FILTERS_MAX)
+        .min(partitions);
 
     let mut filters = Vec::with_capacity(sample_size);
     let mut filter_index_by_partition = vec![None; partitions];
     for partition in index::sample(rng, partitions, sample_size) {
         let mask = CrdsFilter::mask_of(partition as u64, mask_bits);
-        let mut filter = CrdsFilter { bloom: Bloom::random(items.min(capacity), rng), mask, mask_bits };
+        let mut filter = CrdsFilter {
+            bloom: Bloom::random(items.min(capacity), rng),
+            mask,
+            mask_bits,
+        };
         let (low, high) = filter.range();
         for value in table.by_prefix(low..=high) {
             filter.bloom.add(value.hash());
@@ -108,12 +119,17 @@ mod tests {
     #[test]
     fn one_partition_in_eight_is_asked_for_and_in_time_all_are() {
         let (table, mut rng) = (table(10_000), ChaCha8Rng::from_seed([3; 32]));
-        let size = FilterSize { items_min: 65_536, caller_bytes: 180 };
+        let size = FilterSize {
+            items_min: 65_536,
+            caller_bytes: 180,
+        };
         let mut asked = BTreeSet::new();
         for round in 0..80 {
             let filters = build(&table, size, &mut rng);
             assert_eq!((filters.len(), filters[0].mask_bits), (8, 6), "Agave's figures");
-            let covered = table.hashes().filter(|hash| filters.iter().any(|filter| filter.covers(hash)));
+            let covered = table
+                .hashes()
+                .filter(|hash| filters.iter().any(|filter| filter.covers(hash)));
             assert!(covered.count() < table.hashes_len() / 6, "round {round}");
             for filter in &filters {
                 asked.insert(filter.mask);
@@ -130,11 +146,25 @@ mod tests {
         let caller = value(1, (Kind::ContactInfo, 0), 1);
         let caller_bytes = caller.bytes().len();
         let request = |filter| Protocol::PullRequest(filter, Box::new(caller.clone())).encode().len();
-        for filter in build(&table, FilterSize { items_min: 512, caller_bytes }, &mut rng) {
+        for filter in build(
+            &table,
+            FilterSize {
+                items_min: 512,
+                caller_bytes,
+            },
+            &mut rng,
+        ) {
             assert!((PACKET_BYTES - 8..=PACKET_BYTES).contains(&request(filter)));
         }
         let empty = Table::new(Pubkey::default(), Limits::default());
-        for filter in build(&empty, FilterSize { items_min: 1, caller_bytes }, &mut rng) {
+        for filter in build(
+            &empty,
+            FilterSize {
+                items_min: 1,
+                caller_bytes,
+            },
+            &mut rng,
+        ) {
             assert!(filter.mask_bits == 0 && request(filter) < 400);
         }
     }

@@ -58,17 +58,26 @@ impl Pull {
 
     /// If a pull is due, sends each filter to a peer that is sampled by stake.
     pub(crate) fn pull_from_peers(&mut self, cx: &mut Context, cluster: &ClusterInfo, pings: &mut Pings) {
-        if !self.pace.take(cx.now, || are_pushes_arriving(cluster.staked_silences(cx.now))) {
+        if !self
+            .pace
+            .take(cx.now, || are_pushes_arriving(cluster.staked_silences(cx.now)))
+        {
             return;
         }
 
         // Any peer may be sampled, so one that does not run Sundog decides the size of all filters.
         let is_other_client = |peer: &Peer| peer.version.client != self.our_version.client;
         let needs_large_filter = self.is_filter_too_small_for_agave() && cluster.peers().iter().any(is_other_client);
-        let items_min = if needs_large_filter { AGAVE_ITEMS_MIN } else { self.filter_items_min };
+        let items_min = if needs_large_filter {
+            AGAVE_ITEMS_MIN
+        } else {
+            self.filter_items_min
+        };
 
         for request in self.new_requests(cx, cluster, items_min) {
-            let Some(peer) = choose_peer(cx.now, &cluster.id(), cluster.peers(), &mut cx.rng) else { return };
+            let Some(peer) = choose_peer(cx.now, &cluster.id(), cluster.peers(), &mut cx.rng) else {
+                return;
+            };
             let Some(address) = peer.addresses.gossip else { continue };
             if pings.check(cx, (peer.identity, address)) {
                 send_request(cx, address, &request);
@@ -89,10 +98,16 @@ impl Pull {
 
     fn new_requests(&self, cx: &mut Context, cluster: &ClusterInfo, items_min: usize) -> Vec<Protocol> {
         let our_contact = cluster.pull_caller(cx.now, self.pace.is_joining(cx.now));
-        let size = FilterSize { items_min, caller_bytes: our_contact.bytes().len() };
+        let size = FilterSize {
+            items_min,
+            caller_bytes: our_contact.bytes().len(),
+        };
 
         let filters = filters::build(cluster.table(), size, &mut cx.rng);
-        filters.into_iter().map(|filter| Protocol::PullRequest(filter, Box::new(our_contact.clone()))).collect()
+        filters
+            .into_iter()
+            .map(|filter| Protocol::PullRequest(filter, Box::new(our_contact.clone())))
+            .collect()
     }
 
     /// Agave rejects small filters from version 4 on. We advertise the Agave version whose rules the chain follows, so
@@ -159,7 +174,10 @@ mod tests {
     fn an_entrypoint_that_may_run_agave_4_gets_both_filter_sizes() {
         for (major, items_min, requests) in [(3, 512, 1), (4, 512, 2), (4, AGAVE_ITEMS_MIN, 1)] {
             let (mut cx, cluster) = node(1);
-            let mut config = GossipConfig { pull_items_min: items_min, ..config(1) };
+            let mut config = GossipConfig {
+                pull_items_min: items_min,
+                ..config(1)
+            };
             config.contact.version.number[0] = major;
 
             Pull::new(&config, cx.now).pull_from_entrypoint(&mut cx, address(2), &cluster);

@@ -49,8 +49,16 @@ impl EntrypointNames {
     pub fn new(fixed: Vec<SocketAddr>, mut names: Vec<String>) -> Self {
         names.compact_sort();
         names.dedup();
-        let name = |text| Name { text, addresses: Vec::new(), lookup: Lookup::Due, backoff: RETRY_MIN };
-        Self { fixed, names: names.into_iter().map(name).collect() }
+        let name = |text| Name {
+            text,
+            addresses: Vec::new(),
+            lookup: Lookup::Due,
+            backoff: RETRY_MIN,
+        };
+        Self {
+            fixed,
+            names: names.into_iter().map(name).collect(),
+        }
     }
 
     /// Whether any entrypoint can change its address.
@@ -63,7 +71,11 @@ impl EntrypointNames {
     #[must_use]
     pub fn addresses(&self) -> Vec<SocketAddr> {
         let mut addresses = Vec::new();
-        for address in self.fixed.iter().chain(self.names.iter().flat_map(|name| &name.addresses)) {
+        for address in self
+            .fixed
+            .iter()
+            .chain(self.names.iter().flat_map(|name| &name.addresses))
+        {
             if !addresses.contains(address) {
                 addresses.push(*address);
             }
@@ -94,7 +106,9 @@ impl EntrypointNames {
     /// Ends a lookup, and returns whether the name's addresses changed. If nothing was `found`, the name keeps its
     /// addresses, so that an outage of DNS separates no nodes.
     pub fn set_result(&mut self, now: Now, text: &str, found: &[SocketAddr]) -> bool {
-        let Some(name) = self.names.iter_mut().find(|name| name.text == text) else { return false };
+        let Some(name) = self.names.iter_mut().find(|name| name.text == text) else {
+            return false;
+        };
         name.lookup = Lookup::EndedAt(now);
 
         let addresses = usable(found);
@@ -109,7 +123,9 @@ impl EntrypointNames {
 
 impl Name {
     fn is_due(&mut self, now: Now, peers: &[Peer]) -> bool {
-        let Lookup::EndedAt(ended) = self.lookup else { return self.lookup == Lookup::Due };
+        let Lookup::EndedAt(ended) = self.lookup else {
+            return self.lookup == Lookup::Due;
+        };
 
         if !self.addresses.is_empty() && self.addresses.iter().all(|address| responds(now, *address, peers)) {
             self.backoff = RETRY_MIN;
@@ -124,7 +140,9 @@ impl Name {
 }
 
 fn responds(now: Now, address: SocketAddr, peers: &[Peer]) -> bool {
-    peers.iter().any(|peer| peer.addresses.gossip == Some(address) && now.since(peer.last_seen) < SILENT_AFTER)
+    peers
+        .iter()
+        .any(|peer| peer.addresses.gossip == Some(address) && now.since(peer.last_seen) < SILENT_AFTER)
 }
 
 /// A node's sockets have one address family, so IPv6 is used only if the name has no IPv4 address.
@@ -158,7 +176,10 @@ mod tests {
     fn peer(host: u8, last_seen: Now) -> Peer {
         Peer {
             identity: Pubkey::new_from_array([host; 32]),
-            addresses: Addresses { gossip: Some(at(host)), ..Addresses::default() },
+            addresses: Addresses {
+                gossip: Some(at(host)),
+                ..Addresses::default()
+            },
             stake: 1,
             last_seen,
             shred_version: 1,
@@ -191,7 +212,10 @@ mod tests {
     #[test]
     fn a_responding_name_is_refreshed_slowly_until_its_node_goes_silent() {
         assert_eq!(lookups(&[at(1)], |time| vec![peer(1, second(time))]), [0, 30, 60]);
-        assert_eq!(lookups(&[at(1)], |time| vec![peer(1, second(time.min(25)))]), [0, 30, 45, 47, 51, 59]);
+        assert_eq!(
+            lookups(&[at(1)], |time| vec![peer(1, second(time.min(25)))]),
+            [0, 30, 45, 47, 51, 59]
+        );
     }
 
     #[test]
@@ -206,7 +230,10 @@ mod tests {
     fn new_addresses_replace_the_old_ones_but_a_failed_lookup_keeps_them() {
         let mut names = EntrypointNames::new(vec![at(9)], vec![NAME.to_owned()]);
         assert!(names.set_result(second(0), NAME, &[at(2), at(9), at(1)]));
-        assert!(!names.set_result(second(1), NAME, &[at(1), at(2), at(9)]), "DNS rotates the order");
+        assert!(
+            !names.set_result(second(1), NAME, &[at(1), at(2), at(9)]),
+            "DNS rotates the order"
+        );
         assert!(!names.set_result(second(2), NAME, &[]));
         assert_eq!(names.addresses(), [at(9), at(1), at(2)]);
 

@@ -52,7 +52,11 @@ impl Pace {
         if !now.reached(self.next_check) {
             return false;
         }
-        self.next_check = now.after(if self.is_joining(now) { self.joining_interval } else { self.interval });
+        self.next_check = now.after(if self.is_joining(now) {
+            self.joining_interval
+        } else {
+            self.interval
+        });
 
         let is_useless = now.since(self.last_useful) >= USELESS_FOR;
         if is_useless && now.since(self.last_pull) < RESTING_INTERVAL && are_pushes_arriving() {

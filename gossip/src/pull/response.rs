@@ -70,7 +70,12 @@ impl Pull {
         caller: &Caller,
         cluster: &ClusterInfo,
     ) -> usize {
-        let request = Request { filter, caller, shred_version: cluster.shred_version(), gate: cluster.gate() };
+        let request = Request {
+            filter,
+            caller,
+            shred_version: cluster.shred_version(),
+            gate: cluster.gate(),
+        };
         let response = self.answer(cx.now, &request, cluster.table(), &mut cx.rng);
 
         cx.metrics.pull_requests_answered += 1;
@@ -94,16 +99,24 @@ impl Pull {
         // Each datagram is a range of `missing`, and weighs as much as its most important value.
         let mut candidates = Vec::new();
         for datagram in split(missing.iter().map(|value| value.bytes().len())) {
-            let weight = missing[datagram.clone()].iter().map(|value| priority(now, value, table)).max();
+            let weight = missing[datagram.clone()]
+                .iter()
+                .map(|value| priority(now, value, table))
+                .max();
             candidates.push((weight.unwrap_or(0), datagram));
         }
 
         let mut selected = Vec::new();
         while selected.len() < DATAGRAMS_MAX {
-            let Some(index) = sample_index(candidates.iter().map(|(weight, _)| *weight), rng) else { break };
+            let Some(index) = sample_index(candidates.iter().map(|(weight, _)| *weight), rng) else {
+                break;
+            };
             let (_, datagram) = candidates.swap_remove(index);
             let payload_bytes: usize = missing[datagram.clone()].iter().map(|value| value.bytes().len()).sum();
-            if !self.response_budget.try_spend(now, request.caller, (ENVELOPE_BYTES + payload_bytes) as u64) {
+            if !self
+                .response_budget
+                .try_spend(now, request.caller, (ENVELOPE_BYTES + payload_bytes) as u64)
+            {
                 break;
             }
             selected.push(datagram);
@@ -111,8 +124,16 @@ impl Pull {
 
         // Sampling has shuffled the datagrams, so bring the contact infos back to the front.
         selected.compact_sort_by_key(|datagram| datagram.start);
-        let values: Vec<Bytes> = selected.into_iter().flatten().map(|index| missing[index].bytes().clone()).collect();
-        Answer { over_budget: missing.len() - values.len(), values, over_scan }
+        let values: Vec<Bytes> = selected
+            .into_iter()
+            .flatten()
+            .map(|index| missing[index].bytes().clone())
+            .collect();
+        Answer {
+            over_budget: missing.len() - values.len(),
+            values,
+            over_scan,
+        }
     }
 
     /// Scans the filter's hash range for values that the caller lacks. Also returns whether the budget cut that short.
@@ -149,7 +170,8 @@ impl Pull {
                 missing.push(value);
             }
         }
-        self.scan_budget.try_spend(now, request.caller, scanned * cost_per_value);
+        self.scan_budget
+            .try_spend(now, request.caller, scanned * cost_per_value);
 
         let is_out_of_budget = scanned == limit && limit < SCAN_MAX / cost_per_value;
         (missing, is_out_of_budget && values.next().is_some())
@@ -162,7 +184,9 @@ impl Request<'_> {
     }
 
     fn may_receive(&self, value: &CrdsValue) -> bool {
-        let is_on_our_chain = value.contact().is_none_or(|contact| contact.shred_version == self.shred_version);
+        let is_on_our_chain = value
+            .contact()
+            .is_none_or(|contact| contact.shred_version == self.shred_version);
         is_on_our_chain && self.gate.may_be_pulled(value.data())
     }
 }
@@ -190,7 +214,9 @@ pub(crate) fn check_caller(now: Now, caller: &ContactInfo, shred_version: u16) -
 
 /// Whether a caller is unknown, has restarted, or is due for a refresh.
 pub(crate) fn should_insert_caller(caller: &ContactInfo, table: &Table) -> bool {
-    let Some(known) = table.contact(&caller.from) else { return true };
+    let Some(known) = table.contact(&caller.from) else {
+        return true;
+    };
     caller.outset != known.outset || caller.wallclock.saturating_sub(known.wallclock) >= CALLER_REFRESH_MS
 }
 
@@ -202,7 +228,10 @@ mod tests {
     #[test]
     fn a_caller_needs_our_shred_version_or_none() {
         let mut caller = contact_info(2).contact().unwrap().clone();
-        let now = Now { mono_us: 0, unix_ms: caller.wallclock };
+        let now = Now {
+            mono_us: 0,
+            unix_ms: caller.wallclock,
+        };
         assert_eq!(check_caller(now, &caller, 1), Ok(()));
         assert_eq!(check_caller(now, &caller, 2), Err(DropReason::OtherChain));
 

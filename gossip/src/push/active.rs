@@ -149,7 +149,10 @@ impl Entry {
 
     /// The place of the oldest peer that was met first, or else of the oldest of all.
     fn next_to_leave(&self) -> usize {
-        self.peers.iter().position(|active| active.chosen == Chosen::First).unwrap_or(0)
+        self.peers
+            .iter()
+            .position(|active| active.chosen == Chosen::First)
+            .unwrap_or(0)
     }
 
     /// Fills up with candidates that `fit` accepts. If full, replaces the oldest peer, or several of those that were
@@ -166,7 +169,11 @@ impl Entry {
                 self.remove(place);
             }
         }
-        let first_met = self.peers.iter().filter(|active| active.chosen == Chosen::First).count();
+        let first_met = self
+            .peers
+            .iter()
+            .filter(|active| active.chosen == Chosen::First)
+            .count();
         let mut left = first_met.clamp(1, FIRST_MET_LEAVE);
         let mut changed = false;
         for _ in 0..LOOKS {
@@ -176,10 +183,21 @@ impl Entry {
             let leaves = (self.peers.len() == ACTIVE_MAX).then(|| self.next_to_leave());
             let stays = |(place, active): &(usize, &Active)| Some(*place) != leaves && active.chosen == Chosen::Evenly;
             let even = self.peers.iter().enumerate().filter(stays).count() < EVEN;
-            let (k, chosen) = if even { (0, Chosen::Evenly) } else { (k, Chosen::ByStake) };
-            let Some(peer) = candidates.draw(k, &self.peers, rng) else { break };
+            let (k, chosen) = if even {
+                (0, Chosen::Evenly)
+            } else {
+                (k, Chosen::ByStake)
+            };
+            let Some(peer) = candidates.draw(k, &self.peers, rng) else {
+                break;
+            };
             if fit(peer) {
-                self.peers.push(Active { peer: peer.identity, address: peer.addresses.gossip, pushed: 0, chosen });
+                self.peers.push(Active {
+                    peer: peer.identity,
+                    address: peer.addresses.gossip,
+                    pushed: 0,
+                    chosen,
+                });
                 changed = true;
                 if let Some(place) = leaves {
                     self.remove(place);
@@ -200,7 +218,10 @@ impl Entry {
 impl Default for ActiveSet {
     /// No peers yet, and no stake of our own.
     fn default() -> Self {
-        Self { entries: vec![Entry::default()], own_stake: 0 }
+        Self {
+            entries: vec![Entry::default()],
+            own_stake: 0,
+        }
     }
 }
 
@@ -218,7 +239,11 @@ impl ActiveSet {
     /// The bucket for values of an origin with this stake.
     #[must_use]
     pub const fn bucket(&self, origin_stake: u64) -> usize {
-        stake_bucket(if origin_stake < self.own_stake { origin_stake } else { self.own_stake }) as usize
+        stake_bucket(if origin_stake < self.own_stake {
+            origin_stake
+        } else {
+            self.own_stake
+        }) as usize
     }
 
     /// Adds a peer that became known or moved, wherever there is room. Returns whether it is active anywhere.
@@ -230,7 +255,12 @@ impl ActiveSet {
                 entry.looked_up = None;
                 active = true;
             } else if entry.peers.len() < ACTIVE_MAX {
-                entry.peers.push(Active { peer, address: Some(address), pushed: 0, chosen: Chosen::First });
+                entry.peers.push(Active {
+                    peer,
+                    address: Some(address),
+                    pushed: 0,
+                    chosen: Chosen::First,
+                });
                 entry.looked_up = None;
                 active = true;
             }
@@ -250,7 +280,9 @@ impl ActiveSet {
     pub fn prune(&mut self, peer: &Pubkey, origin: &Pubkey, origin_stake: u64) -> bool {
         let bucket = self.bucket(origin_stake);
         let entry = &mut self.entries[bucket];
-        let Some(place) = entry.peers.iter().position(|active| active.peer == *peer) else { return false };
+        let Some(place) = entry.peers.iter().position(|active| active.peer == *peer) else {
+            return false;
+        };
         if entry.pruned.len() >= PRUNED_MAX && !entry.pruned.contains_key(origin) {
             return false;
         }
@@ -293,7 +325,12 @@ impl ActiveSet {
     /// The peers of each bucket, with the number of values pushed to each since it became active there.
     pub fn peers(&self) -> impl Iterator<Item = (usize, Pubkey, u64)> {
         let entries = self.entries.iter().enumerate();
-        entries.flat_map(|(bucket, entry)| entry.peers.iter().map(move |active| (bucket, active.peer, active.pushed)))
+        entries.flat_map(|(bucket, entry)| {
+            entry
+                .peers
+                .iter()
+                .map(move |active| (bucket, active.peer, active.pushed))
+        })
     }
 
     /// Bytes held, at most.
@@ -326,7 +363,10 @@ mod tests {
         peer::{Addresses, Version},
     };
 
-    const NOW: Now = Now { mono_us: 1_000_000_000, unix_ms: 1_760_000_000_000 };
+    const NOW: Now = Now {
+        mono_us: 1_000_000_000,
+        unix_ms: 1_760_000_000_000,
+    };
     const SOL: u64 = 1_000_000_000;
 
     fn key(number: usize) -> Pubkey {
@@ -336,13 +376,21 @@ mod tests {
     }
 
     fn address(number: usize) -> SocketAddr {
-        SocketAddr::new((0x0a00_0000 + u32::try_from(number).expect("small")).to_be_bytes().into(), 8_000)
+        SocketAddr::new(
+            (0x0a00_0000 + u32::try_from(number).expect("small"))
+                .to_be_bytes()
+                .into(),
+            8_000,
+        )
     }
 
     fn peer(number: usize, stake: u64) -> Peer {
         Peer {
             identity: key(number),
-            addresses: Addresses { gossip: Some(address(number)), ..Addresses::default() },
+            addresses: Addresses {
+                gossip: Some(address(number)),
+                ..Addresses::default()
+            },
             stake,
             last_seen: NOW,
             shred_version: 7,
@@ -358,26 +406,41 @@ mod tests {
     }
 
     fn candidates(peers: &[Peer]) -> Candidates<'_> {
-        Candidates { now: NOW, me: key(0), peers, top: 20 }
+        Candidates {
+            now: NOW,
+            me: key(0),
+            peers,
+            top: 20,
+        }
     }
 
     /// Compares how often each bucket's peers are drawn, in 20,000 draws, with what the weights predict.
     fn assert_drawn_by_weight(each: usize) {
         let stakes = [0, 5 * SOL, 100 * SOL, 1_000_000 * SOL];
-        let peers: Vec<Peer> =
-            stakes.iter().flat_map(|stake| vec![*stake; each]).zip(1..).map(|(stake, n)| peer(n, stake)).collect();
+        let peers: Vec<Peer> = stakes
+            .iter()
+            .flat_map(|stake| vec![*stake; each])
+            .zip(1..)
+            .map(|(stake, n)| peer(n, stake))
+            .collect();
         let candidates = candidates(&peers);
         let mut rng = ChaCha8Rng::from_seed([3; 32]);
         for k in [0, 2, 5, 20] {
             let mut drawn = [0u64; 4];
             for _ in 0..20_000 {
                 let peer = candidates.draw(k, &[], &mut rng).expect("there are some");
-                drawn[stakes.iter().position(|stake| *stake == peer.stake).expect("one of them")] += 1;
+                drawn[stakes
+                    .iter()
+                    .position(|stake| *stake == peer.stake)
+                    .expect("one of them")] += 1;
             }
             let weights = [0, 3, 7, 20].map(|bucket: u32| u64::from(bucket.min(k) + 1).pow(2));
             for (drawn, weight) in drawn.into_iter().zip(weights) {
                 let expected = 20_000 * weight / weights.iter().sum::<u64>();
-                assert!(drawn.abs_diff(expected) < 60 + expected / 10, "k {k}: {drawn} drawn, {expected} expected");
+                assert!(
+                    drawn.abs_diff(expected) < 60 + expected / 10,
+                    "k {k}: {drawn} drawn, {expected} expected"
+                );
             }
         }
     }
@@ -392,15 +455,39 @@ mod tests {
     fn we_ourselves_the_silent_and_second_nodes_of_an_address_are_not_drawn() {
         let silent = Now { mono_us: 0, ..NOW };
         let mut rng = ChaCha8Rng::from_seed([3; 32]);
-        let peers = [peer(0, SOL), Peer { last_seen: silent, ..peer(1, 0) }, peer(2, SOL)];
-        let mut taken = vec![Active { peer: key(9), address: Some(address(2)), pushed: 0, chosen: Chosen::First }];
+        let peers = [
+            peer(0, SOL),
+            Peer {
+                last_seen: silent,
+                ..peer(1, 0)
+            },
+            peer(2, SOL),
+        ];
+        let mut taken = vec![Active {
+            peer: key(9),
+            address: Some(address(2)),
+            pushed: 0,
+            chosen: Chosen::First,
+        }];
         assert!(candidates(&peers).draw(3, &taken, &mut rng).is_none());
         taken[0].address = None;
-        assert_eq!(candidates(&peers).draw(3, &taken, &mut rng).map(|peer| peer.identity), Some(key(2)));
-        let nobody = [Peer { addresses: Addresses::default(), ..peer(4, SOL) }];
+        assert_eq!(
+            candidates(&peers).draw(3, &taken, &mut rng).map(|peer| peer.identity),
+            Some(key(2))
+        );
+        let nobody = [Peer {
+            addresses: Addresses::default(),
+            ..peer(4, SOL)
+        }];
         assert!(candidates(&nobody).draw(3, &[], &mut rng).is_none());
-        let staked = [Peer { last_seen: silent, ..peer(1, SOL) }];
-        assert!(candidates(&staked).draw(3, &[], &mut rng).is_some(), "who has stake may come back");
+        let staked = [Peer {
+            last_seen: silent,
+            ..peer(1, SOL)
+        }];
+        assert!(
+            candidates(&staked).draw(3, &[], &mut rng).is_some(),
+            "who has stake may come back"
+        );
     }
 
     fn receivers(set: &mut ActiveSet, origin: usize) -> Vec<SocketAddr> {
@@ -418,7 +505,11 @@ mod tests {
         assert!(!set.welcome(key(99), address(99)), "full");
         assert_eq!(set.peers().count(), ACTIVE_MAX);
         assert_eq!(receivers(&mut set, 50), (1..=9).map(address).collect::<Vec<_>>());
-        assert_eq!(receivers(&mut set, 3), [1, 2, 4, 5, 6, 7, 8, 9, 10].map(address), "never the origin itself");
+        assert_eq!(
+            receivers(&mut set, 3),
+            [1, 2, 4, 5, 6, 7, 8, 9, 10].map(address),
+            "never the origin itself"
+        );
         set.look_up(NOW, 0, |peer| (*peer != key(1)).then(|| address(1)));
         assert_eq!(receivers(&mut set, 50).len(), 9, "who is not proven is passed over");
         assert_eq!(set.peers().map(|(_, _, pushed)| pushed).sum::<u64>(), 27);
@@ -469,7 +560,10 @@ mod tests {
         }
         assert_eq!(pruned_len(&set), BUCKETS * PRUNED_MAX);
         let held = set.held_bytes();
-        assert!(held <= ACTIVE_BYTES_MAX && held > ACTIVE_BYTES_MAX / 2, "{held} of {ACTIVE_BYTES_MAX}");
+        assert!(
+            held <= ACTIVE_BYTES_MAX && held > ACTIVE_BYTES_MAX / 2,
+            "{held} of {ACTIVE_BYTES_MAX}"
+        );
     }
 
     #[test]
@@ -481,7 +575,10 @@ mod tests {
         let odd = |peer: &Peer| peer.identity.as_array()[7] % 2 == 1;
         set.rotate(&candidates(&peers), &mut { odd }, &mut rng);
         let first: Vec<Pubkey> = set.peers().map(|(_, peer, _)| peer).collect();
-        assert!(first.len() == ACTIVE_MAX && first.iter().all(|peer| peer.as_array()[7] % 2 == 1), "{first:?}");
+        assert!(
+            first.len() == ACTIVE_MAX && first.iter().all(|peer| peer.as_array()[7] % 2 == 1),
+            "{first:?}"
+        );
         set.rotate(&candidates(&peers), &mut |_| true, &mut rng);
         let second: Vec<Pubkey> = set.peers().map(|(_, peer, _)| peer).collect();
         assert_eq!(second[..ACTIVE_MAX - 1], first[1..]);
@@ -489,7 +586,11 @@ mod tests {
         set.prune(&second[0], &key(50), SOL);
         set.rotate(&candidates(&peers), &mut |_| false, &mut rng);
         let third: Vec<Pubkey> = set.peers().map(|(_, peer, _)| peer).collect();
-        assert_eq!((third.last(), pruned_len(&set)), (second.first(), 0), "nobody else: the oldest starts anew");
+        assert_eq!(
+            (third.last(), pruned_len(&set)),
+            (second.first(), 0),
+            "nobody else: the oldest starts anew"
+        );
     }
 
     #[test]
@@ -504,7 +605,11 @@ mod tests {
             set.rotate(&candidates(&peers), &mut |_| true, &mut rng);
             let entry = &set.entries[BUCKETS - 1];
             assert_eq!(entry.peers.len(), ACTIVE_MAX);
-            let even = entry.peers.iter().filter(|active| active.chosen == Chosen::Evenly).count();
+            let even = entry
+                .peers
+                .iter()
+                .filter(|active| active.chosen == Chosen::Evenly)
+                .count();
             assert_eq!(even, EVEN, "rotation {rotation}");
             let without = |active: &&Active| peers.iter().any(|peer| peer.identity == active.peer && peer.stake == 0);
             unstaked += entry.peers.iter().filter(without).count();
@@ -522,7 +627,13 @@ mod tests {
         let peers: Vec<Peer> = (1..=60).map(|number| peer(number, SOL)).collect();
         let mut set = ActiveSet::default();
         (1..=ACTIVE_MAX).for_each(|number| assert!(set.welcome(key(number), address(number))));
-        let first = |set: &ActiveSet| set.entries[0].peers.iter().filter(|peer| peer.chosen == Chosen::First).count();
+        let first = |set: &ActiveSet| {
+            set.entries[0]
+                .peers
+                .iter()
+                .filter(|peer| peer.chosen == Chosen::First)
+                .count()
+        };
         for left in [8, 4, 0] {
             set.rotate(&candidates(&peers), &mut |_| true, &mut rng);
             assert_eq!((first(&set), set.peers().count()), (left, ACTIVE_MAX));

@@ -26,7 +26,10 @@ impl StakeGate {
 
     /// The nodes that have stake.
     pub(crate) fn staked(&self) -> impl Iterator<Item = &Pubkey> {
-        self.stakes.iter().filter(|(_, stake)| **stake > 0).map(|(node, _)| node)
+        self.stakes
+            .iter()
+            .filter(|(_, stake)| **stake > 0)
+            .map(|(node, _)| node)
     }
 
     /// Whether such a value is accepted.
@@ -103,12 +106,24 @@ mod tests {
     #[test]
     fn in_a_large_cluster_nodes_without_stake_say_where_they_are_and_little_more() {
         let kinds = |from: Pubkey| {
-            let hashes = SnapshotHashes { from, full: (1, Hash::default()), incremental: Vec::new(), wallclock: 1 };
+            let hashes = SnapshotHashes {
+                from,
+                full: (1, Hash::default()),
+                incremental: Vec::new(),
+                wallclock: 1,
+            };
             [
                 CrdsData::ContactInfo(Box::new(ContactInfo::new(from, 1, 7, &Addresses::default(), None))),
                 CrdsData::SnapshotHashes(hashes),
                 vote(from),
-                CrdsData::EpochSlots(EPOCH_SLOTS_INDEXES - 1, EpochSlots { from, parts: Vec::new(), wallclock: 1 }),
+                CrdsData::EpochSlots(
+                    EPOCH_SLOTS_INDEXES - 1,
+                    EpochSlots {
+                        from,
+                        parts: Vec::new(),
+                        wallclock: 1,
+                    },
+                ),
                 CrdsData::LowestSlot(0, LowestSlot::new(from, 1, 1)),
             ]
         };
@@ -117,8 +132,15 @@ mod tests {
         let (all, none) = ([true; 3], [false; 3]);
         assert_eq!(unstaked, [all, all, [true, true, false], [true, false, false], none]);
         assert_eq!(kinds(key(1)).map(|data| says(&large, &data)), [all; 5]);
-        for small in [gate(LARGE_CLUSTER - 1, STAKE_MIN), gate(2 * LARGE_CLUSTER, STAKE_MIN - 1)] {
-            assert_eq!(kinds(key(0)).map(|data| says(&small, &data)), [all; 5], "all may speak in a small cluster");
+        for small in [
+            gate(LARGE_CLUSTER - 1, STAKE_MIN),
+            gate(2 * LARGE_CLUSTER, STAKE_MIN - 1),
+        ] {
+            assert_eq!(
+                kinds(key(0)).map(|data| says(&small, &data)),
+                [all; 5],
+                "all may speak in a small cluster"
+            );
         }
     }
 }

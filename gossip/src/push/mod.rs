@@ -78,7 +78,13 @@ pub struct View<'a> {
 
 impl<'a> View<'a> {
     pub(crate) fn new(now: Now, cluster: &'a ClusterInfo, pings: &'a Pings) -> Self {
-        Self { now, table: cluster.table(), pings, gate: cluster.gate(), roster: cluster.roster() }
+        Self {
+            now,
+            table: cluster.table(),
+            pings,
+            gate: cluster.gate(),
+            roster: cluster.roster(),
+        }
     }
 
     /// A peer's gossip address, if it has answered a ping there.
@@ -140,14 +146,23 @@ impl Push {
 
             // Each stake bucket has its own peers, so that high-stake nodes hear from each other first.
             let bucket = self.active_set.bucket(view.table.stake(&value.origin()));
-            self.active_set.look_up(view.now, bucket, |peer| view.verified_address(peer));
+            self.active_set
+                .look_up(view.now, bucket, |peer| view.verified_address(peer));
 
-            let add_route = |to| routes.push(Route { to, value_index: values.len() });
-            self.active_set.receivers(bucket, &value.origin(), self.fanout, add_route);
+            let add_route = |to| {
+                routes.push(Route {
+                    to,
+                    value_index: values.len(),
+                })
+            };
+            self.active_set
+                .receivers(bucket, &value.origin(), self.fanout, add_route);
             values.push(value.bytes());
         }
 
-        self.cursor = new_values.next().map_or(view.table.next_order(), |(first_unsent, _)| first_unsent);
+        self.cursor = new_values
+            .next()
+            .map_or(view.table.next_order(), |(first_unsent, _)| first_unsent);
         group_into_parcels(routes, &values)
     }
 
@@ -161,7 +176,14 @@ impl Push {
 
         // The peer drops our other values until it has our contact info.
         if has_moved && let Some(ours) = cluster.my_contact_info() {
-            send_parcel(cx, &cluster.id(), &Parcel { to: vec![address], values: vec![ours.bytes().clone()] });
+            send_parcel(
+                cx,
+                &cluster.id(),
+                &Parcel {
+                    to: vec![address],
+                    values: vec![ours.bytes().clone()],
+                },
+            );
         }
     }
 
@@ -169,14 +191,21 @@ impl Push {
     pub(crate) fn refresh_active_set(&mut self, cx: &mut Context, cluster: &ClusterInfo, pings: &mut Pings) {
         let mut due_pings = Vec::new();
         let mut is_verified = |peer: &Peer| {
-            let Some(address) = peer.addresses.gossip else { return false };
+            let Some(address) = peer.addresses.gossip else {
+                return false;
+            };
             let node = (peer.identity, address);
             due_pings.extend(pings.ping_if_due(cx.now, node).map(|ping| (address, ping)));
             pings.is_verified(cx.now, &node)
         };
 
         let top_bucket = stake_bucket(cluster.table().largest_stake());
-        let candidates = Candidates { now: cx.now, me: cluster.id(), peers: cluster.peers(), top: top_bucket };
+        let candidates = Candidates {
+            now: cx.now,
+            me: cluster.id(),
+            peers: cluster.peers(),
+            top: top_bucket,
+        };
         self.active_set.rotate(&candidates, &mut is_verified, &mut cx.rng);
 
         for (address, ping) in due_pings {
@@ -200,7 +229,10 @@ impl Push {
     }
 
     pub(crate) fn check_invariants(&self, table: &Table) {
-        assert!(self.cursor <= table.next_order(), "gossip: the push cursor must not pass the newest value");
+        assert!(
+            self.cursor <= table.next_order(),
+            "gossip: the push cursor must not pass the newest value"
+        );
     }
 }
 
@@ -218,7 +250,9 @@ fn group_into_parcels(mut routes: Vec<Route>, values: &[&Bytes]) -> Vec<Parcel> 
     let mut parcels = Vec::new();
     for equal_batches in batches.chunk_by(|a, b| value_indexes(a).eq(value_indexes(b))) {
         let to = equal_batches.iter().map(|batch| batch[0].to).collect();
-        let values = value_indexes(equal_batches[0]).map(|index| values[index].clone()).collect();
+        let values = value_indexes(equal_batches[0])
+            .map(|index| values[index].clone())
+            .collect();
         parcels.push(Parcel { to, values });
     }
     parcels
@@ -255,7 +289,10 @@ mod tests {
         sign::{Identity, Sign as _},
     };
 
-    const NOW: Now = Now { mono_us: 1_000_000, unix_ms: 1_760_000_000_000 };
+    const NOW: Now = Now {
+        mono_us: 1_000_000,
+        unix_ms: 1_760_000_000_000,
+    };
 
     fn signer(number: u8) -> Identity {
         Identity::new(Keypair::new_from_array([number; 32]))
@@ -267,7 +304,10 @@ mod tests {
 
     fn contact(number: u8) -> CrdsValue {
         let signer = signer(number);
-        let addresses = Addresses { gossip: Some(listens(number)), ..Addresses::default() };
+        let addresses = Addresses {
+            gossip: Some(listens(number)),
+            ..Addresses::default()
+        };
         let mut info = ContactInfo::new(signer.identity(), 1, 7, &addresses, None);
         info.wallclock = NOW.unix_ms;
         CrdsValue::sign(CrdsData::ContactInfo(Box::new(info)), &signer)
@@ -275,14 +315,22 @@ mod tests {
 
     fn slots(number: u8, index: u8, wallclock: u64) -> CrdsValue {
         let signer = signer(number);
-        let data = EpochSlots { from: signer.identity(), parts: Vec::new(), wallclock };
+        let data = EpochSlots {
+            from: signer.identity(),
+            parts: Vec::new(),
+            wallclock,
+        };
         CrdsValue::sign(CrdsData::EpochSlots(index, data), &signer)
     }
 
     fn prove(pings: &mut Pings, number: u8) {
         let place = (signer(number).identity(), listens(number));
         let Ping { token, .. } = pings.ping_if_due(NOW, place).expect("first meeting");
-        assert!(pings.pong(NOW, place.1, &Pong::answer(&token, &signer(number)), false).is_ok());
+        assert!(
+            pings
+                .pong(NOW, place.1, &Pong::answer(&token, &signer(number)), false)
+                .is_ok()
+        );
     }
 
     #[test]
@@ -311,7 +359,13 @@ mod tests {
         }
         table.offer(NOW, slots(39, 0, NOW.unix_ms - 15_001));
         let held = table.len();
-        let view = View { now: NOW, table: &table, pings: &pings, gate: &gate, roster: None };
+        let view = View {
+            now: NOW,
+            table: &table,
+            pings: &pings,
+            gate: &gate,
+            roster: None,
+        };
         let mut pushed = Vec::new();
         while !push.is_done(&table) {
             let parcels = push.collect(&view);
@@ -321,7 +375,10 @@ mod tests {
             pushed.push(values.len());
             for parcel in &parcels {
                 assert!(
-                    parcel.to.iter().all(|to| (1..=5).map(listens).any(|proven| proven == *to)),
+                    parcel
+                        .to
+                        .iter()
+                        .all(|to| (1..=5).map(listens).any(|proven| proven == *to)),
                     "only proven ones"
                 );
             }

@@ -23,7 +23,11 @@ pub(crate) struct Delivery {
 impl Push {
     /// Scores a relayer by how early it delivered a value, and queues prunes once the origin has enough samples.
     pub(crate) fn record_delivery(&mut self, cx: &mut Context, delivery: Delivery, cluster: &mut ClusterInfo) {
-        let Delivery { label, relayer, outcome } = delivery;
+        let Delivery {
+            label,
+            relayer,
+            outcome,
+        } = delivery;
         match outcome {
             Ok(()) => cx.metrics.copies.first[label.kind] += 1,
             Err(DropReason::Duplicate | DropReason::Stale) => cx.metrics.copies.more[label.kind] += 1,
@@ -33,7 +37,11 @@ impl Push {
 
         // The table has no count for a value that was already replaced, but this copy is certainly late.
         let is_stale = outcome == Err(DropReason::Stale);
-        let earlier_copies = if is_stale { u8::MAX } else { cluster.count_copy(&label, &relayer) };
+        let earlier_copies = if is_stale {
+            u8::MAX
+        } else {
+            cluster.count_copy(&label, &relayer)
+        };
 
         let has_enough_samples = self.received.note(cx.now, &label.origin, &relayer, earlier_copies);
         if earlier_copies > 0 {
@@ -48,7 +56,10 @@ impl Push {
     }
 
     pub(super) fn queue_prunes(&mut self, origin: &Pubkey, table: &Table) {
-        for relayer in self.received.select_prunes(origin, self.active_set.own_stake, |node| table.stake(node)) {
+        for relayer in self
+            .received
+            .select_prunes(origin, self.active_set.own_stake, |node| table.stake(node))
+        {
             self.due_prunes.note(relayer, *origin);
         }
     }
@@ -56,8 +67,12 @@ impl Push {
     /// Sends queued prunes. Each costs a signature, so a round sends a limited number.
     pub(crate) fn send_prunes(&mut self, cx: &mut Context, view: &View<'_>, signer: &dyn Sign) {
         for _ in 0..PRUNES_PER_ROUND {
-            let Some((relayer, origins)) = self.due_prunes.take() else { return };
-            let Some(address) = view.verified_address(&relayer) else { continue };
+            let Some((relayer, origins)) = self.due_prunes.take() else {
+                return;
+            };
+            let Some(address) = view.verified_address(&relayer) else {
+                continue;
+            };
 
             cx.metrics.prunes_sent += origins.len() as u64;
             cx.metrics.prune_messages_sent += 1;
@@ -111,7 +126,9 @@ mod tests {
         let (mut cx, mut cluster) = node(1);
         let mut push = Push::new(9);
         push.add_peer(&mut cx, contact_info(2).contact().unwrap(), true, &cluster);
-        cluster.insert(&mut cx, &contact_info(3), GossipRoute::PushMessage).unwrap();
+        cluster
+            .insert(&mut cx, &contact_info(3), GossipRoute::PushMessage)
+            .unwrap();
 
         let origins = [1, 3, 4].map(|number| signer(number).identity()).to_vec();
         let prune = Prune::sign(cluster.id(), origins, cx.now.unix_ms - PRUNE_TIMEOUT_MS, &*signer(2));
@@ -119,6 +136,9 @@ mod tests {
         assert_eq!(cx.metrics.prunes_obeyed, 1);
 
         cx.now.unix_ms += 1;
-        assert_eq!(push.handle_prune(&mut cx, &prune, &cluster), Err(DropReason::Unexpected));
+        assert_eq!(
+            push.handle_prune(&mut cx, &prune, &cluster),
+            Err(DropReason::Unexpected)
+        );
     }
 }

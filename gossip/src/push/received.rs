@@ -72,7 +72,9 @@ pub(crate) struct Received {
 
 impl Default for Received {
     fn default() -> Self {
-        Self { origins: Recent::new(WATCHED_MAX) }
+        Self {
+            origins: Recent::new(WATCHED_MAX),
+        }
     }
 }
 
@@ -118,7 +120,13 @@ impl Watched {
             return;
         }
 
-        let new = Relayer { node: *relayer, score, brought, first_at: self.first_copies, last_at: self.first_copies };
+        let new = Relayer {
+            node: *relayer,
+            score,
+            brought,
+            first_at: self.first_copies,
+            last_at: self.first_copies,
+        };
         if self.relayers.len() < RELAYERS_MAX {
             self.relayers.push(new);
         } else if timely && let Some(useless) = self.relayers.iter_mut().find(|known| known.score == 0) {
@@ -136,9 +144,17 @@ impl Watched {
             gapless_copies = gapless_copies.saturating_add(later_values);
         }
 
-        let active = self.relayers.iter().filter(|relayer| relayer.is_active(self.first_copies)).count();
+        let active = self
+            .relayers
+            .iter()
+            .filter(|relayer| relayer.is_active(self.first_copies))
+            .count();
         let is_conclusive = self.first_copies > RACES_MIN && gapless_copies >= GAPLESS_COPIES;
-        if is_conclusive && active > KEPT { Record::Prunable } else { Record::Gapless }
+        if is_conclusive && active > KEPT {
+            Record::Prunable
+        } else {
+            Record::Gapless
+        }
     }
 }
 
@@ -190,7 +206,9 @@ impl Received {
     /// How the relayers of `origin` have done. Ask right after a first copy, when the copies of the value before it have
     /// arrived.
     pub(super) fn record(&self, origin: &Pubkey) -> Record {
-        self.origins.get(origin).map_or(Record::Gapless, |(_, watched)| watched.record())
+        self.origins
+            .get(origin)
+            .map_or(Record::Gapless, |(_, watched)| watched.record())
     }
 
     /// Selects the relayers of `origin` to prune, and resets their scores. Agave: `ReceivedCache::prune`.
@@ -204,7 +222,9 @@ impl Received {
         own_stake: u64,
         stake: impl Fn(&Pubkey) -> u64,
     ) -> Vec<Pubkey> {
-        let Some((_, watched)) = self.origins.get_mut(origin) else { return Vec::new() };
+        let Some((_, watched)) = self.origins.get_mut(origin) else {
+            return Vec::new();
+        };
         let is_early = watched.first_copies < FIRST_COPIES && watched.record() == Record::Prunable;
         let values = std::mem::take(&mut watched.first_copies);
         let mut ranked = std::mem::take(&mut watched.relayers);
@@ -220,13 +240,20 @@ impl Received {
         ranked.drain(..needed_for_stake.max(needed_for_loss));
 
         // The origin ignores prunes of its own values.
-        ranked.into_iter().map(|relayer| relayer.node).filter(|node| node != origin).collect()
+        ranked
+            .into_iter()
+            .map(|relayer| relayer.node)
+            .filter(|node| node != origin)
+            .collect()
     }
 
     /// Bytes held, at most.
     #[must_use]
     pub(crate) fn held_bytes(&self) -> usize {
-        let relayers = self.origins.values().map(|watched| watched.relayers.capacity() * RELAYER_BYTES);
+        let relayers = self
+            .origins
+            .values()
+            .map(|watched| watched.relayers.capacity() * RELAYER_BYTES);
         self.origins.held_bytes() + relayers.sum::<usize>()
     }
 }
@@ -286,7 +313,10 @@ mod tests {
     use rand::{Rng as _, SeedableRng as _};
     use rand_chacha::ChaCha8Rng;
 
-    const NOW: Now = Now { mono_us: 0, unix_ms: 1_760_000_000_000 };
+    const NOW: Now = Now {
+        mono_us: 0,
+        unix_ms: 1_760_000_000_000,
+    };
 
     fn key(number: usize) -> Pubkey {
         let mut bytes = [0; 32];
@@ -296,7 +326,10 @@ mod tests {
 
     /// How many relayers of an origin are watched.
     fn relayers_len(received: &Received, origin: &Pubkey) -> usize {
-        received.origins.get(origin).map_or(0, |(_, watched)| watched.relayers.len())
+        received
+            .origins
+            .get(origin)
+            .map_or(0, |(_, watched)| watched.relayers.len())
     }
 
     /// Twenty values of origin 100, each brought by the relayers in this order.
@@ -363,7 +396,10 @@ mod tests {
     fn as_many_relayers_stay_as_it_takes_to_miss_one_value_in_a_hundred() {
         for (percent, stay) in [(0, 2..=2), (10, 2..=4), (30, 2..=6), (60, 6..=6)] {
             let kept = kept_where_lost(percent);
-            assert!(kept.len() > 45 && kept.iter().all(|kept| stay.contains(kept)), "{percent} %: {kept:?}");
+            assert!(
+                kept.len() > 45 && kept.iter().all(|kept| stay.contains(kept)),
+                "{percent} %: {kept:?}"
+            );
         }
         let mean = |kept: Vec<usize>| kept.iter().sum::<usize>() as f64 / kept.len() as f64;
         assert!((2.0..3.5).contains(&mean(kept_where_lost(10))));
@@ -405,7 +441,10 @@ mod tests {
     #[test]
     fn the_origin_silent_for_longest_is_forgotten_when_too_many_are_watched() {
         let mut received = Received::default();
-        let at = |span: usize| Now { mono_us: SPAN.as_micros() as u64 * span as u64, ..NOW };
+        let at = |span: usize| Now {
+            mono_us: SPAN.as_micros() as u64 * span as u64,
+            ..NOW
+        };
         for origin in 0..WATCHED_MAX {
             received.note(at(origin), &key(origin), &key(1), 0);
         }
@@ -428,9 +467,15 @@ mod tests {
             due.note(key(number), key(number));
         }
         let held = received.held_bytes();
-        assert!(held <= RECEIVED_BYTES_MAX && held > RECEIVED_BYTES_MAX / 3, "{held} of {RECEIVED_BYTES_MAX}");
+        assert!(
+            held <= RECEIVED_BYTES_MAX && held > RECEIVED_BYTES_MAX / 3,
+            "{held} of {RECEIVED_BYTES_MAX}"
+        );
         let held = due.held_bytes();
-        assert!(held <= DUE_BYTES_MAX && held > DUE_BYTES_MAX / 3, "{held} of {DUE_BYTES_MAX}");
+        assert!(
+            held <= DUE_BYTES_MAX && held > DUE_BYTES_MAX / 3,
+            "{held} of {DUE_BYTES_MAX}"
+        );
     }
 
     #[test]
@@ -450,7 +495,11 @@ mod tests {
             origins += some.len();
             messages += 1;
         }
-        assert_eq!((origins, messages), (DUE_MAX, 300), "82 or 81 origins of each of a hundred");
+        assert_eq!(
+            (origins, messages),
+            (DUE_MAX, 300),
+            "82 or 81 origins of each of a hundred"
+        );
         assert!(due.origins == 0);
     }
 
@@ -473,9 +522,17 @@ mod tests {
         assert_eq!(early_prunes(9, |_, _| true), Some((5, (3..=9).map(key).collect())));
         assert_eq!(early_prunes(3, |_, _| true), Some((10, vec![key(3)])));
         assert_eq!(early_prunes(2, |_, _| true), None, "both are needed");
-        assert_eq!(early_prunes(9, |relayer, value| (relayer, value) != (7, 2)), None, "one lost copy");
+        assert_eq!(
+            early_prunes(9, |relayer, value| (relayer, value) != (7, 2)),
+            None,
+            "one lost copy"
+        );
 
         let (_, pruned) = early_prunes(5, |relayer, value| relayer != 1 || value <= 4).expect("a relayer may leave");
-        assert_eq!(pruned, [4, 5].map(key), "the fastest has left, so it is not one of the two that stay");
+        assert_eq!(
+            pruned,
+            [4, 5].map(key),
+            "the fastest has left, so it is not one of the two that stay"
+        );
     }
 }

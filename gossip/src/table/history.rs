@@ -39,7 +39,9 @@ impl History {
 
     /// The values from this number on, oldest first.
     pub(super) fn since(&self, number: u64) -> impl Iterator<Item = (u64, &CrdsValue)> {
-        self.entries[self.place(number)..].iter().filter_map(|(number, value)| Some((*number, value.as_ref()?)))
+        self.entries[self.place(number)..]
+            .iter()
+            .filter_map(|(number, value)| Some((*number, value.as_ref()?)))
     }
 
     /// The number that the next value will have.

@@ -135,7 +135,11 @@ impl Table {
     /// Takes a value in if it is newer than the one that is kept. A value of a node with less stake never displaces one
     /// of a node with as much or more.
     pub fn offer(&mut self, now: Now, value: CrdsValue) -> Offered {
-        let Label { origin: node, kind, index } = value.label();
+        let Label {
+            origin: node,
+            kind,
+            index,
+        } = value.label();
         let known = self.origins.get(&node);
         let old = known.and_then(|origin| origin.values.get(&(kind, index)));
         let outcome = Offered::compare(now, &value, old.map(|stored| &stored.value));
@@ -156,13 +160,23 @@ impl Table {
         self.prefixes.insert((hash_prefix(value.hash()), order), value.clone());
         if need.origins > 0 {
             self.ascending.insert(node);
-            self.by_stake.extend((node != self.me).then_some((self.stake(&node), node)));
+            self.by_stake
+                .extend((node != self.me).then_some((self.stake(&node), node)));
         }
-        let origin = self.origins.entry(node).or_insert_with(|| Origin { values: BTreeMap::new(), seen: now });
+        let origin = self.origins.entry(node).or_insert_with(|| Origin {
+            values: BTreeMap::new(),
+            seen: now,
+        });
         if kind == Kind::ContactInfo {
             origin.seen = now;
         }
-        let stored = Filed { value, received: now, order, bytes, pushed: (0, 0) };
+        let stored = Filed {
+            value,
+            received: now,
+            order,
+            bytes,
+            pushed: (0, 0),
+        };
         if let Some(old) = origin.values.insert((kind, index), stored) {
             self.forget_value(now, &old);
         }
@@ -172,7 +186,11 @@ impl Table {
     /// Whether a node without stake has as many values as it may have.
     fn has_enough_values(&self, node: &Pubkey) -> bool {
         let limited = *node != self.me && self.is_unstaked(node);
-        limited && self.origins.get(node).is_some_and(|origin| origin.values.len() >= UNSTAKED_VALUES_MAX)
+        limited
+            && self
+                .origins
+                .get(node)
+                .is_some_and(|origin| origin.values.len() >= UNSTAKED_VALUES_MAX)
     }
 
     /// Forgets a value that its node does not have any more, except for its hash.
@@ -188,7 +206,9 @@ impl Table {
     }
 
     fn remove(&mut self, now: Now, node: &Pubkey, place: &Place) {
-        let Some(origin) = self.origins.get_mut(node) else { return };
+        let Some(origin) = self.origins.get_mut(node) else {
+            return;
+        };
         let removed = origin.values.remove(place);
         if origin.values.is_empty() {
             self.origins.swap_remove(node);
@@ -222,14 +242,21 @@ impl Table {
     }
 
     fn evict(&mut self, now: Now, node: &Pubkey) {
-        let places: Vec<Place> = self.values_of(node).map(|(label, _)| (label.kind, label.index)).collect();
+        let places: Vec<Place> = self
+            .values_of(node)
+            .map(|(label, _)| (label.kind, label.index))
+            .collect();
         places.iter().for_each(|place| self.remove(now, node, place));
         self.evicted += 1;
     }
 
     /// The values of one node, by kind and index.
     pub fn values_of(&self, node: &Pubkey) -> impl Iterator<Item = (Label, &Filed)> {
-        let values = self.origins.get(node).into_iter().flat_map(|origin| origin.values.values());
+        let values = self
+            .origins
+            .get(node)
+            .into_iter()
+            .flat_map(|origin| origin.values.values());
         values.map(|stored| (stored.value.label(), stored))
     }
 
@@ -264,12 +291,19 @@ impl Table {
         for (node, origin) in &self.origins {
             let lasts = self.lasts(node);
             if now.since(origin.seen) >= lasts {
-                let silent = origin.values.iter().filter(|(_, stored)| now.since(stored.received) >= lasts);
+                let silent = origin
+                    .values
+                    .iter()
+                    .filter(|(_, stored)| now.since(stored.received) >= lasts);
                 old.extend(silent.map(|(place, _)| (*node, *place)));
             }
         }
         old.iter().for_each(|(node, place)| self.remove(now, node, place));
-        while self.purged.pop_front_if(|(left, _)| !left.reached(before(now, PURGED_LASTS))).is_some() {}
+        while self
+            .purged
+            .pop_front_if(|(left, _)| !left.reached(before(now, PURGED_LASTS)))
+            .is_some()
+        {}
         self.refused.forget_before(before(now, REFUSED_LASTS));
         old.len()
     }
@@ -302,19 +336,36 @@ impl Table {
     /// The contact info of a node.
     #[must_use]
     pub fn contact(&self, node: &Pubkey) -> Option<&ContactInfo> {
-        self.get(&Label { origin: *node, kind: Kind::ContactInfo, index: 0 })?.value.contact()
+        self.get(&Label {
+            origin: *node,
+            kind: Kind::ContactInfo,
+            index: 0,
+        })?
+        .value
+        .contact()
     }
 
     /// When the newest contact info of a node arrived.
     #[must_use]
     pub fn contact_received(&self, node: &Pubkey) -> Option<Now> {
-        Some(self.get(&Label { origin: *node, kind: Kind::ContactInfo, index: 0 })?.received)
+        Some(
+            self.get(&Label {
+                origin: *node,
+                kind: Kind::ContactInfo,
+                index: 0,
+            })?
+            .received,
+        )
     }
 
     /// The lowest slot of which a node has shreds, by its own account; 0 if it has published none.
     #[must_use]
     pub fn lowest_slot(&self, node: &Pubkey) -> Slot {
-        let stored = self.get(&Label { origin: *node, kind: Kind::LowestSlot, index: 0 });
+        let stored = self.get(&Label {
+            origin: *node,
+            kind: Kind::LowestSlot,
+            index: 0,
+        });
         match stored.map(|stored| stored.value.data()) {
             Some(CrdsData::LowestSlot(_, value)) => Slot::new(value.lowest),
             _ => Slot::ZERO,
@@ -404,17 +455,44 @@ impl Table {
     /// finds a missed update at once.
     pub(crate) fn check_invariants(&self) {
         let origins = self.origins.len();
-        assert_eq!(self.len(), self.prefixes.len(), "gossip: each CRDS value must be indexed by its hash");
-        assert_eq!(origins, self.ascending.len(), "gossip: each origin must be in the sorted index");
+        assert_eq!(
+            self.len(),
+            self.prefixes.len(),
+            "gossip: each CRDS value must be indexed by its hash"
+        );
+        assert_eq!(
+            origins,
+            self.ascending.len(),
+            "gossip: each origin must be in the sorted index"
+        );
         let evictable = self.by_stake.len();
-        assert!((evictable..=evictable + 1).contains(&origins), "gossip: each origin but us must be evictable");
-        assert!(origins <= self.len(), "gossip: an origin without values must be removed");
-        assert_eq!(self.is_empty(), self.bytes == 0, "gossip: the byte count must follow the values");
+        assert!(
+            (evictable..=evictable + 1).contains(&origins),
+            "gossip: each origin but us must be evictable"
+        );
+        assert!(
+            origins <= self.len(),
+            "gossip: an origin without values must be removed"
+        );
+        assert_eq!(
+            self.is_empty(),
+            self.bytes == 0,
+            "gossip: the byte count must follow the values"
+        );
         // Our own values are exempt from the limits.
-        assert!(evictable <= self.limits.origins, "gossip: the table has too many origins");
+        assert!(
+            evictable <= self.limits.origins,
+            "gossip: the table has too many origins"
+        );
         let others_values = self.len().saturating_sub(VALUES_PER_ORIGIN);
-        assert!(others_values <= self.limits.values, "gossip: the table has too many values");
-        assert!(self.purged.len() <= PURGED_MAX, "gossip: the table has too many purged hashes");
+        assert!(
+            others_values <= self.limits.values,
+            "gossip: the table has too many values"
+        );
+        assert!(
+            self.purged.len() <= PURGED_MAX,
+            "gossip: the table has too many purged hashes"
+        );
     }
 
     /// Bytes of memory taken by the values and the maps; at most [`Limits::held_bytes_max`]. A value that is also held

@@ -88,5 +88,10 @@ impl Offered {
 fn rank(now: Now, value: &CrdsValue) -> (u64, bool, u64, &[u8]) {
     let outset = value.contact().map_or(0, |contact| contact.outset);
     let wallclock = value.wallclock();
-    (outset, !is_from_the_future(now, wallclock), wallclock, value.hash().as_ref())
+    (
+        outset,
+        !is_from_the_future(now, wallclock),
+        wallclock,
+        value.hash().as_ref(),
+    )
 }

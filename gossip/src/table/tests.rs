@@ -16,7 +16,10 @@ use sundog_types::{
 };
 
 /// The time at which every test starts.
-pub(crate) const START: Now = Now { mono_us: 1_000_000_000_000, unix_ms: 1_760_000_000_000 };
+pub(crate) const START: Now = Now {
+    mono_us: 1_000_000_000_000,
+    unix_ms: 1_760_000_000_000,
+};
 
 /// A signer that is fast because it does not sign: the table does not check signatures.
 struct Unsigned(Pubkey);
@@ -69,7 +72,14 @@ pub(crate) fn value(number: u32, (kind, index): (Kind, u32), wallclock: u64) -> 
         Kind::ContactInfo => CrdsData::ContactInfo(Box::new(ContactInfo::new(from, 1, 1, &Addresses::default(), None))),
         Kind::Vote => CrdsData::Vote(short, vote(1)),
         Kind::LowestSlot => CrdsData::LowestSlot(0, LowestSlot::new(from, 5, 0)),
-        Kind::EpochSlots => CrdsData::EpochSlots(short, EpochSlots { from, parts: Vec::new(), wallclock }),
+        Kind::EpochSlots => CrdsData::EpochSlots(
+            short,
+            EpochSlots {
+                from,
+                parts: Vec::new(),
+                wallclock,
+            },
+        ),
         Kind::DuplicateShred => CrdsData::DuplicateShred(
             index,
             DuplicateShred {
@@ -95,7 +105,11 @@ pub(crate) fn value(number: u32, (kind, index): (Kind, u32), wallclock: u64) -> 
 }
 
 fn limits(origins: usize, values: usize) -> Limits {
-    Limits { origins, values, ..Limits::default() }
+    Limits {
+        origins,
+        values,
+        ..Limits::default()
+    }
 }
 
 fn stakes(of: &[(u32, u64)]) -> Stakes {
@@ -198,24 +212,42 @@ fn a_full_table_takes_no_more_memory_than_it_says() {
     for number in 1..=number_of(ORIGINS_MAX) + 100 {
         for index in 0..per_node {
             let outcome = table.offer(START, value(number, (Kind::EpochSlots, index), 1));
-            assert_eq!(outcome == Offered::Full, number > number_of(ORIGINS_MAX), "node {number}");
+            assert_eq!(
+                outcome == Offered::Full,
+                number > number_of(ORIGINS_MAX),
+                "node {number}"
+            );
         }
     }
     for index in 0..255 {
-        assert_eq!(table.offer(START, value(0, (Kind::EpochSlots, index), 1)), Offered::New, "our own always fit");
+        assert_eq!(
+            table.offer(START, value(0, (Kind::EpochSlots, index), 1)),
+            Offered::New,
+            "our own always fit"
+        );
     }
-    assert_eq!((table.len(), table.origins().count()), (VALUES_MAX + 255, ORIGINS_MAX + 1));
+    assert_eq!(
+        (table.len(), table.origins().count()),
+        (VALUES_MAX + 255, ORIGINS_MAX + 1)
+    );
     // Replaced values fill the memory of hashes, and the history is swept.
     for number in 1..=number_of(ORIGINS_MAX) / 2 {
         for index in 0..per_node {
-            assert_eq!(table.offer(START, value(number, (Kind::EpochSlots, index), 2)), Offered::Newer);
+            assert_eq!(
+                table.offer(START, value(number, (Kind::EpochSlots, index), 2)),
+                Offered::Newer
+            );
         }
     }
     for number in 0..number_of(REFUSED_MAX) + 10 {
         table.refuse(START, Hash::new_from_array(node(number).to_bytes()));
     }
     assert_eq!(table.hashes_len(), VALUES_MAX + 255 + PURGED_MAX + REFUSED_MAX);
-    assert!(table.held_bytes() <= HELD_BYTES_MAX, "{} of {HELD_BYTES_MAX}", table.held_bytes());
+    assert!(
+        table.held_bytes() <= HELD_BYTES_MAX,
+        "{} of {HELD_BYTES_MAX}",
+        table.held_bytes()
+    );
     const { assert!(HELD_BYTES_MAX < 600_000_000) };
     let after = START.after(Limits::default().staked_lasts);
     assert_eq!(table.expire(after), VALUES_MAX);
@@ -231,29 +263,62 @@ fn values_made_to_be_large_in_memory_meet_the_limit_of_bytes() {
         CrdsValue::sign(data, &Unsigned(node(number)))
     };
     let value = large(1, 0);
-    assert!(value.bytes().len() < 1_188 && value.held_bytes() > 13_000, "{} bytes", value.held_bytes());
-    let mut table = Table::new(node(0), Limits { bytes: 1_000_000, ..Limits::default() });
-    let taken = (0..100).filter(|number| table.offer(START, large(number % 50 + 1, (number / 50) as u8)).is_taken());
+    assert!(
+        value.bytes().len() < 1_188 && value.held_bytes() > 13_000,
+        "{} bytes",
+        value.held_bytes()
+    );
+    let mut table = Table::new(
+        node(0),
+        Limits {
+            bytes: 1_000_000,
+            ..Limits::default()
+        },
+    );
+    let taken = (0..100).filter(|number| {
+        table
+            .offer(START, large(number % 50 + 1, (number / 50) as u8))
+            .is_taken()
+    });
     let taken = taken.count();
     assert!((60..80).contains(&taken), "{taken}");
     assert!(table.held_bytes() <= table.limits.held_bytes_max());
     // A small value cannot grow past the limit either.
-    let mut table = Table::new(node(0), Limits { bytes: 14_500, ..Limits::default() });
+    let mut table = Table::new(
+        node(0),
+        Limits {
+            bytes: 14_500,
+            ..Limits::default()
+        },
+    );
     for number in 1..=5 {
-        assert_eq!(table.offer(START, self::value(number, (Kind::Vote, 0), 0)), Offered::New);
+        assert_eq!(
+            table.offer(START, self::value(number, (Kind::Vote, 0), 0)),
+            Offered::New
+        );
     }
     assert_eq!(table.offer(START, large(1, 0)), Offered::Full);
     table.set_stakes(stakes(&[(1, 9), (2, 9)]));
-    assert_eq!(table.offer(START, large(1, 0)), Offered::Full, "what has as much stake leaves too little room");
+    assert_eq!(
+        table.offer(START, large(1, 0)),
+        Offered::Full,
+        "what has as much stake leaves too little room"
+    );
     assert_eq!(table.origins().count(), 2, "those without stake made room all the same");
-    assert_eq!(table.offer(START, self::value(1, (Kind::Vote, 0), 0)), Offered::Duplicate);
+    assert_eq!(
+        table.offer(START, self::value(1, (Kind::Vote, 0), 0)),
+        Offered::Duplicate
+    );
 }
 
 #[test]
 fn who_is_silent_is_forgotten_by_stake_and_never_we_ourselves() {
     let seconds = |count| START.after(Duration::from_secs(count));
     let filled = |stake: &[(u32, u64)]| {
-        let limits = Limits { staked_lasts: Duration::from_secs(100), ..Limits::default() };
+        let limits = Limits {
+            staked_lasts: Duration::from_secs(100),
+            ..Limits::default()
+        };
         let mut table = Table::new(node(0), limits);
         table.set_stakes(stakes(stake));
         for number in 0..3 {
@@ -269,9 +334,20 @@ fn who_is_silent_is_forgotten_by_stake_and_never_we_ourselves() {
     assert_eq!(table.expire(seconds(100)), 2, "node 1 has some");
     assert_eq!(table.expire(seconds(1_000_000)), 0, "we ourselves stay");
     let mut table = filled(&[]);
-    assert_eq!((table.expire(seconds(99)), table.expire(seconds(100))), (0, 4), "nobody can be told apart");
-    let limits = Limits { staked_lasts: Duration::from_secs(1), ..Limits::default() };
-    assert_eq!(Table::new(node(0), limits).lasts(&node(1)), UNSTAKED_LASTS, "an epoch shorter than that");
+    assert_eq!(
+        (table.expire(seconds(99)), table.expire(seconds(100))),
+        (0, 4),
+        "nobody can be told apart"
+    );
+    let limits = Limits {
+        staked_lasts: Duration::from_secs(1),
+        ..Limits::default()
+    };
+    assert_eq!(
+        Table::new(node(0), limits).lasts(&node(1)),
+        UNSTAKED_LASTS,
+        "an epoch shorter than that"
+    );
 }
 
 #[test]
@@ -309,9 +385,18 @@ fn hashes_of_what_left_are_kept_longer_than_those_of_what_was_refused() {
 #[test]
 fn retired_kinds_are_not_kept_and_each_refusal_has_its_reason() {
     let from = node(1);
-    let retired = crate::wire::retired::Retired { tag: 8, from, wallclock: 1, highest_slot: 0, bytes: vec![0; 56] };
+    let retired = crate::wire::retired::Retired {
+        tag: 8,
+        from,
+        wallclock: 1,
+        highest_slot: 0,
+        bytes: vec![0; 56],
+    };
     let value = CrdsValue::sign(CrdsData::Retired(retired), &Unsigned(from));
-    assert_eq!(Table::new(node(0), Limits::default()).offer(START, value), Offered::Retired);
+    assert_eq!(
+        Table::new(node(0), Limits::default()).offer(START, value),
+        Offered::Retired
+    );
     let reasons = [Offered::Duplicate, Offered::Stale, Offered::Full, Offered::Retired].map(Offered::taken);
     assert!(reasons.iter().all(Result::is_err));
     assert_eq!((Offered::New.taken(), Offered::Newer.taken()), (Ok(()), Ok(())));
@@ -328,7 +413,11 @@ fn a_missed_index_update_violates_an_invariant() {
     for (number, corrupt) in corruptions.into_iter().enumerate() {
         let mut table = Table::new(node(0), Limits::default());
         for origin in 0..3 {
-            assert!(table.offer(START, value(origin, (Kind::ContactInfo, 0), START.unix_ms)).is_taken());
+            assert!(
+                table
+                    .offer(START, value(origin, (Kind::ContactInfo, 0), START.unix_ms))
+                    .is_taken()
+            );
             table.check_invariants();
         }
         corrupt(&mut table);

@@ -15,7 +15,10 @@ impl<const BLOCK: usize> BitVec<BLOCK> {
     /// A vector of `bits` clear bits.
     #[must_use]
     pub fn zeros(bits: u32) -> Self {
-        Self { bytes: vec![0; (bits as usize).div_ceil(8 * BLOCK) * BLOCK], bits: u64::from(bits) }
+        Self {
+            bytes: vec![0; (bits as usize).div_ceil(8 * BLOCK) * BLOCK],
+            bits: u64::from(bits),
+        }
     }
 
     /// A vector of all bits of these blocks.
@@ -72,14 +75,20 @@ impl<const BLOCK: usize> Wire for BitVec<BLOCK> {
     fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let mut bytes = Vec::new();
         if reader.flag()? {
-            let blocks = usize::try_from(reader.u64()?).ok().and_then(|blocks| blocks.checked_mul(BLOCK));
+            let blocks = usize::try_from(reader.u64()?)
+                .ok()
+                .and_then(|blocks| blocks.checked_mul(BLOCK));
             bytes = reader.bytes(blocks.ok_or(ReadError::Truncated)?)?.to_vec();
             if bytes.is_empty() {
                 return Err(DecodeError::Bits);
             }
         }
         let bits = reader.u64()?;
-        if bits <= bytes.len() as u64 * 8 { Ok(Self { bytes, bits }) } else { Err(DecodeError::Bits) }
+        if bits <= bytes.len() as u64 * 8 {
+            Ok(Self { bytes, bits })
+        } else {
+            Err(DecodeError::Bits)
+        }
     }
 
     fn write(&self, out: &mut Vec<u8>) {

@@ -51,7 +51,11 @@ impl Bloom {
     /// An empty filter of `bits` bits with the given keys.
     #[must_use]
     pub fn new(bits: u32, keys: Vec<u64>) -> Self {
-        Self { keys, bits: BitVec::zeros(bits.max(1)), ones: 0 }
+        Self {
+            keys,
+            bits: BitVec::zeros(bits.max(1)),
+            ones: 0,
+        }
     }
 
     /// An empty filter for `items` hashes at `FALSE_POSITIVES`, with random keys.
@@ -132,7 +136,9 @@ mod tests {
         assert!(bloom.bits().len() <= 7_000 && bloom.bits().len() > 6_990);
         (0..items as u64).for_each(|number| bloom.add(&hash(number)));
         assert!((0..items as u64).all(|number| bloom.contains(&hash(number))));
-        let lies = (1 << 40..(1 << 40) + 10_000).filter(|number| bloom.contains(&hash(*number))).count();
+        let lies = (1 << 40..(1 << 40) + 10_000)
+            .filter(|number| bloom.contains(&hash(*number)))
+            .count();
         assert!((800..1_200).contains(&lies), "{lies} of 10000");
     }
 }

@@ -64,16 +64,32 @@ impl ContactInfo {
                 addresses.len() - 1
             });
             let address = u8::try_from(address).expect("at most fourteen sockets");
-            sockets.push(SocketEntry { key, address, offset: port - last });
+            sockets.push(SocketEntry {
+                key,
+                address,
+                offset: port - last,
+            });
             last = port;
         }
-        Self { from, wallclock: 0, outset, shred_version, version: Version::default(), addresses, sockets }
+        Self {
+            from,
+            wallclock: 0,
+            outset,
+            shred_version,
+            version: Version::default(),
+            addresses,
+            sockets,
+        }
     }
 
     /// Whether the other contact info differs at most in its wallclock.
     #[must_use]
     pub(crate) fn differs_only_in_wallclock(&self, other: &Self) -> bool {
-        *self == Self { wallclock: self.wallclock, ..other.clone() }
+        *self
+            == Self {
+                wallclock: self.wallclock,
+                ..other.clone()
+            }
     }
 
     /// The sockets in wire order: key and address, usable or not.
@@ -95,7 +111,10 @@ impl ContactInfo {
     /// The usable socket with this key.
     #[must_use]
     pub fn socket(&self, key: u8) -> Option<SocketAddr> {
-        self.sockets().find(|(k, _)| *k == key).map(|(_, socket)| socket).filter(usable)
+        self.sockets()
+            .find(|(k, _)| *k == key)
+            .map(|(_, socket)| socket)
+            .filter(usable)
     }
 
     /// The node's gossip address.
@@ -172,7 +191,11 @@ impl Wire for ContactInfo {
             let length = usize::from(reader.compact_u16()?);
             reader.bytes(length).map(drop)
         })?;
-        if info.is_consistent() { Ok(info) } else { Err(DecodeError::Contact) }
+        if info.is_consistent() {
+            Ok(info)
+        } else {
+            Err(DecodeError::Contact)
+        }
     }
 
     fn write(&self, out: &mut Vec<u8>) {
@@ -198,7 +221,9 @@ impl Wire for Version {
     }
 
     fn write(&self, out: &mut Vec<u8>) {
-        self.number.iter().for_each(|number| write_varint(u64::from(*number), out));
+        self.number
+            .iter()
+            .for_each(|number| write_varint(u64::from(*number), out));
         self.commit.write(out);
         self.feature_set.write(out);
         write_varint(u64::from(self.client), out);
@@ -207,7 +232,11 @@ impl Wire for Version {
 
 impl Wire for SocketEntry {
     fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { key: reader.u8()?, address: reader.u8()?, offset: reader.compact_u16()? })
+        Ok(Self {
+            key: reader.u8()?,
+            address: reader.u8()?,
+            offset: reader.compact_u16()?,
+        })
     }
 
     fn write(&self, out: &mut Vec<u8>) {

@@ -30,7 +30,12 @@ impl Vote {
     #[must_use]
     pub fn new(from: Pubkey, transaction: Transaction, wallclock: u64) -> Option<Self> {
         let slot = voted_slot(&transaction)?;
-        Some(Self { from, transaction, wallclock, slot })
+        Some(Self {
+            from,
+            transaction,
+            wallclock,
+            slot,
+        })
     }
 
     /// The newest slot voted for; `None` if the vote names no slot.
@@ -48,7 +53,9 @@ impl Wire for Vote {
         reader.bytes(decoded.length)?;
         let transaction = decoded.transaction.into_legacy_transaction().filter(is_sound);
         let wallclock = reader.u64()?;
-        transaction.and_then(|sound| Self::new(from, sound, wallclock)).ok_or(DecodeError::NotAVote)
+        transaction
+            .and_then(|sound| Self::new(from, sound, wallclock))
+            .ok_or(DecodeError::NotAVote)
     }
 
     fn write(&self, out: &mut Vec<u8>) {
@@ -62,7 +69,11 @@ impl Wire for Vote {
 /// the required ones do no harm here.
 fn is_sound(transaction: &Transaction) -> bool {
     let message = &transaction.message;
-    let (header, keys, signatures) = (&message.header, message.account_keys.len(), transaction.signatures.len());
+    let (header, keys, signatures) = (
+        &message.header,
+        message.account_keys.len(),
+        transaction.signatures.len(),
+    );
     let required = usize::from(header.num_required_signatures);
     let mut instructions = message.instructions.iter();
     required <= signatures
@@ -108,7 +119,14 @@ impl LowestSlot {
     /// A value in the current form, with the retired fields empty.
     #[must_use]
     pub const fn new(from: Pubkey, lowest: u64, wallclock: u64) -> Self {
-        Self { from, root: 0, lowest, slots: Vec::new(), stash: Vec::new(), wallclock }
+        Self {
+            from,
+            root: 0,
+            lowest,
+            slots: Vec::new(),
+            stash: Vec::new(),
+            wallclock,
+        }
     }
 }
 
@@ -200,7 +218,10 @@ impl RestartLastVotedForkSlots {
     /// because a few bytes of runs can claim millions.
     #[must_use]
     pub fn slots(&self, lowest: u64) -> Vec<u64> {
-        let limit = self.last_voted_slot.checked_sub(lowest).map_or(0, |span| span.saturating_add(1));
+        let limit = self
+            .last_voted_slot
+            .checked_sub(lowest)
+            .map_or(0, |span| span.saturating_add(1));
         let mut offsets = Vec::new();
         match &self.offsets {
             SlotOffsets::Raw(bits) => offsets.extend(bits.ones().take_while(|at| *at < limit)),

@@ -14,7 +14,11 @@ const BLOCK: usize = 16;
 
 /// Bytes of memory that a vector has allocated.
 const fn of_vec<T>(vec: &Vec<T>) -> usize {
-    if vec.capacity() == 0 { 0 } else { vec.capacity() * size_of::<T>() + BLOCK }
+    if vec.capacity() == 0 {
+        0
+    } else {
+        vec.capacity() * size_of::<T>() + BLOCK
+    }
 }
 
 impl CrdsValue {
@@ -48,7 +52,10 @@ fn of_data(data: &CrdsData) -> usize {
 
 fn of_transaction(vote: &Vote) -> usize {
     let Transaction { signatures, message } = &vote.transaction;
-    let instructions = message.instructions.iter().map(|one| of_vec(&one.accounts) + of_vec(&one.data));
+    let instructions = message
+        .instructions
+        .iter()
+        .map(|one| of_vec(&one.accounts) + of_vec(&one.data));
     of_vec(signatures) + of_vec(&message.account_keys) + of_vec(&message.instructions) + instructions.sum::<usize>()
 }
 

@@ -116,8 +116,13 @@ impl Prune {
     /// Makes a prune for `destination`, signed the way senders of version 3.1 do.
     #[must_use]
     pub fn sign(destination: Pubkey, prunes: Vec<Pubkey>, wallclock: u64, signer: &dyn Sign) -> Self {
-        let mut prune =
-            Self { pubkey: signer.identity(), prunes, signature: Signature::default(), destination, wallclock };
+        let mut prune = Self {
+            pubkey: signer.identity(),
+            prunes,
+            signature: Signature::default(),
+            destination,
+            wallclock,
+        };
         prune.signature = signer.sign(SignRole::Gossip, &prune.signed_bytes(false));
         prune
     }
@@ -186,7 +191,9 @@ impl Protocol {
 
         let (from, count) = (reader.pubkey()?, reader.u64()?);
         let values = reader.items(count, |reader| {
-            let Some(value) = known(reader.rest()) else { return CrdsValue::read(reader) };
+            let Some(value) = known(reader.rest()) else {
+                return CrdsValue::read(reader);
+            };
             reader.bytes(value.bytes().len())?;
             Ok(value)
         })?;

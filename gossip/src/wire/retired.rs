@@ -61,6 +61,12 @@ impl Retired {
             _ => return Err(DecodeError::Tag(tag)),
         }
         let bytes = start[..start.len() - reader.rest().len()].to_vec();
-        Ok(Self { tag, from, wallclock, highest_slot, bytes })
+        Ok(Self {
+            tag,
+            from,
+            wallclock,
+            highest_slot,
+            bytes,
+        })
     }
 }

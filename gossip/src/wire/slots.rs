@@ -62,7 +62,11 @@ impl CompressedSlots {
         } else {
             Bitmap::Plain(BitVec::from_blocks(bytes))
         };
-        Self { first_slot, count, bitmap }
+        Self {
+            first_slot,
+            count,
+            bitmap,
+        }
     }
 
     /// The slots within a range, ascending. A bitmap outside the range is not decompressed, and any other only up to
@@ -112,7 +116,11 @@ impl Wire for CompressedSlots {
             1 => Bitmap::Plain(Wire::read(reader)?),
             tag => return Err(DecodeError::Tag(tag)),
         };
-        Ok(Self { first_slot, count, bitmap })
+        Ok(Self {
+            first_slot,
+            count,
+            bitmap,
+        })
     }
 
     fn write(&self, out: &mut Vec<u8>) {
@@ -130,7 +138,9 @@ fn inflate(deflated: &[u8], count: u64) -> Option<Vec<u8>> {
     // Output beyond this size is dropped, as in Agave.
     let room = usize::try_from(count.div_ceil(8)).ok()? + INFLATE_SPARE;
     let mut plain = Vec::with_capacity(room);
-    Decompress::new(false).decompress_vec(deflated, &mut plain, FlushDecompress::Finish).ok()?;
+    Decompress::new(false)
+        .decompress_vec(deflated, &mut plain, FlushDecompress::Finish)
+        .ok()?;
     Some(plain)
 }
 

@@ -163,7 +163,9 @@ impl CrdsValue {
     fn new(data: CrdsData, bytes: Vec<u8>) -> Self {
         let bytes = Bytes::from(bytes.into_boxed_slice());
         let hash = Hash::new_from_array(Sha256::digest(&bytes).into());
-        Self { content: Arc::new(Content { data, bytes, hash }) }
+        Self {
+            content: Arc::new(Content { data, bytes, hash }),
+        }
     }
 
     /// Signs `data` with the node's identity, which must be its origin.
@@ -200,7 +202,11 @@ impl CrdsValue {
     /// The signature.
     #[must_use]
     pub fn signature(&self) -> Signature {
-        let (signature, _) = self.content.bytes.split_first_chunk::<64>().expect("starts with a signature");
+        let (signature, _) = self
+            .content
+            .bytes
+            .split_first_chunk::<64>()
+            .expect("starts with a signature");
         Signature::from(*signature)
     }
 

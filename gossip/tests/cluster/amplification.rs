@@ -30,7 +30,13 @@ use sundog_types::{
 };
 
 /// Addresses that never answer: two on one host, and others.
-const SILENT: [&str; 5] = ["11.0.0.1:8001", "11.0.0.1:8002", "11.0.0.2:8001", "[2001:db8::1]:8001", "11.0.0.3:9"];
+const SILENT: [&str; 5] = [
+    "11.0.0.1:8001",
+    "11.0.0.1:8002",
+    "11.0.0.2:8001",
+    "[2001:db8::1]:8001",
+    "11.0.0.3:9",
+];
 
 /// An address that answers, as honest nodes do.
 const OPEN: &str = "12.0.0.1:8001";
@@ -88,7 +94,10 @@ fn address(number: usize) -> SocketAddr {
 
 fn contact(number: usize, listens: SocketAddr, now: Now) -> CrdsValue {
     let signer = identity(number);
-    let sockets = Addresses { gossip: Some(listens), ..Addresses::default() };
+    let sockets = Addresses {
+        gossip: Some(listens),
+        ..Addresses::default()
+    };
     // A small outset makes the contact info as short as possible.
     let mut info = ContactInfo::new(signer.identity(), 1, CHAIN, &sockets, None);
     info.wallclock = now.unix_ms;
@@ -97,7 +106,11 @@ fn contact(number: usize, listens: SocketAddr, now: Now) -> CrdsValue {
 
 /// The shortest possible pull request.
 fn pull(caller: CrdsValue) -> Vec<u8> {
-    let filter = CrdsFilter { bloom: Bloom::new(64, Vec::new()), mask: CrdsFilter::mask_of(0, 0), mask_bits: 0 };
+    let filter = CrdsFilter {
+        bloom: Bloom::new(64, Vec::new()),
+        mask: CrdsFilter::mask_of(0, 0),
+        mask_bits: 0,
+    };
     Protocol::PullRequest(filter, Box::new(caller)).encode()
 }
 
@@ -119,8 +132,15 @@ fn datagram(event: &Event, now: Now) -> Vec<u8> {
         Event::Wait(_) => Vec::new(),
         Event::Pull(who, listens) => pull(contact(*who, address(*listens), now)),
         Event::Contacts(contacts, answer) => {
-            let values = contacts.iter().map(|(who, listens)| contact(*who, address(*listens), now)).collect();
-            let message = if *answer { Protocol::PullResponse } else { Protocol::PushMessage };
+            let values = contacts
+                .iter()
+                .map(|(who, listens)| contact(*who, address(*listens), now))
+                .collect();
+            let message = if *answer {
+                Protocol::PullResponse
+            } else {
+                Protocol::PushMessage
+            };
             message(Pubkey::default(), values).encode()
         }
         Event::Value(who) => {
@@ -156,7 +176,14 @@ impl Account {
         gossip.handle(START, Input::Stakes(Arc::new(stakes.collect())), &mut Vec::new());
         let silent = (0..SILENT.len()).map(address).collect();
         let (bytes_in, bytes_out, named) = Default::default();
-        let mut account = Self { gossip, now: START, bytes_in, bytes_out, named, silent };
+        let mut account = Self {
+            gossip,
+            now: START,
+            bytes_in,
+            bytes_out,
+            named,
+            silent,
+        };
         // One honest node is known, so that there are values to pass on and to answer with.
         let (home, caller) = (address(SILENT.len()), contact(RESIDENT, address(SILENT.len()), START));
         account.receive(home, &pull(caller));
@@ -167,25 +194,40 @@ impl Account {
     /// than the datagram has.
     fn receive(&mut self, from: SocketAddr, bytes: &[u8]) {
         *self.bytes_in.entry(from).or_default() += bytes.len();
-        let Ok(packet) = check(bytes, &Verifier::without_memory()) else { return };
+        let Ok(packet) = check(bytes, &Verifier::without_memory()) else {
+            return;
+        };
         let mut out = Vec::new();
         self.gossip.handle(self.now, Input::Packet { from, packet }, &mut out);
         let mut caused = 0;
         let mut pongs = Vec::new();
         for effect in out {
-            let Effect::Send { to, bytes: sent } = effect else { continue };
+            let Effect::Send { to, bytes: sent } = effect else {
+                continue;
+            };
             if self.silent.contains(&to) {
                 caused += sent.len();
                 *self.bytes_out.entry(to).or_default() += sent.len();
                 if to != from {
-                    assert_eq!(sent.len(), PING_BYTES, "nothing but pings to an address that others name");
+                    assert_eq!(
+                        sent.len(),
+                        PING_BYTES,
+                        "nothing but pings to an address that others name"
+                    );
                     *self.named.entry(to).or_default() += sent.len();
                 }
             } else if let Ok(Protocol::PingMessage(ping)) = Protocol::decode(&sent) {
-                pongs.push((to, Protocol::PongMessage(Pong::answer(&ping.token, &identity(RESIDENT))).encode()));
+                pongs.push((
+                    to,
+                    Protocol::PongMessage(Pong::answer(&ping.token, &identity(RESIDENT))).encode(),
+                ));
             }
         }
-        assert!(caused <= bytes.len(), "{caused} bytes to silent addresses for {}", bytes.len());
+        assert!(
+            caused <= bytes.len(),
+            "{caused} bytes to silent addresses for {}",
+            bytes.len()
+        );
         for (to, pong) in pongs {
             self.receive(to, &pong);
         }
@@ -216,14 +258,23 @@ impl Account {
             let (got, sent) = (self.bytes_in.get(address), self.bytes_out.get(address));
             let (got, sent) = (got.copied().unwrap_or(0), sent.copied().unwrap_or(0));
             let named = self.named.get(address).copied().unwrap_or(0);
-            assert!(sent - named <= got, "{address}: {sent} bytes out, {named} of them hearsay, {got} in");
+            assert!(
+                sent - named <= got,
+                "{address}: {sent} bytes out, {named} of them hearsay, {got} in"
+            );
             let pings = ADVERTISED_ADDRESS_RATE.burst as usize + ADVERTISED_ADDRESS_RATE.per_second as usize * seconds;
-            assert!(named <= (pings + of_staked) * PING_BYTES, "{address}: {named} bytes in {seconds} s");
+            assert!(
+                named <= (pings + of_staked) * PING_BYTES,
+                "{address}: {named} bytes in {seconds} s"
+            );
             *of_hosts.entry(address.ip()).or_default() += named;
         }
         for (host, named) in of_hosts {
             let pings = ADVERTISED_HOST_RATE.burst as usize + ADVERTISED_HOST_RATE.per_second as usize * seconds;
-            assert!(named <= (pings + 2 * of_staked) * PING_BYTES, "{host}: {named} bytes in {seconds} s");
+            assert!(
+                named <= (pings + 2 * of_staked) * PING_BYTES,
+                "{host}: {named} bytes in {seconds} s"
+            );
         }
     }
 }

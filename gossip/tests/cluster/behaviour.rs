@@ -38,7 +38,10 @@ pub(crate) fn vote(number: usize, slot: u64) -> Input {
         switch: false,
     };
     let transaction = tower_sync_transaction(&vote, Hash::default(), &keypair, &keypair);
-    Input::PublishVote { transaction, slot: Slot::new(slot) }
+    Input::PublishVote {
+        transaction,
+        slot: Slot::new(slot),
+    }
 }
 
 pub(crate) fn lowest(slot: u64) -> Input {
@@ -47,7 +50,11 @@ pub(crate) fn lowest(slot: u64) -> Input {
 }
 
 fn label(number: usize, kind: Kind) -> Label {
-    Label { origin: identity(number).identity(), kind, index: 0 }
+    Label {
+        origin: identity(number).identity(),
+        kind,
+        index: 0,
+    }
 }
 
 #[test]
@@ -208,7 +215,10 @@ fn a_node_without_a_chain_adopts_that_of_its_entrypoint() {
     world.run(Duration::from_secs(1));
     assert_eq!(world.nodes[3].gossip.shred_version(), CHAIN);
     world.run(Duration::from_secs(9));
-    assert!(world.complete(), "its next contact info names the chain, and it is listed");
+    assert!(
+        world.complete(),
+        "its next contact info names the chain, and it is listed"
+    );
 }
 
 #[test]
@@ -220,13 +230,25 @@ fn a_second_instance_of_a_node_is_noticed_by_the_first() {
     // Of two instances that started in the same microsecond, the one with the lower address gives way.
     for (outset, at, noticed) in [(ours - 1, 9, 0), (ours, 0, 0), (ours, 9, 1), (ours + 1, 0, 2)] {
         let packet = check(&push(&[contact(&twin, at, START, outset)]), &Verifier::without_memory()).expect("good");
-        world.tell(1, Input::Packet { from: address(0), packet });
-        assert_eq!(world.nodes[1].other_instances, noticed, "started at {outset} us, listens at {at}");
+        world.tell(
+            1,
+            Input::Packet {
+                from: address(0),
+                packet,
+            },
+        );
+        assert_eq!(
+            world.nodes[1].other_instances, noticed,
+            "started at {outset} us, listens at {at}"
+        );
     }
 }
 
 fn contact(signer: &Identity, at: usize, now: Now, outset: u64) -> CrdsValue {
-    let sockets = Addresses { gossip: Some(address(at)), ..Addresses::default() };
+    let sockets = Addresses {
+        gossip: Some(address(at)),
+        ..Addresses::default()
+    };
     let mut info = ContactInfo::new(signer.identity(), outset, CHAIN, &sockets, None);
     info.wallclock = now.unix_ms;
     CrdsValue::sign(CrdsData::ContactInfo(Box::new(info)), signer)
@@ -237,7 +259,11 @@ fn push(values: &[CrdsValue]) -> Vec<u8> {
 }
 
 fn pull(caller: CrdsValue) -> Vec<u8> {
-    let filter = CrdsFilter { bloom: Bloom::new(512, vec![1, 2, 3]), mask: CrdsFilter::mask_of(0, 0), mask_bits: 0 };
+    let filter = CrdsFilter {
+        bloom: Bloom::new(512, vec![1, 2, 3]),
+        mask: CrdsFilter::mask_of(0, 0),
+        mask_bits: 0,
+    };
     Protocol::PullRequest(filter, Box::new(caller)).encode()
 }
 
@@ -278,9 +304,19 @@ fn loopback_addresses_are_refused_where_only_public_ones_are_allowed() {
     strict.allow_private = false;
     let mut gossip = machine(0, strict, START);
     let mut out = Vec::new();
-    for datagram in [push(&[contact(&identity(1), 1, START, 1)]), pull(contact(&identity(1), 1, START, 1))] {
+    for datagram in [
+        push(&[contact(&identity(1), 1, START, 1)]),
+        pull(contact(&identity(1), 1, START, 1)),
+    ] {
         let packet = check(&datagram, &Verifier::without_memory()).expect("good");
-        gossip.handle(START, Input::Packet { from: address(1), packet }, &mut out);
+        gossip.handle(
+            START,
+            Input::Packet {
+                from: address(1),
+                packet,
+            },
+            &mut out,
+        );
     }
     assert!(out.is_empty());
     assert_eq!(gossip.metrics().dropped[DropReason::Address], 2);
@@ -291,7 +327,14 @@ fn a_pong_to_no_ping_proves_nothing() {
     let mut gossip = machine(0, config(0), START);
     let pong = Pong::answer(&[1; 32], &identity(1));
     let packet = check(&Protocol::PongMessage(pong).encode(), &Verifier::without_memory()).expect("good");
-    gossip.handle(START, Input::Packet { from: address(1), packet }, &mut Vec::new());
+    gossip.handle(
+        START,
+        Input::Packet {
+            from: address(1),
+            packet,
+        },
+        &mut Vec::new(),
+    );
     assert_eq!(gossip.metrics().dropped[DropReason::Unexpected], 1);
     assert_eq!(gossip.metrics().proven, 0);
 }
@@ -300,10 +343,18 @@ fn a_pong_to_no_ping_proves_nothing() {
 fn a_node_that_moves_is_listed_at_its_new_address() {
     let mut world = World::with_nodes(1, 3, 0);
     world.run(Duration::from_secs(1));
-    let moved = Addresses { gossip: Some(address(2)), tvu: Some(address(44)), ..Addresses::default() };
+    let moved = Addresses {
+        gossip: Some(address(2)),
+        tvu: Some(address(44)),
+        ..Addresses::default()
+    };
     world.tell(2, Input::Addresses(Box::new(moved)));
     world.run(Duration::from_millis(300));
     let node = identity(2).identity();
-    let seen = world.nodes[0].peers.iter().find(|peer| peer.identity == node).expect("listed");
+    let seen = world.nodes[0]
+        .peers
+        .iter()
+        .find(|peer| peer.identity == node)
+        .expect("listed");
     assert_eq!(seen.addresses, moved);
 }

@@ -17,12 +17,18 @@ use sundog_types::{
     Machine as _, Now, Pubkey, peer::Addresses, ping::Pong, rate::Rate, sign::Sign as _, sign::Verifier,
 };
 
-const SIZE: FilterSize = FilterSize { items_min: 512, caller_bytes: 200 };
+const SIZE: FilterSize = FilterSize {
+    items_min: 512,
+    caller_bytes: 200,
+};
 
 fn contact(number: usize) -> CrdsValue {
     let signer = identity(number);
     let ip = u32::try_from(number).expect("small") + 0x0a00_0001;
-    let sockets = Addresses { gossip: Some(SocketAddr::new(ip.to_be_bytes().into(), 8_000)), ..Addresses::default() };
+    let sockets = Addresses {
+        gossip: Some(SocketAddr::new(ip.to_be_bytes().into(), 8_000)),
+        ..Addresses::default()
+    };
     let mut info = ContactInfo::new(signer.identity(), 1, CHAIN, &sockets, None);
     info.wallclock = START.unix_ms;
     CrdsValue::sign(CrdsData::ContactInfo(Box::new(info)), &signer)
@@ -40,7 +46,11 @@ fn staked(numbers: &[(usize, u64)]) -> Stakes {
 }
 
 fn limits(origins: usize, values: usize) -> Limits {
-    Limits { origins, values, ..Limits::default() }
+    Limits {
+        origins,
+        values,
+        ..Limits::default()
+    }
 }
 
 #[test]
@@ -52,7 +62,11 @@ fn a_full_table_evicts_the_node_with_least_stake_for_one_with_more() {
     }
     assert_eq!(table.offer(START, lowest(1)), Offered::New);
     assert_eq!(table.offer(START, contact(4)), Offered::Full, "no stake");
-    assert_eq!(table.offer(START, contact(6)), Offered::Full, "no more stake than the least");
+    assert_eq!(
+        table.offer(START, contact(6)),
+        Offered::Full,
+        "no more stake than the least"
+    );
     assert_eq!(table.offer(START, contact(5)), Offered::New);
     let mut left: Vec<Pubkey> = [0, 2, 3, 5].map(|n| identity(n).identity()).to_vec();
     left.sort();
@@ -68,7 +82,11 @@ fn a_table_full_of_values_makes_room_by_the_same_rule() {
         assert_eq!(table.offer(START, value), Offered::New);
     }
     assert_eq!(table.offer(START, contact(3)), Offered::Full);
-    assert_eq!(table.offer(START, lowest(2)), Offered::New, "evicts node 1 with both its values");
+    assert_eq!(
+        table.offer(START, lowest(2)),
+        Offered::New,
+        "evicts node 1 with both its values"
+    );
     assert_eq!(table.len(), 2);
     assert_eq!(table.offer(START, contact(0)), Offered::New);
     assert_eq!(table.offer(START, lowest(0)), Offered::New, "our own values always fit");
@@ -119,7 +137,10 @@ fn the_waiting_room_forgets_the_oldest() {
         )
         .expect("good");
         gossip.handle(START, Input::Packet { from, packet }, &mut Vec::new());
-        let is_admitted = gossip.table().origins().any(|origin| *origin == identity(number).identity());
+        let is_admitted = gossip
+            .table()
+            .origins()
+            .any(|origin| *origin == identity(number).identity());
         assert_eq!(is_admitted, is_waiting, "node {number}");
     }
 }
@@ -139,20 +160,35 @@ fn answers_to_pulls_keep_within_the_budget() {
     let mut spent = |after_ms, host: u8, staked| {
         let now = START.after(Duration::from_millis(after_ms));
         let address = SocketAddr::from(([10, 0, 0, host], 8_001));
-        let caller = Caller { address, staked, wallclock: START.unix_ms + 1 };
-        let request = Request { filter, caller: &caller, shred_version: CHAIN, gate: &gate };
+        let caller = Caller {
+            address,
+            staked,
+            wallclock: START.unix_ms + 1,
+        };
+        let request = Request {
+            filter,
+            caller: &caller,
+            shred_version: CHAIN,
+            gate: &gate,
+        };
         let answer = pull.answer(now, &request, &table, &mut rng);
         assert!(answer.over_budget > 0);
         answer.values.iter().map(bytes::Bytes::len).sum::<usize>()
     };
     let first = spent(0, 1, false);
-    assert!(first <= 5 * 1_024 && first > 3 * 1_024, "half the burst for one caller without stake: {first}");
+    assert!(
+        first <= 5 * 1_024 && first > 3 * 1_024,
+        "half the burst for one caller without stake: {first}"
+    );
     assert!(spent(0, 2, false) <= 1_232, "nothing is left for others without stake");
     let staked = spent(0, 3, true);
     assert!(staked > 3 * 1_024, "the other half is for those with stake: {staked}");
     assert!(spent(50, 4, true) <= 2 * 1_024, "nothing is left");
     let (one, two) = (spent(10_000, 1, true), spent(10_000, 2, true));
-    assert!(one <= 5 * 1_024 && one + two > 8 * 1_024 && one + two <= 10 * 1_024, "{one} and {two}");
+    assert!(
+        one <= 5 * 1_024 && one + two > 8 * 1_024 && one + two <= 10 * 1_024,
+        "{one} and {two}"
+    );
     let later: usize = (1..=100).map(|tenth| spent(10_000 + 100 * tenth, 1, true)).sum();
     assert!(later <= 101 * 512, "one caller gets a quarter in the long run: {later}");
 }
@@ -182,13 +218,28 @@ impl Looks {
     fn ask(&mut self, after_ms: u64, (host, staked): (u8, bool), (keys, full): (u64, bool)) -> (usize, bool) {
         let mut bloom = Bloom::new(64, (0..keys).collect());
         for number in 0..if full { 1_000 } else { 0 } {
-            bloom.add(&sundog_types::Hash::new_from_array([u8::try_from(number % 256).expect("small"); 32]));
+            bloom.add(&sundog_types::Hash::new_from_array(
+                [u8::try_from(number % 256).expect("small"); 32],
+            ));
         }
-        let filter = CrdsFilter { bloom, mask: CrdsFilter::mask_of(0, 0), mask_bits: 0 };
+        let filter = CrdsFilter {
+            bloom,
+            mask: CrdsFilter::mask_of(0, 0),
+            mask_bits: 0,
+        };
         let address = SocketAddr::from(([10, 0, 0, host], 8_001));
-        let caller = Caller { address, staked, wallclock: START.unix_ms + 1 };
+        let caller = Caller {
+            address,
+            staked,
+            wallclock: START.unix_ms + 1,
+        };
         let gate = StakeGate::new(Stakes::default());
-        let request = Request { filter: &filter, caller: &caller, shred_version: CHAIN, gate: &gate };
+        let request = Request {
+            filter: &filter,
+            caller: &caller,
+            shred_version: CHAIN,
+            gate: &gate,
+        };
         let now = START.after(Duration::from_millis(after_ms));
         let answer = self.pull.answer(now, &request, &self.table, &mut self.rng);
         (answer.values.len() + answer.over_budget, answer.over_scan)
@@ -211,7 +262,10 @@ fn no_caller_alone_uses_up_what_may_be_looked_through_for_all() {
             assert_eq!(looks.ask(ms, (3, false), (3, false)), (3_000, false), "who has none");
         }
     }
-    assert!(greedy > 200, "most of what it asks for is not looked through: {greedy} of 625");
+    assert!(
+        greedy > 200,
+        "most of what it asks for is not looked through: {greedy} of 625"
+    );
 }
 
 #[test]
@@ -219,7 +273,11 @@ fn a_filter_of_many_keys_is_tried_against_fewer_values() {
     let mut looks = Looks::new();
     assert_eq!(looks.ask(0, (1, true), (4, false)), (3_000, false));
     assert_eq!(looks.ask(1_000, (1, true), (130, false)).0, 8_192 / 33);
-    assert_eq!(looks.ask(2_000, (1, true), (130, true)).0, 0, "a filter that claims to hold everything");
+    assert_eq!(
+        looks.ask(2_000, (1, true), (130, true)).0,
+        0,
+        "a filter that claims to hold everything"
+    );
     assert_eq!(looks.ask(3_000, (1, true), (0, false)).0, 0, "and one without keys");
 }
 
@@ -236,7 +294,11 @@ fn filters_cover_every_hash_of_a_large_table_in_their_partitions() {
     for filter in &filters {
         let caller = Box::new(contact(1));
         let request = Protocol::PullRequest(filter.clone(), caller).encode();
-        assert!(request.len() <= 1_232 && check(&request, &Verifier::without_memory()).is_ok(), "{}", request.len());
+        assert!(
+            request.len() <= 1_232 && check(&request, &Verifier::without_memory()).is_ok(),
+            "{}",
+            request.len()
+        );
         for hash in table.hashes().filter(|hash| filter.covers(hash)) {
             assert!(filter.bloom.contains(hash));
             covered += 1;
@@ -249,7 +311,10 @@ fn filters_cover_every_hash_of_a_large_table_in_their_partitions() {
 fn a_later_start_beats_a_later_wallclock_and_ties_go_to_the_larger_hash() {
     let signer = identity(1);
     let at = |outset, wallclock, tpu| {
-        let sockets = Addresses { tpu, ..Addresses::default() };
+        let sockets = Addresses {
+            tpu,
+            ..Addresses::default()
+        };
         let mut info = ContactInfo::new(signer.identity(), outset, CHAIN, &sockets, None);
         info.wallclock = wallclock;
         CrdsValue::sign(CrdsData::ContactInfo(Box::new(info)), &signer)

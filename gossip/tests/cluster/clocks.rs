@@ -15,7 +15,11 @@ const fn seconds(seconds: u64) -> Duration {
 }
 
 fn troubles(world: &World, number: usize) -> BTreeSet<&'static str> {
-    world.nodes[number].troubles.iter().map(|trouble| trouble.kind().name()).collect()
+    world.nodes[number]
+        .troubles
+        .iter()
+        .map(|trouble| trouble.kind().name())
+        .collect()
 }
 
 /// How old a node's contact info is at another node, in milliseconds by that other node's clock.
@@ -48,15 +52,28 @@ fn a_node_whose_clock_was_ten_minutes_ahead_is_heard_again_within_seconds_of_its
     speak(&mut world, 200..205);
     world.run(seconds(2));
     for at in [0, 2] {
-        assert!((0..10_000).contains(&heard_before_ms(&world, at, 1)), "node {at}: {}", heard_before_ms(&world, at, 1));
+        assert!(
+            (0..10_000).contains(&heard_before_ms(&world, at, 1)),
+            "node {at}: {}",
+            heard_before_ms(&world, at, 1)
+        );
         let slots = told(&world, at, 1);
-        assert!((120..205).all(|slot| slots.contains(&slot)), "node {at}: what it said meanwhile, too: {slots:?}");
-        assert_eq!(held(&world, at, 1, Kind::LowestSlot), held(&world, 1, 1, Kind::LowestSlot));
+        assert!(
+            (120..205).all(|slot| slots.contains(&slot)),
+            "node {at}: what it said meanwhile, too: {slots:?}"
+        );
+        assert_eq!(
+            held(&world, at, 1, Kind::LowestSlot),
+            held(&world, 1, 1, Kind::LowestSlot)
+        );
         assert_eq!(troubles(&world, at), BTreeSet::new());
     }
     assert_eq!(troubles(&world, 1), BTreeSet::from(["clock", "clock_set_back"]));
     let said = world.nodes[1].troubles.last().expect("two").to_string();
-    assert!(said.contains("set back by 59") && said.contains("republishing"), "{said}");
+    assert!(
+        said.contains("set back by 59") && said.contains("republishing"),
+        "{said}"
+    );
     assert!(world.nodes.iter().all(|node| node.other_instances == 0));
     world.run(seconds(60));
     assert!((0..10_000).contains(&heard_before_ms(&world, 0, 1)), "and it stays so");
@@ -71,7 +88,14 @@ fn nodes_that_remember_what_was_said_with_the_wrong_clock_take_what_is_said_with
     set(&mut world, AHEAD_MS);
     speak(&mut world, 101..130);
     let places = |world: &World, kind| held(world, 0, 1, kind).into_keys().collect::<BTreeSet<_>>();
-    let outset = |world: &World| world.nodes[0].gossip.table().contact(&world.nodes[1].me).expect("listed").outset;
+    let outset = |world: &World| {
+        world.nodes[0]
+            .gossip
+            .table()
+            .contact(&world.nodes[1].me)
+            .expect("listed")
+            .outset
+    };
     let before = [Kind::Vote, Kind::EpochSlots].map(|kind| places(&world, kind));
     let started = outset(&world);
     set(&mut world, 0);
@@ -82,10 +106,18 @@ fn nodes_that_remember_what_was_said_with_the_wrong_clock_take_what_is_said_with
     assert!((0..10_000).contains(&heard_before_ms(&world, 0, 1)));
     let after = [Kind::Vote, Kind::EpochSlots].map(|kind| places(&world, kind));
     let new = |kind: usize| after[kind].difference(&before[kind]).count();
-    assert_eq!((new(0), new(1)), (4, 1), "four votes, and the slots since, are where nothing was: {after:?}");
+    assert_eq!(
+        (new(0), new(1)),
+        (4, 1),
+        "four votes, and the slots since, are where nothing was: {after:?}"
+    );
     assert!(told(&world, 0, 1).ends_with(&[130, 131, 132, 133]));
     for node in 0..3 {
-        assert_eq!(troubles(&world, node), BTreeSet::from(["clock_set_back"]), "node {node}");
+        assert_eq!(
+            troubles(&world, node),
+            BTreeSet::from(["clock_set_back"]),
+            "node {node}"
+        );
     }
 }
 
@@ -95,7 +127,9 @@ fn a_node_that_hears_everything_late_is_told_that_and_not_to_mend_its_clock() {
     world.nodes[2].late_by = seconds(25);
     world.run(seconds(90));
     assert_eq!(troubles(&world, 2), BTreeSet::from(["late"]));
-    let Some(Trouble::Late { by }) = world.nodes[2].troubles.first().copied() else { panic!("it is late") };
+    let Some(Trouble::Late { by }) = world.nodes[2].troubles.first().copied() else {
+        panic!("it is late")
+    };
     assert!((seconds(25)..seconds(27)).contains(&by), "{by:?}");
     assert!(!world.nodes[2].troubles[0].to_string().contains("NTP"));
     world.nodes[2].late_by = Duration::ZERO;
@@ -105,7 +139,11 @@ fn a_node_that_hears_everything_late_is_told_that_and_not_to_mend_its_clock() {
     assert_eq!(world.nodes[2].troubles.len(), told, "it is late no more");
     world.nodes[2].skew_ms = 25_000;
     world.run(seconds(60));
-    assert_eq!(world.nodes[2].troubles.last().map(Trouble::kind), Some(TroubleKind::Clock), "now it is the clock");
+    assert_eq!(
+        world.nodes[2].troubles.last().map(Trouble::kind),
+        Some(TroubleKind::Clock),
+        "now it is the clock"
+    );
 }
 
 #[test]
@@ -113,5 +151,9 @@ fn a_node_that_was_halted_is_not_told_to_mend_its_clock() {
     let mut world = cluster(14, &[SOL, SOL, SOL], 0);
     world.halt(2, seconds(40));
     world.run(seconds(100));
-    assert!(troubles(&world, 2).is_subset(&BTreeSet::from(["late"])), "{:?}", world.nodes[2].troubles);
+    assert!(
+        troubles(&world, 2).is_subset(&BTreeSet::from(["late"])),
+        "{:?}",
+        world.nodes[2].troubles
+    );
 }

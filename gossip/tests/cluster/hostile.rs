@@ -52,7 +52,10 @@ fn at(ip: u32, port: u16) -> SocketAddr {
 
 fn contact(number: usize, listens: SocketAddr, now: Now) -> CrdsValue {
     let signer = identity(number);
-    let sockets = Addresses { gossip: Some(listens), ..Addresses::default() };
+    let sockets = Addresses {
+        gossip: Some(listens),
+        ..Addresses::default()
+    };
     let mut info = ContactInfo::new(signer.identity(), 1, CHAIN, &sockets, None);
     info.wallclock = now.unix_ms;
     CrdsValue::sign(CrdsData::ContactInfo(Box::new(info)), &signer)
@@ -60,11 +63,18 @@ fn contact(number: usize, listens: SocketAddr, now: Now) -> CrdsValue {
 
 fn lowest(number: usize, slot: u64, wallclock: u64) -> CrdsValue {
     let signer = identity(number);
-    CrdsValue::sign(CrdsData::LowestSlot(0, LowestSlot::new(signer.identity(), slot, wallclock)), &signer)
+    CrdsValue::sign(
+        CrdsData::LowestSlot(0, LowestSlot::new(signer.identity(), slot, wallclock)),
+        &signer,
+    )
 }
 
 fn label(number: usize, kind: Kind) -> Label {
-    Label { origin: identity(number).identity(), kind, index: 0 }
+    Label {
+        origin: identity(number).identity(),
+        kind,
+        index: 0,
+    }
 }
 
 fn push(values: &[CrdsValue]) -> Vec<u8> {
@@ -73,7 +83,11 @@ fn push(values: &[CrdsValue]) -> Vec<u8> {
 
 /// A pull request for all values.
 fn pull(caller: CrdsValue) -> Vec<u8> {
-    let filter = CrdsFilter { bloom: Bloom::new(512, vec![1, 2, 3]), mask: CrdsFilter::mask_of(0, 0), mask_bits: 0 };
+    let filter = CrdsFilter {
+        bloom: Bloom::new(512, vec![1, 2, 3]),
+        mask: CrdsFilter::mask_of(0, 0),
+        mask_bits: 0,
+    };
     Protocol::PullRequest(filter, Box::new(caller)).encode()
 }
 
@@ -102,7 +116,13 @@ impl Target {
         settings.entrypoints.clear();
         settings.limits = limits;
         let gossip = machine(0, settings, START);
-        let mut target = Self { gossip, now: START, sent: Vec::new(), checked: 0, renewed: START };
+        let mut target = Self {
+            gossip,
+            now: START,
+            sent: Vec::new(),
+            checked: 0,
+            renewed: START,
+        };
         let stakes = [(0, 50), (1, 20), (2, 10), (90, 5)];
         let stakes = stakes.map(|(number, sol)| (identity(number).identity(), sol * SOL));
         target.tell(Input::Stakes(Arc::new(BTreeMap::from(stakes))));
@@ -185,10 +205,20 @@ impl Target {
         let slot = self.now.unix_ms;
         for number in HONEST {
             let table = self.gossip.table();
-            assert!(table.get(&label(number, Kind::ContactInfo)).is_some(), "contact info of {number}");
-            assert!(table.get(&label(number, Kind::LowestSlot)).is_some(), "value of {number}");
+            assert!(
+                table.get(&label(number, Kind::ContactInfo)).is_some(),
+                "contact info of {number}"
+            );
+            assert!(
+                table.get(&label(number, Kind::LowestSlot)).is_some(),
+                "value of {number}"
+            );
             self.receive(home(number), &push(&[lowest(number, slot, self.now.unix_ms)]));
-            assert_eq!(self.gossip.table().lowest_slot(&identity(number).identity()).get(), slot, "news of {number}");
+            assert_eq!(
+                self.gossip.table().lowest_slot(&identity(number).identity()).get(),
+                slot,
+                "news of {number}"
+            );
             // In a fifth of a second enough of the output budget is refilled, whoever used it up.
             self.pass(Duration::from_millis(200));
             assert!(self.meets(number), "peer {number} is answered at once");
@@ -206,7 +236,10 @@ impl Target {
                 flood(self);
                 self.pass(Duration::from_millis(100));
             }
-            assert!(self.now.since(began) < Duration::from_secs(30), "node {number} is never answered");
+            assert!(
+                self.now.since(began) < Duration::from_secs(30),
+                "node {number} is never answered"
+            );
         }
         self.now.since(began)
     }
@@ -239,12 +272,18 @@ fn forge(target: &mut Target, sender: impl Fn(usize) -> SocketAddr) {
 
 #[test]
 fn ten_thousand_forged_contact_infos_from_one_address_change_nothing() {
-    for (sender, pings_max) in [(home(1), 256 + 10 * 128 + 128), (at(0x2000_0000, 1), 256 + 10 * 128 + 128)] {
+    for (sender, pings_max) in [
+        (home(1), 256 + 10 * 128 + 128),
+        (at(0x2000_0000, 1), 256 + 10 * 128 + 128),
+    ] {
         let mut target = target();
         let before = target.gossip.metrics().pings_out;
         forge(&mut target, |_| sender);
         let pings = target.gossip.metrics().pings_out - before;
-        assert!(pings <= pings_max, "{pings} pings for 10,000 contact infos from {sender}");
+        assert!(
+            pings <= pings_max,
+            "{pings} pings for 10,000 contact infos from {sender}"
+        );
         assert_eq!(target.strangers(), 0);
         target.is_well();
         assert!(target.joins(20, |_| {}) <= Duration::from_millis(500));
@@ -254,7 +293,9 @@ fn ten_thousand_forged_contact_infos_from_one_address_change_nothing() {
 #[test]
 fn ten_thousand_forged_contact_infos_from_as_many_addresses_change_nothing() {
     let mut target = target();
-    forge(&mut target, |number| at(0x2000_0000 + u32::try_from(number).expect("small"), 7));
+    forge(&mut target, |number| {
+        at(0x2000_0000 + u32::try_from(number).expect("small"), 7)
+    });
     let pings = target.gossip.metrics().pings_out;
     assert!(pings < 2_000, "{pings} pings");
     assert_eq!(target.strangers(), 0);
@@ -276,7 +317,10 @@ fn contact_infos_that_all_claim_one_address_cost_it_a_few_pings() {
         }
     }
     assert!(pings <= 8 + 11, "{pings} pings in 10 s");
-    assert!(target.joins(20, |_| {}) <= Duration::from_millis(500), "and the victim is not kept out");
+    assert!(
+        target.joins(20, |_| {}) <= Duration::from_millis(500),
+        "and the victim is not kept out"
+    );
 }
 
 #[test]
@@ -296,7 +340,10 @@ fn one_host_with_ten_thousand_answering_nodes_gets_a_few_places() {
             target.pass(Duration::from_millis(100));
         }
     }
-    assert!(strangers > 100 && strangers <= NODES_PER_HOST_MAX as usize, "{strangers} nodes of one host");
+    assert!(
+        strangers > 100 && strangers <= NODES_PER_HOST_MAX as usize,
+        "{strangers} nodes of one host"
+    );
     assert!(target.dropped(DropReason::HostFull) > 0);
     target.is_well();
     assert!(target.joins(20, |_| {}) <= Duration::from_millis(500));
@@ -318,9 +365,15 @@ fn ten_thousand_answering_hosts_fill_the_table_and_displace_nobody() {
     let origins = target.gossip.table().origins().count();
     assert!(origins > 8_000 && origins <= 8_192, "{origins}");
     target.is_well();
-    assert!(target.joins(90, |_| {}) <= Duration::from_millis(500), "a node with stake still finds a place");
+    assert!(
+        target.joins(90, |_| {}) <= Duration::from_millis(500),
+        "a node with stake still finds a place"
+    );
     target.pass(Duration::from_secs(16));
-    assert!(target.joins(20, |_| {}) <= Duration::from_secs(1), "one without, as soon as the flood ends");
+    assert!(
+        target.joins(20, |_| {}) <= Duration::from_secs(1),
+        "one without, as soon as the flood ends"
+    );
 }
 
 #[test]
@@ -341,11 +394,21 @@ fn a_flood_of_pings_is_answered_in_part_and_honest_ones_are_answered() {
         }
         let answered = target.gossip.metrics().pings_answered - answered;
         let checked = target.checked - checked;
-        let (most, checks) = if name == "one" { (64 + 20, 128 + 130) } else { (4_096 + 1_100, 2_048 + 4_200) };
-        assert!(answered <= most && checked <= checks, "{name}: {answered} answered, {checked} checked");
+        let (most, checks) = if name == "one" {
+            (64 + 20, 128 + 130)
+        } else {
+            (4_096 + 1_100, 2_048 + 4_200)
+        };
+        assert!(
+            answered <= most && checked <= checks,
+            "{name}: {answered} answered, {checked} checked"
+        );
         target.sent.clear();
         target.receive(home(3), &ping(3, 7));
-        assert!(target.sent.iter().any(|(to, _)| *to == home(3)), "{name}: an honest ping is answered");
+        assert!(
+            target.sent.iter().any(|(to, _)| *to == home(3)),
+            "{name}: an honest ping is answered"
+        );
         target.is_well();
     }
 }
@@ -371,13 +434,19 @@ fn a_flood_of_pull_requests_leaves_enough_for_honest_peers() {
             target.sent.clear();
             target.receive(home(3), &pull(contact(3, home(3), target.now)));
             let served = target.sent.iter().any(|(to, bytes)| *to == home(3) && bytes[0] == 1);
-            assert!(served, "an honest peer without stake is answered at once in round {round}");
+            assert!(
+                served,
+                "an honest peer without stake is answered at once in round {round}"
+            );
         }
     }
     let to_flooder = sent[&from];
     // Four nodes have stake: that allows 40 KiB a second, of which one caller may have a quarter, and half a burst at
     // first.
-    assert!(to_flooder < 10 * 10 * 1_024 + 10 * 1_024, "{to_flooder} bytes for {bytes}");
+    assert!(
+        to_flooder < 10 * 10 * 1_024 + 10 * 1_024,
+        "{to_flooder} bytes for {bytes}"
+    );
     assert!(target.dropped(DropReason::IdentityRate) > 0 && target.dropped(DropReason::OverBudget) > 0);
     target.is_well();
 }
@@ -401,7 +470,10 @@ fn pull_requests_from_forged_addresses_get_pings_at_most() {
     assert!(target.dropped(DropReason::StrangerRate) > 10_000);
     target.is_well();
     let took = target.joins(20, flood);
-    assert!(took <= Duration::from_secs(10), "a newcomer amid 20,000 forged datagrams a second took {took:?}");
+    assert!(
+        took <= Duration::from_secs(10),
+        "a newcomer amid 20,000 forged datagrams a second took {took:?}"
+    );
 }
 
 #[test]
@@ -431,12 +503,26 @@ fn a_node_without_stake_gets_so_many_places_and_one_with_stake_all_it_can_use() 
         assert!(target.meets(number));
         let signer = identity(number);
         for index in 0..200 {
-            let slots = EpochSlots { from: signer.identity(), parts: Vec::new(), wallclock: target.now.unix_ms };
-            target.receive(home(number), &push(&[CrdsValue::sign(CrdsData::EpochSlots(index, slots), &signer)]));
+            let slots = EpochSlots {
+                from: signer.identity(),
+                parts: Vec::new(),
+                wallclock: target.now.unix_ms,
+            };
+            target.receive(
+                home(number),
+                &push(&[CrdsValue::sign(CrdsData::EpochSlots(index, slots), &signer)]),
+            );
         }
-        assert_eq!(target.gossip.table().values_of(&signer.identity()).count(), places, "node {number}");
+        assert_eq!(
+            target.gossip.table().values_of(&signer.identity()).count(),
+            places,
+            "node {number}"
+        );
     }
-    assert_eq!(target.dropped(DropReason::TableFull) as usize, 200 - (UNSTAKED_VALUES_MAX - 1));
+    assert_eq!(
+        target.dropped(DropReason::TableFull) as usize,
+        200 - (UNSTAKED_VALUES_MAX - 1)
+    );
     target.is_well();
 }
 
@@ -462,7 +548,11 @@ fn prunes_for_everything_stop_only_what_goes_to_who_sent_them() {
     for round in 0..2_000 {
         let signer = identity(50);
         let mut prune = Prune {
-            pubkey: if round % 2 == 0 { signer.identity() } else { identity(1).identity() },
+            pubkey: if round % 2 == 0 {
+                signer.identity()
+            } else {
+                identity(1).identity()
+            },
             prunes: everybody[..32].to_vec(),
             signature: Signature::default(),
             destination: identity(0).identity(),
@@ -471,7 +561,10 @@ fn prunes_for_everything_stop_only_what_goes_to_who_sent_them() {
         prune.signature = signer.sign(SignRole::Gossip, &prune.signed_bytes(false));
         target.receive(home(50), &Protocol::PruneMessage(prune.pubkey, prune).encode());
     }
-    assert!(target.dropped(DropReason::BadSignature) > 0, "nobody prunes in another's name");
+    assert!(
+        target.dropped(DropReason::BadSignature) > 0,
+        "nobody prunes in another's name"
+    );
     assert!(target.dropped(DropReason::AddressRate) + target.dropped(DropReason::IdentityRate) > 0);
     for number in [3, 4] {
         let value = contact(number, home(number), target.now);
@@ -480,10 +573,18 @@ fn prunes_for_everything_stop_only_what_goes_to_who_sent_them() {
     target.sent.clear();
     target.receive(home(1), &push(&[lowest(1, 77, target.now.unix_ms)]));
     target.pass(Duration::from_millis(200));
-    let pushed: BTreeSet<SocketAddr> = target.sent.iter().filter(|(_, b)| b[0] == 2).map(|(to, _)| *to).collect();
+    let pushed: BTreeSet<SocketAddr> = target
+        .sent
+        .iter()
+        .filter(|(_, b)| b[0] == 2)
+        .map(|(to, _)| *to)
+        .collect();
     assert!(!pushed.contains(&home(50)), "as it wished");
     for number in [2, 3, 4] {
-        assert!(pushed.contains(&home(number)), "peer {number} is pushed to as before: {pushed:?}");
+        assert!(
+            pushed.contains(&home(number)),
+            "peer {number} is pushed to as before: {pushed:?}"
+        );
     }
     target.is_well();
 }
@@ -528,7 +629,11 @@ fn answers_that_nobody_asked_for_are_worth_no_more_than_pushes() {
     let old = lowest(3, 9, target.now.unix_ms - 600);
     target.receive(at(0x2000_0000, 5), &answer(std::slice::from_ref(&old)));
     assert_eq!(target.gossip.table().lowest_slot(&node).get(), 9, "it is fresh");
-    assert_eq!(target.gossip.table().seen(&node), seen, "but no sign that its origin lives");
+    assert_eq!(
+        target.gossip.table().seen(&node),
+        seen,
+        "but no sign that its origin lives"
+    );
     target.pass(Duration::from_secs(10));
     let stale = lowest(1, 11, target.now.unix_ms - 16_000);
     target.receive(at(0x2000_0000, 6), &answer(&[stale]));

@@ -10,7 +10,10 @@ const fn seconds(seconds: u64) -> Duration {
 }
 
 fn known(number: usize) -> KnownPeer {
-    KnownPeer { identity: identity(number).identity(), gossip: address(number) }
+    KnownPeer {
+        identity: identity(number).identity(),
+        gossip: address(number),
+    }
 }
 
 /// The configuration of the node at address `number` that starts `outset_us` microseconds after the first.
@@ -41,7 +44,11 @@ fn two_halves_that_each_have_their_own_entrypoints_meet_through_the_peers_they_k
     let mut world = World::new(1, 0);
     for number in 0..4 {
         let known = (0..4).map(known).collect();
-        world.start(GossipConfig { entrypoints: vec![address(number ^ 1)], known, ..config(number) });
+        world.start(GossipConfig {
+            entrypoints: vec![address(number ^ 1)],
+            known,
+            ..config(number)
+        });
     }
     assert!(world.run_until(seconds(10), World::complete));
 }
@@ -56,12 +63,18 @@ fn a_first_node_that_returns_finds_its_cluster_by_the_peers_it_knows() {
     world.start_as(0, returning, 0);
     let moved = |world: &World| {
         let sees = |node: usize| {
-            let listed = world.nodes[node].peers.iter().find(|peer| peer.identity == identity(0).identity());
+            let listed = world.nodes[node]
+                .peers
+                .iter()
+                .find(|peer| peer.identity == identity(0).identity());
             listed.is_some_and(|peer| peer.addresses.gossip == Some(address(3)))
         };
         world.nodes[3].peers.len() == 3 && [1, 2, 3].into_iter().all(sees)
     };
-    assert!(world.run_until(seconds(10), moved), "it listens at another address now, and the others know");
+    assert!(
+        world.run_until(seconds(10), moved),
+        "it listens at another address now, and the others know"
+    );
 }
 
 #[test]
@@ -77,7 +90,10 @@ fn nodes_find_each_other_whatever_order_they_start_in() {
             world.run(seconds(10));
             world.nodes[number].alive = true;
         }
-        assert!(world.run_until(seconds(10), World::complete), "node {first} starts first");
+        assert!(
+            world.run_until(seconds(10), World::complete),
+            "node {first} starts first"
+        );
     }
 }
 
@@ -104,7 +120,10 @@ fn silent_entrypoints_are_told_once_a_minute_with_what_is_done_about_it() {
     world.run(seconds(100));
     assert_eq!(troubles(&world, 0), [TroubleKind::Entrypoints; 2]);
     let text = world.nodes[0].troubles[0].to_string();
-    assert!(text.contains("none of 2 entrypoints") && text.contains("1 peers from an earlier run"), "{text}");
+    assert!(
+        text.contains("none of 2 entrypoints") && text.contains("1 peers from an earlier run"),
+        "{text}"
+    );
     assert_eq!(world.nodes[0].gossip.metrics().troubles[TroubleKind::Entrypoints], 2);
 }
 
@@ -125,9 +144,14 @@ fn a_node_whose_clock_is_off_is_told_which_way_and_the_others_are_not() {
         assert_eq!(troubles(&world, 4), [TroubleKind::Clock], "{way}");
         let text = world.nodes[4].troubles[0].to_string();
         assert!(text.contains(way) && text.contains("NTP"), "{text}");
-        let Trouble::ClockOff(off) = world.nodes[4].troubles[0] else { panic!("{text}") };
+        let Trouble::ClockOff(off) = world.nodes[4].troubles[0] else {
+            panic!("{text}")
+        };
         let error = off.by_ms - skew_ms;
-        assert!((0..8_000).contains(&error), "a contact info may be some seconds old: {text}");
+        assert!(
+            (0..8_000).contains(&error),
+            "a contact info may be some seconds old: {text}"
+        );
         for node in 0..4 {
             assert_eq!(troubles(&world, node), [], "node {node}: one clock is no majority");
         }
@@ -162,7 +186,11 @@ fn an_entrypoint_on_another_chain_is_told() {
     world.start(other);
     world.start(config(1));
     world.run(seconds(10));
-    let told = Trouble::OtherShredVersion { address: address(0), theirs: CHAIN + 1, ours: CHAIN };
+    let told = Trouble::OtherShredVersion {
+        address: address(0),
+        theirs: CHAIN + 1,
+        ours: CHAIN,
+    };
     assert!(world.nodes[1].troubles.contains(&told), "{:?}", world.nodes[1].troubles);
     assert!(told.to_string().contains("hard fork"), "{told}");
 }
@@ -174,13 +202,19 @@ fn of_two_instances_the_older_one_hears_of_it_though_they_never_meet() {
         world.run(seconds(3));
         // Another instance of node 1, at address 3.
         world.start_as(1, later(3, 3_000_000), 0);
-        assert!(world.run_until(seconds(20), |world| world.nodes[1].other_instances > 0), "seed {seed}");
+        assert!(
+            world.run_until(seconds(20), |world| world.nodes[1].other_instances > 0),
+            "seed {seed}"
+        );
         world.nodes[1].alive = false;
         world.run(seconds(20));
         assert_eq!(world.nodes[3].other_instances, 0, "seed {seed}: the newer one runs on");
         let listed = |node: usize| {
             let peers = &world.nodes[node].peers;
-            peers.iter().find(|peer| peer.identity == identity(1).identity()).and_then(|peer| peer.addresses.gossip)
+            peers
+                .iter()
+                .find(|peer| peer.identity == identity(1).identity())
+                .and_then(|peer| peer.addresses.gossip)
         };
         assert_eq!([listed(0), listed(2)], [Some(address(3)); 2], "seed {seed}");
     }
@@ -209,6 +243,13 @@ fn a_node_that_restarts_at_once_is_not_stopped_by_what_is_left_of_its_former_lif
     world.nodes[3].skew_ms = -10_000;
     world.run(seconds(30));
     assert_eq!(world.nodes[3].other_instances, 0);
-    let listed = world.nodes[0].peers.iter().find(|peer| peer.identity == identity(1).identity()).expect("listed");
-    assert_eq!((listed.addresses.gossip, listed.outset_us), (Some(address(3)), START.unix_ms * 1_000 + 1));
+    let listed = world.nodes[0]
+        .peers
+        .iter()
+        .find(|peer| peer.identity == identity(1).identity())
+        .expect("listed");
+    assert_eq!(
+        (listed.addresses.gossip, listed.outset_us),
+        (Some(address(3)), START.unix_ms * 1_000 + 1)
+    );
 }

@@ -33,8 +33,16 @@ fn logging_changes_no_datagram() {
 #[test]
 fn the_log_has_every_pull_and_prune_and_calls_each_vote_new_once() {
     let world = voting_world(true);
-    let sent: u64 = world.nodes.iter().map(|node| node.gossip.metrics().prune_messages_sent).sum();
-    let logged: u64 = world.nodes.iter().map(|node| node.gossip.message_log().prunes.total()).sum();
+    let sent: u64 = world
+        .nodes
+        .iter()
+        .map(|node| node.gossip.metrics().prune_messages_sent)
+        .sum();
+    let logged: u64 = world
+        .nodes
+        .iter()
+        .map(|node| node.gossip.message_log().prunes.total())
+        .sum();
     assert!(sent > 0);
     assert_eq!(logged, sent);
 
@@ -58,13 +66,19 @@ fn a_sender_is_named_only_at_its_verified_address() {
     let mut world = voting_world(true);
     let sender = world.nodes[2].me;
     let value = CrdsValue::sign(
-        CrdsData::ContactInfo(Box::new(world.nodes[2].gossip.table().contact(&sender).unwrap().clone())),
+        CrdsData::ContactInfo(Box::new(
+            world.nodes[2].gossip.table().contact(&sender).unwrap().clone(),
+        )),
         &identity(2),
     );
 
     for (from, expected) in [(address(2), Some(sender)), (address(3), None)] {
         for carrier in [Protocol::PushMessage, Protocol::PullResponse] {
-            let packet = check(&carrier(sender, vec![value.clone()]).encode(), &Verifier::without_memory()).unwrap();
+            let packet = check(
+                &carrier(sender, vec![value.clone()]).encode(),
+                &Verifier::without_memory(),
+            )
+            .unwrap();
             world.tell(1, Input::Packet { from, packet });
         }
         let log = world.nodes[1].gossip.message_log();

@@ -34,7 +34,10 @@ use sundog_types::{
 pub(crate) const CHAIN: u16 = 4_711;
 
 /// When virtual time starts.
-pub(crate) const START: Now = Now { mono_us: 1_000_000, unix_ms: 1_760_000_000_000 };
+pub(crate) const START: Now = Now {
+    mono_us: 1_000_000,
+    unix_ms: 1_760_000_000_000,
+};
 
 /// The address of node `number`.
 pub(crate) fn address(number: usize) -> SocketAddr {
@@ -51,8 +54,15 @@ pub(crate) fn identity(number: usize) -> Identity {
 
 /// The default configuration of node `number`, whose entrypoint is node 0.
 pub(crate) fn config(number: usize) -> GossipConfig {
-    let addresses = Addresses { gossip: Some(address(number)), ..Addresses::default() };
-    let contact = Contact { addresses, outset_us: START.unix_ms * 1_000, ..Contact::default() };
+    let addresses = Addresses {
+        gossip: Some(address(number)),
+        ..Addresses::default()
+    };
+    let contact = Contact {
+        addresses,
+        outset_us: START.unix_ms * 1_000,
+        ..Contact::default()
+    };
     let mut config = GossipConfig::new(CHAIN, contact);
     config.entrypoints = vec![address(0)];
     config.allow_private = true;
@@ -66,7 +76,10 @@ pub(crate) fn machine(number: usize, config: GossipConfig, now: Now) -> Gossip {
 }
 
 fn skewed(now: Now, skew_ms: i64) -> Now {
-    Now { unix_ms: now.unix_ms.saturating_add_signed(skew_ms), ..now }
+    Now {
+        unix_ms: now.unix_ms.saturating_add_signed(skew_ms),
+        ..now
+    }
 }
 
 /// A node: its machine and the effects it produced.
@@ -192,7 +205,11 @@ impl World {
         if !lost && target < self.nodes.len() && !cut(from) && !cut(target) {
             self.sent += 1;
             let arrives = self.now.after(self.nodes[target].late_by).mono_us + delay;
-            let flight = Flight { from: address(from), to: target, bytes };
+            let flight = Flight {
+                from: address(from),
+                to: target,
+                bytes,
+            };
             self.flights.insert((arrives, self.sent), flight);
         }
     }
@@ -211,7 +228,9 @@ impl World {
         (self.nodes[number].alive, self.nodes[number].late_by) = (true, Duration::ZERO);
         let now_us = self.now.mono_us;
         let flights = std::mem::take(&mut self.flights).into_iter();
-        self.flights = flights.map(|((at, sent), f)| ((if f.to == number { now_us } else { at }, sent), f)).collect();
+        self.flights = flights
+            .map(|((at, sent), f)| ((if f.to == number { now_us } else { at }, sent), f))
+            .collect();
     }
 
     /// Lets time pass until `holds` is true, but no longer than `limit`. Returns whether it became true.
@@ -227,7 +246,9 @@ impl World {
 
     fn step(&mut self, end: Now) -> bool {
         let alive = self.nodes.iter().enumerate().filter(|(_, node)| node.alive);
-        let timer = alive.filter_map(|(number, node)| Some((node.gossip.poll_timeout()?.mono_us, number))).min();
+        let timer = alive
+            .filter_map(|(number, node)| Some((node.gossip.poll_timeout()?.mono_us, number)))
+            .min();
         let arrival = self.flights.first_key_value().map(|((at, _), _)| *at);
         let next = timer.map(|(at, _)| at).into_iter().chain(arrival).min();
         let Some(at) = next.filter(|at| *at <= end.mono_us) else {

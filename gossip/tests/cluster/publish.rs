@@ -39,9 +39,19 @@ pub(crate) fn cluster(seed: u64, stakes: &[u64], loss_percent: u32) -> World {
 }
 
 fn tell_world(world: &mut World, number: usize, stakes: &[u64]) {
-    let by_node = stakes.iter().enumerate().map(|(number, stake)| (identity(number).identity(), *stake)).collect();
+    let by_node = stakes
+        .iter()
+        .enumerate()
+        .map(|(number, stake)| (identity(number).identity(), *stake))
+        .collect();
     world.tell(number, Input::Stakes(Arc::new(by_node)));
-    world.tell(number, Input::Root { slot: Slot::new(100), window: 432_000 });
+    world.tell(
+        number,
+        Input::Root {
+            slot: Slot::new(100),
+            window: 432_000,
+        },
+    );
 }
 
 pub(crate) fn complete(world: &mut World, number: usize, slots: impl IntoIterator<Item = u64>) {
@@ -62,14 +72,19 @@ pub(crate) fn vote(number: usize, slot: u64) -> Input {
         switch: false,
     };
     let transaction = tower_sync_transaction(&vote, Hash::default(), &keypair, &keypair);
-    Input::PublishVote { transaction, slot: Slot::new(slot) }
+    Input::PublishVote {
+        transaction,
+        slot: Slot::new(slot),
+    }
 }
 
 /// The slots of node `of` that were reported at node `at`, each as often as it was reported.
 pub(crate) fn told(world: &World, at: usize, of: usize) -> Vec<u64> {
     let of = identity(of).identity();
     let of_node = world.nodes[at].slots.iter().filter(|(from, _)| *from == of);
-    of_node.flat_map(|(_, slots)| slots.iter().map(|slot| slot.get())).collect()
+    of_node
+        .flat_map(|(_, slots)| slots.iter().map(|slot| slot.get()))
+        .collect()
 }
 
 /// Wallclocks and hashes of a node's values of one kind in the table of node `at`, by place.
@@ -77,7 +92,9 @@ pub(crate) fn held(world: &World, at: usize, of: usize, kind: Kind) -> BTreeMap<
     let of = identity(of).identity();
     let values = world.nodes[at].gossip.table().values_of(&of);
     let of_kind = values.filter(|(label, _)| label.kind == kind);
-    of_kind.map(|(label, filed)| (label.index, (filed.value.wallclock(), *filed.value.hash()))).collect()
+    of_kind
+        .map(|(label, filed)| (label.index, (filed.value.wallclock(), *filed.value.hash())))
+        .collect()
 }
 
 #[test]
@@ -139,7 +156,10 @@ fn a_busy_node_signs_its_slots_five_times_a_second_at_most() {
     let before = world.nodes[1].gossip.table().next_order();
     world.run(ms(5_000));
     let values = world.nodes[1].gossip.table().next_order() - before;
-    assert!(values <= 6, "with nothing to say, only contact infos are signed: {values}");
+    assert!(
+        values <= 6,
+        "with nothing to say, only contact infos are signed: {values}"
+    );
 }
 
 #[test]
@@ -147,11 +167,19 @@ fn the_lowest_slot_is_said_when_it_changes_and_stands_in_the_list_of_peers() {
     let mut world = cluster(4, &[SOL, SOL, SOL], 0);
     let lowest = |world: &World, at: usize| {
         let node = identity(1).identity();
-        world.nodes[at].peers.iter().find(|peer| peer.identity == node).unwrap().lowest_slot
+        world.nodes[at]
+            .peers
+            .iter()
+            .find(|peer| peer.identity == node)
+            .unwrap()
+            .lowest_slot
     };
     world.tell(1, Input::Lowest(Slot::ZERO));
     world.run(ms(500));
-    assert!(held(&world, 1, 1, Kind::LowestSlot).is_empty(), "zero is what silence means");
+    assert!(
+        held(&world, 1, 1, Kind::LowestSlot).is_empty(),
+        "zero is what silence means"
+    );
     for slot in [50, 50, 70] {
         world.tell(1, Input::Lowest(Slot::new(slot)));
         world.run(ms(1_300));
@@ -167,16 +195,37 @@ fn the_lowest_slot_is_said_when_it_changes_and_stands_in_the_list_of_peers() {
 fn a_proof_reaches_everybody_whole_and_is_told_once_in_spite_of_loss() {
     for seed in 0..8 {
         let mut world = cluster(seed, &[SOL, SOL, SOL, SOL], 25);
-        let proof = DuplicateProof { first: vec![1; 1_203], second: vec![2; 1_228] };
-        world.tell(2, Input::PublishDuplicate { slot: Slot::new(150), proof: Box::new(proof.clone()) });
-        world.tell(2, Input::PublishDuplicate { slot: Slot::new(90), proof: Box::new(proof.clone()) });
-        let wallclocks: BTreeSet<u64> = held(&world, 2, 2, Kind::DuplicateShred).values().map(|(at, _)| *at).collect();
+        let proof = DuplicateProof {
+            first: vec![1; 1_203],
+            second: vec![2; 1_228],
+        };
+        world.tell(
+            2,
+            Input::PublishDuplicate {
+                slot: Slot::new(150),
+                proof: Box::new(proof.clone()),
+            },
+        );
+        world.tell(
+            2,
+            Input::PublishDuplicate {
+                slot: Slot::new(90),
+                proof: Box::new(proof.clone()),
+            },
+        );
+        let wallclocks: BTreeSet<u64> = held(&world, 2, 2, Kind::DuplicateShred)
+            .values()
+            .map(|(at, _)| *at)
+            .collect();
         assert_eq!(wallclocks.len(), 1, "the chunks of a proof have one wallclock");
         world.run(Duration::from_secs(15));
         for at in [0, 1, 3] {
             let expected = (identity(2).identity(), Slot::new(150), proof.first.clone());
             assert_eq!(world.nodes[at].proofs, [expected], "seed {seed} node {at}");
-            assert!(world.nodes[at].gossip.metrics().chunks[ChunkDrop::OutsideWindow] > 0, "90 is below the root");
+            assert!(
+                world.nodes[at].gossip.metrics().chunks[ChunkDrop::OutsideWindow] > 0,
+                "90 is below the root"
+            );
         }
         assert!(world.nodes[2].proofs.is_empty());
     }
@@ -213,11 +262,25 @@ fn after_a_restart_a_node_goes_on_behind_what_its_earlier_life_said() {
     complete(&mut world, 1, 131..133);
     world.run(ms(3_000));
     let slots = held(&world, 0, 1, Kind::EpochSlots);
-    assert_eq!(slots.keys().copied().collect::<Vec<_>>(), [0, 1], "what was said in place 0 stays said");
-    assert_eq!(held(&world, 1, 1, Kind::EpochSlots).keys().copied().collect::<Vec<_>>(), [1]);
-    assert_eq!(told(&world, 0, 1), (110..120).chain(121..130).chain(131..133).collect::<Vec<_>>());
+    assert_eq!(
+        slots.keys().copied().collect::<Vec<_>>(),
+        [0, 1],
+        "what was said in place 0 stays said"
+    );
+    assert_eq!(
+        held(&world, 1, 1, Kind::EpochSlots).keys().copied().collect::<Vec<_>>(),
+        [1]
+    );
+    assert_eq!(
+        told(&world, 0, 1),
+        (110..120).chain(121..130).chain(131..133).collect::<Vec<_>>()
+    );
     let votes = held(&world, 0, 1, Kind::Vote);
-    assert_eq!((votes.len(), votes.contains_key(&10)), (11, true), "a free place is taken");
+    assert_eq!(
+        (votes.len(), votes.contains_key(&10)),
+        (11, true),
+        "a free place is taken"
+    );
     assert_eq!(world.nodes[1].gossip.metrics().republished, 0);
     assert_eq!(world.nodes.iter().map(|node| node.other_instances).sum::<usize>(), 0);
 }
@@ -233,11 +296,19 @@ fn after_a_restart_with_a_clock_set_back_what_is_said_now_still_wins() {
     complete(&mut world, 1, 130..140);
     world.run(ms(7_000));
     let gossip = &world.nodes[1].gossip;
-    assert!((11..=14).contains(&gossip.metrics().republished), "{}", gossip.metrics().republished);
+    assert!(
+        (11..=14).contains(&gossip.metrics().republished),
+        "{}",
+        gossip.metrics().republished
+    );
     for kind in [Kind::Vote, Kind::LowestSlot] {
         assert!(!held(&world, 1, 1, kind).is_empty());
         for at in [0, 2] {
-            assert_eq!(held(&world, at, 1, kind), held(&world, 1, 1, kind), "node {at}: {kind:?}");
+            assert_eq!(
+                held(&world, at, 1, kind),
+                held(&world, 1, 1, kind),
+                "node {at}: {kind:?}"
+            );
         }
     }
     assert!(told(&world, 0, 1).ends_with(&(130..140).collect::<Vec<_>>()));
@@ -265,8 +336,15 @@ fn what_nobody_would_take_is_not_said() {
             shred_version: super::CHAIN,
         })
     };
-    let label = |kind| Label { origin: identity(1).identity(), kind, index: 0 };
-    for (data, kind) in [(snapshots(25), Kind::SnapshotHashes), (restart(400), Kind::RestartLastVotedForkSlots)] {
+    let label = |kind| Label {
+        origin: identity(1).identity(),
+        kind,
+        index: 0,
+    };
+    for (data, kind) in [
+        (snapshots(25), Kind::SnapshotHashes),
+        (restart(400), Kind::RestartLastVotedForkSlots),
+    ] {
         world.tell(1, Input::Publish(Box::new(data)));
         world.run(ms(300));
         assert!(world.nodes[0].gossip.table().get(&label(kind)).is_some(), "{kind:?}");
@@ -274,7 +352,9 @@ fn what_nobody_would_take_is_not_said() {
     for data in [snapshots(26), restart(600)] {
         world.tell(1, Input::Publish(Box::new(data)));
     }
-    let CrdsData::SnapshotHashes(mut wrong) = snapshots(1) else { panic!() };
+    let CrdsData::SnapshotHashes(mut wrong) = snapshots(1) else {
+        panic!()
+    };
     wrong.full.0 = u64::MAX;
     world.tell(1, Input::Publish(Box::new(CrdsData::SnapshotHashes(wrong))));
     assert_eq!(world.nodes[1].gossip.metrics().unpublishable, 3);

@@ -71,9 +71,15 @@ fn once_pruned_a_hundred_nodes_get_few_copies_of_a_vote_and_everybody_gets_it() 
     for (number, world_node) in world.nodes.iter().enumerate() {
         for voter in voters {
             let index = u16::try_from((last - 1) % 12).expect("twelve places");
-            let label = Label { origin: node(voter), kind: Kind::Vote, index };
+            let label = Label {
+                origin: node(voter),
+                kind: Kind::Vote,
+                index,
+            };
             let filed = world_node.gossip.table().get(&label).expect("votes");
-            let CrdsData::Vote(_, vote) = filed.value.data() else { panic!("a vote") };
+            let CrdsData::Vote(_, vote) = filed.value.data() else {
+                panic!("a vote")
+            };
             assert_eq!(vote.slot(), Some(last), "node {number} knows the last vote of {voter}");
         }
     }
@@ -92,11 +98,23 @@ fn no_more_than_twelve_peers_of_a_bucket_are_pushed_to_and_they_change() {
         buckets
     };
     let before = by_bucket(&world);
-    assert_eq!(before.keys().copied().collect::<Vec<_>>(), (0..=18).collect::<Vec<_>>(), "250,000 SOL: bucket 18");
-    assert!(before.values().all(|peers| peers.len() == ACTIVE_MAX && !peers.contains(&node(3))));
+    assert_eq!(
+        before.keys().copied().collect::<Vec<_>>(),
+        (0..=18).collect::<Vec<_>>(),
+        "250,000 SOL: bucket 18"
+    );
+    assert!(
+        before
+            .values()
+            .all(|peers| peers.len() == ACTIVE_MAX && !peers.contains(&node(3)))
+    );
     world.run(Duration::from_millis(7_500));
     for (bucket, peers) in by_bucket(&world) {
-        assert_eq!(peers[..ACTIVE_MAX - 1], before[&bucket][1..], "the oldest of bucket {bucket} left");
+        assert_eq!(
+            peers[..ACTIVE_MAX - 1],
+            before[&bucket][1..],
+            "the oldest of bucket {bucket} left"
+        );
         assert!(!before[&bucket].contains(&peers[ACTIVE_MAX - 1]));
     }
     assert!(world.nodes[3].gossip.pushed_to().any(|(_, _, values)| values > 0));
@@ -110,7 +128,13 @@ fn prune(asker: usize, asked: usize, origins: &[usize], now: Now) -> Prune {
 fn tell_prune(world: &mut World, asker: usize, prune: Prune) {
     let bytes = Protocol::PruneMessage(node(asker), prune).encode();
     let packet = check(&bytes, &Verifier::without_memory()).expect("well signed");
-    world.tell(0, Input::Packet { from: address(asker), packet });
+    world.tell(
+        0,
+        Input::Packet {
+            from: address(asker),
+            packet,
+        },
+    );
 }
 
 /// In a cluster of three, how many values node 0 pushes when it receives a new value of node 2.
@@ -127,13 +151,21 @@ fn pushes_of_news(world: &mut World, slot: u64) -> u64 {
 fn a_pruned_origin_is_not_pushed_to_who_pruned_it_until_the_peer_starts_anew() {
     let mut world = World::with_nodes(1, 3, 0);
     world.run(Duration::from_secs(6));
-    assert_eq!(pushes_of_news(&mut world, 1), 1, "node 0 passes on to node 1 what node 2 says");
+    assert_eq!(
+        pushes_of_news(&mut world, 1),
+        1,
+        "node 0 passes on to node 1 what node 2 says"
+    );
     let now = world.now;
     tell_prune(&mut world, 1, prune(1, 0, &[2], now));
     assert_eq!(world.nodes[0].gossip.metrics().prunes_obeyed, 1);
     assert_eq!(pushes_of_news(&mut world, 2), 0);
     world.run(Duration::from_secs(16));
-    assert_eq!(pushes_of_news(&mut world, 3), 1, "nobody waits to be pushed to: old prunes are forgotten in turn");
+    assert_eq!(
+        pushes_of_news(&mut world, 3),
+        1,
+        "nobody waits to be pushed to: old prunes are forgotten in turn"
+    );
 }
 
 #[test]
@@ -144,7 +176,11 @@ fn what_a_node_says_itself_and_unknown_origins_cannot_be_pruned() {
     tell_prune(&mut world, 1, prune(1, 0, &[0, 77, 78], now));
     assert_eq!(world.nodes[0].gossip.metrics().prunes_obeyed, 0);
     tell_prune(&mut world, 9, prune(9, 0, &[2], now));
-    assert_eq!(world.nodes[0].gossip.metrics().prunes_obeyed, 0, "nobody pushes to node 9");
+    assert_eq!(
+        world.nodes[0].gossip.metrics().prunes_obeyed,
+        0,
+        "nobody pushes to node 9"
+    );
 }
 
 #[test]
@@ -155,9 +191,15 @@ fn forged_late_and_misdirected_prunes_do_nothing() {
     let mut forged = prune(1, 0, &[2], now);
     forged.pubkey = node(2);
     let bytes = Protocol::PruneMessage(node(2), forged).encode();
-    assert_eq!(check(&bytes, &Verifier::without_memory()).err(), Some(DropReason::BadSignature));
+    assert_eq!(
+        check(&bytes, &Verifier::without_memory()).err(),
+        Some(DropReason::BadSignature)
+    );
     let bytes = Protocol::PruneMessage(node(2), prune(1, 0, &[2], now)).encode();
-    assert!(check(&bytes, &Verifier::without_memory()).is_err(), "sender and signer differ");
+    assert!(
+        check(&bytes, &Verifier::without_memory()).is_err(),
+        "sender and signer differ"
+    );
     tell_prune(&mut world, 1, prune(1, 2, &[2], now));
     let late = prune(1, 0, &[2], now);
     world.run(Duration::from_millis(501));
@@ -180,7 +222,14 @@ fn relay(world: &mut World, relayers: &[(usize, usize)]) -> Vec<(Pubkey, Vec<Pub
             let packet = check(&bytes, &Verifier::without_memory()).expect("good");
             let (now, gossip) = (world.now, &mut world.nodes[0].gossip);
             let mut out = Vec::new();
-            gossip.handle(now, Input::Packet { from: address(*from), packet }, &mut out);
+            gossip.handle(
+                now,
+                Input::Packet {
+                    from: address(*from),
+                    packet,
+                },
+                &mut out,
+            );
             gossip.handle_timeout(now, &mut out);
             // The first judgement also counts contact infos that arrived earlier.
             prunes.extend(out.iter().filter_map(prune_of).filter(|_| number >= 25));
@@ -190,10 +239,18 @@ fn relay(world: &mut World, relayers: &[(usize, usize)]) -> Vec<(Pubkey, Vec<Pub
 }
 
 fn prune_of(effect: &Effect) -> Option<(Pubkey, Vec<Pubkey>)> {
-    let Effect::Send { to, bytes } = effect else { return None };
-    let Protocol::PruneMessage(from, prune) = Protocol::decode(bytes).ok()? else { return None };
+    let Effect::Send { to, bytes } = effect else {
+        return None;
+    };
+    let Protocol::PruneMessage(from, prune) = Protocol::decode(bytes).ok()? else {
+        return None;
+    };
     assert!(check(bytes, &Verifier::without_memory()).is_ok() && from == node(0));
-    assert_eq!(prune.destination, node(usize::from(to.port()) - 8_000), "where the destination listens");
+    assert_eq!(
+        prune.destination,
+        node(usize::from(to.port()) - 8_000),
+        "where the destination listens"
+    );
     Some((prune.destination, prune.prunes))
 }
 
@@ -203,10 +260,21 @@ fn who_always_comes_late_is_asked_to_stop_and_the_two_best_and_the_origin_are_no
     world.run(Duration::from_secs(6));
     let prunes = relay(&mut world, &[(2, 2), (3, 3), (4, 4), (1, 1)]);
     assert!(!prunes.is_empty());
-    assert!(prunes.iter().all(|(to, origins)| *to == node(4) && *origins == [node(1)]), "{prunes:?}");
+    assert!(
+        prunes
+            .iter()
+            .all(|(to, origins)| *to == node(4) && *origins == [node(1)]),
+        "{prunes:?}"
+    );
     let metrics = world.nodes[0].gossip.metrics();
     assert!(metrics.prunes_sent >= prunes.len() as u64);
-    assert_eq!((metrics.copies.first[Kind::LowestSlot], metrics.copies.more[Kind::LowestSlot]), (60, 180));
+    assert_eq!(
+        (
+            metrics.copies.first[Kind::LowestSlot],
+            metrics.copies.more[Kind::LowestSlot]
+        ),
+        (60, 180)
+    );
 }
 
 #[test]
@@ -228,7 +296,10 @@ fn copies_from_strangers_come_first_in_vain() {
     world.run(Duration::from_secs(6));
     // A stranger is first each time, twice. Among the relayers that count, 4 is still the late one.
     let prunes = relay(&mut world, &[(5, 9), (2, 9), (2, 2), (3, 3), (4, 4)]);
-    assert!(!prunes.is_empty() && prunes.iter().all(|(to, _)| *to == node(4)), "{prunes:?}");
+    assert!(
+        !prunes.is_empty() && prunes.iter().all(|(to, _)| *to == node(4)),
+        "{prunes:?}"
+    );
 }
 
 #[test]
@@ -236,7 +307,10 @@ fn saying_it_twice_does_not_make_the_second_best_late() {
     let mut world = World::with_nodes(1, 6, 0);
     world.run(Duration::from_secs(6));
     let prunes = relay(&mut world, &[(2, 2), (2, 2), (3, 3), (4, 4)]);
-    assert!(!prunes.is_empty() && prunes.iter().all(|(to, _)| *to == node(4)), "{prunes:?}");
+    assert!(
+        !prunes.is_empty() && prunes.iter().all(|(to, _)| *to == node(4)),
+        "{prunes:?}"
+    );
 }
 
 #[test]
@@ -255,5 +329,8 @@ fn those_who_get_the_same_values_get_the_same_datagram() {
         })
         .collect();
     assert_eq!(pushes.len(), 4);
-    assert!(pushes.iter().all(|bytes| bytes.as_ptr() == pushes[0].as_ptr()), "encoded once, shared by all");
+    assert!(
+        pushes.iter().all(|bytes| bytes.as_ptr() == pushes[0].as_ptr()),
+        "encoded once, shared by all"
+    );
 }

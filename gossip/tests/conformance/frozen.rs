@@ -12,14 +12,38 @@ const SEEDS: u64 = 100;
 
 /// SHA-256 of the signed values of each kind, concatenated.
 const VALUES: [(Kind, &str); 8] = [
-    (Kind::ContactInfo, "129c2693e3224273cddf164bc56db244108e9d75694ea237f2b7863e95878e48"),
-    (Kind::Vote, "741b4b0ce111c4cfa4be6e6b6c7aae6b8e4b8bede30564312f91de257aeec79b"),
-    (Kind::LowestSlot, "9c66fbd130b97d92f5f35166a227771b28371b56ee6acf53427146ae184c9f10"),
-    (Kind::EpochSlots, "89b9d60ea7cd676c54dbd618c2c69eaeb0b4f3e10ec04a64b33bedf6549baeb8"),
-    (Kind::DuplicateShred, "517b32121e9bc4fbf382be9977475eb320a5c119b35b988b6ac71b7f6ccf996e"),
-    (Kind::SnapshotHashes, "9060fd81e4d49261f74d2838c1f837b1e07d324e1c85baa55dc1c3c0d75af534"),
-    (Kind::RestartLastVotedForkSlots, "89f067d080fe4e8d4cba5729f4ec8d5d64e3d8ffa9599314eb42d15c54c6102a"),
-    (Kind::RestartHeaviestFork, "42d2bc18fd1b6a0483ee3b65bb48889d9a5fb01890e981fa4e424d2e3e103927"),
+    (
+        Kind::ContactInfo,
+        "129c2693e3224273cddf164bc56db244108e9d75694ea237f2b7863e95878e48",
+    ),
+    (
+        Kind::Vote,
+        "741b4b0ce111c4cfa4be6e6b6c7aae6b8e4b8bede30564312f91de257aeec79b",
+    ),
+    (
+        Kind::LowestSlot,
+        "9c66fbd130b97d92f5f35166a227771b28371b56ee6acf53427146ae184c9f10",
+    ),
+    (
+        Kind::EpochSlots,
+        "89b9d60ea7cd676c54dbd618c2c69eaeb0b4f3e10ec04a64b33bedf6549baeb8",
+    ),
+    (
+        Kind::DuplicateShred,
+        "517b32121e9bc4fbf382be9977475eb320a5c119b35b988b6ac71b7f6ccf996e",
+    ),
+    (
+        Kind::SnapshotHashes,
+        "9060fd81e4d49261f74d2838c1f837b1e07d324e1c85baa55dc1c3c0d75af534",
+    ),
+    (
+        Kind::RestartLastVotedForkSlots,
+        "89f067d080fe4e8d4cba5729f4ec8d5d64e3d8ffa9599314eb42d15c54c6102a",
+    ),
+    (
+        Kind::RestartHeaviestFork,
+        "42d2bc18fd1b6a0483ee3b65bb48889d9a5fb01890e981fa4e424d2e3e103927",
+    ),
 ];
 
 /// SHA-256 of the messages with each tag, concatenated; values in them are lowest slots.
@@ -33,7 +57,11 @@ const DATAGRAMS: [&str; 6] = [
 ];
 
 fn hex(hash: &Sha256) -> String {
-    hash.clone().finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+    hash.clone()
+        .finalize()
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect()
 }
 
 #[test]
@@ -59,7 +87,10 @@ fn every_message_has_the_bytes_that_it_always_had() {
         }
         (MESSAGES[tag], hex(&hash))
     });
-    let frozen: Vec<(&str, String)> =
-        MESSAGES.into_iter().zip(DATAGRAMS).map(|(name, hash)| (name, hash.to_owned())).collect();
+    let frozen: Vec<(&str, String)> = MESSAGES
+        .into_iter()
+        .zip(DATAGRAMS)
+        .map(|(name, hash)| (name, hash.to_owned()))
+        .collect();
     assert_eq!(now.to_vec(), frozen, "the wire format of a message changed");
 }

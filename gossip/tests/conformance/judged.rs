@@ -37,14 +37,22 @@ fn every_judged_datagram_gets_the_reference_verdict() {
 
 #[test]
 fn datagrams_checked_together_get_the_verdicts_that_each_gets_alone() {
-    let all: Vec<Vec<u8>> = family(&file("gossip.json"), "judged").iter().map(|case| bytes(&case["bytes"])).collect();
+    let all: Vec<Vec<u8>> = family(&file("gossip.json"), "judged")
+        .iter()
+        .map(|case| bytes(&case["bytes"]))
+        .collect();
     let verdict = |outcome: Result<Checked, DropReason>| outcome.map(|checked| checked.message().encode());
-    let alone: Vec<_> = all.iter().map(|wire| verdict(check(wire, &Verifier::without_memory()))).collect();
+    let alone: Vec<_> = all
+        .iter()
+        .map(|wire| verdict(check(wire, &Verifier::without_memory())))
+        .collect();
     assert!(alone.iter().any(Result::is_ok) && alone.contains(&Err(DropReason::BadSignature)));
     for verifier in [Verifier::default(), Verifier::without_memory()] {
         for together in [all.len(), 5, 1] {
-            let found =
-                all.chunks(together).flat_map(|some| check_all(some, &verifier, ValueCache::disabled())).map(verdict);
+            let found = all
+                .chunks(together)
+                .flat_map(|some| check_all(some, &verifier, ValueCache::disabled()))
+                .map(verdict);
             assert_eq!(found.collect::<Vec<_>>(), alone);
         }
     }
@@ -63,9 +71,17 @@ fn what_is_accepted_is_what_our_own_encoder_writes() {
 
 #[test]
 fn the_reference_knows_no_other_verdicts() {
-    let known = ["accepted", "decode_error", "no_value_left", "sanitize_error", "signature_invalid"];
+    let known = [
+        "accepted",
+        "decode_error",
+        "no_value_left",
+        "sanitize_error",
+        "signature_invalid",
+    ];
     let gossip = file("gossip.json");
-    let verdicts: BTreeSet<&str> =
-        family(&gossip, "judged").iter().map(|case| text(&case["agave"]["verdict"])).collect();
+    let verdicts: BTreeSet<&str> = family(&gossip, "judged")
+        .iter()
+        .map(|case| text(&case["agave"]["verdict"]))
+        .collect();
     assert!(verdicts.iter().all(|verdict| known.contains(verdict)), "{verdicts:?}");
 }

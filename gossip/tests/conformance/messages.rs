@@ -42,7 +42,11 @@ fn check_message(name: &str, message: &Protocol, fields: &Value) {
             assert_eq!(pong.hash, pong_hash(&token), "{name}");
         }
         Protocol::PruneMessage(from, prune) => {
-            assert_eq!((*from, prune.pubkey), (prune.pubkey, pubkey(&fields["pubkey"])), "{name}");
+            assert_eq!(
+                (*from, prune.pubkey),
+                (prune.pubkey, pubkey(&fields["pubkey"])),
+                "{name}"
+            );
             assert_eq!(prune.destination, pubkey(&fields["destination"]), "{name}");
             assert_eq!(prune.wallclock, number(&fields["wallclock"]), "{name}");
             assert_eq!(prune.signature, signature(&fields["signature"]), "{name}");
@@ -128,7 +132,9 @@ fn label(label: &Label) -> String {
 fn check_epoch_slots(name: &str, slots: &EpochSlots, fields: &Value) {
     let expected: Vec<u64> = list(&fields["slots"]).iter().map(number).collect();
     assert_eq!(slots.slots(), expected, "{name}");
-    let Some(parts) = fields["parts"].as_array() else { return };
+    let Some(parts) = fields["parts"].as_array() else {
+        return;
+    };
     assert_eq!(slots.parts.len(), parts.len(), "{name}");
     for (part, fields) in slots.parts.iter().zip(parts) {
         let form = match part.bitmap {
@@ -136,7 +142,11 @@ fn check_epoch_slots(name: &str, slots: &EpochSlots, fields: &Value) {
             Bitmap::Deflated(_) => "flate2",
         };
         assert_eq!(form, text(&fields["form"]), "{name}");
-        assert_eq!((part.first_slot, part.count), (number(&fields["first_slot"]), number(&fields["num"])), "{name}");
+        assert_eq!(
+            (part.first_slot, part.count),
+            (number(&fields["first_slot"]), number(&fields["num"])),
+            "{name}"
+        );
     }
 }
 
@@ -150,19 +160,31 @@ fn check_snapshots(name: &str, hashes: &SnapshotHashes, fields: &Value) {
 fn check_restart(name: &str, restart: &RestartLastVotedForkSlots, fields: &Value) {
     assert_eq!(restart.last_voted_slot, number(&fields["last_voted_slot"]), "{name}");
     assert_eq!(restart.last_voted_hash, hash(&fields["last_voted_hash"]), "{name}");
-    assert_eq!(u64::from(restart.shred_version), number(&fields["shred_version"]), "{name}");
+    assert_eq!(
+        u64::from(restart.shred_version),
+        number(&fields["shred_version"]),
+        "{name}"
+    );
     let ranges = list(&fields["slot_ranges"]).iter();
     let all: Vec<u64> = ranges.flat_map(|range| number(&range[0])..=number(&range[1])).collect();
     assert_eq!(restart.slots(0), all, "{name}");
     let Some(middle) = all.get(all.len() / 2) else { return };
-    assert_eq!(restart.slots(*middle), all[all.len() / 2..], "{name}: from slot {middle} on");
+    assert_eq!(
+        restart.slots(*middle),
+        all[all.len() / 2..],
+        "{name}: from slot {middle} on"
+    );
 }
 
 fn check_heaviest(name: &str, fork: &RestartHeaviestFork, fields: &Value) {
     assert_eq!(fork.last_slot, number(&fields["last_slot"]), "{name}");
     assert_eq!(fork.last_slot_hash, hash(&fields["last_slot_hash"]), "{name}");
     assert_eq!(fork.observed_stake, number(&fields["observed_stake"]), "{name}");
-    assert_eq!(u64::from(fork.shred_version), number(&fields["shred_version"]), "{name}");
+    assert_eq!(
+        u64::from(fork.shred_version),
+        number(&fields["shred_version"]),
+        "{name}"
+    );
 }
 
 /// The keys of sockets, by the names of Agave's getters.
@@ -187,22 +209,36 @@ fn check_contact(name: &str, info: &ContactInfo, fields: &Value) {
     assert_eq!(info.from, pubkey(&fields["pubkey"]), "{name}");
     assert_eq!(info.wallclock, number(&fields["wallclock"]), "{name}");
     assert_eq!(info.outset, number(&fields["outset"]), "{name}");
-    assert_eq!(u64::from(info.shred_version), number(&fields["shred_version"]), "{name}");
+    assert_eq!(
+        u64::from(info.shred_version),
+        number(&fields["shred_version"]),
+        "{name}"
+    );
     let version = &fields["version"];
     let parts = ["major", "minor", "patch"].map(|part| number(&version[part]));
     assert_eq!(info.version.number.map(u64::from), parts, "{name}");
     assert_eq!(u64::from(info.version.commit), number(&version["commit"]), "{name}");
-    assert_eq!(u64::from(info.version.feature_set), number(&version["feature_set"]), "{name}");
+    assert_eq!(
+        u64::from(info.version.feature_set),
+        number(&version["feature_set"]),
+        "{name}"
+    );
     assert_eq!(u64::from(info.version.client), number(&version["client"]), "{name}");
     let ips: Vec<String> = info.ips().iter().map(ToString::to_string).collect();
     let expected: Vec<&str> = list(&fields["addrs"]).iter().map(text).collect();
     assert_eq!(ips, expected, "{name}");
     let sockets: Vec<(u64, SocketAddr)> = info.sockets().map(|(key, socket)| (key.into(), socket)).collect();
     let listed = list(&fields["sockets"]).iter();
-    let expected: Vec<_> = listed.map(|s| (number(&s["key"]), address(&s["address"]).expect("an address"))).collect();
+    let expected: Vec<_> = listed
+        .map(|s| (number(&s["key"]), address(&s["address"]).expect("an address")))
+        .collect();
     assert_eq!(sockets, expected, "{name}");
     for (key, getter) in (0u8..).zip(GETTERS) {
-        assert_eq!(info.socket(key), address(&fields["seen_by_agave"][getter]), "{name}: {getter}");
+        assert_eq!(
+            info.socket(key),
+            address(&fields["seen_by_agave"][getter]),
+            "{name}: {getter}"
+        );
     }
 }
 
@@ -215,7 +251,10 @@ fn what_the_messages_carry_ends_in_the_table_in_whatever_order_it_comes() {
         .collect();
     let values: Vec<&CrdsValue> = messages.iter().flat_map(values_of).collect();
     let held = |values: &mut dyn Iterator<Item = &&CrdsValue>| {
-        let now = Now { mono_us: 0, unix_ms: 1_760_000_000_000 };
+        let now = Now {
+            mono_us: 0,
+            unix_ms: 1_760_000_000_000,
+        };
         let mut table = Table::new(Pubkey::default(), Limits::default());
         for value in values {
             table.offer(now, (*value).clone());

@@ -18,7 +18,10 @@ use sundog_types::{Hash, Now, Pubkey, read::Reader};
 
 fn messages(gossip: &Value) -> BTreeMap<&str, Protocol> {
     let decode = |case: &Value| Protocol::decode(&bytes(&case["bytes"])).expect("decodes");
-    family(gossip, "messages").iter().map(|case| (text(&case["name"]), decode(case))).collect()
+    family(gossip, "messages")
+        .iter()
+        .map(|case| (text(&case["name"]), decode(case)))
+        .collect()
 }
 
 #[test]
@@ -50,7 +53,10 @@ fn answer<'a>(
     caller: &CrdsValue,
     shred_version: u16,
 ) -> Vec<Hash> {
-    let now = Now { mono_us: 0, unix_ms: caller.wallclock() };
+    let now = Now {
+        mono_us: 0,
+        unix_ms: caller.wallclock(),
+    };
     let mut table = Table::new(Pubkey::default(), Limits::default());
     for value in values {
         table.offer(now, value.clone());
@@ -59,8 +65,17 @@ fn answer<'a>(
     let mut pull = Pull::new(&GossipConfig::new(0, Contact::default()), Now::default());
     pull.set_staked(1_000);
     let address = SocketAddr::from(([10, 0, 0, 1], 8_001));
-    let caller = Caller { address, staked: true, wallclock: caller.wallclock() };
-    let request = Request { filter, caller: &caller, shred_version, gate: &gate };
+    let caller = Caller {
+        address,
+        staked: true,
+        wallclock: caller.wallclock(),
+    };
+    let request = Request {
+        filter,
+        caller: &caller,
+        shred_version,
+        gate: &gate,
+    };
     let mut rng = rand_chacha::rand_core::SeedableRng::from_seed([3; 32]);
     let later = now.after(Duration::from_secs(1));
     let answer = pull.answer(later, &request, &table, &mut rng);
@@ -89,9 +104,21 @@ fn check_filter(name: &str, filter: &CrdsFilter, case: &Value) {
     let (low, high) = filter.range();
     for probe in list(&case["probes"]) {
         let probed = hash(&probe["hash"]);
-        assert_eq!(filter.bloom.contains(&probed), truth(&probe["in_bloom"]), "{name}: {probed}");
-        assert_eq!(filter.covers(&probed), truth(&probe["in_partition"]), "{name}: {probed}");
-        assert_eq!((low..=high).contains(&hash_prefix(&probed)), filter.covers(&probed), "{name}: {probed}");
+        assert_eq!(
+            filter.bloom.contains(&probed),
+            truth(&probe["in_bloom"]),
+            "{name}: {probed}"
+        );
+        assert_eq!(
+            filter.covers(&probed),
+            truth(&probe["in_partition"]),
+            "{name}: {probed}"
+        );
+        assert_eq!(
+            (low..=high).contains(&hash_prefix(&probed)),
+            filter.covers(&probed),
+            "{name}: {probed}"
+        );
     }
 }
 
@@ -107,11 +134,22 @@ fn bits_of_a_mask_below_the_partition_do_not_count() {
     for mask_bits in 0..=66u32 {
         let below = u64::MAX.checked_shr(mask_bits).unwrap_or(0);
         let bloom = Bloom::new(64, vec![1]);
-        let exact = CrdsFilter { bloom, mask: hash_prefix(&hash) | below, mask_bits };
-        let sloppy = CrdsFilter { mask: hash_prefix(&hash) & !below, ..exact.clone() };
+        let exact = CrdsFilter {
+            bloom,
+            mask: hash_prefix(&hash) | below,
+            mask_bits,
+        };
+        let sloppy = CrdsFilter {
+            mask: hash_prefix(&hash) & !below,
+            ..exact.clone()
+        };
         for filter in [exact, sloppy] {
             assert!(filter.covers(&hash), "{mask_bits}");
-            assert_eq!(filter.range(), (hash_prefix(&hash) & !below, hash_prefix(&hash) | below), "{mask_bits}");
+            assert_eq!(
+                filter.range(),
+                (hash_prefix(&hash) & !below, hash_prefix(&hash) | below),
+                "{mask_bits}"
+            );
         }
     }
 }

@@ -39,8 +39,14 @@ pub(crate) const KINDS: [Kind; 8] = [
 ];
 
 /// The messages, in the order of their tags on the wire.
-pub(crate) const MESSAGES: [&str; 6] =
-    ["PullRequest", "PullResponse", "PushMessage", "PruneMessage", "PingMessage", "PongMessage"];
+pub(crate) const MESSAGES: [&str; 6] = [
+    "PullRequest",
+    "PullResponse",
+    "PushMessage",
+    "PruneMessage",
+    "PingMessage",
+    "PongMessage",
+];
 
 /// Makes samples.
 pub(crate) struct Samples {
@@ -106,7 +112,12 @@ impl Samples {
             Kind::SnapshotHashes => {
                 let full = (self.number(), self.hash());
                 let incremental = self.list(25, |some| (full.0 + 1 + some.number() / 2, some.hash()));
-                CrdsData::SnapshotHashes(SnapshotHashes { from, full, incremental, wallclock })
+                CrdsData::SnapshotHashes(SnapshotHashes {
+                    from,
+                    full,
+                    incremental,
+                    wallclock,
+                })
             }
             Kind::RestartLastVotedForkSlots => CrdsData::RestartLastVotedForkSlots(RestartLastVotedForkSlots {
                 from,
@@ -185,15 +196,25 @@ impl Samples {
         };
         let transaction: VersionedTransaction =
             tower_sync_transaction(&vote, self.hash(), &self.keypair(), &self.keypair());
-        let transaction = transaction.into_legacy_transaction().expect("votes are legacy transactions");
+        let transaction = transaction
+            .into_legacy_transaction()
+            .expect("votes are legacy transactions");
         Vote::new(from, transaction, wallclock).expect("it is a vote")
     }
 
     fn part(&mut self) -> CompressedSlots {
         let (first_slot, count) = (self.number(), self.rng.gen_range(0..16_384));
         let bytes = self.bytes(200);
-        let bitmap = if self.rng.r#gen() { Bitmap::Plain(BitVec::from_blocks(bytes)) } else { Bitmap::Deflated(bytes) };
-        CompressedSlots { first_slot, count, bitmap }
+        let bitmap = if self.rng.r#gen() {
+            Bitmap::Plain(BitVec::from_blocks(bytes))
+        } else {
+            Bitmap::Deflated(bytes)
+        };
+        CompressedSlots {
+            first_slot,
+            count,
+            bitmap,
+        }
     }
 
     fn chunk(&mut self, from: Pubkey, wallclock: u64) -> DuplicateShred {
@@ -257,6 +278,10 @@ impl Samples {
         }
         let mask_bits = self.rng.gen_range(0..20);
         let partition = self.rng.gen_range(0..1 << mask_bits);
-        CrdsFilter { bloom, mask: CrdsFilter::mask_of(partition, mask_bits), mask_bits }
+        CrdsFilter {
+            bloom,
+            mask: CrdsFilter::mask_of(partition, mask_bits),
+            mask_bits,
+        }
     }
 }

@@ -21,7 +21,9 @@ pub(crate) fn file(name: &str) -> Value {
 /// The cases of a family, which must exist.
 #[track_caller]
 pub(crate) fn family<'a>(file: &'a Value, name: &str) -> &'a [Value] {
-    let cases = file[name].as_array().unwrap_or_else(|| panic!("the family {name} is missing from the vectors"));
+    let cases = file[name]
+        .as_array()
+        .unwrap_or_else(|| panic!("the family {name} is missing from the vectors"));
     assert!(!cases.is_empty(), "the family {name} of the vectors is empty");
     cases
 }

@@ -79,8 +79,13 @@ proptest! {
 }
 
 /// The kinds in which every number has only one encoding, so that whatever decodes is what our encoder writes.
-const FIXED: [Kind; 5] =
-    [Kind::LowestSlot, Kind::DuplicateShred, Kind::SnapshotHashes, Kind::RestartHeaviestFork, Kind::EpochSlots];
+const FIXED: [Kind; 5] = [
+    Kind::LowestSlot,
+    Kind::DuplicateShred,
+    Kind::SnapshotHashes,
+    Kind::RestartHeaviestFork,
+    Kind::EpochSlots,
+];
 
 proptest! {
     #[test]
@@ -124,15 +129,45 @@ fn a_signed_value_in_another_spelling_is_refused() {
     let one_address = |count: &[u8]| [count, &[0, 0, 0, 0, 10, 0, 0, 1, 1]].concat();
     let plain = one_address(&[1]);
     let good = check(&spelt(&[5], &plain, &[0]), &Verifier::without_memory()).expect("the plain spelling");
-    let Protocol::PushMessage(_, values) = good.message() else { panic!("a push") };
+    let Protocol::PushMessage(_, values) = good.message() else {
+        panic!("a push")
+    };
     assert!(matches!(values[0].data(), CrdsData::ContactInfo(info) if info.wallclock == 5));
 
-    let refused = |wire: &[u8]| (Protocol::decode(wire).err(), check(wire, &Verifier::without_memory()).err());
-    let misspelt = (Some(DecodeError::Read(ReadError::Compact)), Some(DropReason::Undecodable));
-    assert_eq!(refused(&spelt(&[0x85, 0x00], &plain, &[0])), misspelt, "a varint with a needless byte");
-    assert_eq!(refused(&spelt(&[5], &one_address(&[0x81, 0x00]), &[0])), misspelt, "a count with a needless byte");
-    assert_eq!(refused(&spelt(&[5], &plain, &[0x80, 0x00])), misspelt, "no extensions, in two bytes");
+    let refused = |wire: &[u8]| {
+        (
+            Protocol::decode(wire).err(),
+            check(wire, &Verifier::without_memory()).err(),
+        )
+    };
+    let misspelt = (
+        Some(DecodeError::Read(ReadError::Compact)),
+        Some(DropReason::Undecodable),
+    );
+    assert_eq!(
+        refused(&spelt(&[0x85, 0x00], &plain, &[0])),
+        misspelt,
+        "a varint with a needless byte"
+    );
+    assert_eq!(
+        refused(&spelt(&[5], &one_address(&[0x81, 0x00]), &[0])),
+        misspelt,
+        "a count with a needless byte"
+    );
+    assert_eq!(
+        refused(&spelt(&[5], &plain, &[0x80, 0x00])),
+        misspelt,
+        "no extensions, in two bytes"
+    );
     let unsigned = (None, Some(DropReason::BadSignature));
-    assert_eq!(refused(&spelt(&[5], &plain, &[1, 200, 0])), unsigned, "an extension is skipped, and was signed");
-    assert_eq!(refused(&spelt(&[5], &plain, &[1, 200, 2, 8, 9])), unsigned, "an extension of two bytes");
+    assert_eq!(
+        refused(&spelt(&[5], &plain, &[1, 200, 0])),
+        unsigned,
+        "an extension is skipped, and was signed"
+    );
+    assert_eq!(
+        refused(&spelt(&[5], &plain, &[1, 200, 2, 8, 9])),
+        unsigned,
+        "an extension of two bytes"
+    );
 }

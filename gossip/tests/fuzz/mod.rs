@@ -32,7 +32,11 @@ fn samples() -> Vec<Vec<u8>> {
 /// It starts with the values of all samples, which their mutations resemble.
 static SAMPLES_CACHE: LazyLock<ValueCache> = LazyLock::new(|| {
     let cache = ValueCache::default();
-    assert!(check_all(&samples(), &Verifier::without_memory(), &cache).iter().any(Result::is_ok));
+    assert!(
+        check_all(&samples(), &Verifier::without_memory(), &cache)
+            .iter()
+            .any(Result::is_ok)
+    );
     cache
 });
 
@@ -51,7 +55,9 @@ fn probe(bytes: &[u8]) {
 
 /// A small generator of random numbers, so that a failure can be reproduced from one number.
 fn next(state: &mut u64) -> u64 {
-    *state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+    *state = state
+        .wrapping_mul(6_364_136_223_846_793_005)
+        .wrapping_add(1_442_695_040_888_963_407);
     *state >> 33
 }
 
@@ -85,7 +91,11 @@ fn every_truncation_is_refused() {
     for case in family(&file("gossip.json"), "messages") {
         let wire = bytes(&case["bytes"]);
         for length in 0..wire.len() {
-            assert!(Protocol::decode(&wire[..length]).is_err(), "{} {length}", text(&case["name"]));
+            assert!(
+                Protocol::decode(&wire[..length]).is_err(),
+                "{} {length}",
+                text(&case["name"])
+            );
         }
     }
 }

@@ -97,14 +97,21 @@ impl Auction {
 
     /// The best bundle for our block in `slot`.
     pub fn take(&mut self, slot: Slot) -> Option<Candidate> {
-        let valid = self.ready.iter().enumerate().filter(|(_, candidate)| candidate.is_valid_in(slot));
+        let valid = self
+            .ready
+            .iter()
+            .enumerate()
+            .filter(|(_, candidate)| candidate.is_valid_in(slot));
         let (index, _) = valid.max_by_key(|(_, candidate)| candidate.rank())?;
         Some(self.ready.swap_remove(index))
     }
 
     /// Lets a bundle compete again, from `first_slot` on.
     pub fn give_back(&mut self, candidate: Candidate, first_slot: Slot) {
-        self.ready.push(Candidate { first_slot, ..candidate });
+        self.ready.push(Candidate {
+            first_slot,
+            ..candidate
+        });
     }
 
     /// Notes the accounts that a recorded bundle wrote, so that those it beat can be told.
@@ -144,11 +151,16 @@ impl Auction {
         let (origin, Bundle { tip_lamports, packets }) = self.unverified.pop_front()?;
         self.next_check_id += 1;
         self.verifying.insert(self.next_check_id, (origin, tip_lamports));
-        Some(Effect::Check { id: self.next_check_id, packets })
+        Some(Effect::Check {
+            id: self.next_check_id,
+            packets,
+        })
     }
 
     pub(crate) fn on_verified(&mut self, now: Now, id: u64, results: Vec<Result<VerifiedTransaction, DropReason>>) {
-        let Some((origin, tip_lamports)) = self.verifying.remove(&id) else { return };
+        let Some((origin, tip_lamports)) = self.verifying.remove(&id) else {
+            return;
+        };
 
         let mut transactions = Vec::with_capacity(results.len());
         for result in results {
@@ -164,10 +176,19 @@ impl Auction {
             return self.send_rejection(origin, Rejection { reason, winner: None });
         }
 
-        let units = transactions.iter().map(|each| requested(&each.transaction().message).0).sum();
+        let units = transactions
+            .iter()
+            .map(|each| requested(&each.transaction().message).0)
+            .sum();
         let since = *self.closes_at.get_or_insert(now.after(AUCTION));
         let bid = Bid { tip_lamports, units };
-        self.bidding.push(Candidate { origin, since, first_slot: Slot::ZERO, bid, transactions });
+        self.bidding.push(Candidate {
+            origin,
+            since,
+            first_slot: Slot::ZERO,
+            bid,
+            transactions,
+        });
     }
 
     pub(super) fn close_if_due(&mut self, now: Now) {
@@ -183,8 +204,15 @@ impl Auction {
 
     pub(super) fn check_invariants(&self) {
         // The producer may give one back after another has taken its place.
-        assert!(self.len() <= WAITING_MAX + 1, "the waiting bundles are within their capacity");
-        assert_eq!(self.bidding.is_empty(), self.closes_at.is_none(), "an auction is open while it has bids");
+        assert!(
+            self.len() <= WAITING_MAX + 1,
+            "the waiting bundles are within their capacity"
+        );
+        assert_eq!(
+            self.bidding.is_empty(),
+            self.closes_at.is_none(),
+            "an auction is open while it has bids"
+        );
     }
 
     fn len(&self) -> usize {
@@ -196,6 +224,12 @@ impl Auction {
             *kept = Some(rejection.clone());
         }
         let (sender, id) = origin;
-        self.outbox.push((sender, Message { id, body: Body::Rejected(rejection) }));
+        self.outbox.push((
+            sender,
+            Message {
+                id,
+                body: Body::Rejected(rejection),
+            },
+        ));
     }
 }

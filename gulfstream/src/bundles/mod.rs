@@ -44,7 +44,13 @@ pub struct Bundles {
 
 impl Bundles {
     pub(crate) fn new(me: Pubkey) -> Self {
-        Self { me, peers: BTreeMap::new(), offers: Offers::new(), should_offer: false, auction: Auction::new() }
+        Self {
+            me,
+            peers: BTreeMap::new(),
+            offers: Offers::new(),
+            should_offer: false,
+            auction: Auction::new(),
+        }
     }
 
     /// What became of the bundles from our RPC.
@@ -66,11 +72,17 @@ impl Bundles {
     pub(crate) fn set_peers(&mut self, peers: &[Peer]) {
         // No other client understands these messages.
         let sundogs = peers.iter().filter(|peer| peer.version.client == CLIENT_ID);
-        self.peers = sundogs.filter_map(|peer| Some((peer.identity, peer.addresses.tpu_quic?))).collect_map();
+        self.peers = sundogs
+            .filter_map(|peer| Some((peer.identity, peer.addresses.tpu_quic?)))
+            .collect_map();
     }
 
     pub(crate) fn on_submit(&mut self, now: Now, packet: &Bytes, last_valid: Option<u64>) -> Result<(), DropReason> {
-        let Message { id, body: Body::Offer(bundle) } = Message::decode(packet)? else {
+        let Message {
+            id,
+            body: Body::Offer(bundle),
+        } = Message::decode(packet)?
+        else {
             return Err(DropReason::Malformed);
         };
         self.offers.insert(now, id.ticket, bundle, last_valid);
@@ -122,7 +134,11 @@ impl Bundles {
     }
 
     pub(crate) fn poll_timeout(&self, now: Now) -> Option<Now> {
-        if self.auction.outbox.is_empty() { earliest(self.offers.resend_at, self.auction.closes_at) } else { Some(now) }
+        if self.auction.outbox.is_empty() {
+            earliest(self.offers.resend_at, self.auction.closes_at)
+        } else {
+            Some(now)
+        }
     }
 
     pub(crate) fn check_invariants(&self) {
@@ -143,7 +159,11 @@ impl Bundles {
             // If our own auction is full, the offer is repeated like a lost one.
             let _ = self.on_message(now, to, message);
         } else if let Some(addr) = self.peers.get(&to) {
-            out.push(Effect::Forward { to, addr: *addr, transactions: vec![message.encode()] });
+            out.push(Effect::Forward {
+                to,
+                addr: *addr,
+                transactions: vec![message.encode()],
+            });
         }
     }
 }

@@ -63,14 +63,27 @@ pub(super) struct Offers {
 impl Offers {
     pub(super) fn new() -> Self {
         let statuses = Arc::new(BoundedMap::new(STATUSES_MAX, Evict::Lowest));
-        Self { pending: BTreeMap::new(), statuses, resend_at: None }
+        Self {
+            pending: BTreeMap::new(),
+            statuses,
+            resend_at: None,
+        }
     }
 
     pub(super) fn insert(&mut self, now: Now, ticket: u64, bundle: Bundle, last_valid_block_height: Option<u64>) {
         if self.pending.len() >= PENDING_MAX {
             return self.finish(ticket, Status::Overloaded);
         }
-        self.pending.insert(ticket, Pending { bundle, since: now, last_valid_block_height, offered: None, windows: 0 });
+        self.pending.insert(
+            ticket,
+            Pending {
+                bundle,
+                since: now,
+                last_valid_block_height,
+                offered: None,
+                windows: 0,
+            },
+        );
         Arc::make_mut(&mut self.statuses).insert(ticket, Status::NoLeader);
         self.resend_at.get_or_insert(now.after(RESEND_EVERY));
     }
@@ -98,13 +111,24 @@ impl Offers {
             if is_new {
                 pending.offered = window;
                 pending.windows += u64::from(window.is_some());
-                let status =
-                    window.map_or(Status::NoLeader, |(leader, last_slot)| Status::Offered { leader, last_slot });
+                let status = window.map_or(Status::NoLeader, |(leader, last_slot)| Status::Offered {
+                    leader,
+                    last_slot,
+                });
                 Arc::make_mut(&mut self.statuses).insert(*ticket, status);
             }
             if let Some((leader, last_slot)) = window.filter(|_| is_new || is_resend_due) {
-                let id = OfferId { ticket: *ticket, last_slot };
-                due.push((leader, Message { id, body: Body::Offer(pending.bundle.clone()) }));
+                let id = OfferId {
+                    ticket: *ticket,
+                    last_slot,
+                };
+                due.push((
+                    leader,
+                    Message {
+                        id,
+                        body: Body::Offer(pending.bundle.clone()),
+                    },
+                ));
             }
         }
         due
@@ -112,8 +136,18 @@ impl Offers {
 
     /// Only the leader of the latest offer can end a bundle, because it could still land what an earlier one rejected.
     pub(super) fn on_rejected(&mut self, leader: Pubkey, id: OfferId, rejection: Rejection) {
-        if self.pending.get(&id.ticket).is_some_and(|pending| pending.offered == Some((leader, id.last_slot))) {
-            self.finish(id.ticket, Status::Rejected { leader, rejection: Arc::new(rejection) });
+        if self
+            .pending
+            .get(&id.ticket)
+            .is_some_and(|pending| pending.offered == Some((leader, id.last_slot)))
+        {
+            self.finish(
+                id.ticket,
+                Status::Rejected {
+                    leader,
+                    rejection: Arc::new(rejection),
+                },
+            );
         }
     }
 
@@ -123,21 +157,34 @@ impl Offers {
         }
         let confirmed = signatures.iter().collect_set();
         self.finish_where(|pending| {
-            let mut ours = pending.bundle.packets.iter().filter_map(|packet| first_signature(packet));
-            ours.any(|signature| confirmed.contains(&signature)).then_some(Status::Confirmed)
+            let mut ours = pending
+                .bundle
+                .packets
+                .iter()
+                .filter_map(|packet| first_signature(packet));
+            ours.any(|signature| confirmed.contains(&signature))
+                .then_some(Status::Confirmed)
         });
     }
 
     pub(super) fn expire(&mut self, now: Now, block_height: u64) {
         self.finish_where(|pending| {
             let is_expired = pending.last_valid_block_height.is_some_and(|last| last < block_height);
-            (is_expired || now.since(pending.since) >= LIFETIME).then_some(Status::Expired { windows: pending.windows })
+            (is_expired || now.since(pending.since) >= LIFETIME).then_some(Status::Expired {
+                windows: pending.windows,
+            })
         });
     }
 
     pub(super) fn check_invariants(&self) {
-        assert!(self.pending.len() <= PENDING_MAX, "the pending bundles are within their capacity");
-        assert!(self.pending.is_empty() || self.resend_at.is_some(), "a pending bundle is offered again");
+        assert!(
+            self.pending.len() <= PENDING_MAX,
+            "the pending bundles are within their capacity"
+        );
+        assert!(
+            self.pending.is_empty() || self.resend_at.is_some(),
+            "a pending bundle is offered again"
+        );
     }
 
     fn finish_where(&mut self, outcome: impl Fn(&Pending) -> Option<Status>) {

@@ -25,10 +25,19 @@ impl Bench {
     /// These leaders have four slots each, from slot 0.
     fn new(leaders: &[Pubkey]) -> Self {
         let now = Now::default();
-        let mut bench = Self { machine: Gulfstream::new(GulfstreamConfig::default(), ME, [0; 32]), now };
-        let addresses = Addresses { tpu_quic: Some(([127, 0, 0, 1], 9).into()), ..Addresses::default() };
+        let mut bench = Self {
+            machine: Gulfstream::new(GulfstreamConfig::default(), ME, [0; 32]),
+            now,
+        };
+        let addresses = Addresses {
+            tpu_quic: Some(([127, 0, 0, 1], 9).into()),
+            ..Addresses::default()
+        };
         let peers = [(SUNDOG, CLIENT_ID), (AGAVE, 3)].map(|(identity, client)| {
-            let version = Version { client, ..Version::default() };
+            let version = Version {
+                client,
+                ..Version::default()
+            };
             Peer {
                 identity,
                 addresses,
@@ -42,7 +51,10 @@ impl Bench {
         });
         bench.give(Input::Peers(Arc::new(peers.to_vec())));
         bench.give(Input::Leaders(Arc::new(
-            (0..).map(Slot::new).zip(leaders.iter().flat_map(|leader| [*leader; 4])).collect(),
+            (0..)
+                .map(Slot::new)
+                .zip(leaders.iter().flat_map(|leader| [*leader; 4]))
+                .collect(),
         )));
         bench
     }
@@ -75,15 +87,25 @@ impl Bench {
     }
 
     fn tip(&mut self, slot: u64) -> Vec<(Pubkey, Message)> {
-        self.give(Input::Tip { slot: Slot::new(slot), block_height: slot })
+        self.give(Input::Tip {
+            slot: Slot::new(slot),
+            block_height: slot,
+        })
     }
 
     fn submit(&mut self, last_valid_block_height: Option<u64>) -> Vec<(Pubkey, Message)> {
-        self.give(Input::Submit { packet: offer(0).encode(), last_valid_block_height, retries_max: None })
+        self.give(Input::Submit {
+            packet: offer(0).encode(),
+            last_valid_block_height,
+            retries_max: None,
+        })
     }
 
     fn receive(&mut self, from: Pubkey, message: &Message) -> Vec<(Pubkey, Message)> {
-        self.give(Input::Packets { source: Source::Forwarded(from), packets: vec![message.encode()] })
+        self.give(Input::Packets {
+            source: Source::Forwarded(from),
+            packets: vec![message.encode()],
+        })
     }
 
     fn status(&self) -> Status {
@@ -96,20 +118,40 @@ impl Bench {
 }
 
 fn id(ticket: u64, last_slot: u64) -> OfferId {
-    OfferId { ticket, last_slot: Slot::new(last_slot) }
+    OfferId {
+        ticket,
+        last_slot: Slot::new(last_slot),
+    }
 }
 
 fn bundle() -> Bundle {
-    let packets = [1, 2].map(|lamports| samples::transfer(Sample { lamports, ..Sample::default() }));
-    Bundle { tip_lamports: 1_000, packets: packets.to_vec() }
+    let packets = [1, 2].map(|lamports| {
+        samples::transfer(Sample {
+            lamports,
+            ..Sample::default()
+        })
+    });
+    Bundle {
+        tip_lamports: 1_000,
+        packets: packets.to_vec(),
+    }
 }
 
 fn offer(last_slot: u64) -> Message {
-    Message { id: id(7, last_slot), body: Body::Offer(bundle()) }
+    Message {
+        id: id(7, last_slot),
+        body: Body::Offer(bundle()),
+    }
 }
 
 fn rejection(last_slot: u64, reason: &str) -> Message {
-    Message { id: id(7, last_slot), body: Body::Rejected(Rejection { reason: reason.to_owned(), winner: None }) }
+    Message {
+        id: id(7, last_slot),
+        body: Body::Rejected(Rejection {
+            reason: reason.to_owned(),
+            winner: None,
+        }),
+    }
 }
 
 #[test]
@@ -120,7 +162,10 @@ fn a_bundle_goes_whole_to_one_sundog_leader_at_a_time_until_it_is_confirmed() {
     assert_eq!(bench.tip(7), []);
     assert_eq!(bench.tip(8), [(SUNDOG, offer(15))]);
 
-    bench.give(Input::Landed { block_height: 8, signatures: Vec::from_iter(signature_of(&bundle().packets[1])) });
+    bench.give(Input::Landed {
+        block_height: 8,
+        signatures: Vec::from_iter(signature_of(&bundle().packets[1])),
+    });
     assert_eq!((bench.wait(RESEND_EVERY), bench.status()), (vec![], Status::Confirmed));
     assert_eq!(bench.machine.poll_timeout(), None);
 }
@@ -129,7 +174,10 @@ fn a_bundle_goes_whole_to_one_sundog_leader_at_a_time_until_it_is_confirmed() {
 fn without_a_sundog_leader_a_bundle_waits_until_its_blockhash_or_its_time_runs_out() {
     for (last_valid, time) in [(Some(2), Duration::ZERO), (None, LIFETIME)] {
         let mut bench = Bench::new(&[AGAVE]);
-        assert_eq!((bench.submit(last_valid), bench.tip(2), bench.status()), (vec![], vec![], Status::NoLeader));
+        assert_eq!(
+            (bench.submit(last_valid), bench.tip(2), bench.status()),
+            (vec![], vec![], Status::NoLeader)
+        );
         bench.wait(time);
         bench.tip(3);
         assert_eq!(bench.status(), Status::Expired { windows: 0 });
@@ -171,7 +219,11 @@ fn an_offer_is_executed_once_after_its_auction_within_its_window_and_never_singl
     bench.machine.give_back(candidate.transactions.clone());
     assert_eq!(bench.machine.held(), 0);
 
-    bench.machine.bundles.auction.reject(&candidate, "failed".to_owned(), &[]);
+    bench
+        .machine
+        .bundles
+        .auction
+        .reject(&candidate, "failed".to_owned(), &[]);
     assert_eq!(bench.wait(Duration::ZERO), [(SUNDOG, rejection(3, "failed"))]);
     assert_eq!(bench.receive(SUNDOG, &offer(3)), [(SUNDOG, rejection(3, "failed"))]);
 }
@@ -180,23 +232,39 @@ fn an_offer_is_executed_once_after_its_auction_within_its_window_and_never_singl
 fn a_forged_transaction_or_a_vote_rejects_the_whole_bundle() {
     let mut forged = bundle().packets[1].to_vec();
     forged[1] ^= 1;
-    for (packet, why) in
-        [(forged.into(), "signature verification failed"), (samples::vote(1, 1), "a bundle cannot hold votes")]
-    {
+    for (packet, why) in [
+        (forged.into(), "signature verification failed"),
+        (samples::vote(1, 1), "a bundle cannot hold votes"),
+    ] {
         let mut bundle = bundle();
         bundle.packets[1] = packet;
-        let sent = Bench::new(&[ME]).receive(SUNDOG, &Message { id: id(7, 3), body: Body::Offer(bundle) });
-        assert_eq!(sent, [(SUNDOG, rejection(3, &format!("transaction 2 is invalid: {why}")))]);
+        let sent = Bench::new(&[ME]).receive(
+            SUNDOG,
+            &Message {
+                id: id(7, 3),
+                body: Body::Offer(bundle),
+            },
+        );
+        assert_eq!(
+            sent,
+            [(SUNDOG, rejection(3, &format!("transaction 2 is invalid: {why}")))]
+        );
     }
 }
 
 #[test]
 fn offers_from_clients_and_for_distant_slots_are_dropped() {
     let mut bench = Bench::new(&[ME]);
-    bench.give(Input::Packets { source: Source::Client(None), packets: vec![offer(3).encode()] });
+    bench.give(Input::Packets {
+        source: Source::Client(None),
+        packets: vec![offer(3).encode()],
+    });
     bench.receive(SUNDOG, &offer(HORIZON_SLOTS + 1));
     let dropped = &bench.machine.metrics().dropped;
-    assert_eq!((dropped[DropReason::Malformed], dropped[DropReason::NotLeadingSoon]), (1, 1));
+    assert_eq!(
+        (dropped[DropReason::Malformed], dropped[DropReason::NotLeadingSoon]),
+        (1, 1)
+    );
 }
 
 #[test]
@@ -205,12 +273,20 @@ fn full_queues_refuse_new_bundles_and_the_oldest_status_is_forgotten() {
     let mut taken = 0;
     for ticket in 0..=STATUSES_MAX as u64 {
         bundles.offers.insert(now, ticket, bundle.clone(), None);
-        taken += usize::from(bundles.auction.on_offer(now, (SUNDOG, id(ticket, 3)), bundle.clone()).is_ok());
+        taken += usize::from(
+            bundles
+                .auction
+                .on_offer(now, (SUNDOG, id(ticket, 3)), bundle.clone())
+                .is_ok(),
+        );
     }
     bundles.check_invariants();
 
     let statuses = bundles.statuses();
-    assert_eq!((taken, statuses.len(), statuses.get(&0)), (WAITING_MAX, STATUSES_MAX, None));
+    assert_eq!(
+        (taken, statuses.len(), statuses.get(&0)),
+        (WAITING_MAX, STATUSES_MAX, None)
+    );
     assert_eq!(
         [PENDING_MAX - 1, PENDING_MAX].map(|at| &statuses[&(at as u64)]),
         [&Status::NoLeader, &Status::Overloaded]
@@ -222,8 +298,12 @@ fn a_full_memory_forgets_the_oldest_offer_and_the_oldest_winner() {
     let (mut auction, bundle, now) = (Auction::new(), bundle(), Now::default());
     let account = |ticket: u64| Pubkey::from(std::array::from_fn(|at| ticket.to_le_bytes()[at % 8]));
     for ticket in (0..=REMEMBERED_MAX as u64).chain([0]) {
-        auction.on_offer(now, (SUNDOG, id(ticket, 3)), bundle.clone()).expect("there is room");
-        let Some(Effect::Check { id, .. }) = auction.next_check() else { panic!("offer {ticket} counts as new") };
+        auction
+            .on_offer(now, (SUNDOG, id(ticket, 3)), bundle.clone())
+            .expect("there is room");
+        let Some(Effect::Check { id, .. }) = auction.next_check() else {
+            panic!("offer {ticket} counts as new")
+        };
         auction.on_verified(now, id, Vec::new());
         auction.close_if_due(now.after(AUCTION));
 
@@ -241,15 +321,30 @@ fn a_full_memory_forgets_the_oldest_offer_and_the_oldest_winner() {
 #[test]
 fn the_wire_form_is_as_specified_and_has_limits() {
     let encode = |packets| Message::submission(7, 9, packets).encode();
-    let expected = [&b"\xffbundle"[..], &7_u64.to_le_bytes(), &[0; 9], &9_u64.to_le_bytes(), b"\x01\x02\0tx"];
+    let expected = [
+        &b"\xffbundle"[..],
+        &7_u64.to_le_bytes(),
+        &[0; 9],
+        &9_u64.to_le_bytes(),
+        b"\x01\x02\0tx",
+    ];
     assert_eq!(encode(vec![Bytes::from("tx")]), expected.concat());
 
     let largest = encode(vec![samples::version_1(Default::default(), 4_096); TRANSACTIONS_MAX]);
     assert!(largest.len() == MESSAGE_BYTES_MAX && Message::decode(&largest).is_ok());
     assert_eq!(Message::decode(&encode(Vec::new())), Err(DropReason::Malformed));
-    assert_eq!(Message::decode(&encode(vec![Bytes::new(); 6])), Err(DropReason::Malformed));
-    assert_eq!(Message::decode(&encode(vec![vec![1; 1_233].into()])), Err(DropReason::TooLarge));
-    assert_eq!(Message::decode(&rejection(3, &"€".repeat(200)).encode()), Ok(rejection(3, &"€".repeat(170))));
+    assert_eq!(
+        Message::decode(&encode(vec![Bytes::new(); 6])),
+        Err(DropReason::Malformed)
+    );
+    assert_eq!(
+        Message::decode(&encode(vec![vec![1; 1_233].into()])),
+        Err(DropReason::TooLarge)
+    );
+    assert_eq!(
+        Message::decode(&rejection(3, &"€".repeat(200)).encode()),
+        Ok(rejection(3, &"€".repeat(170)))
+    );
 }
 
 fn messages() -> impl Strategy<Value = Message> {
@@ -260,8 +355,10 @@ fn messages() -> impl Strategy<Value = Message> {
     let reasons = vec(any::<char>(), 0..40).prop_map(String::from_iter);
     let rejections =
         (reasons, option::of(bids)).prop_map(|(reason, winner)| Body::Rejected(Rejection { reason, winner }));
-    (any::<(u64, u64)>(), prop_oneof![offers, rejections])
-        .prop_map(|((ticket, slot), body)| Message { id: id(ticket, slot), body })
+    (any::<(u64, u64)>(), prop_oneof![offers, rejections]).prop_map(|((ticket, slot), body)| Message {
+        id: id(ticket, slot),
+        body,
+    })
 }
 
 proptest! {

@@ -28,13 +28,22 @@ pub fn is_message(packet: &[u8]) -> bool {
 /// The transactions that a packet offers as a bundle. Any other packet has none.
 #[must_use]
 pub fn packets_in(packet: &Bytes) -> Vec<Bytes> {
-    let Ok(Message { body: Body::Offer(bundle), .. }) = Message::decode(packet) else { return Vec::new() };
+    let Ok(Message {
+        body: Body::Offer(bundle),
+        ..
+    }) = Message::decode(packet)
+    else {
+        return Vec::new();
+    };
     bundle.packets
 }
 
 /// The first signature of each of those transactions.
 pub(crate) fn signatures_in(packet: &Bytes) -> Vec<Signature> {
-    packets_in(packet).iter().filter_map(|packet| first_signature(packet)).collect()
+    packets_in(packet)
+        .iter()
+        .filter_map(|packet| first_signature(packet))
+        .collect()
 }
 
 /// Names one attempt to land a bundle, among those of one node.
@@ -88,7 +97,13 @@ impl Message {
     /// which must not repeat, even after a restart.
     #[must_use]
     pub const fn submission(ticket: u64, tip_lamports: u64, packets: Vec<Bytes>) -> Self {
-        Self { id: OfferId { ticket, last_slot: Slot::ZERO }, body: Body::Offer(Bundle { tip_lamports, packets }) }
+        Self {
+            id: OfferId {
+                ticket,
+                last_slot: Slot::ZERO,
+            },
+            body: Body::Offer(Bundle { tip_lamports, packets }),
+        }
     }
 
     /// The signature of the first transaction, if it holds a bundle.
@@ -120,7 +135,9 @@ impl Message {
                     bytes.put_u64_le(winner.tip_lamports);
                     bytes.put_u64_le(winner.units);
                 }
-                let end = (0..=REASON_BYTES_MAX).rfind(|end| reason.is_char_boundary(*end)).unwrap_or(0);
+                let end = (0..=REASON_BYTES_MAX)
+                    .rfind(|end| reason.is_char_boundary(*end))
+                    .unwrap_or(0);
                 put_field(&mut bytes, &reason.as_bytes()[..end]);
             }
         }
@@ -137,17 +154,27 @@ impl Message {
         }
 
         let mut rest = packet.slice(MAGIC.len()..);
-        let id = OfferId { ticket: take_u64(&mut rest)?, last_slot: Slot::new(take_u64(&mut rest)?) };
+        let id = OfferId {
+            ticket: take_u64(&mut rest)?,
+            last_slot: Slot::new(take_u64(&mut rest)?),
+        };
         let body = match rest.try_get_u8().map_err(truncated)? {
             OFFER => take_offer(&mut rest)?,
             FAILED => take_rejection(&mut rest, None)?,
             OUTBID => {
-                let winner = Bid { tip_lamports: take_u64(&mut rest)?, units: take_u64(&mut rest)? };
+                let winner = Bid {
+                    tip_lamports: take_u64(&mut rest)?,
+                    units: take_u64(&mut rest)?,
+                };
                 take_rejection(&mut rest, Some(winner))?
             }
             _ => return Err(DropReason::Malformed),
         };
-        if rest.is_empty() { Ok(Self { id, body }) } else { Err(DropReason::Malformed) }
+        if rest.is_empty() {
+            Ok(Self { id, body })
+        } else {
+            Err(DropReason::Malformed)
+        }
     }
 }
 
@@ -185,7 +212,11 @@ fn put_field(bytes: &mut Vec<u8>, field: &[u8]) {
 
 fn take_field(rest: &mut Bytes) -> Result<Bytes, DropReason> {
     let length = usize::from(rest.try_get_u16_le().map_err(truncated)?);
-    if length <= rest.len() { Ok(rest.split_to(length)) } else { Err(DropReason::Malformed) }
+    if length <= rest.len() {
+        Ok(rest.split_to(length))
+    } else {
+        Err(DropReason::Malformed)
+    }
 }
 
 fn take_u64(rest: &mut Bytes) -> Result<u64, DropReason> {

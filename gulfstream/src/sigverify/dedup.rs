@@ -48,7 +48,13 @@ impl Deduper {
     pub(crate) fn new(slot: Duration, salt: &[u8; 32]) -> Self {
         let mut salted = DefaultHasher::new();
         salted.write(salt);
-        Self { lasts: slot * SEEN_SLOTS, salted, entries: VecDeque::new(), oldest: 1, newest: vec![0; BUCKETS] }
+        Self {
+            lasts: slot * SEEN_SLOTS,
+            salted,
+            entries: VecDeque::new(),
+            oldest: 1,
+            newest: vec![0; BUCKETS],
+        }
     }
 
     pub(crate) fn set_slot_time(&mut self, slot: Duration) {
@@ -57,7 +63,11 @@ impl Deduper {
 
     /// Records these bytes, and returns whether they were new.
     pub(crate) fn insert(&mut self, now: Now, bytes: &[u8]) -> bool {
-        while self.entries.front().is_some_and(|entry| now.since(entry.at) >= self.lasts) {
+        while self
+            .entries
+            .front()
+            .is_some_and(|entry| now.since(entry.at) >= self.lasts)
+        {
             self.forget_oldest();
         }
 

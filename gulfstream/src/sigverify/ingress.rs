@@ -65,13 +65,16 @@ impl Ingress {
     }
 
     fn admit_unstaked(&mut self, now: Now) -> bool {
-        self.all_unstaked.take(now, a_second_of(self.config.unstaked_per_second))
+        self.all_unstaked
+            .take(now, a_second_of(self.config.unstaked_per_second))
     }
 
     fn share(&self, stake: u64) -> u32 {
         let all = u128::from(self.config.staked_per_second);
         let share = all * u128::from(stake) / u128::from(self.total_stake.max(1));
-        u32::try_from(share).unwrap_or(u32::MAX).max(self.config.peer_per_second)
+        u32::try_from(share)
+            .unwrap_or(u32::MAX)
+            .max(self.config.peer_per_second)
     }
 }
 

@@ -26,7 +26,12 @@ pub(crate) struct SigVerify {
 impl SigVerify {
     pub(crate) fn new(config: IngressConfig, slot: Duration, seed: &[u8; 32]) -> Self {
         let deduper = || Deduper::new(slot, seed);
-        Self { ingress: Ingress::new(config), packets: deduper(), messages: deduper(), queues: Queues::default() }
+        Self {
+            ingress: Ingress::new(config),
+            packets: deduper(),
+            messages: deduper(),
+            queues: Queues::default(),
+        }
     }
 
     pub(crate) fn set_slot_time(&mut self, slot: Duration) {
@@ -60,10 +65,17 @@ mod tests {
 
     #[test]
     fn a_throttled_packet_can_be_retried_but_an_admitted_one_is_a_duplicate() {
-        let config = IngressConfig { unstaked_per_second: 1, ..IngressConfig::default() };
+        let config = IngressConfig {
+            unstaked_per_second: 1,
+            ..IngressConfig::default()
+        };
         let mut sigverify = SigVerify::new(config, Duration::from_secs(1), &[0; 32]);
         let mut admit = |second, packet: &'static str| {
-            sigverify.admit(Now::default().after(Duration::from_secs(second)), Source::Client(None), packet.into())
+            sigverify.admit(
+                Now::default().after(Duration::from_secs(second)),
+                Source::Client(None),
+                packet.into(),
+            )
         };
 
         assert_eq!(admit(0, "first"), Ok(()));

@@ -83,7 +83,14 @@ impl Queues {
         }
 
         let signature = signature_of(&packet).filter(|_| origin != Origin::Network(Source::Vote));
-        queue.push_back((PacketMeta { origin, received_at: now, signature }, packet));
+        queue.push_back((
+            PacketMeta {
+                origin,
+                received_at: now,
+                signature,
+            },
+            packet,
+        ));
         Ok(())
     }
 
@@ -101,7 +108,11 @@ impl Queues {
             }
 
             let is_rpc_turn = self.last_id.is_multiple_of(2) || self.transactions.is_empty();
-            if is_rpc_turn && !self.submitted.is_empty() { &mut self.submitted } else { &mut self.transactions }
+            if is_rpc_turn && !self.submitted.is_empty() {
+                &mut self.submitted
+            } else {
+                &mut self.transactions
+            }
         } else {
             return None;
         };
@@ -114,7 +125,10 @@ impl Queues {
 
         self.last_id += 1;
         self.in_flight.insert(self.last_id, metas);
-        Some(Effect::Check { id: self.last_id, packets })
+        Some(Effect::Check {
+            id: self.last_id,
+            packets,
+        })
     }
 
     /// How many packets are being checked or wait for that, not counting the queue of votes.
@@ -126,16 +140,33 @@ impl Queues {
     pub(crate) fn oldest(&self) -> Option<Now> {
         let queued = [&self.submitted, &self.transactions].map(|queue| queue.front().map(|(meta, _)| meta));
         let checking = self.in_flight.values().next().and_then(|batch| batch.first());
-        queued.into_iter().chain([checking]).flatten().map(|meta| meta.received_at).min()
+        queued
+            .into_iter()
+            .chain([checking])
+            .flatten()
+            .map(|meta| meta.received_at)
+            .min()
     }
 
     pub(crate) fn check_invariants(&self) {
-        let queues =
-            [(&self.votes, VOTE_LANE_MAX), (&self.submitted, SUBMITTED_LANE_MAX), (&self.transactions, LANE_MAX)];
-        assert!(queues.iter().all(|(queue, max)| queue.len() <= *max), "each input queue is within its capacity");
-        assert!(self.in_flight.len() <= CHECKS_MAX, "the batches in flight are within their limit");
+        let queues = [
+            (&self.votes, VOTE_LANE_MAX),
+            (&self.submitted, SUBMITTED_LANE_MAX),
+            (&self.transactions, LANE_MAX),
+        ];
+        assert!(
+            queues.iter().all(|(queue, max)| queue.len() <= *max),
+            "each input queue is within its capacity"
+        );
+        assert!(
+            self.in_flight.len() <= CHECKS_MAX,
+            "the batches in flight are within their limit"
+        );
         let is_pool_full = self.in_flight.len() == CHECKS_MAX;
-        assert!(self.votes.is_empty() || is_pool_full, "a vote waits only while the pool is full");
+        assert!(
+            self.votes.is_empty() || is_pool_full,
+            "a vote waits only while the pool is full"
+        );
     }
 
     /// Ends a batch and returns its metadata, which is empty for an unknown batch.
@@ -182,7 +213,10 @@ mod tests {
         let submitted = Origin::Rpc(Signature::default());
         (0..9 * CHECK_BATCH_MAX).for_each(|_| queues.push(T0, submitted, Bytes::new()).expect("there is room"));
         let batches = std::iter::from_fn(|| next_id(&mut queues)).collect::<Vec<_>>();
-        let of_rpc = batches.iter().filter(|id| queues.finish_batch(**id)[0].origin == submitted).count();
+        let of_rpc = batches
+            .iter()
+            .filter(|id| queues.finish_batch(**id)[0].origin == submitted)
+            .count();
         assert_eq!((batches.len(), of_rpc), (12, 6));
     }
 
@@ -197,7 +231,12 @@ mod tests {
         assert_eq!(votes, CHECKS_RESERVED_FOR_VOTES);
         assert_eq!(queues.finish_batch(ids[0]).len(), CHECK_BATCH_MAX);
         let id = next_id(&mut queues).expect("room for one more");
-        assert!(queues.finish_batch(id).iter().all(|meta| meta.origin == Origin::Network(Source::Vote)));
+        assert!(
+            queues
+                .finish_batch(id)
+                .iter()
+                .all(|meta| meta.origin == Origin::Network(Source::Vote))
+        );
         assert!(queues.finish_batch(id).is_empty(), "a batch comes back once");
     }
 
@@ -205,10 +244,15 @@ mod tests {
     fn a_steady_stream_is_coalesced_and_a_vote_does_not_wait_with_it() {
         let mut queues = Queues::default();
         let mut send = |source| {
-            queues.push(T0, Origin::Network(source), Bytes::new()).expect("there is room");
+            queues
+                .push(T0, Origin::Network(source), Bytes::new())
+                .expect("there is room");
             std::iter::from_fn(|| next_id(&mut queues).map(|id| queues.finish_batch(id).len())).sum::<usize>()
         };
-        let sizes: Vec<usize> = (0..100).map(|_| send(Source::Client(None))).filter(|size| *size > 0).collect();
+        let sizes: Vec<usize> = (0..100)
+            .map(|_| send(Source::Client(None)))
+            .filter(|size| *size > 0)
+            .collect();
         assert_eq!(sizes, [vec![1; 32], vec![CHECK_BATCH_MAX]].concat());
         assert_eq!(send(Source::Vote), 1);
         assert_eq!(queues.due, Some(T0.after(COALESCE_WAIT)));

@@ -61,8 +61,10 @@ fn message(text: String, code: &str) -> Option<String> {
     }
     let is_remedy = code.contains(&format!(".flag({text:?})"));
     // Arguments for another process have no words around them.
-    let has_words =
-        text.contains(' ') && text.split(' ').any(|word| word.starts_with(|c: char| c.is_alphabetic() || c == '`'));
+    let has_words = text.contains(' ')
+        && text
+            .split(' ')
+            .any(|word| word.starts_with(|c: char| c.is_alphabetic() || c == '`'));
     let is_stylesheet_or_script = text.contains("var(--") || text.contains("$*");
     // The examples in the help have their own test.
     let is_documentation =
@@ -72,7 +74,9 @@ fn message(text: String, code: &str) -> Option<String> {
 
 fn flags_in(text: &str) -> impl Iterator<Item = &str> {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '-');
-    words.filter_map(|word| word.strip_prefix("--")).filter(|name| name.starts_with(|c: char| c.is_ascii_lowercase()))
+    words
+        .filter_map(|word| word.strip_prefix("--"))
+        .filter(|name| name.starts_with(|c: char| c.is_ascii_lowercase()))
 }
 
 fn has_flag(command: &Command, name: &str) -> bool {
@@ -91,7 +95,10 @@ fn has_flag_below(command: &Command, name: &str) -> bool {
 fn wrong_word<'a>(sundog: &Command, line: &'a str) -> Option<&'a str> {
     let line = line.split(" -- ").next().unwrap_or_default();
     let mut command = sundog;
-    for word in line.split(' ').take_while(|word| word.starts_with(|c: char| c.is_ascii_lowercase())) {
+    for word in line
+        .split(' ')
+        .take_while(|word| word.starts_with(|c: char| c.is_ascii_lowercase()))
+    {
         match command.find_subcommand(word) {
             // `localnet start` takes the options of `localnet`.
             Some(_) if word == "start" && command.get_name() == "localnet" => break,
@@ -101,7 +108,11 @@ fn wrong_word<'a>(sundog: &Command, line: &'a str) -> Option<&'a str> {
         }
     }
     // A placeholder may stand for a subcommand.
-    let has = if line.split("--").next().is_some_and(|head| head.contains('{')) { has_flag_below } else { has_flag };
+    let has = if line.split("--").next().is_some_and(|head| head.contains('{')) {
+        has_flag_below
+    } else {
+        has_flag
+    };
     flags_in(line).find(|name| !has(command, name))
 }
 
@@ -111,18 +122,34 @@ fn bad_advice(files: &[File]) -> Vec<String> {
 
     let mut wrong = Vec::new();
     let may_advise = |file: &&File| ["--", "sundog ", "Problem"].iter().any(|sign| file.text.contains(sign));
-    for file in files.iter().filter(|file| file.kind != tree::Kind::Test).filter(may_advise) {
-        let own = file.path.strip_prefix("tools/cli/src/commands/").and_then(|rest| rest.split(['/', '.']).next());
-        let names = PRINTED_BY.iter().find(|(folder, _)| file.path.starts_with(folder)).map_or("", |(_, names)| names);
-        let mut printers = Vec::from_iter(names.split(' ').chain(own).filter_map(|name| sundog.find_subcommand(name)));
+    for file in files
+        .iter()
+        .filter(|file| file.kind != tree::Kind::Test)
+        .filter(may_advise)
+    {
+        let own = file
+            .path
+            .strip_prefix("tools/cli/src/commands/")
+            .and_then(|rest| rest.split(['/', '.']).next());
+        let names = PRINTED_BY
+            .iter()
+            .find(|(folder, _)| file.path.starts_with(folder))
+            .map_or("", |(_, names)| names);
+        let mut printers = Vec::from_iter(
+            names
+                .split(' ')
+                .chain(own)
+                .filter_map(|name| sundog.find_subcommand(name)),
+        );
         if printers.is_empty() {
             printers.push(&sundog);
         }
 
         for (line, message) in messages(file) {
             // A flag may also belong to a command that the message names.
-            let named =
-                sundog.get_subcommands().filter(|command| message.contains(&format!("`sundog {}", command.get_name())));
+            let named = sundog
+                .get_subcommands()
+                .filter(|command| message.contains(&format!("`sundog {}", command.get_name())));
             let printers = Vec::from_iter(printers.iter().copied().chain(named));
             for (index, part) in message.split('`').enumerate() {
                 let word = match part.strip_prefix("sundog ") {
@@ -152,10 +179,23 @@ fn advice_that_is_unknown_ignored_or_for_another_command_is_found() {
         ("run `sundog localnet restart {node} --faults`", "`faults`"),
         ("sundog localnet restart --hard", "`hard`"),
     ] {
-        finds(&bad_advice(&planted("tools/localnet/src/a.rs", &format!("fn f() {{ bail!({message:?}) }}"))), &[word]);
+        finds(
+            &bad_advice(&planted(
+                "tools/localnet/src/a.rs",
+                &format!("fn f() {{ bail!({message:?}) }}"),
+            )),
+            &[word],
+        );
     }
-    for remedy in [r#"flag("--metrics-port")"#, "flag(Flag::GossipHost)", r#"command(&[&"reset"])"#] {
+    for remedy in [
+        r#"flag("--metrics-port")"#,
+        "flag(Flag::GossipHost)",
+        r#"command(&[&"reset"])"#,
+    ] {
         let code = format!("fn f() {{ Problem::new().{remedy} }}");
-        finds(&bad_advice(&planted("tools/localnet/src/a.rs", &code)), &["does not work"]);
+        finds(
+            &bad_advice(&planted("tools/localnet/src/a.rs", &code)),
+            &["does not work"],
+        );
     }
 }

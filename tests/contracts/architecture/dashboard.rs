@@ -33,16 +33,20 @@ const OTHERS: &str = "Member Result ClusterEvent NotedBlock Context View Flame S
 /// The serialized fields of each struct.
 fn structs() -> BTreeMap<String, BTreeSet<String>> {
     let mut structs = BTreeMap::<_, BTreeSet<_>>::new();
-    for file in tree::files().iter().filter(|file| SOURCES.iter().any(|source| file.path.starts_with(source))) {
+    for file in tree::files()
+        .iter()
+        .filter(|file| SOURCES.iter().any(|source| file.path.starts_with(source)))
+    {
         for item in syn::parse_file(&file.text).unwrap().items {
             let syn::Item::Struct(item) = item else { continue };
             if !has(&item.attrs, "Serialize") || has(&item.attrs, "rename_all") {
                 continue;
             }
-            let kept = item
-                .fields
-                .iter()
-                .filter(|field| !["rename", "skip", "skip_serializing"].iter().any(|word| has(&field.attrs, word)));
+            let kept = item.fields.iter().filter(|field| {
+                !["rename", "skip", "skip_serializing"]
+                    .iter()
+                    .any(|word| has(&field.attrs, word))
+            });
             structs
                 .entry(item.ident.to_string())
                 .or_default()
@@ -66,7 +70,10 @@ fn undeclared(types: &str, structs: &BTreeMap<String, BTreeSet<String>>) -> Vec<
     let mut wrong = Vec::new();
     for declaration in code.split("export ").filter_map(|text| text.strip_prefix("interface ")) {
         let (name, body) = declaration.split_once(is_separator).unwrap();
-        let Some(sent) = REPLIES.split_whitespace().find_map(|pair| pair.strip_prefix(name)?.strip_prefix('=')) else {
+        let Some(sent) = REPLIES
+            .split_whitespace()
+            .find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='))
+        else {
             if !OTHERS.split(' ').any(|other| other == name) {
                 wrong.push(format!("the interface {name} has no struct; add it to REPLIES"));
             }
@@ -101,11 +108,19 @@ fn every_field_that_the_script_declares_is_sent() {
 fn the_untyped_views_read_only_declared_fields() {
     let types = tree::read(&format!("{PAGE}/explorer/types.d.ts"));
     let declared = BTreeSet::from_iter(types.split(is_separator));
-    let script = ["transaction.js", "turbine.js"].map(|file| tree::read(&format!("{PAGE}/{file}"))).concat();
+    let script = ["transaction.js", "turbine.js"]
+        .map(|file| tree::read(&format!("{PAGE}/{file}")))
+        .concat();
     let script = String::from_iter(script.lines().filter(|line| !line.trim_start().starts_with('/')));
     let fields = BTreeSet::from_iter(
-        script.split(is_separator).filter(|word| word.contains('_') && word.starts_with(char::is_lowercase)),
+        script
+            .split(is_separator)
+            .filter(|word| word.contains('_') && word.starts_with(char::is_lowercase)),
     );
     assert!(fields.contains("first_unix_ms"));
-    assert_eq!(Vec::from_iter(fields.difference(&declared)), [&""; 0], "declare them in types.d.ts");
+    assert_eq!(
+        Vec::from_iter(fields.difference(&declared)),
+        [&""; 0],
+        "declare them in types.d.ts"
+    );
 }

@@ -24,9 +24,14 @@ pub(crate) fn cycles(files: &[File]) -> Vec<String> {
         let modules = Modules::of(folder, files);
         let imports = modules.imports();
         for first in modules.0.keys() {
-            let Some(circle) = shortest_circle(first, &imports) else { continue };
+            let Some(circle) = shortest_circle(first, &imports) else {
+                continue;
+            };
             let paths: Vec<&str> = circle.iter().map(|module| modules.0[*module].path.as_str()).collect();
-            wrong.push(format!("{} import each other; move what they need into another file", paths.join(" and ")));
+            wrong.push(format!(
+                "{} import each other; move what they need into another file",
+                paths.join(" and ")
+            ));
         }
     }
     wrong
@@ -61,8 +66,13 @@ struct Modules<'a>(BTreeMap<Module<'a>, &'a File>);
 impl<'a> Modules<'a> {
     fn of(folder: &str, files: &'a [File]) -> Self {
         let mut modules = BTreeMap::new();
-        for file in files.iter().filter(|file| file.kind != Kind::Test && tree::owner(&file.path) == Some(folder)) {
-            let below_src = file.path[folder.len() + "/src/".len()..].trim_end_matches(".rs").split('/');
+        for file in files
+            .iter()
+            .filter(|file| file.kind != Kind::Test && tree::owner(&file.path) == Some(folder))
+        {
+            let below_src = file.path[folder.len() + "/src/".len()..]
+                .trim_end_matches(".rs")
+                .split('/');
             modules.insert(below_src.filter(|name| !matches!(*name, "lib" | "mod")).collect(), file);
         }
         Self(modules)
@@ -81,7 +91,10 @@ impl<'a> Modules<'a> {
 
             let mut targets = BTreeSet::new();
             for path in BTreeSet::from_iter(used.chain(in_code)) {
-                targets.extend(self.resolve(module, path, HOPS_MAX).filter(|target| !module.starts_with(target)));
+                targets.extend(
+                    self.resolve(module, path, HOPS_MAX)
+                        .filter(|target| !module.starts_with(target)),
+                );
             }
             imports.insert(module.clone(), targets);
         }
@@ -92,7 +105,9 @@ impl<'a> Modules<'a> {
     fn resolve(&self, from: &Module<'a>, path: &str, hops: usize) -> Option<Module<'a>> {
         let mut reached = None;
         for name in path.split("::") {
-            let Some(next) = self.look_up(reached.as_ref().unwrap_or(from), name, hops) else { break };
+            let Some(next) = self.look_up(reached.as_ref().unwrap_or(from), name, hops) else {
+                break;
+            };
             reached = Some(next);
             // What follows a type is its member.
             if name.starts_with(char::is_uppercase) {

@@ -51,15 +51,24 @@ pub(crate) fn has_heading(page: &str, anchor: &str) -> bool {
 fn broken_links(page: &Path) -> Vec<String> {
     let text = std::fs::read_to_string(page).expect("a text");
     let body = prose(&text).join("\n");
-    let inline = body.split("](").skip(1).map(|rest| rest.split(')').next().unwrap_or_default());
-    let defined = body.lines().filter_map(|line| Some(line.strip_prefix('[')?.split_once("]: ")?.1));
+    let inline = body
+        .split("](")
+        .skip(1)
+        .map(|rest| rest.split(')').next().unwrap_or_default());
+    let defined = body
+        .lines()
+        .filter_map(|line| Some(line.strip_prefix('[')?.split_once("]: ")?.1));
     let mut broken = Vec::new();
     for link in inline.chain(defined) {
         if link.contains("://") {
             continue;
         }
         let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
-        let target = if file.is_empty() { page.to_owned() } else { page.with_file_name(file) };
+        let target = if file.is_empty() {
+            page.to_owned()
+        } else {
+            page.with_file_name(file)
+        };
         let is_there = if anchor.is_empty() {
             target.exists()
         } else {
@@ -76,7 +85,10 @@ fn broken_links(page: &Path) -> Vec<String> {
 fn every_link_leads_to_a_file_and_heading() {
     let mut pages = Vec::new();
     find_pages(root(), &mut pages);
-    assert!(pages.contains(&root().join("docs/guides/faults.md")), "the guides are checked");
+    assert!(
+        pages.contains(&root().join("docs/guides/faults.md")),
+        "the guides are checked"
+    );
     let mut broken = Vec::new();
     for page in pages {
         for link in broken_links(&page) {
@@ -91,7 +103,11 @@ fn a_missing_page_image_or_heading_is_found() {
     let folder = tempfile::tempdir().expect("a directory");
     let page = folder.path().join("a.md");
     let good = "# Own\n[a](#own), [b](b.md#whats-new), [c](https://example.org/c.md)\n```\n[d](code.md)\n```\n";
-    std::fs::write(&page, format!("{good}[e](b.md#comment), [f](c.md), ![g](g.png)\n\n[h]: h.rs")).expect("a file");
+    std::fs::write(
+        &page,
+        format!("{good}[e](b.md#comment), [f](c.md), ![g](g.png)\n\n[h]: h.rs"),
+    )
+    .expect("a file");
     std::fs::write(folder.path().join("b.md"), "## What's new\n```sh\n# comment\n```\n").expect("a file");
     assert_eq!(broken_links(&page), ["b.md#comment", "c.md", "g.png", "h.rs"]);
 }

@@ -13,9 +13,18 @@ const IMPURE: &[(&str, &str)] = &[
     ("TcpStream", "leave a Send effect; the shell owns sockets"),
     ("TcpListener", "take an input; the shell owns sockets"),
     ("Instant::now", "use the `now: Now` that the machine is given"),
-    ("SystemTime::now", "use `Now::unix` of the `now` that the machine is given"),
-    ("thread::", "leave a work effect; the shell has the pool, the simulator does it inline"),
-    ("fs::", "leave a write effect or read through a storage trait; the shell owns files"),
+    (
+        "SystemTime::now",
+        "use `Now::unix` of the `now` that the machine is given",
+    ),
+    (
+        "thread::",
+        "leave a work effect; the shell has the pool, the simulator does it inline",
+    ),
+    (
+        "fs::",
+        "leave a write effect or read through a storage trait; the shell owns files",
+    ),
     ("thread_rng", "use the machine's ChaCha8Rng, seeded at construction"),
     ("OsRng", "use the machine's ChaCha8Rng, seeded at construction"),
     ("from_entropy", "use the machine's ChaCha8Rng, seeded at construction"),
@@ -52,21 +61,31 @@ const PARALLEL: &[&str] = &["poh", "chain/runtime", "validator/io/shell", "tools
 const UNBOUNDED: &[&str] = &["unbounded", "unbounded_channel", "mpsc::channel()"];
 
 /// Names that say nothing.
-const EMPTY_NAMES: &[&str] = &["utils", "util", "common", "helpers", "helper", "manager", "service", "handler"];
+const EMPTY_NAMES: &[&str] = &[
+    "utils", "util", "common", "helpers", "helper", "manager", "service", "handler",
+];
 
 /// Crates depend only on the siblings that [`tree::CRATES`] lists; protocol crates do not depend on any package of the shell.
 pub(crate) fn arrows(manifests: &[Manifest]) -> Vec<String> {
     let mut wrong = Vec::new();
     for manifest in manifests {
         let folder = manifest.folder.as_str();
-        for name in manifest.dependencies.union(&manifest.dev_dependencies).filter(|name| name.starts_with("sundog-")) {
+        for name in manifest
+            .dependencies
+            .union(&manifest.dev_dependencies)
+            .filter(|name| name.starts_with("sundog-"))
+        {
             let may_simulate = tree::does_io(folder) && !manifest.dependencies.contains(name);
             let allowed =
                 |used| tree::may_use(folder, used) || may_simulate && matches!(used, "validator/node" | "tools/sim");
             if !may_simulate && tree::folder_of(name).is_some_and(|used| tree::points_up(folder, used)) {
-                wrong.push(format!("{folder}/Cargo.toml: depends on {name}, a tool; move what it needs out of tools/"));
+                wrong.push(format!(
+                    "{folder}/Cargo.toml: depends on {name}, a tool; move what it needs out of tools/"
+                ));
             } else if !tree::folder_of(name).is_some_and(allowed) {
-                wrong.push(format!("{folder}/Cargo.toml: depends on {name}; move what both need into chain/types"));
+                wrong.push(format!(
+                    "{folder}/Cargo.toml: depends on {name}; move what both need into chain/types"
+                ));
             }
         }
         // Verbs have one grammar, on the command line and in files.
@@ -74,10 +93,14 @@ pub(crate) fn arrows(manifests: &[Manifest]) -> Vec<String> {
         let shell =
             |name: &&String| SHELL_PACKAGES.contains(&name.as_str()) && !tree::does_io(folder) && !reads_verbs(name);
         for name in manifest.dependencies.iter().filter(shell) {
-            wrong.push(format!("{folder}/Cargo.toml: builds with {name}; protocol crates may not"));
+            wrong.push(format!(
+                "{folder}/Cargo.toml: builds with {name}; protocol crates may not"
+            ));
         }
         if manifest.dependencies.contains("rayon") && !PARALLEL.contains(&folder) {
-            wrong.push(format!("{folder}/Cargo.toml: builds with rayon; leave a work effect instead"));
+            wrong.push(format!(
+                "{folder}/Cargo.toml: builds with rayon; leave a work effect instead"
+            ));
         }
     }
     wrong
@@ -109,11 +132,17 @@ pub(crate) fn purity(files: &[File]) -> Vec<String> {
 pub(crate) fn seam(files: &[File]) -> Vec<String> {
     const NODE: &str = "validator/node/src/";
     let mut wrong = Vec::new();
-    for file in files.iter().filter(|file| file.path.starts_with(NODE) && !file.path.ends_with("/test_harness.rs")) {
+    for file in files
+        .iter()
+        .filter(|file| file.path.starts_with(NODE) && !file.path.ends_with("/test_harness.rs"))
+    {
         let Some(code) = file.production() else {
             continue;
         };
-        for (name, module) in [("sundog_tower", "consensus/tower/"), ("sundog_votor", "consensus/alpenglow/")] {
+        for (name, module) in [
+            ("sundog_tower", "consensus/tower/"),
+            ("sundog_votor", "consensus/alpenglow/"),
+        ] {
             let outside = named(file, &code, name).filter(|_| !file.path[NODE.len()..].starts_with(module));
             wrong.extend(outside.map(|place| format!("{place}: `{name}` outside {module}; go through `Consensus`")));
         }
@@ -126,7 +155,10 @@ pub(crate) fn resolved_options(files: &[File]) -> Vec<String> {
     let folders =
         ["directory", "genesis", "ports", "staking", "supervisor"].map(|name| format!("tools/localnet/src/{name}/"));
     let mut wrong = Vec::new();
-    for file in files.iter().filter(|file| folders.iter().any(|folder| file.path.starts_with(folder))) {
+    for file in files
+        .iter()
+        .filter(|file| folders.iter().any(|folder| file.path.starts_with(folder)))
+    {
         let code = file.production().unwrap_or_default();
         for name in ["StartArgs", "FlagLine", "ArgMatches"] {
             wrong.extend(named(file, &code, name).map(|place| format!("{place}: `{name}`; resolve it into the spec")));
@@ -153,19 +185,29 @@ pub(crate) fn channels(files: &[File]) -> Vec<String> {
 /// Every crate describes itself in one sentence, the same in its manifest, its documentation and the code map.
 pub(crate) fn sentences(manifests: &[Manifest], lib: impl Fn(&str) -> String, code_map: &str) -> Vec<String> {
     let mut wrong = Vec::new();
-    for Manifest { folder, description, .. } in manifests {
+    for Manifest {
+        folder, description, ..
+    } in manifests
+    {
         let text = lib(folder);
         let path = tree::root_file(folder);
         if description.is_empty() || text.lines().next() != Some(&format!("//! {description}")) {
-            wrong.push(format!("{path}: the first line is not the `description` in {folder}/Cargo.toml"));
+            wrong.push(format!(
+                "{path}: the first line is not the `description` in {folder}/Cargo.toml"
+            ));
         }
         for section in ["# Design", "# Invariants", "# What this crate does not know"] {
             if !text.lines().any(|line| line == format!("//! {section}")) {
                 wrong.push(format!("{path}: has no section `{section}`"));
             }
         }
-        if !code_map.lines().any(|line| line.contains(&format!("`{folder}/`")) && line.contains(description.as_str())) {
-            wrong.push(format!("ARCHITECTURE.md: the code map has no line with `{folder}/` and its sentence"));
+        if !code_map
+            .lines()
+            .any(|line| line.contains(&format!("`{folder}/`")) && line.contains(description.as_str()))
+        {
+            wrong.push(format!(
+                "ARCHITECTURE.md: the code map has no line with `{folder}/` and its sentence"
+            ));
         }
     }
     wrong
@@ -174,19 +216,34 @@ pub(crate) fn sentences(manifests: &[Manifest], lib: impl Fn(&str) -> String, co
 /// Every public function, type and constant of a protocol says what it is. Fields need a comment only where their name and type do not
 /// say enough.
 pub(crate) fn undocumented(files: &[File]) -> Vec<String> {
-    const ITEMS: [&str; 9] =
-        ["fn ", "const fn ", "async fn ", "struct ", "enum ", "trait ", "type ", "const ", "static "];
+    const ITEMS: [&str; 9] = [
+        "fn ",
+        "const fn ",
+        "async fn ",
+        "struct ",
+        "enum ",
+        "trait ",
+        "type ",
+        "const ",
+        "static ",
+    ];
     let mut wrong = Vec::new();
     for file in files.iter().filter(|file| file.kind == Kind::Pure) {
         let lines: Vec<&str> = file.text.lines().collect();
         for (number, line) in lines.iter().enumerate() {
-            let item =
-                line.trim_start().strip_prefix("pub ").filter(|item| ITEMS.iter().any(|kind| item.starts_with(kind)));
+            let item = line
+                .trim_start()
+                .strip_prefix("pub ")
+                .filter(|item| ITEMS.iter().any(|kind| item.starts_with(kind)));
             // Attributes stand in between.
             let ends = |line: &&str| line.starts_with("///") || line.is_empty() || line.ends_with(['{', '}', ';']);
             let above = lines[..number].iter().rev().map(|line| line.trim_start()).find(ends);
             if item.is_some_and(|item| !item.contains('$')) && !above.is_some_and(|line| line.starts_with("///")) {
-                wrong.push(format!("{}:{}: has no comment that says what it is", file.path, number + 1));
+                wrong.push(format!(
+                    "{}:{}: has no comment that says what it is",
+                    file.path,
+                    number + 1
+                ));
             }
         }
     }
@@ -241,8 +298,10 @@ pub(crate) fn hidden_tests(files: &[File]) -> Vec<String> {
             let hides = attribute.contains(r#""full""#) || attribute.contains("ignore");
             if hides && !(may_be_slow && attribute == SLOW) {
                 let line = source::line_of(&file.code, start);
-                wrong
-                    .push(format!("{}:{line}: hides a test; mark a slow simulation or process test {SLOW}", file.path));
+                wrong.push(format!(
+                    "{}:{line}: hides a test; mark a slow simulation or process test {SLOW}",
+                    file.path
+                ));
             }
         }
     }
@@ -255,13 +314,18 @@ pub(crate) fn names(files: &[File]) -> Vec<String> {
     for file in files {
         let empty = |part: &&str| EMPTY_NAMES.contains(&part.trim_end_matches(".rs"));
         if let Some(part) = file.path.split('/').find(empty) {
-            wrong.push(format!("{}: `{part}` says nothing; name it after what it holds", file.path));
+            wrong.push(format!(
+                "{}: `{part}` says nothing; name it after what it holds",
+                file.path
+            ));
         }
         for name in EMPTY_NAMES {
             let needle = format!("mod {name}");
             let places: Vec<String> = named(file, &file.code, &needle).collect();
             wrong.extend(
-                places.iter().map(|place| format!("{place}: `{needle}` says nothing; name it after what it holds")),
+                places
+                    .iter()
+                    .map(|place| format!("{place}: `{needle}` says nothing; name it after what it holds")),
             );
         }
     }
@@ -270,9 +334,18 @@ pub(crate) fn names(files: &[File]) -> Vec<String> {
 
 /// Every direct dependency has a row in the table, and every row has a dependency.
 pub(crate) fn dependencies(manifests: &[Manifest], table: &str) -> Vec<String> {
-    let all = manifests.iter().flat_map(|manifest| manifest.dependencies.union(&manifest.dev_dependencies));
-    let used: BTreeSet<&str> = all.map(String::as_str).filter(|name| !name.starts_with("sundog-")).collect();
-    let row = |line: &'_ str| line.strip_prefix("| `")?.split_once('`').map(|(name, _)| name.to_owned());
+    let all = manifests
+        .iter()
+        .flat_map(|manifest| manifest.dependencies.union(&manifest.dev_dependencies));
+    let used: BTreeSet<&str> = all
+        .map(String::as_str)
+        .filter(|name| !name.starts_with("sundog-"))
+        .collect();
+    let row = |line: &'_ str| {
+        line.strip_prefix("| `")?
+            .split_once('`')
+            .map(|(name, _)| name.to_owned())
+    };
     let told: BTreeSet<String> = table.lines().filter_map(row).collect();
     let missing = used.iter().filter(|name| !told.contains(**name));
     let stale = told.iter().filter(|name| !used.contains(name.as_str()));
@@ -291,8 +364,15 @@ pub(crate) fn unnamed_dependencies(manifests: &[Manifest], files: &[File]) -> Ve
         let is_code = |name: &&String| !(manifest.folder == "chain/light" && name.starts_with("getrandom"));
         for name in manifest.dependencies.union(&manifest.dev_dependencies).filter(is_code) {
             let word = name.replace('-', "_");
-            if !files.iter().filter(own).any(|file| source::find_words(&file.code, &word).next().is_some()) {
-                wrong.push(format!("{}/Cargo.toml: no file names `{name}`; remove it", manifest.folder));
+            if !files
+                .iter()
+                .filter(own)
+                .any(|file| source::find_words(&file.code, &word).next().is_some())
+            {
+                wrong.push(format!(
+                    "{}/Cargo.toml: no file names `{name}`; remove it",
+                    manifest.folder
+                ));
             }
         }
     }
@@ -314,7 +394,9 @@ pub(crate) fn places(files: &[File], page: impl Fn(&str) -> String) -> Vec<Strin
         for (at, _) in file.text.match_indices(PROTOCOL) {
             let mut words =
                 file.text[at + PROTOCOL.len()..].split(|c: char| !c.is_ascii_alphanumeric() && !"-.#".contains(c));
-            let Some((name, heading)) = words.next().and_then(|place| place.split_once(".md#")) else { continue };
+            let Some((name, heading)) = words.next().and_then(|place| place.split_once(".md#")) else {
+                continue;
+            };
             let heading = heading.trim_end_matches('.');
             if !has_heading(&page(name), heading) {
                 let line = source::line_of(&file.text, at);
@@ -335,7 +417,9 @@ pub(crate) fn named_files(pages: &[(String, String)], files: &[File]) -> Vec<Str
         for word in text.split(|c: char| !c.is_ascii_alphanumeric() && !"-_./".contains(c)) {
             let is_path = !word.starts_with('.') && (word.contains("/src/") || tree::owner(word).is_some());
             if is_path && word.ends_with(".rs") && !files.iter().any(|file| file.path == word) {
-                wrong.push(format!("{page} names {word}, which is not there; name the file that does it now"));
+                wrong.push(format!(
+                    "{page} names {word}, which is not there; name the file that does it now"
+                ));
             }
         }
     }

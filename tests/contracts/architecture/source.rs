@@ -59,7 +59,10 @@ impl Outline {
             UseTree::Name(used) => (used.ident.to_string(), Some(used.ident.to_string())),
             UseTree::Rename(used) => (used.rename.to_string(), Some(used.ident.to_string())),
         };
-        self.uses.push(Use { name, path: [parents, last.as_slice()].concat().join("::") });
+        self.uses.push(Use {
+            name,
+            path: [parents, last.as_slice()].concat().join("::"),
+        });
     }
 }
 
@@ -108,7 +111,9 @@ fn attributes(item: &Item) -> &[Attribute] {
 }
 
 fn is_test(attributes: &[Attribute]) -> bool {
-    let mut lists = attributes.iter().filter_map(|attribute| attribute.meta.require_list().ok());
+    let mut lists = attributes
+        .iter()
+        .filter_map(|attribute| attribute.meta.require_list().ok());
     lists.any(|list| list.path.is_ident("cfg") && list.tokens.to_string() == "test")
 }
 
@@ -141,7 +146,10 @@ fn copy_tokens(tokens: TokenStream, source: &[u8], code: &mut [u8]) {
 
 /// Spaces for every byte but line breaks.
 fn blank(text: &str) -> String {
-    text.split('\n').map(|line| " ".repeat(line.len())).collect::<Vec<_>>().join("\n")
+    text.split('\n')
+        .map(|line| " ".repeat(line.len()))
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 /// The positions where `needle` occurs in `code` as whole words.
@@ -172,7 +180,10 @@ mod tests {
         let source = "/// HashMap é\nlet a = \"HashMap\"; // HashMap\n/* HashMap /* nested */ */ f(r#\"Hash\"Map\"#, 'é', 1 / 2);\n";
         let code = code(source, source.parse().unwrap());
         assert_eq!((code.len(), code.lines().count()), (source.len(), 3));
-        assert_eq!(code.split_whitespace().collect::<Vec<_>>(), ["let", "a", "=", ";", "f(", ",", ",", "/", ");"]);
+        assert_eq!(
+            code.split_whitespace().collect::<Vec<_>>(),
+            ["let", "a", "=", ";", "f(", ",", ",", "/", ");"]
+        );
     }
 
     #[test]
@@ -186,13 +197,22 @@ mod tests {
         let source =
             "fn a() {}\n#[cfg(test)]\nmod tests {\n    fn b() {}\n}\nimpl S {\n#[cfg(test)]\nfn c() {}\nfn d() {}\n}\n";
         let kept = outline(source).without_tests(source);
-        assert_eq!(["fn a", "fn b", "fn c", "fn d"].map(|name| kept.contains(name)), [true, false, false, true]);
-        assert_eq!(outline("#[cfg(test)]\nmod world;\nmod other;\n").test_modules, ["world"]);
+        assert_eq!(
+            ["fn a", "fn b", "fn c", "fn d"].map(|name| kept.contains(name)),
+            [true, false, false, true]
+        );
+        assert_eq!(
+            outline("#[cfg(test)]\nmod world;\nmod other;\n").test_modules,
+            ["world"]
+        );
     }
 
     #[test]
     fn a_search_matches_only_whole_words() {
-        assert_eq!(find_words("HashMap MyHashMap HashMaps fs::read std::fs::x offs::y", "HashMap").count(), 1);
+        assert_eq!(
+            find_words("HashMap MyHashMap HashMaps fs::read std::fs::x offs::y", "HashMap").count(),
+            1
+        );
         assert_eq!(find_words("fs::read std::fs::x offs::y", "fs::").count(), 2);
     }
 }

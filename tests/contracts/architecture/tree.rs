@@ -31,7 +31,11 @@ pub(crate) const CRATES: &[(&str, Io, &str)] = &[
     ("chain/runtime", Io::No, "chain/types chain/cheats"),
     ("chain/light", Io::No, "chain/types chain/cheats"),
     ("chain/join", Io::No, "chain/types chain/runtime chain/light"),
-    ("api/rpc", Io::No, "chain/types chain/cheats chain/idl chain/ledger chain/light"),
+    (
+        "api/rpc",
+        Io::No,
+        "chain/types chain/cheats chain/idl chain/ledger chain/light",
+    ),
     ("api/geyser", Io::Yes, "chain/types chain/cheats chain/ledger api/rpc"),
     ("api/export", Io::Yes, "chain/types"),
     ("validator/scheduler", Io::No, "chain/types"),
@@ -41,7 +45,11 @@ pub(crate) const CRATES: &[(&str, Io, &str)] = &[
         "protocols chain/types chain/cheats chain/ledger chain/runtime validator/faults validator/scheduler \
          validator/views/telemetry validator/views/queries",
     ),
-    ("validator/io/platform", Io::Yes, "chain/types validator/views/telemetry"),
+    (
+        "validator/io/platform",
+        Io::Yes,
+        "chain/types validator/views/telemetry",
+    ),
     ("validator/io/storage", Io::Yes, "chain/ gossip validator/io/platform"),
     (
         "validator/io/net",
@@ -78,10 +86,18 @@ pub(crate) const CRATES: &[(&str, Io, &str)] = &[
         Io::Yes,
         "protocols chain/ api/rpc validator/node validator/io/config validator/io/bootstrap validator/io/handles validator/views/backend validator/views/explorer validator/io/net validator/io/storage validator/io/platform validator/faults validator/views/telemetry validator/views/queries",
     ),
-    ("tools/debug", Io::Yes, "chain/types chain/idl chain/ledger chain/runtime validator/views/queries"),
+    (
+        "tools/debug",
+        Io::Yes,
+        "chain/types chain/idl chain/ledger chain/runtime validator/views/queries",
+    ),
     ("validator/io/alloc", Io::Yes, "validator/io/platform"),
     ("validator/views/queries", Io::No, "chain/types"),
-    ("validator/views/telemetry", Io::No, "chain/types validator/views/queries"),
+    (
+        "validator/views/telemetry",
+        Io::No,
+        "chain/types validator/views/queries",
+    ),
     ("validator/faults", Io::No, "chain/types validator/views/telemetry"),
     ("validator/views/watch", Io::No, "validator/views/telemetry"),
     (
@@ -135,13 +151,20 @@ pub(crate) fn folder_of(package: &str) -> Option<&'static str> {
         "harness" => "rust",
         name => name,
     };
-    CRATES.iter().map(|(folder, ..)| *folder).find(|folder| folder.rsplit('/').next() == Some(last))
+    CRATES
+        .iter()
+        .map(|(folder, ..)| *folder)
+        .find(|folder| folder.rsplit('/').next() == Some(last))
 }
 
 /// The folder of the innermost crate that contains a path.
 pub(crate) fn owner(path: &str) -> Option<&'static str> {
     let contains = |folder: &&str| path.strip_prefix(*folder).is_some_and(|rest| rest.starts_with('/'));
-    CRATES.iter().map(|(folder, ..)| *folder).filter(contains).max_by_key(|folder| folder.len())
+    CRATES
+        .iter()
+        .map(|(folder, ..)| *folder)
+        .filter(contains)
+        .max_by_key(|folder| folder.len())
 }
 
 /// Whether a crate may use sockets, threads, clocks and files.
@@ -151,7 +174,10 @@ pub(crate) fn does_io(folder: &str) -> bool {
 
 /// Whether one crate may depend on another.
 pub(crate) fn may_use(user: &str, used: &str) -> bool {
-    let allowed = CRATES.iter().find(|(folder, ..)| *folder == user).map_or("", |(.., allowed)| allowed);
+    let allowed = CRATES
+        .iter()
+        .find(|(folder, ..)| *folder == user)
+        .map_or("", |(.., allowed)| allowed);
     let covers = |entry: &str| match entry {
         "protocols" => PROTOCOLS.contains(&used),
         _ => entry == used || entry.ends_with('/') && used.starts_with(entry),
@@ -196,9 +222,19 @@ impl File {
         let kind = kind(path);
         let tokens: TokenStream = text.parse().unwrap_or_else(|error| panic!("{path}: {error}"));
         let code = source::code(text, tokens.clone());
-        let outline = if kind == Kind::Test { Ok(Outline::default()) } else { Outline::of(tokens) };
+        let outline = if kind == Kind::Test {
+            Ok(Outline::default())
+        } else {
+            Outline::of(tokens)
+        };
         let outline = outline.unwrap_or_else(|error| panic!("{path}:{}: {error}", error.span().start().line));
-        Self { path: path.to_owned(), text: text.to_owned(), code, outline, kind }
+        Self {
+            path: path.to_owned(),
+            text: text.to_owned(),
+            code,
+            outline,
+            kind,
+        }
     }
 
     /// The file's code without tests; `None` if the whole file is a test.
@@ -223,16 +259,29 @@ impl Manifest {
     /// Parses a `Cargo.toml`.
     pub(crate) fn new(folder: &str, text: &str) -> Self {
         let table: toml::Table = text.parse().expect("a manifest that cargo reads");
-        let targets = table.get("target").and_then(toml::Value::as_table).into_iter().flat_map(toml::Table::values);
+        let targets = table
+            .get("target")
+            .and_then(toml::Value::as_table)
+            .into_iter()
+            .flat_map(toml::Table::values);
         let sections: Vec<&toml::Table> = targets.filter_map(toml::Value::as_table).chain([&table]).collect();
         let names = |key: &'static str| {
-            sections.iter().filter_map(move |section| section.get(key)?.as_table()).flat_map(toml::Table::keys)
+            sections
+                .iter()
+                .filter_map(move |section| section.get(key)?.as_table())
+                .flat_map(toml::Table::keys)
         };
-        let description = table["package"].get("description").and_then(toml::Value::as_str).unwrap_or_default();
+        let description = table["package"]
+            .get("description")
+            .and_then(toml::Value::as_str)
+            .unwrap_or_default();
         Self {
             folder: folder.to_owned(),
             description: description.to_owned(),
-            dependencies: names("dependencies").chain(names("build-dependencies")).cloned().collect(),
+            dependencies: names("dependencies")
+                .chain(names("build-dependencies"))
+                .cloned()
+                .collect(),
             dev_dependencies: names("dev-dependencies").cloned().collect(),
         }
     }
@@ -260,15 +309,37 @@ pub(crate) fn lib_with_readme(folder: &str) -> String {
 pub(crate) fn pages() -> Vec<(String, String)> {
     let mut paths = Vec::new();
     walk(&root().join("docs"), "md", &mut paths);
-    let named = paths.iter().map(|path| path.strip_prefix(root()).expect("below the root").to_string_lossy().into());
-    let near = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "tower/ESSAY.md"].map(str::to_owned);
-    let readmes = PROTOCOLS.into_iter().chain(["validator"]).map(|folder| format!("{folder}/README.md"));
-    named.chain(near).chain(readmes).map(|path: String| (path.clone(), read(&path))).collect()
+    let named = paths.iter().map(|path| {
+        path.strip_prefix(root())
+            .expect("below the root")
+            .to_string_lossy()
+            .into()
+    });
+    let near = [
+        "README.md",
+        "ARCHITECTURE.md",
+        "CONTRIBUTING.md",
+        "SECURITY.md",
+        "tower/ESSAY.md",
+    ]
+    .map(str::to_owned);
+    let readmes = PROTOCOLS
+        .into_iter()
+        .chain(["validator"])
+        .map(|folder| format!("{folder}/README.md"));
+    named
+        .chain(near)
+        .chain(readmes)
+        .map(|path: String| (path.clone(), read(&path)))
+        .collect()
 }
 
 /// The manifests of all crates.
 pub(crate) fn manifests() -> Vec<Manifest> {
-    CRATES.iter().map(|(folder, ..)| Manifest::new(folder, &read(&format!("{folder}/Cargo.toml")))).collect()
+    CRATES
+        .iter()
+        .map(|(folder, ..)| Manifest::new(folder, &read(&format!("{folder}/Cargo.toml"))))
+        .collect()
 }
 
 /// Every Rust source file.
@@ -279,12 +350,18 @@ pub(crate) fn files() -> &'static [File] {
 
 fn read_files() -> Vec<File> {
     let mut paths = Vec::new();
-    CRATES.iter().for_each(|(folder, ..)| walk(&root().join(folder), "rs", &mut paths));
+    CRATES
+        .iter()
+        .for_each(|(folder, ..)| walk(&root().join(folder), "rs", &mut paths));
     paths.sort();
     paths.dedup();
     let load = |path: &PathBuf| {
         let text = std::fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
-        let relative = path.strip_prefix(root()).expect("below the root").to_string_lossy().replace('\\', "/");
+        let relative = path
+            .strip_prefix(root())
+            .expect("below the root")
+            .to_string_lossy()
+            .replace('\\', "/");
         File::new(&relative, &text)
     };
     // Parsing is most of these tests' time, and all of them wait for it.
@@ -303,7 +380,10 @@ fn read_files() -> Vec<File> {
 }
 
 fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the repository").to_owned()
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .parent()
+        .expect("the repository")
+        .to_owned()
 }
 
 fn kind(path: &str) -> Kind {
@@ -323,7 +403,11 @@ fn mark_test_modules(files: &mut [File]) {
     for file in files.iter() {
         let stem = file.path.trim_end_matches(".rs");
         let (folder, name) = stem.rsplit_once('/').unwrap_or(("", stem));
-        let beside = if matches!(name, "mod" | "lib" | "main") { folder } else { stem };
+        let beside = if matches!(name, "mod" | "lib" | "main") {
+            folder
+        } else {
+            stem
+        };
         for module in &file.outline.test_modules {
             tests.insert(format!("{beside}/{module}.rs"));
             tests.insert(format!("{beside}/{module}/mod.rs"));

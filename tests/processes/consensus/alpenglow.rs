@@ -11,8 +11,15 @@ use serde_json::json;
 use sundog_rpc::Commitment;
 
 fn finalize(localnet: &Localnet, nodes: &[usize], slots: u64) {
-    let goal = nodes.iter().map(|node| localnet.slot(*node, "finalized")).max().unwrap_or_default() + slots;
-    until("blocks are finalized", || nodes.iter().all(|node| localnet.slot(*node, "finalized") >= goal));
+    let goal = nodes
+        .iter()
+        .map(|node| localnet.slot(*node, "finalized"))
+        .max()
+        .unwrap_or_default()
+        + slots;
+    until("blocks are finalized", || {
+        nodes.iter().all(|node| localnet.slot(*node, "finalized") >= goal)
+    });
 }
 
 /// The path on which node 0 last finalized a block.
@@ -28,7 +35,10 @@ fn the_finality_path_follows_the_online_stake_and_a_halt_is_diagnosed() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = start(directory.path(), &["--alpenglow", "--faults"]);
     let certificate = call(&localnet, 0, "getAgGenesisCert", json!([])).expect("a response");
-    assert_eq!((&certificate["block"]["slot"], &certificate["signature"]["bitmap"]), (&json!(0), &json!([0, 0, 0])));
+    assert_eq!(
+        (&certificate["block"]["slot"], &certificate["signature"]["bitmap"]),
+        (&json!(0), &json!([0, 0, 0]))
+    );
     for (absent, others, path) in [("2", [0, 1], "fast"), ("1", [0, 2], "slow")] {
         localnet.ask(&["kill", absent]);
         finalize(&localnet, &others, 8);
@@ -45,7 +55,10 @@ fn the_finality_path_follows_the_online_stake_and_a_halt_is_diagnosed() {
     finalize(&localnet, &[0, 1, 2], 8);
 
     let warned = run(&localnet.arguments(&["equivocate", "2"]));
-    assert!((warned.stdout + &warned.stderr).contains("20 %"), "a fifth of the stake is too much");
+    assert!(
+        (warned.stdout + &warned.stderr).contains("20 %"),
+        "a fifth of the stake is too much"
+    );
     localnet.down();
 }
 
@@ -53,26 +66,46 @@ fn the_finality_path_follows_the_online_stake_and_a_halt_is_diagnosed() {
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn cheats_proofs_state_sync_and_a_hard_fork_work_from_certificates() {
     let directory = tempfile::tempdir().expect("a directory");
-    let flags = ["--alpenglow", "--cheatcodes", "--stakes", "500,500", "--slots-per-epoch", "32"];
+    let flags = [
+        "--alpenglow",
+        "--cheatcodes",
+        "--stakes",
+        "500,500",
+        "--slots-per-epoch",
+        "32",
+    ];
     let mut localnet = start(&directory.path().join("net"), &flags);
     let target = address(5);
     call(&localnet, 0, "surfnet_setAccount", json!([target, {"lamports": SOL}])).expect("a cheat");
     let signature = call(&localnet, 1, "requestAirdrop", json!([target, SOL])).expect("the faucet pays");
-    let proof = light(&localnet, &["prove", signature.as_str().expect("base58"), "--finalized"]);
+    let proof = light(
+        &localnet,
+        &["prove", signature.as_str().expect("base58"), "--finalized"],
+    );
     assert_eq!(proof["transfers"][0]["to"], target);
     assert_eq!(light(&localnet, &["balance", &target])["lamports"], 2 * SOL);
 
-    until("both serve a root", || (0..2).all(|node| !roots(&localnet, node).is_empty()));
+    until("both serve a root", || {
+        (0..2).all(|node| !roots(&localnet, node).is_empty())
+    });
     // Slot 100 is due first, but the footers after it reward votes of the epoch before.
     let offered: Vec<u64> = roots(&localnet, 0).iter().map(|root| root.slot.get()).collect();
     assert!(offered.iter().all(|slot| slot % 32 >= 8), "{offered:?}");
     let checkpoint = light(&localnet, &["checkpoint"]);
     let place = directory.path().join("newcomer");
     let joined = Validator::new(&place, newcomer(&localnet, &place, checkpoint["checkpoint"].as_str()));
-    assert!(joined.log().iter().any(|line| line.contains("proven state")), "{:#?}", joined.log());
+    assert!(
+        joined.log().iter().any(|line| line.contains("proven state")),
+        "{:#?}",
+        joined.log()
+    );
     let client = sundog_net::client::Client::new(&format!("http://{}", joined.bound().rpc));
     let goal = localnet.slot(0, "finalized") + 8;
-    until("it follows", || client.ledger_slot(Commitment::Finalized).is_ok_and(|slot| slot.get() >= goal));
+    until("it follows", || {
+        client
+            .ledger_slot(Commitment::Finalized)
+            .is_ok_and(|slot| slot.get() >= goal)
+    });
     drop(joined);
 
     let finalized = localnet.slot(0, "finalized");
@@ -103,15 +136,24 @@ fn thirty_kills_cause_no_conflicting_vote_and_lose_no_finalized_block() {
         let victims = [&[0][..], &[1], &[2], &[0, 1], &[0, 1, 2]][round % 5];
         let slot = localnet.slot(victims[0], "finalized");
         let mut before = None;
-        until("the block is served", || blockhash(victims[0], slot).map(|hash| before = Some(hash)).is_some());
+        until("the block is served", || {
+            blockhash(victims[0], slot).map(|hash| before = Some(hash)).is_some()
+        });
         for verb in ["kill", "restart"] {
-            victims.iter().for_each(|node| drop(localnet.ask(&[verb, &node.to_string()])));
+            victims
+                .iter()
+                .for_each(|node| drop(localnet.ask(&[verb, &node.to_string()])));
         }
         finalize(&localnet, &[0, 1, 2], 2 + round as u64 % 4);
-        until("every node has the block", || (0..3).all(|node| blockhash(node, slot) == before));
+        until("every node has the block", || {
+            (0..3).all(|node| blockhash(node, slot) == before)
+        });
         for node in 0..3 {
             let page = metric_page(&format!("http://{}/metrics", localnet.bound(node).metrics));
-            assert!(!page.contains("reason=\"conflict\""), "round {round}: node {node} got a conflicting vote");
+            assert!(
+                !page.contains("reason=\"conflict\""),
+                "round {round}: node {node} got a conflicting vote"
+            );
         }
     }
     localnet.down();

@@ -23,8 +23,15 @@ fn status_wait_and_monitor_report_the_same_halt() {
     let monitor = run(&localnet.beside(&["monitor"])).stdout;
     assert!(!waited.status.success(), "{}", waited.stdout);
     for text in [status, waited.stderr, monitor] {
-        let words = ["the cluster is halted since slot", "stake offline: node-0 is down", "restart 0"];
-        assert!(words.iter().all(|words| text.contains(words)) && !text.contains(" ok "), "{text}");
+        let words = [
+            "the cluster is halted since slot",
+            "stake offline: node-0 is down",
+            "restart 0",
+        ];
+        assert!(
+            words.iter().all(|words| text.contains(words)) && !text.contains(" ok "),
+            "{text}"
+        );
     }
     assert_eq!(diagnosis(&localnet)["fix"][0], json!("sundog localnet restart 0"));
     localnet.ask(&["restart", "0"]);
@@ -44,7 +51,10 @@ fn status_does_not_connect_to_a_node_that_is_known_to_be_down() {
     cluster["nodes"][2]["rpc"] = json!(format!("http://{}", silent.local_addr().expect("it is bound")));
     std::fs::write(dir.path().join("cluster.json"), cluster.to_string()).expect("it is ours");
 
-    assert_eq!(localnet.ask_json(&["status", "--json", "--measure", "1"])[2]["health"], "down");
+    assert_eq!(
+        localnet.ask_json(&["status", "--json", "--measure", "1"])[2]["health"],
+        "down"
+    );
     silent.set_nonblocking(true).expect("a socket");
     assert!(silent.accept().is_err(), "status connected to it");
     localnet.down();
@@ -62,7 +72,11 @@ fn a_hard_fork_ends_an_even_split_between_duplicate_blocks() {
     );
     until("the cluster halts", || diagnosis(&localnet)["state"] == "halted");
     localnet.ask(&["heal"]);
-    assert!(localnet.ask(&["restart", "--hard-fork"]).contains("all nodes are rooting blocks again"));
+    assert!(
+        localnet
+            .ask(&["restart", "--hard-fork"])
+            .contains("all nodes are rooting blocks again")
+    );
     localnet.down();
 }
 
@@ -71,10 +85,14 @@ fn restarting_the_diverged_half_of_the_stake_ends_the_halt() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut localnet = start(&dir);
     localnet.ask(&["diverge", "0"]);
-    until("a node sees the mismatch", || diagnosis(&localnet)["causes"][0]["cause"] == "bank_hash_mismatch");
+    until("a node sees the mismatch", || {
+        diagnosis(&localnet)["causes"][0]["cause"] == "bank_hash_mismatch"
+    });
     localnet.ask(&["heal"]);
     localnet.ask(&["restart", "0"]);
     let tip = localnet.slot(1, "processed");
-    until("a new block is confirmed", || (0..3).all(|node| localnet.slot(node, "confirmed") > tip));
+    until("a new block is confirmed", || {
+        (0..3).all(|node| localnet.slot(node, "confirmed") > tip)
+    });
     localnet.down();
 }

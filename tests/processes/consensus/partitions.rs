@@ -34,23 +34,47 @@ fn chain(localnet: &Localnet, node: usize, to: u64) -> Vec<(u64, String)> {
 
 /// The slots that a node has logged as rooted.
 fn roots(localnet: &Localnet, node: usize) -> BTreeSet<u64> {
-    let lines = localnet.log(node).into_iter().filter(|line| line.contains(" root slot="));
-    lines.filter_map(|line| line.split_once(" root slot=")?.1.split_whitespace().next()?.parse().ok()).collect()
+    let lines = localnet
+        .log(node)
+        .into_iter()
+        .filter(|line| line.contains(" root slot="));
+    lines
+        .filter_map(|line| {
+            line.split_once(" root slot=")?
+                .1
+                .split_whitespace()
+                .next()?
+                .parse()
+                .ok()
+        })
+        .collect()
 }
 
 /// Asserts that every node goes on rooting, on one chain that contains every root that any node ever had.
 fn goes_on_as_one(localnet: &Localnet) {
     let before = *finalized(localnet).iter().max().expect("three");
-    until("all finalize on", || finalized(localnet).iter().all(|slot| *slot > before + 8));
+    until("all finalize on", || {
+        finalized(localnet).iter().all(|slot| *slot > before + 8)
+    });
     let to = *finalized(localnet).iter().min().expect("three");
     let chains = [0, 1, 2].map(|node| chain(localnet, node, to));
-    assert!(chains[0].len() > 16 && chains[0] == chains[1] && chains[1] == chains[2], "conflicting roots: {chains:?}");
+    assert!(
+        chains[0].len() > 16 && chains[0] == chains[1] && chains[1] == chains[2],
+        "conflicting roots: {chains:?}"
+    );
     let slots: BTreeSet<u64> = chains[0].iter().map(|(slot, _)| *slot).collect();
     for node in 0..3 {
         let roots = roots(localnet, node);
         assert!(!roots.is_empty(), "node {node} logs its roots");
-        let lost: Vec<u64> = roots.range(1..=to).filter(|slot| !slots.contains(slot)).copied().collect();
-        assert!(lost.is_empty(), "node {node} had rooted {lost:?}, which are not of the chain");
+        let lost: Vec<u64> = roots
+            .range(1..=to)
+            .filter(|slot| !slots.contains(slot))
+            .copied()
+            .collect();
+        assert!(
+            lost.is_empty(),
+            "node {node} had rooted {lost:?}, which are not of the chain"
+        );
     }
 }
 
@@ -88,7 +112,12 @@ fn partitioned_halves_and_minorities_finalize_nothing_until_the_heal() {
     [0, 1].iter().for_each(|node| pass(&localnet, *node, PARTED_SLOTS));
     assert_eq!(finalized(&localnet), stopped, "no half has two thirds");
     let status = localnet.ask_json(&["status", "--json", "--measure", "1"]);
-    let groups: Vec<_> = status.as_array().expect("a list").iter().map(|node| node["group"].as_u64()).collect();
+    let groups: Vec<_> = status
+        .as_array()
+        .expect("a list")
+        .iter()
+        .map(|node| node["group"].as_u64())
+        .collect();
     assert_eq!(groups, [Some(0), Some(1), Some(1)]);
     localnet.ask(&["heal"]);
     goes_on_as_one(&localnet);
@@ -101,9 +130,17 @@ fn partitioned_halves_and_minorities_finalize_nothing_until_the_heal() {
     // Votes that node 2 received earlier may still land when it leads, and finalize blocks that existed already, but no
     // others.
     let newest = localnet.slot(2, "processed");
-    until("the majority finalizes on", || (0..2).all(|node| localnet.slot(node, "finalized") > stopped[0] + 40));
-    assert!(localnet.slot(2, "finalized") <= newest, "a fifth of the stake finalizes nothing of its own");
-    assert!(localnet.metric(2, "sundog_faults_total{what=\"blocked\"}") > 0, "it still talks to them");
+    until("the majority finalizes on", || {
+        (0..2).all(|node| localnet.slot(node, "finalized") > stopped[0] + 40)
+    });
+    assert!(
+        localnet.slot(2, "finalized") <= newest,
+        "a fifth of the stake finalizes nothing of its own"
+    );
+    assert!(
+        localnet.metric(2, "sundog_faults_total{what=\"blocked\"}") > 0,
+        "it still talks to them"
+    );
     localnet.ask(&["heal"]);
     goes_on_as_one(&localnet);
     localnet.down();
@@ -117,7 +154,11 @@ fn a_node_restarted_in_a_partition_is_cut_off_from_its_first_packet() {
     until("all root blocks", || finalized(&localnet).iter().all(|slot| *slot > 8));
 
     localnet.ask(&["partition", "2"]);
-    let newest = [0, 1, 2].map(|node| localnet.slot(node, "processed")).into_iter().max().expect("three");
+    let newest = [0, 1, 2]
+        .map(|node| localnet.slot(node, "processed"))
+        .into_iter()
+        .max()
+        .expect("three");
     localnet.ask(&["kill", "2"]);
     localnet.ask(&["restart", "2"]);
     let before = localnet.slot(0, "finalized").max(newest);
@@ -143,11 +184,28 @@ fn the_cluster_finalizes_over_a_link_that_loses_delays_and_duplicates() {
     localnet.wait_until_ready();
     until("all root blocks", || finalized(&localnet).iter().all(|slot| *slot > 8));
 
-    let said = localnet.ask(&["link", "0", "1", "--loss", "5", "--delay", "20", "--jitter", "10", "--duplicate", "5"]);
-    assert!(said.contains("0 to 1: loses 5 %, 20 ms late") && said.contains("1 to 0:"), "{said}");
+    let said = localnet.ask(&[
+        "link",
+        "0",
+        "1",
+        "--loss",
+        "5",
+        "--delay",
+        "20",
+        "--jitter",
+        "10",
+        "--duplicate",
+        "5",
+    ]);
+    assert!(
+        said.contains("0 to 1: loses 5 %, 20 ms late") && said.contains("1 to 0:"),
+        "{said}"
+    );
     goes_on_as_one(&localnet);
     for what in ["lost", "delayed", "duplicated"] {
-        until(what, || localnet.metric(0, &format!("sundog_faults_total{{what=\"{what}\"}}")) > 0);
+        until(what, || {
+            localnet.metric(0, &format!("sundog_faults_total{{what=\"{what}\"}}")) > 0
+        });
     }
 
     let error = refused(&localnet, &["link", "0", "1", "--protocol", "sync", "--loss", "5"]);
@@ -161,7 +219,11 @@ fn the_cluster_finalizes_over_a_link_that_loses_delays_and_duplicates() {
 fn without_fault_injection_a_partition_is_refused_and_a_node_can_still_be_paused() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(directory.path(), &["--fast"]);
-    for verb in [&["partition", "0,1", "2"][..], &["heal"], &["link", "0", "1", "--loss", "5"]] {
+    for verb in [
+        &["partition", "0,1", "2"][..],
+        &["heal"],
+        &["link", "0", "1", "--loss", "5"],
+    ] {
         localnet.wait_until_ready();
         let error = refused(&localnet, verb);
         assert!(advises(&error, "localnet --faults"), "{error}");
@@ -171,7 +233,10 @@ fn without_fault_injection_a_partition_is_refused_and_a_node_can_still_be_paused
     assert!(refused(&localnet, &["pause", "2"]).contains("already paused"));
     assert!(refused(&localnet, &["resume", "1"]).contains("not paused"));
     let status = localnet.ask_json(&["status", "--json", "--measure", "1"]);
-    assert_eq!((&status[2]["health"], &status[2]["paused"]), (&json!("paused"), &json!(true)));
+    assert_eq!(
+        (&status[2]["health"], &status[2]["paused"]),
+        (&json!("paused"), &json!(true))
+    );
     let before = localnet.slot(0, "finalized");
     until("the others finalize on", || localnet.slot(0, "finalized") > before + 40);
     localnet.ask(&["resume", "2"]);

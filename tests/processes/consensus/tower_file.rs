@@ -10,7 +10,11 @@ use std::{
 
 /// Runs `sundog tower` or `sundog forks`, which must succeed, and returns the JSON that it prints.
 fn look(what: &str, whom: &[&str]) -> Value {
-    let arguments: Vec<String> = [&[what], whom, &["--json"]].concat().iter().map(|s| (*s).to_owned()).collect();
+    let arguments: Vec<String> = [&[what], whom, &["--json"]]
+        .concat()
+        .iter()
+        .map(|s| (*s).to_owned())
+        .collect();
     let ended = run(&arguments);
     assert!(ended.status.success(), "{arguments:?}: {}", ended.stderr);
     serde_json::from_str(&ended.stdout).expect("it prints JSON")
@@ -31,7 +35,11 @@ fn text(path: &Path) -> &str {
 fn tower_file(ledger: &Path) -> PathBuf {
     let is_tower =
         |path: &PathBuf| path.extension().is_some_and(|kind| kind == "bin") && text(path).contains("/tower-1_9-");
-    let mut files = fs::read_dir(ledger).expect("a directory").flatten().map(|entry| entry.path()).filter(is_tower);
+    let mut files = fs::read_dir(ledger)
+        .expect("a directory")
+        .flatten()
+        .map(|entry| entry.path())
+        .filter(is_tower);
     let file = files.next().expect("a voter leaves its tower");
     assert_eq!(files.next(), None, "and no other");
     file
@@ -41,7 +49,9 @@ fn tower_file(ledger: &Path) -> PathBuf {
 fn blocks(forks: &Value) -> BTreeMap<u64, Value> {
     let blocks = forks["blocks"].as_array().expect("a list").iter();
     let fixed = |block: &Value| json!([block["bankHash"], block["leader"]]);
-    blocks.map(|block| (block["slot"].as_u64().expect("a slot"), fixed(block))).collect()
+    blocks
+        .map(|block| (block["slot"].as_u64().expect("a slot"), fixed(block)))
+        .collect()
 }
 
 /// `root` and the slots of a fork tree that descend from it.
@@ -62,9 +72,13 @@ fn landed(localnet: &Localnet, node: usize) -> u64 {
 
 /// Like [`landed`], in the rooted blocks of another node.
 fn landed_by(localnet: &Localnet, by: usize, node: usize) -> u64 {
-    let accounts = localnet.call(by, "getVoteAccounts", &json!([{"commitment": "finalized"}])).expect("a response");
+    let accounts = localnet
+        .call(by, "getVoteAccounts", &json!([{"commitment": "finalized"}]))
+        .expect("a response");
     let identity = localnet.cluster()["nodes"][node]["identity"].clone();
-    let all = ["current", "delinquent"].map(|kind| accounts[kind].as_array().cloned().expect("a list")).concat();
+    let all = ["current", "delinquent"]
+        .map(|kind| accounts[kind].as_array().cloned().expect("a list"))
+        .concat();
     let own = all.into_iter().find(|account| account["nodePubkey"] == identity);
     integer(&own.expect("the node has a vote account")["lastVote"])
 }
@@ -73,7 +87,9 @@ fn landed_by(localnet: &Localnet, by: usize, node: usize) -> u64 {
 fn localnet(directory: &Path) -> Localnet {
     let mut localnet = Localnet::start(directory, &["--fast"]);
     localnet.wait_until_ready();
-    until("all root blocks", || (0..3).all(|node| localnet.slot(node, "finalized") > 8));
+    until("all root blocks", || {
+        (0..3).all(|node| localnet.slot(node, "finalized") > 8)
+    });
     localnet
 }
 
@@ -83,19 +99,33 @@ fn a_running_node_and_its_stopped_ledger_show_the_same_tower_and_forks() {
     let mut localnet = localnet(directory.path());
     let ledger = localnet.ledger(2);
     let whom = ["--dir", text(directory.path()), "--node", "2"];
-    let rpc = localnet.cluster()["nodes"][2]["rpc"].as_str().expect("a URL").to_owned();
+    let rpc = localnet.cluster()["nodes"][2]["rpc"]
+        .as_str()
+        .expect("a URL")
+        .to_owned();
 
     // A full tower shows every field.
-    until("its tower is full", || look("tower", &whom)["votes"].as_array().is_some_and(|votes| votes.len() == 31));
+    until("its tower is full", || {
+        look("tower", &whom)["votes"]
+            .as_array()
+            .is_some_and(|votes| votes.len() == 31)
+    });
     assert_full_tower(&look("tower", &whom), &localnet.cluster()["nodes"][2]);
 
     // Without a supermajority, the root cannot pass the blocks that we compare, however slowly this test runs.
     localnet.ask(&["stop", "0"]);
     let (tower, forks) = (look("tower", &whom), look("forks", &["--url", &rpc]));
-    assert_eq!(forks["totalStake"].as_u64().map(|stake| stake / 1_000_000_000 / 10), Some(200), "2,000 SOL, and rent");
+    assert_eq!(
+        forks["totalStake"].as_u64().map(|stake| stake / 1_000_000_000 / 10),
+        Some(200),
+        "2,000 SOL, and rent"
+    );
     let newest = forks["ownVote"].as_u64().expect("it votes");
     let in_use = refused(&["forks", "--ledger", text(&ledger)]);
-    assert!(in_use.contains("instead of --ledger") && in_use.contains("in use"), "{in_use}");
+    assert!(
+        in_use.contains("instead of --ledger") && in_use.contains("in use"),
+        "{in_use}"
+    );
     assert_eq!(refused(&["tower", "--ledger", text(&ledger)]), in_use);
 
     localnet.ask(&["stop", "2"]);
@@ -114,33 +144,61 @@ fn a_running_node_and_its_stopped_ledger_show_the_same_tower_and_forks() {
 }
 
 fn assert_full_tower(tower: &Value, node: &Value) {
-    assert_eq!((&tower["identity"], &tower["voteAccount"]), (&node["identity"], &node["vote_account"]));
+    assert_eq!(
+        (&tower["identity"], &tower["voteAccount"]),
+        (&node["identity"], &node["vote_account"])
+    );
     for vote in tower["votes"].as_array().expect("a list") {
         let number = |name: &str| vote[name].as_u64().expect("a number");
-        assert_eq!(number("expires"), number("slot") + (1 << number("confirmationCount")), "{vote}");
+        assert_eq!(
+            number("expires"),
+            number("slot") + (1 << number("confirmationCount")),
+            "{vote}"
+        );
     }
-    assert!(tower["landed"].is_u64() && tower["votedHash"].is_string() && tower["decision"].is_object(), "{tower}");
+    assert!(
+        tower["landed"].is_u64() && tower["votedHash"].is_string() && tower["decision"].is_object(),
+        "{tower}"
+    );
 }
 
 fn assert_stopped_node_is_refused(localnet: &Localnet, rpc: &str, whom: [&str; 4]) {
     let nobody = refused(&["tower", "--url", rpc]);
-    assert!(nobody.contains("no JSON-RPC at http://127.0.0.1:") && nobody.contains("--ledger"), "{nobody}");
+    assert!(
+        nobody.contains("no JSON-RPC at http://127.0.0.1:") && nobody.contains("--ledger"),
+        "{nobody}"
+    );
     let stopped = refused(&["forks", whom[0], whom[1], whom[2], whom[3]]);
-    assert!(stopped.contains("node-2 is not running") && stopped.contains(text(&localnet.ledger(2))), "{stopped}");
-    let metrics = localnet.cluster()["nodes"][1]["metrics"].as_str().expect("a URL").to_owned();
+    assert!(
+        stopped.contains("node-2 is not running") && stopped.contains(text(&localnet.ledger(2))),
+        "{stopped}"
+    );
+    let metrics = localnet.cluster()["nodes"][1]["metrics"]
+        .as_str()
+        .expect("a URL")
+        .to_owned();
     let other = refused(&["tower", "--url", &metrics]);
-    assert!(other.contains("no JSON-RPC") && other.contains("--url must be"), "{other}");
+    assert!(
+        other.contains("no JSON-RPC") && other.contains("--url must be"),
+        "{other}"
+    );
 }
 
 /// Compares the `tower` of a running node with the one that it `left` on disk.
 fn assert_tower_continues(tower: &Value, left: &Value) {
-    assert_eq!((&left["identity"], &left["voteAccount"]), (&tower["identity"], &tower["voteAccount"]));
+    assert_eq!(
+        (&left["identity"], &left["voteAccount"]),
+        (&tower["identity"], &tower["voteAccount"])
+    );
     let root = left["root"].as_u64().expect("a root");
     assert!(root >= integer(&tower["root"]), "{left}");
     let kept: BTreeMap<u64, u64> = depths(left);
     for (slot, depth) in depths(tower).range(root + 1..) {
         let has_expired = !kept.contains_key(slot) && kept.keys().any(|vote| *vote > slot + (1 << depth));
-        assert!(has_expired || kept.get(slot) >= Some(depth), "the vote for {slot} is as deep or deeper: {left}");
+        assert!(
+            has_expired || kept.get(slot) >= Some(depth),
+            "the vote for {slot} is as deep or deeper: {left}"
+        );
     }
 }
 
@@ -150,13 +208,20 @@ fn assert_forks_continue(forks: &Value, tree: &Value, left: &Value) {
     assert!(tree.get("towerUnreadable").is_none(), "{tree}");
     assert_eq!(tree["root"].as_u64(), Some(root));
     assert_eq!(tree["ownVote"].as_u64(), depths(left).into_keys().last());
-    assert!(tree["ownVote"].as_u64() >= Some(newest) && tree["totalStake"] == forks["totalStake"], "{tree}");
+    assert!(
+        tree["ownVote"].as_u64() >= Some(newest) && tree["totalStake"] == forks["totalStake"],
+        "{tree}"
+    );
     let (before, after) = (blocks(forks), blocks(tree));
     assert!(before.range(root..=newest).count() > 8, "{forks}");
     // A newer root prunes the forks that branch off below it.
     let live = descendants(forks, root);
     for (slot, block) in before.range(root..) {
-        assert_eq!(after.get(slot), live.contains(slot).then_some(block), "slot {slot} of {forks} in {tree}");
+        assert_eq!(
+            after.get(slot),
+            live.contains(slot).then_some(block),
+            "slot {slot} of {forks} in {tree}"
+        );
     }
 }
 
@@ -177,7 +242,10 @@ fn assert_copied_tower_is_read(ledger: &Path, left: &Value) {
     // A copy of the tower file can be inspected on its own.
     let file = tower_file(ledger);
     fs::copy(&file, elsewhere.path().join(file.file_name().expect("a name"))).expect("copied");
-    assert_eq!(look("tower", &["--ledger", text(elsewhere.path())])["votes"], left["votes"]);
+    assert_eq!(
+        look("tower", &["--ledger", text(elsewhere.path())])["votes"],
+        left["votes"]
+    );
     let no_ledger = refused(&["forks", "--ledger", text(elsewhere.path())]);
     assert!(no_ledger.contains("is not a ledger directory"), "{no_ledger}");
 }
@@ -189,7 +257,10 @@ fn assert_forks_outlast_a_damaged_tower(ledger: &Path, newest: u64) {
     fs::write(&file, &whole[..whole.len() / 2]).expect("written");
     let damaged = look("forks", &["--ledger", text(ledger)]);
     let why = damaged["towerUnreadable"].as_str().expect("it says why");
-    assert!(why.contains("tower-1_9-") && damaged.get("ownVote") == Some(&Value::Null), "{damaged}");
+    assert!(
+        why.contains("tower-1_9-") && damaged.get("ownVote") == Some(&Value::Null),
+        "{damaged}"
+    );
     assert!(blocks(&damaged).contains_key(&newest), "{damaged}");
     let drawn = run(&["forks", "--ledger", text(ledger)].map(str::to_owned)).stdout;
     assert!(drawn.contains(&format!("our votes are unknown: {why}\n")), "{drawn}");
@@ -198,7 +269,9 @@ fn assert_forks_outlast_a_damaged_tower(ledger: &Path, newest: u64) {
 /// The votes of a tower: slot, and depth in the tower.
 fn depths(tower: &Value) -> BTreeMap<u64, u64> {
     let votes = tower["votes"].as_array().expect("a list").iter();
-    votes.map(|vote| (integer(&vote["slot"]), integer(&vote["confirmationCount"]))).collect()
+    votes
+        .map(|vote| (integer(&vote["slot"]), integer(&vote["confirmationCount"])))
+        .collect()
 }
 
 #[test]
@@ -218,17 +291,30 @@ fn a_tower_file_that_is_missing_torn_foreign_or_outdated_is_refused_with_what_to
     };
     fs::write(&file, &outdated[..outdated.len() / 2]).expect("written");
     let torn = start(&[]);
-    assert!(torn.contains("the tower file is damaged") && torn.contains("restore it from a backup"), "{torn}");
+    assert!(
+        torn.contains("the tower file is damaged") && torn.contains("restore it from a backup"),
+        "{torn}"
+    );
     let mut flipped = outdated.clone();
     *flipped.last_mut().expect("bytes") ^= 1;
     fs::write(&file, &flipped).expect("written");
     let forged = start(&[]);
-    assert!(forged.contains("is not signed by") && forged.contains("restore or remove it"), "{forged}");
+    assert!(
+        forged.contains("is not signed by") && forged.contains("restore or remove it"),
+        "{forged}"
+    );
     fs::copy(tower_file(&localnet.ledger(1)), &file).expect("copied");
     let foreign = start(&[]);
-    let [other, own] =
-        [1, 2].map(|node| localnet.cluster()["nodes"][node]["identity"].as_str().expect("a key").to_owned());
-    assert!(foreign.contains(&format!("belongs to {other}, but this node is {own}")), "{foreign}");
+    let [other, own] = [1, 2].map(|node| {
+        localnet.cluster()["nodes"][node]["identity"]
+            .as_str()
+            .expect("a key")
+            .to_owned()
+    });
+    assert!(
+        foreign.contains(&format!("belongs to {other}, but this node is {own}")),
+        "{foreign}"
+    );
     fs::remove_file(&file).expect("removed");
     let missing = start(&["--require-tower", "true"]);
     assert!(
@@ -238,11 +324,19 @@ fn a_tower_file_that_is_missing_torn_foreign_or_outdated_is_refused_with_what_to
 
     // With a tower older than its votes on the chain, it starts and follows, but does not vote.
     fs::write(&file, &outdated).expect("written");
-    let newest = depths(&look("tower", &["--ledger", text(&localnet.ledger(2))])).into_keys().last().expect("it voted");
+    let newest = depths(&look("tower", &["--ledger", text(&localnet.ledger(2))]))
+        .into_keys()
+        .last()
+        .expect("it voted");
     localnet.ask(&["restart", "2"]);
-    until("it has a newer vote in a block that it has", || landed_by(&localnet, 2, 2) > newest);
+    until("it has a newer vote in a block that it has", || {
+        landed_by(&localnet, 2, 2) > newest
+    });
     localnet.ask(&["stop", "2"]);
-    let cast = depths(&look("tower", &["--ledger", text(&localnet.ledger(2))])).into_keys().last().expect("it voted");
+    let cast = depths(&look("tower", &["--ledger", text(&localnet.ledger(2))]))
+        .into_keys()
+        .last()
+        .expect("it voted");
     fs::write(&file, &outdated).expect("written");
     refuses_to_vote(&mut localnet, cast);
 
@@ -260,7 +354,10 @@ fn a_node_that_may_vote_without_its_tower_waits_until_its_lockouts_have_expired(
     let mut localnet = localnet(directory.path());
     until("a vote of node 2 is rooted", || landed(&localnet, 2) > 0);
     localnet.ask(&["stop", "2"]);
-    let cast = depths(&look("tower", &["--ledger", text(&localnet.ledger(2))])).into_keys().last().expect("it voted");
+    let cast = depths(&look("tower", &["--ledger", text(&localnet.ledger(2))]))
+        .into_keys()
+        .last()
+        .expect("it voted");
     fs::remove_file(tower_file(&localnet.ledger(2))).expect("removed");
 
     // Votes that never landed can lock it out for 2^8 slots after the last one that did.
@@ -269,9 +366,18 @@ fn a_node_that_may_vote_without_its_tower_waits_until_its_lockouts_have_expired(
     until("it votes again", || landed(&localnet, 2) > cast);
 
     let log = returned.log();
-    assert!(log.iter().any(|line| line.contains("there is no tower file: checking for votes")), "{log:?}");
-    let first_vote = log.iter().find_map(|line| line.split_once(" vote slot=")?.1.split(' ').next()?.parse().ok());
-    assert!(first_vote > Some(locked_until), "it voted for {first_vote:?}, but was locked out until {locked_until}");
+    assert!(
+        log.iter()
+            .any(|line| line.contains("there is no tower file: checking for votes")),
+        "{log:?}"
+    );
+    let first_vote = log
+        .iter()
+        .find_map(|line| line.split_once(" vote slot=")?.1.split(' ').next()?.parse().ok());
+    assert!(
+        first_vote > Some(locked_until),
+        "it voted for {first_vote:?}, but was locked out until {locked_until}"
+    );
     let tower = look("tower", &["--url", &format!("http://{}", returned.bound().rpc)]);
     assert!(depths(&tower).range(locked_until..).next().is_some(), "{tower}");
     drop(returned);
@@ -283,10 +389,20 @@ fn a_node_that_may_vote_without_its_tower_waits_until_its_lockouts_have_expired(
 fn refuses_to_vote(localnet: &mut Localnet, cast: u64) {
     let lines = localnet.log(2).len();
     localnet.ask(&["restart", "2"]);
-    let told = || localnet.log(2).split_off(lines).into_iter().find(|line| line.contains("this node does not vote"));
+    let told = || {
+        localnet
+            .log(2)
+            .split_off(lines)
+            .into_iter()
+            .find(|line| line.contains("this node does not vote"))
+    };
     until("it says that it does not vote", || told().is_some());
     let told = told().expect("it was there");
-    for what in ["the file is missing or stale", "restore the latest tower file", "--vote-without-tower true"] {
+    for what in [
+        "the file is missing or stale",
+        "restore the latest tower file",
+        "--vote-without-tower true",
+    ] {
         assert!(told.contains(what), "{told}");
     }
     let from = localnet.slot(0, "processed");

@@ -50,7 +50,13 @@ impl<'a> Plan<'a> {
         let identity = directory.join("identity.json");
         let made = run(&["keygen".to_owned(), text(&identity)]);
         assert!(made.status.success(), "{}", made.stderr);
-        Self { directory, genesis, identity, entrypoint, gossip_port: 0 }
+        Self {
+            directory,
+            genesis,
+            identity,
+            entrypoint,
+            gossip_port: 0,
+        }
     }
 
     fn command(&self) -> Vec<String> {
@@ -62,7 +68,10 @@ impl<'a> Plan<'a> {
             line.extend(["--entrypoint".to_owned(), entrypoint.to_string()]);
         }
         let mut ports = any_ports();
-        let gossip = ports.iter().position(|flag| flag == "--gossip-port").expect("every node has one");
+        let gossip = ports
+            .iter()
+            .position(|flag| flag == "--gossip-port")
+            .expect("every node has one");
         ports[gossip + 1] = self.gossip_port.to_string();
         line.extend(ports);
         line
@@ -75,15 +84,32 @@ impl<'a> Plan<'a> {
         let log = self.directory.join("validator.log");
         let file = std::fs::File::create(&log).expect("a file");
         let mut command = Command::new(program());
-        command.args(self.command()).arg("--stop-with-stdin").stdin(Stdio::piped()).stdout(Stdio::null()).stderr(file);
+        command
+            .args(self.command())
+            .arg("--stop-with-stdin")
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(file);
         let mut process = command.spawn().expect("the program starts");
-        let read = || std::fs::read(&addresses).ok().and_then(|json| serde_json::from_slice::<Bound>(&json).ok());
+        let read = || {
+            std::fs::read(&addresses)
+                .ok()
+                .and_then(|json| serde_json::from_slice::<Bound>(&json).ok())
+        };
         until("it has bound its ports", || {
             let ended = process.try_wait().expect("it is ours");
-            assert!(ended.is_none(), "it ended: {}", std::fs::read_to_string(&log).unwrap_or_default());
+            assert!(
+                ended.is_none(),
+                "it ended: {}",
+                std::fs::read_to_string(&log).unwrap_or_default()
+            );
             read().is_some()
         });
-        Node { process, log, bound: read().expect("it is there") }
+        Node {
+            process,
+            log,
+            bound: read().expect("it is there"),
+        }
     }
 
     /// Starts it, and expects it to exit by itself.
@@ -119,7 +145,9 @@ impl Node {
 
     /// Waits until it exits by itself, and returns its exit code.
     fn ends(&mut self) -> Option<i32> {
-        until("it ends by itself", || self.process.try_wait().expect("it is ours").is_some());
+        until("it ends by itself", || {
+            self.process.try_wait().expect("it is ours").is_some()
+        });
         self.process.wait().expect("it has ended").code()
     }
 }
@@ -151,7 +179,10 @@ fn nodes_meet_in_any_start_order_and_again_on_new_ports() {
     let entrypoint = here(claim.port(0));
     let plan = |name: &str| Plan::new(directory.path(), name, &genesis, Some(entrypoint));
     let (first, second) = (plan("first"), plan("second"));
-    let mut last = Plan { gossip_port: entrypoint.port(), ..plan("last") };
+    let mut last = Plan {
+        gossip_port: entrypoint.port(),
+        ..plan("last")
+    };
 
     // The entrypoint starts last, and has itself as its entrypoint.
     let nodes = [first.start(), second.start()];
@@ -186,17 +217,31 @@ fn a_node_of_another_chain_exits_with_both_shred_versions_and_a_remedy() {
     let ended = stranger.start_in_vain();
     assert_eq!(ended.status.code(), Some(1), "{}", ended.stderr);
     let place = home.bound.gossip.to_string();
-    for part in ["error: shred version mismatch", &place, "a different genesis", "hard fork", "--entrypoint"] {
+    for part in [
+        "error: shred version mismatch",
+        &place,
+        "a different genesis",
+        "hard fork",
+        "--entrypoint",
+    ] {
         assert!(ended.stderr.contains(part), "{part} is missing in {}", ended.stderr);
     }
     for (flag, value, told) in [
-        ("--expected-genesis-hash", "11111111111111111111111111111111", "error: genesis mismatch"),
+        (
+            "--expected-genesis-hash",
+            "11111111111111111111111111111111",
+            "error: genesis mismatch",
+        ),
         ("--expected-shred-version", "1", "error: shred version mismatch"),
     ] {
         let mut line = Plan::new(directory.path(), flag, &ours, None).command();
         line.extend([flag, value].map(str::to_owned));
         let ended = run(&line);
-        assert!(!ended.status.success() && ended.stderr.contains(told), "{flag}: {}", ended.stderr);
+        assert!(
+            !ended.status.success() && ended.stderr.contains(told),
+            "{flag}: {}",
+            ended.stderr
+        );
     }
     home.stop();
 }
@@ -216,8 +261,14 @@ fn an_older_instance_exits_and_names_the_address_of_the_newer_one() {
     let newer = newer.start();
     assert_eq!(older.ends(), Some(1), "{}", older.log());
     let last = older.log();
-    let last = last.lines().rfind(|line| line.starts_with("error: ")).unwrap_or_default();
-    assert!(last.contains("duplicate instance") && last.contains(&newer.bound.gossip.to_string()), "{last}");
+    let last = last
+        .lines()
+        .rfind(|line| line.starts_with("error: "))
+        .unwrap_or_default();
+    assert!(
+        last.contains("duplicate instance") && last.contains(&newer.bound.gossip.to_string()),
+        "{last}"
+    );
     all_meet(&[&between, &newer]);
     newer.stop();
 }

@@ -23,11 +23,16 @@ fn registry(rpc: SocketAddr) -> PeerList {
 }
 
 fn is_connected(list: &PeerList, identity: &str) -> bool {
-    list.peers.iter().any(|peer| peer.identity == identity && peer.connected)
+    list.peers
+        .iter()
+        .any(|peer| peer.identity == identity && peer.connected)
 }
 
 fn identity(localnet: &Localnet, node: usize) -> String {
-    localnet.cluster()["nodes"][node]["identity"].as_str().expect("an identity").to_owned()
+    localnet.cluster()["nodes"][node]["identity"]
+        .as_str()
+        .expect("an identity")
+        .to_owned()
 }
 
 fn sent(localnet: &Localnet, node: usize, protocol: &str, transport: &str) -> u64 {
@@ -49,19 +54,30 @@ fn the_registry_has_live_facts_and_notices_a_lost_peer() {
     });
     let list = registry(rpc);
     assert_eq!((list.count, list.max_peers), (2, None));
-    assert!(list.peers.iter().any(|peer| peer.identity == lost && peer.stake == "400000000000"), "{list:?}");
+    assert!(
+        list.peers
+            .iter()
+            .any(|peer| peer.identity == lost && peer.stake == "400000000000"),
+        "{list:?}"
+    );
 
     until("`sundog gossip` shows the connections of node 0", || {
         let listed = run(&localnet.beside(&["gossip", "--num", "3", "--timeout", "100", "--json"]));
         let seen: Value = serde_json::from_str(&listed.stdout).expect("it prints JSON");
-        let connected = seen["nodes"].as_array().expect("a list").iter().filter(|node| node["connected"] == true);
+        let connected = seen["nodes"]
+            .as_array()
+            .expect("a list")
+            .iter()
+            .filter(|node| node["connected"] == true);
         seen["registry"]["identity"] == identity(&localnet, 0) && connected.count() == 2
     });
 
     localnet.ask(&["kill", "2"]);
     until("the lost peer is listed as silent and unconnected", || {
         let peers = registry(rpc).peers;
-        peers.iter().any(|peer| peer.identity == lost && !peer.connected && peer.last_heard_ms_ago > Some(1_000))
+        peers
+            .iter()
+            .any(|peer| peer.identity == lost && !peer.connected && peer.last_heard_ms_ago > Some(1_000))
     });
     localnet.down();
 }
@@ -79,7 +95,10 @@ fn a_node_limited_to_one_peer_keeps_its_entrypoint_and_disconnects_the_rest() {
     let files = "identity = 'identity.json'\nledger = 'ledger'\ngenesis = 'localnet/genesis.bin'";
     let text = format!("{files}\nentrypoints = ['{}']\nmax-peers = 1", localnet.bound(2).gossip);
     std::fs::write(&config, text).expect("a file");
-    let limited = Validator::new(directory.path(), vec!["--config".to_owned(), config.display().to_string()]);
+    let limited = Validator::new(
+        directory.path(),
+        vec!["--config".to_owned(), config.display().to_string()],
+    );
 
     // The other ends of its connections must agree, so this does not rest on the node's own count.
     until("it is connected to its entrypoint alone", || {
@@ -92,7 +111,9 @@ fn a_node_limited_to_one_peer_keeps_its_entrypoint_and_disconnects_the_rest() {
     let slot = localnet.slot(0, "confirmed");
     let client = Client::new(&format!("http://{}", limited.bound().rpc));
     until("it follows the chain", || {
-        client.ledger_slot(Commitment::Confirmed).is_ok_and(|confirmed| confirmed.get() > slot + 12)
+        client
+            .ledger_slot(Commitment::Confirmed)
+            .is_ok_and(|confirmed| confirmed.get() > slot + 12)
     });
     localnet.down();
 }
@@ -107,15 +128,23 @@ fn seven_validators_with_max_peers_of_two_keep_finalizing_and_never_exceed_it() 
 
     // Every look at a registry checks its limit.
     let registries = || Vec::from_iter((0..7).map(|node| registry(localnet.bound(node).rpc)));
-    until("every node knows the six others", || registries().iter().all(|list| list.count == 6));
+    until("every node knows the six others", || {
+        registries().iter().all(|list| list.count == 6)
+    });
     assert!(registries().iter().all(|list| list.max_peers == Some(2)));
 
     // Most leaders have no connection with the node that takes a transaction, so Gulf Stream needs UDP too.
-    let total = |protocol, transport| (0..7).map(|node| sent(&localnet, node, protocol, transport)).sum::<u64>();
+    let total = |protocol, transport| {
+        (0..7)
+            .map(|node| sent(&localnet, node, protocol, transport))
+            .sum::<u64>()
+    };
     let recipients = [(); 7].map(|()| Keypair::new().pubkey().to_string());
     for (node, recipient) in recipients.iter().enumerate() {
         until("the node takes an airdrop", || {
-            localnet.call(node, "requestAirdrop", &json!([recipient, 1_000_000_000])).is_some()
+            localnet
+                .call(node, "requestAirdrop", &json!([recipient, 1_000_000_000]))
+                .is_some()
         });
     }
 
@@ -123,7 +152,9 @@ fn seven_validators_with_max_peers_of_two_keep_finalizing_and_never_exceed_it() 
     until("every node finalizes the airdrops, and 32 more slots", || {
         registries();
         let is_paid = |node: usize| {
-            let balance = localnet.call(node, "getBalance", &json!([recipients[node]])).expect("it responds");
+            let balance = localnet
+                .call(node, "getBalance", &json!([recipients[node]]))
+                .expect("it responds");
             balance["value"].as_u64() > Some(0)
         };
         (0..7).all(|node| localnet.slot(node, "finalized") > first + 32 && is_paid(node))
@@ -132,7 +163,12 @@ fn seven_validators_with_max_peers_of_two_keep_finalizing_and_never_exceed_it() 
 
     until("the peers of each node confirm its limit", || {
         let lists = registries();
-        let peers_of = |node| lists.iter().filter(|list| is_connected(list, &identity(&localnet, node))).count();
+        let peers_of = |node| {
+            lists
+                .iter()
+                .filter(|list| is_connected(list, &identity(&localnet, node)))
+                .count()
+        };
         peers_of(0) == 2 && (1..7).all(|node| peers_of(node) <= 2)
     });
     localnet.down();

@@ -14,7 +14,10 @@ fn own_slots(directory: &Path, node: usize) -> usize {
 /// The lines of a node's log that contain all these words.
 fn lines(directory: &Path, node: usize, words: &[&str]) -> Vec<String> {
     let log = std::fs::read_to_string(directory.join(format!("node-{node}/validator.log"))).expect("a log");
-    log.lines().filter(|line| words.iter().all(|word| line.contains(word))).map(str::to_owned).collect()
+    log.lines()
+        .filter(|line| words.iter().all(|word| line.contains(word)))
+        .map(str::to_owned)
+        .collect()
 }
 
 #[test]
@@ -33,7 +36,9 @@ fn leaders_killed_in_their_own_slots_restart_without_a_duplicate_block() {
         let led = own_slots(directory.path(), node);
         until("it leads again", || own_slots(directory.path(), node) > led);
         let finalized = localnet.slot(0, "finalized");
-        until("all finalize on", || (0..3).all(|node| localnet.slot(node, "finalized") > finalized + 8));
+        until("all finalize on", || {
+            (0..3).all(|node| localnet.slot(node, "finalized") > finalized + 8)
+        });
     }
     for node in 0..3 {
         assert!(own_slots(directory.path(), node) > 0, "node {node} led");

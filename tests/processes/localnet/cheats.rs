@@ -23,15 +23,29 @@ fn cheats_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_equal(
     let clock = |node| account(&localnet, node, CLOCK, "finalized")["data"]["parsed"]["info"].take();
 
     localnet.ask(&["partition", "0,1", "2"]);
-    localnet.ask(&["set-account", &address(1), "--lamports", "7000000000", "--data", "0aff", "--owner", &address(9)]);
+    localnet.ask(&[
+        "set-account",
+        &address(1),
+        "--lamports",
+        "7000000000",
+        "--data",
+        "0aff",
+        "--owner",
+        &address(9),
+    ]);
     for commitment in ["processed", "confirmed", "finalized"] {
         assert_eq!(account(&localnet, 0, &address(1), commitment)["data"][0], "Cv8=");
     }
     localnet.ask(&["heal"]);
     localnet.ask(&["kill", "2"]);
     let later = clock(1)["unixTimestamp"].as_u64().expect("a time") + YEAR;
-    let traveled =
-        call(&localnet, 1, "surfnet_timeTravel", json!([{"absoluteTimestamp": later * 1_000}])).expect("a trip");
+    let traveled = call(
+        &localnet,
+        1,
+        "surfnet_timeTravel",
+        json!([{"absoluteTimestamp": later * 1_000}]),
+    )
+    .expect("a trip");
     assert!(
         clock(1)["unixTimestamp"].as_u64() >= Some(later)
             && integer(&clock(1)["slot"]) >= integer(&traveled["absoluteSlot"])
@@ -40,17 +54,30 @@ fn cheats_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_equal(
     localnet.ask(&["write-program", &address(2), &to_hex(sbpf_v3(5))]);
 
     let after = localnet.slot(0, "finalized");
-    until("the state after the cheats is offered", || roots(&localnet, 0).iter().any(|root| root.slot.get() > after));
+    until("the state after the cheats is offered", || {
+        roots(&localnet, 0).iter().any(|root| root.slot.get() > after)
+    });
     localnet.ask(&["add"]);
     assert_agreement(&localnet, 4);
-    assert!(localnet.log(3).iter().any(|line| line.contains("starting from a proven state")));
+    assert!(
+        localnet
+            .log(3)
+            .iter()
+            .any(|line| line.contains("starting from a proven state"))
+    );
     for node in 0..4 {
         assert_eq!(account(&localnet, node, &address(1), "finalized")["lamports"], 7 * SOL);
-        assert_eq!(program_error(&localnet, node, &address(2)), json!({"InstructionError": [0, {"Custom": 5}]}));
+        assert_eq!(
+            program_error(&localnet, node, &address(2)),
+            json!({"InstructionError": [0, {"Custom": 5}]})
+        );
         assert!(clock(node)["unixTimestamp"].as_u64() >= Some(later));
     }
     let proven = light(&localnet, &["balance", &address(1), "--by", "all-accounts"]);
-    assert!(proven["lamports"] == 7 * SOL && integer(&proven["slot"]) < YEAR, "{proven}");
+    assert!(
+        proven["lamports"] == 7 * SOL && integer(&proven["slot"]) < YEAR,
+        "{proven}"
+    );
 }
 
 #[test]
@@ -65,9 +92,18 @@ fn cheats_with_bad_input_or_from_a_foreign_page_change_nothing() {
         ("setAccount", json!([target, {"lamports": 1, "data": "AQ=="}])),
         ("setAccount", json!([target, {"lamports": -1}])),
         ("setAccount", json!([target, {"lamports": u64::MAX}])),
-        ("setAccount", json!([target, {"lamports": 1, "owner": "Sysvar1111111111111111111111111111111111111"}])),
-        ("setAccount", json!([localnet.cluster()["nodes"][1]["vote_account"], {"lamports": 1}])),
-        ("setAccount", json!([target, {"lamports": 1, "data": "00".repeat(ACCOUNT_BYTES_MAX + 1)}])),
+        (
+            "setAccount",
+            json!([target, {"lamports": 1, "owner": "Sysvar1111111111111111111111111111111111111"}]),
+        ),
+        (
+            "setAccount",
+            json!([localnet.cluster()["nodes"][1]["vote_account"], {"lamports": 1}]),
+        ),
+        (
+            "setAccount",
+            json!([target, {"lamports": 1, "data": "00".repeat(ACCOUNT_BYTES_MAX + 1)}]),
+        ),
         ("setAccount", json!([identity, {"lamports": 0}])),
         ("setAccount", json!([CLOCK, {"data": "00"}])),
         ("setTokenAccount", json!([target, target, {"amount": "5"}])),
@@ -77,12 +113,25 @@ fn cheats_with_bad_input_or_from_a_foreign_page_change_nothing() {
         ("timeTravel", json!([{"absoluteEpoch": u64::MAX}])),
         ("exportSnapshot", json!([{"scope": {"preTransaction": "x"}}])),
     ] {
-        assert_eq!(post(&localnet, None, &format!("surfnet_{method}"), params)["error"]["code"], -32_602, "{method}");
+        assert_eq!(
+            post(&localnet, None, &format!("surfnet_{method}"), params)["error"]["code"],
+            -32_602,
+            "{method}"
+        );
     }
 
-    let foreign =
-        post(&localnet, Some("https://example.com"), "surfnet_setAccount", json!([target, {"lamports": SOL}]));
-    assert!(foreign["error"]["message"].as_str().is_some_and(|message| message.contains("Origin")), "{foreign}");
+    let foreign = post(
+        &localnet,
+        Some("https://example.com"),
+        "surfnet_setAccount",
+        json!([target, {"lamports": SOL}]),
+    );
+    assert!(
+        foreign["error"]["message"]
+            .as_str()
+            .is_some_and(|message| message.contains("Origin")),
+        "{foreign}"
+    );
     assert_eq!(account(&localnet, 0, &target, "processed"), Value::Null);
 }
 
@@ -94,8 +143,13 @@ fn a_cheat_writes_the_largest_account_whole() {
     let target = address(1);
 
     let data: Vec<u8> = (0..ACCOUNT_BYTES_MAX).map(|at| (at % 251) as u8).collect();
-    call(&localnet, 0, "surfnet_setAccount", json!([target, {"lamports": SOL, "data": to_hex(&data)}]))
-        .expect("a write");
+    call(
+        &localnet,
+        0,
+        "surfnet_setAccount",
+        json!([target, {"lamports": SOL, "data": to_hex(&data)}]),
+    )
+    .expect("a write");
     assert!(account(&localnet, 1, &target, "confirmed")["data"][0] == BASE64_STANDARD.encode(&data));
 }
 
@@ -104,7 +158,13 @@ fn a_cheat_writes_the_largest_account_whole() {
 fn a_halted_localnet_refuses_cheats() {
     let directory = tempfile::tempdir().expect("a directory");
     let localnet = start(directory.path(), &["--cheatcodes", "--validators", "2"]);
-    call(&localnet, 0, "surfnet_setAccount", json!([address(1), {"lamports": SOL}])).expect("it is not halted yet");
+    call(
+        &localnet,
+        0,
+        "surfnet_setAccount",
+        json!([address(1), {"lamports": SOL}]),
+    )
+    .expect("it is not halted yet");
 
     localnet.ask(&["kill", "1"]);
     assert!(call(&localnet, 0, "surfnet_pauseClock", json!([])).is_err_and(|why| why.contains("halted")));
@@ -130,9 +190,17 @@ fn a_save_is_restored_on_the_same_ports_and_a_damaged_one_is_refused() {
     assert_eq!(ports(), before);
     assert_agreement(&localnet, 3);
 
-    assert!(run(&localnet.arguments(&["restore", "other"])).stderr.contains("other; choose one of: funded"));
+    assert!(
+        run(&localnet.arguments(&["restore", "other"]))
+            .stderr
+            .contains("other; choose one of: funded")
+    );
     std::fs::write(directory.path().join("net/saved-states/funded/node-2/0.jnl"), "").expect("a truncated journal");
-    assert!(run(&localnet.arguments(&["restore", "funded"])).stderr.contains("the save funded is damaged"));
+    assert!(
+        run(&localnet.arguments(&["restore", "funded"]))
+            .stderr
+            .contains("the save funded is damaged")
+    );
     assert_agreement(&localnet, 3);
 }
 
@@ -148,7 +216,10 @@ fn an_exported_snapshot_starts_another_chain_without_cheatcodes() {
     assert!(localnet.ask(&["export-snapshot", &file]).starts_with("wrote "));
     drop(localnet);
 
-    let mut other = start(&directory.path().join("other"), &["--snapshot", &file, "--validators", "1"]);
+    let mut other = start(
+        &directory.path().join("other"),
+        &["--snapshot", &file, "--validators", "1"],
+    );
     assert_eq!(account(&other, 0, &address(1), "confirmed")["lamports"], SOL);
     assert!(call(&other, 0, "surfnet_pauseClock", json!([])).is_err_and(|why| why.contains("--cheatcodes")));
     other.down();

@@ -19,10 +19,18 @@ fn without_faults_a_localnet_refuses_them_and_its_nodes_record_nothing() {
             .split(',')
     {
         let ended = run(&localnet.arguments(&line.split(' ').collect::<Vec<_>>()));
-        assert!(!ended.status.success() && ended.stderr.contains("--faults"), "{line}: {}", ended.stderr);
+        assert!(
+            !ended.status.success() && ended.stderr.contains("--faults"),
+            "{line}: {}",
+            ended.stderr
+        );
     }
     localnet.down();
-    assert!(run(&["replay".to_owned(), dir.path().display().to_string()]).stderr.contains("--record"));
+    assert!(
+        run(&["replay".to_owned(), dir.path().display().to_string()])
+            .stderr
+            .contains("--record")
+    );
 }
 
 #[test]
@@ -33,10 +41,18 @@ fn faults_are_shown_and_end_and_their_recording_replays_to_the_same_state() {
     let ask = |line: &str| localnet.ask(&line.split(' ').collect::<Vec<_>>());
     let (mut socket, _) = tungstenite::connect(localnet.cluster()["nodes"][1]["websocket"].as_str().expect("a URL"))
         .expect("it connects");
-    let _ = ["hang-up 1 --for 1h", "skew 1 -2s", "equivocate 2 --for 20 slots", "flood --rate 100 --for 1s"].map(ask);
+    let _ = [
+        "hang-up 1 --for 1h",
+        "skew 1 -2s",
+        "equivocate 2 --for 20 slots",
+        "flood --rate 100 --for 1s",
+    ]
+    .map(ask);
     assert!(matches!(socket.read(), Ok(Message::Close(Some(frame))) if frame.reason.contains("hang-up")));
     until("two faults end by themselves", || {
-        localnet.cluster()["timers"].as_array().is_some_and(|timers| timers.len() == 1)
+        localnet.cluster()["timers"]
+            .as_array()
+            .is_some_and(|timers| timers.len() == 1)
     });
     let status = ask("status --measure 1");
     assert!(
@@ -45,18 +61,32 @@ fn faults_are_shown_and_end_and_their_recording_replays_to_the_same_state() {
     );
     assert!(!status.contains("floods"), "{status}");
     let _ = ["stop 2", "corrupt 2", "heal", "restart 2"].map(ask);
-    assert_eq!((&localnet.cluster()["network"], &localnet.cluster()["timers"]), (&Value::Null, &Value::Null));
+    assert_eq!(
+        (&localnet.cluster()["network"], &localnet.cluster()["timers"]),
+        (&Value::Null, &Value::Null)
+    );
     let slot = localnet.slot(0, "processed");
-    until("all go on", || (0..3).all(|node| localnet.slot(node, "finalized") > slot));
+    until("all go on", || {
+        (0..3).all(|node| localnet.slot(node, "finalized") > slot)
+    });
     ask("kill 1");
     localnet.down();
 
     let replay = |path: &std::path::Path| run(&["replay".to_owned(), "--json".to_owned(), path.display().to_string()]);
     let ended = replay(dir.path());
     let played: Vec<Value> = serde_json::from_str(&ended.stdout).expect(&ended.stderr);
-    assert_eq!(played.iter().map(|one| &one["ending"]).collect::<Vec<_>>(), [&json!("end"); 4], "{}", ended.stderr);
+    assert_eq!(
+        played.iter().map(|one| &one["ending"]).collect::<Vec<_>>(),
+        [&json!("end"); 4],
+        "{}",
+        ended.stderr
+    );
     for (node, played) in [(0, &played[0]), (2, &played[3])] {
-        let last = localnet.log(node).into_iter().rfind(|line| line.contains("block complete")).expect("a block");
+        let last = localnet
+            .log(node)
+            .into_iter()
+            .rfind(|line| line.contains("block complete"))
+            .expect("a block");
         assert!(
             last.ends_with(played["bank_hash"].as_str().expect("a hash")) && played["root"].as_u64() > Some(slot),
             "{last} {played}"

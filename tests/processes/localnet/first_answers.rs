@@ -24,7 +24,11 @@ fn the_first_answer_to_an_app_is_healthy_and_has_every_leader() {
     let nodes = app.cluster_nodes().unwrap();
     assert_eq!(nodes.iter().filter(|node| node.tpu_quic.is_some()).count(), 3);
     assert_eq!(app.call("getHealth", &json!([])).unwrap(), "ok");
-    assert!(app.request::<u64>("getSlot", &json!([{"commitment": "confirmed"}])).unwrap() > 0);
+    assert!(
+        app.request::<u64>("getSlot", &json!([{"commitment": "confirmed"}]))
+            .unwrap()
+            > 0
+    );
     drop(localnet);
 }
 
@@ -36,7 +40,9 @@ fn a_killed_localnet_takes_its_nodes_along_before_they_can_write() {
     let cluster: Value = serde_json::from_slice(&fs::read(directory.path().join("cluster.json")).unwrap()).unwrap();
 
     process::signal(localnet.pid() as u32, Signal::KILL).unwrap();
-    until("the node is gone", || !process::is_running(cluster["nodes"][0]["pid"].as_u64().unwrap() as u32));
+    until("the node is gone", || {
+        !process::is_running(cluster["nodes"][0]["pid"].as_u64().unwrap() as u32)
+    });
     // A clean shutdown removes it.
     assert!(directory.path().join("node-0/ledger/admin.json").exists());
 }
@@ -65,15 +71,30 @@ fn no_command_stops_a_node_whose_binary_is_gone() {
 #[test]
 fn a_start_in_the_background_fails_unless_the_chain_has_its_programs() {
     let directory = tempfile::tempdir().unwrap();
-    let (script, file) = (Scripted(directory.path().join("net")), directory.path().join("program.so"));
-    let usual = ["--wait", "--instant", "--cheatcodes", "--validators", "1", "--rpc-port", "0"];
+    let (script, file) = (
+        Scripted(directory.path().join("net")),
+        directory.path().join("program.so"),
+    );
+    let usual = [
+        "--wait",
+        "--instant",
+        "--cheatcodes",
+        "--validators",
+        "1",
+        "--rpc-port",
+        "0",
+    ];
     let with_program = [&usual[..], &["--bpf-program", ADDRESS, file.to_str().unwrap()]].concat();
     fs::write(&file, sundog_tests::programs::sbpf_v3(0)).unwrap();
 
     assert!(script.localnet(&usual).status.success());
     for state in ["running", "stopped"] {
         let ended = script.localnet(&with_program);
-        assert!(!ended.status.success() && ended.stderr.contains("--bpf-program"), "{state}: {}", ended.stderr);
+        assert!(
+            !ended.status.success() && ended.stderr.contains("--bpf-program"),
+            "{state}: {}",
+            ended.stderr
+        );
         script.localnet(&["stop"]);
     }
 
@@ -81,18 +102,32 @@ fn a_start_in_the_background_fails_unless_the_chain_has_its_programs() {
     assert!(script.localnet(&watched).status.success());
     let cluster: Value = serde_json::from_slice(&fs::read(script.0.join("cluster.json")).unwrap()).unwrap();
     let app = Client::new(cluster["nodes"][0]["rpc"].as_str().unwrap()).as_app();
-    let account = app.call("getAccountInfo", &json!([ADDRESS, {"encoding": "base64", "commitment": "confirmed"}]));
+    let account = app.call(
+        "getAccountInfo",
+        &json!([ADDRESS, {"encoding": "base64", "commitment": "confirmed"}]),
+    );
     assert_eq!(account.unwrap()["value"]["executable"], true);
 }
 
 #[test]
 fn grpc_listens_where_the_yellowstone_configuration_says() {
     let directory = tempfile::tempdir().unwrap();
-    let (script, file) = (Scripted(directory.path().join("net")), directory.path().join("geyser.json"));
+    let (script, file) = (
+        Scripted(directory.path().join("net")),
+        directory.path().join("geyser.json"),
+    );
     let claim = sundog_net::port_claim::PortClaim::take(0).unwrap();
     let address = SocketAddr::from(([127, 0, 0, 1], claim.port(0)));
     fs::write(&file, json!({"grpc": {"address": address}}).to_string()).unwrap();
-    let flags = ["start", "--instant", "--validators", "1", "--rpc-port", "0", "--geyser-plugin-config"];
+    let flags = [
+        "start",
+        "--instant",
+        "--validators",
+        "1",
+        "--rpc-port",
+        "0",
+        "--geyser-plugin-config",
+    ];
     let start = || script.localnet(&[&flags[..], &[file.to_str().unwrap()]].concat());
 
     let other_program = TcpListener::bind(address).unwrap();

@@ -36,8 +36,13 @@ use yellowstone_grpc_proto::geyser::{
 
 const AT_SOURCE: u64 = 100 * SOL;
 const WEBSITE: Option<&str> = Some("https://example.com");
-const ORIGINS: [Option<&str>; 5] =
-    [None, Some("http://localhost:3000"), Some("chrome-extension://abc"), Some("https://explorer.solana.com"), WEBSITE];
+const ORIGINS: [Option<&str>; 5] = [
+    None,
+    Some("http://localhost:3000"),
+    Some("chrome-extension://abc"),
+    Some("https://explorer.solana.com"),
+    WEBSITE,
+];
 const DROPPED: &str = r#"sundog_transport_refused_total{what="not_fetched"}"#;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -88,7 +93,13 @@ impl Way {
     fn all() -> Vec<Self> {
         let mut ways = vec![Self::Grpc, Self::SetBalance, Self::SetData];
         for origin in ORIGINS {
-            let reads = [Self::Read, Self::ReadSeveral, Self::Scan, Self::ShowInSimulation, Self::Subscribe];
+            let reads = [
+                Self::Read,
+                Self::ReadSeveral,
+                Self::Scan,
+                Self::ShowInSimulation,
+                Self::Subscribe,
+            ];
             ways.extend(reads.map(|way| way(origin)));
             ways.push(Self::Airdrop(origin));
         }
@@ -148,10 +159,18 @@ impl Fork {
         for state in states {
             localnet.iter_mut().for_each(Localnet::down);
             lock(&source).state = *state;
-            localnet = Some(start(directory.path(), &["--fork", &url, "--instant", "--stakes", "600,400", "--reset"]));
+            localnet = Some(start(
+                directory.path(),
+                &["--fork", &url, "--instant", "--stakes", "600,400", "--reset"],
+            ));
         }
         let runtime = tokio::runtime::Runtime::new().expect("threads");
-        Self { localnet: localnet.expect("a state"), source, runtime, _directory: directory }
+        Self {
+            localnet: localnet.expect("a state"),
+            source,
+            runtime,
+            _directory: directory,
+        }
     }
 
     /// Tries every way with a wallet of its own, and checks the balances once the source is back.
@@ -163,10 +182,20 @@ impl Fork {
             let outcome = self.enter(way, wallet);
 
             let has_source = state == SourceState::Up || (state == SourceState::Down && way.only_funds());
-            assert_eq!(outcome.is_ok(), has_source && !way.is_from_website(), "{way:?}: {outcome:?}");
+            assert_eq!(
+                outcome.is_ok(),
+                has_source && !way.is_from_website(),
+                "{way:?}: {outcome:?}"
+            );
             if way.is_from_website() {
-                assert!(outcome.as_ref().is_err_and(|why| why.contains("Origin")), "{way:?}: {outcome:?}");
-                assert!(!lock(&self.source).asked.contains(&wallet.to_string()), "{way:?} spent the quota");
+                assert!(
+                    outcome.as_ref().is_err_and(|why| why.contains("Origin")),
+                    "{way:?}: {outcome:?}"
+                );
+                assert!(
+                    !lock(&self.source).asked.contains(&wallet.to_string()),
+                    "{way:?} spent the quota"
+                );
             }
             if let (Err(why), false) = (&outcome, way.is_from_website()) {
                 assert!(why.contains("source") && !why.contains("SECRETKEY"), "{way:?}: {why}");
@@ -202,20 +231,32 @@ impl Fork {
             Way::ShowInSimulation(origin) => {
                 let (bytes, _) = self.payment(Payment::Plain, TIP_ACCOUNTS[0]);
                 let config = json!({"encoding": "base64", "accounts": {"addresses": [key]}});
-                let result = self.ask(origin, "simulateTransaction", json!([BASE64_STANDARD.encode(bytes), config]))?;
+                let result = self.ask(
+                    origin,
+                    "simulateTransaction",
+                    json!([BASE64_STANDARD.encode(bytes), config]),
+                )?;
                 read(&result["value"]["accounts"][0]["lamports"])
             }
             Way::Subscribe(origin) => self.subscribe(origin, &key).map(|()| AT_SOURCE)?,
             Way::Grpc => self.runtime.block_on(self.stream(key)).map(|()| AT_SOURCE)?,
-            Way::SetBalance => self.ask(None, "surfnet_setAccount", json!([key, {"lamports": SOL}])).map(|_| SOL)?,
-            Way::SetData => self.ask(None, "surfnet_setAccount", json!([key, {"data": "01"}])).map(|_| AT_SOURCE)?,
+            Way::SetBalance => self
+                .ask(None, "surfnet_setAccount", json!([key, {"lamports": SOL}]))
+                .map(|_| SOL)?,
+            Way::SetData => self
+                .ask(None, "surfnet_setAccount", json!([key, {"data": "01"}]))
+                .map(|_| AT_SOURCE)?,
             Way::Airdrop(origin) => {
                 let signature = self.ask(origin, "requestAirdrop", json!([key, SOL]))?;
                 self.await_payment(signature.as_str().expect("base58").parse().expect("a signature"), None)?
             }
             Way::Send(origin, payment) => {
                 let (bytes, signature) = self.payment(payment, wallet);
-                self.ask(origin, "sendTransaction", json!([BASE64_STANDARD.encode(bytes), base64]))?;
+                self.ask(
+                    origin,
+                    "sendTransaction",
+                    json!([BASE64_STANDARD.encode(bytes), base64]),
+                )?;
                 self.await_payment(signature, None)?
             }
             Way::Bundle(origin, payment) => {
@@ -244,7 +285,9 @@ impl Fork {
     }
 
     fn balance(&self, address: Pubkey) -> Result<u64, String> {
-        Ok(self.ask(None, "getBalance", json!([address.to_string()]))?["value"].as_u64().expect("lamports"))
+        Ok(self.ask(None, "getBalance", json!([address.to_string()]))?["value"]
+            .as_u64()
+            .expect("lamports"))
     }
 
     /// A payment from the faucet, with the tip that a bundle needs.
@@ -259,12 +302,19 @@ impl Fork {
                 let mut data = bincode::serialize(&(1_u32, u64::MAX, 0_u64)).expect("numbers");
                 data.resize(56, 0);
                 let key = self.add_account(address_lookup_table::ID, &[&data[..], wallet.as_ref()].concat());
-                tables.push(AddressLookupTableAccount { key, addresses: vec![wallet] });
+                tables.push(AddressLookupTableAccount {
+                    key,
+                    addresses: vec![wallet],
+                });
             }
         }
 
         let latest = self.ask(None, "getLatestBlockhash", json!([])).expect("a blockhash");
-        let blockhash = latest["value"]["blockhash"].as_str().expect("a hash").parse().expect("base58");
+        let blockhash = latest["value"]["blockhash"]
+            .as_str()
+            .expect("a hash")
+            .parse()
+            .expect("base58");
         let instructions = [transfer(&payer.pubkey(), &wallet, SOL), tip];
         let message = v0::Message::try_compile(&payer.pubkey(), &instructions, &tables, blockhash).expect("a message");
         let transaction = VersionedTransaction::try_new(VersionedMessage::V0(message), &[payer]).expect("signed");
@@ -293,7 +343,11 @@ impl Fork {
     fn await_payment(&self, signature: Signature, dropped: Option<u64>) -> Result<u64, String> {
         let signature = signature.to_string();
         let status = || call(&self.localnet, 0, "getSignatureStatuses", json!([[signature]])).expect("a status");
-        let is_confirmed = || status()["value"][0]["confirmationStatus"].as_str().is_some_and(|it| it != "processed");
+        let is_confirmed = || {
+            status()["value"][0]["confirmationStatus"]
+                .as_str()
+                .is_some_and(|it| it != "processed")
+        };
         let is_dropped = || dropped.is_some_and(|before| self.localnet.metric(0, DROPPED) > before);
         until("the payment lands or is dropped", || is_confirmed() || is_dropped());
 
@@ -306,29 +360,48 @@ impl Fork {
     }
 
     fn subscribe(&self, origin: Option<&str>, key: &str) -> Result<(), String> {
-        let mut request = format!("ws://{}", self.localnet.bound(0).websocket).into_client_request().expect("a URL");
+        let mut request = format!("ws://{}", self.localnet.bound(0).websocket)
+            .into_client_request()
+            .expect("a URL");
         if let Some(origin) = origin {
-            request.headers_mut().insert("origin", origin.parse().expect("a header"));
+            request
+                .headers_mut()
+                .insert("origin", origin.parse().expect("a header"));
         }
         let (mut socket, _) = tungstenite::connect(request).expect("a WebSocket");
         let call = json!({"jsonrpc": "2.0", "id": 1, "method": "accountSubscribe", "params": [key]});
         socket.send(call.to_string().into()).expect("it is sent");
 
         let response: Value = serde_json::from_slice(&socket.read().expect("a response").into_data()).expect("JSON");
-        response["error"]["message"].as_str().map_or(Ok(()), |message| Err(message.to_owned()))
+        response["error"]["message"]
+            .as_str()
+            .map_or(Ok(()), |message| Err(message.to_owned()))
     }
 
     /// Subscribes to an account over gRPC. The pong of a later ping shows that the subscription was accepted.
     async fn stream(&self, key: String) -> Result<(), String> {
         let url = format!("http://{}", self.localnet.bound(0).grpc.expect("a port"));
-        let filter = SubscribeRequestFilterAccounts { account: vec![key], ..Default::default() };
+        let filter = SubscribeRequestFilterAccounts {
+            account: vec![key],
+            ..Default::default()
+        };
         let requests = [
-            SubscribeRequest { accounts: [("wallet".to_owned(), filter)].into(), ..Default::default() },
-            SubscribeRequest { ping: Some(SubscribeRequestPing { id: 1 }), ..Default::default() },
+            SubscribeRequest {
+                accounts: [("wallet".to_owned(), filter)].into(),
+                ..Default::default()
+            },
+            SubscribeRequest {
+                ping: Some(SubscribeRequestPing { id: 1 }),
+                ..Default::default()
+            },
         ];
 
         let mut client = GeyserClient::connect(url).await.expect("it connects");
-        let mut updates = client.subscribe(stream::iter(requests)).await.expect("a stream").into_inner();
+        let mut updates = client
+            .subscribe(stream::iter(requests))
+            .await
+            .expect("a stream")
+            .into_inner();
         loop {
             let update = updates.message().await.map_err(|status| status.message().to_owned())?;
             if let Some(UpdateOneof::Pong(_)) = update.expect("the stream stays open").update_oneof {
@@ -346,7 +419,8 @@ impl Source {
         if method == "getProgramAccounts" {
             let owned = self.accounts.iter().filter(|(_, account)| account["owner"] == *first);
             let rows = Vec::from_iter(owned.map(|(key, account)| json!({"pubkey": key, "account": account})));
-            self.asked.extend(rows.iter().filter_map(|row| row["pubkey"].as_str()).map(str::to_owned));
+            self.asked
+                .extend(rows.iter().filter_map(|row| row["pubkey"].as_str()).map(str::to_owned));
             return Some(rows.into());
         }
 
@@ -386,17 +460,26 @@ fn only_funding_works_if_the_fork_starts_from_its_cache() {
 fn a_key_that_is_funded_offline_can_pay_and_keeps_its_balance_when_the_source_returns() {
     let fork = Fork::start(&[SourceState::Down]);
     let (user, friend) = (Keypair::new(), Keypair::new().pubkey());
-    assert!(fork.balance(user.pubkey()).is_err(), "nobody knows yet that the key is new");
-    fork.ask(None, "requestAirdrop", json!([user.pubkey().to_string(), 3 * SOL])).expect("an airdrop");
+    assert!(
+        fork.balance(user.pubkey()).is_err(),
+        "nobody knows yet that the key is new"
+    );
+    fork.ask(None, "requestAirdrop", json!([user.pubkey().to_string(), 3 * SOL]))
+        .expect("an airdrop");
 
     let payment = [transfer(&user.pubkey(), &friend, SOL)];
     let (params, signature) = crate::support::rpc::signed(&fork.localnet, 0, &user, &payment, false);
     fork.ask(None, "sendTransaction", params).expect("a payment");
-    fork.await_payment(signature.parse().expect("base58"), None).expect("it lands");
+    fork.await_payment(signature.parse().expect("base58"), None)
+        .expect("it lands");
 
     for state in [SourceState::Down, SourceState::Up, SourceState::Down] {
         lock(&fork.source).state = state;
-        assert_eq!([user.pubkey(), friend].map(|key| fork.balance(key)), [Ok(2 * SOL - 5_000), Ok(SOL)], "{state:?}");
+        assert_eq!(
+            [user.pubkey(), friend].map(|key| fork.balance(key)),
+            [Ok(2 * SOL - 5_000), Ok(SOL)],
+            "{state:?}"
+        );
     }
 }
 
@@ -406,7 +489,10 @@ fn a_full_queue_of_packets_that_wait_for_the_source_drops_only_the_newest() {
     let fork = Fork::start(&[SourceState::Up]);
     let wallet = fork.add_account(system_program::ID, &[]);
     let (first, signature) = fork.payment(Payment::Plain, wallet);
-    let blockhash = *bincode::deserialize::<VersionedTransaction>(&first).unwrap().message.recent_blockhash();
+    let blockhash = *bincode::deserialize::<VersionedTransaction>(&first)
+        .unwrap()
+        .message
+        .recent_blockhash();
     let (payer, tpu) = (faucet(&fork.localnet), fork.localnet.bound(0).tpu);
     let socket = UdpSocket::bind("127.0.0.1:0").expect("a port");
 

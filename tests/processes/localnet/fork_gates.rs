@@ -11,7 +11,10 @@ use sundog_types::{Pubkey, sbpf};
 
 /// The error of a call whose only account is read-only.
 fn error(localnet: &Localnet) -> Value {
-    let rent = AccountMeta::new_readonly(Pubkey::from_str_const("SysvarRent111111111111111111111111111111111"), false);
+    let rent = AccountMeta::new_readonly(
+        Pubkey::from_str_const("SysvarRent111111111111111111111111111111111"),
+        false,
+    );
     let instruction = Instruction::new_with_bytes(address(2).parse().expect("an address"), &[], vec![rent]);
     let (params, _) = signed(localnet, 0, &faucet(localnet), &[instruction], false);
     call(localnet, 0, "simulateTransaction", params).expect("a simulation")["value"]["err"].take()

@@ -50,16 +50,30 @@ impl Source {
         std::thread::scope(|scope| {
             let source_url = format!("http://{}", source.bound(0).rpc);
             for (method, params) in [
-                ("setAccount", json!([wallet.pubkey().to_string(), {"lamports": 3 * SOL}])),
+                (
+                    "setAccount",
+                    json!([wallet.pubkey().to_string(), {"lamports": 3 * SOL}]),
+                ),
                 ("setAccount", json!([payee.to_string(), {"lamports": 5 * SOL}])),
-                ("setAccount", json!([lookup.to_string(), {"lamports": SOL, "owner": owner, "data": table(&payee)}])),
-                ("writeProgram", json!([address(2), to_hex(sbpf_v3(9)) + &"00".repeat(20_000), 0])),
+                (
+                    "setAccount",
+                    json!([lookup.to_string(), {"lamports": SOL, "owner": owner, "data": table(&payee)}]),
+                ),
+                (
+                    "writeProgram",
+                    json!([address(2), to_hex(sbpf_v3(9)) + &"00".repeat(20_000), 0]),
+                ),
             ] {
                 let client = Client::with_timeout(&source_url, Duration::from_secs(300));
                 scope.spawn(move || client.call(&format!("surfnet_{method}"), &params).expect("a cheat"));
             }
         });
-        Self { localnet: source, wallet, payee, lookup }
+        Self {
+            localnet: source,
+            wallet,
+            payee,
+            lookup,
+        }
     }
 
     fn url(&self) -> String {
@@ -68,23 +82,42 @@ impl Source {
 
     /// Sends all that the wallet has to the payee, which only the table names, and waits until it lands.
     fn empty_wallet_on(&self, fork: &Localnet) {
-        let Self { wallet, payee, lookup, .. } = self;
+        let Self {
+            wallet, payee, lookup, ..
+        } = self;
         let latest = call(fork, 0, "getLatestBlockhash", json!([{"commitment": "confirmed"}])).expect("a blockhash");
-        let blockhash = latest["value"]["blockhash"].as_str().expect("a hash").parse().expect("base58");
-        let tables = [AddressLookupTableAccount { key: *lookup, addresses: vec![*payee] }];
+        let blockhash = latest["value"]["blockhash"]
+            .as_str()
+            .expect("a hash")
+            .parse()
+            .expect("base58");
+        let tables = [AddressLookupTableAccount {
+            key: *lookup,
+            addresses: vec![*payee],
+        }];
         let everything = [transfer(&wallet.pubkey(), payee, 3 * SOL - 5_000)];
         let message = v0::Message::try_compile(&wallet.pubkey(), &everything, &tables, blockhash).expect("a message");
         let transaction = VersionedTransaction::try_new(VersionedMessage::V0(message), &[wallet]).expect("signed");
 
         let config = json!({"encoding": "base64", "preflightCommitment": "confirmed"});
-        call(fork, 0, "sendTransaction", json!([BASE64_STANDARD.encode(encode_transaction(&transaction)), config]))
-            .expect("it is sent");
-        until("the payment lands", || confirmed_lamports(fork, *payee) == Some(8 * SOL - 5_000));
+        call(
+            fork,
+            0,
+            "sendTransaction",
+            json!([BASE64_STANDARD.encode(encode_transaction(&transaction)), config]),
+        )
+        .expect("it is sent");
+        until("the payment lands", || {
+            confirmed_lamports(fork, *payee) == Some(8 * SOL - 5_000)
+        });
     }
 }
 
 fn start_fork(directory: &Path, source_url: &str) -> Localnet {
-    start(&directory.join("fork"), &["--fork", source_url, "--validators", "2", "--reset"])
+    start(
+        &directory.join("fork"),
+        &["--fork", source_url, "--validators", "2", "--reset"],
+    )
 }
 
 fn confirmed_lamports(fork: &Localnet, address: Pubkey) -> Option<u64> {
@@ -97,7 +130,10 @@ fn a_fork_imports_a_program_when_it_is_called() {
     let source = Source::start(directory.path());
     let fork = start_fork(directory.path(), &source.url());
 
-    assert_eq!(program_error(&fork, 1, &address(2)), json!({"InstructionError": [0, {"Custom": 9}]}));
+    assert_eq!(
+        program_error(&fork, 1, &address(2)),
+        json!({"InstructionError": [0, {"Custom": 9}]})
+    );
 }
 
 #[test]
@@ -125,7 +161,10 @@ fn a_fork_runs_offline_from_its_cache_without_its_earlier_changes() {
     source.localnet.down();
 
     let offline = start_fork(directory.path(), &source_url);
-    assert_eq!(account(&offline, 0, &source.payee.to_string(), "finalized")["lamports"], 5 * SOL);
+    assert_eq!(
+        account(&offline, 0, &source.payee.to_string(), "finalized")["lamports"],
+        5 * SOL
+    );
     call(&offline, 0, "requestAirdrop", json!([address(77), SOL])).expect("a new keypair needs no source");
 }
 
@@ -134,7 +173,9 @@ type Balances = Arc<Mutex<BTreeMap<String, u64>>>;
 
 /// Starts a fork of a mock source, in which program 9 owns the accounts 1 to 3, with 1 SOL each.
 fn fork_of_three_accounts(directory: &Path) -> (Localnet, Balances) {
-    let accounts = Arc::new(Mutex::new(BTreeMap::from([1, 2, 3].map(|number| (address(number), SOL)))));
+    let accounts = Arc::new(Mutex::new(BTreeMap::from(
+        [1, 2, 3].map(|number| (address(number), SOL)),
+    )));
     let served = Arc::clone(&accounts);
     let url = mock_source(move |method, first| {
         let served = served.lock().expect("a map");
@@ -145,7 +186,10 @@ fn fork_of_three_accounts(directory: &Path) -> (Localnet, Balances) {
         let find = |key: &Value| served.get(key.as_str()?).copied().map(owned_by_program);
         Some(json!({"value": Vec::from_iter(first.as_array()?.iter().map(find))}))
     });
-    (start(directory, &["--fork", &url, "--instant", "--validators", "2"]), accounts)
+    (
+        start(directory, &["--fork", &url, "--instant", "--validators", "2"]),
+        accounts,
+    )
 }
 
 /// Gives account 2 five SOL, takes account 3 offline, and returns the balances that a scan of their program finds.
@@ -155,7 +199,12 @@ fn change_and_scan(fork: &Localnet) -> Vec<Value> {
     ask(0, "surfnet_offlineAccount", json!([address(3)]));
 
     let scanned = ask(1, "getProgramAccounts", json!([address(9)]));
-    scanned.as_array().expect("a list").iter().map(|row| row["account"]["lamports"].clone()).collect()
+    scanned
+        .as_array()
+        .expect("a list")
+        .iter()
+        .map(|row| row["account"]["lamports"].clone())
+        .collect()
 }
 
 #[test]
@@ -163,7 +212,10 @@ fn a_fork_continues_in_the_epoch_of_its_source() {
     let directory = tempfile::tempdir().expect("a directory");
     let (fork, _) = fork_of_three_accounts(directory.path());
 
-    assert_eq!(call(&fork, 0, "getEpochInfo", json!([])).expect("a response")["epoch"], 925);
+    assert_eq!(
+        call(&fork, 0, "getEpochInfo", json!([])).expect("a response")["epoch"],
+        925
+    );
 }
 
 #[test]
@@ -172,7 +224,12 @@ fn a_fork_fetches_nothing_for_a_foreign_web_page() {
     let (fork, _) = fork_of_three_accounts(directory.path());
 
     let foreign = post(&fork, Some("https://example.com"), "getBalance", json!([address(1)]));
-    assert!(foreign["error"]["message"].as_str().is_some_and(|message| message.contains("Origin")), "{foreign}");
+    assert!(
+        foreign["error"]["message"]
+            .as_str()
+            .is_some_and(|message| message.contains("Origin")),
+        "{foreign}"
+    );
 }
 
 #[test]
@@ -190,7 +247,11 @@ fn a_fork_follows_its_source_only_in_streamed_or_reset_accounts() {
     let ask = |node, method, params| call(&fork, node, method, params).expect(method);
     change_and_scan(&fork);
 
-    accounts.lock().expect("a map").values_mut().for_each(|lamports| *lamports = 2 * SOL);
+    accounts
+        .lock()
+        .expect("a map")
+        .values_mut()
+        .for_each(|lamports| *lamports = 2 * SOL);
     let lamports = |number| account(&fork, 0, &address(number), "finalized")["lamports"].as_u64();
     assert_eq!(lamports(1), Some(SOL));
 
@@ -217,8 +278,10 @@ impl RecordingSource {
         let url = mock_source(move |_, first| {
             let addresses: Vec<String> = serde_json::from_value(first.clone()).ok()?;
             seen.lock().expect("a list").extend(addresses.clone());
-            let value: Vec<_> =
-                addresses.iter().map(|asked| (*asked == address(1)).then(|| owned_by_program(SOL))).collect();
+            let value: Vec<_> = addresses
+                .iter()
+                .map(|asked| (*asked == address(1)).then(|| owned_by_program(SOL)))
+                .collect();
             let fails = addresses == [address(3)] || (addresses == [address(4)] && released.recv().is_err());
             (!fails).then(|| json!({ "value": value }))
         });
@@ -226,14 +289,21 @@ impl RecordingSource {
     }
 
     fn requests_for(&self, number: u8) -> usize {
-        self.requests.lock().expect("a list").iter().filter(|asked| **asked == address(number)).count()
+        self.requests
+            .lock()
+            .expect("a list")
+            .iter()
+            .filter(|asked| **asked == address(number))
+            .count()
     }
 }
 
 /// Asserts that the source's API key is in no file name and not in the log.
 #[track_caller]
 fn assert_key_is_hidden(localnet: &Localnet, directory: &Path) {
-    let names = std::fs::read_dir(directory).expect("a directory").map(|entry| entry.expect("an entry").file_name());
+    let names = std::fs::read_dir(directory)
+        .expect("a directory")
+        .map(|entry| entry.expect("an entry").file_name());
     assert!(!format!("{:?}{:?}", names.collect::<Vec<_>>(), localnet.log(0)).contains("SECRETKEY"));
 }
 
@@ -277,8 +347,13 @@ fn a_hanging_source_fails_only_the_requests_that_need_it() {
     until("the source hangs", || source.requests_for(4) > 0);
 
     let payer = faucet(&localnet);
-    let (params, signature) =
-        signed(&localnet, 0, &payer, &[transfer(&payer.pubkey(), &address(2).parse().expect("base58"), SOL)], false);
+    let (params, signature) = signed(
+        &localnet,
+        0,
+        &payer,
+        &[transfer(&payer.pubkey(), &address(2).parse().expect("base58"), SOL)],
+        false,
+    );
     call(&localnet, 0, "sendTransaction", params).expect("it needs nothing from the source");
     let status =
         || call(&localnet, 0, "getSignatureStatuses", json!([[signature]])).expect("a status")["value"][0].take();

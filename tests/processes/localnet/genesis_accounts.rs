@@ -20,8 +20,15 @@ const MEMO: Pubkey = Pubkey::from_str_const("MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXg
 fn write_program(path: &Path) {
     let [identity, vote, stake] = [1, 2, 3].map(|byte| Pubkey::new_from_array([byte; 32]));
     let (identity_lamports, vote_lamports, vote_authority, delegated) = (1, 0, vote, 1);
-    let validator =
-        GenesisValidator { identity, identity_lamports, vote, vote_authority, vote_lamports, stake, delegated };
+    let validator = GenesisValidator {
+        identity,
+        identity_lamports,
+        vote,
+        vote_authority,
+        vote_lamports,
+        stake,
+        delegated,
+    };
     let genesis = LocalnetGenesis::new(0, Pubkey::default(), vec![validator])
         .build(&sundog_runtime::genesis::GenesisRules::new(sundog_runtime::Rules::V3_1))
         .expect("a genesis");
@@ -36,28 +43,50 @@ fn account(localnet: &Localnet, node: usize, address: &str) -> Value {
 
 /// The logs of a call to a program, which a node only tries.
 fn logs_of_call(localnet: &Localnet, node: usize, (program, payer): (Pubkey, Pubkey)) -> String {
-    let instruction = Instruction { program_id: program, accounts: Vec::new(), data: b"brought along".to_vec() };
+    let instruction = Instruction {
+        program_id: program,
+        accounts: Vec::new(),
+        data: b"brought along".to_vec(),
+    };
     let message = VersionedMessage::Legacy(Message::new(&[instruction], Some(&payer)));
-    let transaction = VersionedTransaction { signatures: vec![Default::default()], message };
+    let transaction = VersionedTransaction {
+        signatures: vec![Default::default()],
+        message,
+    };
     let bytes = bincode::serialize(&transaction).expect("it encodes");
     // A program runs from the slot after its deployment on, and that was slot 0.
     let how = json!({"encoding": "base64", "replaceRecentBlockhash": true, "commitment": "confirmed"});
-    let answer = localnet.call(node, "simulateTransaction", &json!([BASE64_STANDARD.encode(bytes), how]));
+    let answer = localnet.call(
+        node,
+        "simulateTransaction",
+        &json!([BASE64_STANDARD.encode(bytes), how]),
+    );
     answer.expect("it answers")["value"]["logs"].to_string()
 }
 
 /// Everything that was brought is there and works.
 fn holds(localnet: &Localnet, program: &Keypair, (someone, mint): (&str, Pubkey)) {
     for node in 0..3 {
-        until("the node has confirmed a block", || localnet.slot(node, "confirmed") > 0);
+        until("the node has confirmed a block", || {
+            localnet.slot(node, "confirmed") > 0
+        });
         let found = account(localnet, node, &program.pubkey().to_string());
         assert_eq!(found["executable"], json!(true), "node {node}: {found}");
-        let minimum = localnet.call(node, "getMinimumBalanceForRentExemption", &json!([36])).expect("it answers");
+        let minimum = localnet
+            .call(node, "getMinimumBalanceForRentExemption", &json!([36]))
+            .expect("it answers");
         assert!(integer(&found["lamports"]) >= integer(&minimum), "node {node}: {found}");
         let logs = logs_of_call(localnet, node, (program.pubkey(), mint));
-        assert!(logs.contains("brought along") && logs.contains("success"), "node {node}: {logs}");
+        assert!(
+            logs.contains("brought along") && logs.contains("success"),
+            "node {node}: {logs}"
+        );
         let found = account(localnet, node, someone);
-        assert_eq!((&found["lamports"], &found["data"][0]), (&json!(5_000_000), &json!("aGVsbG8=")), "node {node}");
+        assert_eq!(
+            (&found["lamports"], &found["data"][0]),
+            (&json!(5_000_000), &json!("aGVsbG8=")),
+            "node {node}"
+        );
         let found = account(localnet, node, &mint.to_string());
         assert_eq!(found["lamports"], json!(500_000_000_000_000_000_u64), "node {node}");
     }
@@ -65,8 +94,17 @@ fn holds(localnet: &Localnet, program: &Keypair, (someone, mint): (&str, Pubkey)
 
 /// Another localnet copies a program and an account.
 fn copies(from: &Localnet, directory: &Path, (program, someone): (&str, &str)) {
-    let url = from.cluster()["nodes"][1]["rpc"].as_str().expect("an address").to_owned();
-    let what = ["--clone", someone, "--clone-upgradeable-program", program, "--clone-feature-set"];
+    let url = from.cluster()["nodes"][1]["rpc"]
+        .as_str()
+        .expect("an address")
+        .to_owned();
+    let what = [
+        "--clone",
+        someone,
+        "--clone-upgradeable-program",
+        program,
+        "--clone-feature-set",
+    ];
     let mut copy = Localnet::start(directory, &[&["--validators", "1", "--url", &url], &what[..]].concat());
     copy.wait_until_ready();
     for address in [program, someone] {
@@ -79,7 +117,11 @@ fn copies(from: &Localnet, directory: &Path, (program, someone): (&str, &str)) {
 fn programs_and_accounts_are_there_on_every_node_from_the_start_and_after_a_restart() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = |name: &str| directory.path().join(name).to_str().expect("UTF-8").to_owned();
-    let (program, mint, someone) = (Keypair::new(), Keypair::new().pubkey(), Keypair::new().pubkey().to_string());
+    let (program, mint, someone) = (
+        Keypair::new(),
+        Keypair::new().pubkey(),
+        Keypair::new().pubkey().to_string(),
+    );
     write_program(Path::new(&file("memo.so")));
     write_keypair(Path::new(&file("memo-keypair.json")), &program, false).expect("a file");
     let dump = json!({"pubkey": someone, "account": {
@@ -88,8 +130,12 @@ fn programs_and_accounts_are_there_on_every_node_from_the_start_and_after_a_rest
     }});
     std::fs::write(file("someone.json"), dump.to_string()).expect("a file");
 
-    let (keypair, elf, dump, mint_text) =
-        (file("memo-keypair.json"), file("memo.so"), file("someone.json"), mint.to_string());
+    let (keypair, elf, dump, mint_text) = (
+        file("memo-keypair.json"),
+        file("memo.so"),
+        file("someone.json"),
+        mint.to_string(),
+    );
     let flags = [
         "--fast",
         "--bpf-program",
@@ -107,7 +153,11 @@ fn programs_and_accounts_are_there_on_every_node_from_the_start_and_after_a_rest
     localnet.wait_for_line("--enable-scheduler-bindings has no effect here");
     localnet.wait_until_ready();
     holds(&localnet, &program, (&someone, mint));
-    copies(&localnet, &directory.path().join("copy"), (&program.pubkey().to_string(), &someone));
+    copies(
+        &localnet,
+        &directory.path().join("copy"),
+        (&program.pubkey().to_string(), &someone),
+    );
     localnet.down();
 
     let mut localnet = Localnet::start(&at, &["--faucet-sol", "7"]);
@@ -120,12 +170,19 @@ fn programs_and_accounts_are_there_on_every_node_from_the_start_and_after_a_rest
     let whole = std::fs::read(&elf).expect("a file");
     std::fs::write(&elf, &whole[..whole.len() / 2]).expect("a file");
     let refused = run(&localnet.arguments(&["--reset", "--bpf-program", &keypair, &elf]));
-    assert!(!refused.status.success() && refused.stderr.contains("memo.so cannot be loaded"), "{}", refused.stderr);
+    assert!(
+        !refused.status.success() && refused.stderr.contains("memo.so cannot be loaded"),
+        "{}",
+        refused.stderr
+    );
     let refused = run(&localnet.arguments(&["--reset", "--bpf-program", &mint_text, &dump]));
     assert!(
         !refused.status.success() && refused.stderr.contains("is not a compiled Solana program"),
         "{}",
         refused.stderr
     );
-    assert!(at.join("genesis.bin").exists(), "nothing was removed for a start that cannot be");
+    assert!(
+        at.join("genesis.bin").exists(),
+        "nothing was removed for a start that cannot be"
+    );
 }

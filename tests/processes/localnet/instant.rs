@@ -19,15 +19,35 @@ fn unix_seconds() -> u64 {
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn blockhashes_and_statuses_outlive_instant_slots_and_the_clock_stays_real() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut localnet = Localnet::start(directory.path(), &["--instant", "--cheatcodes", "--slots-per-epoch", "32"]);
+    let mut localnet = Localnet::start(
+        directory.path(),
+        &["--instant", "--cheatcodes", "--slots-per-epoch", "32"],
+    );
     localnet.wait_until_ready();
     let latest = call(&localnet, 0, "getLatestBlockhash", json!([{"commitment": "confirmed"}])).expect("a blockhash");
-    let blockhash = latest["value"]["blockhash"].as_str().expect("a hash").parse().expect("base58");
-    assert!(latest["value"]["lastValidBlockHeight"].as_u64() > Some(16_384), "{latest}");
+    let blockhash = latest["value"]["blockhash"]
+        .as_str()
+        .expect("a hash")
+        .parse()
+        .expect("base58");
+    assert!(
+        latest["value"]["lastValidBlockHeight"].as_u64() > Some(16_384),
+        "{latest}"
+    );
     let send = |lamports| {
-        let payment = payments::transfer(&faucet(&localnet), &address(7).parse().expect("base58"), lamports, blockhash);
+        let payment = payments::transfer(
+            &faucet(&localnet),
+            &address(7).parse().expect("base58"),
+            lamports,
+            blockhash,
+        );
         let config = json!({"encoding": "base64", "preflightCommitment": "confirmed"});
-        call(&localnet, 0, "sendTransaction", json!([BASE64_STANDARD.encode(encode_transaction(&payment)), config]))
+        call(
+            &localnet,
+            0,
+            "sendTransaction",
+            json!([BASE64_STANDARD.encode(encode_transaction(&payment)), config]),
+        )
     };
     let first = send(SOL).expect("it is accepted");
     let mut cheated = unix_seconds();
@@ -37,7 +57,9 @@ fn blockhashes_and_statuses_outlive_instant_slots_and_the_clock_stays_real() {
         call(&localnet, 0, "surfnet_setAccount", cheat).expect("a cheat");
     }
     let clock = account(&localnet, 0, "SysvarC1ock11111111111111111111111111111111", "confirmed");
-    let time = clock["data"]["parsed"]["info"]["unixTimestamp"].as_u64().expect("a time");
+    let time = clock["data"]["parsed"]["info"]["unixTimestamp"]
+        .as_u64()
+        .expect("a time");
     assert!((cheated..=unix_seconds()).contains(&time), "{time} after {cheated}");
 
     let status = call(&localnet, 0, "getSignatureStatuses", json!([[first]])).expect("a status");
@@ -50,7 +72,11 @@ fn blockhashes_and_statuses_outlive_instant_slots_and_the_clock_stays_real() {
     localnet.down();
 
     let refused = run(&localnet.arguments(&["--reset", "--instant", "--clock", "solana"]));
-    assert!(!refused.status.success() && refused.stderr.contains("--clock"), "{}", refused.stderr);
+    assert!(
+        !refused.status.success() && refused.stderr.contains("--clock"),
+        "{}",
+        refused.stderr
+    );
 }
 
 #[test]
@@ -62,7 +88,11 @@ fn a_status_request_waits_for_a_new_transaction_but_not_forever() {
     localnet.ask(&["kill", "1"]);
     localnet.ask(&["kill", "2"]);
     let latest = call(&localnet, 0, "getLatestBlockhash", json!([{"commitment": "confirmed"}])).expect("a blockhash");
-    let blockhash = latest["value"]["blockhash"].as_str().expect("a hash").parse().expect("base58");
+    let blockhash = latest["value"]["blockhash"]
+        .as_str()
+        .expect("a hash")
+        .parse()
+        .expect("base58");
     let payment = payments::transfer(&faucet(&localnet), &address(7).parse().expect("base58"), SOL, blockhash);
     let config = json!({"encoding": "base64", "skipPreflight": true});
     let params = json!([BASE64_STANDARD.encode(encode_transaction(&payment)), config]);
@@ -70,10 +100,15 @@ fn a_status_request_waits_for_a_new_transaction_but_not_forever() {
     let app = Client::new(localnet.cluster()["nodes"][0]["rpc"].as_str().expect("an address")).as_app();
     let before_sending = Instant::now();
     let signature = app.call("sendTransaction", &params).expect("it is accepted");
-    let status = app.call("getSignatureStatuses", &json!([[signature]])).expect("a response");
+    let status = app
+        .call("getSignatureStatuses", &json!([[signature]]))
+        .expect("a response");
     assert!(before_sending.elapsed() >= Duration::from_millis(50));
     let status = status.pointer("/value/0").expect("an entry for the signature");
-    assert!(status.is_null() || status["confirmationStatus"] == "processed", "{status}");
+    assert!(
+        status.is_null() || status["confirmationStatus"] == "processed",
+        "{status}"
+    );
     localnet.down();
 }
 
@@ -89,6 +124,8 @@ fn the_workers_setting_also_sizes_the_pool_for_parallel_execution() {
         let names = threads.filter_map(|thread| std::fs::read_to_string(thread.path().join("comm")).ok());
         names.filter(|name| name.starts_with(prefix)).count()
     };
-    until("both pools have three threads", || [count("work-"), count("shares-")] == [3, 3]);
+    until("both pools have three threads", || {
+        [count("work-"), count("shares-")] == [3, 3]
+    });
     localnet.down();
 }

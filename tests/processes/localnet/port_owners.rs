@@ -18,9 +18,16 @@ use sundog_platform::kernel::process::{Signal, signal};
 fn owners(port: u16) -> Vec<u32> {
     let mut sockets = Vec::new();
     for table in ["tcp", "tcp6", "udp", "udp6"] {
-        for line in fs::read_to_string(format!("/proc/net/{table}")).unwrap_or_default().lines().skip(1) {
+        for line in fs::read_to_string(format!("/proc/net/{table}"))
+            .unwrap_or_default()
+            .lines()
+            .skip(1)
+        {
             let fields = Vec::from_iter(line.split_whitespace());
-            if fields[1..=2].iter().any(|address| address.ends_with(&format!(":{port:04X}"))) {
+            if fields[1..=2]
+                .iter()
+                .any(|address| address.ends_with(&format!(":{port:04X}")))
+            {
                 sockets.push(PathBuf::from(format!("socket:[{}]", fields[9])));
             }
         }
@@ -29,8 +36,12 @@ fn owners(port: u16) -> Vec<u32> {
     let sundog = program().canonicalize().unwrap();
     let mut pids = Vec::new();
     for process in fs::read_dir("/proc").unwrap().flatten() {
-        let Ok(pid) = process.file_name().to_string_lossy().parse() else { continue };
-        let Ok(files) = fs::read_dir(process.path().join("fd")) else { continue };
+        let Ok(pid) = process.file_name().to_string_lossy().parse() else {
+            continue;
+        };
+        let Ok(files) = fs::read_dir(process.path().join("fd")) else {
+            continue;
+        };
         let mut targets = files.flatten().flat_map(|file| fs::read_link(file.path()));
         if fs::read_link(process.path().join("exe")).is_ok_and(|exe| exe == sundog)
             && targets.any(|target| sockets.contains(&target))
@@ -50,7 +61,9 @@ fn end_owner(port: u16, ending: Signal) {
 }
 
 fn genesis_hash(port: u16) -> Option<Value> {
-    Client::new(&format!("http://127.0.0.1:{port}")).request("getGenesisHash", &json!([])).ok()
+    Client::new(&format!("http://127.0.0.1:{port}"))
+        .request("getGenesisHash", &json!([]))
+        .ok()
 }
 
 /// A validator in the foreground, with its output in a file.
@@ -69,8 +82,15 @@ impl Started {
         let output = tempfile::NamedTempFile::new().unwrap();
         let file = File::options().append(true).open(&output).unwrap();
         let mut command = Command::new(project.join(name));
-        command.args(flags.split(' ')).current_dir(project).stdout(file.try_clone().unwrap()).stderr(file);
-        Self { process: command.spawn().unwrap(), output }
+        command
+            .args(flags.split(' '))
+            .current_dir(project)
+            .stdout(file.try_clone().unwrap())
+            .stderr(file);
+        Self {
+            process: command.spawn().unwrap(),
+            output,
+        }
     }
 
     fn printed(&self) -> String {
@@ -105,10 +125,20 @@ fn ending_the_ports_owner_ends_the_localnet_and_the_next_start_works_at_once() {
     let surfpool = format!("surfpool start --offline --no-tui --port {port}");
 
     let mut last: Option<(Started, Value)> = None;
-    for (line, ending) in [(&test_validator, Signal::TERM), (&test_validator, Signal::KILL), (&surfpool, Signal::TERM)]
-    {
+    for (line, ending) in [
+        (&test_validator, Signal::TERM),
+        (&test_validator, Signal::KILL),
+        (&surfpool, Signal::TERM),
+    ] {
         let mut started = Started::new(project.path(), line);
-        started.wait_for(if *line == surfpool { "Datasource connection successful." } else { "JSON RPC URL:" }, 1);
+        started.wait_for(
+            if *line == surfpool {
+                "Datasource connection successful."
+            } else {
+                "JSON RPC URL:"
+            },
+            1,
+        );
         let hash = genesis_hash(port).expect("it is ready");
         if let Some((mut previous, previous_hash)) = last.take() {
             previous.wait_for_end();
@@ -142,7 +172,10 @@ fn a_start_in_the_background_resumes_a_localnet_whose_port_was_just_ended() {
 fn the_test_validators_output_is_printed_and_its_first_node_can_be_killed() {
     let (project, claim) = (tempfile::tempdir().unwrap(), PortClaim::take(6_900).unwrap());
     let port = claim.port(0);
-    let mut started = Started::new(project.path(), &format!("solana-test-validator --stakes 1,3 --rpc-port {port}"));
+    let mut started = Started::new(
+        project.path(),
+        &format!("solana-test-validator --stakes 1,3 --rpc-port {port}"),
+    );
     started.wait_for(" | Processed Slot: ", 2);
 
     let cluster: Value =
@@ -161,7 +194,10 @@ fn the_test_validators_output_is_printed_and_its_first_node_can_be_killed() {
         format!("JSON RPC URL: http://127.0.0.1:{port}"),
         format!("WebSocket PubSub URL: ws://127.0.0.1:{}", port + 1),
     ] {
-        assert!(lines.any(|line| line == expected), "{expected} is missing or out of order:\n{printed}");
+        assert!(
+            lines.any(|line| line == expected),
+            "{expected} is missing or out of order:\n{printed}"
+        );
     }
     assert_eq!(owners(port), [integer(&cluster["nodes"][0]["pid"]) as u32]);
 
@@ -185,7 +221,10 @@ fn under_the_runner_a_suite_ends_the_ports_owner_and_goes_on() {
         let mut hashes = Vec::new();
         for (port, ending) in [(port, Signal::KILL), (port, Signal::TERM), (port + 2, Signal::KILL)] {
             let mut command = Command::new("solana-test-validator");
-            let mut validator = command.args(["--reset", "--quiet", &format!("--rpc-port={port}")]).spawn().unwrap();
+            let mut validator = command
+                .args(["--reset", "--quiet", &format!("--rpc-port={port}")])
+                .spawn()
+                .unwrap();
             until("the validator responds", || genesis_hash(port).is_some());
             let hash = genesis_hash(port).unwrap();
             assert!(!hashes.contains(&hash));

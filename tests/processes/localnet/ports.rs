@@ -35,20 +35,33 @@ impl Project {
         let link = project.0.path().join(name);
         std::os::unix::fs::symlink(program(), &link).expect("a link");
         let line = format!("{line} {address} {ip} --dashboard-bind-address {ip} {flags}");
-        let ended =
-            Command::new(link).args(line.split_whitespace()).current_dir(&project.0).output().expect("it starts");
-        if ended.status.success() { Ok(project) } else { Err(String::from_utf8_lossy(&ended.stderr).into_owned()) }
+        let ended = Command::new(link)
+            .args(line.split_whitespace())
+            .current_dir(&project.0)
+            .output()
+            .expect("it starts");
+        if ended.status.success() {
+            Ok(project)
+        } else {
+            Err(String::from_utf8_lossy(&ended.stderr).into_owned())
+        }
     }
 
     fn cluster(&self) -> Value {
         let read = |dir| fs::read(self.0.path().join(dir).join("cluster.json")).ok();
-        let text = ["localnet", "test-ledger", ".anchor/sundog"].into_iter().find_map(read).expect("it runs");
+        let text = ["localnet", "test-ledger", ".anchor/sundog"]
+            .into_iter()
+            .find_map(read)
+            .expect("it runs");
         serde_json::from_slice(&text).expect("JSON")
     }
 
     #[track_caller]
     fn is_served_at(&self, url: &str) {
-        assert_eq!(Client::new(url).call("getGenesisHash", &json!([])).expect(url), self.cluster()["genesis_hash"]);
+        assert_eq!(
+            Client::new(url).call("getGenesisHash", &json!([])).expect(url),
+            self.cluster()["genesis_hash"]
+        );
     }
 }
 
@@ -99,7 +112,9 @@ fn the_flag_that_a_busy_port_advises_works_under_each_name() {
     let ip = own_address(30);
     let _busy = TcpListener::bind((ip, 8_900));
     for name in NAMES {
-        let refusal = Project::start(name, ip, "").err().expect("the WebSocket's port is fixed");
+        let refusal = Project::start(name, ip, "")
+            .err()
+            .expect("the WebSocket's port is fixed");
         let advised = refusal.split_whitespace().last().expect("an error");
         let project = Project::start(name, ip, &format!("{advised} 9750 --stakes 1")).expect(&refusal);
         project.is_served_at(&format!("http://{ip}:9750"));
@@ -119,7 +134,11 @@ fn agaves_port_flags_take_effect() {
     assert!(node["tpuQuic"].as_str().expect("an address").contains(":977"), "{node}");
 
     let latest = call("getLatestBlockhash", json!([{"commitment": "confirmed"}]));
-    let blockhash: sundog_types::Hash = latest["value"]["blockhash"].as_str().expect("a hash").parse().expect("base58");
+    let blockhash: sundog_types::Hash = latest["value"]["blockhash"]
+        .as_str()
+        .expect("a hash")
+        .parse()
+        .expect("base58");
     let wallet = sundog_types::Pubkey::new_from_array([7; 32]);
     let mut faucet = TcpStream::connect((ip, 9_764)).expect("the faucet listens");
     faucet
@@ -128,10 +147,18 @@ fn agaves_port_flags_take_effect() {
     let mut response = [0; 2 + 215];
     faucet.read_exact(&mut response).expect("a length and a transfer");
     let transfer = base64::Engine::encode(&base64::prelude::BASE64_STANDARD, &response[2..]);
-    call("sendTransaction", json!([transfer, {"encoding": "base64", "preflightCommitment": "confirmed"}]));
-    until("the wallet is funded", || call("getBalance", json!([wallet.to_string()]))["value"] == 1_000_000_000);
+    call(
+        "sendTransaction",
+        json!([transfer, {"encoding": "base64", "preflightCommitment": "confirmed"}]),
+    );
+    until("the wallet is funded", || {
+        call("getBalance", json!([wallet.to_string()]))["value"] == 1_000_000_000
+    });
 
     let dir = format!("--dir={}/test-ledger", project.0.path().display());
     let status = run(&["status", "--measure=1", &dir].map(str::to_owned)).stdout;
-    assert!(status.contains("chain: new, with 400 ms slots; mode: instant\nhistory: each node keeps"), "{status}");
+    assert!(
+        status.contains("chain: new, with 400 ms slots; mode: instant\nhistory: each node keeps"),
+        "{status}"
+    );
 }

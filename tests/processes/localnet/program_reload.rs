@@ -62,7 +62,9 @@ fn a_rebuild_reaches_every_node_and_a_broken_one_changes_nothing() {
 
     write(root, PROGRAM, with_sections(2));
     write(root, IDL, idl("2"));
-    until("the longer build runs", || returns(&localnet, &vault, 2) && idl_versions(&localnet) == ["2"; 3]);
+    until("the longer build runs", || {
+        returns(&localnet, &vault, 2) && idl_versions(&localnet) == ["2"; 3]
+    });
     write(root, IDL, &idl("3")[..30]);
     localnet.wait_for_line("warning: the IDL of vault stays as it was");
 
@@ -76,19 +78,28 @@ fn a_rebuild_reaches_every_node_and_a_broken_one_changes_nothing() {
     ] {
         write(root, PROGRAM, bytes);
         let file = root.join(PROGRAM).display().to_string();
-        localnet.wait_for_line(&format!("warning: program vault ({vault}) stays as it was: {file} {cause}"));
-        assert!(returns(&localnet, &vault, 2) && idl_versions(&localnet) == ["2"; 3], "{cause}");
+        localnet.wait_for_line(&format!(
+            "warning: program vault ({vault}) stays as it was: {file} {cause}"
+        ));
+        assert!(
+            returns(&localnet, &vault, 2) && idl_versions(&localnet) == ["2"; 3],
+            "{cause}"
+        );
         write(root, IDL, idl("3"));
     }
 
     fs::remove_dir_all(root.join("target")).unwrap();
     write(root, IDL, idl("4"));
     write(root, PROGRAM, sbpf_v3(4));
-    until("the shorter build runs", || returns(&localnet, &vault, 4) && idl_versions(&localnet) == ["4"; 3]);
+    until("the shorter build runs", || {
+        returns(&localnet, &vault, 4) && idl_versions(&localnet) == ["4"; 3]
+    });
     assert_agreement(&localnet, 3);
 
     call(&localnet, 0, "surfnet_resetNetwork", json!([])).unwrap();
-    until("the build outlasts a reset", || returns(&localnet, &vault, 4) && idl_versions(&localnet) == ["4"; 3]);
+    until("the build outlasts a reset", || {
+        returns(&localnet, &vault, 4) && idl_versions(&localnet) == ["4"; 3]
+    });
 }
 
 #[test]
@@ -96,14 +107,19 @@ fn a_reset_is_noticed_after_an_invalid_build() {
     let directory = tempfile::tempdir().unwrap();
     let (root, named) = (directory.path(), address(2));
     write(root, "named.so", sbpf_v3(1));
-    let mut localnet = watch(root, &["--instant", "--validators", "1", "--bpf-program", &named, "named.so"]);
+    let mut localnet = watch(
+        root,
+        &["--instant", "--validators", "1", "--bpf-program", &named, "named.so"],
+    );
     write(root, "named.so", sbpf_v3(2));
     localnet.wait_for_line("loaded program named");
 
     write(root, "named.so", b"error: linking failed");
     localnet.wait_for_line(&format!("warning: program named ({named}) stays as it was"));
     call(&localnet, 0, "surfnet_resetNetwork", json!([])).unwrap();
-    localnet.wait_for_line(&format!("warning: the reset undid the last valid build of program {named}"));
+    localnet.wait_for_line(&format!(
+        "warning: the reset undid the last valid build of program {named}"
+    ));
 }
 
 #[test]
@@ -115,7 +131,11 @@ fn a_build_is_loaded_if_it_is_new_or_was_made_while_nothing_ran() {
     let mut localnet = watch(root, &flags);
 
     localnet.ask(&["stop", "0"]);
-    write(root, "target/deploy/new-keypair.json", format!("{:?}", keypair.to_bytes()));
+    write(
+        root,
+        "target/deploy/new-keypair.json",
+        format!("{:?}", keypair.to_bytes()),
+    );
     write(root, "target/deploy/new.so", sbpf_v3(7));
     localnet.wait_for_line("warning: a new build is waiting for the cluster");
     localnet.ask(&["restart", "0"]);

@@ -20,7 +20,13 @@ fn nodes_keep_their_regions_through_add_heal_and_resume() {
         let cluster: Value = serde_json::from_slice(&fs::read(script.0.join("cluster.json")).unwrap()).unwrap();
         cluster["nodes"].as_array().unwrap().clone()
     };
-    let regions = || Vec::from_iter(nodes().iter().filter_map(|node| Some(node["region"].as_str()?.to_owned())));
+    let regions = || {
+        Vec::from_iter(
+            nodes()
+                .iter()
+                .filter_map(|node| Some(node["region"].as_str()?.to_owned())),
+        )
+    };
     let all_delay_packets = || {
         for node in nodes() {
             let url = node["metrics"].as_str().unwrap();
@@ -47,6 +53,10 @@ fn nodes_keep_their_regions_through_add_heal_and_resume() {
 
     run("stop");
     run("start --rpc-port 0 --forget regions");
-    assert!(try_run("add --region tokyo").stderr.contains("this localnet has no regions"));
+    assert!(
+        try_run("add --region tokyo")
+            .stderr
+            .contains("this localnet has no regions")
+    );
     assert_eq!((regions().len(), nodes().len()), (0, 4));
 }

@@ -12,14 +12,19 @@ use sundog_net::client::Client;
 use sundog_types::{payments, transaction::encode_transaction};
 
 fn now() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs()
+    SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .expect("after 1970")
+        .as_secs()
 }
 
 fn clock(localnet: &Localnet, node: usize) -> u64 {
     let config = json!({"commitment": "confirmed", "encoding": "jsonParsed"});
     let params = json!(["SysvarC1ock11111111111111111111111111111111", config]);
     let clock = localnet.call(node, "getAccountInfo", &params).expect("a response");
-    clock["value"]["data"]["parsed"]["info"]["unixTimestamp"].as_u64().expect("a time")
+    clock["value"]["data"]["parsed"]["info"]["unixTimestamp"]
+        .as_u64()
+        .expect("a time")
 }
 
 #[test]
@@ -36,7 +41,10 @@ fn a_resumed_localnet_is_ready_only_when_its_clock_shows_the_present() {
     localnet.wait_until_ready();
     for node in 0..3 {
         let clock = clock(&localnet, node);
-        assert!(clock + 3 >= resumed, "node {node} is at {clock}, and was resumed at {resumed}");
+        assert!(
+            clock + 3 >= resumed,
+            "node {node} is at {clock}, and was resumed at {resumed}"
+        );
     }
     localnet.down();
 }
@@ -54,13 +62,19 @@ fn a_transaction_sent_as_soon_as_rpc_responds_lands_after_a_start_or_resume() {
                 Client::with_timeout(&format!("http://{}", localnet.bound(0).rpc), Duration::from_secs(60)).as_app();
 
             let latest = app.call("getLatestBlockhash", &json!([])).expect("a blockhash");
-            let blockhash = latest["value"]["blockhash"].as_str().expect("a hash").parse().expect("base58");
+            let blockhash = latest["value"]["blockhash"]
+                .as_str()
+                .expect("a hash")
+                .parse()
+                .expect("base58");
             let payment = payments::transfer(&faucet(&localnet), &recipient.into(), SOL, blockhash);
             let params = json!([BASE64_STANDARD.encode(encode_transaction(&payment)), {"encoding": "base64"}]);
             let signature = app.call("sendTransaction", &params).expect("it is accepted");
 
             let lookup = json!([signature, {"commitment": "confirmed"}]);
-            until("it is confirmed", || !app.call("getTransaction", &lookup).expect("a response").is_null());
+            until("it is confirmed", || {
+                !app.call("getTransaction", &lookup).expect("a response").is_null()
+            });
             localnet.wait_until_ready();
             localnet.down();
             let _ = std::fs::remove_file(&addresses);

@@ -26,7 +26,10 @@ fn a_fork_resumes_from_its_variable_and_no_file_has_its_key() {
     for (number, flags) in [(1, &first[..]), (2, &[])] {
         let mut localnet = Localnet::start_with(directory.path(), flags, &[("PROVIDER", Path::new(&url))]);
         localnet.wait_until_ready();
-        assert_eq!(account(&localnet, 0, &address(number), "confirmed")["lamports"], 7 * SOL);
+        assert_eq!(
+            account(&localnet, 0, &address(number), "confirmed")["lamports"],
+            7 * SOL
+        );
         localnet.down();
     }
     assert!(contains(directory.path(), "env:PROVIDER") && !contains(directory.path(), "SECRETKEY"));
@@ -51,13 +54,27 @@ fn apps_get_the_gateways_urls_until_the_conditions_are_forgotten() {
     run("start --rpc-port 0 --fast --validators 1 --conditions production");
     run("stop");
     let banner = run("start --rpc-port 0");
-    let [rpc, websocket, direct] = ["/gateway/rpc", "/gateway/websocket", "/nodes/0/rpc"]
-        .map(|field| cluster().pointer(field).and_then(Value::as_str).expect(field).to_owned());
-    assert!(banner.contains("resuming with --conditions production") && banner.contains(&websocket), "{banner}");
+    let [rpc, websocket, direct] = ["/gateway/rpc", "/gateway/websocket", "/nodes/0/rpc"].map(|field| {
+        cluster()
+            .pointer(field)
+            .and_then(Value::as_str)
+            .expect(field)
+            .to_owned()
+    });
+    assert!(
+        banner.contains("resuming with --conditions production") && banner.contains(&websocket),
+        "{banner}"
+    );
 
-    let again = format!("start --conditions production --rpc-port {}", rpc.rsplit(':').next().expect("a port"));
+    let again = format!(
+        "start --conditions production --rpc-port {}",
+        rpc.rsplit(':').next().expect("a port")
+    );
     for said in [banner, run(&again), run("status --measure 1")] {
-        assert!(said.contains(&rpc) && !said.contains(&direct) && !said.contains("token="), "{said}");
+        assert!(
+            said.contains(&rpc) && !said.contains(&direct) && !said.contains("token="),
+            "{said}"
+        );
     }
 
     run("stop");
@@ -75,7 +92,14 @@ fn a_profiles_lag_is_healthy_and_outlasts_every_command() {
     let localnet = start(&directory.path().join("net"), &flags);
     let gateway = Client::new(localnet.cluster()["gateway"]["rpc"].as_str().expect("a URL"));
 
-    for line in ["save early", "heal", "lag 1 24 --for 1s", "kill 1 --for 1s", "restore early", "restart --hard-fork"] {
+    for line in [
+        "save early",
+        "heal",
+        "lag 1 24 --for 1s",
+        "kill 1 --for 1s",
+        "restore early",
+        "restart --hard-fork",
+    ] {
         localnet.ask(&Vec::from_iter(line.split(' ')));
         let later = localnet.slot(0, "confirmed") + 20;
         until(&format!("new blocks are served late after `{line}`"), || {

@@ -21,17 +21,31 @@ fn a_rust_test_gets_a_cluster_that_is_gone_once_it_is_dropped() {
     std::fs::write(&file, sbpf_v3(0)).unwrap();
     let localnet = builder().cheatcodes().program(address(2), file).start().unwrap();
     let account = |number| {
-        localnet.call("getAccountInfo", json!([address(number), {"commitment": "confirmed"}])).unwrap()["value"].take()
+        localnet
+            .call("getAccountInfo", json!([address(number), {"commitment": "confirmed"}]))
+            .unwrap()["value"]
+            .take()
     };
     assert_eq!(account(2)["executable"], true);
     assert!(localnet.ws_url().starts_with("ws://") && localnet.dashboard_url().starts_with("http://"));
 
     let signature = localnet.fund(address(3), 1_000_000_007).unwrap();
-    localnet.call("surfnet_setAccount", json!([address(4), {"lamports": 5_000_000}])).unwrap();
-    assert_eq!([3, 4].map(|number| account(number)["lamports"].take()), [1_000_000_007, 5_000_000]);
+    localnet
+        .call("surfnet_setAccount", json!([address(4), {"lamports": 5_000_000}]))
+        .unwrap();
+    assert_eq!(
+        [3, 4].map(|number| account(number)["lamports"].take()),
+        [1_000_000_007, 5_000_000]
+    );
     assert!(localnet.explain(signature).unwrap().contains("transfer"));
     assert!(localnet.fund("nobody", 1).unwrap_err().message.contains("nobody"));
-    assert!(localnet.call("nothing", json!([])).unwrap_err().message.contains("Method not found"));
+    assert!(
+        localnet
+            .call("nothing", json!([]))
+            .unwrap_err()
+            .message
+            .contains("Method not found")
+    );
 
     localnet.order(["kill", "2"]).unwrap();
     let (pids, directory) = (pids(&localnet), localnet.directory().to_owned());
@@ -65,11 +79,16 @@ fn a_localnet_ends_with_a_test_process_that_is_killed() {
 
     let report = tempfile::NamedTempFile::new().unwrap();
     let mut child = Command::new(std::env::current_exe().unwrap());
-    child.arg("a_localnet_ends_with_a_test_process").env(REPORT, report.path()).env("SUNDOG_PROGRAM", program());
+    child
+        .arg("a_localnet_ends_with_a_test_process")
+        .env(REPORT, report.path())
+        .env("SUNDOG_PROGRAM", program());
     assert_eq!(child.output().unwrap().status.code(), None);
 
     let (pid, directory): (u32, PathBuf) = serde_json::from_reader(report).unwrap();
-    until("the node and its files are gone", || !is_running(pid) && !directory.exists());
+    until("the node and its files are gone", || {
+        !is_running(pid) && !directory.exists()
+    });
 }
 
 #[test]
@@ -80,6 +99,18 @@ fn a_killed_localnet_is_reported_as_not_running() {
     signal(control["pid"].as_u64().unwrap() as u32, Signal::KILL).unwrap();
     until("its node has ended too", || localnet.nodes().is_err());
 
-    assert!(localnet.call("getSlot", json!([])).unwrap_err().message.contains("no longer running"));
-    assert!(localnet.fund(address(3), 1_000_000_000).unwrap_err().message.contains("no localnet is running"));
+    assert!(
+        localnet
+            .call("getSlot", json!([]))
+            .unwrap_err()
+            .message
+            .contains("no longer running")
+    );
+    assert!(
+        localnet
+            .fund(address(3), 1_000_000_000)
+            .unwrap_err()
+            .message
+            .contains("no localnet is running")
+    );
 }

@@ -45,13 +45,18 @@ impl App {
     }
 
     fn balance(&self, address: &str) -> u64 {
-        self.call("getBalance", json!([address]))["value"].as_u64().expect("a balance")
+        self.call("getBalance", json!([address]))["value"]
+            .as_u64()
+            .expect("a balance")
     }
 
     /// A sysvar's fields, and the slot of the response's context.
     fn sysvar(&self, address: &str) -> (Value, u64) {
         let mut found = self.call("getAccountInfo", json!([address, {"encoding": "jsonParsed"}]));
-        (found["value"]["data"]["parsed"]["info"].take(), found["context"]["slot"].as_u64().expect("a slot"))
+        (
+            found["value"]["data"]["parsed"]["info"].take(),
+            found["context"]["slot"].as_u64().expect("a slot"),
+        )
     }
 
     fn fund(&self, address: &str, lamports: u64) {
@@ -61,13 +66,20 @@ impl App {
     /// Sends with a `confirmed` blockhash and the default preflight. With `skips`, the signature is left out.
     fn send(&self, payer: &Keypair, instructions: &[Instruction], skips: bool) -> Result<Value, String> {
         let latest = self.call("getLatestBlockhash", json!([{"commitment": "confirmed"}]));
-        let blockhash = latest["value"]["blockhash"].as_str().expect("a hash").parse().expect("base58");
+        let blockhash = latest["value"]["blockhash"]
+            .as_str()
+            .expect("a hash")
+            .parse()
+            .expect("base58");
         let mut transaction = payments::signed(payer, instructions, blockhash);
         if skips {
             transaction.signatures[0] = Signature::default();
         }
         let config = json!({"encoding": "base64", "skipSigVerify": skips});
-        self.attempt("sendTransaction", json!([BASE64_STANDARD.encode(encode_transaction(&transaction)), config]))
+        self.attempt(
+            "sendTransaction",
+            json!([BASE64_STANDARD.encode(encode_transaction(&transaction)), config]),
+        )
     }
 }
 
@@ -75,10 +87,15 @@ struct Subscriber(WebSocket<MaybeTlsStream<TcpStream>>);
 
 impl Subscriber {
     fn new(localnet: &Localnet, method: &str, params: Value) -> Self {
-        let url = localnet.cluster()["nodes"][0]["websocket"].as_str().expect("a URL").to_owned();
+        let url = localnet.cluster()["nodes"][0]["websocket"]
+            .as_str()
+            .expect("a URL")
+            .to_owned();
         let (mut socket, _) = tungstenite::connect(url).expect("a WebSocket");
         if let MaybeTlsStream::Plain(stream) = socket.get_ref() {
-            stream.set_read_timeout(Some(Duration::from_secs(120))).expect("a socket");
+            stream
+                .set_read_timeout(Some(Duration::from_secs(120)))
+                .expect("a socket");
         }
         let request = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params});
         socket.send(request.to_string().into()).expect("it is open");
@@ -118,18 +135,29 @@ fn writes_are_visible_at_once_and_finality_is_rushed_only_for_a_waiting_client()
     let localnet = start(directory.path(), &["--confirm-sends", "--slot-ms", "10000"]);
     let app = App::of(&localnet, 0);
     let before = app.slot();
-    app.call("surfnet_setAccount", json!([address(1), {"data": "0102", "rentEpoch": 18_446_744_073_709_552_000_f64}]));
-    assert_eq!(app.balance(&address(1)), app.call("getMinimumBalanceForRentExemption", json!([2])));
+    app.call(
+        "surfnet_setAccount",
+        json!([address(1), {"data": "0102", "rentEpoch": 18_446_744_073_709_552_000_f64}]),
+    );
+    assert_eq!(
+        app.balance(&address(1)),
+        app.call("getMinimumBalanceForRentExemption", json!([2]))
+    );
     app.call("requestAirdrop", json!([address(2), SOL]));
     assert_eq!(app.balance(&address(2)), SOL);
     let payer = faucet(&localnet);
-    let signature = app.send(&payer, &[transfer(&payer.pubkey(), &key(3), SOL)], false).expect("it is sent");
+    let signature = app
+        .send(&payer, &[transfer(&payer.pubkey(), &key(3), SOL)], false)
+        .expect("it is sent");
     assert_eq!(app.balance(&address(3)), SOL);
     let refused = app.send(&payer, &[transfer(&payer.pubkey(), &key(3), u64::MAX)], false);
     assert!(refused.is_err_and(|why| why.contains("3 log messages:") && why.contains("insufficient lamports")));
     let status = || app.call("getSignatureStatuses", json!([[signature]]))["value"][0]["confirmationStatus"].take();
     assert_eq!(status(), "confirmed");
-    assert_eq!(app.call("getTransaction", json!([signature])).pointer("/meta/err"), Some(&Value::Null));
+    assert_eq!(
+        app.call("getTransaction", json!([signature])).pointer("/meta/err"),
+        Some(&Value::Null)
+    );
     assert!(app.slot() < before + 32, "from {before} to {}", app.slot());
 
     for slot in app.call("getBlocks", json!([before + 1])).as_array().expect("a list") {
@@ -138,10 +166,19 @@ fn writes_are_visible_at_once_and_finality_is_rushed_only_for_a_waiting_client()
     let recent_slot = app.slot().to_le_bytes();
     let table_program = solana_sdk_ids::address_lookup_table::ID;
     let (table, bump) = Pubkey::find_program_address(&[payer.pubkey().as_ref(), &recent_slot], &table_program);
-    let accounts = [(table, false), (payer.pubkey(), true), (payer.pubkey(), true), (Pubkey::default(), false)];
-    let accounts = accounts.map(|(key, signs)| solana_instruction::AccountMeta::new(key, signs)).to_vec();
+    let accounts = [
+        (table, false),
+        (payer.pubkey(), true),
+        (payer.pubkey(), true),
+        (Pubkey::default(), false),
+    ];
+    let accounts = accounts
+        .map(|(key, signs)| solana_instruction::AccountMeta::new(key, signs))
+        .to_vec();
     let create = Instruction::new_with_bytes(table_program, &[&[0; 4][..], &recent_slot, &[bump]].concat(), accounts);
-    let created = app.send(&payer, &[create], false).expect("the newest slot counts as recent");
+    let created = app
+        .send(&payer, &[create], false)
+        .expect("the newest slot counts as recent");
 
     // At the usual pace, finality would take over five minutes.
     let mut finalized = Subscriber::new(&localnet, "signatureSubscribe", json!([created]));
@@ -155,17 +192,32 @@ fn writes_are_visible_at_once_and_finality_is_rushed_only_for_a_waiting_client()
 #[test]
 fn paced_confirmations_show_writes_at_once_and_advance_the_clock() {
     let directory = tempfile::tempdir().expect("a directory");
-    let localnet =
-        start(directory.path(), &["--confirm-sends", "--pace-confirmations", "--disable-instruction-profiling"]);
+    let localnet = start(
+        directory.path(),
+        &[
+            "--confirm-sends",
+            "--pace-confirmations",
+            "--disable-instruction-profiling",
+        ],
+    );
     let app = App::of(&localnet, 0);
     let payer = faucet(&localnet);
     let mut times = Vec::new();
     for number in 1..=8 {
-        let signature = app.send(&payer, &[transfer(&payer.pubkey(), &key(number), SOL)], false).expect("it is sent");
+        let signature = app
+            .send(&payer, &[transfer(&payer.pubkey(), &key(number), SOL)], false)
+            .expect("it is sent");
         assert_eq!(app.balance(&address(number)), SOL);
         let params = json!([signature, {"commitment": "confirmed"}]);
-        assert_eq!(Subscriber::new(&localnet, "signatureSubscribe", params).next()["value"], json!({"err": null}));
-        times.push(app.call("getTransaction", json!([signature]))["blockTime"].as_i64().expect("a time"));
+        assert_eq!(
+            Subscriber::new(&localnet, "signatureSubscribe", params).next()["value"],
+            json!({"err": null})
+        );
+        times.push(
+            app.call("getTransaction", json!([signature]))["blockTime"]
+                .as_i64()
+                .expect("a time"),
+        );
 
         let profile = app.call("surfnet_getTransactionProfile", json!([signature]))["value"].take();
         assert_eq!(profile["transactionProfile"]["computeUnitsConsumed"], 150);
@@ -182,24 +234,47 @@ fn time_travel_skips_slots_and_every_method_agrees_with_the_clock() {
         let app = App::of(&localnet, 0);
         let delinquent = || app.call("getVoteAccounts", json!([]))["delinquent"].take();
         until("every validator's first vote lands", || delinquent() == json!([]));
-        let mut blocks = Subscriber::new(&localnet, "blockSubscribe", json!(["all", {"transactionDetails": "none"}]));
+        let mut blocks = Subscriber::new(
+            &localnet,
+            "blockSubscribe",
+            json!(["all", {"transactionDetails": "none"}]),
+        );
         for epoch in 1..=3 {
             let next = app.call("getEpochInfo", json!([]))["epoch"].as_u64().expect("an epoch") + 1;
             let reached = app.call("surfnet_timeTravel", json!([{"absoluteEpoch": next}]));
-            assert_eq!((&reached["epoch"], &reached["absoluteSlot"]), (&json!(epoch), &json!(epoch * 432_000)));
+            assert_eq!(
+                (&reached["epoch"], &reached["absoluteSlot"]),
+                (&json!(epoch), &json!(epoch * 432_000))
+            );
         }
         let target = 3 * 432_000;
         app.fund(&address(1), SOL);
         let (clock, context) = app.sysvar(CLOCK);
-        assert!(clock["slot"] == context && clock["epoch"] == 3 && app.slot() >= context, "{clock} in {context}");
+        assert!(
+            clock["slot"] == context && clock["epoch"] == 3 && app.slot() >= context,
+            "{clock} in {context}"
+        );
         let (hashes, _) = app.sysvar(SLOT_HASHES);
-        assert!(hashes.as_array().expect("a list").iter().any(|entry| entry["slot"] == target), "{hashes}");
+        assert!(
+            hashes
+                .as_array()
+                .expect("a list")
+                .iter()
+                .any(|entry| entry["slot"] == target),
+            "{hashes}"
+        );
 
         let block = app.call("getBlock", json!([target, {"transactionDetails": "none"}]));
         let parent = block["parentSlot"].as_u64().expect("a slot");
-        assert_eq!(app.call("getBlocksWithLimit", json!([parent, 2])), json!([parent, target]));
+        assert_eq!(
+            app.call("getBlocksWithLimit", json!([parent, 2])),
+            json!([parent, target])
+        );
         assert_eq!(app.call("getBlockTime", json!([target])), block["blockTime"]);
-        assert!(app.attempt("getBlock", json!([target - 1])).is_err_and(|why| why.contains("was skipped")));
+        assert!(
+            app.attempt("getBlock", json!([target - 1]))
+                .is_err_and(|why| why.contains("was skipped"))
+        );
         let streamed =
             std::iter::repeat_with(|| blocks.next()).find(|each| each["value"]["slot"].as_u64() >= Some(target));
         let streamed = streamed.expect("a block");
@@ -207,13 +282,20 @@ fn time_travel_skips_slots_and_every_method_agrees_with_the_clock() {
             (&streamed["context"]["slot"], &streamed["value"]["block"]["parentSlot"]),
             (&json!(target), &json!(parent))
         );
-        assert_eq!(app.call("getSlotLeaders", json!([app.slot(), 8])).as_array().map(Vec::len), Some(8));
+        assert_eq!(
+            app.call("getSlotLeaders", json!([app.slot(), 8]))
+                .as_array()
+                .map(Vec::len),
+            Some(8)
+        );
         assert_eq!(delinquent(), json!([]));
 
         let paused = app.call("surfnet_pauseClock", json!([]))["absoluteSlot"].take();
         app.fund(&address(1), 2 * SOL);
         assert_eq!((&app.sysvar(CLOCK).0["slot"], &json!(app.slot())), (&paused, &paused));
-        let clock = [paused.as_u64().expect("a slot"), 0, 3, 4, 1_700_000_000].map(u64::to_le_bytes).concat();
+        let clock = [paused.as_u64().expect("a slot"), 0, 3, 4, 1_700_000_000]
+            .map(u64::to_le_bytes)
+            .concat();
         app.call("surfnet_setAccount", json!([CLOCK, {"data": to_hex(clock)}]));
         assert_eq!(app.sysvar(CLOCK).0["unixTimestamp"], 1_700_000_000);
     }
@@ -234,15 +316,24 @@ fn imports_impersonation_stake_and_resets_keep_bank_hashes_equal_under_faults() 
             _ => Some(json!([])),
         }
     });
-    let flags =
-        ["--fast", "--faults", "--confirm-sends", "--limit-ledger-size", "--fork", &source, "--airdrop", &funded];
+    let flags = [
+        "--fast",
+        "--faults",
+        "--confirm-sends",
+        "--limit-ledger-size",
+        "--fork",
+        &source,
+        "--airdrop",
+        &funded,
+    ];
     let mut localnet = start(directory.path(), &flags);
     let app = App::of(&localnet, 0);
     let at_genesis = app.balance(&funded);
     let mut changes = Subscriber::new(&localnet, "accountSubscribe", json!([funded]));
     let impersonate = |to| {
         app.fund(&whale.pubkey().to_string(), 5 * SOL);
-        app.send(&whale, &[transfer(&whale.pubkey(), &key(to), SOL)], true).expect("it is sent");
+        app.send(&whale, &[transfer(&whale.pubkey(), &key(to), SOL)], true)
+            .expect("it is sent");
         until("it lands", || app.balance(&address(to)) == SOL);
         let given = app.call("getSignatureStatuses", json!([[Signature::default().to_string()]]));
         assert_eq!(given["value"][0]["status"], json!({"Ok": null}));
@@ -261,12 +352,23 @@ fn imports_impersonation_stake_and_resets_keep_bank_hashes_equal_under_faults() 
         [changes.next(), changes.next()].map(|each| each["value"]["lamports"].as_u64()),
         [Some(0), Some(at_genesis)]
     );
-    assert_eq!(app.call("surfnet_timeTravel", json!([{"absoluteSlot": 401_000_000}]))["absoluteSlot"], 401_000_000);
+    assert_eq!(
+        app.call("surfnet_timeTravel", json!([{"absoluteSlot": 401_000_000}]))["absoluteSlot"],
+        401_000_000
+    );
     assert_eq!(app.balance(&address(20)), SOL);
     impersonate(2);
-    let stakes = app.call("getProgramAccounts", json!([solana_sdk_ids::stake::ID.to_string(), {"encoding": "base64"}]));
+    let stakes = app.call(
+        "getProgramAccounts",
+        json!([solana_sdk_ids::stake::ID.to_string(), {"encoding": "base64"}]),
+    );
     let mut stake = stakes[0]["account"].clone();
-    stake["data"] = to_hex(BASE64_STANDARD.decode(stake["data"][0].as_str().expect("text")).expect("base64")).into();
+    stake["data"] = to_hex(
+        BASE64_STANDARD
+            .decode(stake["data"][0].as_str().expect("text"))
+            .expect("base64"),
+    )
+    .into();
     app.call("surfnet_setAccount", json!([address(3), stake]));
     assert!(
         app.attempt("surfnet_setAccount", json!([stakes[0]["pubkey"], stake]))
@@ -275,13 +377,19 @@ fn imports_impersonation_stake_and_resets_keep_bank_hashes_equal_under_faults() 
     localnet.ask(&["restart", "2"]);
 
     let after = localnet.slot(0, "confirmed");
-    until("the state after the cheats is offered", || roots(&localnet, 0).iter().any(|root| root.slot.get() > after));
+    until("the state after the cheats is offered", || {
+        roots(&localnet, 0).iter().any(|root| root.slot.get() > after)
+    });
     localnet.ask(&["add"]);
     assert_agreement(&localnet, 4);
     let staked = |node| {
         let votes = App::of(&localnet, node).call("getVoteAccounts", json!([{"keepUnstakedDelinquents": true}]));
-        let votes = ["current", "delinquent"].into_iter().flat_map(|kind| votes[kind].as_array().expect("a list"));
-        votes.map(|vote| vote["activatedStake"].as_u64().expect("a stake")).sum::<u64>()
+        let votes = ["current", "delinquent"]
+            .into_iter()
+            .flat_map(|kind| votes[kind].as_array().expect("a list"));
+        votes
+            .map(|vote| vote["activatedStake"].as_u64().expect("a stake"))
+            .sum::<u64>()
     };
     assert_eq!([0, 3].map(staked), [2_000 * SOL; 2]);
     assert_eq!(App::of(&localnet, 3).balance(&address(2)), SOL);
@@ -290,7 +398,11 @@ fn imports_impersonation_stake_and_resets_keep_bank_hashes_equal_under_faults() 
     let drain = app.send(&identity, &[transfer(&identity.pubkey(), &key(4), SOL)], true);
     assert!(drain.is_err_and(|why| why.contains("consensus")));
     localnet.down();
-    let verified = run(&["ledger".to_owned(), "verify".to_owned(), localnet.ledger(0).display().to_string()]);
+    let verified = run(&[
+        "ledger".to_owned(),
+        "verify".to_owned(),
+        localnet.ledger(0).display().to_string(),
+    ]);
     assert!(verified.status.success(), "{}{}", verified.stdout, verified.stderr);
 }
 
@@ -301,7 +413,14 @@ fn a_large_state_is_exported_whole() {
     let entry = json!({"lamports": SOL, "owner": address(99), "executable": false, "data": "AAAA".repeat(2 << 20)});
     let accounts: serde_json::Map<_, _> = (10..14).map(|number| (address(number), entry.clone())).collect();
     std::fs::write(&loaded, Value::Object(accounts).to_string()).expect("a file");
-    let flags = ["--validators", "1", "--faucet-sol", "10", "--snapshot", loaded.to_str().expect("text")];
+    let flags = [
+        "--validators",
+        "1",
+        "--faucet-sol",
+        "10",
+        "--snapshot",
+        loaded.to_str().expect("text"),
+    ];
     let localnet = start(&directory.path().join("net"), &flags);
     let app = App::of(&localnet, 0);
     // Noise does not compress, so it is staged in more parts than are on the way at once.

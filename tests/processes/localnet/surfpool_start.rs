@@ -25,7 +25,11 @@ fn a_daemon_forks_its_source_with_no_key_on_its_command_line_until_surfpool_stop
     let root = directory.path();
     let surfpool = |line: &str| {
         let mut command = Command::new(program());
-        command.arg("surfpool").args(line.split(' ')).current_dir(root).stdin(Stdio::null());
+        command
+            .arg("surfpool")
+            .args(line.split(' '))
+            .current_dir(root)
+            .stdin(Stdio::null());
         command.output().expect("it starts")
     };
 
@@ -40,8 +44,10 @@ fn a_daemon_forks_its_source_with_no_key_on_its_command_line_until_surfpool_stop
     let read = |name: &str| std::fs::read(root.join(".anchor/sundog").join(name)).unwrap_or_default();
     let [cluster, control] =
         ["cluster.json", "control.json"].map(|name| serde_json::from_slice::<Value>(&read(name)).unwrap_or_default());
-    let client =
-        Client::with_timeout(cluster["nodes"][0]["rpc"].as_str().unwrap_or_default(), Duration::from_secs(300));
+    let client = Client::with_timeout(
+        cluster["nodes"][0]["rpc"].as_str().unwrap_or_default(),
+        Duration::from_secs(300),
+    );
     let balances =
         [1, 2].map(|number| client.call("getBalance", &json!([address(number)])).unwrap_or_default()["value"].take());
     let command_line = std::fs::read_to_string(format!("/proc/{}/cmdline", control["pid"])).unwrap_or_default();
@@ -50,7 +56,10 @@ fn a_daemon_forks_its_source_with_no_key_on_its_command_line_until_surfpool_stop
     assert_eq!(balances, [SOL, 7_000_000]);
     assert_eq!(notices.matches("--log-path").count(), 1, "{notices}");
     if cfg!(target_os = "linux") {
-        assert!(command_line.contains("--daemon") && !command_line.contains("SECRETKEY"), "{command_line}");
+        assert!(
+            command_line.contains("--daemon") && !command_line.contains("SECRETKEY"),
+            "{command_line}"
+        );
     }
 }
 
@@ -72,7 +81,10 @@ impl AnchorLocalnet {
         write_keypair(&root.join("id.json"), &wallet, true).expect("a file");
         std::fs::create_dir_all(root.join("target/deploy")).expect("a directory");
         std::fs::write(root.join("target/deploy/vault.so"), sbpf_v3(0)).expect("a file");
-        let manifest = format!("[programs.localnet]\nvault = '{}'\n[provider]\nwallet = 'id.json'\n", address(2));
+        let manifest = format!(
+            "[programs.localnet]\nvault = '{}'\n[provider]\nwallet = 'id.json'\n",
+            address(2)
+        );
         std::fs::write(root.join("Anchor.toml"), manifest).expect("a file");
 
         // The shell stands in for Anchor, and runs the command line that Anchor does.
@@ -83,13 +95,19 @@ impl AnchorLocalnet {
         --anchor-test-config-path Anchor.toml";
         let mut command = Command::new(program());
         sundog_platform::kernel::parent::end_with_parent(&mut command);
-        command.args(["anchor", "-c", line]).current_dir(root).env("PATH", root).stdin(Stdio::null());
+        command
+            .args(["anchor", "-c", line])
+            .current_dir(root)
+            .env("PATH", root)
+            .stdin(Stdio::null());
         // The variable that placed our own build would also move this workspace's `target`.
         let mut child = command.env_remove("CARGO_TARGET_DIR").spawn().expect("it starts");
 
         let cluster =
             || serde_json::from_slice::<Value>(&std::fs::read(root.join(".anchor/sundog/cluster.json")).ok()?).ok();
-        until("it runs", || cluster().is_some() || child.try_wait().expect("it is ours").is_some());
+        until("it runs", || {
+            cluster().is_some() || child.try_wait().expect("it is ours").is_some()
+        });
         let cluster = cluster().expect("it has not ended");
         let client = Client::new(cluster["nodes"][0]["rpc"].as_str().expect("a URL"));
         until("no runbook is unfinished", || {
@@ -97,14 +115,28 @@ impl AnchorLocalnet {
                 info["value"]["runbookExecutions"] == json!([]) && info["value"]["startup"]["phase"] == "ready"
             })
         });
-        Self { directory, wallet, child, cluster, client }
+        Self {
+            directory,
+            wallet,
+            child,
+            cluster,
+            client,
+        }
     }
 
     /// Kills the process as Anchor does, and waits until its nodes have ended.
     fn kill(mut self) {
         self.child.kill().and_then(|()| self.child.wait()).expect("it is ours");
-        let pids = self.cluster["nodes"].as_array().expect("nodes").iter().map(|node| integer(&node["pid"]));
-        until("its nodes end", || !pids.clone().any(|pid| sundog_platform::kernel::process::is_running(pid as u32)));
+        let pids = self.cluster["nodes"]
+            .as_array()
+            .expect("nodes")
+            .iter()
+            .map(|node| integer(&node["pid"]));
+        until("its nodes end", || {
+            !pids
+                .clone()
+                .any(|pid| sundog_platform::kernel::process::is_running(pid as u32))
+        });
     }
 }
 
@@ -114,7 +146,9 @@ fn anchors_localnet_loads_the_workspace_and_ends_with_a_kill() {
     let AnchorLocalnet { client, wallet, .. } = &localnet;
 
     let get = |address: String| {
-        client.call("getAccountInfo", &json!([address, {"commitment": "confirmed"}])).expect("a response")
+        client
+            .call("getAccountInfo", &json!([address, {"commitment": "confirmed"}]))
+            .expect("a response")
     };
     assert_eq!(get(address(2))["value"]["executable"], true);
     assert_eq!(get(wallet.pubkey().to_string())["value"]["lamports"], 500_000_000 * SOL);
@@ -124,11 +158,24 @@ fn anchors_localnet_loads_the_workspace_and_ends_with_a_kill() {
 #[test]
 fn anchors_localnet_has_surfpools_rent_and_slot_time_and_the_given_genesis_hash() {
     let localnet = AnchorLocalnet::start();
-    let AnchorLocalnet { client, cluster, directory, .. } = &localnet;
-    assert_eq!(client.call("getMinimumBalanceForRentExemption", &json!([0])).expect("a response"), 650_240);
+    let AnchorLocalnet {
+        client,
+        cluster,
+        directory,
+        ..
+    } = &localnet;
+    assert_eq!(
+        client
+            .call("getMinimumBalanceForRentExemption", &json!([0]))
+            .expect("a response"),
+        650_240
+    );
 
     let hash = |client: Client| client.call("getGenesisHash", &json!([])).expect("a response");
-    assert_eq!(hash(client.clone().as_app()), "5eykt4UsFv8P8NJdTREpY1vzqKqZKvdpKuc147dw2N9d");
+    assert_eq!(
+        hash(client.clone().as_app()),
+        "5eykt4UsFv8P8NJdTREpY1vzqKqZKvdpKuc147dw2N9d"
+    );
     assert_eq!(hash(client.clone()), cluster["genesis_hash"]);
 
     let genesis =

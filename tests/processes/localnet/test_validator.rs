@@ -38,7 +38,10 @@ impl Project {
 
     fn command(&self) -> Command {
         let mut command = Command::new(self.0.path().join("solana-test-validator"));
-        command.current_dir(self.0.path()).env("SSL_CERT_FILE", "ca.pem").env_remove("SSL_CERT_DIR");
+        command
+            .current_dir(self.0.path())
+            .env("SSL_CERT_FILE", "ca.pem")
+            .env_remove("SSL_CERT_DIR");
         command
     }
 }
@@ -71,8 +74,13 @@ fn solana_test_validator_writes_usable_keys_and_warns_before_losing_its_stake() 
     let signed =
         Transaction::new_signed_with_payer(&deactivate, Some(&identity.pubkey()), &[&identity, &stake], blockhash);
     let config = json!({"encoding": "base64", "preflightCommitment": "confirmed"});
-    client.call("sendTransaction", &json!([BASE64_STANDARD.encode(bincode::serialize(&signed)?), config]))?;
-    until("the localnet warns", || text("localnet.log").contains("and 0 SOL to those that do"));
+    client.call(
+        "sendTransaction",
+        &json!([BASE64_STANDARD.encode(bincode::serialize(&signed)?), config]),
+    )?;
+    until("the localnet warns", || {
+        text("localnet.log").contains("and 0 SOL to those that do")
+    });
     Ok(())
 }
 
@@ -81,8 +89,9 @@ fn cloning_trusts_the_certificates_in_ssl_cert_file() -> anyhow::Result<()> {
     let trusted = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
     let other = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
     let key = PrivateKeyDer::Pkcs8(trusted.signing_key.serialize_der().into());
-    let config =
-        ServerConfig::builder().with_no_client_auth().with_single_cert(vec![trusted.cert.der().clone()], key)?;
+    let config = ServerConfig::builder()
+        .with_no_client_auth()
+        .with_single_cert(vec![trusted.cert.der().clone()], key)?;
     let config = Arc::new(config);
     let listener = TcpListener::bind("127.0.0.1:0")?;
     let url = format!("https://{}/SECRET", listener.local_addr()?);
@@ -122,7 +131,12 @@ fn a_proxy_gets_the_requests_for_a_remote_source_and_none_for_the_localnet() -> 
     let project = Project::new();
     let run = |line: &str| {
         let mut command = project.command();
-        command.env("ALL_PROXY", &proxy).env_remove("NO_PROXY").env_remove("no_proxy").args(line.split(' ')).output()
+        command
+            .env("ALL_PROXY", &proxy)
+            .env_remove("NO_PROXY")
+            .env_remove("no_proxy")
+            .args(line.split(' '))
+            .output()
     };
 
     for line in ["--rpc-port=0 --validators=1 --fast --wait=120", "add", "status", "stop"] {
@@ -132,7 +146,10 @@ fn a_proxy_gets_the_requests_for_a_remote_source_and_none_for_the_localnet() -> 
     assert_eq!(requests.try_recv().ok(), None);
 
     let refused = run("--reset --rpc-port=0 --url=http://source.invalid --clone-feature-set")?;
-    assert!(String::from_utf8_lossy(&refused.stderr).contains("the proxy in ALL_PROXY"), "{refused:?}");
+    assert!(
+        String::from_utf8_lossy(&refused.stderr).contains("the proxy in ALL_PROXY"),
+        "{refused:?}"
+    );
     assert!(requests.try_recv()?.starts_with("CONNECT source.invalid:80"));
     Ok(())
 }
@@ -150,12 +167,16 @@ fn an_unconfirmed_block_is_served_only_if_faults_were_asked_for() -> anyhow::Res
         // Sundog's own tools see the ledger as it is.
         assert!(project.run(&["kill", "1"]).status.success());
         let ledger = |commitment| {
-            Client::new(url).request::<u64>("getSlot", &json!([{"commitment": commitment}])).expect("it responds")
+            Client::new(url)
+                .request::<u64>("getSlot", &json!([{"commitment": commitment}]))
+                .expect("it responds")
         };
         let last_vote_max = ledger("processed") + 4;
         until("node 0 builds a block alone", || ledger("processed") > last_vote_max);
 
-        let latest = Client::new(url).as_app().call("getLatestBlockhash", &json!([{"commitment": "processed"}]))?;
+        let latest = Client::new(url)
+            .as_app()
+            .call("getLatestBlockhash", &json!([{"commitment": "processed"}]))?;
         let is_confirmed = integer(&latest["context"]["slot"]) <= ledger("confirmed");
         assert_eq!(is_confirmed, flags.is_empty(), "{latest}");
     }
@@ -173,7 +194,10 @@ fn an_airdrop_beyond_the_faucets_million_sol_is_signed_and_fails_on_chain() -> a
     let signature = client.request_airdrop(&address(9), 1_000_001 * SOL)?;
     let mut status = Value::Null;
     until("it lands", || {
-        status = client.call("getSignatureStatuses", &json!([[signature]])).expect("a response")["value"][0].take();
+        status = client
+            .call("getSignatureStatuses", &json!([[signature]]))
+            .expect("a response")["value"][0]
+            .take();
         !status.is_null()
     });
     assert_eq!(status["err"], json!({"InstructionError": [0, {"Custom": 1}]}));

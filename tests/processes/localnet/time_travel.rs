@@ -23,10 +23,14 @@ fn commands_take_the_slot_that_rpc_shows() {
     localnet.ask(&["time-travel", "--slot", "500000"]);
     let airdrop = localnet.ask_json(&["airdrop", "1", &address(9), "--json"]);
     let app = |node| Client::new(&url(&localnet, node)).as_app();
-    let statuses = app(0).signature_statuses(&[airdrop["signature"].as_str().unwrap()], true).unwrap();
+    let statuses = app(0)
+        .signature_statuses(&[airdrop["signature"].as_str().unwrap()], true)
+        .unwrap();
     let number = statuses[0].as_ref().unwrap().slot;
     let rpc_slot = |node, commitment| app(node).rpc_slot(commitment).unwrap().get();
-    until("the airdrop is finalized", || (0..2).all(|node| rpc_slot(node, Commitment::Finalized) > number));
+    until("the airdrop is finalized", || {
+        (0..2).all(|node| rpc_slot(node, Commitment::Finalized) > number)
+    });
 
     let number = number.to_string();
     let ledger_slot = integer(&json_of(&localnet.beside(&["poh", &number]))["ledger_slot"]);
@@ -40,12 +44,25 @@ fn commands_take_the_slot_that_rpc_shows() {
         ("light balance CLOCK --slot SLOT", Commitment::Confirmed),
     ] {
         for is_rpcs in [true, false] {
-            let slot = (0..2).map(|node| client(node).ledger_slot(commitment).unwrap()).min().unwrap();
-            let typed = if is_rpcs { client(0).numbering().unwrap().number(slot.get()) } else { slot.get() };
+            let slot = (0..2)
+                .map(|node| client(node).ledger_slot(commitment).unwrap())
+                .min()
+                .unwrap();
+            let typed = if is_rpcs {
+                client(0).numbering().unwrap().number(slot.get())
+            } else {
+                slot.get()
+            };
             assert_eq!(typed > 500_000, is_rpcs);
 
-            let line = line.replace("SLOT", &typed.to_string()).replace("CLOCK", &clock::ID.to_string());
-            assert_eq!(json_of(&localnet.beside(&Vec::from_iter(line.split(' '))))["slot"], slot.get(), "{line}");
+            let line = line
+                .replace("SLOT", &typed.to_string())
+                .replace("CLOCK", &clock::ID.to_string());
+            assert_eq!(
+                json_of(&localnet.beside(&Vec::from_iter(line.split(' '))))["slot"],
+                slot.get(),
+                "{line}"
+            );
         }
     }
 
@@ -53,8 +70,16 @@ fn commands_take_the_slot_that_rpc_shows() {
     localnet.ask(&["stop", "1"]);
     let confirmed = rpc_slot(0, Commitment::Confirmed);
     let restart = run(&localnet.arguments(&["restart", &format!("--hard-fork={confirmed}")]));
-    assert!(restart.stdout.starts_with(&format!("restarted at slot {confirmed}:")), "{}", restart.stderr);
-    assert!(!restart.status.success() && restart.stderr.contains("start node-1"), "{}", restart.stderr);
+    assert!(
+        restart.stdout.starts_with(&format!("restarted at slot {confirmed}:")),
+        "{}",
+        restart.stderr
+    );
+    assert!(
+        !restart.status.success() && restart.stderr.contains("start node-1"),
+        "{}",
+        restart.stderr
+    );
 
     // A paused node reports nothing, so its ledger has to supply the numbers.
     localnet.ask(&["pause", "0"]);
@@ -63,7 +88,10 @@ fn commands_take_the_slot_that_rpc_shows() {
 
     localnet.down();
     let ledger = localnet.ledger(0).display().to_string();
-    for command in [&["block", &ledger, &number][..], &["list", &ledger, "--from", &number, "--to", &number]] {
+    for command in [
+        &["block", &ledger, &number][..],
+        &["list", &ledger, "--from", &number, "--to", &number],
+    ] {
         let arguments = Vec::from_iter(["ledger"].iter().chain(command).map(|word| (*word).to_owned()));
         assert_eq!(json_of(&arguments)["slot"], ledger_slot, "{command:?}");
     }

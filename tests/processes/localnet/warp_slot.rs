@@ -11,7 +11,9 @@ const EPOCH: u64 = 128;
 const FIRST: u64 = 300_000_100;
 
 fn call(localnet: &Localnet, node: usize, (method, params): (&str, Value)) -> Value {
-    localnet.call(node, method, &params).unwrap_or_else(|| panic!("node {node} answers {method} {params}"))
+    localnet
+        .call(node, method, &params)
+        .unwrap_or_else(|| panic!("node {node} answers {method} {params}"))
 }
 
 /// What every node says of a chain that began there a moment ago.
@@ -19,12 +21,34 @@ fn is_there(localnet: &Localnet, node: usize) {
     let info = call(localnet, node, ("getEpochInfo", json!([])));
     let number = |name: &str| info[name].as_u64().expect("a number");
     let slot = number("absoluteSlot");
-    assert_eq!((number("epoch"), number("slotIndex")), (slot / EPOCH, slot % EPOCH), "node {node}");
-    assert!(slot >= FIRST && number("blockHeight") <= slot - FIRST + 1, "node {node}: {info}");
-    assert_eq!(call(localnet, node, ("getFirstAvailableBlock", json!([]))), json!(FIRST), "node {node}");
-    let time = call(localnet, node, ("getBlockTime", json!([localnet.slot(node, "finalized")]))).as_u64();
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
-    assert!(time.is_some_and(|time| time.abs_diff(now) < 60), "node {node} is at {time:?}, and it is {now}");
+    assert_eq!(
+        (number("epoch"), number("slotIndex")),
+        (slot / EPOCH, slot % EPOCH),
+        "node {node}"
+    );
+    assert!(
+        slot >= FIRST && number("blockHeight") <= slot - FIRST + 1,
+        "node {node}: {info}"
+    );
+    assert_eq!(
+        call(localnet, node, ("getFirstAvailableBlock", json!([]))),
+        json!(FIRST),
+        "node {node}"
+    );
+    let time = call(
+        localnet,
+        node,
+        ("getBlockTime", json!([localnet.slot(node, "finalized")])),
+    )
+    .as_u64();
+    let now = SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .expect("after 1970")
+        .as_secs();
+    assert!(
+        time.is_some_and(|time| time.abs_diff(now) < 60),
+        "node {node} is at {time:?}, and it is {now}"
+    );
 }
 
 /// An airdrop of one SOL by this node lands.
@@ -32,7 +56,9 @@ fn pays(localnet: &Localnet, node: usize) {
     let to = Keypair::new().pubkey().to_string();
     call(localnet, node, ("requestAirdrop", json!([to, 1_000_000_000])));
     let balance = || localnet.call(0, "getBalance", &json!([to, {"commitment": "finalized"}]));
-    until("the airdrop is final", || balance().is_some_and(|balance| balance["value"] == 1_000_000_000));
+    until("the airdrop is final", || {
+        balance().is_some_and(|balance| balance["value"] == 1_000_000_000)
+    });
 }
 
 #[test]
@@ -50,20 +76,40 @@ fn a_localnet_begins_at_a_later_slot_and_goes_on_from_there_with_all_its_nodes()
     std::fs::remove_dir_all(localnet.ledger(2)).expect("it was there");
     localnet.ask(&["restart", "2"]);
     let later = (FIRST / EPOCH + 2) * EPOCH + 8;
-    until("all are two epochs further", || (0..3).all(|node| localnet.slot(node, "finalized") > later));
+    until("all are two epochs further", || {
+        (0..3).all(|node| localnet.slot(node, "finalized") > later)
+    });
     let blocks = |node| call(&localnet, node, ("getBlocks", json!([FIRST, later])));
     assert_eq!([blocks(1), blocks(2)], [blocks(0), blocks(0)]);
-    let last = blocks(0).as_array().and_then(|blocks| blocks.last().cloned()).expect("there are some");
-    let block = |node| call(&localnet, node, ("getBlock", json!([last, {"transactionDetails": "none"}])));
+    let last = blocks(0)
+        .as_array()
+        .and_then(|blocks| blocks.last().cloned())
+        .expect("there are some");
+    let block = |node| {
+        call(
+            &localnet,
+            node,
+            ("getBlock", json!([last, {"transactionDetails": "none"}])),
+        )
+    };
     assert_eq!([block(1), block(2)], [block(0), block(0)]);
 
     // Another one begins where this one is.
-    let url = localnet.cluster()["nodes"][0]["rpc"].as_str().expect("an address").to_owned();
+    let url = localnet.cluster()["nodes"][0]["rpc"]
+        .as_str()
+        .expect("an address")
+        .to_owned();
     let reached = localnet.slot(0, "finalized");
-    let mut copy = Localnet::start(&directory.path().join("copy"), &["--validators", "1", "--url", &url, "-w"]);
+    let mut copy = Localnet::start(
+        &directory.path().join("copy"),
+        &["--validators", "1", "--url", &url, "-w"],
+    );
     copy.wait_until_ready();
     let begun = call(&copy, 0, ("getFirstAvailableBlock", json!([]))).as_u64();
-    assert!(begun >= Some(reached) && begun <= Some(localnet.slot(0, "finalized")), "{begun:?} after {reached}");
+    assert!(
+        begun >= Some(reached) && begun <= Some(localnet.slot(0, "finalized")),
+        "{begun:?} after {reached}"
+    );
     copy.down();
     localnet.down();
 
@@ -71,7 +117,9 @@ fn a_localnet_begins_at_a_later_slot_and_goes_on_from_there_with_all_its_nodes()
     let said = localnet.wait_for_line(at.to_str().expect("UTF-8"));
     assert!(said.contains("ignored: --warp-slot; pass --reset"), "{said}");
     localnet.wait_until_ready();
-    until("it goes on where it was", || (0..3).all(|node| localnet.slot(node, "finalized") > reached));
+    until("it goes on where it was", || {
+        (0..3).all(|node| localnet.slot(node, "finalized") > reached)
+    });
     pays(&localnet, 2);
     localnet.down();
     let refused = run(&localnet.arguments(&["--reset", "--warp-slot"]));

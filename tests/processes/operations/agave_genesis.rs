@@ -34,7 +34,10 @@ fn genesis(directory: &Path) -> PathBuf {
 fn flags(directory: &Path, genesis: &Path, validator: &Value) -> Vec<String> {
     std::fs::create_dir_all(directory).expect("a directory");
     // 32 bytes in base58, as addresses are written.
-    let secret: Pubkey = validator["identity"]["secret"].as_str().and_then(|text| text.parse().ok()).expect("a key");
+    let secret: Pubkey = validator["identity"]["secret"]
+        .as_str()
+        .and_then(|text| text.parse().ok())
+        .expect("a key");
     let identity = directory.join("identity.json");
     write_keypair(&identity, &Keypair::new_from_array(secret.to_bytes()), false).expect("a file");
     let text = |path: &Path| path.to_str().expect("UTF-8").to_owned();
@@ -63,17 +66,28 @@ fn identities_vote_on_an_agave_genesis_and_earn_inflation_rewards() {
         let own = directory.path().join(format!("node-{number}"));
         let mut flags = flags(&own, &genesis, validator);
         let first = nodes.first().map(|node| node.bound().gossip.to_string());
-        flags.extend(first.into_iter().flat_map(|address| ["--entrypoint".to_owned(), address]));
+        flags.extend(
+            first
+                .into_iter()
+                .flat_map(|address| ["--entrypoint".to_owned(), address]),
+        );
         nodes.push(Validator::new(&own, flags));
     }
     let ask = |node: &Validator, method: &str, params: Value| {
-        Client::new(&format!("http://{}", node.bound().rpc)).call(method, &params).ok()
+        Client::new(&format!("http://{}", node.bound().rpc))
+            .call(method, &params)
+            .ok()
     };
     let finalized = |node: &Validator| ask(node, "getSlot", json!([{ "commitment": "finalized" }]));
     until("all finalize the first blocks of the second epoch", || {
-        nodes.iter().all(|node| finalized(node).and_then(|slot| slot.as_u64()) > Some(140))
+        nodes
+            .iter()
+            .all(|node| finalized(node).and_then(|slot| slot.as_u64()) > Some(140))
     });
-    let accounts: Vec<&str> = listed.iter().filter_map(|validator| validator["vote"]["pubkey"].as_str()).collect();
+    let accounts: Vec<&str> = listed
+        .iter()
+        .filter_map(|validator| validator["vote"]["pubkey"].as_str())
+        .collect();
     for node in &nodes {
         let rewards = ask(node, "getInflationReward", json!([accounts, { "epoch": 0 }])).expect("it answers");
         // The commissions are 0, 10 and 100 percent.
@@ -83,7 +97,11 @@ fn identities_vote_on_an_agave_genesis_and_earn_inflation_rewards() {
         let first = rewards[0]["effectiveSlot"].as_u64().expect("the slot that paid");
         let blocks = ask(node, "getBlocksWithLimit", json!([first, 2])).expect("it answers");
         let partitions = |index: usize| {
-            let block = ask(node, "getBlock", json!([blocks[index], { "transactionDetails": "none" }]));
+            let block = ask(
+                node,
+                "getBlock",
+                json!([blocks[index], { "transactionDetails": "none" }]),
+            );
             block.expect("it is finalized")["numRewardPartitions"].as_u64()
         };
         assert_eq!([partitions(0), partitions(1)], [Some(1), None]);
@@ -97,9 +115,20 @@ fn a_vote_account_that_is_neither_file_nor_address_is_named() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = std::fs::read(vectors().join("epochs.json")).expect("the vectors are there");
     let file: Value = serde_json::from_slice(&file).expect("the vectors are JSON");
-    let mut flags = flags(directory.path(), &genesis(directory.path()), &file["genesis"]["validators"][0]);
-    let place = flags.iter().position(|flag| flag == "--vote-account").expect("it is given");
+    let mut flags = flags(
+        directory.path(),
+        &genesis(directory.path()),
+        &file["genesis"]["validators"][0],
+    );
+    let place = flags
+        .iter()
+        .position(|flag| flag == "--vote-account")
+        .expect("it is given");
     flags[place + 1] = "no-such-file.json".to_owned();
     let ended = run(&std::iter::once("validator".to_owned()).chain(flags).collect::<Vec<_>>());
-    assert!(!ended.status.success() && ended.stderr.contains("no-such-file.json"), "{}", ended.stderr);
+    assert!(
+        !ended.status.success() && ended.stderr.contains("no-such-file.json"),
+        "{}",
+        ended.stderr
+    );
 }

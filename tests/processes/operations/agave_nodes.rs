@@ -20,8 +20,13 @@ fn an_agave_node_that_cannot_start_is_reported_and_the_others_keep_running() {
     let agave = script.to_str().expect("UTF-8");
     let mut localnet = Localnet::start(&directory.path().join("net"), &["--fast", "--agave", agave]);
     let said = localnet.wait_for_line("node-2 exited unexpectedly");
-    assert!(said.contains("1,000,000 open files") && said.contains("prlimit"), "{said}");
-    until("the other two root blocks", || (0..2).all(|node| localnet.try_slot(node, "finalized") > Some(5)));
+    assert!(
+        said.contains("1,000,000 open files") && said.contains("prlimit"),
+        "{said}"
+    );
+    until("the other two root blocks", || {
+        (0..2).all(|node| localnet.try_slot(node, "finalized") > Some(5))
+    });
     let status = localnet.ask_json(&["status", "--json"]);
     assert_eq!(status[2]["health"], "down", "{status}");
     localnet.down();

@@ -29,7 +29,11 @@ impl Cluster {
     fn start(validators: usize, genesis_flags: &[&str]) -> Self {
         let (hosts, key) = (Hosts::with(validators, genesis_flags), Keypair::new());
         files::write_keypair(&hosts.file("operator.json"), &key, false).unwrap();
-        let mut cluster = Self { nodes: Vec::new(), operator: key.pubkey().to_string(), hosts };
+        let mut cluster = Self {
+            nodes: Vec::new(),
+            operator: key.pubkey().to_string(),
+            hosts,
+        };
         for host in 0..validators {
             let node = cluster.start_node(host, "");
             cluster.nodes.push(node);
@@ -38,22 +42,35 @@ impl Cluster {
     }
 
     fn start_node(&self, host: usize, flags: &str) -> Node {
-        let entrypoint =
-            self.nodes.first().map(|node| format!("--entrypoint {}", node.bound().gossip)).unwrap_or_default();
-        let flags = format!("{flags} {entrypoint} --operator {} --faults true --shared-machine true", self.operator);
+        let entrypoint = self
+            .nodes
+            .first()
+            .map(|node| format!("--entrypoint {}", node.bound().gossip))
+            .unwrap_or_default();
+        let flags = format!(
+            "{flags} {entrypoint} --operator {} --faults true --shared-machine true",
+            self.operator
+        );
         self.hosts.start(host, &mut validator(&[]), &flags)
     }
 
     fn command(&self, line: &str) -> Command {
         let mut command = Command::new(program());
-        command.args(line.split_whitespace()).current_dir(self.hosts.file("")).stdin(Stdio::null());
+        command
+            .args(line.split_whitespace())
+            .current_dir(self.hosts.file(""))
+            .stdin(Stdio::null());
         command
     }
 
     fn run(&self, line: &str) -> Ended {
         let output = self.command(line).output().unwrap();
         let text = |bytes| String::from_utf8(bytes).unwrap();
-        Ended { status: output.status, stdout: text(output.stdout), stderr: text(output.stderr) }
+        Ended {
+            status: output.status,
+            stdout: text(output.stdout),
+            stderr: text(output.stderr),
+        }
     }
 
     fn ask(&self, line: &str) -> String {
@@ -70,14 +87,24 @@ impl Cluster {
 
     /// Starts a console in `dir`, and waits until it lists every node with its stake.
     fn console(&self, dir: &str, flags: &str) -> Console {
-        let line =
-            format!("console --dir {dir} --dashboard-port 0 --entrypoint {} {flags}", self.nodes[0].bound().gossip);
+        let line = format!(
+            "console --dir {dir} --dashboard-port 0 --entrypoint {} {flags}",
+            self.nodes[0].bound().gossip
+        );
         let log = File::create(self.hosts.file(&format!("{dir}.log"))).unwrap();
-        let console = Console(self.command(&line).stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap());
+        let console = Console(
+            self.command(&line)
+                .stdout(log.try_clone().unwrap())
+                .stderr(log)
+                .spawn()
+                .unwrap(),
+        );
         until("the console lists every node", || {
             let nodes = self.listed(dir)["nodes"].as_array().cloned().unwrap_or_default();
             nodes.len() == self.nodes.len()
-                && nodes.iter().all(|node| node["ended"].is_null() && node["stake"] == 1_000)
+                && nodes
+                    .iter()
+                    .all(|node| node["ended"].is_null() && node["stake"] == 1_000)
         });
         console
     }
@@ -89,16 +116,27 @@ impl Cluster {
 
     /// One of the URLs of the node with this number.
     fn url(&self, number: usize, service: &str) -> String {
-        self.listed("localnet")["nodes"][number][service].as_str().unwrap().to_owned()
+        self.listed("localnet")["nodes"][number][service]
+            .as_str()
+            .unwrap()
+            .to_owned()
     }
 
     fn slot(&self, number: usize, commitment: Commitment) -> u64 {
-        Client::new(&self.url(number, "rpc")).ledger_slot(commitment).unwrap().get()
+        Client::new(&self.url(number, "rpc"))
+            .ledger_slot(commitment)
+            .unwrap()
+            .get()
     }
 
     fn wait_for_new_block(&self, number: usize) {
-        let newest = (0..self.nodes.len()).map(|node| self.slot(node, Commitment::Processed)).max().unwrap();
-        until("a new block is confirmed", || self.slot(number, Commitment::Confirmed) > newest);
+        let newest = (0..self.nodes.len())
+            .map(|node| self.slot(node, Commitment::Processed))
+            .max()
+            .unwrap();
+        until("a new block is confirmed", || {
+            self.slot(number, Commitment::Confirmed) > newest
+        });
     }
 
     /// The packets that a node's faults have kept it from sending.
@@ -124,9 +162,20 @@ fn a_console_finds_the_nodes_sets_faults_and_leaves_their_processes_to_the_engin
     let mut console = cluster.console("localnet", COMMANDING);
     assert!(cluster.listed("localnet")["nodes"][1]["pid"].is_null());
 
-    for command in ["kill 1", "restart 0", "full-disk 1", "add", "stop", "logs 0", "save one"] {
+    for command in [
+        "kill 1",
+        "restart 0",
+        "full-disk 1",
+        "add",
+        "stop",
+        "logs 0",
+        "save one",
+    ] {
         let refusal = cluster.refusal(&format!("localnet {command}"));
-        assert!(refusal.contains("engine owns") && !refusal.contains("warning"), "{command}: {refusal}");
+        assert!(
+            refusal.contains("engine owns") && !refusal.contains("warning"),
+            "{command}: {refusal}"
+        );
     }
     assert!(
         cluster
@@ -138,13 +187,26 @@ fn a_console_finds_the_nodes_sets_faults_and_leaves_their_processes_to_the_engin
     }
 
     // Both nodes run on this machine.
-    let host = cluster.listed("localnet")["console"]["hosts"][0]["name"].as_str().unwrap().to_owned();
-    for command in [format!("localnet skip {host} --dir localnet"), format!("tower --node {host}")] {
-        assert!(cluster.refusal(&command).contains(&format!("the nodes 0,1 all run on {host}")), "{command}");
+    let host = cluster.listed("localnet")["console"]["hosts"][0]["name"]
+        .as_str()
+        .unwrap()
+        .to_owned();
+    for command in [
+        format!("localnet skip {host} --dir localnet"),
+        format!("tower --node {host}"),
+    ] {
+        assert!(
+            cluster
+                .refusal(&command)
+                .contains(&format!("the nodes 0,1 all run on {host}")),
+            "{command}"
+        );
     }
 
     assert!(cluster.ask("localnet partition 0 1").starts_with("partitioned: 0 | 1"));
-    until("both nodes block packets", || cluster.blocked(0) > 0 && cluster.blocked(1) > 0);
+    until("both nodes block packets", || {
+        cluster.blocked(0) > 0 && cluster.blocked(1) > 0
+    });
 
     // A console that is told to stop takes its faults with it.
     let metrics = cluster.url(0, "metrics");
@@ -164,10 +226,27 @@ fn the_localnets_tools_work_through_a_console_which_follows_a_node_to_new_ports(
 
     let wallet = Keypair::new().pubkey();
     cluster.ask(&format!("airdrop 1 {wallet}"));
-    assert!(cluster.ask(&format!("airdrop 1 {wallet}")).contains("which now has 2 SOL"));
+    assert!(
+        cluster
+            .ask(&format!("airdrop 1 {wallet}"))
+            .contains("which now has 2 SOL")
+    );
     let trace = cluster.ask("trace --until confirmed");
-    assert!(["Gulf Stream", "Turbine", "is confirmed"].iter().all(|words| trace.contains(words)), "{trace}");
-    for view in ["gulfstream", "poh", "turbine", "tower --node 3", "forks", "explain", "gossip"] {
+    assert!(
+        ["Gulf Stream", "Turbine", "is confirmed"]
+            .iter()
+            .all(|words| trace.contains(words)),
+        "{trace}"
+    );
+    for view in [
+        "gulfstream",
+        "poh",
+        "turbine",
+        "tower --node 3",
+        "forks",
+        "explain",
+        "gossip",
+    ] {
         cluster.ask(view);
     }
 
@@ -186,8 +265,14 @@ fn the_localnets_tools_work_through_a_console_which_follows_a_node_to_new_ports(
     let number = (0..4).find(|number| cluster.url(*number, "gossip") == gossip).unwrap();
     cluster.ask(&format!("localnet partition {number}"));
     cluster.nodes[3].end(Signal::KILL);
-    until("it is listed as down", || cluster.listed("localnet")["nodes"][number]["ended"].is_string());
-    assert!(cluster.ask("status --measure 1").contains(&format!("node-{number} is down: it does not respond")));
+    until("it is listed as down", || {
+        cluster.listed("localnet")["nodes"][number]["ended"].is_string()
+    });
+    assert!(
+        cluster
+            .ask("status --measure 1")
+            .contains(&format!("node-{number} is down: it does not respond"))
+    );
 
     fs::remove_file(cluster.hosts.file("3/addresses.json")).unwrap();
     cluster.nodes[3] = cluster.start_node(3, "");
@@ -213,20 +298,43 @@ fn only_the_operators_console_is_obeyed_and_its_faults_expire_when_it_is_killed(
     let _watcher = cluster.console("watcher", "");
     let _validator = cluster.console("validator", "--operator-key 0/identity.json");
     let _second = cluster.console("second", "--operator-key operator.json");
-    assert!(cluster.refusal("localnet skip 0 --dir watcher").contains("without --operator-key"));
-    assert!(cluster.refusal("localnet skip 0 --dir validator").contains("does not accept this key"));
+    assert!(
+        cluster
+            .refusal("localnet skip 0 --dir watcher")
+            .contains("without --operator-key")
+    );
+    assert!(
+        cluster
+            .refusal("localnet skip 0 --dir validator")
+            .contains("does not accept this key")
+    );
 
     let rpc = Client::new(&cluster.url(0, "rpc"));
     cluster.ask("localnet partition 0 1");
-    assert!(cluster.refusal("localnet heal --dir second").contains("has faults from another console"));
+    assert!(
+        cluster
+            .refusal("localnet heal --dir second")
+            .contains("has faults from another console")
+    );
 
-    assert!(cluster.ask("status --measure 2 --dir watcher").contains("node-0 has faults from another console"));
+    assert!(
+        cluster
+            .ask("status --measure 2 --dir watcher")
+            .contains("node-0 has faults from another console")
+    );
 
     drop(console);
     assert!(cluster.refusal("status").contains("has ended, so its faults expire"));
-    until("the faults expire", || cluster.nodes.iter().all(|node| node.read("stderr").contains("faults have expired")));
+    until("the faults expire", || {
+        cluster
+            .nodes
+            .iter()
+            .all(|node| node.read("stderr").contains("faults have expired"))
+    });
     let newest = rpc.ledger_slot(Commitment::Processed).unwrap();
-    until("the cluster confirms again", || rpc.ledger_slot(Commitment::Confirmed).unwrap() > newest);
+    until("the cluster confirms again", || {
+        rpc.ledger_slot(Commitment::Confirmed).unwrap() > newest
+    });
 }
 
 #[test]
@@ -240,17 +348,37 @@ fn a_validator_gets_stake_and_a_founder_leaves_without_halting_the_chain() {
     }
     let url = format!("http://{}", cluster.nodes[0].bound().rpc);
     let stake = |flags: &str, stakes: &[(usize, u64)]| {
-        let validators =
-            stakes.iter().map(|(host, sol)| format!(" --validator {host}/identity.json,{host}/vote.json,{sol}"));
-        format!("stake --url {url} --faucet faucet.json {flags}{}", String::from_iter(validators))
+        let validators = stakes
+            .iter()
+            .map(|(host, sol)| format!(" --validator {host}/identity.json,{host}/vote.json,{sol}"));
+        format!(
+            "stake --url {url} --faucet faucet.json {flags}{}",
+            String::from_iter(validators)
+        )
     };
 
-    assert!(cluster.refusal(&stake("--timeout 1", &[(2, 100)])).contains("is not in gossip"));
-    assert!(cluster.refusal(&stake("", &[(0, 0), (1, 0)])).contains("would remove all stake"));
+    assert!(
+        cluster
+            .refusal(&stake("--timeout 1", &[(2, 100)]))
+            .contains("is not in gossip")
+    );
+    assert!(
+        cluster
+            .refusal(&stake("", &[(0, 0), (1, 0)]))
+            .contains("would remove all stake")
+    );
 
     let joined = cluster.start_node(2, &format!("--faucet-address localhost:{faucet_port}"));
-    assert!(cluster.ask(&stake("", &[(1, 100), (2, 3_000)])).contains("delegated 500 SOL"), "a fifth comes first");
-    assert!(!cluster.ask(&stake("", &[(1, 100), (2, 3_000)])).contains("SOL to"), "a second run changes nothing");
+    assert!(
+        cluster
+            .ask(&stake("", &[(1, 100), (2, 3_000)]))
+            .contains("delegated 500 SOL"),
+        "a fifth comes first"
+    );
+    assert!(
+        !cluster.ask(&stake("", &[(1, 100), (2, 3_000)])).contains("SOL to"),
+        "a second run changes nothing"
+    );
     cluster.ask(&stake("", &[(1, 0)]));
     cluster.nodes[1].end(Signal::TERM);
 
@@ -261,7 +389,10 @@ fn a_validator_gets_stake_and_a_founder_leaves_without_halting_the_chain() {
         status.is_some_and(|status| status.commitment() == Commitment::Finalized)
     });
     let stakes = Vec::from_iter((0..3).map(|number| integer(&cluster.listed("localnet")["nodes"][number]["stake"])));
-    assert!(stakes.contains(&0) && stakes.contains(&1_000) && stakes.iter().sum::<u64>() > 1_000, "{stakes:?}");
+    assert!(
+        stakes.contains(&0) && stakes.contains(&1_000) && stakes.iter().sum::<u64>() > 1_000,
+        "{stakes:?}"
+    );
 }
 
 #[test]
@@ -271,11 +402,16 @@ fn stake_is_not_removed_just_after_another_validator_has_died() {
     let url = format!("http://{}", cluster.nodes[0].bound().rpc);
     let rpc = Client::new(&url);
     until("every validator votes", || {
-        rpc.vote_accounts(Commitment::Confirmed, false).is_ok_and(|accounts| accounts.current.len() == 4)
+        rpc.vote_accounts(Commitment::Confirmed, false)
+            .is_ok_and(|accounts| accounts.current.len() == 4)
     });
 
     cluster.nodes[1].end(Signal::KILL);
-    let refusal =
-        cluster.refusal(&format!("stake --url {url} --faucet faucet.json --validator 3/identity.json,3/vote.json,0"));
-    assert!(refusal.contains("1000 of the remaining 3000 SOL is with validators that do not vote"), "{refusal}");
+    let refusal = cluster.refusal(&format!(
+        "stake --url {url} --faucet faucet.json --validator 3/identity.json,3/vote.json,0"
+    ));
+    assert!(
+        refusal.contains("1000 of the remaining 3000 SOL is with validators that do not vote"),
+        "{refusal}"
+    );
 }

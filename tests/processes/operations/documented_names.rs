@@ -22,7 +22,11 @@ fn every_documented_command_and_flag_is_taken() {
     assert!(commands.len() > 100);
     for command in commands {
         // `--help` ends the command after all arguments before it were parsed.
-        let ended = run(&command.split(' ').chain(["--help"]).map(str::to_owned).collect::<Vec<_>>());
+        let ended = run(&command
+            .split(' ')
+            .chain(["--help"])
+            .map(str::to_owned)
+            .collect::<Vec<_>>());
         assert!(ended.status.success(), "sundog {command}: {}", ended.stderr);
     }
 }
@@ -33,8 +37,17 @@ fn every_documented_flag_is_taken_under_the_name_agave_validator() {
     assert!(lines.len() > 20);
     for line in lines {
         let mut command = Command::new(program());
-        let output = command.arg0("agave-validator").args(line.split(' ')).arg("--help").output().expect("it starts");
-        assert!(output.status.success(), "agave-validator {line}: {}", String::from_utf8_lossy(&output.stderr));
+        let output = command
+            .arg0("agave-validator")
+            .args(line.split(' '))
+            .arg("--help")
+            .output()
+            .expect("it starts");
+        assert!(
+            output.status.success(),
+            "agave-validator {line}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
     }
 }
 
@@ -50,7 +63,9 @@ fn commands_files_and_pages_have_their_documented_fields() {
 
     let promised = documented();
     let address = Pubkey::new_from_array([9; 32]).to_string();
-    let signature = localnet.call(0, "requestAirdrop", &json!([address, 1_000_000_000])).expect("the faucet pays");
+    let signature = localnet
+        .call(0, "requestAirdrop", &json!([address, 1_000_000_000]))
+        .expect("the faucet pays");
     let variables = [
         ("$DIR", directory.path().display().to_string()),
         ("$RELEASE", released(RELEASE, "").display().to_string()),
@@ -84,17 +99,37 @@ fn vault_payer() -> Keypair {
 fn vault_workspace(root: &Path) -> Vec<String> {
     const ELF: &str = "target/deploy/vault.so";
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/examples/vault");
-    for (from, to) in [("src/lib.rs", "src/lib.rs"), ("src/vault.rs", "src/vault.rs"), ("vault.so", ELF)] {
+    for (from, to) in [
+        ("src/lib.rs", "src/lib.rs"),
+        ("src/vault.rs", "src/vault.rs"),
+        ("vault.so", ELF),
+    ] {
         fs::create_dir_all(root.join(to).parent().expect("a parent")).expect("a directory");
         fs::copy(example.join(from), root.join(to)).expect("a copy");
     }
     let data = ["AAAAAAAAAAA=", "base64"];
     let safe = json!({"lamports": 10_000_000, "data": data, "owner": address(2), "executable": false, "rentEpoch": 0});
-    fs::write(root.join("safe.json"), json!({"pubkey": address(3), "account": safe}).to_string()).expect("a file");
+    fs::write(
+        root.join("safe.json"),
+        json!({"pubkey": address(3), "account": safe}).to_string(),
+    )
+    .expect("a file");
 
     let [safe, elf] = ["safe.json", ELF].map(|name| root.join(name).display().to_string());
     let (payer, vault) = (vault_payer().pubkey().to_string(), address(2));
-    ["--fast", "--mint", &payer, "--account", "-", &safe, "--bpf-program", &vault, &elf].map(str::to_owned).to_vec()
+    [
+        "--fast",
+        "--mint",
+        &payer,
+        "--account",
+        "-",
+        &safe,
+        "--bpf-program",
+        &vault,
+        &elf,
+    ]
+    .map(str::to_owned)
+    .to_vec()
 }
 
 /// Calls the vault with an amount of 5, and returns the signature once the call has landed, even as a failure.
@@ -103,8 +138,16 @@ fn call_vault(client: &Client, tag: u8) -> String {
     let instruction = Instruction::new_with_bincode(address(2).parse().expect("an address"), &(tag, 5_u64), accounts);
     let blockhash = client.latest_blockhash().expect("a blockhash").value.blockhash;
     let transaction = encode_transaction(&payments::signed(&vault_payer(), &[instruction], blockhash));
-    let signature = client.send_transaction(&transaction, Preflight::Skip, None).expect("it is accepted");
-    assert!(client.confirm(&signature, Duration::from_secs(120)).expect("a status").is_some(), "it is confirmed");
+    let signature = client
+        .send_transaction(&transaction, Preflight::Skip, None)
+        .expect("it is accepted");
+    assert!(
+        client
+            .confirm(&signature, Duration::from_secs(120))
+            .expect("a status")
+            .is_some(),
+        "it is confirmed"
+    );
     signature
 }
 
@@ -112,7 +155,11 @@ fn call_vault(client: &Client, tag: u8) -> String {
 fn peers_and_failures_have_their_documented_fields() {
     let project = tempfile::tempdir().expect("a directory");
     let (flags, directory) = (vault_workspace(project.path()), project.path().join("localnet"));
-    let flags: Vec<&str> = flags.iter().map(String::as_str).chain(["--stakes", "900,100"]).collect();
+    let flags: Vec<&str> = flags
+        .iter()
+        .map(String::as_str)
+        .chain(["--stakes", "900,100"])
+        .collect();
     let mut localnet = Localnet::start(&directory, &flags);
     localnet.wait_until_ready();
 
@@ -125,7 +172,9 @@ fn peers_and_failures_have_their_documented_fields() {
     // `failed` appears only after a node has ended without being asked to.
     let pid = u32::try_from(integer(&localnet.cluster()["nodes"][1]["pid"])).expect("a process id");
     signal(pid, Signal::KILL).expect("it runs");
-    until("cluster.json lists the crashed node", || localnet.cluster()["failed"] == json!([1]));
+    until("cluster.json lists the crashed node", || {
+        localnet.cluster()["failed"] == json!([1])
+    });
     localnet.down();
 }
 
@@ -135,7 +184,10 @@ fn comparisons_and_coverage_have_their_documented_fields() {
     const IS_SUITE: &str = "DOCUMENTED_TEST_IS_SUITE";
     // The suite is this test, so nothing else needs to be installed.
     if std::env::var_os(IS_SUITE).is_some() {
-        call_vault(&Client::new(&std::env::var("SOLANA_RPC_URL").expect("the runner sets it")), DEPOSIT);
+        call_vault(
+            &Client::new(&std::env::var("SOLANA_RPC_URL").expect("the runner sets it")),
+            DEPOSIT,
+        );
         return;
     }
 
@@ -147,32 +199,54 @@ fn comparisons_and_coverage_have_their_documented_fields() {
     for promised in documented()["with a suite"].as_array().expect("a list") {
         let line = promised["command"].as_str().expect("text");
         let mut command = Command::new(program());
-        command.args(line.split(' ')).args("--json --rpc-port 0 --validators 1 --instant".split(' ')).args(&flags);
-        command.arg("--").arg(std::env::current_exe().expect("a file")).args(["--exact", NAME]);
-        command.current_dir(project.path()).env(IS_SUITE, "1").env_remove("CARGO_TARGET_DIR");
+        command
+            .args(line.split(' '))
+            .args("--json --rpc-port 0 --validators 1 --instant".split(' '))
+            .args(&flags);
+        command
+            .arg("--")
+            .arg(std::env::current_exe().expect("a file"))
+            .args(["--exact", NAME]);
+        command
+            .current_dir(project.path())
+            .env(IS_SUITE, "1")
+            .env_remove("CARGO_TARGET_DIR");
         let output = command.output().expect("it starts");
 
         // A comparison that finds a difference exits with 1.
         let said = String::from_utf8_lossy(&output.stderr);
         assert!(matches!(output.status.code(), Some(0 | 1)), "{line}: {said}");
         let printed = keys(&serde_json::from_slice(&output.stdout).expect(&said), "");
-        assert_eq!(missing(&promised["keys"], &printed), [""; 0], "{line} no longer prints these: {said}");
+        assert_eq!(
+            missing(&promised["keys"], &printed),
+            [""; 0],
+            "{line} no longer prints these: {said}"
+        );
     }
 }
 
 fn substitute(text: &str, variables: &[(&str, String)]) -> String {
-    variables.iter().fold(text.to_owned(), |text, (name, value)| text.replace(name, value))
+    variables
+        .iter()
+        .fold(text.to_owned(), |text, (name, value)| text.replace(name, value))
 }
 
 /// Asserts that each command succeeds with `--json` and prints its documented keys.
 fn prints_every_key(commands: &Value, variables: &[(&str, String)]) {
     for promised in commands.as_array().expect("a list") {
         let command = promised["command"].as_str().expect("text");
-        let words = command.split(' ').chain(["--json"]).map(|word| substitute(word, variables));
+        let words = command
+            .split(' ')
+            .chain(["--json"])
+            .map(|word| substitute(word, variables));
         let ended = run(&words.collect::<Vec<_>>());
         assert!(ended.status.success(), "{command}: {}{}", ended.stdout, ended.stderr);
         let printed = keys(&serde_json::from_str(&ended.stdout).expect("JSON"), "");
-        assert_eq!(missing(&promised["keys"], &printed), [""; 0], "{command} no longer prints these");
+        assert_eq!(
+            missing(&promised["keys"], &printed),
+            [""; 0],
+            "{command} no longer prints these"
+        );
     }
 }
 
@@ -200,14 +274,25 @@ fn answers_every_key(localnet: &Localnet) {
     let cluster = localnet.cluster();
     holds("cluster.json", &keys(&cluster, ""));
     let bound = fs::read(localnet.ledger(0).with_file_name("addresses.json")).expect("a file");
-    holds("addresses.json", &keys(&serde_json::from_slice(&bound).expect("JSON"), ""));
-    holds("localnet status", &keys(&localnet.ask_json(&["status", "--json", "--measure", "1"]), ""));
-    let shreds = localnet.shreds(0, localnet.slot(0, "finalized")).expect("a rooted slot has a timeline");
+    holds(
+        "addresses.json",
+        &keys(&serde_json::from_slice(&bound).expect("JSON"), ""),
+    );
+    holds(
+        "localnet status",
+        &keys(&localnet.ask_json(&["status", "--json", "--measure", "1"]), ""),
+    );
+    let shreds = localnet
+        .shreds(0, localnet.slot(0, "finalized"))
+        .expect("a rooted slot has a timeline");
     holds("ledger shreds", &keys(&shreds, ""));
     for viewer in [&["tower"][..], &["forks"], &["gossip", "--num", "3"]] {
         let ended = run(&localnet.beside(&[viewer, &["--json"]].concat()));
         assert!(ended.status.success(), "{viewer:?}: {}", ended.stderr);
-        holds(viewer[0], &keys(&serde_json::from_str(&ended.stdout).expect("JSON"), ""));
+        holds(
+            viewer[0],
+            &keys(&serde_json::from_str(&ended.stdout).expect("JSON"), ""),
+        );
     }
     let metrics = cluster["nodes"][0]["metrics"].as_str().expect("an address");
     let name = |line: &str| line.split(['{', ' ']).next().unwrap_or_default().to_owned();

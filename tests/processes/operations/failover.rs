@@ -54,7 +54,12 @@ fn new_keypair(path: &Path) -> String {
 #[track_caller]
 fn assert_refused(arguments: &[String], reason: &str) {
     let ended = run(arguments);
-    assert!(!ended.status.success() && ended.stderr.contains(reason), "{}{}", ended.stdout, ended.stderr);
+    assert!(
+        !ended.status.success() && ended.stderr.contains(reason),
+        "{}{}",
+        ended.stdout,
+        ended.stderr
+    );
 }
 
 #[test]
@@ -64,11 +69,17 @@ fn an_added_validator_votes_and_leads_after_a_rollback_and_a_resume() {
         let directory = tempfile::tempdir().expect("a directory");
         let flags = [protocol, &["--validators", "1", "--slots-per-epoch", "32"]].concat();
         let mut localnet = start(directory.path(), &flags);
-        assert_refused(&localnet.arguments(&["add", "--stake", "9000000000"]), "the faucet can delegate at most");
+        assert_refused(
+            &localnet.arguments(&["add", "--stake", "9000000000"]),
+            "the faucet can delegate at most",
+        );
 
         localnet.ask(&["save", "before"]);
         let said = localnet.ask(&["add", "--stake", "300"]);
-        assert!(said.contains("node-1 votes") && said.contains("can lead from slot"), "{said}");
+        assert!(
+            said.contains("node-1 votes") && said.contains("can lead from slot"),
+            "{said}"
+        );
         localnet.ask(&["restore", "before"]);
         until("its stake is active", || listed(&localnet, 1)[2] == 300);
 
@@ -100,9 +111,15 @@ fn a_localnet_fails_over_to_a_spare_and_back_from_a_dead_one_under_both_protocol
         assert_refused(&localnet.arguments(&take("2")), "--require-tower is set");
         copy_tower(&localnet.ledger(1), &localnet.ledger(2));
         localnet.ask(&take("2"));
-        assert_eq!(localnet.call(2, "getIdentity", &json!([])).expect("RPC is up")["identity"], validator[0]);
+        assert_eq!(
+            localnet.call(2, "getIdentity", &json!([])).expect("RPC is up")["identity"],
+            validator[0]
+        );
         wait_until_it_votes_and_leads(&localnet, &validator[0]);
-        assert_eq!((&listed(&localnet, 2), &listed(&localnet, 1)[2], pids()), (&validator, &json!(0), first_pids));
+        assert_eq!(
+            (&listed(&localnet, 2), &listed(&localnet, 1)[2], pids()),
+            (&validator, &json!(0), first_pids)
+        );
 
         localnet.ask(&["kill", "2"]);
         assert_refused(&localnet.arguments(&take("1")), "the tower file is stale");
@@ -111,7 +128,10 @@ fn a_localnet_fails_over_to_a_spare_and_back_from_a_dead_one_under_both_protocol
         localnet.ask(&take("1"));
         localnet.ask(&["restart", "2"]);
         wait_until_it_votes_and_leads(&localnet, &validator[0]);
-        assert_eq!((&listed(&localnet, 1), &listed(&localnet, 2)[2]), (&validator, &json!(0)));
+        assert_eq!(
+            (&listed(&localnet, 1), &listed(&localnet, 2)[2]),
+            (&validator, &json!(0))
+        );
 
         let secret = read_keypair(Path::new(&staked)).expect("a keypair").to_base58_string();
         let log = (0..3).flat_map(|node| localnet.log(node)).collect::<String>();
@@ -132,17 +152,27 @@ fn standalone_validators_fail_over_and_the_old_primary_cannot_restart_staked() {
     let localnet = start(directory.path(), &["--stakes", "700,300"]);
     localnet.ask(&["stop", "1"]);
     let primary = Validator::of(&localnet, (1, &[]));
-    let (staked, spare_ledger) = (directory.path().join("node-1/identity.json"), outside.path().join("ledger"));
+    let (staked, spare_ledger) = (
+        directory.path().join("node-1/identity.json"),
+        outside.path().join("ledger"),
+    );
     let flags = vec![
         format!("--identity={}", new_keypair(&outside.path().join("spare.json"))),
-        format!("--vote-account={}", text(&directory.path().join("node-1/vote-account.json"))),
+        format!(
+            "--vote-account={}",
+            text(&directory.path().join("node-1/vote-account.json"))
+        ),
         format!("--ledger={}", text(&spare_ledger)),
         format!("--genesis={}", text(&directory.path().join("genesis.bin"))),
         format!("--entrypoint={}", localnet.bound(0).gossip),
     ];
     let spare = Validator::new(outside.path(), flags);
     let client = Client::new(&format!("http://{}", spare.bound().rpc));
-    until("the spare has caught up", || client.ledger_slot(Commitment::Finalized).is_ok_and(|slot| slot.get() > 8));
+    until("the spare has caught up", || {
+        client
+            .ledger_slot(Commitment::Finalized)
+            .is_ok_and(|slot| slot.get() > 8)
+    });
 
     let wait = |ledger: &Path, minutes| {
         [
@@ -159,7 +189,10 @@ fn standalone_validators_fail_over_and_the_old_primary_cannot_restart_staked() {
     assert_refused(&wait(&localnet.ledger(1), "2"), "no idle window");
     let link = directory.path().join("agave-validator");
     std::os::unix::fs::symlink(program(), &link).expect("a link");
-    let waited = Command::new(link).args(&wait(&spare_ledger, "2")[1..]).output().expect("it starts");
+    let waited = Command::new(link)
+        .args(&wait(&spare_ledger, "2")[1..])
+        .output()
+        .expect("it starts");
     assert!(
         waited.status.success() && String::from_utf8_lossy(&waited.stdout).contains("Ready to restart"),
         "{waited:?}"
@@ -167,15 +200,29 @@ fn standalone_validators_fail_over_and_the_old_primary_cannot_restart_staked() {
 
     let set_identity = |ledger: &Path, keypair: &Path, flags: &[&str]| {
         let mut command = Command::new(program());
-        command.args(["validator", "--ledger", &text(ledger), "set-identity"]).args(flags);
-        let output = command.stdin(fs::File::open(keypair).expect("a keypair")).output().expect("it runs");
+        command
+            .args(["validator", "--ledger", &text(ledger), "set-identity"])
+            .args(flags);
+        let output = command
+            .stdin(fs::File::open(keypair).expect("a keypair"))
+            .output()
+            .expect("it runs");
         assert!(output.status.success(), "{output:?}");
     };
-    set_identity(&localnet.ledger(1), Path::new(&new_keypair(&outside.path().join("unstaked.json"))), &[]);
+    set_identity(
+        &localnet.ledger(1),
+        Path::new(&new_keypair(&outside.path().join("unstaked.json"))),
+        &[],
+    );
     copy_tower(&localnet.ledger(1), &spare_ledger);
     set_identity(&spare_ledger, &staked, &["--require-tower"]);
     wait_until_it_votes_and_leads(&localnet, &listed(&localnet, 1)[0]);
-    assert!(![primary.log(), spare.log()].concat().iter().any(|line| line.contains("duplicate")));
+    assert!(
+        ![primary.log(), spare.log()]
+            .concat()
+            .iter()
+            .any(|line| line.contains("duplicate"))
+    );
 
     drop(primary);
     assert_refused(&Validator::arguments(&localnet, (1, &[])), "gave up the identity");
@@ -188,10 +235,17 @@ fn an_added_validator_keeps_its_pending_delegation_when_the_network_is_reset() {
     let localnet = start(directory.path(), &["--validators", "1", "--cheatcodes"]);
     let call = |method, params| call(&localnet, 0, method, params).expect(method);
     localnet.ask(&["add", "--stake", "50"]);
-    until("node 0 knows the new node", || call("getClusterNodes", json!([]))[1].is_object());
+    until("node 0 knows the new node", || {
+        call("getClusterNodes", json!([]))[1].is_object()
+    });
 
     let config = json!({"commitment": "confirmed", "encoding": "base64"});
-    let stakes = || call("getProgramAccounts", json!([solana_sdk_ids::stake::ID.to_string(), config]));
+    let stakes = || {
+        call(
+            "getProgramAccounts",
+            json!([solana_sdk_ids::stake::ID.to_string(), config]),
+        )
+    };
     let before = stakes();
     call("surfnet_resetNetwork", json!([]));
     assert_eq!(stakes(), before);
@@ -208,7 +262,10 @@ fn a_failover_that_halts_alpenglow_names_a_command_that_ends_the_halt() {
 
     let staked = text(&directory.path().join("node-1/identity.json"));
     let said = localnet.ask(&["set-identity", "2", "--do-not-require-vote-history", &staked]);
-    assert!(said.contains("stays halted") && said.contains("restart 2 --vote-without-tower"), "{said}");
+    assert!(
+        said.contains("stays halted") && said.contains("restart 2 --vote-without-tower"),
+        "{said}"
+    );
     localnet.ask(&["restart", "2", "--vote-without-tower"]);
     wait_until_it_votes_and_leads(&localnet, &listed(&localnet, 2)[0]);
 }

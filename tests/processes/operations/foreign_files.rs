@@ -34,7 +34,10 @@ const SCRIPTS: [&[&str]; 10] = [
         STOP,
     ],
     &[RESET, STOP],
-    &["surfpool start --offline --port 0 --daemon --stakes 100 --db chain.sqlite", "surfpool stop"],
+    &[
+        "surfpool start --offline --port 0 --daemon --stakes 100 --db chain.sqlite",
+        "surfpool stop",
+    ],
     &["validator"],
     &["ledger repair ledger", "ledger renew ledger"],
     &[
@@ -59,7 +62,11 @@ struct Place {
 
 impl Place {
     fn new() -> Self {
-        Self { directory: tempfile::tempdir().expect("a directory"), foreign: Vec::new(), seen: BTreeSet::new() }
+        Self {
+            directory: tempfile::tempdir().expect("a directory"),
+            foreign: Vec::new(),
+            seen: BTreeSet::new(),
+        }
     }
 
     fn plant(&mut self, name: &Path) {
@@ -72,7 +79,11 @@ impl Place {
 
     /// Runs a command, checks the foreign files, and returns the command's output if it failed.
     fn run(&mut self, line: &str) -> Result<(), String> {
-        let result = if line == "validator" { self.run_validator() } else { self.run_to_end(line) };
+        let result = if line == "validator" {
+            self.run_validator()
+        } else {
+            self.run_to_end(line)
+        };
         self.look();
         for name in &self.foreign {
             let content = fs::read_to_string(self.directory.path().join(name)).ok();
@@ -83,23 +94,38 @@ impl Place {
 
     fn command(&self) -> Command {
         let mut command = Command::new(program());
-        command.current_dir(self.directory.path()).env_remove("CARGO_TARGET_DIR");
+        command
+            .current_dir(self.directory.path())
+            .env_remove("CARGO_TARGET_DIR");
         command
     }
 
     fn run_to_end(&self, line: &str) -> Result<(), String> {
-        let output = self.command().args(line.split(' ')).stdin(Stdio::null()).output().expect("it starts");
-        if output.status.success() { Ok(()) } else { Err(String::from_utf8_lossy(&output.stderr).into_owned()) }
+        let output = self
+            .command()
+            .args(line.split(' '))
+            .stdin(Stdio::null())
+            .output()
+            .expect("it starts");
+        if output.status.success() {
+            Ok(())
+        } else {
+            Err(String::from_utf8_lossy(&output.stderr).into_owned())
+        }
     }
 
     /// Runs a validator until it has written its checkpoint, which is the last of its files to appear.
     fn run_validator(&mut self) -> Result<(), String> {
         let hosts = Hosts::new(1);
         let mut command = self.command();
-        command.args(["validator", "--ledger", "ledger", "--stop-with-stdin"]).args(any_ports());
-        for (flag, file) in
-            [("--identity", "0/identity.json"), ("--vote-account", "0/vote.json"), ("--genesis", "genesis.bin")]
-        {
+        command
+            .args(["validator", "--ledger", "ledger", "--stop-with-stdin"])
+            .args(any_ports());
+        for (flag, file) in [
+            ("--identity", "0/identity.json"),
+            ("--vote-account", "0/vote.json"),
+            ("--genesis", "genesis.bin"),
+        ] {
             command.arg(flag).arg(hosts.file(file));
         }
         let log = fs::File::create(hosts.file("log")).expect("a file");
@@ -108,10 +134,16 @@ impl Place {
         let read_log = || fs::read_to_string(hosts.file("log")).expect("a log");
         let has_started =
             || read_log().contains("vote slot=") && self.directory.path().join("ledger/checkpoint").exists();
-        until("it runs or fails", || has_started() || node.try_wait().expect("it is ours").is_some());
+        until("it runs or fails", || {
+            has_started() || node.try_wait().expect("it is ours").is_some()
+        });
         self.look();
         // Waiting closes standard input, which ends the node.
-        if node.wait().expect("it ends").success() { Ok(()) } else { Err(read_log()) }
+        if node.wait().expect("it ends").success() {
+            Ok(())
+        } else {
+            Err(read_log())
+        }
     }
 
     fn look(&mut self) {
@@ -133,7 +165,11 @@ fn paths_in(directory: &Path, depth: usize) -> Vec<PathBuf> {
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
         let name = PathBuf::from(entry.file_name());
         if depth > 1 && entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-            paths.extend(paths_in(&entry.path(), depth - 1).into_iter().map(|path| name.join(path)));
+            paths.extend(
+                paths_in(&entry.path(), depth - 1)
+                    .into_iter()
+                    .map(|path| name.join(path)),
+            );
         }
         paths.push(name);
     }
@@ -150,9 +186,19 @@ fn names_of(script: &[&str]) -> Vec<PathBuf> {
         assert!(may_fail || result.is_ok(), "{line}: {result:?}");
     }
 
-    let is_hidden = |path: &PathBuf| path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
+    let is_hidden = |path: &PathBuf| {
+        path.file_name()
+            .is_some_and(|name| name.as_encoded_bytes().starts_with(b"."))
+    };
     let ledger = ["version", "keyspaces/0/mine", "incoming/mine", "0.jnl"].map(|name| Path::new("ledger").join(name));
-    place.seen.iter().rev().cloned().chain(ledger).filter(|path| !is_hidden(path)).collect()
+    place
+        .seen
+        .iter()
+        .rev()
+        .cloned()
+        .chain(ledger)
+        .filter(|path| !is_hidden(path))
+        .collect()
 }
 
 fn run_beside(script: &[&str], names: &[PathBuf]) {
@@ -189,12 +235,21 @@ fn files_that_are_added_to_a_localnet_outlive_a_restore_and_a_reset() {
     }
     let names = "notes.txt node-0/withdrawer.json node-1/ledger/notes.txt node-2/identity.json \
         saved-states/funded.old/notes.txt saved-states/mine/notes.txt";
-    names.split_whitespace().for_each(|name| place.plant(&Path::new("net").join(name)));
+    names
+        .split_whitespace()
+        .for_each(|name| place.plant(&Path::new("net").join(name)));
 
     for line in ["localnet --dir net add", "localnet --dir net save mine"] {
         assert!(place.run(line).is_err_and(|why| why.contains("move it away")), "{line}");
     }
-    for line in ["localnet --dir net save funded", "localnet --dir net restore funded", STOP, START, STOP, RESET] {
+    for line in [
+        "localnet --dir net save funded",
+        "localnet --dir net restore funded",
+        STOP,
+        START,
+        STOP,
+        RESET,
+    ] {
         place.run(line).expect(line);
     }
 }
@@ -203,7 +258,14 @@ fn files_that_are_added_to_a_localnet_outlive_a_restore_and_a_reset() {
 fn a_reset_leaves_nothing_of_the_nodes_and_saves() {
     let mut place = Place::new();
     let recording = format!("{START} --record --faults");
-    let added = ["add --stake 10", "save funded", "restore funded", "stop 1", "lose 1 ledger", "lose 1 tower"];
+    let added = [
+        "add --stake 10",
+        "save funded",
+        "restore funded",
+        "stop 1",
+        "lose 1 ledger",
+        "lose 1 tower",
+    ];
     let added = added.map(|words| format!("localnet --dir net {words}"));
     for line in [&recording].into_iter().chain(&added).map(String::as_str).chain([STOP]) {
         place.run(line).expect(line);
@@ -212,7 +274,11 @@ fn a_reset_leaves_nothing_of_the_nodes_and_saves() {
     let directory = place.directory.path().join("net");
     sundog_localnet::directory::reset(&sundog_localnet::Layout::new(&directory)).expect("a reset");
     assert_eq!(
-        Vec::from_iter(paths_in(&directory, DEPTH).into_iter().filter(|path| directory.join(path).is_dir())),
+        Vec::from_iter(
+            paths_in(&directory, DEPTH)
+                .into_iter()
+                .filter(|path| directory.join(path).is_dir())
+        ),
         [""; 0].map(PathBuf::from)
     );
 }
@@ -223,11 +289,18 @@ fn a_surfpool_chain_with_a_database_outlives_starts_with_and_without_it() {
     fs::write(place.directory.path().join("Anchor.toml"), "").expect("a file");
     let mut genesis_hashes = Vec::new();
     for flags in [" --db a.sqlite", "", " --db a.sqlite"] {
-        place.run(&format!("surfpool start --offline --port 0 --daemon --stakes 100{flags}")).expect("it starts");
+        place
+            .run(&format!(
+                "surfpool start --offline --port 0 --daemon --stakes 100{flags}"
+            ))
+            .expect("it starts");
         let cluster = fs::read(place.directory.path().join(".anchor/sundog/cluster.json")).expect("it runs");
         genesis_hashes
             .push(serde_json::from_slice::<serde_json::Value>(&cluster).expect("JSON")["genesis_hash"].take());
         place.run("surfpool stop").expect("it stops");
     }
-    assert!(genesis_hashes[0] == genesis_hashes[2] && genesis_hashes[0] != genesis_hashes[1], "{genesis_hashes:?}");
+    assert!(
+        genesis_hashes[0] == genesis_hashes[2] && genesis_hashes[0] != genesis_hashes[1],
+        "{genesis_hashes:?}"
+    );
 }

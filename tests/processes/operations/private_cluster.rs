@@ -39,7 +39,12 @@ impl Host {
             files::write_keypair(&directory.join(name), &keypair, false).expect("a file");
             keypair.pubkey()
         });
-        Self { directory, identity, vote_account, process: None }
+        Self {
+            directory,
+            identity,
+            vote_account,
+            process: None,
+        }
     }
 
     fn spawn(&mut self, flags: &str) -> &mut Child {
@@ -47,7 +52,11 @@ impl Host {
         command.args(USUAL_FLAGS.split(' ')).args(flags.split(' '));
         command.args(["--vote-account", &self.vote_account.to_string()]);
         let stderr = File::create(self.directory.join("stderr")).expect("a file");
-        command.current_dir(&self.directory).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(stderr);
+        command
+            .current_dir(&self.directory)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(stderr);
         self.process.insert(command.spawn().expect("the program starts"))
     }
 
@@ -56,7 +65,11 @@ impl Host {
         let [started, stderr] = ["started", "stderr"].map(|name| self.directory.join(name));
         let process = self.spawn(flags);
         until("it has started", || {
-            assert!(process.try_wait().expect("it is ours").is_none(), "{:?}", fs::read_to_string(&stderr));
+            assert!(
+                process.try_wait().expect("it is ours").is_none(),
+                "{:?}",
+                fs::read_to_string(&stderr)
+            );
             started.exists()
         });
         serde_json::from_str(&self.read("addresses.json")).expect("its addresses")
@@ -115,13 +128,17 @@ fn serve_one_airdrop(faucet: Keypair) -> SocketAddr {
             bincode::deserialize(&request).expect("its fields");
         let transaction = bincode::serialize(&transfer(&faucet, &to, lamports, blockhash)).expect("a transaction");
         let length = u16::try_from(transaction.len()).expect("it is short").to_le_bytes();
-        stream.write_all(&[&length[..], &transaction].concat()).expect("a response");
+        stream
+            .write_all(&[&length[..], &transaction].concat())
+            .expect("a response");
     });
     address
 }
 
 fn call(node: &Bound, method: &str, params: &Value) -> Value {
-    Client::new(&format!("http://{}", node.rpc)).call(method, params).expect(method)
+    Client::new(&format!("http://{}", node.rpc))
+        .call(method, params)
+        .expect(method)
 }
 
 #[test]
@@ -135,8 +152,10 @@ fn two_validators_finalize_with_agaves_flags_and_a_ledger_of_solana_genesis() {
     let range = |claim: &PortClaim| format!("--dynamic-port-range {}-{}", claim.port(2), claim.port(11));
 
     let (rpc_port, faucet) = (claims[0].port(0), serve_one_airdrop(faucet));
-    let first =
-        hosts[0].start(&format!("{} --rpc-port {rpc_port} --rpc-faucet-address {faucet} --log -", range(&claims[0])));
+    let first = hosts[0].start(&format!(
+        "{} --rpc-port {rpc_port} --rpc-faucet-address {faucet} --log -",
+        range(&claims[0])
+    ));
     let joining = format!(
         "{} --entrypoint {} --known-validator {} --only-known-rpc --expected-genesis-hash {} --log node.log",
         range(&claims[1]),
@@ -145,25 +164,40 @@ fn two_validators_finalize_with_agaves_flags_and_a_ledger_of_solana_genesis() {
         genesis.hash()
     );
     let second = hosts[1].start(&joining);
-    assert!(second.between_nodes().iter().all(|at| (claims[1].port(2)..claims[1].port(11)).contains(&at.port())));
+    assert!(
+        second
+            .between_nodes()
+            .iter()
+            .all(|at| (claims[1].port(2)..claims[1].port(11)).contains(&at.port()))
+    );
 
     // Each has half of the stake, so both must vote.
     let payee = Keypair::new().pubkey().to_string();
     let slot = |node, commitment| call(node, "getSlot", &json!([{ "commitment": commitment }])).as_u64();
     until("a block is confirmed", || slot(&first, "confirmed") > Some(0));
     call(&first, "requestAirdrop", &json!([payee, 1_000_000_000]));
-    until("the airdrop is finalized", || call(&second, "getBalance", &json!([payee]))["value"] == 1_000_000_000);
+    until("the airdrop is finalized", || {
+        call(&second, "getBalance", &json!([payee]))["value"] == 1_000_000_000
+    });
     until("votes are finalized", || slot(&second, "finalized") > Some(16));
 
     // Only the node with `--rpc-port` advertises one. The list also has the spy that fetched the genesis.
     let nodes = call(&first, "getClusterNodes", &json!([]));
     for (host, has_rpc) in hosts.iter().zip([true, false]) {
-        let node = nodes.as_array().expect("a list").iter().find(|node| node["pubkey"] == host.identity.to_string());
+        let node = nodes
+            .as_array()
+            .expect("a list")
+            .iter()
+            .find(|node| node["pubkey"] == host.identity.to_string());
         assert_eq!(node.map(|node| node["rpc"].is_string()), Some(has_rpc), "{nodes}");
     }
 
     let printed = hosts[0].read("stderr");
-    assert!(["--no-xdp", "genesis-sundog.bin", "validator started"].iter().all(|text| printed.contains(text)));
+    assert!(
+        ["--no-xdp", "genesis-sundog.bin", "validator started"]
+            .iter()
+            .all(|text| printed.contains(text))
+    );
     assert!(!hosts[0].directory.join("-").exists() && hosts[1].read("node.log").contains("validator started"));
 
     // `--require-tower` let it start for the first time, but it has voted since.
@@ -173,12 +207,17 @@ fn two_validators_finalize_with_agaves_flags_and_a_ledger_of_solana_genesis() {
         .output()
         .expect("the program starts");
     assert!(exit.status.success(), "{exit:?}");
-    assert!(!is_running(hosts[1].process.as_ref().expect("it was started").id()), "`exit` waits for it");
+    assert!(
+        !is_running(hosts[1].process.as_ref().expect("it was started").id()),
+        "`exit` waits for it"
+    );
     hosts[1].stop();
     for (_, tower) in TowerFile::in_directory(&hosts[1].directory.join("ledger")).expect("a ledger") {
         fs::remove_file(tower).expect("removed");
     }
     let process = hosts[1].spawn(&joining);
-    until("it refuses to start", || process.try_wait().expect("it is ours").is_some());
+    until("it refuses to start", || {
+        process.try_wait().expect("it is ours").is_some()
+    });
     assert!(hosts[1].read("node.log").contains("--require-tower is set"));
 }

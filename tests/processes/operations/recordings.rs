@@ -30,7 +30,11 @@ fn fixtures() -> Vec<Fixture> {
             }
             let data: Value = serde_json::from_slice(&fs::read(release.path().join("data.json")).unwrap()).unwrap();
             let commit = release.file_name().into_string().expect("a commit");
-            fixtures.push(Fixture { commit, file, replayed: data[name].clone() });
+            fixtures.push(Fixture {
+                commit,
+                file,
+                replayed: data[name].clone(),
+            });
         }
     }
     assert!(fixtures.len() >= 10, "only {} recordings were found", fixtures.len());
@@ -56,9 +60,19 @@ fn every_input_of_every_release_is_listed() {
         let ended = replay(&file, &["--list", "--json"]);
         assert!(ended.status.success(), "{}", ended.stderr);
 
-        let lines: Vec<Value> = ended.stdout.lines().map(|line| serde_json::from_str(line).expect(line)).collect();
-        assert!(lines[0]["details"].as_str().expect("text").contains(&commit), "{}", lines[0]);
-        let inputs = lines.iter().filter(|line| !SURROUNDINGS.iter().any(|kind| line["kind"] == *kind));
+        let lines: Vec<Value> = ended
+            .stdout
+            .lines()
+            .map(|line| serde_json::from_str(line).expect(line))
+            .collect();
+        assert!(
+            lines[0]["details"].as_str().expect("text").contains(&commit),
+            "{}",
+            lines[0]
+        );
+        let inputs = lines
+            .iter()
+            .filter(|line| !SURROUNDINGS.iter().any(|kind| line["kind"] == *kind));
         assert_eq!(replayed["inputs"], inputs.count(), "{}", file.display());
 
         // The table has two lines of headings.
@@ -75,7 +89,11 @@ fn the_starting_ledger_of_every_release_is_extracted() {
         read_genesis(&directory.path().join("genesis.bin")).expect("a genesis");
 
         let again = extract(&file, directory.path());
-        assert!(!again.status.success() && again.stderr.contains("is not empty"), "{}", again.stderr);
+        assert!(
+            !again.status.success() && again.stderr.contains("is not empty"),
+            "{}",
+            again.stderr
+        );
     }
 }
 
@@ -94,32 +112,60 @@ fn a_recording_of_another_build_replays_exactly_or_names_that_build() {
 
         differences += 1;
         let said = &ended.stderr;
-        assert_eq!((ended.status.code(), &played["ending"]), (Some(2), &json!("differs")), "{said}");
-        assert!(said.contains(&format!("in slot {}.", integer(&played["clock_slot"]))), "{said}");
-        assert!(said.contains(&format!("--rev {commit} ")) && !said.contains("report"), "{said}");
+        assert_eq!(
+            (ended.status.code(), &played["ending"]),
+            (Some(2), &json!("differs")),
+            "{said}"
+        );
+        assert!(
+            said.contains(&format!("in slot {}.", integer(&played["clock_slot"]))),
+            "{said}"
+        );
+        assert!(
+            said.contains(&format!("--rev {commit} ")) && !said.contains("report"),
+            "{said}"
+        );
     }
-    assert!(differences > 0, "the node has changed its decisions since the oldest recordings");
+    assert!(
+        differences > 0,
+        "the node has changed its decisions since the oldest recordings"
+    );
 }
 
 #[test]
 fn a_difference_is_an_error_only_in_a_recording_of_this_build() {
-    let oldest = fixtures().into_iter().find(|fixture| fixture.commit == "d02fcc5").expect("a fixture");
+    let oldest = fixtures()
+        .into_iter()
+        .find(|fixture| fixture.commit == "d02fcc5")
+        .expect("a fixture");
     let recording = fs::read(oldest.file).expect("a file");
     let records = recording.strip_prefix(b"sundog inputs 2\n").expect("a header");
 
     let directory = tempfile::tempdir().expect("a directory");
     let replay_as = |build: &str| {
         let file = directory.path().join("1.inputs");
-        fs::write(&file, [format!("sundog inputs 9\n{build}\n").as_bytes(), records].concat()).expect("it is written");
+        fs::write(
+            &file,
+            [format!("sundog inputs 9\n{build}\n").as_bytes(), records].concat(),
+        )
+        .expect("it is written");
         replay(&file, &[])
     };
 
     let version = run(&["--version".to_owned()]).stdout;
     let ours = replay_as(version.trim().strip_prefix("sundog ").expect("a version"));
-    assert!(ours.status.code() == Some(1) && ours.stderr.contains("this build made"), "{}", ours.stderr);
+    assert!(
+        ours.status.code() == Some(1) && ours.stderr.contains("this build made"),
+        "{}",
+        ours.stderr
+    );
 
     let theirs = replay_as("0.0.1");
-    assert!(theirs.status.code() == Some(2) && theirs.stderr.contains("by Sundog 0.0.1,"), "{}", theirs.stderr);
+    assert!(
+        theirs.status.code() == Some(2) && theirs.stderr.contains("by Sundog 0.0.1,"),
+        "{}",
+        theirs.stderr
+    );
 }
 
 #[test]
@@ -135,7 +181,10 @@ fn a_resumed_node_records_its_build_and_a_ledger_that_verifies() {
 
     let played = &json_of(&replay(&recording, &["--json"]))[0];
     let version = run(&["--version".to_owned()]).stdout;
-    assert_eq!(played["build"], version.trim().strip_prefix("sundog ").expect("a version"));
+    assert_eq!(
+        played["build"],
+        version.trim().strip_prefix("sundog ").expect("a version")
+    );
     assert_eq!(played["ending"], "end");
 
     let ledger = directory.path().join("extracted");

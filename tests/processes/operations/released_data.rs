@@ -22,7 +22,10 @@ use tempfile::TempDir;
 const RELEASES: [&str; 5] = ["66ceb08", "d02fcc5", "6de65a5f", "7454bdaf", "e25bbc3b"];
 
 pub(super) fn released(release: &str, file: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/released").join(release).join(file)
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("fixtures/released")
+        .join(release)
+        .join(file)
 }
 
 /// The commands, flags and fields that the manual shows.
@@ -44,7 +47,11 @@ pub(super) fn keys(value: &Value, way: &str) -> BTreeSet<String> {
     match value {
         Value::Object(fields) => {
             let of_field = |(name, value): (&String, &Value)| {
-                let way = if way.is_empty() { name.clone() } else { format!("{way}.{name}") };
+                let way = if way.is_empty() {
+                    name.clone()
+                } else {
+                    format!("{way}.{name}")
+                };
                 let mut below = keys(value, &way);
                 below.insert(way);
                 below
@@ -61,7 +68,11 @@ pub(super) fn keys(value: &Value, way: &str) -> BTreeSet<String> {
 
 /// The names in `promised` that are missing.
 pub(super) fn missing<'a>(promised: &'a Value, there: &BTreeSet<String>) -> Vec<&'a str> {
-    let promised = promised.as_array().expect("a list").iter().map(|name| name.as_str().expect("a name"));
+    let promised = promised
+        .as_array()
+        .expect("a list")
+        .iter()
+        .map(|name| name.as_str().expect("a name"));
     promised.filter(|name| !there.contains(*name)).collect()
 }
 
@@ -119,7 +130,11 @@ fn the_test_reports_that_7454bdaf_wrote_merge_with_the_same_fields_and_results()
 
 #[test]
 fn the_test_reports_that_e25bbc3b_wrote_merge_with_the_same_fields_and_results() {
-    let coverage = [("faults_tried", "4"), ("faults_planned", "4"), ("coverage_percent", "100")];
+    let coverage = [
+        ("faults_tried", "4"),
+        ("faults_planned", "4"),
+        ("coverage_percent", "100"),
+    ];
     merges_its_reports("e25bbc3b", "coverage: 4 of 4 faults", &coverage);
 }
 
@@ -136,9 +151,16 @@ fn merges_its_reports(release: &str, summary: &str, added: &[(&str, &str)]) {
 
     let read = |name| fs::read_to_string(directory.path().join(name)).expect("a report");
     let merged = keys(&serde_json::from_str(&read("report.json")).expect("JSON"), "");
-    assert_eq!(&keys(&facts(release, "reports/report.json"), "") - &merged, BTreeSet::new());
+    assert_eq!(
+        &keys(&facts(release, "reports/report.json"), "") - &merged,
+        BTreeSet::new()
+    );
     let junit = fs::read_to_string(released(release, "reports/report.xml")).expect("a file");
-    let suites = |xml: &str| quick_junit::Report::deserialize_from_str(xml).expect("JUnit XML").test_suites;
+    let suites = |xml: &str| {
+        quick_junit::Report::deserialize_from_str(xml)
+            .expect("JUnit XML")
+            .test_suites
+    };
     let mut expected = suites(&junit);
     expected[0].add_properties(added.iter().copied());
     assert_eq!(suites(&read("report.xml")), expected);
@@ -148,10 +170,19 @@ fn merges_its_reports(release: &str, summary: &str, added: &[(&str, &str)]) {
 fn the_finding_that_80887be0_accepted_is_still_accepted() {
     let project = tempfile::tempdir().expect("a directory");
     let path = |name: &str| project.path().join(name);
-    fs::copy(released("80887be0", "reports/shard-1-of-1.json"), path("shard-1-of-1.json")).expect("a copy");
+    fs::copy(
+        released("80887be0", "reports/shard-1-of-1.json"),
+        path("shard-1-of-1.json"),
+    )
+    .expect("a copy");
     let merge = |flags: &[&str], code: i32| {
         let mut command = Command::new(program());
-        let output = command.args(["merge", "."]).args(flags).current_dir(project.path()).output().expect("it starts");
+        let output = command
+            .args(["merge", "."])
+            .args(flags)
+            .current_dir(project.path())
+            .output()
+            .expect("it starts");
         let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         assert_eq!(output.status.code(), Some(code), "{said}");
         said
@@ -164,13 +195,20 @@ fn the_finding_that_80887be0_accepted_is_still_accepted() {
     fs::write(path("sundog-accepted.toml"), &accepted).expect("a file");
     let said = merge(&[], 0);
     for fault in ["gateway-timeout", "lost-response"] {
-        assert!(said.contains(&format!("accepted: false failure (We refund these.), under {fault} ")), "{said}");
+        assert!(
+            said.contains(&format!("accepted: false failure (We refund these.), under {fault} ")),
+            "{said}"
+        );
     }
     let report: Value = serde_json::from_slice(&fs::read(path("report.json")).expect("a report")).expect("JSON");
     assert_eq!(missing(&documented()["report.json"], &keys(&report, "")), [""; 0]);
 
     merge(&["--accept"], 0);
-    assert_eq!(fs::read_to_string(path("sundog-accepted.toml")).expect("a file"), accepted, "it is listed only once");
+    assert_eq!(
+        fs::read_to_string(path("sundog-accepted.toml")).expect("a file"),
+        accepted,
+        "it is listed only once"
+    );
 }
 
 #[test]
@@ -209,7 +247,11 @@ fn the_alpenglow_localnet_that_e25bbc3b_wrote_opens_whole() {
 fn opens_its_alpenglow_localnet(release: &str) {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = open(release, "alpenglow", directory.path());
-    assert!(localnet.call(0, "getAgGenesisCert", &json!([])).is_some_and(|certificate| !certificate.is_null()));
+    assert!(
+        localnet
+            .call(0, "getAgGenesisCert", &json!([]))
+            .is_some_and(|certificate| !certificate.is_null())
+    );
     localnet.down();
 }
 
@@ -248,8 +290,14 @@ fn has_traveled(localnet: &Localnet, wrote: &Value) {
     let response = app(localnet, 0).call("getAccountInfo", &params).expect("a response");
     let clock = &response["value"]["data"]["parsed"]["info"];
     let [clock_slot, slot] = [clock, &response["context"]].map(|value| value["slot"].as_u64().expect("a slot"));
-    assert_eq!((&json!(clock_slot - slot), &clock["epoch"]), (&wrote["slots_ahead"], &wrote["epoch"]));
-    assert!(integer(&clock["unixTimestamp"]) >= integer(&wrote["unix_timestamp"]), "{clock}");
+    assert_eq!(
+        (&json!(clock_slot - slot), &clock["epoch"]),
+        (&wrote["slots_ahead"], &wrote["epoch"])
+    );
+    assert!(
+        integer(&clock["unixTimestamp"]) >= integer(&wrote["unix_timestamp"]),
+        "{clock}"
+    );
 }
 
 #[test]
@@ -270,7 +318,11 @@ fn the_account_snapshot_that_e25bbc3b_exported_loads() {
 fn loads_its_account_snapshot(release: &str) {
     let directory = tempfile::tempdir().expect("a directory");
     let snapshot = released(release, "account-snapshot.json");
-    serves_the_released_accounts(release, directory.path(), &["--snapshot", snapshot.to_str().expect("UTF-8")]);
+    serves_the_released_accounts(
+        release,
+        directory.path(),
+        &["--snapshot", snapshot.to_str().expect("UTF-8")],
+    );
 }
 
 #[test]
@@ -299,7 +351,10 @@ fn the_fork_cache_that_80887be0_wrote_gives_an_offline_fork_the_gates_of_its_sou
 
     // The source had one gate that the defaults lacked, and lacked one that they had.
     for (id, is_active) in facts("80887be0", "gates.json").as_object().expect("by address") {
-        let gate = gates.iter().find(|gate| gate["address"] == id.as_str()).expect("a known gate");
+        let gate = gates
+            .iter()
+            .find(|gate| gate["address"] == id.as_str())
+            .expect("a known gate");
         assert_eq!(gate["active"], *is_active, "{gate}");
     }
 }
@@ -358,7 +413,9 @@ fn the_flags_and_the_failover_that_e25bbc3b_remembered_are_still_in_force() {
     has_the_released_accounts("e25bbc3b", &localnet);
 
     assert_eq!(missing(&wrote["gateway"], &keys(&cluster["gateway"], "")), [""; 0]);
-    until("the profile holds its node back", || localnet.cluster()["gateway"]["lags"] == json!({"2": 24}));
+    until("the profile holds its node back", || {
+        localnet.cluster()["gateway"]["lags"] == json!({"2": 24})
+    });
 
     for (node, identity) in wrote["identities"].as_array().expect("a list").iter().enumerate() {
         assert_eq!(cluster["nodes"][node]["identity"], *identity, "node {node}");
@@ -366,7 +423,10 @@ fn the_flags_and_the_failover_that_e25bbc3b_remembered_are_still_in_force() {
 
     // Their effects would take seven nodes and hundreds of slots to show.
     let flags = command_line(&cluster["nodes"][0]["pid"]);
-    assert!(flags.contains("fanout 2 ") && flags.contains("--limit-ledger-size 10000 "), "{flags}");
+    assert!(
+        flags.contains("fanout 2 ") && flags.contains("--limit-ledger-size 10000 "),
+        "{flags}"
+    );
 
     // Conditions enable faults too, so only the notice shows that the flag itself was kept.
     assert!(localnet.wait_for_line("resuming with ").contains("--faults"));
@@ -380,7 +440,10 @@ fn the_retention_that_6fc0530b_remembered_is_in_force() {
     let mut localnet = open("6fc0530b", "retention", directory.path());
     let cluster = localnet.cluster();
     let flags = command_line(&cluster["nodes"][0]["pid"]);
-    assert!(flags.contains("--ledger-slots 50000 ") && flags.contains("--ledger-mib 700 "), "{flags}");
+    assert!(
+        flags.contains("--ledger-slots 50000 ") && flags.contains("--ledger-mib 700 "),
+        "{flags}"
+    );
     localnet.down();
 }
 
@@ -394,13 +457,19 @@ fn the_tower_localnet_of_bbde850d_keeps_its_save_and_the_build_of_its_node() {
     let binary = project.path().join("sundog-next");
     std::os::unix::fs::symlink(program(), &binary).expect("a link");
     let setups = fs::read_to_string(directory.join("node-setups.json")).expect("a file");
-    let recorded = facts("bbde850d", "localnet.json")["binary"].as_str().expect("a path").to_owned();
+    let recorded = facts("bbde850d", "localnet.json")["binary"]
+        .as_str()
+        .expect("a path")
+        .to_owned();
     let setups = setups.replace(&recorded, binary.to_str().expect("UTF-8"));
     fs::write(directory.join("node-setups.json"), setups).expect("a file");
 
     let localnet = resume("bbde850d", "localnet", &directory);
     let build = &localnet.cluster()["builds"][1];
-    assert_eq!((&build["binary"], &build["settings"]), (&json!(binary), &json!({"ledger-slots": "4096"})));
+    assert_eq!(
+        (&build["binary"], &build["settings"]),
+        (&json!(binary), &json!({"ledger-slots": "4096"}))
+    );
     restores_the_save_of_bbde850d(localnet, "localnet.json");
 }
 
@@ -424,13 +493,18 @@ fn command_line(pid: &Value) -> String {
     if let Ok(arguments) = fs::read_to_string(format!("/proc/{pid}/cmdline")) {
         return arguments.replace(['=', '\0'], " ");
     }
-    let listed = Command::new("ps").args(["-ww", "-o", "args=", "-p", &pid.to_string()]).output().expect("ps runs");
+    let listed = Command::new("ps")
+        .args(["-ww", "-o", "args=", "-p", &pid.to_string()])
+        .output()
+        .expect("ps runs");
     String::from_utf8_lossy(&listed.stdout).replace(['=', '\n'], " ")
 }
 
 #[test]
 fn the_snapshots_that_releases_took_load_with_the_same_bank_hash() {
-    ["d02fcc5", "6de65a5f", "7454bdaf", "e25bbc3b"].into_iter().for_each(loads_its_snapshot);
+    ["d02fcc5", "6de65a5f", "7454bdaf", "e25bbc3b"]
+        .into_iter()
+        .for_each(loads_its_snapshot);
 }
 
 fn loads_its_snapshot(release: &str) {
@@ -443,7 +517,11 @@ fn loads_its_snapshot(release: &str) {
     let loaded = json!({"slot": bank.slot(), "bank_hash": bank.hash().to_string()});
     assert_eq!(loaded, facts(release, "data.json")["snapshot"]);
     for (address, lamports) in wrote["balances"].as_object().expect("by address") {
-        assert_eq!(*lamports, bank.balance(&address.parse().expect("an address")), "{address}");
+        assert_eq!(
+            *lamports,
+            bank.balance(&address.parse().expect("an address")),
+            "{address}"
+        );
     }
 }
 
@@ -473,7 +551,9 @@ fn resume(release: &str, name: &str, directory: &Path) -> Localnet {
     let shown = app(&localnet, 0).call("getSlot", &json!([])).expect("a slot");
     assert!(integer(&shown) >= integer(&wrote["finalized"]), "{shown}");
     let finalized = localnet.slot(0, "finalized");
-    until("every node finalizes on", || (0..nodes).all(|node| localnet.slot(node, "finalized") > finalized + 4));
+    until("every node finalizes on", || {
+        (0..nodes).all(|node| localnet.slot(node, "finalized") > finalized + 4)
+    });
     localnet
 }
 
@@ -483,7 +563,10 @@ fn the_validator_that_e25bbc3b_added_still_votes_with_its_stake() {
     let mut localnet = open("e25bbc3b", "staked", directory.path());
 
     let tip = localnet.slot(0, "processed");
-    for (address, lamports) in facts("e25bbc3b", "staked.json")["stakes"].as_object().expect("by vote account") {
+    for (address, lamports) in facts("e25bbc3b", "staked.json")["stakes"]
+        .as_object()
+        .expect("by vote account")
+    {
         let params = json!([{"commitment": "confirmed", "votePubkey": address}]);
         until(&format!("{address} votes with its stake"), || {
             let account = &localnet.call(0, "getVoteAccounts", &params).expect("a response")["current"][0];
@@ -503,7 +586,11 @@ fn holds_everything(localnet: &Localnet, node: usize, wrote: &Value) {
     assert_eq!(call("getGenesisHash", json!([])), wrote["genesis"]);
     let confirmed = json!({"commitment": "confirmed"});
     for (address, lamports) in each("balances") {
-        assert_eq!(call("getBalance", json!([address, confirmed]))["value"], lamports, "node {node}: {address}");
+        assert_eq!(
+            call("getBalance", json!([address, confirmed]))["value"],
+            lamports,
+            "node {node}: {address}"
+        );
     }
     for (address, amount) in each("tokens") {
         let found = call("getTokenAccountBalance", json!([address, confirmed]));
@@ -515,7 +602,10 @@ fn holds_everything(localnet: &Localnet, node: usize, wrote: &Value) {
         assert_eq!(block["blockhash"], blockhash, "node {node}: block {slot}");
     }
     for (signature, slot) in each("transactions") {
-        let found = call("getTransaction", json!([signature, {"maxSupportedTransactionVersion": 0}]));
+        let found = call(
+            "getTransaction",
+            json!([signature, {"maxSupportedTransactionVersion": 0}]),
+        );
         assert_eq!(found["slot"], slot, "node {node}: transaction {signature}");
     }
 }
@@ -530,8 +620,14 @@ fn the_setting_that_80887be0_added_is_still_read_from_file_and_environment() {
         printed.get("max-peers").and_then(toml::Value::as_integer)
     };
     let file = released("80887be0", "validator.toml");
-    assert_eq!(max_peers(Command::new(program()).args(["validator", "--config"]).arg(file)), Some(2));
-    assert_eq!(max_peers(Command::new(program()).arg("validator").env("SUNDOG_MAX_PEERS", "3")), Some(3));
+    assert_eq!(
+        max_peers(Command::new(program()).args(["validator", "--config"]).arg(file)),
+        Some(2)
+    );
+    assert_eq!(
+        max_peers(Command::new(program()).arg("validator").env("SUNDOG_MAX_PEERS", "3")),
+        Some(3)
+    );
 }
 
 #[test]
@@ -555,6 +651,9 @@ fn reads_every_setting(release: &str) {
         };
         assert!(same, "{key}: {value} is read as {}", read[key]);
         let variable = format!("SUNDOG_{}", key.to_uppercase().replace('-', "_"));
-        assert!(help.contains(&format!("[env: {variable}=")), "{variable} is no longer read");
+        assert!(
+            help.contains(&format!("[env: {variable}=")),
+            "{variable} is no longer read"
+        );
     }
 }

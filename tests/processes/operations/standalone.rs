@@ -33,15 +33,31 @@ fn a_rotated_log_is_reopened_with_or_without_sigusr1_under_solanas_filter() {
 #[test]
 fn every_line_of_a_json_log_is_json_including_notices_and_the_last_error() {
     let hosts = Hosts::new(1);
-    let node = hosts.start(0, &mut validator(&["RUST_LOG=sundog=loud"]), "--log-format json --log-mib 9");
+    let node = hosts.start(
+        0,
+        &mut validator(&["RUST_LOG=sundog=loud"]),
+        "--log-format json --log-mib 9",
+    );
     process::signal(node.process.id(), Signal::USR1).unwrap();
     node.wait_until(200, "following");
 
     let log = node.read("stderr");
     let whole = &log[..log.rfind('\n').unwrap()];
-    let events = Vec::from_iter(whole.lines().map(|line| serde_json::from_str::<Value>(line).expect(line)));
-    let find = |text: &str| events.iter().find(|event| event["message"].as_str().unwrap().contains(text)).expect(text);
-    assert_eq!([&find("RUST_LOG")["level"], &find("--log-mib has no effect")["level"]], ["WARN"; 2]);
+    let events = Vec::from_iter(
+        whole
+            .lines()
+            .map(|line| serde_json::from_str::<Value>(line).expect(line)),
+    );
+    let find = |text: &str| {
+        events
+            .iter()
+            .find(|event| event["message"].as_str().unwrap().contains(text))
+            .expect(text)
+    };
+    assert_eq!(
+        [&find("RUST_LOG")["level"], &find("--log-mib has no effect")["level"]],
+        ["WARN"; 2]
+    );
     assert!(find("slot started")["leader"].is_string() && find("slot started")["timestamp"].is_string());
 
     let refused = run(&["validator", "--log-format=json"].map(str::to_owned));
@@ -76,9 +92,15 @@ fn systemd_and_probes_see_a_node_as_ready_only_once_it_follows_its_cluster() {
     assert_eq!(metrics(), [0, 0, 0, 1]);
     assert!(probe().status.code() == Some(1) && probe().stderr.contains("cut-off"));
 
-    let _second = hosts.start(1, &mut validator(&[]), &format!("--entrypoint {}", first.bound().gossip));
+    let _second = hosts.start(
+        1,
+        &mut validator(&[]),
+        &format!("--entrypoint {}", first.bound().gossip),
+    );
     told_until("READY=1");
-    until("the probe and the metrics agree", || probe().status.success() && metrics()[..2] == [1, 1]);
+    until("the probe and the metrics agree", || {
+        probe().status.success() && metrics()[..2] == [1, 1]
+    });
 
     assert!(first.end(Signal::TERM).success());
     told_until("STOPPING=1");
@@ -93,7 +115,11 @@ fn agaves_name_brings_its_log_file_and_ledger_and_keeps_rpc_on_loopback() {
     let mut ports = any_ports();
     let rpc = ports.iter().position(|flag| flag == "--rpc-port").unwrap();
     ports.drain(rpc..rpc + 2);
-    let node = hosts.start(0, Command::new(&link).args(ports), "--bind-address 0.0.0.0 --public-address 127.0.0.1");
+    let node = hosts.start(
+        0,
+        Command::new(&link).args(ports),
+        "--bind-address 0.0.0.0 --public-address 127.0.0.1",
+    );
     assert!(node.bound().rpc.ip().is_loopback() && node.bound().metrics.ip().is_loopback());
 
     let identity = Client::new(&format!("http://{}", node.bound().rpc)).identity().unwrap();
@@ -103,11 +129,20 @@ fn agaves_name_brings_its_log_file_and_ledger_and_keeps_rpc_on_loopback() {
 
     // A second node on the same ledger fails, and a script that discards standard error must still find out why.
     let mut second = Command::new(&link);
-    second.args(["--identity=identity.json", "--genesis=../genesis.bin"]).current_dir(&node.directory);
+    second
+        .args(["--identity=identity.json", "--genesis=../genesis.bin"])
+        .current_dir(&node.directory);
     assert!(!second.output().unwrap().status.success());
-    assert!(node.read(&format!("agave-validator-{identity}.log")).contains("\nerror: "));
+    assert!(
+        node.read(&format!("agave-validator-{identity}.log"))
+            .contains("\nerror: ")
+    );
 
-    let exit = Command::new(&link).args(["exit", "--force"]).current_dir(&node.directory).output().unwrap();
+    let exit = Command::new(&link)
+        .args(["exit", "--force"])
+        .current_dir(&node.directory)
+        .output()
+        .unwrap();
     assert!(exit.status.success(), "{exit:?}");
 }
 
@@ -117,11 +152,22 @@ fn unshare<'a>(namespaces: &[&'a str]) -> Option<Vec<&'a str>> {
     use std::io::Write as _;
 
     let words = [&["unshare", "--user", "--map-root-user"], namespaces].concat();
-    if Command::new("env").args(&words).arg("true").output().unwrap().status.success() {
+    if Command::new("env")
+        .args(&words)
+        .arg("true")
+        .output()
+        .unwrap()
+        .status
+        .success()
+    {
         return Some(words);
     }
     // The test harness would hide `eprintln!`.
-    let _ = writeln!(std::io::stderr(), "SKIPPED: `{}` is not permitted here", words.join(" "));
+    let _ = writeln!(
+        std::io::stderr(),
+        "SKIPPED: `{}` is not permitted here",
+        words.join(" ")
+    );
     None
 }
 
@@ -142,12 +188,17 @@ fn a_node_finds_an_entrypoint_whose_name_resolves_later_and_its_recording_replay
 
     fs::write(hosts.file("hosts"), "127.0.0.1 seed\n").unwrap();
     second.wait_until(200, "following");
-    until("it has checked the new address", || second.read("stderr").contains("the entrypoint is on our chain"));
+    until("it has checked the new address", || {
+        second.read("stderr").contains("the entrypoint is on our chain")
+    });
     assert!(second.end(Signal::TERM).success());
 
     let recording = hosts.file("1/ledger/recordings/1.inputs").display().to_string();
     let replayed = run(&["replay", &recording, "--json"].map(str::to_owned));
-    assert_eq!(serde_json::from_str::<Value>(&replayed.stdout).expect(&replayed.stderr)[0]["ending"], "end");
+    assert_eq!(
+        serde_json::from_str::<Value>(&replayed.stdout).expect(&replayed.stderr)[0]["ending"],
+        "end"
+    );
 }
 
 /// The ids of a process's children, including zombies.
@@ -166,13 +217,19 @@ fn children(parent: u32) -> Vec<u32> {
 #[test]
 #[cfg(target_os = "linux")]
 fn as_process_1_a_command_reaps_orphans_and_obeys_sigterm() {
-    let Some(words) = unshare(&["--pid", "--fork", "--kill-child"]) else { return };
+    let Some(words) = unshare(&["--pid", "--fork", "--kill-child"]) else {
+        return;
+    };
     let directory = tempfile::tempdir().unwrap();
 
     // The shell leaves process 1 a child that it did not start. Reading a key from a pipe has no signal handler.
     let script = r#"mkfifo pipe; sleep 600 & exec "$0" keygen --show pipe"#;
     let mut command = Command::new("env");
-    command.args(words).args(["sh", "-ec", script]).arg(program()).current_dir(directory.path());
+    command
+        .args(words)
+        .args(["sh", "-ec", script])
+        .arg(program())
+        .current_dir(directory.path());
     let mut container = command.stdin(Stdio::null()).spawn().unwrap();
 
     let is_named =

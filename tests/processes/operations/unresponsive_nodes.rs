@@ -61,16 +61,29 @@ const READERS: &[&str] = &[
 ];
 
 /// These exist to show which nodes are down, so they succeed.
-const REPORTERS: &[&str] =
-    &["status --measure 1", "localnet status --measure 1", "monitor", "localnet save-dashboard FILE"];
+const REPORTERS: &[&str] = &[
+    "status --measure 1",
+    "localnet status --measure 1",
+    "monitor",
+    "localnet save-dashboard FILE",
+];
 
 /// These read only files, start nodes of their own, or give the supervisor an order. Each includes its subcommands.
 const OTHERS: &[(&str, &str)] = &[
-    ("", "anchor bench compare completions coverage genesis keygen merge relay replay scenario sim"),
+    (
+        "",
+        "anchor bench compare completions coverage genesis keygen merge relay replay scenario sim",
+    ),
     ("", "chart console stake surfpool test"),
     ("ledger ", "accounts block list renew repair verify"),
-    ("localnet ", "add dashboard kill logs lose pause power-cut restart restore resume save set-identity start stop"),
-    ("localnet ", "corrupt diverge downgrade equivocate flood foreign forge full-disk hang-up heal lag link partition"),
+    (
+        "localnet ",
+        "add dashboard kill logs lose pause power-cut restart restore resume save set-identity start stop",
+    ),
+    (
+        "localnet ",
+        "corrupt diverge downgrade equivocate flood foreign forge full-disk hang-up heal lag link partition",
+    ),
     ("localnet ", "pace skew skip slow-cpu slow-disk spoil truncate withhold"),
 ];
 
@@ -93,13 +106,20 @@ fn unlisted(command: &clap::Command, parent: &str) -> Vec<String> {
     for subcommand in command.get_subcommands() {
         let name = subcommand.get_name();
         let path = format!("{parent}{name} ");
-        if OTHERS.iter().any(|(of, names)| *of == parent && names.split(' ').any(|other| other == name)) {
+        if OTHERS
+            .iter()
+            .any(|(of, names)| *of == parent && names.split(' ').any(|other| other == name))
+        {
             continue;
         }
 
         if subcommand.has_subcommands() {
             missing.extend(unlisted(subcommand, &path));
-        } else if ![VIEWS, READERS, REPORTERS].concat().iter().any(|line| format!("{line} ").starts_with(&path)) {
+        } else if ![VIEWS, READERS, REPORTERS]
+            .concat()
+            .iter()
+            .any(|line| format!("{line} ").starts_with(&path))
+        {
             missing.push(path);
         }
     }
@@ -120,7 +140,11 @@ fn check(lines: &[&str], directory: &Path, is_right: impl Fn(&Ended) -> bool + S
             "PROGRAM" => path(Path::new(env!("CARGO_MANIFEST_DIR")), "../docs/examples/vault/vault.so"),
             "LEDGER" => path(directory, "node-0/ledger"),
             "KEYPAIR" => {
-                fs::write(scratch.path().join("key.json"), format!("{:?}", Keypair::new().to_bytes())).unwrap();
+                fs::write(
+                    scratch.path().join("key.json"),
+                    format!("{:?}", Keypair::new().to_bytes()),
+                )
+                .unwrap();
                 path(scratch.path(), "key.json")
             }
             word => word.to_owned(),
@@ -136,7 +160,10 @@ fn check(lines: &[&str], directory: &Path, is_right: impl Fn(&Ended) -> bool + S
 
     let failures: Vec<String> = thread::scope(|scope| {
         let running = Vec::from_iter(lines.iter().map(|line| scope.spawn(|| failure(line))));
-        running.into_iter().filter_map(|thread| thread.join().unwrap()).collect()
+        running
+            .into_iter()
+            .filter_map(|thread| thread.join().unwrap())
+            .collect()
     });
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
@@ -150,7 +177,11 @@ fn fails_naming(ended: &Ended, names: &[impl AsRef<str>]) -> bool {
 /// A copy of the localnet's files in which its nodes stay listed as running, as they are right after a crash.
 fn frozen_copy(directory: &Path) -> tempfile::TempDir {
     let copy = tempfile::tempdir().unwrap();
-    for file in fs::read_dir(directory).unwrap().map(Result::unwrap).filter(|file| file.path().is_file()) {
+    for file in fs::read_dir(directory)
+        .unwrap()
+        .map(Result::unwrap)
+        .filter(|file| file.path().is_file())
+    {
         fs::copy(file.path(), copy.path().join(file.file_name())).unwrap();
     }
     copy
@@ -164,17 +195,29 @@ fn silence_with(verb: &str, state: &str, why: &str, unnoticed: &[&str]) {
     let through_dashboard = format!("explain --url {}", localnet.cluster()["page"].as_str().unwrap());
     let views = [VIEWS, &[&through_dashboard]].concat();
     let bound = localnet.bound(0);
-    let mut names = [bound.rpc, bound.metrics, bound.gossip, bound.grpc.unwrap(), localnet.bound(1).rpc]
-        .map(|at| at.to_string())
-        .to_vec();
+    let mut names = [
+        bound.rpc,
+        bound.metrics,
+        bound.gossip,
+        bound.grpc.unwrap(),
+        localnet.bound(1).rpc,
+    ]
+    .map(|at| at.to_string())
+    .to_vec();
     names.push("node-0".to_owned());
 
     localnet.ask(&[verb, "1"]);
-    check(&views, directory, |ended| ended.stderr.contains("warning: this leaves out node-1, which "));
-    check(&["explain"], directory, |ended| ended.status.success() && ended.stderr.contains(why));
+    check(&views, directory, |ended| {
+        ended.stderr.contains("warning: this leaves out node-1, which ")
+    });
+    check(&["explain"], directory, |ended| {
+        ended.status.success() && ended.stderr.contains(why)
+    });
 
     localnet.ask(&[verb, "0"]);
-    check(&[&views, READERS].concat(), directory, |ended| fails_naming(ended, &names));
+    check(&[&views, READERS].concat(), directory, |ended| {
+        fails_naming(ended, &names)
+    });
     check(unnoticed, copy.path(), |ended| fails_naming(ended, &names));
     check(REPORTERS, directory, |ended| {
         let mut lines = ended.stdout.lines().chain(ended.stderr.lines());
@@ -186,7 +229,10 @@ fn silence_with(verb: &str, state: &str, why: &str, unnoticed: &[&str]) {
 #[test]
 fn every_command_is_listed() {
     assert_eq!(unlisted(&sundog_cli::command(), ""), [""; 0]);
-    assert_eq!(unlisted(&sundog_cli::command().subcommand(clap::Command::new("peers")), ""), ["peers "]);
+    assert_eq!(
+        unlisted(&sundog_cli::command().subcommand(clap::Command::new("peers")), ""),
+        ["peers "]
+    );
 }
 
 #[test]
@@ -210,14 +256,20 @@ fn the_dashboard_outwaits_a_node_that_hangs() {
     process::signal(pid, Signal::STOP).unwrap();
     let ended = run(&["explain", "--url", cluster["page"].as_str().unwrap()].map(str::to_owned));
     process::signal(pid, Signal::CONT).unwrap();
-    assert!(ended.status.success() && ended.stderr.contains("node-1, which did not respond"), "{}", ended.stderr);
+    assert!(
+        ended.status.success() && ended.stderr.contains("node-1, which did not respond"),
+        "{}",
+        ended.stderr
+    );
 }
 
 #[test]
 fn every_command_fails_without_a_localnet() {
     let directory = tempfile::tempdir().unwrap();
     let name = directory.path().file_name().unwrap().to_str().unwrap();
-    check(&[VIEWS, READERS, REPORTERS].concat(), directory.path(), |ended| fails_naming(ended, &[name]));
+    check(&[VIEWS, READERS, REPORTERS].concat(), directory.path(), |ended| {
+        fails_naming(ended, &[name])
+    });
 }
 
 /// Starts a localnet and kills it, so that its files still name its processes and ports.
@@ -227,19 +279,32 @@ fn leave_killed_localnet(directory: &Path) {
     drop(localnet);
     // A process counts as ended once its first thread has, but the others keep its files open a little longer.
     let lock = fs::File::open(directory.join("lock")).unwrap();
-    until("its node has ended too", || !process::is_running(node) && lock.try_lock_shared().is_ok());
+    until("its node has ended too", || {
+        !process::is_running(node) && lock.try_lock_shared().is_ok()
+    });
     assert!(directory.join("cluster.json").exists());
 }
 
 /// Asserts that every command says that nothing runs in `project/localnet`, whether it is given that or finds it.
 fn all_say_that_none_is_running(project: &Path) {
     let says_so = |ended: &Ended| fails_naming(ended, &["no localnet is running in", "no validator responds in"]);
-    check(&[VIEWS, READERS, REPORTERS, ORDERS].concat(), &project.join("localnet"), says_so);
+    check(
+        &[VIEWS, READERS, REPORTERS, ORDERS].concat(),
+        &project.join("localnet"),
+        says_so,
+    );
 
     // Without a localnet, the last two would try the usual ports.
     for command in ["status", "monitor", "gossip"] {
-        let output = Command::new(program()).arg(command).current_dir(project).output().unwrap();
-        assert!(String::from_utf8_lossy(&output.stderr).contains("no localnet is running in"), "{output:?}");
+        let output = Command::new(program())
+            .arg(command)
+            .current_dir(project)
+            .output()
+            .unwrap();
+        assert!(
+            String::from_utf8_lossy(&output.stderr).contains("no localnet is running in"),
+            "{output:?}"
+        );
     }
 }
 
@@ -259,7 +324,10 @@ fn no_command_reaches_the_localnet_that_has_the_ports_and_ids_of_a_killed_one() 
 
     // Waiting for the system to reuse them would be a race, so the old files get the other localnet's numbers.
     let read = |directory: &Path, name| serde_json::from_slice::<Value>(&fs::read(directory.join(name)).unwrap());
-    for (name, fields) in [("cluster.json", &["nodes", "page"][..]), ("control.json", &["port", "pid", "page"])] {
+    for (name, fields) in [
+        ("cluster.json", &["nodes", "page"][..]),
+        ("control.json", &["port", "pid", "page"]),
+    ] {
         let (mut stale, current) = (read(&killed, name).unwrap(), read(elsewhere.path(), name).unwrap());
         fields.iter().for_each(|field| stale[field] = current[field].clone());
         fs::write(killed.join(name), stale.to_string()).unwrap();
@@ -275,11 +343,16 @@ fn a_command_that_keeps_watching_ends_when_its_localnet_is_killed() {
     let directory = tempfile::tempdir().unwrap();
     let localnet = start(directory.path(), &["--validators", "1"]);
     let mut command = Command::new(program());
-    command.args(["gossip", "--watch", "--json", "--timeout=120", "--dir"]).arg(directory.path());
+    command
+        .args(["gossip", "--watch", "--json", "--timeout=120", "--dir"])
+        .arg(directory.path());
     let mut watcher = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     watcher.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
 
     drop(localnet);
     let output = watcher.wait_with_output().unwrap();
-    assert!(String::from_utf8_lossy(&output.stderr).contains("no localnet is running in"), "{output:?}");
+    assert!(
+        String::from_utf8_lossy(&output.stderr).contains("no localnet is running in"),
+        "{output:?}"
+    );
 }

@@ -22,7 +22,11 @@ const RENT_GATE: &str = "set_lamports_per_byte_to_696";
 /// Another file that runs `sundog`, after these lines of shell.
 fn wrapper(directory: &Path, name: &str, before: &str) -> PathBuf {
     let file = directory.join(name);
-    fs::write(&file, format!("#!/bin/sh\n{before}\nexec '{}' \"$@\"\n", program().display())).expect("it is written");
+    fs::write(
+        &file,
+        format!("#!/bin/sh\n{before}\nexec '{}' \"$@\"\n", program().display()),
+    )
+    .expect("it is written");
     fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).expect("it is ours");
     file
 }
@@ -39,7 +43,11 @@ fn gate(localnet: &Localnet, name: &str) -> Value {
 }
 
 fn rent(localnet: &Localnet, node: usize) -> Option<Value> {
-    localnet.call(node, "getMinimumBalanceForRentExemption", &json!([0, {"commitment": "confirmed"}]))
+    localnet.call(
+        node,
+        "getMinimumBalanceForRentExemption",
+        &json!([0, {"commitment": "confirmed"}]),
+    )
 }
 
 #[test]
@@ -49,7 +57,10 @@ fn a_gate_is_pending_then_active_and_a_save_keeps_either_state() {
     assert_eq!(gate(&localnet, RENT_GATE)["pending"], false);
 
     let said = localnet.ask(&["activate-feature", RENT_GATE]);
-    assert!(said.contains("is pending until epoch 1 (slot 8192, in about 13 minutes)"), "{said}");
+    assert!(
+        said.contains("is pending until epoch 1 (slot 8192, in about 13 minutes)"),
+        "{said}"
+    );
     let pending = gate(&localnet, RENT_GATE);
     assert_eq!((&pending["pending"], &pending["active"]), (&json!(true), &json!(false)));
     localnet.ask(&["save", "pending"]);
@@ -57,7 +68,9 @@ fn a_gate_is_pending_then_active_and_a_save_keeps_either_state() {
     let said = localnet.ask(&["activate-feature", RENT_GATE, "--travel"]);
     assert!(said.contains("has been active since epoch 1"), "{said}");
     assert_eq!(gate(&localnet, RENT_GATE)["active"], true);
-    until("every node has the new rent", || (0..3).all(|node| rent(&localnet, node) == Some(json!(128 * 696))));
+    until("every node has the new rent", || {
+        (0..3).all(|node| rent(&localnet, node) == Some(json!(128 * 696)))
+    });
     assert!(refusal(&localnet, &["activate-feature", "block_revenue_sharing"]).contains("does not implement"));
 
     localnet.ask(&["restore", "pending"]);
@@ -66,7 +79,9 @@ fn a_gate_is_pending_then_active_and_a_save_keeps_either_state() {
         (json!(true), Some(json!(128 * 6_960)))
     );
     localnet.ask(&["time-travel", "--epoch", "1"]);
-    until("time travel activates it", || rent(&localnet, 2) == Some(json!(128 * 696)));
+    until("time travel activates it", || {
+        rent(&localnet, 2) == Some(json!(128 * 696))
+    });
     localnet.down();
 }
 
@@ -85,39 +100,61 @@ fn shorter_slots_reach_a_node_that_joins_from_a_snapshot_and_outlast_a_resume() 
     let activated = localnet.slot(0, "finalized");
     // A root is offered 150 blocks after it was saved.
     for later in [125, 250] {
-        until("a later snapshot is offered", || localnet.slot(0, "finalized") > activated + later);
+        until("a later snapshot is offered", || {
+            localnet.slot(0, "finalized") > activated + later
+        });
     }
     localnet.ask(&["add", "--set", "fetch-snapshot=true"]);
     let newest = localnet.slot(0, "processed");
-    until("the new node finalizes blocks", || localnet.try_slot(3, "finalized") > Some(newest));
+    until("the new node finalizes blocks", || {
+        localnet.try_slot(3, "finalized") > Some(newest)
+    });
     assert!(integer(&call(&localnet, 3, "getFirstAvailableBlock", json!([])).expect("a slot")) > activated);
     localnet.down();
 
     let mut resumed = Localnet::start(directory.path(), &[]);
     resumed.wait_until_ready();
     let newest = resumed.slot(0, "processed");
-    until("all nodes finalize blocks", || (0..4).all(|node| resumed.slot(node, "finalized") > newest));
-    assert_eq!(resumed.ask_json(&["status", "--json", "--measure", "1"])[3]["chain"]["slot_ms"], 200);
+    until("all nodes finalize blocks", || {
+        (0..4).all(|node| resumed.slot(node, "finalized") > newest)
+    });
+    assert_eq!(
+        resumed.ask_json(&["status", "--json", "--measure", "1"])[3]["chain"]["slot_ms"],
+        200
+    );
     assert_eq!(rent(&resumed, 3), Some(json!(128 * 696)));
     resumed.down();
 }
 
 #[test]
 fn a_node_keeps_its_own_build_and_settings_until_it_is_given_the_defaults() {
-    let (directory, files) = (tempfile::tempdir().expect("a directory"), tempfile::tempdir().expect("a directory"));
-    let other = wrapper(files.path(), "other build", r#"[ "$1" != --version ] || { echo 'sundog 9.9.9'; exit; }"#);
+    let (directory, files) = (
+        tempfile::tempdir().expect("a directory"),
+        tempfile::tempdir().expect("a directory"),
+    );
+    let other = wrapper(
+        files.path(),
+        "other build",
+        r#"[ "$1" != --version ] || { echo 'sundog 9.9.9'; exit; }"#,
+    );
     let other = other.to_str().expect("UTF-8");
     let mut localnet = start(directory.path(), &["--stakes", "900,100"]);
 
     let said = localnet.ask(&["restart", "1", "--binary", other, "--set", "ledger-slots=600"]);
-    assert!(said.contains(&format!("node-1 has started with sundog 9.9.9 from {other}")), "{said}");
+    assert!(
+        said.contains(&format!("node-1 has started with sundog 9.9.9 from {other}")),
+        "{said}"
+    );
     localnet.down();
 
     let mut resumed = Localnet::start(directory.path(), &[]);
     resumed.wait_until_ready();
     let status = resumed.ask(&["status", "--measure", "1"]);
-    for line in ["build of node-0: sundog 0.", "build of node-1: sundog 9.9.9", "settings of node-1: ledger-slots=600"]
-    {
+    for line in [
+        "build of node-0: sundog 0.",
+        "build of node-1: sundog 9.9.9",
+        "settings of node-1: ledger-slots=600",
+    ] {
         assert!(status.contains(line), "{line}: {status}");
     }
 
@@ -129,7 +166,10 @@ fn a_node_keeps_its_own_build_and_settings_until_it_is_given_the_defaults() {
 
 #[test]
 fn a_build_or_setting_that_does_not_work_leaves_the_node_running_as_before() {
-    let (directory, files) = (tempfile::tempdir().expect("a directory"), tempfile::tempdir().expect("a directory"));
+    let (directory, files) = (
+        tempfile::tempdir().expect("a directory"),
+        tempfile::tempdir().expect("a directory"),
+    );
     let crash = r#"case "$*" in *--identity*) echo 'error: the ledger is too new' >&2; exit 1 ;; esac"#;
     let crashing = wrapper(files.path(), "crashing", crash);
     let mut localnet = start(directory.path(), &["--stakes", "900,100"]);
@@ -148,12 +188,23 @@ fn a_build_or_setting_that_does_not_work_leaves_the_node_running_as_before() {
     }
     assert_eq!(localnet.cluster(), before);
 
-    let said = refusal(&localnet, &["restart", "--rolling", "--binary", crashing.to_str().expect("UTF-8")]);
-    assert!(said.contains("node-1 runs as before") && said.contains("the ledger is too new"), "{said}");
+    let said = refusal(
+        &localnet,
+        &["restart", "--rolling", "--binary", crashing.to_str().expect("UTF-8")],
+    );
+    assert!(
+        said.contains("node-1 runs as before") && said.contains("the ledger is too new"),
+        "{said}"
+    );
     let after = localnet.cluster();
-    assert_eq!((&after["builds"], &after["nodes"][0]["pid"]), (&before["builds"], &before["nodes"][0]["pid"]));
+    assert_eq!(
+        (&after["builds"], &after["nodes"][0]["pid"]),
+        (&before["builds"], &before["nodes"][0]["pid"])
+    );
     let newest = localnet.slot(0, "processed");
-    until("node-1 follows the cluster", || localnet.try_slot(1, "confirmed") > Some(newest));
+    until("node-1 follows the cluster", || {
+        localnet.try_slot(1, "confirmed") > Some(newest)
+    });
     localnet.down();
 }
 
@@ -166,11 +217,18 @@ fn a_rolling_restart_warns_of_a_pause_starts_what_is_down_and_waits_for_each_vot
     let ended = run(&localnet.arguments(&["restart", "--rolling", "--set", "workers=1"]));
     assert!(ended.status.success(), "{}", ended.stderr);
     assert!(
-        ended.stderr.contains("finality will pause during the restart of node-0 (50% of the stake)"),
+        ended
+            .stderr
+            .contains("finality will pause during the restart of node-0 (50% of the stake)"),
         "{}",
         ended.stderr
     );
-    let voted = Vec::from_iter(ended.stdout.lines().filter_map(|line| Some(line.split_once(" votes again")?.0)));
+    let voted = Vec::from_iter(
+        ended
+            .stdout
+            .lines()
+            .filter_map(|line| Some(line.split_once(" votes again")?.0)),
+    );
     assert_eq!(voted, ["node-1", "node-2", "node-0"]);
     assert!((0..3).all(|node| localnet.cluster()["builds"][node]["settings"]["workers"] == "1"));
     localnet.down();
@@ -212,7 +270,12 @@ fn an_earlier_release_is_upgraded_node_by_node_under_load_and_nothing_is_lost() 
 /// Returns the lamports that were paid meanwhile.
 fn upgrade_under_load(localnet: &Localnet) -> u64 {
     let upgrade = localnet.arguments(&["restart", "--rolling", "--defaults"]);
-    let mut load = Load { payer: faucet(localnet), unconfirmed: Vec::new(), count: 0, lamports: 0 };
+    let mut load = Load {
+        payer: faucet(localnet),
+        unconfirmed: Vec::new(),
+        count: 0,
+        lamports: 0,
+    };
     let first_root = localnet.slot(0, "finalized");
     let ended = std::thread::scope(|scope| {
         let restarts = scope.spawn(|| run(&upgrade));
@@ -223,8 +286,15 @@ fn upgrade_under_load(localnet: &Localnet) -> u64 {
         });
         restarts.join().expect("no panic")
     });
-    assert!(ended.status.success() && !ended.stderr.contains("finality will pause"), "{}", ended.stderr);
-    assert!(localnet.slot(0, "finalized") > first_root, "no node is needed for a quorum");
+    assert!(
+        ended.status.success() && !ended.stderr.contains("finality will pause"),
+        "{}",
+        ended.stderr
+    );
+    assert!(
+        localnet.slot(0, "finalized") > first_root,
+        "no node is needed for a quorum"
+    );
 
     until("every payment is confirmed", || load.resend(localnet));
     assert!(load.count > 0);
@@ -249,13 +319,23 @@ impl Load {
         let Some(latest) = Self::any_node(localnet, "getLatestBlockhash", &json!([{"commitment": "confirmed"}])) else {
             return;
         };
-        let blockhash = latest["value"]["blockhash"].as_str().expect("a hash").parse().expect("base58");
+        let blockhash = latest["value"]["blockhash"]
+            .as_str()
+            .expect("a hash")
+            .parse()
+            .expect("base58");
         for _ in 0..PAYMENTS_AT_ONCE {
             let lamports = 1_000_000 + self.count;
-            let payment =
-                payments::transfer(&self.payer, &address(7).parse().expect("an address"), lamports, blockhash);
-            self.unconfirmed
-                .push((payment.signatures[0].to_string(), BASE64_STANDARD.encode(encode_transaction(&payment))));
+            let payment = payments::transfer(
+                &self.payer,
+                &address(7).parse().expect("an address"),
+                lamports,
+                blockhash,
+            );
+            self.unconfirmed.push((
+                payment.signatures[0].to_string(),
+                BASE64_STANDARD.encode(encode_transaction(&payment)),
+            ));
             self.count += 1;
             self.lamports += lamports;
         }

@@ -34,11 +34,20 @@ const LINES: &str = "\
 
 fn error_of(directory: &Path, line: &str) -> String {
     let mut command = Command::new(program());
-    command.args(line.replace("ADDRESS", ADDRESS).split_whitespace()).current_dir(directory).stdin(Stdio::null());
+    command
+        .args(line.replace("ADDRESS", ADDRESS).split_whitespace())
+        .current_dir(directory)
+        .stdin(Stdio::null());
     let output = command.output().unwrap();
     let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    assert!(matches!(output.status.code(), Some(1 | 2)) && !printed.contains("Usage:"), "{line}: {printed}");
-    assert!(printed.len() < 2_000 && !printed.contains('\x1b'), "{line}: {printed:?}");
+    assert!(
+        matches!(output.status.code(), Some(1 | 2)) && !printed.contains("Usage:"),
+        "{line}: {printed}"
+    );
+    assert!(
+        printed.len() < 2_000 && !printed.contains('\x1b'),
+        "{line}: {printed:?}"
+    );
     printed
 }
 
@@ -57,13 +66,19 @@ fn no_error_repeats_a_secret_key_or_an_escape_or_reads_a_huge_file() {
     for (name, content) in &contents {
         fs::write(directory.path().join(name), content).unwrap();
     }
-    fs::File::create(directory.path().join("sparse")).unwrap().set_len(64 << 30).unwrap();
+    fs::File::create(directory.path().join("sparse"))
+        .unwrap()
+        .set_len(64 << 30)
+        .unwrap();
 
     for line in LINES.lines() {
         for name in contents.iter().map(|(name, _)| *name).chain(["sparse"]) {
             let line = line.replace('@', name);
             let error = error_of(directory.path(), &line).replace(' ', "");
-            assert!(!error.contains(&numbers[1..14]) && !error.contains(&base58[..12]), "{line}: {error}");
+            assert!(
+                !error.contains(&numbers[1..14]) && !error.contains(&base58[..12]),
+                "{line}: {error}"
+            );
         }
     }
     assert!(!error_of(directory.path(), &format!("airdrop {base58}")).contains(&base58[..12]));
@@ -78,7 +93,10 @@ fn no_error_repeats_the_api_key_or_the_escapes_of_a_server() {
         for stream in listener.incoming().flatten() {
             let mut reader = BufReader::new(&stream);
             reader.by_ref().lines().map_while(Result::ok).find(String::is_empty);
-            let head = format!("HTTP/1.1 401 No\r\nconnection: close\r\ncontent-length: {}", body.to_string().len());
+            let head = format!(
+                "HTTP/1.1 401 No\r\nconnection: close\r\ncontent-length: {}",
+                body.to_string().len()
+            );
             let _ = write!(&stream, "{head}\r\n\r\n{body}");
             let _ = std::io::copy(&mut reader, &mut std::io::sink());
         }
@@ -86,8 +104,13 @@ fn no_error_repeats_the_api_key_or_the_escapes_of_a_server() {
 
     let directory = tempfile::tempdir().unwrap();
     let explain = format!("explain {}", "1".repeat(64));
-    for line in ["airdrop 1 ADDRESS", "features", &explain, "light checkpoint", "localnet --rpc-port 0 --clone ADDRESS"]
-    {
+    for line in [
+        "airdrop 1 ADDRESS",
+        "features",
+        &explain,
+        "light checkpoint",
+        "localnet --rpc-port 0 --clone ADDRESS",
+    ] {
         let error = error_of(directory.path(), &format!("{line} --url {url}"));
         assert!(
             error.contains("bad ***") && !error.contains("SECRETKEY") && !error.contains("\n::"),

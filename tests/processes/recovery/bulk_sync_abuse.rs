@@ -36,12 +36,23 @@ struct Target {
 
 impl Target {
     fn new(localnet: &Localnet, bound: &Bound, pid: u32) -> Self {
-        let genesis_hash = localnet.cluster()["genesis_hash"].as_str().and_then(|hash| hash.parse().ok());
+        let genesis_hash = localnet.cluster()["genesis_hash"]
+            .as_str()
+            .and_then(|hash| hash.parse().ok());
         let nodes = localnet.call(0, "getClusterNodes", &json!([])).expect("it answers");
-        let shred_version = nodes[0]["shredVersion"].as_u64().and_then(|version| version.try_into().ok());
+        let shred_version = nodes[0]["shredVersion"]
+            .as_u64()
+            .and_then(|version| version.try_into().ok());
         let (genesis_hash, shred_version) = (genesis_hash.expect("a hash"), shred_version.expect("a version"));
         let (address, metrics) = (bound.serve_repair, metrics_of(bound));
-        let mut target = Self { address, metrics, pid, genesis_hash, shred_version, memory: 0 };
+        let mut target = Self {
+            address,
+            metrics,
+            pid,
+            genesis_hash,
+            shred_version,
+            memory: 0,
+        };
         target.memory = target.resident_bytes();
         target
     }
@@ -82,7 +93,13 @@ impl Target {
 
     fn hello(&self) -> Hello {
         let (genesis_hash, shred_version) = (self.genesis_hash, self.shred_version);
-        Hello { protocol: PROTOCOL, genesis_hash, shred_version, held: Held::default(), role: Role::Following }
+        Hello {
+            protocol: PROTOCOL,
+            genesis_hash,
+            shred_version,
+            held: Held::default(),
+            role: Role::Following,
+        }
     }
 
     /// A peer that was accepted, and what the node says it holds.
@@ -127,9 +144,27 @@ impl Target {
     fn greetings(&self) {
         let hello = self.hello();
         let says = |hello: Hello| move |peer: &mut FakeSyncPeer| peer.say(&[Message::Hello(hello)]);
-        self.refuses(Refusal::OtherProtocol, says(Hello { protocol: PROTOCOL + 1, ..hello }));
-        self.refuses(Refusal::OtherGenesis, says(Hello { genesis_hash: Hash::new_from_array([7; 32]), ..hello }));
-        self.refuses(Refusal::OtherShredVersion, says(Hello { shred_version: hello.shred_version ^ 1, ..hello }));
+        self.refuses(
+            Refusal::OtherProtocol,
+            says(Hello {
+                protocol: PROTOCOL + 1,
+                ..hello
+            }),
+        );
+        self.refuses(
+            Refusal::OtherGenesis,
+            says(Hello {
+                genesis_hash: Hash::new_from_array([7; 32]),
+                ..hello
+            }),
+        );
+        self.refuses(
+            Refusal::OtherShredVersion,
+            says(Hello {
+                shred_version: hello.shred_version ^ 1,
+                ..hello
+            }),
+        );
         self.refuses(Refusal::Unexpected, |peer| peer.say(&[Message::GetPeers]));
     }
 
@@ -145,11 +180,15 @@ impl Target {
             let mut peer = FakeSyncPeer::new(self.address).expect("it speaks TLS");
             peer.write(&frame(&[0; 100])[..50]).expect("it is connected");
         });
-        self.refuses(Refusal::Malformed, |peer| peer.write(&frame(&[0xff; 100])).expect("it is connected"));
+        self.refuses(Refusal::Malformed, |peer| {
+            peer.write(&frame(&[0xff; 100])).expect("it is connected")
+        });
         self.refuses(Refusal::TooManyMessages, |peer| {
             peer.say(&[vec![hello.clone()], vec![Message::Ping(Held::default()); 250]].concat());
         });
-        self.refuses(Refusal::Unexpected, |peer| peer.say(&[hello.clone(), Message::Pong(Held::default())]));
+        self.refuses(Refusal::Unexpected, |peer| {
+            peer.say(&[hello.clone(), Message::Pong(Held::default())])
+        });
     }
 
     /// Requests for ranges that do not exist, that are impossible, and for everything at once.
@@ -157,19 +196,43 @@ impl Target {
         let hello = Message::Hello(self.hello());
         let (mut peer, held) = self.greeted();
         for from in [held.root.get() + 100_000, u64::MAX] {
-            peer.say(&[Message::GetBlocks { id: from, from: Slot::new(from), count: 100 }]);
-            assert_eq!(peer.hear_answer(), Some(Message::NotHeld { id: from, lowest: held.lowest }));
+            peer.say(&[Message::GetBlocks {
+                id: from,
+                from: Slot::new(from),
+                count: 100,
+            }]);
+            assert_eq!(
+                peer.hear_answer(),
+                Some(Message::NotHeld {
+                    id: from,
+                    lowest: held.lowest
+                })
+            );
         }
         let block_id = Hash::new_from_array([9; 32]);
         for slot in [Slot::new(1), held.root, Slot::new(u64::MAX)] {
             peer.say(&[Message::GetBlock { id: 5, slot, block_id }]);
-            assert_eq!(peer.hear_answer(), Some(Message::NotHeld { id: 5, lowest: held.lowest }));
+            assert_eq!(
+                peer.hear_answer(),
+                Some(Message::NotHeld {
+                    id: 5,
+                    lowest: held.lowest
+                })
+            );
         }
         for count in [0, 101, u64::MAX] {
-            let request = Message::GetBlocks { id: 1, from: Slot::new(1), count };
+            let request = Message::GetBlocks {
+                id: 1,
+                from: Slot::new(1),
+                count,
+            };
             self.refuses(Refusal::Malformed, |peer| peer.say(&[hello.clone(), request]));
         }
-        let all = |id| Message::GetBlocks { id, from: Slot::new(1), count: 100 };
+        let all = |id| Message::GetBlocks {
+            id,
+            from: Slot::new(1),
+            count: 100,
+        };
         self.refuses(Refusal::TooManyMessages, |peer| {
             peer.say(&[vec![hello.clone()], (0..250).map(all).collect()].concat());
         });
@@ -184,7 +247,11 @@ impl Target {
             let mut slow = 0;
             until("the node gives it up", || {
                 let before = metric(&self.metrics, served);
-                peer.say(&[Message::GetBlocks { id: 1, from: Slot::new(1), count: 100 }]);
+                peer.say(&[Message::GetBlocks {
+                    id: 1,
+                    from: Slot::new(1),
+                    count: 100,
+                }]);
                 until("it is answered", || {
                     slow = metric(&self.metrics, "sundog_sync_faults_total{why=\"slow\"}");
                     slow > 0 || metric(&self.metrics, served) > before
@@ -210,11 +277,20 @@ impl Target {
 /// An address with too many connections is told so once; further ones are closed before TLS.
 fn crowds(target: &Target) {
     let mut welcome: Vec<FakeSyncPeer> = (0..CONNECTIONS).map(|_| target.greeted().0).collect();
-    let told = target.counts(("sundog_sync_refused_total{reason=\"too_many_connections\"}", 1), || {
-        let mut told = FakeSyncPeer::new(target.address).expect("it is let in to be told");
-        assert!(matches!(told.hear(), Some(Message::Refuse { why: Refusal::TooManyConnections, .. })));
-        told
-    });
+    let told = target.counts(
+        ("sundog_sync_refused_total{reason=\"too_many_connections\"}", 1),
+        || {
+            let mut told = FakeSyncPeer::new(target.address).expect("it is let in to be told");
+            assert!(matches!(
+                told.hear(),
+                Some(Message::Refuse {
+                    why: Refusal::TooManyConnections,
+                    ..
+                })
+            ));
+            told
+        },
+    );
     // While that connection stays open, all further ones are closed without an answer.
     target.faults(("address_full", 8), || {
         for _ in 0..8 {
@@ -224,7 +300,10 @@ fn crowds(target: &Target) {
     drop(told);
     for peer in &mut welcome {
         peer.say(&[Message::GetPeers]);
-        assert!(matches!(peer.hear_answer(), Some(Message::Peers(_))), "those before them stay");
+        assert!(
+            matches!(peer.hear_answer(), Some(Message::Peers(_))),
+            "those before them stay"
+        );
     }
 }
 
@@ -237,7 +316,9 @@ fn hostile_peers_of_bulk_sync_get_their_named_refusals_and_the_node_goes_on() {
     let follower = Validator::follow(&localnet, &directory.path().join("follower"));
     let followed = || try_metric(&metrics_of(follower.bound()), "sundog_slot{level=\"finalized\"}");
     until("the follower follows", || followed() > Some(0));
-    let pid = localnet.cluster()["nodes"][0]["pid"].as_u64().and_then(|pid| pid.try_into().ok());
+    let pid = localnet.cluster()["nodes"][0]["pid"]
+        .as_u64()
+        .and_then(|pid| pid.try_into().ok());
     let target = Target::new(&localnet, &localnet.bound(0), pid.expect("it runs"));
 
     target.silence();
@@ -245,7 +326,9 @@ fn hostile_peers_of_bulk_sync_get_their_named_refusals_and_the_node_goes_on() {
     target.greetings();
     target.frames();
     crowds(&Target::new(&localnet, follower.bound(), follower.pid()));
-    until("there is something to ask for", || localnet.slot(0, "finalized") > SLOTS);
+    until("there is something to ask for", || {
+        localnet.slot(0, "finalized") > SLOTS
+    });
     target.requests();
     target.asks_and_does_not_read();
     target.begins_and_does_not_end();
@@ -254,7 +337,11 @@ fn hostile_peers_of_bulk_sync_get_their_named_refusals_and_the_node_goes_on() {
     until("the node makes blocks", || localnet.slot(0, "finalized") > reached + 10);
     until("and others follow", || followed() > Some(reached + 10));
     let (mut peer, _) = target.greeted();
-    peer.say(&[Message::GetBlocks { id: 1, from: Slot::new(1), count: 100 }]);
+    peer.say(&[Message::GetBlocks {
+        id: 1,
+        from: Slot::new(1),
+        count: 100,
+    }]);
     assert!(matches!(peer.hear_answer(), Some(Message::Blocks { blocks, .. }) if !blocks.is_empty()));
     target.is_bounded();
     localnet.down();

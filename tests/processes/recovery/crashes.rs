@@ -17,7 +17,10 @@ struct Dice(u64);
 
 impl Dice {
     fn roll(&mut self, below: u64) -> u64 {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        self.0 = self
+            .0
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) % below
     }
 }
@@ -29,7 +32,11 @@ fn field<'a>(line: &'a str, name: &str) -> Option<&'a str> {
 
 /// The lines of a node's log, from all its runs, that contain `what`.
 fn lines(localnet: &Localnet, node: usize, what: &str) -> Vec<String> {
-    localnet.log(node).into_iter().filter(|line| line.contains(what)).collect()
+    localnet
+        .log(node)
+        .into_iter()
+        .filter(|line| line.contains(what))
+        .collect()
 }
 
 /// Waits until a node has executed blocks for `slots` more slots.
@@ -47,12 +54,20 @@ fn roots_agree(localnet: &Localnet) {
             .filter_map(|line| Some((field(line, "slot")?.parse().ok()?, field(line, "bank_hash")?.to_owned())))
             .collect();
         for line in lines(localnet, node, " root slot=") {
-            let slot: u64 = field(&line, "slot").and_then(|slot| slot.parse().ok()).expect("a root has a slot");
+            let slot: u64 = field(&line, "slot")
+                .and_then(|slot| slot.parse().ok())
+                .expect("a root has a slot");
             let Some(hash) = blocks.get(&slot) else { continue };
             let known = hashes.entry(slot).or_insert_with(|| hash.clone());
             assert_eq!(known, hash, "node {node} rooted another block of slot {slot}");
         }
-        for said in ["does not vote", "leader signed", "conflicting", "contradict", "panicked"] {
+        for said in [
+            "does not vote",
+            "leader signed",
+            "conflicting",
+            "contradict",
+            "panicked",
+        ] {
             let found = lines(localnet, node, said);
             assert!(found.is_empty(), "node {node}: {found:?}");
         }
@@ -64,21 +79,45 @@ fn roots_agree(localnet: &Localnet) {
 /// ledger.
 fn promises_survive(localnet: &Localnet, node: usize) {
     let directory = localnet.ledger(node);
-    let slots = |lines: Vec<String>| lines.iter().filter_map(|line| field(line, "slot")?.parse::<u64>().ok()).max();
+    let slots = |lines: Vec<String>| {
+        lines
+            .iter()
+            .filter_map(|line| field(line, "slot")?.parse::<u64>().ok())
+            .max()
+    };
     let voted = slots(lines(localnet, node, " vote slot="));
-    let names = fs::read_dir(&directory).expect("a ledger").flatten().map(|entry| entry.file_name());
-    let identity = |name: &str| name.strip_prefix("tower-1_9-")?.strip_suffix(".bin")?.parse::<Pubkey>().ok();
+    let names = fs::read_dir(&directory)
+        .expect("a ledger")
+        .flatten()
+        .map(|entry| entry.file_name());
+    let identity = |name: &str| {
+        name.strip_prefix("tower-1_9-")?
+            .strip_suffix(".bin")?
+            .parse::<Pubkey>()
+            .ok()
+    };
     let identity = names.filter_map(|name| identity(name.to_str()?)).next();
     let kept = identity.and_then(|identity| {
         let bytes = fs::read(directory.join(format!("tower-1_9-{identity}.bin"))).expect("a tower");
-        SavedTower::decode(&bytes, &identity).expect("a whole tower").lockouts.last_voted()
+        SavedTower::decode(&bytes, &identity)
+            .expect("a whole tower")
+            .lockouts
+            .last_voted()
     });
-    assert!(kept.map(|slot| slot.get()) >= voted, "node {node} voted for {voted:?}, its tower has {kept:?}");
-    let began = lines(localnet, node, "slot started").into_iter().filter(|line| line.contains("mine=true"));
+    assert!(
+        kept.map(|slot| slot.get()) >= voted,
+        "node {node} voted for {voted:?}, its tower has {kept:?}"
+    );
+    let began = lines(localnet, node, "slot started")
+        .into_iter()
+        .filter(|line| line.contains("mine=true"));
     let began = slots(began.collect());
     let store = FjallStore::open(&directory).expect("a ledger survives a kill");
     let led = Ledger::new(Arc::new(store)).last_led().expect("it is read");
-    assert!(led.map(|slot| slot.get()) >= began, "node {node} began {began:?}, its ledger has {led:?}");
+    assert!(
+        led.map(|slot| slot.get()) >= began,
+        "node {node} began {began:?}, its ledger has {led:?}"
+    );
 }
 
 #[test]
@@ -101,13 +140,27 @@ fn twenty_random_kills_cause_no_conflicting_root_halt_or_refused_start() {
         }
         localnet.ask(&["restart", &node.to_string()]);
     }
-    let finalized = (0..3).map(|node| localnet.slot(node, "finalized")).max().expect("three");
-    until("all finalize on", || (0..3).all(|node| localnet.slot(node, "finalized") > finalized + 40));
+    let finalized = (0..3)
+        .map(|node| localnet.slot(node, "finalized"))
+        .max()
+        .expect("three");
+    until("all finalize on", || {
+        (0..3).all(|node| localnet.slot(node, "finalized") > finalized + 40)
+    });
     roots_agree(&localnet);
     for words in [" vote slot=", "mine=true"] {
-        assert!(!lines(&localnet, 0, words).is_empty(), "without `{words}` in the log, the kills checked nothing");
+        assert!(
+            !lines(&localnet, 0, words).is_empty(),
+            "without `{words}` in the log, the kills checked nothing"
+        );
     }
-    let starts: usize = (0..3).map(|node| lines(&localnet, node, "validator started").len()).sum();
-    assert_eq!(starts, 3 + usize::try_from(KILLS).expect("small"), "every start went well");
+    let starts: usize = (0..3)
+        .map(|node| lines(&localnet, node, "validator started").len())
+        .sum();
+    assert_eq!(
+        starts,
+        3 + usize::try_from(KILLS).expect("small"),
+        "every start went well"
+    );
     localnet.down();
 }

@@ -33,7 +33,9 @@ fn chain_with_archives() -> (Hosts, [PathBuf; 2]) {
 }
 
 fn slot_of(archive: &Path) -> u64 {
-    Name::parse(archive.file_name().unwrap().to_str().unwrap()).unwrap().slot
+    Name::parse(archive.file_name().unwrap().to_str().unwrap())
+        .unwrap()
+        .slot
 }
 
 /// Makes host 1 an RPC node, and puts a file into a directory of its ledger under an archive's name.
@@ -51,12 +53,23 @@ fn give(hosts: &Hosts, directory: &str, archive: &Path) -> PathBuf {
 fn root_at_start(hosts: &Hosts) -> u64 {
     let _ = fs::remove_file(hosts.file("1/addresses.json"));
     let node = hosts.start(1, &mut validator(&[]), "");
-    Client::new(&format!("http://{}", node.bound().rpc)).request("getSlot", &json!([])).unwrap()
+    Client::new(&format!("http://{}", node.bound().rpc))
+        .request("getSlot", &json!([]))
+        .unwrap()
 }
 
 fn refusal(hosts: &Hosts, genesis: &Path) -> String {
     let mut command = validator(&[]);
-    command.args(["--identity", "identity.json", "--ledger", "ledger", "--stop-with-stdin", "--genesis"]).arg(genesis);
+    command
+        .args([
+            "--identity",
+            "identity.json",
+            "--ledger",
+            "ledger",
+            "--stop-with-stdin",
+            "--genesis",
+        ])
+        .arg(genesis);
     let output = command.current_dir(hosts.file("1")).output().unwrap();
     assert!(!output.status.success() && !FjallStore::is_at(&hosts.file("1/ledger")));
     String::from_utf8(output.stderr).unwrap()
@@ -89,7 +102,10 @@ fn a_node_starts_from_the_newest_archive_and_never_from_genesis_beside_one() {
     assert!(refusal(&hosts, &genesis).contains("cannot start from ledger/snapshot-"));
 
     let name = given.file_name().unwrap().to_str().unwrap();
-    let [other_format, incremental] = [name.replace("zst", "lz4"), name.replace("snapshot", "incremental-snapshot-1")];
+    let [other_format, incremental] = [
+        name.replace("zst", "lz4"),
+        name.replace("snapshot", "incremental-snapshot-1"),
+    ];
     fs::rename(&given, given.with_file_name(&other_format)).unwrap();
     assert!(refusal(&hosts, &genesis).contains("only .tar.zst"));
     fs::rename(given.with_file_name(other_format), given.with_file_name(incremental)).unwrap();

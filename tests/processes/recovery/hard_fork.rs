@@ -7,7 +7,12 @@ use serde_json::json;
 /// The shred versions that a node reports for itself and others.
 fn versions(localnet: &Localnet, node: usize) -> Vec<u64> {
     let nodes = localnet.call(node, "getClusterNodes", &json!([])).unwrap_or_default();
-    nodes.as_array().into_iter().flatten().filter_map(|node| node["shredVersion"].as_u64()).collect()
+    nodes
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(|node| node["shredVersion"].as_u64())
+        .collect()
 }
 
 fn balance(localnet: &Localnet, node: usize, address: &str, commitment: &str) -> u64 {
@@ -22,8 +27,12 @@ fn a_hard_fork_changes_the_shred_version_and_keeps_earlier_data() {
     localnet.wait_until_ready();
     let someone = solana_keypair::Keypair::new();
     let someone = solana_signer::Signer::pubkey(&someone).to_string();
-    localnet.call(0, "requestAirdrop", &json!([someone, 7_000_000_000_u64])).expect("the faucet pays");
-    until("it is confirmed", || (0..3).all(|node| balance(&localnet, node, &someone, "confirmed") == 7_000_000_000));
+    localnet
+        .call(0, "requestAirdrop", &json!([someone, 7_000_000_000_u64]))
+        .expect("the faucet pays");
+    until("it is confirmed", || {
+        (0..3).all(|node| balance(&localnet, node, &someone, "confirmed") == 7_000_000_000)
+    });
     let before = versions(&localnet, 0)[0];
 
     let refused = run(&localnet.arguments(&["restart", "--hard-fork", "999999"]));
@@ -32,20 +41,38 @@ fn a_hard_fork_changes_the_shred_version_and_keeps_earlier_data() {
         "{}",
         refused.stderr
     );
-    until("the nodes run again as they were", || versions(&localnet, 2) == [before; 3]);
+    until("the nodes run again as they were", || {
+        versions(&localnet, 2) == [before; 3]
+    });
 
     let said = localnet.ask(&["restart", "--hard-fork"]);
     let (slot, after) = (number(&said, "restarted at slot"), number(&said, "shred version"));
-    assert!(said.contains("bank hash") && said.contains("all nodes are rooting blocks again"), "{said}");
+    assert!(
+        said.contains("bank hash") && said.contains("all nodes are rooting blocks again"),
+        "{said}"
+    );
     assert_ne!(before, after, "another shred version");
     for node in 0..3 {
-        assert!(localnet.slot(node, "finalized") > slot, "node {node} roots above the slot");
+        assert!(
+            localnet.slot(node, "finalized") > slot,
+            "node {node} roots above the slot"
+        );
         until("all are on the new version", || versions(&localnet, node) == [after; 3]);
-        assert_eq!(balance(&localnet, node, &someone, "finalized"), 7_000_000_000, "node {node} keeps the balance");
-        let waited = localnet.log(node).iter().any(|line| line.contains("the cluster goes on"));
+        assert_eq!(
+            balance(&localnet, node, &someone, "finalized"),
+            7_000_000_000,
+            "node {node} keeps the balance"
+        );
+        let waited = localnet
+            .log(node)
+            .iter()
+            .any(|line| line.contains("the cluster goes on"));
         // A node can be stopped just before it replays a block that the other two have confirmed.
         let was_behind = said.contains(&format!("node-{node} lacks that block and will catch up"));
-        assert_ne!(waited, was_behind, "node {node} waits for the others unless it lacks the block: {said}");
+        assert_ne!(
+            waited, was_behind,
+            "node {node} waits for the others unless it lacks the block: {said}"
+        );
     }
 
     // A node with the old version is told why it is refused.
@@ -61,7 +88,9 @@ fn a_hard_fork_changes_the_shred_version_and_keeps_earlier_data() {
     until("node 2 roots on", || localnet.slot(2, "finalized") > goal);
     localnet.ask(&["add"]);
     let goal = localnet.slot(0, "finalized") + 20;
-    until("a new node roots the same chain", || localnet.slot(3, "finalized") > goal);
+    until("a new node roots the same chain", || {
+        localnet.slot(3, "finalized") > goal
+    });
     localnet.down();
 }
 
@@ -71,7 +100,9 @@ fn a_hard_fork_keeps_a_confirmed_payment_or_names_it_when_rolled_back() {
     let mut localnet = Localnet::start(directory.path(), &["--fast"]);
     localnet.wait_until_ready();
     let pay = |address: &str| {
-        let signature = localnet.call(0, "requestAirdrop", &json!([address, 7_000_000_000_u64])).expect("a payment");
+        let signature = localnet
+            .call(0, "requestAirdrop", &json!([address, 7_000_000_000_u64]))
+            .expect("a payment");
         until("it is confirmed", || balance(&localnet, 0, address, "confirmed") > 0);
         signature.as_str().expect("base58").to_owned()
     };
@@ -81,27 +112,49 @@ fn a_hard_fork_keeps_a_confirmed_payment_or_names_it_when_rolled_back() {
     pay(&kept);
     localnet.ask(&["kill", "2"]);
     let waiting = hard_fork(&[]);
-    assert!(waiting.stdout.contains("every confirmed block was kept"), "{}{}", waiting.stdout, waiting.stderr);
-    assert!(!waiting.status.success() && waiting.stderr.contains("start node-1 with"), "{}", waiting.stderr);
+    assert!(
+        waiting.stdout.contains("every confirmed block was kept"),
+        "{}{}",
+        waiting.stdout,
+        waiting.stderr
+    );
+    assert!(
+        !waiting.status.success() && waiting.stderr.contains("start node-1 with"),
+        "{}",
+        waiting.stderr
+    );
     localnet.ask(&["restart", "1"]);
     localnet.ask(&["restart", "2"]);
-    until("every node has the payment", || (0..3).all(|node| balance(&localnet, node, &kept, "finalized") > 0));
+    until("every node has the payment", || {
+        (0..3).all(|node| balance(&localnet, node, &kept, "finalized") > 0)
+    });
 
     // Only a block that is not rooted yet can be rolled back, so the cluster halts right after the payment.
     let signature = pay(&lost);
     localnet.ask(&["kill", "1"]);
-    let status = localnet.call(0, "getSignatureStatuses", &json!([[signature]])).expect("a status");
+    let status = localnet
+        .call(0, "getSignatureStatuses", &json!([[signature]]))
+        .expect("a status");
     let slot = status["value"][0]["slot"].as_u64().expect("a slot");
     let options = json!({"commitment": "confirmed", "transactionDetails": "none"});
     let parent = localnet.call(0, "getBlock", &json!([slot, options])).expect("a block")["parentSlot"].to_string();
     let rolled_back = hard_fork(&[&parent]);
     let is_named = rolled_back.stdout.contains("with 1 user transaction") && rolled_back.stdout.contains(&signature);
-    assert!(is_named || rolled_back.stderr.contains("is rooted"), "{}{}", rolled_back.stdout, rolled_back.stderr);
+    assert!(
+        is_named || rolled_back.stderr.contains("is rooted"),
+        "{}{}",
+        rolled_back.stdout,
+        rolled_back.stderr
+    );
 
     localnet.ask(&["kill", "0"]);
     localnet.ask(&["kill", "2"]);
     let refused = hard_fork(&[]);
-    assert!(!refused.status.success() && refused.stderr.contains("no running node"), "{}", refused.stderr);
+    assert!(
+        !refused.status.success() && refused.stderr.contains("no running node"),
+        "{}",
+        refused.stderr
+    );
     localnet.down();
 }
 
@@ -111,10 +164,19 @@ fn stranger_on_the_old_version(localnet: &Localnet, directory: &std::path::Path)
     let path = |name: &str| directory.join(name).to_str().expect("UTF-8").to_owned();
     let identity = path("identity.json");
     assert!(run(&["keygen".into(), identity.clone()]).status.success());
-    let genesis = localnet.ledger(0).join("../../genesis.bin").to_str().expect("UTF-8").to_owned();
+    let genesis = localnet
+        .ledger(0)
+        .join("../../genesis.bin")
+        .to_str()
+        .expect("UTF-8")
+        .to_owned();
     let entrypoint = localnet.bound(0).gossip.to_string();
-    let flags =
-        [("--identity", identity), ("--ledger", path("ledger")), ("--genesis", genesis), ("--entrypoint", entrypoint)];
+    let flags = [
+        ("--identity", identity),
+        ("--ledger", path("ledger")),
+        ("--genesis", genesis),
+        ("--entrypoint", entrypoint),
+    ];
     let mut arguments = vec!["validator".to_owned()];
     arguments.extend(flags.into_iter().flat_map(|(flag, value)| [flag.to_owned(), value]));
     arguments.extend(any_ports());

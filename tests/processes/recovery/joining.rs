@@ -17,7 +17,9 @@ fn a_node_fetches_genesis_and_snapshot_and_goes_on_from_there_also_after_a_kill(
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(&directory.path().join("net"), &["--slot-ms", "50", "--validators", "2"]);
     localnet.wait_until_ready();
-    until("there is a snapshot", || localnet.log(0).iter().any(|line| line.contains("state offered")));
+    until("there is a snapshot", || {
+        localnet.log(0).iter().any(|line| line.contains("state offered"))
+    });
 
     let own = directory.path().join("joiner");
     std::fs::create_dir(&own).expect("a directory");
@@ -28,16 +30,28 @@ fn a_node_fetches_genesis_and_snapshot_and_goes_on_from_there_also_after_a_kill(
     let keeps_up = |node: &Validator| {
         let target = localnet.slot(0, "finalized") + 8;
         until("it finalizes with the others", || {
-            client(node).ledger_slot(Commitment::Finalized).is_ok_and(|slot| slot.get() > target)
+            client(node)
+                .ledger_slot(Commitment::Finalized)
+                .is_ok_and(|slot| slot.get() > target)
         });
     };
     keeps_up(&joined);
     let began = first_block(&client(&joined));
     assert!(began > 1, "it did not start from genesis: {began}");
-    let slot = client(&joined).ledger_slot(Commitment::Finalized).expect("it answers").get();
-    let block = |client: &Client| client.call("getBlock", &json!([slot, {"transactionDetails": "none"}])).ok();
+    let slot = client(&joined)
+        .ledger_slot(Commitment::Finalized)
+        .expect("it answers")
+        .get();
+    let block = |client: &Client| {
+        client
+            .call("getBlock", &json!([slot, {"transactionDetails": "none"}]))
+            .ok()
+    };
     let ours = block(&client(&joined)).expect("it has the block");
-    assert_eq!(block(&Client::new(&format!("http://{}", localnet.bound(1).rpc))), Some(ours));
+    assert_eq!(
+        block(&Client::new(&format!("http://{}", localnet.bound(1).rpc))),
+        Some(ours)
+    );
 
     drop(joined);
     let _ = std::fs::remove_file(own.join("addresses.json"));
@@ -56,7 +70,11 @@ fn a_node_that_has_the_genesis_starts_from_it_if_nobody_serves_a_snapshot() {
     flags.extend(["--genesis", genesis, "--fetch-snapshot", "true"].map(str::to_owned));
     let node = Validator::new(directory.path(), flags);
     let client = Client::new(&format!("http://{}", node.bound().rpc));
-    until("it answers", || client.ledger_slot(Commitment::Processed).is_ok_and(|slot| slot.get() == 0));
+    until("it answers", || {
+        client
+            .ledger_slot(Commitment::Processed)
+            .is_ok_and(|slot| slot.get() == 0)
+    });
 }
 
 #[test]
@@ -67,5 +85,9 @@ fn a_node_runs_although_it_cannot_write_beside_its_ledger() {
     let genesis = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/vectors/bank/genesis-rewards.bin");
     let command = ["validator", "--stop-with-stdin", "--genesis", genesis].map(str::to_owned);
     let ended = run(&[&command[..], &flags(directory.path(), "")[..4], &any_ports()].concat());
-    assert!(ended.status.success() && ended.stderr.contains("only available in this log"), "{}", ended.stderr);
+    assert!(
+        ended.status.success() && ended.stderr.contains("only available in this log"),
+        "{}",
+        ended.stderr
+    );
 }

@@ -29,7 +29,10 @@ fn ledger_damage_is_found_and_repaired_and_the_node_resumes() {
     let damage = |change: &dyn Fn(&mut Batch)| {
         let mut batch = Batch::default();
         change(&mut batch);
-        FjallStore::open(&path).expect("it is stopped").commit(&batch, true).expect("room");
+        FjallStore::open(&path)
+            .expect("it is stopped")
+            .commit(&batch, true)
+            .expect("room");
     };
     let runs_a_while = || {
         let from = localnet.slot(0, "finalized");
@@ -41,13 +44,29 @@ fn ledger_damage_is_found_and_repaired_and_the_node_resumes() {
     runs_a_while();
     let (report, blocks) = (ledger("repair", &[]).1.remove(0), ledger("list", &["--from", "1"]).1);
     let rooted: Vec<&Value> = blocks.iter().filter(|block| block["state"] == "rooted").collect();
-    assert!(report.get("repair") == Some(&Value::Null) && report["blocks"] == rooted.len(), "{report}");
+    assert!(
+        report.get("repair") == Some(&Value::Null) && report["blocks"] == rooted.len(),
+        "{report}"
+    );
     assert_eq!(report["accounts"], ledger("accounts", &[]).1.len());
-    assert_eq!(ledger("accounts", &["--owner", "Vote111111111111111111111111111111111111111"]).1.len(), 2);
-    let listed = rooted.iter().find(|block| integer(&block["transactions"]) > 0).expect("votes have landed");
-    let (slot, block) =
-        (listed["slot"].as_u64().expect("a slot"), ledger("block", &[&listed["slot"].to_string()]).1.remove(0));
-    assert!(block["bank_hash"] == listed["bank_hash"] && block["transactions"][0]["is_vote"] == true, "{block}");
+    assert_eq!(
+        ledger("accounts", &["--owner", "Vote111111111111111111111111111111111111111"])
+            .1
+            .len(),
+        2
+    );
+    let listed = rooted
+        .iter()
+        .find(|block| integer(&block["transactions"]) > 0)
+        .expect("votes have landed");
+    let (slot, block) = (
+        listed["slot"].as_u64().expect("a slot"),
+        ledger("block", &[&listed["slot"].to_string()]).1.remove(0),
+    );
+    assert!(
+        block["bank_hash"] == listed["bank_hash"] && block["transactions"][0]["is_vote"] == true,
+        "{block}"
+    );
 
     damage(&|batch| sundog_ledger::put_transactions(batch, Slot::new(slot), &[]));
     let (is_sound, found) = ledger("verify", &[]);

@@ -21,12 +21,16 @@ fn resumes_with_its_payment(flags: &[&str]) {
     };
     let advance = |localnet: &Localnet, commitment| {
         let tip = localnet.slot(0, "processed");
-        until("the chain advances", || (0..3).all(|node| localnet.slot(node, commitment) > tip + 4));
+        until("the chain advances", || {
+            (0..3).all(|node| localnet.slot(node, commitment) > tip + 4)
+        });
     };
 
     advance(&localnet, "confirmed");
     localnet.ask(&["save", "early"]);
-    let signature = localnet.call(0, "requestAirdrop", &json!([key, LAMPORTS])).expect("a signature");
+    let signature = localnet
+        .call(0, "requestAirdrop", &json!([key, LAMPORTS]))
+        .expect("a signature");
     until("it is confirmed", || is_paid(&localnet, 0));
     advance(&localnet, "confirmed");
     localnet.ask(&["save", "late"]);
@@ -34,13 +38,20 @@ fn resumes_with_its_payment(flags: &[&str]) {
     let ledgers = [0, 1, 2].map(|node| localnet.ledger(node));
     localnet.ask(&["kill", "2"]);
     localnet.down();
-    assert!(!ledgers.iter().any(|ledger| dirty::is_marked(ledger)), "a clean stop also flushes a killed node");
+    assert!(
+        !ledgers.iter().any(|ledger| dirty::is_marked(ledger)),
+        "a clean stop also flushes a killed node"
+    );
 
     // Node 0's tower is behind its ledger, node 1's names blocks that nobody has, and node 2's is empty.
     let saved = |name: &str, node: usize| directory.path().join(format!("saved-states/{name}/node-{node}"));
     let tower = |ledger: &Path| TowerFile::in_directory(ledger).expect("a directory").remove(0).1;
     let read = |ledger: &Path| fs::read(tower(ledger)).expect("a tower");
-    let cut = [("late", read(&saved("early", 0))), ("early", read(&ledgers[1])), ("early", Vec::new())];
+    let cut = [
+        ("late", read(&saved("early", 0))),
+        ("early", read(&ledgers[1])),
+        ("early", Vec::new()),
+    ];
     for (node, (name, bytes)) in cut.into_iter().enumerate() {
         fs::remove_dir_all(&ledgers[node]).expect("removed");
         fs::rename(saved(name, node), &ledgers[node]).expect("moved");
@@ -53,7 +64,10 @@ fn resumes_with_its_payment(flags: &[&str]) {
     advance(&localnet, "finalized");
     for (node, ledger) in ledgers.iter().enumerate() {
         let transaction = localnet.call(node, "getTransaction", &json!([signature, {"commitment": "finalized"}]));
-        assert!(is_paid(&localnet, node) && transaction.is_some_and(|found| !found.is_null()), "node {node}");
+        assert!(
+            is_paid(&localnet, node) && transaction.is_some_and(|found| !found.is_null()),
+            "node {node}"
+        );
         assert_eq!(ledger.join("aside-1").exists(), node == 2);
     }
     localnet.down();

@@ -8,7 +8,16 @@ const ABSENT: usize = 1;
 
 /// A localnet whose small validator has voted, was killed, and cannot get its next block any more.
 fn left_behind(directory: &Path, flags: &[&str]) -> Localnet {
-    let cluster = ["--stakes", "900,100", "--slot-ms", "50", "--slots-per-epoch", "128", "--ledger-slots", "512"];
+    let cluster = [
+        "--stakes",
+        "900,100",
+        "--slot-ms",
+        "50",
+        "--slots-per-epoch",
+        "128",
+        "--ledger-slots",
+        "512",
+    ];
     let mut localnet = Localnet::start(directory, &[&cluster, flags].concat());
     localnet.wait_until_ready();
     until("it has a root", || localnet.slot(ABSENT, "finalized") > 0);
@@ -34,7 +43,10 @@ fn votes_again(localnet: &Localnet) {
         assert!(accounts["current"][1].is_null(), "the filter has no effect: {filter}");
         accounts["current"][0]["lastVote"].as_u64() > Some(now)
     });
-    assert!(localnet.ledger(ABSENT).join("aside-1").is_dir(), "the old ledger is kept");
+    assert!(
+        localnet.ledger(ABSENT).join("aside-1").is_dir(),
+        "the old ledger is kept"
+    );
 }
 
 #[test]
@@ -66,5 +78,10 @@ fn a_standalone_validator_rejoins_without_a_checkpoint() {
     let localnet = left_behind(directory.path(), &[]);
     let validator = Validator::of(&localnet, (ABSENT, &[]));
     votes_again(&localnet);
-    assert!(validator.log().iter().any(|line| line.contains("restarting to fetch a recent state")));
+    assert!(
+        validator
+            .log()
+            .iter()
+            .any(|line| line.contains("restarting to fetch a recent state"))
+    );
 }

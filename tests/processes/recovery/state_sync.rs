@@ -29,11 +29,23 @@ fn outgrown(directory: &Path) -> Localnet {
     let file = directory.join("large.json").display().to_string();
     fs::write(&file, json!({"pubkey": large, "account": account}).to_string()).expect("a file");
 
-    let flags =
-        ["--faults", "--stakes", "500,500", "--slot-ms", "50", "--slots-per-epoch", "32", "--account", &large, &file];
+    let flags = [
+        "--faults",
+        "--stakes",
+        "500,500",
+        "--slot-ms",
+        "50",
+        "--slots-per-epoch",
+        "32",
+        "--account",
+        &large,
+        &file,
+    ];
     let mut localnet = Localnet::start(&directory.join("net"), &flags);
     localnet.wait_until_ready();
-    until("both serve a root", || (0..2).all(|node| !roots(&localnet, node).is_empty()));
+    until("both serve a root", || {
+        (0..2).all(|node| !roots(&localnet, node).is_empty())
+    });
     localnet
 }
 
@@ -47,13 +59,20 @@ fn with_a_forger(directory: &Path) -> Localnet {
 
 fn newcomer_with_checkpoint(localnet: &Localnet, directory: &Path) -> Vec<String> {
     let printed = light(localnet, &["checkpoint"]);
-    newcomer(localnet, directory, Some(printed["checkpoint"].as_str().expect("a checkpoint")))
+    newcomer(
+        localnet,
+        directory,
+        Some(printed["checkpoint"].as_str().expect("a checkpoint")),
+    )
 }
 
 #[track_caller]
 fn assert_logged(validator: &Validator, words: &[&str]) {
     let log = validator.log();
-    assert!(log.iter().any(|line| words.iter().all(|word| line.contains(word))), "no {words:?} in {log:#?}");
+    assert!(
+        log.iter().any(|line| words.iter().all(|word| line.contains(word))),
+        "no {words:?} in {log:#?}"
+    );
 }
 
 /// Makes node 0 forge too, so that only an earlier newcomer can supply the state, and joins another one.
@@ -65,28 +84,48 @@ fn joins_from_the_earlier_newcomer(localnet: &Localnet, directory: &Path) {
     let client = Client::new(&format!("http://{}", next.bound().rpc));
     let confirmed = localnet.slot(0, "confirmed");
     until("it executes what the cluster has", || {
-        client.ledger_slot(Commitment::Confirmed).is_ok_and(|slot| slot.get() >= confirmed)
+        client
+            .ledger_slot(Commitment::Confirmed)
+            .is_ok_and(|slot| slot.get() >= confirmed)
     });
-    assert_eq!(client.call("getBalance", &json!([LARGE.to_string()])).expect("a response")["value"], LARGE_LAMPORTS);
+    assert_eq!(
+        client
+            .call("getBalance", &json!([LARGE.to_string()]))
+            .expect("a response")["value"],
+        LARGE_LAMPORTS
+    );
 }
 
 /// Kills a newcomer once it has the first part, and has named the forger of the second.
 fn interrupt_download(localnet: &Localnet, directory: &Path, flags: &[String]) {
     let rename_part = |from, to| {
-        roots(localnet, 0).iter().for_each(|root| fs::rename(root.part(from), root.part(to)).expect("a part"));
+        roots(localnet, 0)
+            .iter()
+            .for_each(|root| fs::rename(root.part(from), root.part(to)).expect("a part"));
     };
     rename_part(1, 9);
 
     let log = directory.join("interrupted.log");
     let mut command = Command::new(program());
     command.arg("validator").args(flags).args(any_ports());
-    command.stdout(Stdio::null()).stderr(fs::File::create(&log).expect("a file"));
+    command
+        .stdout(Stdio::null())
+        .stderr(fs::File::create(&log).expect("a file"));
     let mut process = command.spawn().expect("it starts");
 
     let forger = format!("peer={} why=\"it sent invalid data", localnet.bound(1).rpc);
-    until("it names the forger", || fs::read_to_string(&log).is_ok_and(|log| log.contains(&forger)));
-    let staged = || fs::read_dir(directory.join("ledger/joining")).into_iter().flatten().flatten();
-    until("it has a part", || staged().any(|file| file.path().extension().is_none()));
+    until("it names the forger", || {
+        fs::read_to_string(&log).is_ok_and(|log| log.contains(&forger))
+    });
+    let staged = || {
+        fs::read_dir(directory.join("ledger/joining"))
+            .into_iter()
+            .flatten()
+            .flatten()
+    };
+    until("it has a part", || {
+        staged().any(|file| file.path().extension().is_none())
+    });
 
     process.kill().and_then(|()| process.wait()).expect("it is ours");
     rename_part(9, 1);
@@ -131,15 +170,28 @@ fn a_light_wallet_proves_a_payment_and_its_effect_and_refuses_another_chain() {
     let mut localnet = Localnet::start(directory.path(), &["--validators", "2", "--slot-ms", "200"]);
     localnet.wait_until_ready();
     let (payee, lamports) = (LARGE.to_string(), 3_000_000);
-    let signature = localnet.call(0, "requestAirdrop", &json!([payee, lamports])).expect("the faucet pays");
+    let signature = localnet
+        .call(0, "requestAirdrop", &json!([payee, lamports]))
+        .expect("the faucet pays");
     let signature = signature.as_str().expect("base58");
     let proof = light(&localnet, &["prove", signature]);
-    assert!(proof["transfers"][0]["to"] == payee && integer(&proof["proof_bytes"]) < 10_000, "{proof}");
+    assert!(
+        proof["transfers"][0]["to"] == payee && integer(&proof["proof_bytes"]) < 10_000,
+        "{proof}"
+    );
     assert!(proof["bank_hash"].is_string(), "{proof}");
     let balance = light(&localnet, &["balance", &payee]);
-    assert!(balance["lamports"] == lamports && balance["bank_hash"] == proof["bank_hash"], "{balance}");
+    assert!(
+        balance["lamports"] == lamports && balance["bank_hash"] == proof["bank_hash"],
+        "{balance}"
+    );
     let checkpoint = light(&localnet, &["checkpoint"]);
-    let given = ["--node", "1", "--checkpoint", checkpoint["checkpoint"].as_str().expect("a value")];
+    let given = [
+        "--node",
+        "1",
+        "--checkpoint",
+        checkpoint["checkpoint"].as_str().expect("a value"),
+    ];
     assert_eq!(
         light(&localnet, &[&["prove", signature, "--finalized"], &given[..]].concat())["commitment"],
         "finalized"

@@ -73,7 +73,9 @@ impl FakeSyncPeer {
         while connection.is_handshaking() {
             connection.complete_io(&mut stream)?;
         }
-        Ok(Self { stream: StreamOwned::new(connection, stream) })
+        Ok(Self {
+            stream: StreamOwned::new(connection, stream),
+        })
     }
 
     /// Sends raw bytes.
@@ -129,7 +131,10 @@ impl FakeSyncPeer {
 
     /// Limits how long a write waits for the node.
     pub(crate) fn hurry(&mut self) {
-        self.stream.sock.set_write_timeout(Some(Duration::from_millis(20))).expect("a timeout");
+        self.stream
+            .sock
+            .set_write_timeout(Some(Duration::from_millis(20)))
+            .expect("a timeout");
     }
 }
 

@@ -19,7 +19,10 @@ pub(crate) fn flaky_source(
     mut respond: impl FnMut(&str, &Value) -> Option<Value> + Send + 'static,
 ) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let url = format!("http://{}/?api-key=SECRETKEY", listener.local_addr().expect("it is bound"));
+    let url = format!(
+        "http://{}/?api-key=SECRETKEY",
+        listener.local_addr().expect("it is bound")
+    );
     std::thread::spawn(move || {
         for mut stream in listener.incoming().flatten() {
             let Some(call) = read_call(&stream) else { continue };
@@ -39,8 +42,10 @@ pub(crate) fn flaky_source(
                 None => (401, json!({"error": {"message": "bad key SECRETKEY"}}).to_string()),
             };
             let length = body.len();
-            let _ =
-                write!(stream, "HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}");
+            let _ = write!(
+                stream,
+                "HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}"
+            );
         }
     });
     url
@@ -53,7 +58,13 @@ pub(crate) fn owned_by_program(lamports: u64) -> Value {
 /// Reads one HTTP request, and returns its call.
 fn read_call(stream: &TcpStream) -> Option<Value> {
     let mut reader = BufReader::new(stream);
-    let head: Vec<String> = (&mut reader).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
-    let length = head.iter().find_map(|line| line.to_lowercase().strip_prefix("content-length: ")?.parse().ok())?;
+    let head: Vec<String> = (&mut reader)
+        .lines()
+        .map_while(Result::ok)
+        .take_while(|line| !line.is_empty())
+        .collect();
+    let length = head
+        .iter()
+        .find_map(|line| line.to_lowercase().strip_prefix("content-length: ")?.parse().ok())?;
     serde_json::from_reader(reader.take(length)).ok()
 }

@@ -9,7 +9,9 @@ use sundog_storage::{files::write_keypair, snapshots::root::Root};
 pub(crate) fn flags(directory: &Path, entrypoint: &str) -> Vec<String> {
     let file = |name: &str| directory.join(name).to_str().expect("UTF-8").to_owned();
     let [identity, ledger] = ["identity.json", "ledger"].map(file);
-    ["--identity", &identity, "--ledger", &ledger, "--entrypoint", entrypoint].map(str::to_owned).to_vec()
+    ["--identity", &identity, "--ledger", &ledger, "--entrypoint", entrypoint]
+        .map(str::to_owned)
+        .to_vec()
 }
 
 /// The flags of a new node that knows an entrypoint by name, and perhaps a checkpoint.
@@ -17,7 +19,10 @@ pub(crate) fn newcomer(localnet: &Localnet, directory: &Path, checkpoint: Option
     fs::create_dir_all(directory).expect("a directory");
     write_keypair(&directory.join("identity.json"), &solana_keypair::Keypair::new(), true).expect("a file");
     let flags = flags(directory, &format!("localhost:{}", localnet.bound(0).gossip.port()));
-    flags.into_iter().chain(checkpoint.map(|value| format!("--checkpoint={value}"))).collect()
+    flags
+        .into_iter()
+        .chain(checkpoint.map(|value| format!("--checkpoint={value}")))
+        .collect()
 }
 
 pub(crate) fn roots(localnet: &Localnet, node: usize) -> Vec<Root> {

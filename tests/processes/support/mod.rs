@@ -21,8 +21,15 @@ pub(crate) fn start(directory: &Path, flags: &[&str]) -> Localnet {
 
 /// The number that follows `word` in a line.
 pub(crate) fn number(said: &str, word: &str) -> u64 {
-    let rest = said.split_once(word).unwrap_or_else(|| panic!("`{word}` is not in {said}")).1;
-    rest.trim_start().split(|c: char| !c.is_ascii_digit()).next().and_then(|n| n.parse().ok()).expect("a number")
+    let rest = said
+        .split_once(word)
+        .unwrap_or_else(|| panic!("`{word}` is not in {said}"))
+        .1;
+    rest.trim_start()
+        .split(|c: char| !c.is_ascii_digit())
+        .next()
+        .and_then(|n| n.parse().ok())
+        .expect("a number")
 }
 
 /// A directory where scripts run a localnet; none is left behind.
@@ -31,7 +38,11 @@ pub(crate) struct Scripted(pub PathBuf);
 impl Scripted {
     pub(crate) fn localnet(&self, arguments: &[&str]) -> Ended {
         let dir = self.0.to_str().expect("UTF-8");
-        run(&[&["localnet", "--dir", dir], arguments].concat().into_iter().map(str::to_owned).collect::<Vec<_>>())
+        run(&[&["localnet", "--dir", dir], arguments]
+            .concat()
+            .into_iter()
+            .map(str::to_owned)
+            .collect::<Vec<_>>())
     }
 }
 
@@ -43,7 +54,9 @@ impl Drop for Scripted {
 
 /// Whether a message advises running `sundog` with these arguments. The binary's path is quoted if it has a space.
 pub(crate) fn advises(message: &str, arguments: &str) -> bool {
-    message.replace("/sundog' ", "/sundog ").contains(&format!("sundog {arguments}"))
+    message
+        .replace("/sundog' ", "/sundog ")
+        .contains(&format!("sundog {arguments}"))
 }
 
 #[test]
@@ -60,7 +73,13 @@ fn the_helpers_panic_on_missing_data_and_their_polling_forms_return_none() {
     assert!(panics(&|| _ = integer(&localnet.cluster()["nothing"])));
 
     localnet.ask(&["kill", "1"]);
-    assert_eq!((localnet.try_slot(1, "processed"), try_metric(&metrics, "sundog_healthy")), (None, None));
+    assert_eq!(
+        (
+            localnet.try_slot(1, "processed"),
+            try_metric(&metrics, "sundog_healthy")
+        ),
+        (None, None)
+    );
     assert!(panics(&|| _ = localnet.slot(1, "processed")));
     assert!(panics(&|| _ = localnet.metric(1, "sundog_healthy")));
     assert!(panics(&|| _ = localnet.knows_method(1, "getBalance")));

@@ -45,11 +45,24 @@ pub(crate) fn signed(
     instructions: &[Instruction],
     skips: bool,
 ) -> (Value, String) {
-    let latest = call(localnet, node, "getLatestBlockhash", json!([{"commitment": "confirmed"}])).expect("a blockhash");
-    let blockhash = latest["value"]["blockhash"].as_str().expect("a hash").parse().expect("base58");
+    let latest = call(
+        localnet,
+        node,
+        "getLatestBlockhash",
+        json!([{"commitment": "confirmed"}]),
+    )
+    .expect("a blockhash");
+    let blockhash = latest["value"]["blockhash"]
+        .as_str()
+        .expect("a hash")
+        .parse()
+        .expect("base58");
     let transaction = payments::signed(payer, instructions, blockhash);
     let config = json!({"encoding": "base64", "commitment": "confirmed", "preflightCommitment": "confirmed", "skipPreflight": skips});
-    (json!([BASE64_STANDARD.encode(encode_transaction(&transaction)), config]), transaction.signatures[0].to_string())
+    (
+        json!([BASE64_STANDARD.encode(encode_transaction(&transaction)), config]),
+        transaction.signatures[0].to_string(),
+    )
 }
 
 /// The error of a call to a program.
@@ -61,21 +74,38 @@ pub(crate) fn program_error(localnet: &Localnet, node: usize, program: &str) -> 
 
 pub(crate) fn post(localnet: &Localnet, origin: Option<&str>, method: &str, params: Value) -> Value {
     let request = ureq::post(url(localnet, 0)).config().proxy(None).build();
-    let request = origin.into_iter().fold(request, |request, origin| request.header("origin", origin));
+    let request = origin
+        .into_iter()
+        .fold(request, |request, origin| request.header("origin", origin));
     let body = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params});
-    request.send_json(body).expect("a response").body_mut().read_json().expect("JSON")
+    request
+        .send_json(body)
+        .expect("a response")
+        .body_mut()
+        .read_json()
+        .expect("JSON")
 }
 
 /// Waits until these nodes have all finalized a slot that is new now, and checks that they agree on its bank hash.
 pub(crate) fn assert_agreement(localnet: &Localnet, nodes: usize) {
     let ancestors = |node, commitment| {
-        let mut hashes = account(localnet, node, "SysvarS1otHashes111111111111111111111111111", commitment);
+        let mut hashes = account(
+            localnet,
+            node,
+            "SysvarS1otHashes111111111111111111111111111",
+            commitment,
+        );
         serde_json::from_value::<Vec<Value>>(hashes["data"]["parsed"]["info"].take()).expect("a list")
     };
     let newest = ancestors(0, "confirmed").remove(0);
     let slot = localnet.slot(0, "confirmed");
-    until("every node finalizes", || (0..nodes).all(|node| localnet.slot(node, "finalized") > slot));
+    until("every node finalizes", || {
+        (0..nodes).all(|node| localnet.slot(node, "finalized") > slot)
+    });
     for node in 0..nodes {
-        assert!(ancestors(node, "finalized").contains(&newest), "node {node} lacks {newest}");
+        assert!(
+            ancestors(node, "finalized").contains(&newest),
+            "node {node} lacks {newest}"
+        );
     }
 }

@@ -35,7 +35,12 @@ impl Hosts {
             let [identity, vote] = ["identity", "vote"].map(|name| key(format!("{host}/{name}.json")));
             line.push(format!("--validator={identity},{vote},1000"));
         }
-        let made = Command::new(program()).args(line).args(flags).current_dir(hosts.0.path()).output().unwrap();
+        let made = Command::new(program())
+            .args(line)
+            .args(flags)
+            .current_dir(hosts.0.path())
+            .output()
+            .unwrap();
         assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
         hosts
     }
@@ -48,9 +53,18 @@ impl Hosts {
     pub(crate) fn start(&self, host: usize, command: &mut Command, flags: &str) -> Node {
         let directory = self.file(&host.to_string());
         let usual = "--identity identity.json --vote-account vote.json --genesis ../genesis.bin --ledger ledger";
-        command.args(usual.split(' ')).args(flags.split_whitespace()).arg("--stop-with-stdin");
-        command.current_dir(&directory).stdin(Stdio::piped()).stdout(Stdio::null());
-        let process = command.stderr(File::create(directory.join("stderr")).unwrap()).spawn().unwrap();
+        command
+            .args(usual.split(' '))
+            .args(flags.split_whitespace())
+            .arg("--stop-with-stdin");
+        command
+            .current_dir(&directory)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null());
+        let process = command
+            .stderr(File::create(directory.join("stderr")).unwrap())
+            .spawn()
+            .unwrap();
 
         let mut node = Node { directory, process };
         until("it listens", || {
@@ -106,6 +120,11 @@ impl Drop for Node {
 /// `sundog validator` on free ports, behind the words of a command that runs it.
 pub(crate) fn validator(before: &[&str]) -> Command {
     let mut command = Command::new("env");
-    command.env_remove("RUST_LOG").args(before).arg(program()).arg("validator").args(any_ports());
+    command
+        .env_remove("RUST_LOG")
+        .args(before)
+        .arg(program())
+        .arg("validator")
+        .args(any_ports());
     command
 }

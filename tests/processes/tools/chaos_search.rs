@@ -5,7 +5,10 @@ use serde_json::Value;
 use std::process::{Command, Stdio};
 
 fn chaos(arguments: &str) -> Ended {
-    let line = ["sim", "--chaos"].into_iter().chain(arguments.split(' ')).map(str::to_owned);
+    let line = ["sim", "--chaos"]
+        .into_iter()
+        .chain(arguments.split(' '))
+        .map(str::to_owned);
     run(&line.collect::<Vec<_>>())
 }
 
@@ -35,7 +38,11 @@ fn a_search_names_branches_only_when_asked() {
 fn a_library_scenario_is_sent_to_the_command_that_runs_it() {
     let refused = run(&["sim", "--scenario", "half-and-half"].map(str::to_owned));
     assert_eq!(refused.status.code(), Some(2));
-    assert!(refused.stderr.contains("sundog scenario run NAME`"), "{}", refused.stderr);
+    assert!(
+        refused.stderr.contains("sundog scenario run NAME`"),
+        "{}",
+        refused.stderr
+    );
 }
 
 #[test]
@@ -43,25 +50,45 @@ fn a_signal_stops_a_search_with_its_totals_and_where_to_continue() {
     let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("progress.json");
     let mut search = Command::new(program());
-    search.args("sim --chaos --nodes 3 --slots 50 --seeds 0..2000 --resume".split(' ')).arg(&file);
-    let search = search.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
+    search
+        .args("sim --chaos --nodes 3 --slots 50 --seeds 0..2000 --resume".split(' '))
+        .arg(&file);
+    let search = search
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("it starts");
     let next = || serde_json::from_slice::<serde_json::Value>(&std::fs::read(&file).ok()?).ok()?["next"].as_u64();
     until("a round is saved", || next() > Some(0));
-    assert!(Command::new("kill").arg(search.id().to_string()).status().expect("kill runs").success());
+    assert!(
+        Command::new("kill")
+            .arg(search.id().to_string())
+            .status()
+            .expect("kill runs")
+            .success()
+    );
 
     let ended = search.wait_with_output().expect("it ends");
     let [stdout, stderr] = [&ended.stdout, &ended.stderr].map(|bytes| String::from_utf8_lossy(bytes));
     let next = next().expect("the file is whole");
     assert_eq!(ended.status.code(), Some(130), "{stderr}");
     assert!(stdout.starts_with(&format!("{next} seeds  ")), "{stdout}");
-    assert!(stderr.contains(&format!("stopped before seed {next}; to continue")), "{stderr}");
+    assert!(
+        stderr.contains(&format!("stopped before seed {next}; to continue")),
+        "{stderr}"
+    );
 }
 
 #[test]
 fn a_search_that_breaks_no_rule_exits_with_0() {
     let held = chaos("--nodes 5 --seeds 0..3");
     assert_eq!(held.status.code(), Some(0), "{}", held.stderr);
-    assert!(held.stdout.starts_with("3 seeds  ") && !held.stderr.contains("error: "), "{}{}", held.stdout, held.stderr);
+    assert!(
+        held.stdout.starts_with("3 seeds  ") && !held.stderr.contains("error: "),
+        "{}{}",
+        held.stdout,
+        held.stderr
+    );
 }
 
 #[test]
@@ -71,20 +98,40 @@ fn a_search_that_breaks_a_rule_exits_with_1_and_a_seed_that_reproduces_it() {
     let file = dir.path().join("shrunk.toml").display().to_string();
     let broken = chaos(&format!("--nodes 5 --seeds 0..100 --without lockout --out {file}"));
     assert_eq!(broken.status.code(), Some(1), "{}", broken.stdout);
-    let told = broken.stderr.lines().last().and_then(|line| line.strip_prefix("error: seed "));
-    let (seed, violation) = told.and_then(|told| told.split_once(": ")).expect("the last line names the seed");
-    assert!(seed.parse::<u64>().is_ok_and(|seed| seed < 100) && !violation.is_empty(), "{}", broken.stderr);
+    let told = broken
+        .stderr
+        .lines()
+        .last()
+        .and_then(|line| line.strip_prefix("error: seed "));
+    let (seed, violation) = told
+        .and_then(|told| told.split_once(": "))
+        .expect("the last line names the seed");
+    assert!(
+        seed.parse::<u64>().is_ok_and(|seed| seed < 100) && !violation.is_empty(),
+        "{}",
+        broken.stderr
+    );
 
     // The scenario that it was shrunk to breaks the same rule.
-    let shrunk: sundog_scenario::Scenario =
-        std::fs::read_to_string(&file).expect("it is written").parse().expect("a scenario");
+    let shrunk: sundog_scenario::Scenario = std::fs::read_to_string(&file)
+        .expect("it is written")
+        .parse()
+        .expect("a scenario");
     assert!(shrunk.nodes() <= 3 && shrunk.steps.len() <= 5, "{shrunk}");
-    assert!(run(&["scenario".to_owned(), "run".to_owned(), file]).stderr.contains("breaks `no broken lockout`"));
+    assert!(
+        run(&["scenario".to_owned(), "run".to_owned(), file])
+            .stderr
+            .contains("breaks `no broken lockout`")
+    );
 
     // The seed alone reproduces it, also with `--json`; with the check in place nothing breaks.
     let again = chaos(&format!("--nodes 5 --seed {seed} --without lockout --json"));
     assert_eq!(again.status.code(), Some(1), "{}", again.stdout);
-    assert!(again.stderr.ends_with(&format!("error: seed {seed}: {violation}\n")), "{}", again.stderr);
+    assert!(
+        again.stderr.ends_with(&format!("error: seed {seed}: {violation}\n")),
+        "{}",
+        again.stderr
+    );
     let json: serde_json::Value = serde_json::from_str(&again.stdout).expect("it prints JSON");
     assert_eq!(json["seed"].to_string(), seed, "{json}");
     assert_eq!(chaos(&format!("--nodes 5 --seed {seed}")).status.code(), Some(0));
@@ -99,8 +146,10 @@ fn a_search_keeps_failing_variations_as_files() {
         "--seeds 0..32 --without lockout --keep-going --shrink 0 --out {}",
         dir.path().join("first.toml").display()
     ));
-    let kept =
-        all.stderr.lines().find_map(|line| line.strip_prefix("`sundog scenario run ")?.strip_suffix("` reproduces it"));
+    let kept = all.stderr.lines().find_map(|line| {
+        line.strip_prefix("`sundog scenario run ")?
+            .strip_suffix("` reproduces it")
+    });
     let played = run(&["scenario", "run", kept.expect(&all.stderr)].map(str::to_owned));
     assert!(played.stderr.contains("breaks `no "), "{}", played.stderr);
 }
@@ -119,7 +168,11 @@ fn a_halt_is_reported_as_one_and_fails_only_a_scenario_that_does_not_allow_it() 
     let file = dir.path().join("halt.toml").display().to_string();
     let json = |flags| serde_json::from_str::<serde_json::Value>(&chaos(flags).stdout).expect("JSON");
     let text = chaos(&format!("--seed 15 --out {file}"));
-    assert!(text.status.success() && text.stdout.contains("\nhalted, "), "{}", text.stdout);
+    assert!(
+        text.status.success() && text.stdout.contains("\nhalted, "),
+        "{}",
+        text.stdout
+    );
     let seed = json("--seed 15 --json");
     assert!(
         seed["halted"] == true
@@ -128,18 +181,37 @@ fn a_halt_is_reported_as_one_and_fails_only_a_scenario_that_does_not_allow_it() 
         "{seed}"
     );
     let summary = chaos("--seeds 14..16").stdout;
-    assert!(summary.contains("\n1 seed halted ") && summary.contains(" 1  a leader sent two blocks"), "{summary}");
-    assert_eq!(json("--seeds 14..16 --json")["halted_by_cause"], serde_json::json!({"versions": 1}));
+    assert!(
+        summary.contains("\n1 seed halted ") && summary.contains(" 1  a leader sent two blocks"),
+        "{summary}"
+    );
+    assert_eq!(
+        json("--seeds 14..16 --json")["halted_by_cause"],
+        serde_json::json!({"versions": 1})
+    );
     let search = json("--seeds 31..32 --json");
-    assert!(search["late"] == 1 && search["slow"] == 1 && search["halted"] == 0, "{search}");
+    assert!(
+        search["late"] == 1 && search["slow"] == 1 && search["halted"] == 0,
+        "{search}"
+    );
 
     let play = || run(&["scenario", "run", &file].map(str::to_owned));
     let allowed = play();
-    assert!(allowed.status.success() && allowed.stdout.contains("halted  "), "{}", allowed.stdout);
-    let strict = std::fs::read_to_string(&file).expect("it is written").replace("allow-halt = true", "");
+    assert!(
+        allowed.status.success() && allowed.stdout.contains("halted  "),
+        "{}",
+        allowed.stdout
+    );
+    let strict = std::fs::read_to_string(&file)
+        .expect("it is written")
+        .replace("allow-halt = true", "");
     std::fs::write(&file, strict).expect("it is writable");
     let failed = play();
-    assert!(failed.status.code() == Some(1) && failed.stderr.contains("the cluster halted"), "{}", failed.stderr);
+    assert!(
+        failed.status.code() == Some(1) && failed.stderr.contains("the cluster halted"),
+        "{}",
+        failed.stderr
+    );
 }
 
 #[test]
@@ -147,13 +219,22 @@ fn an_alpenglow_halt_fails_only_a_scenario_that_does_not_allow_it() {
     let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("halt.toml").display().to_string();
     let seed = chaos(&format!("--alpenglow --seed 598 --out {file}")).stdout;
-    assert!(seed.contains("`sundog scenario run halts/offline-tiebreaker`"), "{seed}");
+    assert!(
+        seed.contains("`sundog scenario run halts/offline-tiebreaker`"),
+        "{seed}"
+    );
 
     let play = || run(&["scenario", "run", &file].map(str::to_owned));
     let allowed = play();
-    assert!(allowed.status.success() && allowed.stdout.contains("can break the tie"), "{}", allowed.stdout);
+    assert!(
+        allowed.status.success() && allowed.stdout.contains("can break the tie"),
+        "{}",
+        allowed.stdout
+    );
 
-    let strict = std::fs::read_to_string(&file).expect("it is written").replace("allow-halt = true", "");
+    let strict = std::fs::read_to_string(&file)
+        .expect("it is written")
+        .replace("allow-halt = true", "");
     std::fs::write(&file, strict).expect("it is writable");
     assert_eq!(play().status.code(), Some(1));
 }
@@ -163,35 +244,67 @@ fn a_search_that_is_continued_from_its_file_finds_what_one_run_finds() {
     let dir = tempfile::tempdir().expect("a directory");
     let [file, out] = ["progress.json", "first.toml"].map(|name| dir.path().join(name).display().to_string());
     let flags = format!("--slots 60 --without lockout --keep-going --shrink 0 --json --out {out}");
-    let (one, part) = (chaos(&format!("{flags} --seeds 0..48")), format!("{flags} --resume {file} --seeds"));
+    let (one, part) = (
+        chaos(&format!("{flags} --seeds 0..48")),
+        format!("{flags} --resume {file} --seeds"),
+    );
     let [begun, continued, again] = ["0..16", "0..48", "0..48"].map(|seeds| chaos(&format!("{part} {seeds}")));
     let broken = |stdout: &str| serde_json::from_str::<serde_json::Value>(stdout).expect(stdout)["broken"].as_u64();
-    assert!(Some(0) < broken(&begun.stdout) && broken(&begun.stdout) < broken(&one.stdout), "{}", one.stdout);
+    assert!(
+        Some(0) < broken(&begun.stdout) && broken(&begun.stdout) < broken(&one.stdout),
+        "{}",
+        one.stdout
+    );
     for later in [continued, again] {
-        assert_eq!((later.status.code(), &later.stdout), (Some(1), &one.stdout), "{}", later.stderr);
+        assert_eq!(
+            (later.status.code(), &later.stdout),
+            (Some(1), &one.stdout),
+            "{}",
+            later.stderr
+        );
     }
 
     let wrong = [
         (format!("{part} 0..32"), "has already reached seed 48"),
-        (format!("{part} 1..64"), "tracks the progress of `--slots 60 --without lockout --seeds 0..`"),
+        (
+            format!("{part} 1..64"),
+            "tracks the progress of `--slots 60 --without lockout --seeds 0..`",
+        ),
         (format!("--resume {file} --seeds 0..64"), "not `--seeds 0..`"),
         (format!("--resume {out} --seeds 0..64"), "is not a search progress file"),
     ];
     for (flags, why) in wrong {
         let refused = chaos(&flags);
-        assert!(refused.stderr.contains(why) && refused.stdout.is_empty(), "{flags}: {}", refused.stderr);
+        assert!(
+            refused.stderr.contains(why) && refused.stdout.is_empty(),
+            "{flags}: {}",
+            refused.stderr
+        );
     }
 }
 
 #[test]
 fn the_search_with_all_faults_reports_what_it_reached_and_repeats_chosen_episodes() {
-    let stress =
-        |flags: &str| run(&Vec::from_iter(format!("sim stress --all-faults {flags}").split(' ').map(str::to_owned)));
+    let stress = |flags: &str| {
+        run(&Vec::from_iter(
+            format!("sim stress --all-faults {flags}").split(' ').map(str::to_owned),
+        ))
+    };
     let report: Value = serde_json::from_str(&stress("--alpenglow --seeds 24..25 --json").stdout).expect("JSON");
-    assert_eq!((&report["faults"]["dawdling leader"], &report["faults"]["stake change"]), (&1.into(), &0.into()));
-    assert_eq!((&report["paths"]["minority alone"], &report["paths"]["stranded"]), (&1.into(), &0.into()));
+    assert_eq!(
+        (&report["faults"]["dawdling leader"], &report["faults"]["stake change"]),
+        (&1.into(), &0.into())
+    );
+    assert_eq!(
+        (&report["paths"]["minority alone"], &report["paths"]["stranded"]),
+        (&1.into(), &0.into())
+    );
 
     let one: Value = serde_json::from_str(&stress("--alpenglow --seed 24 --json --episodes 1").stdout).expect("JSON");
     assert_eq!(one["plan"]["episodes"].as_array().map(Vec::len), Some(1));
-    assert!(stress("--seed 24 --episodes 99").stderr.contains("seed 24 has no episode 99"));
+    assert!(
+        stress("--seed 24 --episodes 99")
+            .stderr
+            .contains("seed 24 has no episode 99")
+    );
 }

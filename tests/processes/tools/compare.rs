@@ -40,7 +40,10 @@ fn workspace(new: Op, old: &[Op]) -> TempDir {
     let account = json!({"pubkey": address(3), "account": account}).to_string();
     let root = tempfile::tempdir().unwrap();
     for (file, bytes) in [
-        ("src/vault.rs", &include_bytes!("../../../docs/examples/vault/src/vault.rs")[..]),
+        (
+            "src/vault.rs",
+            &include_bytes!("../../../docs/examples/vault/src/vault.rs")[..],
+        ),
         ("target/deploy/vault.so", VAULT),
         ("old.so", &elf),
         ("safe.json", account.as_bytes()),
@@ -57,13 +60,24 @@ fn with_other_deposit() -> TempDir {
 }
 
 fn simulate(client: &Client, tag: u8, amount: u64, is_writable: bool) {
-    let latest = client.call("getLatestBlockhash", &json!([{"commitment": "confirmed"}])).unwrap();
+    let latest = client
+        .call("getLatestBlockhash", &json!([{"commitment": "confirmed"}]))
+        .unwrap();
     let blockhash = latest["value"]["blockhash"].as_str().unwrap().parse().unwrap();
-    let accounts = vec![AccountMeta { pubkey: address(3).parse().unwrap(), is_signer: false, is_writable }];
+    let accounts = vec![AccountMeta {
+        pubkey: address(3).parse().unwrap(),
+        is_signer: false,
+        is_writable,
+    }];
     let instruction = Instruction::new_with_bincode(address(2).parse().unwrap(), &(tag, amount), accounts);
     let transaction = encode_transaction(&payments::signed(&payer(), &[instruction], blockhash));
     let config = json!({"encoding": "base64", "commitment": "confirmed"});
-    client.call("simulateTransaction", &json!([BASE64_STANDARD.encode(transaction), config])).unwrap();
+    client
+        .call(
+            "simulateTransaction",
+            &json!([BASE64_STANDARD.encode(transaction), config]),
+        )
+        .unwrap();
 }
 
 fn suite(client: &Client) {
@@ -74,18 +88,35 @@ fn suite(client: &Client) {
 /// Runs `sundog compare` on a command that waits for `tests`, and then exits with `code`. Returns Sundog's exit code,
 /// report and messages.
 fn compare(root: &Path, options: &str, code: u8, tests: fn(&Client)) -> (Option<i32>, String, String) {
-    let cluster = format!("--validators 1 --fast --instant --account - safe.json --mint {}", payer().pubkey());
+    let cluster = format!(
+        "--validators 1 --fast --instant --account - safe.json --mint {}",
+        payer().pubkey()
+    );
     let mut command = Command::new(program());
     sundog_platform::kernel::parent::end_with_parent(&mut command);
-    command.args(format!("compare {options} {cluster} --bpf-program {} target/deploy/vault.so", address(2)).split(' '));
-    command.args(["--", "sh", "-c", "mkfifo done; echo $SOLANA_RPC_URL; read code <done; rm done; exit $code"]);
+    command.args(
+        format!(
+            "compare {options} {cluster} --bpf-program {} target/deploy/vault.so",
+            address(2)
+        )
+        .split(' '),
+    );
+    command.args([
+        "--",
+        "sh",
+        "-c",
+        "mkfifo done; echo $SOLANA_RPC_URL; read code <done; rm done; exit $code",
+    ]);
     command.current_dir(root).env_remove("CARGO_TARGET_DIR");
 
     // The tests print to either stream, depending on the report's format.
     let is_plain = !options.contains("--json") && !options.contains("--markdown");
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let echo: Box<dyn std::io::Read> =
-        if is_plain { Box::new(child.stdout.take().unwrap()) } else { Box::new(child.stderr.take().unwrap()) };
+    let echo: Box<dyn std::io::Read> = if is_plain {
+        Box::new(child.stdout.take().unwrap())
+    } else {
+        Box::new(child.stderr.take().unwrap())
+    };
     let mut echoed = String::new();
     for line in BufReader::new(echo).lines().map(Result::unwrap) {
         if line.starts_with("http://") {
@@ -97,7 +128,11 @@ fn compare(root: &Path, options: &str, code: u8, tests: fn(&Client)) -> (Option<
 
     let output = child.wait_with_output().unwrap();
     let other = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    if is_plain { (output.status.code(), echoed, other) } else { (output.status.code(), other, echoed) }
+    if is_plain {
+        (output.status.code(), echoed, other)
+    } else {
+        (output.status.code(), other, echoed)
+    }
 }
 
 #[test]
@@ -120,14 +155,24 @@ fn a_silent_change_is_reported_as_json_and_as_markdown() {
     let root = with_other_deposit();
     let (code, report, said) = compare(root.path(), "--program old.so --json", 0, suite);
     let report: Value = serde_json::from_str(&report).expect(&said);
-    assert_eq!((code, &report["changed"], &report["incomplete"]), (Some(1), &json!(1), &json!([])), "{said}");
+    assert_eq!(
+        (code, &report["changed"], &report["incomplete"]),
+        (Some(1), &json!(1), &json!([])),
+        "{said}"
+    );
     assert_eq!(report["program"], json!({"address": address(2), "name": "vault"}));
     let fields = json!([{"field": "data[0..1]", "before": "0x07", "after": "0x05"}]);
     assert_eq!(report["causes"][0]["transactions"][0]["accounts"][0]["fields"], fields);
 
     let (code, report, said) = compare(root.path(), "--program old.so --markdown", 0, suite);
-    let row = format!("| vault 0x00 | 1 | account {} data at byte 0: 0x07 -> 0x05 | src/vault.rs:19 |\n", address(3));
-    assert!(code == Some(1) && report.starts_with("### 1 of 2 ") && report.contains(&row), "{report}{said}");
+    let row = format!(
+        "| vault 0x00 | 1 | account {} data at byte 0: 0x07 -> 0x05 | src/vault.rs:19 |\n",
+        address(3)
+    );
+    assert!(
+        code == Some(1) && report.starts_with("### 1 of 2 ") && report.contains(&row),
+        "{report}{said}"
+    );
 }
 
 #[test]
@@ -136,9 +181,16 @@ fn compute_units_fail_only_above_the_limit() {
     let root = workspace(sbpf::op(0x18, 1, 0, 0, 0x2f), &[sbpf::op(0x05, 0, 0, 3, 0), sbpf::EXIT]);
     for (limit, expected) in [("1000", 0), ("5%", 1)] {
         let (code, report, said) = compare(root.path(), &format!("--program old.so --max-growth {limit}"), 0, suite);
-        assert!(code == Some(expected) && report.contains("0 of 2 transactions changed"), "{report}{said}");
+        assert!(
+            code == Some(expected) && report.contains("0 of 2 transactions changed"),
+            "{report}{said}"
+        );
         assert_eq!(report.contains(", over the limit"), expected == 1, "{report}");
-        assert_eq!(said.contains("more than --max-growth 5 in vault 0x00\n"), expected == 1, "{said}");
+        assert_eq!(
+            said.contains("more than --max-growth 5 in vault 0x00\n"),
+            expected == 1,
+            "{said}"
+        );
     }
 }
 
@@ -146,14 +198,28 @@ fn compute_units_fail_only_above_the_limit() {
 fn failed_tests_or_nothing_to_compare_are_incomplete() {
     let root = with_other_deposit();
     let (code, report, said) = compare(root.path(), "--program old.so --markdown", 7, suite);
-    assert!(code == Some(2) && report.contains("incomplete:** the tests failed"), "{report}{said}");
+    assert!(
+        code == Some(2) && report.contains("incomplete:** the tests failed"),
+        "{report}{said}"
+    );
     assert!(report.contains("0x07 -> 0x05"), "{report}");
 
     let (code, _, said) = compare(root.path(), "--upcoming", 0, |_| ());
-    assert!(code == Some(2) && said.contains("no transaction called a deployed program"), "{said}");
+    assert!(
+        code == Some(2) && said.contains("no transaction called a deployed program"),
+        "{said}"
+    );
 
-    let (code, _, said) = compare(root.path(), &format!("--program old.so --program-id {}", address(9)), 0, suite);
-    assert!(code == Some(2) && said.contains(&format!("the suite never ran {}", address(9))), "{said}");
+    let (code, _, said) = compare(
+        root.path(),
+        &format!("--program old.so --program-id {}", address(9)),
+        0,
+        suite,
+    );
+    assert!(
+        code == Some(2) && said.contains(&format!("the suite never ran {}", address(9))),
+        "{said}"
+    );
 }
 
 #[test]
@@ -162,7 +228,10 @@ fn wrong_arguments_are_refused_before_the_tests_run() {
     let path = |file: &str| root.path().join(file).display().to_string();
     for (options, error) in [
         (vec!["--program", &path("missing.so")], "missing.so"),
-        (vec!["--program", &path("safe.json")], "safe.json is not a usable program"),
+        (
+            vec!["--program", &path("safe.json")],
+            "safe.json is not a usable program",
+        ),
         (vec!["--program", &path("old.so"), "--upcoming"], "cannot be used with"),
         (vec!["--upcoming", "--program-id", &address(2)], "cannot be used with"),
         (vec!["--upcoming", "--max-growth", "NaN"], "pass a number"),
@@ -171,7 +240,11 @@ fn wrong_arguments_are_refused_before_the_tests_run() {
         let ran = path("ran");
         let words = [&["compare"], &options[..], &["--", "touch", &ran]].concat();
         let ended = run(&Vec::from_iter(words.into_iter().map(str::to_owned)));
-        assert!(ended.status.code() == Some(2) && ended.stderr.contains(error), "{options:?}: {}", ended.stderr);
+        assert!(
+            ended.status.code() == Some(2) && ended.stderr.contains(error),
+            "{options:?}: {}",
+            ended.stderr
+        );
         assert!(!Path::new(&ran).exists());
     }
 }

@@ -36,24 +36,38 @@ fn payer() -> Keypair {
 fn workspace() -> TempDir {
     let root = tempfile::tempdir().unwrap();
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/examples/vault");
-    for (from, to) in [("src/lib.rs", "src/lib.rs"), ("src/vault.rs", "src/vault.rs"), ("vault.so", ELF)] {
+    for (from, to) in [
+        ("src/lib.rs", "src/lib.rs"),
+        ("src/vault.rs", "src/vault.rs"),
+        ("vault.so", ELF),
+    ] {
         fs::create_dir_all(root.path().join(to).parent().unwrap()).unwrap();
         fs::write(root.path().join(to), fs::read(example.join(from)).unwrap()).unwrap();
     }
     let data = [&BASE64_STANDARD.encode([0; 8]), "base64"];
     let account =
         json!({"lamports": 10_000_000, "data": data, "owner": address(2), "executable": false, "rentEpoch": 0});
-    fs::write(root.path().join("safe.json"), json!({"pubkey": address(3), "account": account}).to_string()).unwrap();
+    fs::write(
+        root.path().join("safe.json"),
+        json!({"pubkey": address(3), "account": account}).to_string(),
+    )
+    .unwrap();
     root
 }
 
 fn flags() -> String {
-    format!("--fast --instant --bpf-program {} {ELF} --account - safe.json --mint {}", address(2), payer().pubkey())
+    format!(
+        "--fast --instant --bpf-program {} {ELF} --account - safe.json --mint {}",
+        address(2),
+        payer().pubkey()
+    )
 }
 
 /// The parameters that send or simulate an instruction of the vault.
 fn params(client: &Client, tag: u8, amount: u64) -> Value {
-    let latest = client.call("getLatestBlockhash", &json!([{"commitment": "confirmed"}])).unwrap();
+    let latest = client
+        .call("getLatestBlockhash", &json!([{"commitment": "confirmed"}]))
+        .unwrap();
     let blockhash = latest["value"]["blockhash"].as_str().unwrap().parse().unwrap();
     let accounts = vec![AccountMeta::new(address(3).parse().unwrap(), false)];
     let instruction = Instruction::new_with_bincode(address(2).parse().unwrap(), &(tag, amount), accounts);
@@ -70,7 +84,13 @@ fn suite(client: &Client) {
 
     let overdraft = params(client, WITHDRAW, 99);
     for _ in 0..2 {
-        assert!(client.call("sendTransaction", &overdraft).unwrap_err().to_string().contains("0x1771"));
+        assert!(
+            client
+                .call("sendTransaction", &overdraft)
+                .unwrap_err()
+                .to_string()
+                .contains("0x1771")
+        );
     }
     client.call("simulateTransaction", &params(client, ACCRUE, 3)).unwrap();
 
@@ -85,8 +105,16 @@ fn cover(root: &Path, options: &str, code: u8, tests: fn(&Client)) -> (Option<i3
     let mut command = Command::new(program());
     sundog_platform::kernel::parent::end_with_parent(&mut command);
     command.args(format!("coverage --json {} {options}", flags()).split_whitespace());
-    command.args(["--", "sh", "-c", "mkfifo done; echo $SOLANA_RPC_URL; read code <done; rm done; exit $code"]);
-    command.current_dir(root).env_remove("CARGO_TARGET_DIR").env("SBF_TRACE_DIR", "traces");
+    command.args([
+        "--",
+        "sh",
+        "-c",
+        "mkfifo done; echo $SOLANA_RPC_URL; read code <done; rm done; exit $code",
+    ]);
+    command
+        .current_dir(root)
+        .env_remove("CARGO_TARGET_DIR")
+        .env("SBF_TRACE_DIR", "traces");
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
 
     let mut said = String::new();
@@ -98,20 +126,37 @@ fn cover(root: &Path, options: &str, code: u8, tests: fn(&Client)) -> (Option<i3
         said += &(line + "\n");
     }
     let output = child.wait_with_output().unwrap();
-    (output.status.code(), serde_json::from_slice(&output.stdout).expect(&said), said)
+    (
+        output.status.code(),
+        serde_json::from_slice(&output.stdout).expect(&said),
+        said,
+    )
 }
 
 /// What the LCOV file says of the line with this text.
 fn hits(root: &Path, file: &str, text: &str) -> Option<u64> {
-    let line = 1 + fs::read_to_string(root.join(file)).unwrap().lines().position(|line| line.contains(text)).unwrap();
+    let line = 1 + fs::read_to_string(root.join(file))
+        .unwrap()
+        .lines()
+        .position(|line| line.contains(text))
+        .unwrap();
     let lcov = fs::read_to_string(root.join("target/coverage/lcov.info")).unwrap();
-    let record = lcov.split("end_of_record").find(|record| record.contains(&format!("SF:{file}\n"))).unwrap();
-    record.lines().find_map(|row| row.strip_prefix(&format!("DA:{line},"))?.parse().ok())
+    let record = lcov
+        .split("end_of_record")
+        .find(|record| record.contains(&format!("SF:{file}\n")))
+        .unwrap();
+    record
+        .lines()
+        .find_map(|row| row.strip_prefix(&format!("DA:{line},"))?.parse().ok())
 }
 
 /// Checks that the files of each trace fit together, and returns how many traces there are.
 fn count_traces(root: &Path) -> usize {
-    let mut files = Vec::from_iter(fs::read_dir(root.join("traces")).unwrap().map(|entry| entry.unwrap().path()));
+    let mut files = Vec::from_iter(
+        fs::read_dir(root.join("traces"))
+            .unwrap()
+            .map(|entry| entry.unwrap().path()),
+    );
     files.retain(|file| file.extension().unwrap() == "regs");
     let elf = fs::read(root.join(ELF)).unwrap();
     for file in &files {
@@ -131,7 +176,11 @@ fn every_kind_of_transaction_counts_once_although_three_nodes_run_it() {
     let directory = workspace();
     let root = directory.path();
     let (code, summary, said) = cover(root, "--fail-under 20.5 --fail-under-branches 10", 0, suite);
-    assert_eq!((code, &summary["transactions"], &summary["warnings"]), (Some(0), &json!(4), &json!([])), "{said}");
+    assert_eq!(
+        (code, &summary["transactions"], &summary["warnings"]),
+        (Some(0), &json!(4), &json!([])),
+        "{said}"
+    );
 
     assert_eq!(hits(root, "src/lib.rs", "match tag"), Some(4));
     for text in ["\"deposited\"", "amount > *self.balance", "\"accrued\"", "FEES[tier"] {
@@ -143,8 +192,16 @@ fn every_kind_of_transaction_counts_once_although_three_nodes_run_it() {
 
     // The deposit did not overflow, the withdrawal was refused, and the fee was never debited.
     let vault = &summary["files"][1];
-    assert_eq!((&summary["complete"], &vault["path"]), (&json!(true), &json!("src/vault.rs")));
-    assert!([19, 32].iter().all(|line| vault["partial"].as_array().unwrap().contains(&json!(line))), "{vault}");
+    assert_eq!(
+        (&summary["complete"], &vault["path"]),
+        (&json!(true), &json!("src/vault.rs"))
+    );
+    assert!(
+        [19, 32]
+            .iter()
+            .all(|line| vault["partial"].as_array().unwrap().contains(&json!(line))),
+        "{vault}"
+    );
 }
 
 #[test]
@@ -153,8 +210,15 @@ fn the_exit_code_is_that_of_failed_tests_or_says_that_too_little_ran() {
     for (given, expected) in [(7, 7), (0, 1)] {
         let options = "--validators 1 --fail-under 100 --fail-under-branches 99";
         let (code, summary, said) = cover(directory.path(), options, given, suite);
-        assert_eq!((code, summary["failure"].is_null()), (Some(expected), given == 0), "{said}");
-        assert!(said.contains("below --fail-under 100") && said.contains("below --fail-under-branches 99"), "{said}");
+        assert_eq!(
+            (code, summary["failure"].is_null()),
+            (Some(expected), given == 0),
+            "{said}"
+        );
+        assert!(
+            said.contains("below --fail-under 100") && said.contains("below --fail-under-branches 99"),
+            "{said}"
+        );
     }
 }
 
@@ -165,10 +229,19 @@ fn a_threshold_is_not_checked_while_a_program_is_left_out() {
     fs::write(root.join("target/deploy/other.so"), sbpf_v3(0)).unwrap();
     let (code, summary, said) = cover(root, "--validators 1 --fail-under 1 --fail-under-branches 1", 0, suite);
     assert_eq!((code, &summary["complete"]), (Some(2), &json!(false)), "{said}");
-    assert!(said.contains("--fail-under cannot be") && said.contains("--fail-under-branches cannot be"), "{said}");
+    assert!(
+        said.contains("--fail-under cannot be") && said.contains("--fail-under-branches cannot be"),
+        "{said}"
+    );
 
     // The command prints its URL first.
-    assert!(said.split("http://").next().unwrap().contains("unless the tests build other again"), "{said}");
+    assert!(
+        said.split("http://")
+            .next()
+            .unwrap()
+            .contains("unless the tests build other again"),
+        "{said}"
+    );
 }
 
 #[test]
@@ -181,10 +254,17 @@ fn a_run_that_measured_nothing_fails_with_the_remedy() {
 
     // The only symbols are those of an earlier build.
     fs::create_dir_all(root.join("target/sbpfv3-solana-solana/release")).unwrap();
-    fs::rename(root.join(ELF), root.join("target/sbpfv3-solana-solana/release/vault.so")).unwrap();
+    fs::rename(
+        root.join(ELF),
+        root.join("target/sbpfv3-solana-solana/release/vault.so"),
+    )
+    .unwrap();
     fs::write(root.join(ELF), sbpf_v3(0)).unwrap();
     let (code, _, said) = cover(root, "--validators 1", 0, |_| ());
-    assert!(code == Some(2) && said.contains("vault.so is stale") && said.contains("RELEASE_DEBUG=2"), "{said}");
+    assert!(
+        code == Some(2) && said.contains("vault.so is stale") && said.contains("RELEASE_DEBUG=2"),
+        "{said}"
+    );
     assert_eq!(fs::read(root.join("target/coverage/lcov.info")).unwrap(), b"");
 }
 
@@ -198,7 +278,9 @@ fn a_localnet_writes_traces_across_a_restart_and_up_to_its_stop() {
     let simulate = |days| {
         let client = Client::new(&url(&localnet, 2));
         until("the node is ready", || client.is_ready(&payer().pubkey().to_string()));
-        client.call("simulateTransaction", &params(&client, ACCRUE, days)).unwrap();
+        client
+            .call("simulateTransaction", &params(&client, ACCRUE, days))
+            .unwrap();
     };
 
     simulate(1);

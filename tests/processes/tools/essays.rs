@@ -5,14 +5,25 @@ use crate::support::run;
 /// Reruns the last row of the smallest cluster, which is cheap and has the most faults. `flags` are the columns that
 /// are also flags of the command.
 fn check_row(protocol: &str, essay: &str, flags: &[&str]) {
-    let (_, rest) = essay.split_once(&format!("<!-- sundog sim {protocol}: begin -->")).expect("the table's marker");
+    let (_, rest) = essay
+        .split_once(&format!("<!-- sundog sim {protocol}: begin -->"))
+        .expect("the table's marker");
     let table = Vec::from_iter(rest.trim_start().lines().take_while(|line| line.starts_with('|')));
-    let [head, divider, rows @ ..] = &table[..] else { panic!("the essay has no table") };
+    let [head, divider, rows @ ..] = &table[..] else {
+        panic!("the essay has no table")
+    };
     let number = |row: &str, column: &str| {
-        let (_, cell) = head.split('|').zip(row.split('|')).find(|(name, _)| name.trim() == column).expect(column);
+        let (_, cell) = head
+            .split('|')
+            .zip(row.split('|'))
+            .find(|(name, _)| name.trim() == column)
+            .expect(column);
         cell.replace([' ', ',', '%'], "")
     };
-    let row = rows.iter().rfind(|row| number(row, "nodes") == number(rows[0], "nodes")).expect("a row");
+    let row = rows
+        .iter()
+        .rfind(|row| number(row, "nodes") == number(rows[0], "nodes"))
+        .expect("a row");
 
     let mut command = vec!["sim".to_owned(), protocol.to_owned()];
     command.extend(flags.iter().map(|flag| format!("--{flag}={}", number(row, flag))));
@@ -27,10 +38,18 @@ fn check_row(protocol: &str, essay: &str, flags: &[&str]) {
 
 #[test]
 fn a_row_of_the_turbine_essay_matches_its_command() {
-    check_row("turbine", include_str!("../../../docs/essays/turbine.md"), &["nodes", "fanout", "loss"]);
+    check_row(
+        "turbine",
+        include_str!("../../../docs/essays/turbine.md"),
+        &["nodes", "fanout", "loss"],
+    );
 }
 
 #[test]
 fn a_row_of_the_gossip_essay_matches_its_command() {
-    check_row("gossip", include_str!("../../../docs/essays/gossip.md"), &["nodes", "loss", "churn"]);
+    check_row(
+        "gossip",
+        include_str!("../../../docs/essays/gossip.md"),
+        &["nodes", "loss", "churn"],
+    );
 }

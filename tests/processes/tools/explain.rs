@@ -19,15 +19,20 @@ const PAYEE: Pubkey = Pubkey::new_from_array([8; 32]);
 fn blockhash(localnet: &Localnet) -> (Hash, u64) {
     let latest = call(localnet, 0, "getLatestBlockhash", json!([{"commitment": "confirmed"}])).expect("a response");
     let hash = latest["value"]["blockhash"].as_str().and_then(|text| text.parse().ok());
-    hash.zip(latest["value"]["lastValidBlockHeight"].as_u64()).expect("a blockhash")
+    hash.zip(latest["value"]["lastValidBlockHeight"].as_u64())
+        .expect("a blockhash")
 }
 
 /// Sends a transfer, and returns its signature.
 fn send(localnet: &Localnet, payer: &Keypair, (lamports, hash): (u64, Hash), skips_preflight: bool) -> String {
     let transfer = payments::transfer(payer, &PAYEE, lamports, hash);
     let config = json!({"encoding": "base64", "skipPreflight": skips_preflight, "preflightCommitment": "confirmed"});
-    let sent =
-        call(localnet, 0, "sendTransaction", json!([BASE64_STANDARD.encode(encode_transaction(&transfer)), config]));
+    let sent = call(
+        localnet,
+        0,
+        "sendTransaction",
+        json!([BASE64_STANDARD.encode(encode_transaction(&transfer)), config]),
+    );
     assert_eq!(sent.is_ok(), skips_preflight, "{sent:?}");
     transfer.signatures[0].to_string()
 }
@@ -38,9 +43,16 @@ fn errors_about_funds_name_account_and_amount_even_after_the_blockhash_expires()
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(directory.path(), &["--validators", "1", "--fast"]);
     localnet.wait_until_ready();
-    let url = localnet.cluster()["nodes"][0]["rpc"].as_str().expect("a URL").to_owned();
+    let url = localnet.cluster()["nodes"][0]["rpc"]
+        .as_str()
+        .expect("a URL")
+        .to_owned();
     let explain = |words: &[&str]| {
-        let line: Vec<String> = ["explain", "--url", &url].iter().chain(words).map(|word| (*word).to_owned()).collect();
+        let line: Vec<String> = ["explain", "--url", &url]
+            .iter()
+            .chain(words)
+            .map(|word| (*word).to_owned())
+            .collect();
         let ended = run(&line);
         assert!(ended.status.success(), "{}", ended.stderr);
         ended.stdout
@@ -53,11 +65,17 @@ fn errors_about_funds_name_account_and_amount_even_after_the_blockhash_expires()
         (&poor, 1, true, unfunded.clone()),
         (&poor, 2, false, unfunded),
         (&rich, 880, false, format!("{} (890000 missing)", below_rent(880))),
-        (&rich, u64::MAX, false, format!("instruction 1: ResultWithNegativeLamports (1): {} has ", rich.pubkey())),
+        (
+            &rich,
+            u64::MAX,
+            false,
+            format!("instruction 1: ResultWithNegativeLamports (1): {} has ", rich.pubkey()),
+        ),
     ];
     let failed = send(&localnet, &rich, (80, hash), true);
-    let signatures =
-        cases.each_ref().map(|(payer, lamports, skips, _)| send(&localnet, payer, (*lamports, hash), *skips));
+    let signatures = cases
+        .each_ref()
+        .map(|(payer, lamports, skips, _)| send(&localnet, payer, (*lamports, hash), *skips));
     until("the blockhash has expired", || {
         let height = call(&localnet, 0, "getBlockHeight", json!([{"commitment": "confirmed"}])).expect("a response");
         height.as_u64() > Some(last_valid + 8)
@@ -65,11 +83,21 @@ fn errors_about_funds_name_account_and_amount_even_after_the_blockhash_expires()
     for ((payer, lamports, skips, reason), signature) in cases.iter().zip(&signatures) {
         send(&localnet, payer, (*lamports, hash), *skips);
         let (story, list) = (explain(&[signature]), explain(&[]));
-        assert!(story.contains(reason) && !story.contains("Blockhash") && !story.contains("\nfee"), "{story}");
-        assert!(list.lines().any(|line| line.contains(signature) && line.contains(reason)), "{list}");
+        assert!(
+            story.contains(reason) && !story.contains("Blockhash") && !story.contains("\nfee"),
+            "{story}"
+        );
+        assert!(
+            list.lines()
+                .any(|line| line.contains(signature) && line.contains(reason)),
+            "{list}"
+        );
     }
     let story = explain(&[&failed]);
-    assert!(story.contains(&below_rent(80)) && story.contains("\nfee: 5000"), "{story}");
+    assert!(
+        story.contains(&below_rent(80)) && story.contains("\nfee: 5000"),
+        "{story}"
+    );
     localnet.down();
 }
 
@@ -111,6 +139,13 @@ fn explain_names_the_error_of_a_failed_a_rejected_and_a_dropped_transaction() {
         "{rejected}"
     );
     let dropped = send(&Keypair::new(), open, true);
-    assert!(dropped.starts_with("dropped: ") && dropped.contains("no record of a prior credit"), "{dropped}");
-    assert!(explain(&[&payer.sign_message(b"never sent").to_string()]).stderr.contains("no running node knows"));
+    assert!(
+        dropped.starts_with("dropped: ") && dropped.contains("no record of a prior credit"),
+        "{dropped}"
+    );
+    assert!(
+        explain(&[&payer.sign_message(b"never sent").to_string()])
+            .stderr
+            .contains("no running node knows")
+    );
 }

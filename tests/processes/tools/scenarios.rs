@@ -15,12 +15,19 @@ const ON_PROCESSES: [&str; 2] = [
 
 fn scenario(line: &str, paths: &[&std::path::Path]) -> Ended {
     let words = ["scenario"].into_iter().chain(line.split(' ')).map(str::to_owned);
-    run(&words.chain(paths.iter().map(|path| path.display().to_string())).collect::<Vec<_>>())
+    run(&words
+        .chain(paths.iter().map(|path| path.display().to_string()))
+        .collect::<Vec<_>>())
 }
 
 fn passes(line: &str) {
     let ended = scenario(line, &[]);
-    assert!(ended.status.success() && ended.stdout.starts_with("ok "), "{}{}", ended.stdout, ended.stderr);
+    assert!(
+        ended.status.success() && ended.stdout.starts_with("ok "),
+        "{}{}",
+        ended.stdout,
+        ended.stderr
+    );
 }
 
 #[test]
@@ -52,21 +59,31 @@ fn every_scenario_has_a_mutant_that_fits_the_code() {
             assert_eq!(matches, 1, "mend `old` of {name} in mutants.toml");
         }
         guarded.extend(
-            mutant.get("breaks").and_then(toml::Value::as_array).into_iter().flatten().map(toml::Value::as_str),
+            mutant
+                .get("breaks")
+                .and_then(toml::Value::as_array)
+                .into_iter()
+                .flatten()
+                .map(toml::Value::as_str),
         );
     }
 
     let listed = library();
     guarded.sort_unstable();
-    assert_eq!(guarded, listed.iter().map(|one| one["name"].as_str()).collect::<Vec<_>>());
+    assert_eq!(
+        guarded,
+        listed.iter().map(|one| one["name"].as_str()).collect::<Vec<_>>()
+    );
 }
 
 #[test]
 fn every_scenario_has_a_lesson_for_apps() {
     let listed = library();
-    assert!(
-        listed.iter().all(|one| one["about"].as_str().is_some_and(|about| about.contains("\n\nLesson for apps: ")))
-    );
+    assert!(listed.iter().all(|one| {
+        one["about"]
+            .as_str()
+            .is_some_and(|about| about.contains("\n\nLesson for apps: "))
+    }));
 }
 
 #[test]
@@ -97,7 +114,11 @@ fn a_broken_rule_gives_exit_code_1_one_line_reports_and_a_page_in_both_worlds() 
         let read = |name| std::fs::read_to_string(reports.join(name)).expect(name);
         let report = &serde_json::from_str::<Value>(&read("report.json")).expect("JSON")[0];
         assert_eq!(
-            [&report["on"], &report["rules"][0]["verdict"], &report["rules"][1]["verdict"]],
+            [
+                &report["on"],
+                &report["rules"][0]["verdict"],
+                &report["rules"][1]["verdict"]
+            ],
             [on, of_rpc, "broken"]
         );
         assert!(read("junit.xml").contains("failures=\"1\"") && read("my case.html").contains("<script"));
@@ -125,14 +146,20 @@ step = [{ do = "spoil 1", expect = "node-0 reports dead_slot" }]"#;
     assert!(offsets[0] == Some(0) && offsets.is_sorted(), "{story}");
 
     let group = scenario("run sent-twice", &[&file]).stdout;
-    assert!(group.contains("\n        The same transaction is sent twice\n") && !group.contains("Lesson"), "{group}");
+    assert!(
+        group.contains("\n        The same transaction is sent twice\n") && !group.contains("Lesson"),
+        "{group}"
+    );
 }
 
 #[test]
 fn the_library_is_listed_by_group() {
     let list = scenario("list", &[]).stdout;
-    let mut groups: Vec<&str> =
-        list.lines().filter(|line| !line.starts_with(' ')).filter_map(|name| name.split('/').next()).collect();
+    let mut groups: Vec<&str> = list
+        .lines()
+        .filter(|line| !line.starts_with(' '))
+        .filter_map(|name| name.split('/').next())
+        .collect();
     groups.dedup();
     assert_eq!(groups, ["apps", "outages", "faults", "halts", "agave"]);
 }
@@ -142,11 +169,18 @@ fn a_halt_exits_1_unless_the_file_allows_it_and_is_never_ok() {
     let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("halt.toml");
     for (allowed, code) in [(false, 1), (true, 0)] {
-        std::fs::write(&file, format!("step = [{{ do = 'kill 0' }}]\nrules.allow-halt = {allowed}")).expect("written");
+        std::fs::write(
+            &file,
+            format!("step = [{{ do = 'kill 0' }}]\nrules.allow-halt = {allowed}"),
+        )
+        .expect("written");
         let ended = scenario("run", &[&file]);
         let output = format!("{}{}", ended.stdout, ended.stderr);
         assert_eq!(ended.status.code(), Some(code), "{output}");
-        assert!(output.contains("the cluster halted") && !output.contains("\nok "), "{output}");
+        assert!(
+            output.contains("the cluster halted") && !output.contains("\nok "),
+            "{output}"
+        );
     }
 }
 
@@ -155,14 +189,22 @@ fn the_replay_of_a_simulated_run_explains_each_transaction_that_it_lists() {
     let dir = tempfile::tempdir().expect("a directory");
     let ended = scenario("run sent-twice --report", &[dir.path()]);
     let page = std::fs::read_to_string(dir.path().join("sent-twice.html")).expect(&ended.stderr);
-    let packed = page.split("type=\"text/plain\">").nth(1).and_then(|rest| rest.split('<').next());
+    let packed = page
+        .split("type=\"text/plain\">")
+        .nth(1)
+        .and_then(|rest| rest.split('<').next());
     let packed = BASE64_STANDARD.decode(packed.expect("a recording")).expect("base64");
     let recording: Value = serde_json::from_reader(flate2::read::GzDecoder::new(&packed[..])).expect("JSON");
     let notes = recording["batch"]["notes"].as_array().expect("notes");
-    let listed: Vec<&str> = notes.iter().filter_map(|note| note["what"]["block"]["last"].as_str()).collect();
+    let listed: Vec<&str> = notes
+        .iter()
+        .filter_map(|note| note["what"]["block"]["last"].as_str())
+        .collect();
     assert_eq!(listed.len(), 2);
     for signature in listed {
-        let trace = recording["answers"][format!("transaction/{signature}")].as_str().expect("a trace");
+        let trace = recording["answers"][format!("transaction/{signature}")]
+            .as_str()
+            .expect("a trace");
         for part in ["received it over RPC", "executed it in slot", r#""fate":"confirmed""#] {
             assert!(trace.contains(part), "{trace}");
         }
@@ -173,10 +215,15 @@ fn the_replay_of_a_simulated_run_explains_each_transaction_that_it_lists() {
 fn a_comparison_covers_the_faults_and_the_same_period_under_both_protocols() {
     let ended = scenario("run faults/power-cuts block-left-behind --compare --json", &[]);
     let rows: Vec<Value> = serde_json::from_str(&ended.stdout).expect(&ended.stderr);
-    let [tower, alpenglow, left_behind] = &rows[..] else { panic!("three runs: {}", ended.stdout) };
+    let [tower, alpenglow, left_behind] = &rows[..] else {
+        panic!("three runs: {}", ended.stdout)
+    };
     assert_eq!(tower["period_ms"], alpenglow["period_ms"]);
     for row in [tower, alpenglow] {
-        let last_block = row["blocks"].as_array().and_then(|blocks| blocks.last()?[0].as_u64()).expect("a block");
+        let last_block = row["blocks"]
+            .as_array()
+            .and_then(|blocks| blocks.last()?[0].as_u64())
+            .expect("a block");
         assert!(last_block + 200 > integer(&row["period_ms"]), "{row}");
         assert!(
             integer(&row["skipped_slots"]) > 0 && row["recovery_ms"].is_u64() && row["undecided_blocks"] == 0,

@@ -35,8 +35,12 @@ fn withdraw(localnet: &Localnet, node: usize, amount: u64, blockhash: Hash) -> S
 
 fn explain(localnet: &Localnet, words: &[&str]) -> String {
     let mut command = Command::new(program());
-    let output =
-        command.args(localnet.beside(&["explain"])).args(words).current_dir(WORKSPACE).output().expect("it starts");
+    let output = command
+        .args(localnet.beside(&["explain"]))
+        .args(words)
+        .current_dir(WORKSPACE)
+        .output()
+        .expect("it starts");
     assert!(output.status.success(), "{output:?}");
     String::from_utf8(output.stdout).expect("it prints UTF-8")
 }
@@ -46,22 +50,44 @@ fn explain(localnet: &Localnet, words: &[&str]) -> String {
 fn a_failure_is_traced_to_its_line_and_to_the_write_that_preflight_missed() {
     let directory = tempfile::tempdir().expect("a directory");
     let [elf, account] = ["vault.so", "balance.json"].map(|file| format!("{WORKSPACE}/{file}"));
-    let flags = ["--validators", "2", "--faults", "--bpf-program", VAULT, &elf, "--account", BALANCE, &account];
+    let flags = [
+        "--validators",
+        "2",
+        "--faults",
+        "--bpf-program",
+        VAULT,
+        &elf,
+        "--account",
+        BALANCE,
+        &account,
+    ];
     let mut localnet = Localnet::start(directory.path(), &flags);
     localnet.wait_until_ready();
     until("preflight can call the program", || localnet.slot(0, "finalized") > 0);
     let latest = call(&localnet, 0, "getLatestBlockhash", json!([])).expect("a response");
-    let blockhash = latest["value"]["blockhash"].as_str().and_then(|text| text.parse().ok()).expect("a blockhash");
-    until("both nodes have finalized it", || Some(localnet.slot(1, "finalized")) >= latest["context"]["slot"].as_u64());
+    let blockhash = latest["value"]["blockhash"]
+        .as_str()
+        .and_then(|text| text.parse().ok())
+        .expect("a blockhash");
+    until("both nodes have finalized it", || {
+        Some(localnet.slot(1, "finalized")) >= latest["context"]["slot"].as_u64()
+    });
 
     let rejected = explain(&localnet, &[&withdraw(&localnet, 1, 500, blockhash)]);
-    assert!(rejected.contains("> 32 |         if amount > *self.balance {"), "{rejected}");
+    assert!(
+        rejected.contains("> 32 |         if amount > *self.balance {"),
+        "{rejected}"
+    );
 
     // Neither side finalizes anything now, so preflight keeps seeing the first balance.
     localnet.ask(&["partition", "0", "1"]);
     let [first, _unchanged, late] = [60, 0, 70].map(|amount| withdraw(&localnet, 0, amount, blockhash));
     let story = explain(&localnet, &[&late]);
-    for expected in ["it passed preflight", "differently at src/vault.rs:32", &format!("{BALANCE}   <-- the cause")] {
+    for expected in [
+        "it passed preflight",
+        "differently at src/vault.rs:32",
+        &format!("{BALANCE}   <-- the cause"),
+    ] {
         assert!(story.contains(expected), "{story}");
     }
 
@@ -69,7 +95,11 @@ fn a_failure_is_traced_to_its_line_and_to_the_write_that_preflight_missed() {
     let facts: Value = serde_json::from_str(&explain(&localnet, &[&late, "--json", "--profile"])).expect("JSON");
     let trace = &facts["trace"];
     let cause = &trace["divergence"]["accounts"][0];
-    let writer = if trace["failure"].is_null() { "other_writer" } else { "writer" };
+    let writer = if trace["failure"].is_null() {
+        "other_writer"
+    } else {
+        "writer"
+    };
     assert_eq!(
         (&trace["divergence"]["other"]["kind"], &cause[writer]["signature"]),
         (&json!("block"), &json!(first)),

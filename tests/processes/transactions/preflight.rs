@@ -20,7 +20,9 @@ fn each_concurrent_send_gets_its_own_verdict_and_only_the_accepted_ones_land() {
     let app = Client::new(localnet.cluster()["nodes"][0]["rpc"].as_str().unwrap()).as_app();
     let faucet = read_keypair(&directory.path().join("faucet.json")).unwrap();
     let (pauper, to) = (Keypair::new(), Pubkey::new_from_array([7; 32]));
-    let latest = app.call("getLatestBlockhash", &json!([{"commitment": "confirmed"}])).unwrap();
+    let latest = app
+        .call("getLatestBlockhash", &json!([{"commitment": "confirmed"}]))
+        .unwrap();
     let blockhash = latest["value"]["blockhash"].as_str().unwrap().parse().unwrap();
 
     let start = Barrier::new(SENDS as usize);
@@ -49,5 +51,7 @@ fn each_concurrent_send_gets_its_own_verdict_and_only_the_accepted_ones_land() {
 
     let expected: u64 = (0..SENDS).step_by(3).map(|number| LAMPORTS + number).sum();
     let params = json!([to.to_string(), {"commitment": "confirmed"}]);
-    until("the accepted transfers land", || app.call("getBalance", &params).unwrap()["value"] == expected);
+    until("the accepted transfers land", || {
+        app.call("getBalance", &params).unwrap()["value"] == expected
+    });
 }

@@ -41,30 +41,52 @@ impl Node {
         let faucet = read_keypair(&directory.join("faucet.json")).expect("a localnet has one");
         let account = Keypair::new();
         let (pid, large) = (node["pid"].as_u64().expect("it runs"), account.pubkey());
-        let node = Self { client, pid, faucet, large };
-        let rent = node.client.call("getMinimumBalanceForRentExemption", &json!([LARGE])).expect("a number");
+        let node = Self {
+            client,
+            pid,
+            faucet,
+            large,
+        };
+        let rent = node
+            .client
+            .call("getMinimumBalanceForRentExemption", &json!([LARGE]))
+            .expect("a number");
         let rent = rent.as_u64().expect("a number");
         let (from, owner) = (node.faucet.pubkey(), Pubkey::new_from_array([7; 32]));
-        node.send(&instruction::create_account(&from, &large, rent, LARGE, &owner), &[&node.faucet, &account]);
+        node.send(
+            &instruction::create_account(&from, &large, rent, LARGE, &owner),
+            &[&node.faucet, &account],
+        );
         let space = || {
             node.client.call(
                 "getAccountInfo",
                 &json!([large.to_string(), {"encoding": "base64", "dataSlice": {"offset": 0, "length": 0}}]),
             )
         };
-        until("the account is there", || space().is_ok_and(|answer| answer["value"]["space"] == json!(LARGE)));
+        until("the account is there", || {
+            space().is_ok_and(|answer| answer["value"]["space"] == json!(LARGE))
+        });
         node
     }
 
     fn send(&self, instruction: &Instruction, signers: &[&dyn Signer]) {
         let latest = self.client.call("getLatestBlockhash", &json!([])).expect("one");
-        let blockhash = latest["value"]["blockhash"].as_str().expect("one").parse().expect("a hash");
-        let message =
-            Message::new_with_blockhash(std::slice::from_ref(instruction), Some(&self.faucet.pubkey()), &blockhash);
+        let blockhash = latest["value"]["blockhash"]
+            .as_str()
+            .expect("one")
+            .parse()
+            .expect("a hash");
+        let message = Message::new_with_blockhash(
+            std::slice::from_ref(instruction),
+            Some(&self.faucet.pubkey()),
+            &blockhash,
+        );
         let signed = VersionedTransaction::try_new(VersionedMessage::Legacy(message), signers).expect("all sign");
         let bytes = bincode::serialize(&signed).expect("a transaction serialises");
         let encoded = base64::Engine::encode(&base64::engine::general_purpose::STANDARD, bytes);
-        self.client.call("sendTransaction", &json!([encoded, {"encoding": "base64"}])).expect("it is taken");
+        self.client
+            .call("sendTransaction", &json!([encoded, {"encoding": "base64"}]))
+            .expect("it is taken");
     }
 
     /// The peak memory of the process since the last call, in MiB.
@@ -74,9 +96,13 @@ impl Node {
             return sundog_platform::usage::memory_bytes(self.pid as u32).expect("it runs") >> 20;
         }
         let status = fs::read_to_string(format!("/proc/{}/status", self.pid)).expect("it runs");
-        let peak = status
-            .lines()
-            .find_map(|line| line.strip_prefix("VmHWM:")?.trim().strip_suffix(" kB")?.parse::<u64>().ok());
+        let peak = status.lines().find_map(|line| {
+            line.strip_prefix("VmHWM:")?
+                .trim()
+                .strip_suffix(" kB")?
+                .parse::<u64>()
+                .ok()
+        });
         fs::write(format!("/proc/{}/clear_refs", self.pid), "5").expect("it is ours");
         peak.expect("Linux has it") >> 10
     }
@@ -84,7 +110,10 @@ impl Node {
     /// Asserts that memory stayed within its bound, and that a client with a small request is answered.
     #[track_caller]
     fn is_well(&self, what: &str) {
-        assert!(self.client.ledger_slot(Commitment::Confirmed).is_ok(), "{what}: others are not answered");
+        assert!(
+            self.client.ledger_slot(Commitment::Confirmed).is_ok(),
+            "{what}: others are not answered"
+        );
         let peak = self.peak_mib();
         assert!(peak < PEAK_MIB_MAX, "{what}: {peak} MiB");
     }
@@ -93,7 +122,9 @@ impl Node {
 fn subscriber(localnet: &Localnet) -> WebSocket<TcpStream> {
     let address = localnet.bound(0).websocket;
     let stream = TcpStream::connect(address).expect("connects");
-    tungstenite::client(format!("ws://{address}"), stream).expect("a WebSocket").0
+    tungstenite::client(format!("ws://{address}"), stream)
+        .expect("a WebSocket")
+        .0
 }
 
 fn read(socket: &mut WebSocket<TcpStream>) -> Value {
@@ -104,7 +135,12 @@ fn read(socket: &mut WebSocket<TcpStream>) -> Value {
 fn ask(address: SocketAddr, body: &Value) -> TcpStream {
     let body = body.to_string();
     let mut stream = TcpStream::connect(address).expect("connects");
-    write!(stream, "POST / HTTP/1.1\r\nhost: localhost\r\ncontent-length: {}\r\n\r\n{body}", body.len()).expect("sent");
+    write!(
+        stream,
+        "POST / HTTP/1.1\r\nhost: localhost\r\ncontent-length: {}\r\n\r\n{body}",
+        body.len()
+    )
+    .expect("sent");
     stream
 }
 
@@ -118,7 +154,10 @@ fn unread_responses_take_bounded_memory_and_lock_no_client_out() {
     node.is_well("an account of 10 MiB");
 
     let (large, config) = (node.large.to_string(), json!({"encoding": "base64"}));
-    let refused = node.client.call("getMultipleAccounts", &json!([vec![&large; 40], config])).expect_err("too much");
+    let refused = node
+        .client
+        .call("getMultipleAccounts", &json!([vec![&large; 40], config]))
+        .expect_err("too much");
     assert!(refused.to_string().contains("request less data"), "{refused}");
     node.is_well("the account 40 times in one answer");
 
@@ -129,7 +168,10 @@ fn unread_responses_take_bounded_memory_and_lock_no_client_out() {
         socket.send(Text::text(call.to_string())).expect("sent");
         assert_eq!(read(&mut socket)["id"], json!(id));
     }
-    node.send(&instruction::transfer(&node.faucet.pubkey(), &node.large, 1), &[&node.faucet]);
+    node.send(
+        &instruction::transfer(&node.faucet.pubkey(), &node.large, 1),
+        &[&node.faucet],
+    );
     let told = read(&mut socket);
     assert_eq!(told["params"]["result"]["value"]["space"], json!(LARGE));
     node.is_well("100 subscriptions to the account");
@@ -138,7 +180,9 @@ fn unread_responses_take_bounded_memory_and_lock_no_client_out() {
     let rpc = localnet.bound(0).rpc;
     let mut unread: Vec<TcpStream> = (0..12).map(|_| ask(rpc, &call)).collect();
     // Each client has started to receive an answer, or an error.
-    unread.iter_mut().for_each(|stream| stream.read_exact(&mut [0; 12]).expect("an answer"));
+    unread
+        .iter_mut()
+        .for_each(|stream| stream.read_exact(&mut [0; 12]).expect("an answer"));
     node.is_well("12 clients that do not read");
     drop((unread, socket));
 

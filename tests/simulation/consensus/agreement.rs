@@ -8,7 +8,12 @@ use sundog_types::{Epoch, Hash, Pubkey, Slot};
 /// The leaders of the blocks on a node's rooted chain.
 fn leaders_of_blocks(world: &World, host: usize) -> Vec<Pubkey> {
     let host = &world.hosts[host];
-    let leaders = &host.observed.view.as_ref().expect("a view is published at the start").leaders;
+    let leaders = &host
+        .observed
+        .view
+        .as_ref()
+        .expect("a view is published at the start")
+        .leaders;
     let chain = host.rooted_chain(host.observed.rooted.last().copied().unwrap_or_default());
     chain.into_iter().filter_map(|slot| leaders.leader(slot)).collect()
 }
@@ -22,9 +27,16 @@ fn three_validators_root_forty_slots_of_one_chain_and_fill_nearly_all() {
         let blocks: BTreeSet<_> = world.hosts.iter().map(|h| h.observed.blocks.get(&slot)).collect();
         assert_eq!(blocks.len(), 1, "slot {slot} is the same on all nodes");
     }
-    let filled = world.hosts[0].rooted_chain(root(&world, 0)).iter().filter(|slot| slot.get() <= 40).count();
+    let filled = world.hosts[0]
+        .rooted_chain(root(&world, 0))
+        .iter()
+        .filter(|slot| slot.get() <= 40)
+        .count();
     assert!(filled >= 38, "{filled} of 40 slots carry a block");
-    assert!(world.hosts.iter().all(|h| h.observed.dead.is_empty()), "nobody lies here");
+    assert!(
+        world.hosts.iter().all(|h| h.observed.dead.is_empty()),
+        "nobody lies here"
+    );
 }
 
 #[test]
@@ -56,14 +68,25 @@ fn a_clusters_history_is_determined_by_its_seed() {
     for (seed, first) in (1..=4).zip(&histories) {
         assert_eq!(history(seed), *first, "seed {seed} again");
     }
-    assert_eq!(histories.iter().collect::<BTreeSet<_>>().len(), histories.len(), "each seed has its own history");
+    assert_eq!(
+        histories.iter().collect::<BTreeSet<_>>().len(),
+        histories.len(),
+        "each seed has its own history"
+    );
 }
 
 #[test]
 fn a_tenth_of_all_datagrams_lost_does_not_stop_the_chain() {
     for seed in sample(1, [1, 2, 3]) {
-        let network = Network { loss_ppm: 100_000, ..Network::default() };
-        let mut world = World::new(WorldConfig { seed, network, ..WorldConfig::default() });
+        let network = Network {
+            loss_ppm: 100_000,
+            ..Network::default()
+        };
+        let mut world = World::new(WorldConfig {
+            seed,
+            network,
+            ..WorldConfig::default()
+        });
         run_to_root(&mut world, 40);
         holds(&world);
         let outcome = world.outcome();
@@ -73,14 +96,21 @@ fn a_tenth_of_all_datagrams_lost_does_not_stop_the_chain() {
 
 #[test]
 fn two_epoch_boundaries_are_crossed_and_each_epoch_has_its_own_schedule() {
-    let config =
-        WorldConfig { seed: 5, slots_per_epoch: 128, slot: Duration::from_millis(100), ..WorldConfig::default() };
+    let config = WorldConfig {
+        seed: 5,
+        slots_per_epoch: 128,
+        slot: Duration::from_millis(100),
+        ..WorldConfig::default()
+    };
     let mut world = World::new(config);
     run_to_root(&mut world, 264);
     holds(&world);
     let view = world.hosts[2].observed.view.clone().unwrap();
     let schedule = |epoch: u64| -> Vec<Pubkey> {
-        let schedule = view.leaders.schedule(Epoch::new(epoch)).expect("the schedule of an epoch that was entered");
+        let schedule = view
+            .leaders
+            .schedule(Epoch::new(epoch))
+            .expect("the schedule of an epoch that was entered");
         (0..128).map(|index| schedule.leader_at(index)).collect()
     };
     assert_ne!(schedule(1), schedule(2), "each epoch shuffles anew");
@@ -88,11 +118,20 @@ fn two_epoch_boundaries_are_crossed_and_each_epoch_has_its_own_schedule() {
     let host = &world.hosts[2];
     let chain = host.rooted_chain(root(&world, 2));
     let filled = |epoch: u64| chain.iter().filter(|slot| slot.get() / 128 == epoch).count();
-    assert!(filled(0) >= 121 && filled(1) >= 121, "{} and {} of 128 slots carry a block", filled(0), filled(1));
+    assert!(
+        filled(0) >= 121 && filled(1) >= 121,
+        "{} and {} of 128 slots carry a block",
+        filled(0),
+        filled(1)
+    );
     for slot in chain {
         let (epoch, index) = (slot.get() / 128, slot.get() % 128);
         let due = schedule(epoch)[usize::try_from(index).unwrap()];
-        assert_eq!(host.observed.started.get(&slot), Some(&due), "slot {slot} is led as its epoch's schedule says");
+        assert_eq!(
+            host.observed.started.get(&slot),
+            Some(&due),
+            "slot {slot} is led as its epoch's schedule says"
+        );
     }
     assert_eq!(view.finalized.epoch(), Epoch::new(2));
 }

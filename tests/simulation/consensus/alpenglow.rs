@@ -20,13 +20,19 @@ const SOL: u64 = 1_000_000_000;
 
 fn start(config: WorldConfig) -> World {
     sundog_shell::log_to_stderr("off");
-    let mut world = World::new(WorldConfig { setup: Setup::alpenglow(Scheme::StandIn), ..config });
+    let mut world = World::new(WorldConfig {
+        setup: Setup::alpenglow(Scheme::StandIn),
+        ..config
+    });
     run_to_root(&mut world, 12);
     world
 }
 
 fn usual(seed: u64) -> World {
-    start(WorldConfig { seed, ..WorldConfig::default() })
+    start(WorldConfig {
+        seed,
+        ..WorldConfig::default()
+    })
 }
 
 fn view(world: &World, host: usize) -> &View {
@@ -46,11 +52,20 @@ fn paths(world: &mut World) -> BTreeSet<&'static str> {
         Outcome::Slow => Some("slow"),
         _ => None,
     };
-    view(world, 0).rounds().iter().filter_map(|round| path(round.outcome)).collect()
+    view(world, 0)
+        .rounds()
+        .iter()
+        .filter_map(|round| path(round.outcome))
+        .collect()
 }
 
 fn dropped(world: &World, why: &str) -> u64 {
-    view(world, 0).counters.ballots_dropped.get(why).copied().unwrap_or_default()
+    view(world, 0)
+        .counters
+        .ballots_dropped
+        .get(why)
+        .copied()
+        .unwrap_or_default()
 }
 
 #[test]
@@ -84,7 +99,10 @@ fn thirty_kills_lose_no_finalized_block() {
         run_for(&mut world, Duration::from_millis(130) * round);
         victims.iter().for_each(|host| world.start(*host));
         run_to_root(&mut world, slot.get() + 6);
-        assert!(bank(&world).slot_hashes().contains(&(slot.get(), hash)), "round {round} lost slot {slot}");
+        assert!(
+            bank(&world).slot_hashes().contains(&(slot.get(), hash)),
+            "round {round} lost slot {slot}"
+        );
         run_for(&mut world, Duration::from_millis(13) * round);
     }
     assert_eq!(world.outcome().conflict, None);
@@ -99,19 +117,30 @@ fn a_payment_is_final_within_two_slots_and_blocks_hold_no_votes() {
     world.submit(1, vec![encode_transaction(&payment).into()]);
     assert!(world.run_until(world.config.slot * 2, |world| bank(world).balance(&payee) == SOL));
     assert_eq!(bank(&world).transaction_count(), 1);
-    assert_eq!(view(&world, 0).confirmed.slot(), bank(&world).slot(), "confirmed means finalized");
+    assert_eq!(
+        view(&world, 0).confirmed.slot(),
+        bank(&world).slot(),
+        "confirmed means finalized"
+    );
 }
 
 #[test]
 fn every_epoch_costs_each_vote_account_one_ticket() {
-    let mut world = start(WorldConfig { seed: 5, slots_per_epoch: 32, ..WorldConfig::default() });
+    let mut world = start(WorldConfig {
+        seed: 5,
+        slots_per_epoch: 32,
+        ..WorldConfig::default()
+    });
     let account = world.hosts[2].vote.pubkey();
     let balances = [48, 80, 112].map(|slot| {
         run_to_root(&mut world, slot);
         bank(&world).balance(&account)
     });
     let ticket = balances[0] - balances[1];
-    assert!((SOL * 8 / 10..=SOL * 16 / 10).contains(&ticket) && balances[1] - balances[2] == ticket, "{balances:?}");
+    assert!(
+        (SOL * 8 / 10..=SOL * 16 / 10).contains(&ticket) && balances[1] - balances[2] == ticket,
+        "{balances:?}"
+    );
     let epochs_in_a_year = 365 * 86_400 * 1_000 / (32 * world.config.slot.as_millis() as u64);
     assert!(balances[2] / ticket > epochs_in_a_year * 9 / 10, "{balances:?}");
 }
@@ -122,13 +151,39 @@ fn a_flood_of_forged_votes_fills_only_its_senders_queue_and_gets_it_banned() {
     let slot = root(&world, 0).saturating_add(20);
     let version = bank(&world).shred_version_at(slot);
     let forged = |id: u8| {
-        let vote = Vote::Notarize(BlockRef { slot, id: Hash::new_from_array([id; 32]) });
+        let vote = Vote::Notarize(BlockRef {
+            slot,
+            id: Hash::new_from_array([id; 32]),
+        });
         bytes::Bytes::from(Message::Vote(vote, Signature([id; 192])).encode(version))
     };
     let from = identity(&world, 2);
-    (0..200).for_each(|id| world.deliver(0, Duration::ZERO, Input::Vote { from, bytes: forged(id) }));
-    world.deliver(0, Duration::ZERO, Input::Vote { from: Pubkey::default(), bytes: forged(1) });
-    world.deliver(0, Duration::ZERO, Input::Vote { from, bytes: forged(1).slice(1..) });
+    (0..200).for_each(|id| {
+        world.deliver(
+            0,
+            Duration::ZERO,
+            Input::Vote {
+                from,
+                bytes: forged(id),
+            },
+        )
+    });
+    world.deliver(
+        0,
+        Duration::ZERO,
+        Input::Vote {
+            from: Pubkey::default(),
+            bytes: forged(1),
+        },
+    );
+    world.deliver(
+        0,
+        Duration::ZERO,
+        Input::Vote {
+            from,
+            bytes: forged(1).slice(1..),
+        },
+    );
     assert_eq!(paths(&mut world), ["fast"].into());
     let counts = ["queue_full", "bad_signature", "banned", "unstaked", "malformed"].map(|why| dropped(&world, why));
     assert!(counts[0] > 100 && counts.iter().all(|count| *count > 0), "{counts:?}");
@@ -143,7 +198,10 @@ fn validators_that_got_the_losing_version_of_a_block_fetch_the_winner_by_id() {
     let mut stage = SimStage::new(&scenario);
     assert_eq!(stage.play(&scenario, &|_, _| {}, Period::Scenario).broken, None);
     let replaced: usize = stage.world.hosts.iter().map(|host| host.observed.lost.len()).sum();
-    assert!(replaced > 0 && stage.world.rooted_everywhere().get() > 100, "{replaced} blocks were replaced");
+    assert!(
+        replaced > 0 && stage.world.rooted_everywhere().get() > 100,
+        "{replaced} blocks were replaced"
+    );
 }
 
 #[test]
@@ -151,7 +209,12 @@ fn a_trickle_of_transactions_lands_when_a_tick_is_no_whole_number_of_microsecond
     let text = "title = 'load'\nslots = 20\n[cluster]\nslot-ms = 100\n[load]\nrate = 50\n[rules]\nprotocol = 'alpenglow'\n\
                 end = ['all accepted transfers land or expire']";
     let scenario: Scenario = text.parse().expect("a scenario");
-    assert_eq!(SimStage::new(&scenario).play(&scenario, &|_, _| {}, Period::Scenario).broken, None);
+    assert_eq!(
+        SimStage::new(&scenario)
+            .play(&scenario, &|_, _| {}, Period::Scenario)
+            .broken,
+        None
+    );
 }
 
 #[test]
@@ -171,11 +234,16 @@ fn chaos_breaks_no_invariant_and_a_seed_replays() {
 #[test]
 fn an_uncertified_parent_halts_until_the_offline_node_returns_in_seed_8890938() {
     let outcome = votor::play(&votor::scenario(8_890_938, None, 60));
-    assert!(outcome.violation.is_none() && outcome.halted() && outcome.recovered_in.is_some(), "{outcome:?}");
+    assert!(
+        outcome.violation.is_none() && outcome.halted() && outcome.recovered_in.is_some(),
+        "{outcome:?}"
+    );
 }
 
 fn act(world: &mut World, command: &str) {
-    world.act(&command.parse::<Order>().expect("a command").verb).expect("it applies");
+    world
+        .act(&command.parse::<Order>().expect("a command").verb)
+        .expect("it applies");
 }
 
 /// Runs until every running node has finalized 16 slots beyond the present one.
@@ -187,13 +255,22 @@ fn finalizes_on(world: &mut World) {
 
 /// No node gets another's blocks for so many slots, while votes still arrive. That is how Agave's tests partition.
 fn after_a_cut(stakes: &[u64], slots: u32) -> World {
-    let mut world = start(WorldConfig { stakes: stakes.to_vec(), ..WorldConfig::default() });
+    let mut world = start(WorldConfig {
+        stakes: stakes.to_vec(),
+        ..WorldConfig::default()
+    });
     act(&mut world, "link all all --block --protocol turbine,repair,sync");
     let root = world.rooted_everywhere();
     let time = world.config.slot * slots;
     run_for(&mut world, time);
-    assert!(world.rooted_everywhere() <= root.saturating_add(2), "no block gets enough votes");
-    assert!(world.clock_slot() > root.saturating_add(16), "the slots are skipped instead");
+    assert!(
+        world.rooted_everywhere() <= root.saturating_add(2),
+        "no block gets enough votes"
+    );
+    assert!(
+        world.clock_slot() > root.saturating_add(16),
+        "the slots are skipped instead"
+    );
     world
 }
 
@@ -217,7 +294,11 @@ fn the_others_finalize_when_the_heaviest_node_dies_at_the_end_of_a_partition() {
 /// Agave's `test_alpenglow_imbalanced_stakes_catchup`.
 #[test]
 fn a_small_node_catches_up_with_one_that_finalizes_alone_and_votes_on_new_blocks() {
-    let mut world = start(WorldConfig { stakes: vec![900, 100], slots_per_epoch: 512, ..WorldConfig::default() });
+    let mut world = start(WorldConfig {
+        stakes: vec![900, 100],
+        slots_per_epoch: 512,
+        ..WorldConfig::default()
+    });
     world.kill(1);
     finalizes_on(&mut world);
 
@@ -238,7 +319,11 @@ fn a_small_node_catches_up_with_one_that_finalizes_alone_and_votes_on_new_blocks
 /// Agave's `test_alpenglow_basic_equivocation`.
 #[test]
 fn followers_detect_the_duplicates_of_a_dominant_leader_and_finalize_its_version() {
-    let mut world = start(WorldConfig { stakes: vec![900, 100, 0], slots_per_epoch: 512, ..WorldConfig::default() });
+    let mut world = start(WorldConfig {
+        stakes: vec![900, 100, 0],
+        slots_per_epoch: 512,
+        ..WorldConfig::default()
+    });
     act(&mut world, "equivocate 0 --to 1");
     assert!(world.run_until(PATIENCE, |world| world.hosts[1].observed.duplicates.len() >= 9));
     act(&mut world, "heal");
@@ -246,7 +331,10 @@ fn followers_detect_the_duplicates_of_a_dominant_leader_and_finalize_its_version
 
     for slot in world.hosts[1].observed.duplicates.keys() {
         assert!(
-            world.hosts.iter().all(|host| host.observed.blocks.get(slot) == world.hosts[0].observed.blocks.get(slot)),
+            world
+                .hosts
+                .iter()
+                .all(|host| host.observed.blocks.get(slot) == world.hosts[0].observed.blocks.get(slot)),
             "{slot}"
         );
     }
@@ -256,15 +344,23 @@ fn followers_detect_the_duplicates_of_a_dominant_leader_and_finalize_its_version
 fn a_node_does_not_root_a_finalized_block_for_which_it_has_another_bank_hash() {
     let mut world = usual(3);
     act(&mut world, "diverge 2");
-    assert!(world.run_until(PATIENCE, |world| world.hosts[0].root() > world.hosts[2].root().saturating_add(24)));
+    assert!(world.run_until(PATIENCE, |world| world.hosts[0].root()
+        > world.hosts[2].root().saturating_add(24)));
 
-    let (slot, why) = world.hosts[2].observed.dead.first_key_value().expect("it has rejected a block");
+    let (slot, why) = world.hosts[2]
+        .observed
+        .dead
+        .first_key_value()
+        .expect("it has rejected a block");
     assert!(why.contains("bank hash"), "{why}");
     assert!(world.hosts[2].root() < *slot && world.hosts[0].rooted_chain(world.hosts[0].root()).contains(slot));
 }
 
 #[test]
 fn a_chain_whose_genesis_is_inside_a_window_skips_no_slot() {
-    let world = start(WorldConfig { first_slot: 5, ..WorldConfig::default() });
+    let world = start(WorldConfig {
+        first_slot: 5,
+        ..WorldConfig::default()
+    });
     assert!((6..=12).all(|slot| world.hosts[0].observed.parents[&Slot::new(slot)] == Slot::new(slot - 1)));
 }

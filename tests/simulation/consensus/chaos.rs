@@ -9,7 +9,10 @@ const SOON: u64 = 20;
 
 /// Plays a seed with the split forced: most regressions below need votes on both versions of a duplicate block.
 fn outcome(seed: u64) -> VotesOutcome {
-    split(&VotesConfig { seed, ..VotesConfig::default() })
+    split(&VotesConfig {
+        seed,
+        ..VotesConfig::default()
+    })
 }
 
 fn split(config: &VotesConfig) -> VotesOutcome {
@@ -23,7 +26,10 @@ fn rules_hold(seeds: std::ops::Range<u64>) {
     let (mut none, mut few, mut many) = (0, 0, 0);
     let mut halted = 0;
     for seed in seeds {
-        let outcome = votes::run(&VotesConfig { seed, ..VotesConfig::default() });
+        let outcome = votes::run(&VotesConfig {
+            seed,
+            ..VotesConfig::default()
+        });
         assert_eq!(outcome.halted(), outcome.recovered_in.is_none(), "{outcome:?}");
         halted += u64::from(outcome.halted());
         assert!(outcome.slots >= 200 && outcome.stakes.len() >= 4);
@@ -38,7 +44,10 @@ fn rules_hold(seeds: std::ops::Range<u64>) {
             }
         }
     }
-    assert!(halted * 10 < count, "{halted} seeds halt; about 3 % should, and a halted run tests little");
+    assert!(
+        halted * 10 < count,
+        "{halted} seeds halt; about 3 % should, and a halted run tests little"
+    );
     assert!(
         [none, few, many].iter().all(|some| some * 5 > count),
         "{none} without liars, {few} with few, {many} with many"
@@ -47,9 +56,15 @@ fn rules_hold(seeds: std::ops::Range<u64>) {
 
 /// The kinds of violations that are found when honest nodes skip a check.
 fn found_without(check: Without) -> Vec<Violation> {
-    let config =
-        |seed| VotesConfig { seed, without: Some(check), liars: Some(ByzantineStake::None), ..VotesConfig::default() };
-    (0..SOON).filter_map(|seed| votes::run(&config(seed)).violation).collect()
+    let config = |seed| VotesConfig {
+        seed,
+        without: Some(check),
+        liars: Some(ByzantineStake::None),
+        ..VotesConfig::default()
+    };
+    (0..SOON)
+        .filter_map(|seed| votes::run(&config(seed)).violation)
+        .collect()
 }
 
 /// `.ci/full searches` tries the first 2,000.
@@ -61,26 +76,49 @@ fn consensus_invariants_hold_in_seeds_from_2000() {
 #[test]
 fn without_the_switch_check_nodes_leave_forks_without_proof() {
     let found = found_without(Without::Switch);
-    assert!(found.iter().any(|violation| matches!(violation, Violation::NoSwitchProof { .. })), "{found:?}");
+    assert!(
+        found
+            .iter()
+            .any(|violation| matches!(violation, Violation::NoSwitchProof { .. })),
+        "{found:?}"
+    );
 }
 
 #[test]
 fn without_the_lockout_check_nodes_violate_lockouts() {
     let found = found_without(Without::Lockout);
-    assert!(found.iter().any(|violation| matches!(violation, Violation::PromiseBroken { .. })), "{found:?}");
+    assert!(
+        found
+            .iter()
+            .any(|violation| matches!(violation, Violation::PromiseBroken { .. })),
+        "{found:?}"
+    );
 }
 
 #[test]
 fn without_the_threshold_check_nodes_deepen_lockouts_on_a_minority_fork() {
     let found = found_without(Without::Threshold);
-    assert!(found.iter().any(|violation| matches!(violation, Violation::Buried { .. })), "{found:?}");
+    assert!(
+        found
+            .iter()
+            .any(|violation| matches!(violation, Violation::Buried { .. })),
+        "{found:?}"
+    );
 }
 
 /// Agave's rules allow this; tools/sim/README.md explains why.
 #[test]
 fn after_a_torn_ledger_a_node_may_leave_its_fork_without_proof_in_seed_4() {
-    let outcome = votes::run(&VotesConfig { seed: 4, torn_ledgers: true, ..VotesConfig::default() });
-    assert!(matches!(outcome.violation, Some(Violation::NoSwitchProof { .. })), "{:?}", outcome.violation);
+    let outcome = votes::run(&VotesConfig {
+        seed: 4,
+        torn_ledgers: true,
+        ..VotesConfig::default()
+    });
+    assert!(
+        matches!(outcome.violation, Some(Violation::NoSwitchProof { .. })),
+        "{:?}",
+        outcome.violation
+    );
 }
 
 /// The cluster only goes on if blocks that too few nodes have are sent again, and if a node that comes back is told who
@@ -104,16 +142,26 @@ fn the_cluster_recovers_because_duplicates_return_in_seeds_69_353_and_1919() {
 /// tools/sim/README.md explains why.
 #[test]
 fn a_lockout_deepened_just_after_the_heal_is_waited_out_in_seed_1656() {
-    let outcome = split(&VotesConfig { seed: 1_656, nodes: Some(5), ..VotesConfig::default() });
+    let outcome = split(&VotesConfig {
+        seed: 1_656,
+        nodes: Some(5),
+        ..VotesConfig::default()
+    });
     assert_eq!((outcome.lying, outcome.duplicates, outcome.violation), (0, 0, None));
-    assert_eq!((outcome.recovered_in, outcome.allowed, outcome.standstill), (Some(131), Some(65), None));
+    assert_eq!(
+        (outcome.recovered_in, outcome.allowed, outcome.standstill),
+        (Some(131), Some(65), None)
+    );
 }
 
 /// Two nodes are locked out until slot 674. Then one builds on a block of its own and is locked out until slot 804.
 #[test]
 fn a_lockout_that_follows_a_long_one_is_waited_out_in_seed_93574() {
     let outcome = outcome(93_574);
-    assert_eq!((outcome.violation, outcome.recovered_in, outcome.allowed), (None, Some(615), Some(537)));
+    assert_eq!(
+        (outcome.violation, outcome.recovered_in, outcome.allowed),
+        (None, Some(615), Some(537))
+    );
 }
 
 /// A node lacks slot 146, and four newer blocks that everybody has thrown away.
@@ -135,7 +183,10 @@ fn a_node_reads_the_tower_file_that_it_wrote_in_seed_149700() {
 #[test]
 fn no_node_throws_a_confirmed_fork_away_on_the_word_of_peers_in_seed_163236() {
     let outcome = outcome(163_236);
-    assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
+    assert!(
+        outcome.violation.is_none() && outcome.recovered_in.is_some(),
+        "{outcome:?}"
+    );
 }
 
 /// A node restarts from a root on another fork than its votes, which a liar helped to bury eleven deep.
@@ -165,13 +216,22 @@ fn old_votes_do_not_throw_away_a_fork_with_newer_ones_in_seed_578304() {
 /// votes are for blocks that are not chosen. It follows them all the same, and only then do the rules stop the cluster.
 #[test]
 fn a_chosen_version_is_fetched_although_newer_votes_chose_nothing_in_seed_624390() {
-    let mut scenario = votes::split_scenario(&VotesConfig { seed: 624_390, ..VotesConfig::default() });
+    let mut scenario = votes::split_scenario(&VotesConfig {
+        seed: 624_390,
+        ..VotesConfig::default()
+    });
     // A crash in slot 69 would make node 1 forget the votes that chose slot 29.
     scenario.steps.retain(|step| step.at.is_some_and(|at| at.0 != 69));
 
     let outcome = votes::play(&scenario).0;
-    assert!(outcome.votes > 100, "without the fetch, the cluster halts early: {outcome:?}");
-    assert_eq!((outcome.violation, outcome.standstill), (None, Some(HaltCause::Versions)));
+    assert!(
+        outcome.votes > 100,
+        "without the fetch, the cluster halts early: {outcome:?}"
+    );
+    assert_eq!(
+        (outcome.violation, outcome.standstill),
+        (None, Some(HaltCause::Versions))
+    );
 }
 
 /// Node 0 lacks slot 13 when it crashes, and has a rival of slot 36 above that gap. It finds the gap again all the same.
@@ -191,8 +251,14 @@ fn a_version_that_was_given_up_in_a_partition_is_fetched_after_it_in_seed_925810
 /// Node 1 would stay stranded if a leader's own vote did not count for its block.
 #[test]
 fn the_cluster_recovers_in_seed_931176() {
-    let outcome = votes::run(&VotesConfig { seed: 931_176, ..VotesConfig::default() });
-    assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
+    let outcome = votes::run(&VotesConfig {
+        seed: 931_176,
+        ..VotesConfig::default()
+    });
+    assert!(
+        outcome.violation.is_none() && outcome.recovered_in.is_some(),
+        "{outcome:?}"
+    );
 }
 
 /// Agave's rules allow these: tools/sim/README.md explains why.
@@ -202,10 +268,20 @@ fn the_invariant_checker_explains_a_halt_that_the_protocol_requires() {
     let bound = [492, 6_076].map(|seed| (seed, HaltCause::Bound));
     for (seed, why) in versions.into_iter().chain(bound) {
         let outcome = outcome(seed);
-        assert_eq!((outcome.violation, outcome.late, outcome.standstill), (None, true, Some(why)), "seed {seed}");
+        assert_eq!(
+            (outcome.violation, outcome.late, outcome.standstill),
+            (None, true, Some(why)),
+            "seed {seed}"
+        );
     }
-    let divided = votes::run(&VotesConfig { seed: 306, ..VotesConfig::default() });
-    assert_eq!((divided.violation, divided.standstill), (None, Some(HaltCause::Divided)));
+    let divided = votes::run(&VotesConfig {
+        seed: 306,
+        ..VotesConfig::default()
+    });
+    assert_eq!(
+        (divided.violation, divided.standstill),
+        (None, Some(HaltCause::Divided))
+    );
     assert_eq!(outcome(15).lying, 0, "only a block lied");
 }
 
@@ -214,9 +290,17 @@ fn the_invariant_checker_explains_a_halt_that_the_protocol_requires() {
 #[test]
 fn seeds_1922_and_682_of_five_nodes_end_although_two_versions_have_52_percent_each() {
     for (seed, nodes, why) in [(1_922, None, HaltCause::Versions), (682, Some(5), HaltCause::Divided)] {
-        let outcome = split(&VotesConfig { seed, nodes, ..VotesConfig::default() });
+        let outcome = split(&VotesConfig {
+            seed,
+            nodes,
+            ..VotesConfig::default()
+        });
         assert!(outcome.lying * 4 > outcome.stakes.iter().sum(), "{outcome:?}");
-        assert_eq!((outcome.violation, outcome.standstill), (None, Some(why)), "seed {seed}");
+        assert_eq!(
+            (outcome.violation, outcome.standstill),
+            (None, Some(why)),
+            "seed {seed}"
+        );
     }
 }
 
@@ -225,7 +309,10 @@ fn seeds_1922_and_682_of_five_nodes_end_although_two_versions_have_52_percent_ea
 #[test]
 fn a_lost_version_is_no_proof_for_leaving_its_confirmed_parent_in_seed_14150() {
     let outcome = outcome(14_150);
-    assert_eq!((outcome.lying, outcome.violation, outcome.abandoned, outcome.late), (0, None, 0, false));
+    assert_eq!(
+        (outcome.lying, outcome.violation, outcome.abandoned, outcome.late),
+        (0, None, 0, false)
+    );
 }
 
 #[test]
@@ -237,15 +324,24 @@ fn a_seed_gives_one_history() {
 /// A Byzantine twin takes two versions of a block past 52 %, and some nodes cannot fetch the winner at first.
 #[test]
 fn nodes_that_gave_up_on_a_duplicate_confirmed_block_recover() {
-    let outcome = votes::run(&VotesConfig { seed: 16_004, ..VotesConfig::default() });
-    assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
+    let outcome = votes::run(&VotesConfig {
+        seed: 16_004,
+        ..VotesConfig::default()
+    });
+    assert!(
+        outcome.violation.is_none() && outcome.recovered_in.is_some(),
+        "{outcome:?}"
+    );
     let files = [
         include_str!("../../fixtures/scenarios/both-versions-dumped.toml"),
         include_str!("../../fixtures/scenarios/winner-given-up.toml"),
     ];
     for file in files {
         let outcome = votes::play(&file.parse().expect("a scenario")).0;
-        assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
+        assert!(
+            outcome.violation.is_none() && outcome.recovered_in.is_some(),
+            "{outcome:?}"
+        );
     }
 }
 
@@ -254,7 +350,10 @@ fn nodes_that_gave_up_on_a_duplicate_confirmed_block_recover() {
 #[test]
 fn voters_that_build_on_duplicates_which_the_other_cannot_replay_are_halted() {
     let outcome = outcome(18_063);
-    assert_eq!((outcome.violation, outcome.standstill), (None, Some(HaltCause::Versions)));
+    assert_eq!(
+        (outcome.violation, outcome.standstill),
+        (None, Some(HaltCause::Versions))
+    );
 }
 
 /// Slot 76 is duplicate-confirmed by votes that name no block id, and is dead on node 1, which has the wrong version of
@@ -262,36 +361,61 @@ fn voters_that_build_on_duplicates_which_the_other_cannot_replay_are_halted() {
 /// too little for either side to switch.
 #[test]
 fn a_node_replaces_the_ancestors_of_a_confirmed_block_that_is_dead_in_seed_8881639() {
-    let mut scenario = votes::scenario(&VotesConfig { seed: 8_881_639, ..VotesConfig::default() });
+    let mut scenario = votes::scenario(&VotesConfig {
+        seed: 8_881_639,
+        ..VotesConfig::default()
+    });
     let outcome = votes::play(&scenario).0;
     assert_eq!(outcome.roots[1], outcome.roots[0], "{outcome:?}");
-    assert_eq!((outcome.violation, outcome.standstill), (None, Some(HaltCause::Divided)));
+    assert_eq!(
+        (outcome.violation, outcome.standstill),
+        (None, Some(HaltCause::Divided))
+    );
 
     scenario.steps.retain(|step| step.at.is_some_and(|at| at.0 < 163));
     let outcome = votes::play(&scenario).0;
-    assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
+    assert!(
+        outcome.violation.is_none() && outcome.recovered_in.is_some(),
+        "{outcome:?}"
+    );
 }
 
 /// Node 2's version of slot 183 descends from a dead block, so it never replays the fork that nodes 0 and 1 confirm.
 /// Each of them names only the other's block IDs, so node 2 needs the leader's own vote to reach a third of the stake.
 #[test]
 fn a_stranded_node_traces_its_way_back_in_seed_31005553() {
-    let mut scenario = votes::scenario(&VotesConfig { seed: 31_005_553, ..VotesConfig::default() });
+    let mut scenario = votes::scenario(&VotesConfig {
+        seed: 31_005_553,
+        ..VotesConfig::default()
+    });
     let outcome = votes::play(&scenario).0;
-    assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
+    assert!(
+        outcome.violation.is_none() && outcome.recovered_in.is_some(),
+        "{outcome:?}"
+    );
 
     // The same forks form if node 0 has 33.4 %, and then its votes alone are enough.
     scenario.cluster.stakes = vec![334_000, 218_427, 157_836, 289_737];
     let outcome = votes::play(&scenario).0;
-    assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
+    assert!(
+        outcome.violation.is_none() && outcome.recovered_in.is_some(),
+        "{outcome:?}"
+    );
 }
 
 /// Both versions of slot 141 are duplicate-confirmed. Nodes 0, 1 and 4 dump the one below their last vote, and later get
 /// it back. Unless those votes count again, a fork with 21 % looks heavier to them, and they stop voting.
 #[test]
 fn votes_for_a_dumped_block_count_again_when_it_returns_in_seed_1254() {
-    let outcome = votes::play(&votes::scenario(&VotesConfig { seed: 1254, ..VotesConfig::default() })).0;
-    assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
+    let outcome = votes::play(&votes::scenario(&VotesConfig {
+        seed: 1254,
+        ..VotesConfig::default()
+    }))
+    .0;
+    assert!(
+        outcome.violation.is_none() && outcome.recovered_in.is_some(),
+        "{outcome:?}"
+    );
 }
 
 #[test]

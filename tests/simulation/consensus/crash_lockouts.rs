@@ -8,8 +8,16 @@ use sundog_sim::{Network, World, WorldConfig};
 /// packets.
 fn cut_the_power(seed: u64) {
     let slot = Duration::from_millis(100);
-    let network = Network { loss_ppm: if seed.is_multiple_of(2) { 0 } else { 50_000 }, ..Network::default() };
-    let mut world = World::new(WorldConfig { seed, slot, network, ..WorldConfig::default() });
+    let network = Network {
+        loss_ppm: if seed.is_multiple_of(2) { 0 } else { 50_000 },
+        ..Network::default()
+    };
+    let mut world = World::new(WorldConfig {
+        seed,
+        slot,
+        network,
+        ..WorldConfig::default()
+    });
     let mut dice = Dice(seed);
     run_to_root(&mut world, 1);
     for _ in 0..8 {

@@ -14,7 +14,9 @@ use sundog_types::{Hash, Slot, sign::Identity};
 /// Removes block ids from all votes from here on, so that no chosen block can be traced back.
 fn tell_no_block_ids(world: &mut World) {
     for host in 0..world.hosts.len() {
-        world.act(&sundog_faults::Fault::Downgrade.of(host)).expect("there is such a node");
+        world
+            .act(&sundog_faults::Fault::Downgrade.of(host))
+            .expect("there is such a node");
     }
 }
 
@@ -53,7 +55,11 @@ fn ancestor_hashes_reveal_the_losing_duplicate_once_the_votes_are_gone() {
                 world.hosts[loser].observed.lost.contains_key(&slot),
                 "seed {seed}: node {loser} threw its version away"
             );
-            assert!(counted.lost_by_ancestors > 0, "seed {seed}: node {loser}: {:?}", world.outcome());
+            assert!(
+                counted.lost_by_ancestors > 0,
+                "seed {seed}: node {loser}: {:?}",
+                world.outcome()
+            );
         }
     }
 }
@@ -80,13 +86,21 @@ fn mixed(seed: u64, with: fn(&mut World), (parent, set): (u64, usize)) -> (World
     let mut sets = (0..=set).flat_map(|_| shredder.shred(&[7; 2_000], 1, false, &keys).expect("short"));
     for shred in &sets.nth(set).expect("each batch is a set").data[..4] {
         let from = Sender::Peer(identity(&world, 0));
-        world.deliver(VICTIM, Duration::ZERO, Input::Shred { from, bytes: shred.payload().clone() });
+        world.deliver(
+            VICTIM,
+            Duration::ZERO,
+            Input::Shred {
+                from,
+                bytes: shred.payload().clone(),
+            },
+        );
     }
     // The victim gets the block by repair alone, without code shreds. The others vote before they hear that there are
     // two versions; otherwise they would vote for neither.
     world.part(&[&[0, 1]]);
-    let voted =
-        world.run_until(PATIENCE, |world| (0..2).all(|host| world.hosts[host].observed.voted.last() >= Some(&slot)));
+    let voted = world.run_until(PATIENCE, |world| {
+        (0..2).all(|host| world.hosts[host].observed.voted.last() >= Some(&slot))
+    });
     assert!(voted, "seed {seed}: the others vote for {slot}");
     world.heal();
     (world, slot)
@@ -98,13 +112,19 @@ fn gets_the_whole(mut world: World, slot: Slot) {
     let target = Slot::new(slot.get() + 80);
     let done = world.run_until(PATIENCE, |world| world.rooted_everywhere() >= target);
     assert!(done, "seed {seed}: {slot}: {:?}", world.outcome());
-    assert!(world.hosts[0].rooted_chain(root(&world, 0)).contains(&slot), "seed {seed}: the others built on it");
+    assert!(
+        world.hosts[0].rooted_chain(root(&world, 0)).contains(&slot),
+        "seed {seed}: the others built on it"
+    );
     assert_eq!(
         world.hosts[VICTIM].observed.blocks.get(&slot),
         world.hosts[0].observed.blocks.get(&slot),
         "seed {seed}"
     );
-    assert!(world.hosts[VICTIM].observed.duplicates.contains_key(&slot), "seed {seed}: it knows of the lie");
+    assert!(
+        world.hosts[VICTIM].observed.duplicates.contains_key(&slot),
+        "seed {seed}: it knows of the lie"
+    );
     assert_eq!(world.outcome().conflict, None, "seed {seed}");
     oracle::lockouts_kept(&world);
 }
@@ -147,9 +167,15 @@ fn bulk_sync_brings_the_winning_duplicate_to_nodes_that_return_late() {
             let arrived = world.run_until(PATIENCE, |world| root(world, loser).get() > target);
             assert!(arrived, "seed {seed}: node {loser}: {:?}", world.outcome());
             let view = world.hosts[loser].observed.view.as_ref().expect("it runs");
-            assert!(view.sync.blocks_released > 0, "seed {seed}: node {loser} fetched blocks in bulk");
+            assert!(
+                view.sync.blocks_released > 0,
+                "seed {seed}: node {loser} fetched blocks in bulk"
+            );
             let why = &world.hosts[loser].observed.duplicates[&slot];
-            assert!(why.contains("finalized a different version"), "seed {seed}: node {loser}: {why}");
+            assert!(
+                why.contains("finalized a different version"),
+                "seed {seed}: node {loser}: {why}"
+            );
         }
         all_go_on(&mut world, &[slot]);
     }

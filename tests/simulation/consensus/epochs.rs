@@ -40,9 +40,20 @@ const OBSERVED_AT: usize = 188;
 
 /// A world with short epochs and slots of a tenth of a second, in which blocks arrive well within their slots.
 fn world(seed: u64, stakes: &[u64]) -> World {
-    let network = Network { delay_min: Duration::from_millis(2), delay_max: Duration::from_millis(8), loss_ppm: 0 };
+    let network = Network {
+        delay_min: Duration::from_millis(2),
+        delay_max: Duration::from_millis(8),
+        loss_ppm: 0,
+    };
     let (slot, slots_per_epoch, stakes) = (Duration::from_millis(100), EPOCH, stakes.to_vec());
-    World::new(WorldConfig { seed, stakes, slots_per_epoch, slot, network, ..WorldConfig::default() })
+    World::new(WorldConfig {
+        seed,
+        stakes,
+        slots_per_epoch,
+        slot,
+        network,
+        ..WorldConfig::default()
+    })
 }
 
 /// The newest bank that a node finalized.
@@ -52,26 +63,53 @@ fn bank(world: &World, host: usize) -> &Arc<Bank> {
 
 /// Signs the instructions of a wallet and submits them to node 0; the first signer pays.
 fn submit(world: &mut World, signers: &[&Keypair], instructions: &[Instruction]) {
-    let blockhash = world.hosts[0].observed.view.as_ref().expect("it runs").confirmed.last_blockhash();
+    let blockhash = world.hosts[0]
+        .observed
+        .view
+        .as_ref()
+        .expect("it runs")
+        .confirmed
+        .last_blockhash();
     let message = Message::new_with_blockhash(instructions, Some(&signers[0].pubkey()), &blockhash);
     let sign = |key: &Pubkey| {
-        let signer = signers.iter().find(|signer| signer.pubkey() == *key).expect("who must sign is there");
+        let signer = signers
+            .iter()
+            .find(|signer| signer.pubkey() == *key)
+            .expect("who must sign is there");
         signer.sign_message(&message.serialize())
     };
     let signed = usize::from(message.header.num_required_signatures);
     let signatures = message.account_keys.iter().take(signed).map(sign).collect();
-    let transaction = VersionedTransaction { signatures, message: VersionedMessage::Legacy(message) };
-    let bytes = bincode::serialize(&transaction).expect("a transaction serialises").into();
+    let transaction = VersionedTransaction {
+        signatures,
+        message: VersionedMessage::Legacy(message),
+    };
+    let bytes = bincode::serialize(&transaction)
+        .expect("a transaction serialises")
+        .into();
     world.submit(0, vec![bytes]);
 }
 
 /// Creates a stake account and delegates this much to a node.
 fn delegate(world: &mut World, account: &Keypair, (host, lamports): (usize, u64)) {
     let faucet = World::faucet(world.config.seed);
-    let me = Authorized { staker: faucet.pubkey(), withdrawer: faucet.pubkey() };
+    let me = Authorized {
+        staker: faucet.pubkey(),
+        withdrawer: faucet.pubkey(),
+    };
     let rent = bank(world, 0).rent_minimum(200);
-    let mut all = stake::create_account(&faucet.pubkey(), &account.pubkey(), &me, &Lockup::default(), lamports + rent);
-    all.push(stake::delegate_stake(&account.pubkey(), &faucet.pubkey(), &world.hosts[host].vote.pubkey()));
+    let mut all = stake::create_account(
+        &faucet.pubkey(),
+        &account.pubkey(),
+        &me,
+        &Lockup::default(),
+        lamports + rent,
+    );
+    all.push(stake::delegate_stake(
+        &account.pubkey(),
+        &faucet.pubkey(),
+        &world.hosts[host].vote.pubkey(),
+    ));
     submit(world, &[&faucet, account], &all);
 }
 
@@ -87,9 +125,18 @@ fn epoch_stakes(world: &World, weights: &[u64]) -> EpochStakes {
     let voters = weights.iter().enumerate().filter(|(_, stake)| **stake > 0);
     let voters = voters.map(|(host, stake)| {
         let (node, vote) = (identity(world, host), world.hosts[host].vote.pubkey());
-        (vote, VoteStake { node, authorized_voter: vote, stake: *stake })
+        (
+            vote,
+            VoteStake {
+                node,
+                authorized_voter: vote,
+                stake: *stake,
+            },
+        )
     });
-    EpochStakes { by_vote_account: voters.collect() }
+    EpochStakes {
+        by_vote_account: voters.collect(),
+    }
 }
 
 /// Asserts that the stakes and schedule that a node has for an epoch are correct, and returns how many of the two it
@@ -101,9 +148,20 @@ fn knows(world: &World, (host, epoch): (usize, u64), weights: &Weights) -> usize
     if let Some(stakes) = &stakes {
         assert_eq!(**stakes, expected, "node {host}, epoch {epoch}");
     }
-    let schedule = world.hosts[host].observed.view.as_ref().expect("it runs").leaders.schedule(epoch).cloned();
+    let schedule = world.hosts[host]
+        .observed
+        .view
+        .as_ref()
+        .expect("it runs")
+        .leaders
+        .schedule(epoch)
+        .cloned();
     if let Some(schedule) = &schedule {
-        assert_eq!(**schedule, LeaderSchedule::new(epoch, EPOCH, &expected), "node {host}, epoch {epoch}");
+        assert_eq!(
+            **schedule,
+            LeaderSchedule::new(epoch, EPOCH, &expected),
+            "node {host}, epoch {epoch}"
+        );
     }
     usize::from(stakes.is_some()) + usize::from(schedule.is_some())
 }
@@ -118,7 +176,11 @@ struct Scales<'a> {
 
 impl<'a> Scales<'a> {
     fn new(weights: &'a Weights) -> Self {
-        Self { weights, seen: 0, weighed: BTreeMap::new() }
+        Self {
+            weights,
+            seen: 0,
+            weighed: BTreeMap::new(),
+        }
     }
 
     fn look(&mut self, world: &World) {
@@ -132,8 +194,14 @@ impl<'a> Scales<'a> {
                 let voted = (0..voters.len()).filter(|host| block.voters.contains(&voters[*host]));
                 let voted: Vec<usize> = voted.collect();
                 let stake: u64 = voted.iter().map(|host| self.weights[epoch as usize][*host]).sum();
-                assert_eq!(block.stake_at, stake, "{voted:?} voted for {} of epoch {epoch}", block.slot);
-                voted.iter().for_each(|host| *self.weighed.entry((epoch, *host)).or_default() += 1);
+                assert_eq!(
+                    block.stake_at, stake,
+                    "{voted:?} voted for {} of epoch {epoch}",
+                    block.slot
+                );
+                voted
+                    .iter()
+                    .for_each(|host| *self.weighed.entry((epoch, *host)).or_default() += 1);
             }
         }
     }
@@ -157,7 +225,10 @@ fn chain_is_the_schedules(world: &World, weights: &Weights) {
         let schedule = LeaderSchedule::new(Epoch::new(epoch), EPOCH, &epoch_stakes(world, &weights[epoch as usize]));
         for (number, host) in world.hosts.iter().enumerate() {
             let hash = host.observed.blocks.get(&slot);
-            assert!(hash.is_none() || hash == world.hosts[0].observed.blocks.get(&slot), "node {number}, slot {slot}");
+            assert!(
+                hash.is_none() || hash == world.hosts[0].observed.blocks.get(&slot),
+                "node {number}, slot {slot}"
+            );
             let leader = host.observed.started.get(&slot);
             let right = leader.is_none_or(|leader| *leader == schedule.leader_at(slot.get() % EPOCH));
             assert!(right, "node {number}, slot {slot}: {leader:?}");
@@ -170,12 +241,25 @@ fn credits_are_observed(world: &World, account: &Pubkey, (host, epoch): (usize, 
     let vote = world.hosts[host].vote.pubkey();
     for host in (0..world.hosts.len()).filter(|host| world.hosts[*host].node.is_some()) {
         let bank = bank(world, host);
-        assert!(bank.epoch().get() == epoch && !bank.rewards_pending(), "node {host} is past the border's blocks");
-        let voter = bank.vote_accounts().into_iter().find(|account| account.pubkey == vote).expect("it is there");
+        assert!(
+            bank.epoch().get() == epoch && !bank.rewards_pending(),
+            "node {host} is past the border's blocks"
+        );
+        let voter = bank
+            .vote_accounts()
+            .into_iter()
+            .find(|account| account.pubkey == vote)
+            .expect("it is there");
         let ended = voter.epoch_credits.iter().find(|(earned, ..)| *earned + 1 == epoch);
         let account = bank.account(account).expect("it is there");
-        let observed = account.data()[OBSERVED_AT..OBSERVED_AT + 8].try_into().map(u64::from_le_bytes);
-        assert_eq!(observed.ok(), ended.map(|(_, credits, _)| *credits), "node {host}, epoch {epoch}");
+        let observed = account.data()[OBSERVED_AT..OBSERVED_AT + 8]
+            .try_into()
+            .map(u64::from_le_bytes);
+        assert_eq!(
+            observed.ok(),
+            ended.map(|(_, credits, _)| *credits),
+            "node {host}, epoch {epoch}"
+        );
     }
 }
 
@@ -193,7 +277,9 @@ fn stake_warms_up_and_cools_down_in_the_schedule_and_votes_of_every_node() {
         "it warms up in part, and cools down in two epochs"
     );
     let counts = [0, 0, first, second, cooling, 0, 0];
-    let weights: Weights = counts.map(|more| vec![1_000 * SOL, 600 * SOL, 400 * SOL + more, 0]).to_vec();
+    let weights: Weights = counts
+        .map(|more| vec![1_000 * SOL, 600 * SOL, 400 * SOL + more, 0])
+        .to_vec();
     let mut scales = Scales::new(&weights);
 
     let mut world = world(821, &[1_000, 600, 400, 0]);
@@ -214,7 +300,11 @@ fn stake_warms_up_and_cools_down_in_the_schedule_and_votes_of_every_node() {
     world.start(1);
     scales.run(&mut world, |world| finalized(world, 0) >= 2 * EPOCH + 4);
     let faucet = World::faucet(821);
-    submit(&mut world, &[&faucet], &[stake::deactivate_stake(&account.pubkey(), &faucet.pubkey())]);
+    submit(
+        &mut world,
+        &[&faucet],
+        &[stake::deactivate_stake(&account.pubkey(), &faucet.pubkey())],
+    );
     scales.run(&mut world, |world| world.rooted_everywhere().get() >= 3 * EPOCH + 4);
     credits_are_observed(&world, &account.pubkey(), (2, 3));
     scales.run(&mut world, |world| world.rooted_everywhere().get() >= 5 * EPOCH + 16);
@@ -235,14 +325,24 @@ fn stake_warms_up_and_cools_down_in_the_schedule_and_votes_of_every_node() {
     }
     chain_is_the_schedules(&world, &weights);
     for epoch in 0..=5 {
-        assert!(scales.weighed.contains_key(&(epoch, 2)), "epoch {epoch}: {:?}", scales.weighed);
+        assert!(
+            scales.weighed.contains_key(&(epoch, 2)),
+            "epoch {epoch}: {:?}",
+            scales.weighed
+        );
     }
 }
 
 /// The slots from the first one on that are missing from node 0's chain, up to its root.
 fn missing(world: &World, from: u64) -> Vec<u64> {
-    let chain: BTreeSet<u64> = world.hosts[0].rooted_chain(root(world, 0)).iter().map(|slot| slot.get()).collect();
-    (from..root(world, 0).get()).filter(|slot| !chain.contains(slot)).collect()
+    let chain: BTreeSet<u64> = world.hosts[0]
+        .rooted_chain(root(world, 0))
+        .iter()
+        .map(|slot| slot.get())
+        .collect();
+    (from..root(world, 0).get())
+        .filter(|slot| !chain.contains(slot))
+        .collect()
 }
 
 /// Gives node 3 a vote account, and funds for its votes.
@@ -250,13 +350,23 @@ fn make_voter(world: &mut World) {
     let faucet = World::faucet(world.config.seed);
     let (node, vote_key) = (Arc::clone(&world.hosts[3].identity), Arc::clone(&world.hosts[3].vote));
     let key = vote_key.pubkey();
-    let init =
-        VoteInit { node_pubkey: node.pubkey(), authorized_voter: key, authorized_withdrawer: key, commission: 0 };
+    let init = VoteInit {
+        node_pubkey: node.pubkey(),
+        authorized_voter: key,
+        authorized_withdrawer: key,
+        commission: 0,
+    };
     let space = VOTE_BYTES as u64;
     let config = vote::CreateVoteAccountConfig { space, with_seed: None };
     let rent = bank(world, 0).rent_minimum(VOTE_BYTES);
     let mut all = vec![transfer(&faucet.pubkey(), &node.pubkey(), SOL)];
-    all.extend(vote::create_account_with_config(&faucet.pubkey(), &key, &init, rent, config));
+    all.extend(vote::create_account_with_config(
+        &faucet.pubkey(),
+        &key,
+        &init,
+        rent,
+        config,
+    ));
     // Only a vote account with a BLS key is admitted to the epoch stakes.
     let bls = solana_bls_signatures::Keypair::derive(&[7; 32]).expect("a key");
     let proof = bls.proof_of_possession(Some(&[b"ALPENGLOW", key.as_ref()].concat()));
@@ -273,8 +383,9 @@ fn make_voter(world: &mut World) {
 fn a_validator_leads_and_counts_only_while_it_has_stake() {
     let before = vec![1_000 * SOL, 400 * SOL, 120 * SOL, 0];
     let after = vec![1_000 * SOL, 400 * SOL, 0, 120 * SOL];
-    let weights: Weights =
-        [&before, &before, &after, &after, &after, &after, &after, &after].map(Clone::clone).to_vec();
+    let weights: Weights = [&before, &before, &after, &after, &after, &after, &after, &after]
+        .map(Clone::clone)
+        .to_vec();
     let mut scales = Scales::new(&weights);
     let mut world = world(SEED, &[1_000, 400, 120, 0]);
     world.expect_stakes(2, &after);
@@ -290,7 +401,11 @@ fn a_validator_leads_and_counts_only_while_it_has_stake() {
     let account = Keypair::new_from_array(world.hosts[2].vote.pubkey().to_bytes());
     delegate(&mut world, &Keypair::new_from_array([8; 32]), (3, 120 * SOL));
     let faucet = World::faucet(SEED);
-    submit(&mut world, &[&faucet, &account], &[stake::deactivate_stake(&account.pubkey(), &account.pubkey())]);
+    submit(
+        &mut world,
+        &[&faucet, &account],
+        &[stake::deactivate_stake(&account.pubkey(), &account.pubkey())],
+    );
     let there = Keypair::new_from_array([8; 32]).pubkey();
     scales.run(&mut world, |world| bank(world, 0).account(&there).is_some());
     assert!(finalized(&world, 0) < EPOCH - 8, "it is delegated in epoch 0");
@@ -298,27 +413,58 @@ fn a_validator_leads_and_counts_only_while_it_has_stake() {
     scales.run(&mut world, |world| world.rooted_everywhere().get() >= 2 * EPOCH + 16);
     assert_eq!(missing(&world, 8), [0; 0], "the borders cost no slot");
     let leader = |slot: u64| world.hosts[0].observed.started[&Slot::new(slot)];
-    assert_ne!(leader(2 * EPOCH - 1), leader(2 * EPOCH), "a window ends with its epoch, and another's begins");
+    assert_ne!(
+        leader(2 * EPOCH - 1),
+        leader(2 * EPOCH),
+        "a window ends with its epoch, and another's begins"
+    );
     let slots = |host: usize| {
         let (started, me) = (&world.hosts[0].observed.started, identity(&world, host));
-        started.iter().filter(|(_, leader)| **leader == me).map(|(slot, _)| slot.get()).collect::<Vec<_>>()
+        started
+            .iter()
+            .filter(|(_, leader)| **leader == me)
+            .map(|(slot, _)| slot.get())
+            .collect::<Vec<_>>()
     };
-    assert!(slots(2).last() >= Some(&EPOCH) && slots(2).last() < Some(&(2 * EPOCH)), "{:?}", slots(2));
+    assert!(
+        slots(2).last() >= Some(&EPOCH) && slots(2).last() < Some(&(2 * EPOCH)),
+        "{:?}",
+        slots(2)
+    );
     assert!(slots(3).first() >= Some(&(2 * EPOCH)), "{:?}", slots(3));
-    assert!(world.hosts[2].observed.voted.last().expect("it voted").get() < 2 * EPOCH, "it has nothing to vote with");
-    assert!(world.hosts[3].observed.voted.first() >= Some(&Slot::new(EPOCH)), "it votes once its stake is active");
+    assert!(
+        world.hosts[2].observed.voted.last().expect("it voted").get() < 2 * EPOCH,
+        "it has nothing to vote with"
+    );
+    assert!(
+        world.hosts[3].observed.voted.first() >= Some(&Slot::new(EPOCH)),
+        "it votes once its stake is active"
+    );
 
     // A node without stake is not missed.
     world.kill(2);
     let from = finalized(&world, 0);
     scales.run(&mut world, |world| finalized(world, 0) >= from + 40);
-    assert_eq!(missing(&world, 8), [0; 0], "nobody waits for node 2, and node 3 takes all its turns");
-    assert!(world.hosts[0].observed.started.values().any(|leader| *leader == identity(&world, 3)), "it has some");
+    assert_eq!(
+        missing(&world, 8),
+        [0; 0],
+        "nobody waits for node 2, and node 3 takes all its turns"
+    );
+    assert!(
+        world.hosts[0]
+            .observed
+            .started
+            .values()
+            .any(|leader| *leader == identity(&world, 3)),
+        "it has some"
+    );
     // Node 0 has 66 percent, so it needs node 3; node 2 does not help it.
     world.start(2);
     world.kill(1);
     let from = finalized(&world, 0);
-    scales.run(&mut world, |world| finalized(world, 0) >= from + 40 && finalized(world, 2) >= from + 40);
+    scales.run(&mut world, |world| {
+        finalized(world, 0) >= from + 40 && finalized(world, 2) >= from + 40
+    });
     world.kill(3);
     run_for(&mut world, Duration::from_secs(1));
     let stands = finalized(&world, 0);

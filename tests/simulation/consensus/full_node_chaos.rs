@@ -9,12 +9,18 @@ use sundog_sim::chaos::{self, ChaosConfig, ChaosOutcome};
 #[track_caller]
 fn rules_hold(seeds: std::ops::Range<u64>) {
     for seed in seeds {
-        let outcome = chaos::run(&ChaosConfig { seed, ..ChaosConfig::default() });
+        let outcome = chaos::run(&ChaosConfig {
+            seed,
+            ..ChaosConfig::default()
+        });
         // Time goes on without blocks while too many nodes are down.
         assert!(outcome.slots >= 64 && outcome.stakes.len() >= 4, "{outcome:?}");
         assert_eq!(outcome.violation, None, "sundog sim --chaos --whole --seed {seed}");
         let (took, allowed) = (outcome.recovered_in, outcome.allowed);
-        assert!(!outcome.late && took.is_some() && took <= allowed.map(|most| most.min(640)), "{outcome:?}");
+        assert!(
+            !outcome.late && took.is_some() && took <= allowed.map(|most| most.min(640)),
+            "{outcome:?}"
+        );
     }
 }
 
@@ -27,7 +33,13 @@ fn full_validators_keep_the_invariants_in_seeds_from_100() {
 
 #[test]
 fn a_seed_gives_one_history() {
-    let run = |seed| -> ChaosOutcome { chaos::run(&ChaosConfig { seed, slots: 20, ..ChaosConfig::default() }) };
+    let run = |seed| -> ChaosOutcome {
+        chaos::run(&ChaosConfig {
+            seed,
+            slots: 20,
+            ..ChaosConfig::default()
+        })
+    };
     let first = run(5);
     assert_eq!(first, run(5));
     assert_ne!(first.history, run(6).history);
@@ -63,8 +75,14 @@ fn a_node_that_stays_diverged_misses_a_deadline_within_the_run_and_is_named() {
         rules.end = ["the cluster recovers"]"#;
     let outcome = chaos::play(&scenario.parse().expect("a scenario")).0;
     let why = outcome.violation.expect("node 1 needs a restart");
-    let deadline: u64 = why.split([' ', ':']).find_map(|word| word.parse().ok()).expect("a slot");
-    assert!(deadline <= outcome.slots && why.contains("node-1 has a bank hash mismatch"), "{why}");
+    let deadline: u64 = why
+        .split([' ', ':'])
+        .find_map(|word| word.parse().ok())
+        .expect("a slot");
+    assert!(
+        deadline <= outcome.slots && why.contains("node-1 has a bank hash mismatch"),
+        "{why}"
+    );
 }
 
 #[test]
@@ -88,5 +106,8 @@ fn an_even_split_over_a_duplicate_block_is_a_halt_with_a_reason() {
         rules.end = ["the cluster recovers"]"#;
     let outcome = chaos::play(&scenario.parse().expect("a scenario")).0;
     let why = outcome.violation.expect("the file allows no halt");
-    assert!(outcome.recovered_in.is_none() && why.contains("halted") && why.contains("duplicate block"), "{why}");
+    assert!(
+        outcome.recovered_in.is_none() && why.contains("halted") && why.contains("duplicate block"),
+        "{why}"
+    );
 }

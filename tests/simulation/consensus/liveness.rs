@@ -10,7 +10,12 @@ use sundog_types::Slot;
 fn cluster(seed: u64, stakes: &[u64]) -> World {
     sundog_shell::log_to_stderr("off");
     let slot = Duration::from_millis(100);
-    World::new(WorldConfig { seed, slot, stakes: stakes.to_vec(), ..WorldConfig::default() })
+    World::new(WorldConfig {
+        seed,
+        slot,
+        stakes: stakes.to_vec(),
+        ..WorldConfig::default()
+    })
 }
 
 /// More than a third of the stake is away. This is not tied to a single outage. On 30 April 2022 a flood of
@@ -29,12 +34,22 @@ fn blocks_continue_unfinalized_in_bounded_memory_without_a_third_of_the_stake() 
     let stopped: Vec<u64> = (0..3).map(|host| finalized(&world, host)).collect();
     let blocks = world.hosts[0].observed.blocks.len();
     run_for(&mut world, slot * 300);
-    assert_eq!(stopped, (0..3).map(|host| finalized(&world, host)).collect::<Vec<_>>(), "65 percent finalize nothing");
+    assert_eq!(
+        stopped,
+        (0..3).map(|host| finalized(&world, host)).collect::<Vec<_>>(),
+        "65 percent finalize nothing"
+    );
     let made = world.hosts[0].observed.blocks.len() - blocks;
-    assert!(made >= 100, "{made} blocks in 300 slots, a third of which have no leader");
+    assert!(
+        made >= 100,
+        "{made} blocks in 300 slots, a third of which have no leader"
+    );
     for host in 0..3 {
         let forks = world.hosts[host].node.as_ref().expect("it runs").slots();
-        assert!(forks.iter().count() <= 400, "node {host} keeps a block per slot at most");
+        assert!(
+            forks.iter().count() <= 400,
+            "node {host} keeps a block per slot at most"
+        );
     }
     world.start(3);
     agrees_after(&mut world);
@@ -48,7 +63,9 @@ fn when_every_leader_of_a_window_is_dead_the_next_one_builds_across_it() {
     let view = world.hosts[0].observed.view.clone().expect("a view");
     let window = (view.clock_slot.get() / 4 + 2) * 4;
     let leader = view.leaders.leader(Slot::new(window)).expect("the schedule is known");
-    let dead = (0..4).find(|host| identity(&world, *host) == leader).expect("one of them");
+    let dead = (0..4)
+        .find(|host| identity(&world, *host) == leader)
+        .expect("one of them");
     world.kill(dead);
     let passed = world.run_until(PATIENCE, |world| clock(world) > window + 6);
     assert!(passed);
@@ -57,8 +74,14 @@ fn when_every_leader_of_a_window_is_dead_the_next_one_builds_across_it() {
     let other = (dead + 1) % 4;
     run_to_root(&mut world, window + 8);
     let chain = world.hosts[other].rooted_chain(root(&world, other));
-    assert!((window..window + 4).all(|slot| !chain.contains(&Slot::new(slot))), "nobody fills a dead leader's slots");
-    assert!(chain.iter().any(|slot| slot.get() > window + 3), "and the chain goes on");
+    assert!(
+        (window..window + 4).all(|slot| !chain.contains(&Slot::new(slot))),
+        "nobody fills a dead leader's slots"
+    );
+    assert!(
+        chain.iter().any(|slot| slot.get() > window + 3),
+        "and the chain goes on"
+    );
 }
 
 /// The leaders of three windows in a row are down at once, whatever their stake.
@@ -69,8 +92,12 @@ fn the_cluster_recovers_from_dead_leaders_in_three_windows_in_a_row() {
         run_to_root(&mut world, 12);
         let view = world.hosts[0].observed.view.clone().expect("a view");
         let first = (view.clock_slot.get() / 4 + 2) * 4;
-        let leaders: Vec<_> = (0..3).filter_map(|window| view.leaders.leader(Slot::new(first + window * 4))).collect();
-        let dead: Vec<usize> = (0..5).filter(|host| leaders.contains(&identity(&world, *host))).collect();
+        let leaders: Vec<_> = (0..3)
+            .filter_map(|window| view.leaders.leader(Slot::new(first + window * 4)))
+            .collect();
+        let dead: Vec<usize> = (0..5)
+            .filter(|host| leaders.contains(&identity(&world, *host)))
+            .collect();
         dead.iter().for_each(|host| world.kill(*host));
         let slot = world.config.slot;
         run_for(&mut world, slot * 24);
@@ -89,7 +116,11 @@ fn a_node_whose_clock_is_two_seconds_wrong_does_not_hold_the_others_up() {
         let slot = world.config.slot;
         let before = finalized(&world, 0);
         run_for(&mut world, slot * 100);
-        assert!(finalized(&world, 0) >= before + 50, "seed {seed}: the cluster goes on: {:?}", world.outcome());
+        assert!(
+            finalized(&world, 0) >= before + 50,
+            "seed {seed}: the cluster goes on: {:?}",
+            world.outcome()
+        );
         holds(&world);
         world.skew(1, 0);
         agrees_after(&mut world);
@@ -109,8 +140,14 @@ fn a_leader_whose_proof_of_history_runs_a_tenth_fast_fills_its_slots_and_no_othe
     assert!(filled >= 74, "{filled} of 80 slots carry a block");
     let view = world.hosts[0].observed.view.clone().expect("a view");
     let fast = identity(&world, 1);
-    let own = chain.iter().filter(|slot| view.leaders.leader(**slot) == Some(fast)).count();
-    assert!(own > 0 && world.hosts.iter().all(|host| host.observed.dead.is_empty()), "its blocks are good");
+    let own = chain
+        .iter()
+        .filter(|slot| view.leaders.leader(**slot) == Some(fast))
+        .count();
+    assert!(
+        own > 0 && world.hosts.iter().all(|host| host.observed.dead.is_empty()),
+        "its blocks are good"
+    );
     world.poh_rate(1, 100);
     agrees_after(&mut world);
 }
@@ -130,13 +167,24 @@ fn a_third_far_ahead_on_another_fork_does_not_stop_locked_out_validators() {
     run_for(&mut world, slot * 120);
     let ahead = world.hosts[0].observed.voted.last().copied().unwrap_or_default();
     // Both voted for it. Of the blocks after it, each may have known some that the other did not.
-    let bound = world.hosts[1].observed.voted.iter().rev().find(|slot| world.hosts[2].observed.voted.contains(slot));
+    let bound = world.hosts[1]
+        .observed
+        .voted
+        .iter()
+        .rev()
+        .find(|slot| world.hosts[2].observed.voted.contains(slot));
     let bound = bound.copied().unwrap_or_default();
-    assert!(ahead.get() > bound.get() + 40, "one voted for {ahead}, the others for {bound}");
+    assert!(
+        ahead.get() > bound.get() + 40,
+        "one voted for {ahead}, the others for {bound}"
+    );
     assert!(!world.hosts[0].rooted_chain(ahead).contains(&bound), "on another fork");
     world.heal();
     [1, 2].into_iter().for_each(|host| world.start(host));
     agrees_after(&mut world);
     run_to_root(&mut world, ahead.get() + 1);
-    assert!(world.hosts[0].rooted_chain(root(&world, 0)).contains(&bound), "65 % cannot be outvoted");
+    assert!(
+        world.hosts[0].rooted_chain(root(&world, 0)).contains(&bound),
+        "65 % cannot be outvoted"
+    );
 }

@@ -99,8 +99,11 @@ fn consecutive_losing_duplicates_are_each_replaced() {
             run_for(&mut world, Duration::from_secs(1));
             world.heal();
             let last = slots[slots.len() - 1];
-            let replaced =
-                |world: &World| LOSERS.into_iter().all(|loser| world.hosts[loser].observed.lost.contains_key(&last));
+            let replaced = |world: &World| {
+                LOSERS
+                    .into_iter()
+                    .all(|loser| world.hosts[loser].observed.lost.contains_key(&last))
+            };
             let done = world.run_until(PATIENCE, replaced);
             assert!(done, "seed {seed}: {last} is thrown away: {}", standing(&world, last));
             slots.push(run_to_lie(&mut world, last.next()));

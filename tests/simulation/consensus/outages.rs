@@ -25,8 +25,18 @@ use sundog_types::{
 /// Validators with these stakes and slots of a tenth of a second.
 fn cluster(seed: u64, stakes: &[u64]) -> World {
     let slot = Duration::from_millis(100);
-    let network = Network { delay_min: Duration::from_millis(2), delay_max: Duration::from_millis(8), loss_ppm: 0 };
-    World::new(WorldConfig { seed, slot, network, stakes: stakes.to_vec(), ..WorldConfig::default() })
+    let network = Network {
+        delay_min: Duration::from_millis(2),
+        delay_max: Duration::from_millis(8),
+        loss_ppm: 0,
+    };
+    World::new(WorldConfig {
+        seed,
+        slot,
+        network,
+        stakes: stakes.to_vec(),
+        ..WorldConfig::default()
+    })
 }
 
 /// Node 0 makes two versions of a block, and node 2 gets the second.
@@ -36,7 +46,13 @@ fn two_versions(world: &mut World) -> Slot {
 
 /// Node 0 makes a version of a block for each other node.
 fn three_versions(world: &mut World) -> Slot {
-    byzantine::one_block_with(world, 0, Fault::Equivocate { to: vec![2] }, Slot::new(8), send_empty_version)
+    byzantine::one_block_with(
+        world,
+        0,
+        Fault::Equivocate { to: vec![2] },
+        Slot::new(8),
+        send_empty_version,
+    )
 }
 
 /// Gives node 3 a version of node 0's current block that holds only ticks, before any other version reaches it.
@@ -44,25 +60,51 @@ fn send_empty_version(world: &mut World) {
     let leader = &world.hosts[0];
     let slot = *leader.byzantine_slots().last().expect("it equivocates");
     let slots = leader.node.as_ref().expect("it runs").slots();
-    let parent_slot = *leader.observed.blocks.range(..slot).next_back().expect("it has a block").0;
+    let parent_slot = *leader
+        .observed
+        .blocks
+        .range(..slot)
+        .next_back()
+        .expect("it has a block")
+        .0;
     let parent = slots.get(parent_slot).expect("it is frozen");
 
     let num_hashes = world.genesis.poh_config.hashes_per_tick.expect("the chain hashes");
     let mut hash = parent.bank.last_blockhash();
     let mut ticks = Vec::new();
     for _ in 0..(slot.get() - parent_slot.get()) * world.genesis.ticks_per_slot {
-        hash = sundog_poh::next_hash(hash, &Entry { num_hashes, hash, transactions: Vec::new() });
-        ticks.push(Entry { num_hashes, hash, transactions: Vec::new() });
+        hash = sundog_poh::next_hash(
+            hash,
+            &Entry {
+                num_hashes,
+                hash,
+                transactions: Vec::new(),
+            },
+        );
+        ticks.push(Entry {
+            num_hashes,
+            hash,
+            transactions: Vec::new(),
+        });
     }
 
     let version = HardForks::default().shred_version(&world.genesis.hash());
     let mut shredder =
         Shredder::new(slot, parent_slot, version, parent.block_id.expect("it is whole")).expect("a child");
     let signer = Identity::new(leader.identity.insecure_clone());
-    let sets = shredder.shred(&encode_batch(&ticks), 63, true, &signer).expect("it fits");
+    let sets = shredder
+        .shred(&encode_batch(&ticks), 63, true, &signer)
+        .expect("it fits");
     let from = Sender::Peer(identity(world, 0));
     for shred in sets.iter().flat_map(|set| &set.data) {
-        world.deliver(3, Duration::ZERO, Input::Shred { from, bytes: shred.payload().clone() });
+        world.deliver(
+            3,
+            Duration::ZERO,
+            Input::Shred {
+                from,
+                bytes: shred.payload().clone(),
+            },
+        );
     }
 }
 
@@ -89,11 +131,20 @@ fn outage_2020_12_duplicate_blocks_are_proven_and_the_root_advances() {
         let slot = equivocate(&mut world);
         run_to_root(&mut world, slot.get() + 40);
         holds_but_for(&world, &BTreeSet::from([slot]));
-        let accusers: BTreeSet<_> = world.wire.accusations.iter().flatten().map(|(_, from, _)| *from).collect();
+        let accusers: BTreeSet<_> = world
+            .wire
+            .accusations
+            .iter()
+            .flatten()
+            .map(|(_, from, _)| *from)
+            .collect();
         for honest in 1..stakes.len() {
             let reported: Vec<_> = world.hosts[honest].observed.duplicates.keys().collect();
             assert_eq!(reported, [&slot], "seed {seed}: node {honest} reports the slot");
-            assert!(accusers.contains(&identity(&world, honest)), "seed {seed}: node {honest} publishes its proof");
+            assert!(
+                accusers.contains(&identity(&world, honest)),
+                "seed {seed}: node {honest} publishes its proof"
+            );
         }
     }
 }
@@ -119,11 +170,16 @@ fn outage_2022_09_a_node_replaces_the_duplicate_that_it_voted_for() {
             world.cut_one_way(3, honest);
         }
         let slot = byzantine::one_block(&mut world, 0, Fault::Equivocate { to: vec![3] }, from);
-        let deceived =
-            world.run_until(Duration::from_secs(1), |world| world.hosts[3].observed.blocks.contains_key(&slot));
+        let deceived = world.run_until(Duration::from_secs(1), |world| {
+            world.hosts[3].observed.blocks.contains_key(&slot)
+        });
         assert!(deceived, "node 3 executes the version of slot {slot} that it got");
         // It may have learnt from the liar already that its version lost.
-        let executed = world.hosts[3].observed.lost.get(&slot).or_else(|| world.hosts[3].observed.blocks.get(&slot));
+        let executed = world.hosts[3]
+            .observed
+            .lost
+            .get(&slot)
+            .or_else(|| world.hosts[3].observed.blocks.get(&slot));
         assert_ne!(executed, world.hosts[0].observed.blocks.get(&slot), "it is another");
         forked.insert(slot);
         // The others vote before they hear that there are two versions; otherwise neither version would get votes.
@@ -141,7 +197,13 @@ fn outage_2022_09_a_node_replaces_the_duplicate_that_it_voted_for() {
             continue;
         }
         let lost = world.hosts[3].observed.lost.get(&slot);
-        voted += usize::from(world.hosts[3].observed.votes.iter().any(|vote| Some(&vote.hash) == lost));
+        voted += usize::from(
+            world.hosts[3]
+                .observed
+                .votes
+                .iter()
+                .any(|vote| Some(&vote.hash) == lost),
+        );
         assert!(lost.is_some(), "node 3 threw its version of slot {slot} away");
         assert_eq!(
             world.hosts[3].observed.blocks.get(&slot),
@@ -154,9 +216,17 @@ fn outage_2022_09_a_node_replaces_the_duplicate_that_it_voted_for() {
 
 fn signed(signers: &[&Keypair], instructions: &[Instruction], blockhash: Hash) -> bytes::Bytes {
     let message = Message::new_with_blockhash(instructions, Some(&signers[0].pubkey()), &blockhash);
-    let signatures = signers.iter().map(|signer| signer.sign_message(&message.serialize())).collect();
-    let transaction = VersionedTransaction { signatures, message: VersionedMessage::Legacy(message) };
-    bincode::serialize(&transaction).expect("a transaction serialises").into()
+    let signatures = signers
+        .iter()
+        .map(|signer| signer.sign_message(&message.serialize()))
+        .collect();
+    let transaction = VersionedTransaction {
+        signatures,
+        message: VersionedMessage::Legacy(message),
+    };
+    bincode::serialize(&transaction)
+        .expect("a transaction serialises")
+        .into()
 }
 
 /// The value of a nonce and the balance of a payer, in a node's newest finalized bank.
@@ -164,7 +234,10 @@ fn nonce_and_balance(world: &World, host: usize, nonce: &Pubkey, payer: &Pubkey)
     let bank = &world.hosts[host].observed.view.as_ref()?.finalized;
     let account = bank.account(nonce)?;
     let value = account.data().get(40..72)?;
-    Some((Hash::new_from_array(value.try_into().expect("32 bytes")), bank.balance(payer)))
+    Some((
+        Hash::new_from_array(value.try_into().expect("32 bytes")),
+        bank.balance(payer),
+    ))
 }
 
 /// 1 June 2022, four and a half hours. A failed transaction with a durable nonce could be processed a second time in a
@@ -177,15 +250,31 @@ fn outage_2022_06_a_failed_nonce_transaction_executes_once() {
     run_to_root(&mut world, 4);
     let (faucet, payer) = (World::faucet(421), Keypair::new_from_array([21; 32]));
     let nonce = Keypair::new_from_array([22; 32]);
-    let blockhash = |world: &World| world.hosts[0].observed.view.as_ref().expect("a view").confirmed.last_blockhash();
-    let fund = bincode::serialize(&payments::transfer(&faucet, &payer.pubkey(), 5_000_000_000, blockhash(&world)));
+    let blockhash = |world: &World| {
+        world.hosts[0]
+            .observed
+            .view
+            .as_ref()
+            .expect("a view")
+            .confirmed
+            .last_blockhash()
+    };
+    let fund = bincode::serialize(&payments::transfer(
+        &faucet,
+        &payer.pubkey(),
+        5_000_000_000,
+        blockhash(&world),
+    ));
     world.submit(0, vec![fund.expect("it serialises").into()]);
     run_for(&mut world, Duration::from_secs(1));
     let create = system::create_nonce_account(&payer.pubkey(), &nonce.pubkey(), &payer.pubkey(), 1_000_000_000);
     let create = signed(&[&payer, &nonce], &create, blockhash(&world));
     world.submit(0, vec![create]);
     let look = |world: &World, host| nonce_and_balance(world, host, &nonce.pubkey(), &payer.pubkey());
-    assert!(world.run_until(PATIENCE, |world| (0..3).all(|host| look(world, host).is_some())), "the nonce is made");
+    assert!(
+        world.run_until(PATIENCE, |world| (0..3).all(|host| look(world, host).is_some())),
+        "the nonce is made"
+    );
     let (value, before) = look(&world, 0).expect("it was just there");
     // The transaction pays its fee, advances the nonce, and fails, because the payer does not have that much.
     let instructions = [
@@ -211,7 +300,11 @@ fn outage_2022_06_a_failed_nonce_transaction_executes_once() {
     assert_ne!(advanced, value, "the failed transaction has advanced the nonce");
     assert_eq!(before - after, 5_000, "and has paid its fee once");
     for slot in (1..=target).map(Slot::new) {
-        let hashes: BTreeSet<_> = world.hosts.iter().filter_map(|host| host.observed.blocks.get(&slot)).collect();
+        let hashes: BTreeSet<_> = world
+            .hosts
+            .iter()
+            .filter_map(|host| host.observed.blocks.get(&slot))
+            .collect();
         assert!(hashes.len() <= 1, "slot {slot} has one hash on all nodes");
     }
     agrees_after(&mut world);

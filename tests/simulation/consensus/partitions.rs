@@ -11,7 +11,11 @@ use sundog_sim::{World, WorldConfig};
 /// Validators with these stakes.
 fn cluster(seed: u64, stakes: &[u64]) -> World {
     sundog_shell::log_to_stderr("off");
-    World::new(WorldConfig { seed, stakes: stakes.to_vec(), ..WorldConfig::default() })
+    World::new(WorldConfig {
+        seed,
+        stakes: stakes.to_vec(),
+        ..WorldConfig::default()
+    })
 }
 
 /// Partitions a cluster for `slots` slots, heals it, and asserts that it recovers in time. Returns the finalized slots
@@ -62,7 +66,10 @@ fn three_thirds_finalize_nothing_and_together_again_they_agree() {
 fn a_supermajority_keeps_finalizing_and_the_minority_rejoins_it() {
     let mut world = cluster(221, &[1_000, 600, 400]);
     let [early, late] = parted(&mut world, 120, |world| world.part(&[&[0, 1]]));
-    assert!(late[0] >= early[0] + 60 && late[1] >= early[1] + 60, "eighty percent finalize: {early:?} to {late:?}");
+    assert!(
+        late[0] >= early[0] + 60 && late[1] >= early[1] + 60,
+        "eighty percent finalize: {early:?} to {late:?}"
+    );
     assert_eq!(early[2], late[2], "twenty percent do not");
 }
 
@@ -73,7 +80,10 @@ fn a_node_that_cannot_send_does_not_stop_the_cluster_and_rejoins() {
         world.cut_one_way(2, 0);
         world.cut_one_way(2, 1);
     });
-    assert!(late[0] >= early[0] + 60 && late[2] >= early[2] + 60, "it follows: {early:?} to {late:?}");
+    assert!(
+        late[0] >= early[0] + 60 && late[2] >= early[2] + 60,
+        "it follows: {early:?} to {late:?}"
+    );
 }
 
 #[test]

@@ -34,16 +34,34 @@ fn storm(seed: u64) {
 /// Like [`storm`], with slots of this length.
 fn storm_with(seed: u64, slot: Duration) {
     let mut dice = Dice(seed);
-    let stakes = [vec![1_000, 600, 400], vec![500, 500, 500], vec![700, 650, 650], vec![400, 400, 400, 400]];
+    let stakes = [
+        vec![1_000, 600, 400],
+        vec![500, 500, 500],
+        vec![700, 650, 650],
+        vec![400, 400, 400, 400],
+    ];
     let stakes = stakes[usize::try_from(seed % 4).expect("small")].clone();
     let loss_ppm = u32::try_from(dice.roll(3) * 20_000).expect("small");
     let delay_max = Duration::from_millis(2 + dice.roll(20));
-    let network = Network { delay_min: Duration::from_millis(1), delay_max, loss_ppm };
-    let mut world = World::new(WorldConfig { seed, slot, network, stakes, ..WorldConfig::default() });
+    let network = Network {
+        delay_min: Duration::from_millis(1),
+        delay_max,
+        loss_ppm,
+    };
+    let mut world = World::new(WorldConfig {
+        seed,
+        slot,
+        network,
+        stakes,
+        ..WorldConfig::default()
+    });
     run_to_root(&mut world, 1);
     for _ in 0..8 {
         strike(&mut world, &mut dice);
-        run_for(&mut world, Duration::from_micros(dice.roll(6 * u64::try_from(slot.as_micros()).expect("short"))));
+        run_for(
+            &mut world,
+            Duration::from_micros(dice.roll(6 * u64::try_from(slot.as_micros()).expect("short"))),
+        );
     }
     holds(&world);
     world.heal();

@@ -42,7 +42,11 @@ fn a_node_without_its_tower_file_follows_and_refuses_to_vote() {
     run_to_root(&mut world, 20);
     let votes = back_with(&mut world, |_| None);
     others_go_on(&mut world, 270);
-    assert_eq!(world.hosts[2].observed.voted.len(), votes, "not one vote, whatever has run out");
+    assert_eq!(
+        world.hosts[2].observed.voted.len(),
+        votes,
+        "not one vote, whatever has run out"
+    );
     assert!(refused(&world, 2, "forgotten") > 0);
     let root = root(&world, 2).get();
     assert!(root + 40 > finalized(&world, 0), "it follows: {root}");
@@ -95,7 +99,10 @@ fn a_node_told_to_vote_without_its_tower_waits_out_its_lockouts() {
     let voted = world.run_until(PATIENCE * 4, |world| world.hosts[2].observed.voted.len() > votes);
     assert!(voted, "it votes again: {:?}", world.outcome());
     let first = world.hosts[2].observed.voted[votes].get();
-    assert!(first > promised + 128, "the vote eight deep bound for 256 slots: {first} after {promised}");
+    assert!(
+        first > promised + 128,
+        "the vote eight deep bound for 256 slots: {first} after {promised}"
+    );
     assert!(refused(&world, 2, "waiting") > 0);
     let target = first + 60;
     run_to_root(&mut world, target);
@@ -131,8 +138,14 @@ fn a_tower_file_that_is_a_few_votes_old_is_noticed_before_one_of_them_is_cast_ag
         let votes = back_with(&mut world, |_| old);
         others_go_on(&mut world, 40);
         let again = &world.hosts[2].observed.voted[votes..];
-        assert!(again.is_empty(), "seed {seed}: promised up to {slots} after {saved}, and voted for {again:?}");
-        assert!(refused(&world, 2, "recalling") > 0 && refused(&world, 2, "forgotten") > 0, "seed {seed}");
+        assert!(
+            again.is_empty(),
+            "seed {seed}: promised up to {slots} after {saved}, and voted for {again:?}"
+        );
+        assert!(
+            refused(&world, 2, "recalling") > 0 && refused(&world, 2, "forgotten") > 0,
+            "seed {seed}"
+        );
         holds(&world);
     }
 }
@@ -143,7 +156,11 @@ fn a_node_with_its_tower_file_votes_again_after_replaying_its_ledger() {
     run_to_root(&mut world, 20);
     let promised = last_vote(&world, 2);
     let votes = back_with(&mut world, |file| file);
-    assert!(world.run_until(PATIENCE, |world| world.hosts[2].observed.voted.len() > votes), "{:?}", world.outcome());
+    assert!(
+        world.run_until(PATIENCE, |world| world.hosts[2].observed.voted.len() > votes),
+        "{:?}",
+        world.outcome()
+    );
     assert!(world.hosts[2].observed.voted[votes].get() > promised && refused(&world, 2, "recalling") > 0);
     run_to_root(&mut world, promised + 40);
     assert_eq!(refused(&world, 2, "forgotten"), 0);
@@ -158,7 +175,10 @@ fn a_foreign_torn_or_forged_tower_file_is_refused() {
     let (ours, other) = (identity(&world, 2), identity(&world, 1));
     assert!(SavedTower::decode(&file, &ours).is_ok());
     let refused = SavedTower::decode(&file, &other).unwrap_err().to_string();
-    assert!(refused.contains(&ours.to_string()) && refused.contains(&other.to_string()), "{refused}");
+    assert!(
+        refused.contains(&ours.to_string()) && refused.contains(&other.to_string()),
+        "{refused}"
+    );
     assert!(SavedTower::decode(&file[..file.len() - 1], &ours).is_err());
     let forged = SavedTower::decode(&file, &ours).expect("intact");
     let stranger = Identity::new(solana_keypair::Keypair::new_from_array([77; 32]));

@@ -8,7 +8,10 @@ use sundog_sim::World;
 fn silent_for(world: &World, at: usize, of: usize) -> Option<Duration> {
     let view = world.hosts[at].observed.view.as_ref().expect("it runs");
     let of = identity(world, of);
-    view.peers.iter().find(|peer| peer.identity == of).map(|peer| world.engine.now().since(peer.last_seen))
+    view.peers
+        .iter()
+        .find(|peer| peer.identity == of)
+        .map(|peer| world.engine.now().since(peer.last_seen))
 }
 
 #[test]
@@ -18,9 +21,17 @@ fn a_node_is_seen_again_soon_after_its_fast_clock_is_corrected() {
     world.skew(2, 600_000);
     run_for(&mut world, Duration::from_secs(60));
     let unseen = |world: &World| silent_for(world, 0, 2).is_none_or(|silent| silent > Duration::from_secs(40));
-    assert!(unseen(&world), "nobody takes what it says: {:?}", silent_for(&world, 0, 2));
     assert!(
-        world.hosts[2].observed.troubles.iter().any(|said| said.contains("ahead of")),
+        unseen(&world),
+        "nobody takes what it says: {:?}",
+        silent_for(&world, 0, 2)
+    );
+    assert!(
+        world.hosts[2]
+            .observed
+            .troubles
+            .iter()
+            .any(|said| said.contains("ahead of")),
         "{:?}",
         world.hosts[2].observed.troubles
     );
@@ -28,10 +39,17 @@ fn a_node_is_seen_again_soon_after_its_fast_clock_is_corrected() {
     run_for(&mut world, Duration::from_secs(10));
     for at in [0, 1] {
         let silent = silent_for(&world, at, 2).expect("it is listed");
-        assert!(silent < Duration::from_secs(10), "node {at} last heard of it {silent:?} ago");
+        assert!(
+            silent < Duration::from_secs(10),
+            "node {at} last heard of it {silent:?} ago"
+        );
     }
     assert!(
-        world.hosts[2].observed.troubles.iter().any(|said| said.contains("set back")),
+        world.hosts[2]
+            .observed
+            .troubles
+            .iter()
+            .any(|said| said.contains("set back")),
         "{:?}",
         world.hosts[2].observed.troubles
     );
@@ -66,7 +84,11 @@ fn a_node_that_was_halted_is_late_and_its_clock_is_not_blamed() {
     let target = finalized(&world, 0) + 80;
     run_to_root(&mut world, target);
     for host in &world.hosts {
-        assert!(host.observed.troubles.iter().all(|said| !said.contains("NTP")), "{:?}", host.observed.troubles);
+        assert!(
+            host.observed.troubles.iter().all(|said| !said.contains("NTP")),
+            "{:?}",
+            host.observed.troubles
+        );
     }
     holds(&world);
 }

@@ -30,9 +30,17 @@ fn spoofed(world: &GossipWorld, number: usize) -> Bytes {
     secret[..8].copy_from_slice(&(number as u64).to_le_bytes());
     let keypair = Keypair::new_from_array(secret);
     let gossip = SocketAddr::from(([10, 9, (number >> 8) as u8, number as u8], 8_001));
-    let addresses = Addresses { gossip: Some(gossip), ..Addresses::default() };
-    let mut data =
-        CrdsData::ContactInfo(Box::new(ContactInfo::new(keypair.pubkey(), 1, SHRED_VERSION, &addresses, None)));
+    let addresses = Addresses {
+        gossip: Some(gossip),
+        ..Addresses::default()
+    };
+    let mut data = CrdsData::ContactInfo(Box::new(ContactInfo::new(
+        keypair.pubkey(),
+        1,
+        SHRED_VERSION,
+        &addresses,
+        None,
+    )));
     data.restamp(keypair.pubkey(), world.engine.now().unix_ms);
     CrdsValue::sign(data, &Identity::new(keypair)).bytes().clone()
 }
@@ -41,7 +49,11 @@ fn spoofed(world: &GossipWorld, number: usize) -> Bytes {
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn spoofed_contact_infos_and_a_flood_evict_no_peer_and_use_bounded_memory() {
     const VICTIM: usize = 7;
-    let mut world = GossipWorld::new(GossipWorldConfig { seed: 15, nodes: 30, ..GossipWorldConfig::default() });
+    let mut world = GossipWorld::new(GossipWorldConfig {
+        seed: 15,
+        nodes: 30,
+        ..GossipWorldConfig::default()
+    });
     world.run_for(20 * SECOND);
     let origins = |world: &GossipWorld| origins(world, VICTIM);
     let held = |world: &GossipWorld| world.hosts[VICTIM].gossip.as_ref().expect("it runs").held_bytes();
@@ -50,14 +62,25 @@ fn spoofed_contact_infos_and_a_flood_evict_no_peer_and_use_bounded_memory() {
     let flooder = SocketAddr::from(([10, 8, 0, 1], 9_999));
     let mut most = 0;
     for tick in 0..100 {
-        let values: Vec<Bytes> = (0..SPOOFED / 100).map(|place| spoofed(&world, tick * 100 + place)).collect();
-        for (place, datagram) in pack(Carrier::Push, &Pubkey::new_unique(), &values).into_iter().enumerate() {
+        let values: Vec<Bytes> = (0..SPOOFED / 100)
+            .map(|place| spoofed(&world, tick * 100 + place))
+            .collect();
+        for (place, datagram) in pack(Carrier::Push, &Pubkey::new_unique(), &values)
+            .into_iter()
+            .enumerate()
+        {
             // Each comes from an address of its own.
-            world.post(SocketAddr::from(([10, 7, tick as u8, place as u8], 9_000)), VICTIM, datagram);
+            world.post(
+                SocketAddr::from(([10, 7, tick as u8, place as u8], 9_000)),
+                VICTIM,
+                datagram,
+            );
         }
         for place in 0..FLOOD / 100 {
             let datagrams = pack(Carrier::Push, &Pubkey::default(), &values[place..=place]);
-            datagrams.into_iter().for_each(|datagram| world.post(flooder, VICTIM, datagram));
+            datagrams
+                .into_iter()
+                .for_each(|datagram| world.post(flooder, VICTIM, datagram));
         }
         world.run_for(Duration::from_millis(100));
         most = most.max(held(&world));
@@ -68,5 +91,12 @@ fn spoofed_contact_infos_and_a_flood_evict_no_peer_and_use_bounded_memory() {
     // A node that speaks during the flood still reaches all others at once.
     world.run_voting(SECOND, &[0]);
     world.run_for(2 * SECOND);
-    assert!(world.probes.iter().all(|probe| probe.ms.iter().all(|ms| *ms != u16::MAX)), "{:?}", world.probes);
+    assert!(
+        world
+            .probes
+            .iter()
+            .all(|probe| probe.ms.iter().all(|ms| *ms != u16::MAX)),
+        "{:?}",
+        world.probes
+    );
 }

@@ -18,11 +18,17 @@ use sundog_types::{
 
 /// A shred of a block in `slot` with this content, signed by a node.
 fn shred(world: &World, signer: usize, slot: Slot, content: u8) -> Vec<u8> {
-    let entry = Entry { num_hashes: 1, hash: Hash::new_from_array([content; 32]), transactions: Vec::new() };
+    let entry = Entry {
+        num_hashes: 1,
+        hash: Hash::new_from_array([content; 32]),
+        transactions: Vec::new(),
+    };
     let version = world.genesis.shred_version();
     let mut shredder = Shredder::new(slot, Slot::new(slot.get() - 1), version, Hash::default()).expect("a near parent");
     let signer = Identity::new(world.hosts[signer].identity.insecure_clone());
-    let sets = shredder.shred(&entry::encode_batch(&[entry]), 1, false, &signer).expect("it has room");
+    let sets = shredder
+        .shred(&entry::encode_batch(&[entry]), 1, false, &signer)
+        .expect("it has room");
     sets[0].data[0].payload().to_vec()
 }
 
@@ -61,7 +67,10 @@ fn a_duplicate_proof_from_one_node_convinces_all_others() {
     let shreds = [shred(&world, 2, slot, 1), shred(&world, 2, slot, 2)];
     accuse(&mut world, (1, 0), slot, shreds);
     let convinced = |world: &World| (0..3).all(|host| has_proof(world, host, slot) || host == 1);
-    assert!(world.run_until(PATIENCE, convinced), "the proof of slot {slot} did not reach all");
+    assert!(
+        world.run_until(PATIENCE, convinced),
+        "the proof of slot {slot} did not reach all"
+    );
     for host in [0, 2] {
         assert_eq!(
             world.hosts[host].observed.duplicates.keys().collect::<Vec<_>>(),
@@ -85,9 +94,17 @@ fn an_invalid_duplicate_proof_is_counted_and_dropped() {
     let second = shred(&world, 2, slot, 2);
     accuse(&mut world, (2, 0), other, [good.clone(), second]);
     accuse(&mut world, (2, 1), slot, [good.clone(), good]);
-    let counted =
-        |world: &World, host: usize| world.hosts[host].observed.view.as_ref().map_or(0, |v| v.counters.false_proofs);
-    assert!(world.run_until(PATIENCE, |world| counted(world, 0) >= 2 && counted(world, 1) >= 1), "they are looked at");
+    let counted = |world: &World, host: usize| {
+        world.hosts[host]
+            .observed
+            .view
+            .as_ref()
+            .map_or(0, |v| v.counters.false_proofs)
+    };
+    assert!(
+        world.run_until(PATIENCE, |world| counted(world, 0) >= 2 && counted(world, 1) >= 1),
+        "they are looked at"
+    );
     run_to_root(&mut world, slot.get() + 4);
     for host in 0..3 {
         assert!(!has_proof(&world, host, slot) && !has_proof(&world, host, other));
@@ -103,7 +120,12 @@ fn a_leader_whose_blocks_reach_nobody_pauses_until_it_is_heard_again() {
     run_to_root(&mut world, 8);
     let begun = |world: &World| {
         let me = identity(world, 2);
-        world.hosts[2].observed.started.values().filter(|leader| **leader == me).count()
+        world.hosts[2]
+            .observed
+            .started
+            .values()
+            .filter(|leader| **leader == me)
+            .count()
     };
     let counters = |world: &World| Arc::clone(&world.hosts[2].observed.view.as_ref().expect("a view").counters);
     let before = begun(&world);
@@ -111,7 +133,10 @@ fn a_leader_whose_blocks_reach_nobody_pauses_until_it_is_heard_again() {
     world.part(&[&[2]]);
     run_for(&mut world, Duration::from_secs(90));
     let alone = begun(&world) - before;
-    assert!(alone <= 8, "it made {alone} blocks on its own, in windows of four that it had begun");
+    assert!(
+        alone <= 8,
+        "it made {alone} blocks on its own, in windows of four that it had begun"
+    );
     assert!(counters(&world).unpropagated > 0, "later slots are left out");
     assert!(counters(&world).spread_again > 0, "and the last block is offered again");
     let healed = world.rooted_everywhere().max(root(&world, 0));
@@ -124,14 +149,23 @@ fn a_leader_whose_blocks_reach_nobody_pauses_until_it_is_heard_again() {
 
 #[test]
 fn a_validator_stops_when_a_newer_instance_has_its_identity() {
-    let mut world = World::new(WorldConfig { seed: 74, stakes: vec![1_000, 600, 400, 0], ..WorldConfig::default() });
+    let mut world = World::new(WorldConfig {
+        seed: 74,
+        stakes: vec![1_000, 600, 400, 0],
+        ..WorldConfig::default()
+    });
     run_to_root(&mut world, 4);
     world.kill(3);
     world.hosts[3].identity = Arc::clone(&world.hosts[2].identity);
     world.start(3);
-    let stopped = world.run_until(PATIENCE, |world| world.hosts[2].node.is_none() || world.hosts[3].node.is_none());
+    let stopped = world.run_until(PATIENCE, |world| {
+        world.hosts[2].node.is_none() || world.hosts[3].node.is_none()
+    });
     assert!(stopped, "one of them must go");
-    assert!(world.hosts[2].node.is_none() && world.hosts[3].node.is_some(), "the older one goes");
+    assert!(
+        world.hosts[2].node.is_none() && world.hosts[3].node.is_some(),
+        "the older one goes"
+    );
     run_for(&mut world, Duration::from_secs(30));
     assert!(world.hosts[3].node.is_some(), "the newer one stays");
     run_to_root(&mut world, 60);
@@ -145,7 +179,13 @@ fn every_node_publishes_its_start_time_and_its_slots() {
     for host in 0..3 {
         let view = world.hosts[host].observed.view.as_ref().expect("a view");
         assert_eq!(view.peers.len(), 3);
-        assert!(view.peers.iter().all(|peer| peer.outset_us > 0), "node {host} knows since when they run");
-        assert!(view.gossip.slots_reported > 0, "node {host} heard which slots others have");
+        assert!(
+            view.peers.iter().all(|peer| peer.outset_us > 0),
+            "node {host} knows since when they run"
+        );
+        assert!(
+            view.gossip.slots_reported > 0,
+            "node {host} heard which slots others have"
+        );
     }
 }

@@ -14,7 +14,12 @@ const HOSTS: [usize; 4] = [0, 1, 2, 3];
 /// Four equal validators that have rooted some slots, and then stopped. No half of them can confirm a block.
 fn stopped_cluster(seed: u64, setup: Setup) -> World {
     sundog_shell::log_to_stderr("off");
-    let mut world = World::new(WorldConfig { seed, stakes: vec![500; 4], setup, ..WorldConfig::default() });
+    let mut world = World::new(WorldConfig {
+        seed,
+        stakes: vec![500; 4],
+        setup,
+        ..WorldConfig::default()
+    });
     run_to_root(&mut world, 4);
     HOSTS.into_iter().for_each(|host| world.kill(host));
     world
@@ -22,8 +27,12 @@ fn stopped_cluster(seed: u64, setup: Setup) -> World {
 
 /// Asserts that all nodes root blocks that none of them has made yet.
 fn recovers(world: &mut World, setup: Setup) {
-    let newest =
-        world.hosts.iter().filter_map(|host| host.observed.blocks.keys().next_back()).max().expect("it has run");
+    let newest = world
+        .hosts
+        .iter()
+        .filter_map(|host| host.observed.blocks.keys().next_back())
+        .max()
+        .expect("it has run");
     run_to_root(world, newest.get() + 1);
     holds_under(setup, world);
 }
@@ -77,7 +86,13 @@ fn two_halves_that_started_apart_at_new_addresses_meet() {
     world.cut_one_way(3, 0);
     world.part(&[]);
 
-    let knows_all = |world: &World| world.hosts[1].observed.view.as_ref().is_some_and(|view| view.online_peers == 3);
+    let knows_all = |world: &World| {
+        world.hosts[1]
+            .observed
+            .view
+            .as_ref()
+            .is_some_and(|view| view.online_peers == 3)
+    };
     assert!(world.run_until(PATIENCE, knows_all));
     world.heal();
     recovers(&mut world, Setup::default());
@@ -100,7 +115,10 @@ fn halves_meet_even_if_a_stale_name_leads_each_to_a_node_that_responds() {
     world.part(&[&[0, 1], &[2, 3]]);
     HOSTS.into_iter().for_each(|host| world.start(host));
     run_for(&mut world, Duration::from_secs(5));
-    assert_eq!(world.hosts[2].observed.view.as_ref().map(|view| view.online_peers), Some(1));
+    assert_eq!(
+        world.hosts[2].observed.view.as_ref().map(|view| view.online_peers),
+        Some(1)
+    );
 
     // By then, nodes 0 and 1 know only each other's addresses.
     run_for(&mut world, Duration::from_secs(40));

@@ -19,17 +19,30 @@ fn thousand(loss_percent: u32) -> Row {
         tracked: Some(50),
         ..GossipWorldConfig::default()
     });
-    let plan = Plan { voters: 3, warm_s: 14, window_s: 8, ..Plan::usual(11, 1_000, loss_percent, 0) };
+    let plan = Plan {
+        voters: 3,
+        warm_s: 14,
+        window_s: 8,
+        ..Plan::usual(11, 1_000, loss_percent, 0)
+    };
     plan.run(&mut world)
 }
 
 fn network(loss_percent: u32) -> Network {
-    Network { loss_ppm: loss_percent * 10_000, ..GossipWorldConfig::default().network }
+    Network {
+        loss_ppm: loss_percent * 10_000,
+        ..GossipWorldConfig::default().network
+    }
 }
 
 /// A hundred nodes: all publish values, 4 of them vote.
 fn hundred(loss_percent: u32) -> Row {
-    measure(&Plan { voters: 4, warm_s: 14, window_s: 9, ..Plan::usual(16, 100, loss_percent, 0) })
+    measure(&Plan {
+        voters: 4,
+        warm_s: 14,
+        window_s: 9,
+        ..Plan::usual(16, 100, loss_percent, 0)
+    })
 }
 
 /// Asserts that values reach 99 % of the nodes within `rounds` rounds, both before any pruning and in the measured
@@ -63,7 +76,12 @@ fn values_reach_100_publishing_nodes_as_fast_with_and_without_loss() {
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn a_hundred_nodes_keep_up_while_a_fifth_of_them_leaves_and_comes_back() {
-    let row = measure(&Plan { voters: 5, warm_s: 12, window_s: 20, ..Plan::usual(12, 100, 10, 20) });
+    let row = measure(&Plan {
+        voters: 5,
+        warm_s: 12,
+        window_s: 20,
+        ..Plan::usual(12, 100, 10, 20)
+    });
     for spread in [&row.fresh, &row.settled] {
         assert!(spread.rounds[0].is_some_and(|rounds| rounds <= 5.0), "{row:#?}");
         assert!(spread.reached > 0.99, "{row:#?}");
@@ -74,7 +92,8 @@ fn a_hundred_nodes_keep_up_while_a_fifth_of_them_leaves_and_comes_back() {
 fn values(world: &GossipWorld, node: usize) -> BTreeMap<Label, (u64, Hash)> {
     let table = world.hosts[node].gossip.as_ref().expect("it runs").table();
     let all = table.origins().flat_map(|origin| table.values_of(origin));
-    all.map(|(label, filed)| (label, (filed.value.wallclock(), *filed.value.hash()))).collect()
+    all.map(|(label, filed)| (label, (filed.value.wallclock(), *filed.value.hash())))
+        .collect()
 }
 
 /// Whether all machines hold the same values, apart from those published in the last two seconds.
@@ -99,23 +118,44 @@ fn two_halves_converge_after_a_partition_of_twenty_minutes() {
     let tune = |config: &mut GossipConfig| {
         (config.round_every, config.pull_every, config.pull_every_young) = (SECOND / 2, SECOND, SECOND / 2);
     };
-    let mut world = GossipWorld::new(GossipWorldConfig { seed: 13, nodes: 60, tune, ..GossipWorldConfig::default() });
+    let mut world = GossipWorld::new(GossipWorldConfig {
+        seed: 13,
+        nodes: 60,
+        tune,
+        ..GossipWorldConfig::default()
+    });
     let everybody = |world: &GossipWorld| (0..60).all(|node| origins(world, node).len() == 60);
-    assert!(world.run_looking(60 * SECOND, SECOND, everybody), "they find each other");
+    assert!(
+        world.run_looking(60 * SECOND, SECOND, everybody),
+        "they find each other"
+    );
     world.part(|node| node % 2);
     world.run_for(1_200 * SECOND);
-    assert!(!everybody(&world), "nodes without stake are forgotten by the other half");
+    assert!(
+        !everybody(&world),
+        "nodes without stake are forgotten by the other half"
+    );
     world.part(|_| 0);
-    assert!(world.run_looking(120 * SECOND, SECOND, everybody), "they find each other again");
+    assert!(
+        world.run_looking(120 * SECOND, SECOND, everybody),
+        "they find each other again"
+    );
     world.run_for(20 * SECOND);
-    assert!(world.run_looking(7 * SECOND, SECOND / 4, agree), "values stay different");
+    assert!(
+        world.run_looking(7 * SECOND, SECOND / 4, agree),
+        "values stay different"
+    );
     assert!(everybody(&world));
 }
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn the_newer_of_two_instances_with_one_identity_survives() {
-    let mut world = GossipWorld::new(GossipWorldConfig { seed: 14, nodes: 30, ..GossipWorldConfig::default() });
+    let mut world = GossipWorld::new(GossipWorldConfig {
+        seed: 14,
+        nodes: 30,
+        ..GossipWorldConfig::default()
+    });
     world.run_for(20 * SECOND);
     for node in [5, 29] {
         let twin = world.start_twin(node);
@@ -129,7 +169,14 @@ fn the_newer_of_two_instances_with_one_identity_survives() {
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn a_gossip_history_is_determined_by_its_seed() {
-    let run = |seed| measure(&Plan { voters: 3, warm_s: 4, window_s: 10, ..Plan::usual(seed, 40, 10, 20) });
+    let run = |seed| {
+        measure(&Plan {
+            voters: 3,
+            warm_s: 4,
+            window_s: 10,
+            ..Plan::usual(seed, 40, 10, 20)
+        })
+    };
     assert_eq!(run(3), run(3));
     assert_ne!(run(3).history, run(4).history);
 }

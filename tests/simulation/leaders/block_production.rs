@@ -32,13 +32,20 @@ impl<'a> Block<'a> {
 
     /// Whether its last shred was sent.
     fn ended(&self) -> bool {
-        self.data.values().next_back().is_some_and(|last| last.flags() & ENDS == ENDS)
+        self.data
+            .values()
+            .next_back()
+            .is_some_and(|last| last.flags() & ENDS == ENDS)
     }
 
     /// The 64 shreds of each set, data first.
     fn sets(&self) -> Vec<Vec<View<'a>>> {
         let count = u32::try_from(self.data.len()).expect("few");
-        assert_eq!((self.data.len() % 32, self.code.len()), (0, self.data.len()), "sets are whole, 32 and 32");
+        assert_eq!(
+            (self.data.len() % 32, self.code.len()),
+            (0, self.data.len()),
+            "sets are whole, 32 and 32"
+        );
         let set = |first| {
             let kind = |shreds: &Shreds<'a>| (first..first + 32).map(|index| shreds[&index]).collect::<Vec<_>>();
             [kind(&self.data), kind(&self.code)].concat()
@@ -61,13 +68,24 @@ fn blocks(world: &World) -> BTreeMap<Slot, Block<'_>> {
         if leader != identity(world, sent.from) {
             continue;
         }
-        let empty = || Block { leader, data: BTreeMap::new(), code: BTreeMap::new() };
+        let empty = || Block {
+            leader,
+            data: BTreeMap::new(),
+            code: BTreeMap::new(),
+        };
         let block = blocks.entry(view.slot()).or_insert_with(empty);
-        let kind = if view.kind() == Kind::Data { &mut block.data } else { &mut block.code };
+        let kind = if view.kind() == Kind::Data {
+            &mut block.data
+        } else {
+            &mut block.code
+        };
         if kind.insert(view.index().get(), view).is_some() {
             let is_first_copy = copied.insert((view.slot(), view.kind(), view.index()));
             let has_next_leader = leaders.leader(view.slot().saturating_add(4)) != Some(leader);
-            assert!(is_first_copy && has_next_leader, "a leader sends each shred once, and once to the next leader");
+            assert!(
+                is_first_copy && has_next_leader,
+                "a leader sends each shred once, and once to the next leader"
+            );
         }
     }
     blocks
@@ -77,16 +95,25 @@ fn blocks(world: &World) -> BTreeMap<Slot, Block<'_>> {
 fn set_is_standard(block: &Block<'_>, set: &[View<'_>], chained: Hash) {
     let first = set[0].index().get();
     let root = merkle::root_of(set[0]).expect("it is whole");
-    assert!(set[0].signature().verify(block.leader.as_ref(), root.as_ref()), "the leader signs the root");
+    assert!(
+        set[0].signature().verify(block.leader.as_ref(), root.as_ref()),
+        "the leader signs the root"
+    );
     let resigned = set[0].variant().resigned();
     for (leaf, shred) in set.iter().enumerate() {
         assert_eq!(merkle::root_of(*shred), Some(root), "64 leaves of one tree");
-        assert_eq!((shred.signature(), shred.chained_merkle_root()), (set[0].signature(), chained));
+        assert_eq!(
+            (shred.signature(), shred.chained_merkle_root()),
+            (set[0].signature(), chained)
+        );
         assert_eq!((shred.fec_set_index().get(), shred.leaf_index()), (first, Some(leaf)));
         assert_eq!(shred.variant().resigned(), resigned);
         if shred.kind() == Kind::Code {
             let place = u32::from(shred.position());
-            assert_eq!((shred.num_data(), shred.num_code(), shred.index().get()), (32, 32, first + place));
+            assert_eq!(
+                (shred.num_data(), shred.num_code(), shred.index().get()),
+                (32, 32, first + place)
+            );
         }
     }
 }
@@ -101,22 +128,42 @@ fn is_standard(slot: Slot, block: &Block<'_>, first_chained: Hash) -> (usize, us
         let last = number + 1 == sets.len();
         set_is_standard(block, set, chained);
         chained = merkle::root_of(set[0]).expect("it is whole");
-        assert_eq!(set[0].variant().resigned(), last, "the last set, and no other, is resigned");
+        assert_eq!(
+            set[0].variant().resigned(),
+            last,
+            "the last set, and no other, is resigned"
+        );
         let ends = set[31].flags() & ENDS;
-        assert!(set[..31].iter().all(|shred| shred.flags() & ENDS == 0), "only a set's last shred ends anything");
+        assert!(
+            set[..31].iter().all(|shred| shred.flags() & ENDS == 0),
+            "only a set's last shred ends anything"
+        );
         assert_eq!(ends == ENDS, last, "slot {slot}");
         let tick = set[0].flags() & 63;
-        assert!(set[..32].iter().all(|shred| shred.flags() & 63 == tick && shred.parent() == Some(block.parent())));
-        assert!(tick >= tick_before && (in_batch == 0 || tick == tick_before), "one tick in a batch, never back");
+        assert!(
+            set[..32]
+                .iter()
+                .all(|shred| shred.flags() & 63 == tick && shred.parent() == Some(block.parent()))
+        );
+        assert!(
+            tick >= tick_before && (in_batch == 0 || tick == tick_before),
+            "one tick in a batch, never back"
+        );
         tick_before = tick;
         in_batch += 1;
         let bytes: usize = set[..32].iter().map(|shred| shred.data_end() - 88).sum();
-        assert!(ends != 0 || bytes == 32 * 963 || sets.len() == number + 2, "what goes on is full");
+        assert!(
+            ends != 0 || bytes == 32 * 963 || sets.len() == number + 2,
+            "what goes on is full"
+        );
         for shred in &set[..32] {
             batch.extend_from_slice(&shred.bytes()[88..shred.data_end()]);
         }
         if ends & DATA_COMPLETE != 0 {
-            assert!(in_batch <= if last { 3 } else { 2 }, "a batch is at most two sets; {in_batch} in slot {slot}");
+            assert!(
+                in_batch <= if last { 3 } else { 2 },
+                "a batch is at most two sets; {in_batch} in slot {slot}"
+            );
             let entries = entry::decode_batch(&batch).expect("a list of entries");
             ticks += entries.iter().filter(|entry| entry.is_tick()).count() as u64;
             transactions += entries.iter().map(|entry| entry.transactions.len()).sum::<usize>();
@@ -124,7 +171,11 @@ fn is_standard(slot: Slot, block: &Block<'_>, first_chained: Hash) -> (usize, us
         }
     }
     assert_eq!(tick_before, 63, "all ticks, as the field holds them");
-    assert_eq!(ticks, TICKS * (slot.get() - block.parent().get()), "its own and those of the missing slots");
+    assert_eq!(
+        ticks,
+        TICKS * (slot.get() - block.parent().get()),
+        "its own and those of the missing slots"
+    );
     (sets.len(), transactions)
 }
 
@@ -132,7 +183,13 @@ fn is_standard(slot: Slot, block: &Block<'_>, first_chained: Hash) -> (usize, us
 fn listen(world: &mut World) -> Slot {
     run_to_root(world, 2);
     world.wire.kept = Some(Vec::new());
-    world.hosts[0].observed.view.as_ref().expect("a view").clock_slot.saturating_add(2)
+    world.hosts[0]
+        .observed
+        .view
+        .as_ref()
+        .expect("a view")
+        .clock_slot
+        .saturating_add(2)
 }
 
 /// Asserts that every complete block from `first` on is standard and chains to its parent. Returns the numbers of sets
@@ -157,7 +214,11 @@ fn all_are_standard(world: &World, first: Slot) -> (usize, usize) {
 fn load(world: &mut World, rounds: u32, per_round: u32) {
     let faucet = World::faucet(world.config.seed);
     for round in 0..rounds {
-        let host = world.hosts.iter().position(|host| host.node.is_some()).expect("one runs");
+        let host = world
+            .hosts
+            .iter()
+            .position(|host| host.node.is_some())
+            .expect("one runs");
         let view = world.hosts[host].observed.view.as_ref().expect("a view");
         let blockhash = view.confirmed.last_blockhash();
         let packets = (0..per_round).map(|number| {
@@ -184,13 +245,20 @@ fn nobody_is_accused(world: &World) {
 
 #[test]
 fn loaded_blocks_are_shredded_into_fec_sets_as_agave_does() {
-    let mut world = World::new(WorldConfig { seed: 51, slot: Duration::from_millis(400), ..WorldConfig::default() });
+    let mut world = World::new(WorldConfig {
+        seed: 51,
+        slot: Duration::from_millis(400),
+        ..WorldConfig::default()
+    });
     let first = listen(&mut world);
     load(&mut world, 120, 120);
     let target = finalized(&world, 0) + 8;
     run_to_root(&mut world, target);
     let (sets, transactions) = all_are_standard(&world, first);
-    assert!(sets >= 8 && transactions >= 500, "{sets} sets and {transactions} transactions in the fullest block");
+    assert!(
+        sets >= 8 && transactions >= 500,
+        "{sets} sets and {transactions} transactions in the fullest block"
+    );
     nobody_is_accused(&world);
     holds(&world);
 }
@@ -208,7 +276,10 @@ fn after_the_power_failed_everywhere_the_first_blocks_still_chain_to_their_paren
         let forks = world.hosts[host].node.as_ref().expect("it runs").slots();
         let root = forks.get(forks.root()).expect("the root is there");
         let sent = blocks(&world).get(&forks.root()).map(Block::last_root);
-        assert!(sent.is_some() && root.block_id == sent, "the root's last set is known from the ledger");
+        assert!(
+            sent.is_some() && root.block_id == sent,
+            "the root's last set is known from the ledger"
+        );
     }
     let target = finalized(&world, 0) + 40;
     run_to_root(&mut world, target);
@@ -232,12 +303,23 @@ enum Moment {
     Unfrozen,
 }
 
-const MOMENTS: [Moment; 5] = [Moment::Before, Moment::Begun, Moment::Middle, Moment::BetweenSets, Moment::Unfrozen];
+const MOMENTS: [Moment; 5] = [
+    Moment::Before,
+    Moment::Begun,
+    Moment::Middle,
+    Moment::BetweenSets,
+    Moment::Unfrozen,
+];
 
 /// The last slot of its own that a node has begun.
 fn begun(world: &World, host: usize) -> Slot {
     let me = identity(world, host);
-    let own = world.hosts[host].observed.started.iter().filter(|(_, leader)| **leader == me).map(|(slot, _)| *slot);
+    let own = world.hosts[host]
+        .observed
+        .started
+        .iter()
+        .filter(|(_, leader)| **leader == me)
+        .map(|(slot, _)| *slot);
     own.max().unwrap_or_default()
 }
 
@@ -247,10 +329,16 @@ fn run_to_moment(world: &mut World, host: usize, moment: Moment, dice: &mut Dice
     let me = identity(world, host);
     if moment == Moment::Before {
         let view = world.hosts[host].observed.view.clone()?;
-        let own = view.leaders.next_slot_of(&me, view.clock_slot.saturating_add(3), 1_000)?;
+        let own = view
+            .leaders
+            .next_slot_of(&me, view.clock_slot.saturating_add(3), 1_000)?;
         let at = own.saturating_sub(1);
         let came = world.run_until(PATIENCE, |world| {
-            world.hosts[host].observed.view.as_ref().is_some_and(|view| view.clock_slot >= at)
+            world.hosts[host]
+                .observed
+                .view
+                .as_ref()
+                .is_some_and(|view| view.clock_slot >= at)
                 || begun(world, host) >= own
         });
         run_for(world, Duration::from_micros(dice.roll(slot_us)));
@@ -280,7 +368,11 @@ fn run_to_moment(world: &mut World, host: usize, moment: Moment, dice: &mut Dice
 /// Kills leaders in their own slots at each kind of moment, restarts them at once or later, and returns the moments
 /// that came.
 fn kill_leaders(seed: u64) -> Vec<Moment> {
-    let mut world = World::new(WorldConfig { seed, slot: Duration::from_millis(100), ..WorldConfig::default() });
+    let mut world = World::new(WorldConfig {
+        seed,
+        slot: Duration::from_millis(100),
+        ..WorldConfig::default()
+    });
     let mut dice = Dice(seed);
     run_to_root(&mut world, 1);
     let mut came = Vec::new();
@@ -306,8 +398,15 @@ fn kill_leaders(seed: u64) -> Vec<Moment> {
         let led_again = world.run_until(PATIENCE, |world| begun(world, host) > slot.saturating_add(4));
         assert!(led_again, "seed {seed}: node {host}, killed in {slot}, leads again");
         let ended = world.wire.ended.contains(&slot);
-        let frozen: Vec<bool> = world.hosts.iter().map(|host| host.observed.blocks.contains_key(&slot)).collect();
-        assert!(ended || !frozen.contains(&true), "seed {seed}: half of {slot} left, and is no block: {frozen:?}");
+        let frozen: Vec<bool> = world
+            .hosts
+            .iter()
+            .map(|host| host.observed.blocks.contains_key(&slot))
+            .collect();
+        assert!(
+            ended || !frozen.contains(&true),
+            "seed {seed}: half of {slot} left, and is no block: {frozen:?}"
+        );
     }
     let target = (0..3).map(|host| finalized(&world, host)).max().expect("three") + 8;
     run_to_root(&mut world, target);

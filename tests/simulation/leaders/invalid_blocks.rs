@@ -11,10 +11,16 @@ fn found_out(how: Flaw, cause: &str) {
     let slot = byzantine::one_block(&mut world, 1, Fault::Spoil { how }, Slot::new(12));
     run_to_root(&mut world, slot.get() + 40);
     for honest in [0, 2] {
-        let why =
-            world.hosts[honest].observed.dead.get(&slot).unwrap_or_else(|| panic!("node {honest} took slot {slot}"));
+        let why = world.hosts[honest]
+            .observed
+            .dead
+            .get(&slot)
+            .unwrap_or_else(|| panic!("node {honest} took slot {slot}"));
         assert!(why.contains(cause), "node {honest} says of slot {slot}: {why}");
-        assert!(!world.hosts[honest].observed.blocks.contains_key(&slot), "a dead block is never frozen");
+        assert!(
+            !world.hosts[honest].observed.blocks.contains_key(&slot),
+            "a dead block is never frozen"
+        );
     }
     for host in 0..3 {
         let chain = world.hosts[host].rooted_chain(root(&world, host));

@@ -17,19 +17,33 @@ use sundog_types::{
 /// Three validators with slots of a tenth of a second on a fast network, so that blocks arrive well within their slots.
 fn quick(seed: u64) -> World {
     let slot = Duration::from_millis(100);
-    let network = Network { delay_min: Duration::from_millis(2), delay_max: Duration::from_millis(8), loss_ppm: 0 };
-    World::new(WorldConfig { seed, slot, network, ..WorldConfig::default() })
+    let network = Network {
+        delay_min: Duration::from_millis(2),
+        delay_max: Duration::from_millis(8),
+        loss_ppm: 0,
+    };
+    World::new(WorldConfig {
+        seed,
+        slot,
+        network,
+        ..WorldConfig::default()
+    })
 }
 
 fn leader(world: &World, slot: Slot) -> Option<Pubkey> {
-    let view = world.hosts.iter().find_map(|host| host.node.as_ref().and(host.observed.view.as_ref()))?;
+    let view = world
+        .hosts
+        .iter()
+        .find_map(|host| host.node.as_ref().and(host.observed.view.as_ref()))?;
     view.leaders.leader(slot)
 }
 
 /// The number of the node that leads a slot.
 fn leads(world: &World, slot: Slot) -> usize {
     let leader = leader(world, slot).expect("an epoch that is known");
-    (0..world.hosts.len()).find(|host| identity(world, *host) == leader).expect("one of the hosts")
+    (0..world.hosts.len())
+        .find(|host| identity(world, *host) == leader)
+        .expect("one of the hosts")
 }
 
 /// The first slot of a node's next window that is at least `ahead` slots away, and lies between windows of other nodes.
@@ -46,7 +60,9 @@ fn next_window(world: &World, host: usize, ahead: u64) -> Slot {
 /// The node's own slots for which it has sent shreds since the world started to record.
 fn own(world: &World, host: usize) -> BTreeSet<Slot> {
     let sent = world.wire.kept.iter().flatten().filter(|sent| sent.from == host);
-    let slots: BTreeSet<Slot> = sent.map(|sent| View::read(&sent.bytes).expect("nodes send shreds").slot()).collect();
+    let slots: BTreeSet<Slot> = sent
+        .map(|sent| View::read(&sent.bytes).expect("nodes send shreds").slot())
+        .collect();
     slots.into_iter().filter(|slot| leads(world, *slot) == host).collect()
 }
 
@@ -54,7 +70,11 @@ fn own(world: &World, host: usize) -> BTreeSet<Slot> {
 fn run_to_block(world: &mut World, slot: Slot) {
     let came = world.run_until(PATIENCE, |world| {
         let newest = |host: &sundog_sim::Host| host.observed.blocks.keys().next_back().copied();
-        world.hosts.iter().filter(|host| host.node.is_some()).any(|host| newest(host) >= Some(slot))
+        world
+            .hosts
+            .iter()
+            .filter(|host| host.node.is_some())
+            .any(|host| newest(host) >= Some(slot))
     });
     assert!(came, "slot {slot}: {:?}", world.outcome());
 }
@@ -73,11 +93,20 @@ fn a_dead_leader_costs_its_own_slots_and_no_others() {
     let mut world = three(801);
     run_to_root(&mut world, 8);
     world.kill(2);
-    let from = world.hosts[0].observed.view.as_ref().expect("it runs").clock_slot.saturating_add(8);
+    let from = world.hosts[0]
+        .observed
+        .view
+        .as_ref()
+        .expect("it runs")
+        .clock_slot
+        .saturating_add(8);
     let target = from.get() + 120;
     run_to_root(&mut world, target);
     let chain: BTreeSet<Slot> = world.hosts[0].rooted_chain(root(&world, 0)).into_iter().collect();
-    let missing: Vec<Slot> = (from.get()..target).map(Slot::new).filter(|slot| !chain.contains(slot)).collect();
+    let missing: Vec<Slot> = (from.get()..target)
+        .map(Slot::new)
+        .filter(|slot| !chain.contains(slot))
+        .collect();
     assert!(missing.len() >= 8, "node 2 would have led some of these: {missing:?}");
     for slot in missing {
         assert_eq!(leads(&world, slot), 2, "slot {slot} is missing and its leader is alive");
@@ -105,10 +134,17 @@ fn a_leader_gets_two_grace_slots_only_if_it_began_its_window() {
             world.kill(2);
             run_to_block(&mut world, next.saturating_add(3));
             let successor = leads(&world, next);
-            let begun: Vec<u64> = own(&world, successor).range(next..).map(|slot| slot.get() - next.get()).collect();
+            let begun: Vec<u64> = own(&world, successor)
+                .range(next..)
+                .map(|slot| slot.get() - next.get())
+                .collect();
             let first = begun.first().copied();
             let expected = if stops_after == 0 { 0 } else { 2 };
-            assert_eq!(first, Some(expected), "seed {seed}: after {stops_after} blocks of {window}: {begun:?}");
+            assert_eq!(
+                first,
+                Some(expected),
+                "seed {seed}: after {stops_after} blocks of {window}: {begun:?}"
+            );
             world.start(2);
             let target = next.get() + 60;
             run_to_root(&mut world, target);
@@ -134,9 +170,19 @@ fn a_slot_of_which_shreds_are_on_disk_is_not_led_again_and_the_next_one_is() {
     world.hosts[1].store.commit(&batch, true).expect("memory does not fail");
     world.start(1);
     run_to_block(&mut world, slot.saturating_add(3));
-    assert!(world.hosts[1].node.as_ref().expect("it runs").clock_slot(world.engine.now()) > slot);
+    assert!(
+        world.hosts[1]
+            .node
+            .as_ref()
+            .expect("it runs")
+            .clock_slot(world.engine.now())
+            > slot
+    );
     assert_eq!(world.wire.sets(slot), 0, "it would be a second version of slot {slot}");
-    assert!(world.wire.ended.contains(&slot.next()), "the rest of the window is its own");
+    assert!(
+        world.wire.ended.contains(&slot.next()),
+        "the rest of the window is its own"
+    );
     run_to_root(&mut world, slot.get() + 8);
     assert!(
         !world.hosts[0].observed.blocks.contains_key(&slot)
@@ -181,10 +227,17 @@ fn a_restarted_node_leads_only_after_catching_up_and_landing_a_vote() {
         let mut parents = node.slots().chain_to(node.slots().highest());
         parents.retain(|slot| *slot < first);
         let parent = *parents.last().expect("it builds on a block above its root");
-        assert!(parent.get() + 8 > first.get() && parent > tip, "seed {seed}: {first} is built on {parent}");
+        assert!(
+            parent.get() + 8 > first.get() && parent > tip,
+            "seed {seed}: {first} is built on {parent}"
+        );
         let bank = &node.slots().get(parent).expect("it is frozen").bank;
         let vote = world.hosts[2].vote.pubkey();
-        let account = bank.vote_accounts().into_iter().find(|account| account.pubkey == vote).expect("it is there");
+        let account = bank
+            .vote_accounts()
+            .into_iter()
+            .find(|account| account.pubkey == vote)
+            .expect("it is there");
         let newest = account.lockouts.last().map(|(slot, _)| Slot::new(*slot));
         let first_vote = world.hosts[2].observed.voted.get(votes).copied();
         assert!(
@@ -202,14 +255,24 @@ fn blocks_far_beyond_the_root_hold_only_votes_until_it_advances() {
     run_to_root(&mut world, 8);
     world.kill(0);
     let stands = root(&world, 1).max(root(&world, 2));
-    let newest = |world: &World| world.hosts[1].observed.blocks.keys().next_back().copied().unwrap_or_default();
+    let newest = |world: &World| {
+        world.hosts[1]
+            .observed
+            .blocks
+            .keys()
+            .next_back()
+            .copied()
+            .unwrap_or_default()
+    };
     let far = world.run_until(PATIENCE, |world| newest(world).get() > stands.get() + 404);
     assert!(far, "half of the stake makes blocks: {:?}", world.outcome());
     assert!(root(&world, 1) <= stands.saturating_add(4), "and roots none");
     let balance = |world: &World, host: usize, address: &Pubkey| {
         let node = world.hosts[host].node.as_ref().expect("it runs");
         let bank = &node.slots().get(node.slots().highest()).expect("it is frozen").bank;
-        let lamports = bank.account(address).map_or(0, |account| solana_account::ReadableAccount::lamports(&account));
+        let lamports = bank
+            .account(address)
+            .map_or(0, |account| solana_account::ReadableAccount::lamports(&account));
         (lamports, bank.last_blockhash())
     };
     let to = Pubkey::new_from_array([77; 32]);
@@ -239,9 +302,16 @@ fn a_node_that_leads_before_it_hears_any_vote_stops_leading_if_it_never_votes() 
     run_to_root(&mut world, 8);
     let (tip, _) = away(&mut world, (20, false));
     world.wire.kept = Some(Vec::new());
-    assert!(world.run_until(PATIENCE, |world| finalized(world, 0) >= tip.get() + 150), "{:?}", world.outcome());
+    assert!(
+        world.run_until(PATIENCE, |world| finalized(world, 0) >= tip.get() + 150),
+        "{:?}",
+        world.outcome()
+    );
     let made = own(&world, 2);
-    assert!(made.last().is_some_and(|last| last.get() < tip.get() + 20), "it came back at {tip} and made {made:?}");
+    assert!(
+        made.last().is_some_and(|last| last.get() < tip.get() + 20),
+        "it came back at {tip} and made {made:?}"
+    );
     holds(&world);
 }
 
@@ -255,9 +325,14 @@ fn a_node_that_does_not_vote_makes_no_block_while_the_others_go_on() {
     let target = tip.get() + 150;
     let done = world.run_until(PATIENCE, |world| finalized(world, 0) >= target);
     assert!(done, "the others go on: {:?}", world.outcome());
-    let turns = (tip.get() + 40..target).filter(|slot| leads(&world, Slot::new(*slot)) == 2).count();
+    let turns = (tip.get() + 40..target)
+        .filter(|slot| leads(&world, Slot::new(*slot)) == 2)
+        .count();
     let follows = root(&world, 2).get() + 40 > finalized(&world, 0);
-    assert!(turns >= 4 && follows && world.hosts[2].observed.voted.len() == votes, "it had {turns} turns");
+    assert!(
+        turns >= 4 && follows && world.hosts[2].observed.voted.len() == votes,
+        "it had {turns} turns"
+    );
     assert_eq!(own(&world, 2), BTreeSet::new(), "it took none of them");
     world.kill(2);
     world.hosts[2].tower_policy.vote_without = true;
@@ -265,10 +340,16 @@ fn a_node_that_does_not_vote_makes_no_block_while_the_others_go_on() {
     let started = finalized(&world, 0);
     for slots in [50, 100, 150] {
         run_to_root(&mut world, started + slots);
-        if own(&world, 2).first().is_some_and(|first| *first <= world.rooted_everywhere()) {
+        if own(&world, 2)
+            .first()
+            .is_some_and(|first| *first <= world.rooted_everywhere())
+        {
             break;
         }
     }
-    assert!(world.hosts[2].observed.voted.len() > votes && !own(&world, 2).is_empty(), "it votes, and leads again");
+    assert!(
+        world.hosts[2].observed.voted.len() > votes && !own(&world, 2).is_empty(),
+        "it votes, and leads again"
+    );
     holds(&world);
 }

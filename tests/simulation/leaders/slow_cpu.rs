@@ -15,13 +15,21 @@ fn verb(command: &str) -> FaultCommand {
 }
 
 fn confirmed(world: &World, host: usize) -> Slot {
-    world.hosts[host].observed.view.as_ref().map_or(Slot::ZERO, |view| view.confirmed.slot())
+    world.hosts[host]
+        .observed
+        .view
+        .as_ref()
+        .map_or(Slot::ZERO, |view| view.confirmed.slot())
 }
 
 /// A cluster in which the small validator has just begun a leader window, with a heavy call in its queue.
 fn at_its_window(setup: Setup) -> World {
     sundog_shell::log_to_stderr("off");
-    let mut world = World::new(WorldConfig { seed: SEED, setup, ..WorldConfig::default() });
+    let mut world = World::new(WorldConfig {
+        seed: SEED,
+        setup,
+        ..WorldConfig::default()
+    });
     let leader = identity(&world, SLOW);
     let has_begun = |world: &World| {
         let newest = world.hosts[SLOW].observed.started.last_key_value();
@@ -31,7 +39,13 @@ fn at_its_window(setup: Setup) -> World {
 
     let mut call = HeavyCall::new(UNITS_MAX);
     call.is_large = true;
-    let blockhash = world.hosts[SLOW].observed.view.as_ref().expect("it runs").confirmed.last_blockhash();
+    let blockhash = world.hosts[SLOW]
+        .observed
+        .view
+        .as_ref()
+        .expect("it runs")
+        .confirmed
+        .last_blockhash();
     let packet = encode_transaction(&call.sign(&World::faucet(SEED), 0, blockhash));
     assert!(world.offer(SLOW, packet.into(), (None, None)));
     world
@@ -44,14 +58,23 @@ fn longest_gap(world: &mut World) -> Duration {
     for _ in 0..48 * 8 {
         let before = confirmed(world, 0);
         run_for(world, step);
-        gap = if confirmed(world, 0) > before { Duration::ZERO } else { gap + step };
+        gap = if confirmed(world, 0) > before {
+            Duration::ZERO
+        } else {
+            gap + step
+        };
         longest = longest.max(gap);
     }
     longest
 }
 
 fn costs_little_more_than_a_dead_leader(alpenglow: Option<Scheme>) {
-    let setup = Setup { alpenglow, real_timers: true, heavy_programs: true, ..Setup::default() };
+    let setup = Setup {
+        alpenglow,
+        real_timers: true,
+        heavy_programs: true,
+        ..Setup::default()
+    };
 
     let mut dead = at_its_window(setup);
     dead.kill(SLOW);
@@ -68,7 +91,10 @@ fn costs_little_more_than_a_dead_leader(alpenglow: Option<Scheme>) {
 
         let reached = confirmed(&world, 0);
         world.undo(&verb(command));
-        assert!(world.run_until(PATIENCE, |world| confirmed(world, SLOW) > reached), "`{command}` has ended");
+        assert!(
+            world.run_until(PATIENCE, |world| confirmed(world, SLOW) > reached),
+            "`{command}` has ended"
+        );
         holds_under(setup, &world);
     }
 }

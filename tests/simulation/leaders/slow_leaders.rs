@@ -12,12 +12,23 @@ const SLOT: Duration = Duration::from_millis(400);
 
 fn cluster(alpenglow: bool, separate_hosts: bool, change: impl FnOnce(&mut Setup)) -> (Setup, World) {
     sundog_shell::log_to_stderr("off");
-    let mut setup = if alpenglow { Setup::alpenglow(Scheme::StandIn) } else { Setup::default() };
+    let mut setup = if alpenglow {
+        Setup::alpenglow(Scheme::StandIn)
+    } else {
+        Setup::default()
+    };
     setup.real_timers = true;
     setup.heavy_programs = true;
     setup.separate_hosts = separate_hosts;
     change(&mut setup);
-    (setup, World::new(WorldConfig { seed: 1, setup, ..WorldConfig::default() }))
+    (
+        setup,
+        World::new(WorldConfig {
+            seed: 1,
+            setup,
+            ..WorldConfig::default()
+        }),
+    )
 }
 
 fn confirmed(world: &World) -> (u64, u64) {
@@ -28,7 +39,9 @@ fn confirmed(world: &World) -> (u64, u64) {
 /// Runs until the smallest node is about to lead a single window.
 fn run_to_its_window(world: &mut World) {
     let is_next = |world: &World| {
-        let Some(view) = world.hosts[0].observed.view.as_ref() else { return false };
+        let Some(view) = world.hosts[0].observed.view.as_ref() else {
+            return false;
+        };
         let leads = |ahead| view.leaders.leader(view.processed.slot().saturating_add(ahead));
         let pattern = [0, 1, 4, 5, 9].map(|ahead| leads(ahead) == Some(identity(world, SMALLEST)));
         confirmed(world).0 > 8 && pattern == [false, true, true, false, false]
@@ -39,7 +52,13 @@ fn run_to_its_window(world: &mut World) {
 fn call_large_program(world: &mut World, host: usize) {
     let mut call = HeavyCall::new(5_000);
     call.is_large = true;
-    let blockhash = world.hosts[0].observed.view.as_ref().expect("it runs").confirmed.last_blockhash();
+    let blockhash = world.hosts[0]
+        .observed
+        .view
+        .as_ref()
+        .expect("it runs")
+        .confirmed
+        .last_blockhash();
     let transaction = call.sign(&World::faucet(world.config.seed), confirmed(world).0, blockhash);
     world.submit(host, vec![encode_transaction(&transaction).into()]);
 }
@@ -50,7 +69,10 @@ fn longest_gap(world: &mut World, slots: u64) -> Duration {
     let mut longest = Duration::ZERO;
     while confirmed(world).0 < goal {
         let (before, since) = (confirmed(world), world.engine.now());
-        assert!(world.run_until(10 * PATIENCE, |world| confirmed(world) > before), "the cluster has halted");
+        assert!(
+            world.run_until(10 * PATIENCE, |world| confirmed(world) > before),
+            "the cluster has halted"
+        );
         longest = longest.max(world.engine.now().since(since));
     }
     longest
@@ -75,7 +97,10 @@ fn cost_of_window(alpenglow: bool, separate_hosts: bool, slowdown: Option<u32>) 
 
 fn slow_slots(world: &World, host: usize) -> Option<String> {
     let holds = &world.hosts[host].observed.view.as_ref()?.holds;
-    holds.iter().find(|hold| hold.cause == Cause::SlowSlots).map(|hold| hold.text.clone())
+    holds
+        .iter()
+        .find(|hold| hold.cause == Cause::SlowSlots)
+        .map(|hold| hold.text.clone())
 }
 
 #[test]
@@ -123,7 +148,11 @@ fn separate_hosts_wait_longer_for_blocks_only_while_all_are_slow() {
         longest_gap(&mut world, 40);
         let (slot, height) = confirmed(&world);
         longest_gap(&mut world, 16);
-        assert_eq!(confirmed(&world).1 - height, confirmed(&world).0 - slot, "no more slots are skipped");
+        assert_eq!(
+            confirmed(&world).1 - height,
+            confirmed(&world).0 - slot,
+            "no more slots are skipped"
+        );
 
         (0..3).for_each(|host| world.slow_down(host, 1));
         longest_gap(&mut world, 40);
@@ -140,7 +169,10 @@ fn slots_stretch_to_the_time_of_their_hashes_and_a_pause_skips_only_a_few() {
         let (setup, mut world) = cluster(false, separate_hosts, |setup| setup.slot_hashing = 8 * SLOT);
         longest_gap(&mut world, 4);
         let text = slow_slots(&world, 0).expect("hashing is slow");
-        assert!(text.starts_with("needs 3200 ms for the hashes of a 400 ms slot"), "{text}");
+        assert!(
+            text.starts_with("needs 3200 ms for the hashes of a 400 ms slot"),
+            "{text}"
+        );
 
         world.pause(0);
         run_for(&mut world, 100 * SLOT);

@@ -22,8 +22,14 @@ fn both(seed: u64) -> [World; 2] {
     sundog_shell::log_to_stderr("off");
     [Setup::default(), Setup::alpenglow(Scheme::StandIn)].map(|mut setup| {
         setup.instant = true;
-        let mut world = World::new(WorldConfig { seed, setup, ..WorldConfig::default() });
-        assert!(world.run_until(PATIENCE, |world| (0..3).all(|host| view(world, host).confirmed.slot().get() > 4)));
+        let mut world = World::new(WorldConfig {
+            seed,
+            setup,
+            ..WorldConfig::default()
+        });
+        assert!(world.run_until(PATIENCE, |world| {
+            (0..3).all(|host| view(world, host).confirmed.slot().get() > 4)
+        }));
         world
     })
 }
@@ -57,7 +63,11 @@ fn a_payment_is_finalized_early_and_the_chain_then_keeps_its_usual_pace() {
         let idle_from = view(&world, 0).confirmed.slot().get();
         run_for(&mut world, slot * 20);
         let tip = &view(&world, 0).confirmed;
-        assert!((19..=22).contains(&(tip.slot().get() - idle_from)), "{idle_from} to {}", tip.slot());
+        assert!(
+            (19..=22).contains(&(tip.slot().get() - idle_from)),
+            "{idle_from} to {}",
+            tip.slot()
+        );
         assert_eq!(tip.block_height(), tip.slot().get(), "no slot was skipped");
     }
 }
@@ -69,11 +79,17 @@ fn no_transaction_from_a_tpu_client_waits_with_a_leader_whose_window_has_just_en
         for number in 0..400 {
             let payment = payments::transfer(&World::faucet(3), &PAYEE, SOL + number, blockhash);
             let packets = vec![encode_transaction(&payment).into()];
-            let input = Input::Transactions { source: Source::Client(None), packets };
+            let input = Input::Transactions {
+                source: Source::Client(None),
+                packets,
+            };
             world.deliver(number as usize % 3, Duration::from_millis(3 * number), input);
         }
         let all = 400 * SOL + (0..400).sum::<u64>();
-        assert!(world.run_until(Duration::from_millis(1_400), |world| view(world, 0).confirmed.balance(&PAYEE) == all));
+        assert!(world.run_until(
+            Duration::from_millis(1_400),
+            |world| view(world, 0).confirmed.balance(&PAYEE) == all
+        ));
     }
 }
 
@@ -86,10 +102,9 @@ fn without_a_supermajority_nothing_is_hurried_and_with_it_the_payment_is_finaliz
         run_for(&mut world, slot * 20);
         assert!(view(&world, 1).processed.slot().get() <= before + 22);
         world.start(0);
-        assert!(
-            world
-                .run_until(PATIENCE, |world| (0..3).all(|host| view(world, host).finalized.balance(&PAYEE) == balance))
-        );
+        assert!(world.run_until(PATIENCE, |world| {
+            (0..3).all(|host| view(world, host).finalized.balance(&PAYEE) == balance)
+        }));
         assert_eq!(world.violation(), None);
     }
 }
@@ -99,7 +114,14 @@ fn small_blocks_travel_without_padding_and_need_no_repair_while_a_node_is_down()
     for mut world in both(4) {
         world.kill(2);
         let sent = |world: &World| -> u64 {
-            (0..2).map(|host| SendKind::ALL.iter().map(|kind| view(world, host).turbine.sent[*kind]).sum::<u64>()).sum()
+            (0..2)
+                .map(|host| {
+                    SendKind::ALL
+                        .iter()
+                        .map(|kind| view(world, host).turbine.sent[*kind])
+                        .sum::<u64>()
+                })
+                .sum()
         };
         let repaired = |world: &World| [0, 1].map(|host| view(world, host).turbine.repaired);
         let height = |world: &World| view(world, 0).confirmed.block_height();
@@ -126,7 +148,10 @@ fn a_cluster_that_restarts_together_goes_on_within_two_slots_wherever_it_stopped
             run_for(&mut world, slot * 10);
             (0..3).for_each(|host| world.start(host));
             let goes_on = |world: &World| (0..3).all(|host| view(world, host).confirmed.slot() > stopped);
-            assert!(world.run_until(slot * 2, goes_on), "round {round}, stopped at {stopped}");
+            assert!(
+                world.run_until(slot * 2, goes_on),
+                "round {round}, stopped at {stopped}"
+            );
         }
         assert_eq!(world.violation(), None);
     }
@@ -166,7 +191,11 @@ fn a_scenario_with_instant_slots_passes_its_slots_in_a_fraction_of_the_time() {
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn every_search_holds_its_rules_with_instant_slots_and_plays_another_history() {
-    let config = ChaosConfig { seed: 2, slots: 50, ..ChaosConfig::default() };
+    let config = ChaosConfig {
+        seed: 2,
+        slots: 50,
+        ..ChaosConfig::default()
+    };
     let scenarios = [
         votes::scenario(&VotesConfig::default()),
         votor::scenario(1, None, 60),

@@ -13,7 +13,14 @@ const NEWCOMER: usize = 3;
 
 fn world(seed: u64) -> World {
     let (stakes, slot) = (vec![1_000, 600, 400, 0], Duration::from_millis(200));
-    World::new(WorldConfig { seed, stakes, slot, slots_per_epoch: EPOCH, first_slot: FIRST, ..WorldConfig::default() })
+    World::new(WorldConfig {
+        seed,
+        stakes,
+        slot,
+        slots_per_epoch: EPOCH,
+        first_slot: FIRST,
+        ..WorldConfig::default()
+    })
 }
 
 #[test]
@@ -34,17 +41,21 @@ fn a_warped_cluster_crosses_epochs_and_new_or_wiped_nodes_follow() {
     let finalized = |host: usize| &world.hosts[host].observed.view.as_ref().expect("it runs").finalized;
     for host in 0..world.hosts.len() {
         let bank = finalized(host);
-        assert!(bank.epoch() >= Epoch::new(2_000_002), "node {host} is in epoch {}", bank.epoch());
+        assert!(
+            bank.epoch() >= Epoch::new(2_000_002),
+            "node {host} is in epoch {}",
+            bank.epoch()
+        );
         // The real time since the start, and not that of the slots before.
         let since = bank.clock().unix_timestamp - world.genesis.creation_time;
         assert!((40..=160).contains(&since), "node {host} is {since} s after the start");
         let blocks = &world.hosts[host].observed.blocks;
-        assert!(
-            blocks.iter().all(|(slot, hash)| world.hosts[0]
+        assert!(blocks.iter().all(|(slot, hash)| {
+            world.hosts[0]
                 .observed
                 .blocks
                 .get(slot)
-                .is_none_or(|other| other == hash))
-        );
+                .is_none_or(|other| other == hash)
+        }));
     }
 }

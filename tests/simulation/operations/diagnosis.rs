@@ -23,13 +23,22 @@ struct Operator {
 }
 
 fn verb(command: &str) -> FaultCommand {
-    command.trim_start_matches("sundog localnet ").parse::<Order>().expect(command).verb
+    command
+        .trim_start_matches("sundog localnet ")
+        .parse::<Order>()
+        .expect(command)
+        .verb
 }
 
 impl Operator {
     fn at_genesis(cluster: &str) -> Self {
-        let scenario: Scenario = format!("title = 'a'\nslots = 1\n[cluster]\n{cluster}").parse().expect("a scenario");
-        Self { stage: SimStage::new(&scenario), glance: Glance::default() }
+        let scenario: Scenario = format!("title = 'a'\nslots = 1\n[cluster]\n{cluster}")
+            .parse()
+            .expect("a scenario");
+        Self {
+            stage: SimStage::new(&scenario),
+            glance: Glance::default(),
+        }
     }
 
     fn new(cluster: &str) -> Self {
@@ -40,13 +49,19 @@ impl Operator {
 
     fn wait(&mut self, slots: u32) -> Diagnosis {
         for _ in 0..slots {
-            self.glance.take(self.stage.wait(self.stage.world.config.slot).expect("no invariant breaks"));
+            self.glance.take(
+                self.stage
+                    .wait(self.stage.world.config.slot)
+                    .expect("no invariant breaks"),
+            );
         }
         self.glance.diagnosis()
     }
 
     fn run(&mut self, commands: &str) {
-        commands.split("; ").for_each(|command| self.stage.act(&verb(command)).expect(command));
+        commands
+            .split("; ")
+            .for_each(|command| self.stage.act(&verb(command)).expect(command));
     }
 
     /// Follows the advice until the cluster is healthy and every node has a new root. Returns the advice.
@@ -59,7 +74,10 @@ impl Operator {
                 return followed;
             }
             if !diagnosis.fix.is_empty() {
-                assert!(followed.iter().all(|old| old.fix != diagnosis.fix), "{case}: no cure: {diagnosis:#}");
+                assert!(
+                    followed.iter().all(|old| old.fix != diagnosis.fix),
+                    "{case}: no cure: {diagnosis:#}"
+                );
                 self.run(&diagnosis.fix.join("; "));
                 followed.push(diagnosis);
             }
@@ -74,7 +92,11 @@ fn every_fault_ends(node: &str, peers: &str) {
         operator.run(fault);
         assert_ne!(operator.wait(48).state, Condition::Healthy, "{fault}");
         operator.run("heal");
-        if let Some(halt) = operator.recover(fault).iter().find(|step| step.fix.concat().contains("--hard-fork")) {
+        if let Some(halt) = operator
+            .recover(fault)
+            .iter()
+            .find(|step| step.fix.concat().contains("--hard-fork"))
+        {
             let last = verb(fault.rsplit("; ").next().expect("a command"));
             let warning = Network::default().halt_risk(&last, &[(1_000, true), (600, true), (400, true)]);
             assert!(warning.is_some(), "{fault} had no warning, and {halt:#}");
@@ -113,7 +135,11 @@ fn a_halt_is_diagnosed_with_its_root_cause() {
         let mut operator = Operator::new("");
         operator.run(fault);
         let halt = operator.wait(80);
-        assert_eq!((halt.state, halt.causes[0].cause), (Condition::Halted, cause), "{fault}: {halt:#}");
+        assert_eq!(
+            (halt.state, halt.causes[0].cause),
+            (Condition::Halted, cause),
+            "{fault}: {halt:#}"
+        );
     }
 }
 
@@ -129,7 +155,10 @@ fn a_healed_partition_waits_for_a_lockout_and_needs_no_command() {
 
 #[test]
 fn an_outage_that_outlasts_a_short_leader_schedule_needs_no_hard_fork() {
-    for (cluster, fault) in [(String::new(), "kill 1; kill 2"), (format!("nodes = 1\n{ALPENGLOW}"), "skip 0")] {
+    for (cluster, fault) in [
+        (String::new(), "kill 1; kill 2"),
+        (format!("nodes = 1\n{ALPENGLOW}"), "skip 0"),
+    ] {
         let mut operator = Operator::new(&format!("slots-per-epoch = 32\n{cluster}"));
         operator.run(fault);
         assert_eq!(operator.wait(400).state, Condition::Halted);
@@ -144,7 +173,10 @@ fn a_cluster_that_ran_out_of_leaders_needs_a_hard_fork() {
     operator.run("withhold 1 votes; kill 2");
     let halt = operator.wait(260);
     assert_eq!(halt.causes[0].cause, Cause::NoLeaderSchedule, "{halt:#}");
-    assert_eq!(halt.fix[1..], ["sundog localnet restart 2", "sundog localnet restart --hard-fork"]);
+    assert_eq!(
+        halt.fix[1..],
+        ["sundog localnet restart 2", "sundog localnet restart --hard-fork"]
+    );
     assert_eq!(operator.recover("no leaders").len(), 1);
 }
 
@@ -153,10 +185,18 @@ fn a_cluster_that_ran_out_of_leaders_needs_a_hard_fork() {
 fn an_alpenglow_cluster_that_skipped_all_known_leaders_needs_a_hard_fork() {
     let mut operator = Operator::new(&format!("nodes = 1\nslots-per-epoch = 32\n{ALPENGLOW}"));
     operator.run("skip 0");
-    assert!((0..100).any(|_| operator.wait(500).has(Cause::NoLeaderSchedule)), "{:#}", operator.glance.diagnosis());
+    assert!(
+        (0..100).any(|_| operator.wait(500).has(Cause::NoLeaderSchedule)),
+        "{:#}",
+        operator.glance.diagnosis()
+    );
     operator.run("heal");
     let halt = operator.wait(4);
-    assert_eq!((halt.state, halt.causes[0].cause), (Condition::Halted, Cause::NoLeaderSchedule), "{halt:#}");
+    assert_eq!(
+        (halt.state, halt.causes[0].cause),
+        (Condition::Halted, Cause::NoLeaderSchedule),
+        "{halt:#}"
+    );
     assert_eq!(halt.fix, ["sundog localnet restart --hard-fork"]);
     assert_eq!(operator.recover("no leaders").len(), 1);
 }
@@ -172,11 +212,18 @@ fn under_alpenglow_stake_that_runs_is_never_called_offline() {
         let mut operator = Operator::new(ALPENGLOW);
         operator.run(fault);
         let halt = operator.wait(160);
-        assert_eq!((halt.state, halt.causes[0].cause), (Condition::Halted, cause), "{fault}: {halt:#}");
+        assert_eq!(
+            (halt.state, halt.causes[0].cause),
+            (Condition::Halted, cause),
+            "{fault}: {halt:#}"
+        );
         if cause != Cause::StakeOffline {
             assert!(!halt.has(Cause::StakeOffline), "{fault}: {halt:#}");
             operator.run("heal");
-            assert!((0..40).all(|_| !operator.wait(1).has(Cause::StakeOffline)), "{fault}, healed");
+            assert!(
+                (0..40).all(|_| !operator.wait(1).has(Cause::StakeOffline)),
+                "{fault}, healed"
+            );
         }
     }
 }
@@ -187,7 +234,12 @@ fn a_new_cluster_is_starting_until_it_is_healthy_and_names_its_protocol() {
         let mut operator = Operator::at_genesis(file);
         let mut headlines = Vec::new();
         for _ in 0..200 {
-            operator.glance.take(operator.stage.wait(Duration::from_millis(10)).expect("no invariant breaks"));
+            operator.glance.take(
+                operator
+                    .stage
+                    .wait(Duration::from_millis(10))
+                    .expect("no invariant breaks"),
+            );
             headlines.push(operator.glance.diagnosis().headline());
         }
         headlines.dedup();
@@ -208,7 +260,9 @@ fn leaders_and_voters_resume_when_the_protocol_allows_it() {
         for seed in sample(1, 0..3) {
             scenario.sim.seed = seed;
             assert_eq!(
-                SimStage::new(&scenario).play(&scenario, &|_, _| {}, Period::Scenario).broken,
+                SimStage::new(&scenario)
+                    .play(&scenario, &|_, _| {}, Period::Scenario)
+                    .broken,
                 None,
                 "seed {seed}: {file}"
             );
@@ -219,20 +273,36 @@ fn leaders_and_voters_resume_when_the_protocol_allows_it() {
 /// The others abstain until node-0 votes again, and their lockouts are too short to give it a switch proof.
 #[test]
 fn restarting_a_node_that_diverged_in_the_first_slots_ends_the_halt() {
-    let mut scenario: Scenario =
-        include_str!("../../fixtures/scenarios/diverge-0-early-restart.toml").parse().expect("a scenario");
+    let mut scenario: Scenario = include_str!("../../fixtures/scenarios/diverge-0-early-restart.toml")
+        .parse()
+        .expect("a scenario");
     for seed in sample(3, [52, 63, 70, 75, 94, 99]) {
         scenario.sim.seed = seed;
-        assert_eq!(SimStage::new(&scenario).play(&scenario, &|_, _| {}, Period::Scenario).broken, None, "seed {seed}");
+        assert_eq!(
+            SimStage::new(&scenario)
+                .play(&scenario, &|_, _| {}, Period::Scenario)
+                .broken,
+            None,
+            "seed {seed}"
+        );
     }
 }
 
 #[test]
 fn a_scenario_that_halts_reports_the_cause_and_the_fix() {
-    let scenario: Scenario =
-        include_str!("../../fixtures/scenarios/two-versions-half-and-half.toml").parse().expect("a scenario");
-    let why = SimStage::new(&scenario).play(&scenario, &|_, _| {}, Period::Scenario).broken.expect("it halts").why;
-    let words = ["the cluster is halted since slot", "duplicate block", "restart --hard-fork"];
+    let scenario: Scenario = include_str!("../../fixtures/scenarios/two-versions-half-and-half.toml")
+        .parse()
+        .expect("a scenario");
+    let why = SimStage::new(&scenario)
+        .play(&scenario, &|_, _| {}, Period::Scenario)
+        .broken
+        .expect("it halts")
+        .why;
+    let words = [
+        "the cluster is halted since slot",
+        "duplicate block",
+        "restart --hard-fork",
+    ];
     assert!(words.iter().all(|words| why.contains(words)), "{why}");
 }
 
@@ -241,7 +311,13 @@ fn a_backlog_that_the_leaders_cannot_land_degrades_the_cluster_until_it_is_gone(
     let mut operator = Operator::new("stakes = [1000]");
     let world = &mut operator.stage.world;
     world.config.transaction = world.config.slot / 4;
-    let blockhash = world.hosts[0].observed.view.as_ref().expect("a view").confirmed.last_blockhash();
+    let blockhash = world.hosts[0]
+        .observed
+        .view
+        .as_ref()
+        .expect("a view")
+        .confirmed
+        .last_blockhash();
     let faucet = World::faucet(world.config.seed);
     for lamports in 1..=240 {
         let transfer = sundog_types::payments::transfer(&faucet, &identity(world, 0), lamports, blockhash);
@@ -250,6 +326,9 @@ fn a_backlog_that_the_leaders_cannot_land_degrades_the_cluster_until_it_is_gone(
 
     assert_eq!(operator.wait(8).state, Condition::Healthy, "a short wait is normal");
     let diagnosis = operator.wait(48);
-    assert_eq!((diagnosis.state, diagnosis.causes[0].cause), (Condition::Degraded, Cause::TransactionsWaiting));
+    assert_eq!(
+        (diagnosis.state, diagnosis.causes[0].cause),
+        (Condition::Degraded, Cause::TransactionsWaiting)
+    );
     assert_eq!(operator.recover("a backlog").len(), 0, "it clears without a command");
 }

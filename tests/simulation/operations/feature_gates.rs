@@ -62,7 +62,11 @@ fn a_pending_gate_activates_in_the_first_slot_of_the_next_epoch() {
     for protocol in PROTOCOLS {
         let (stage, report) = play("slots-per-epoch = 32", protocol, steps);
         assert_eq!(report.broken, None, "{protocol}");
-        let effect = report.log.iter().find(|(_, line)| line.ends_with("is in effect")).expect("it is logged");
+        let effect = report
+            .log
+            .iter()
+            .find(|(_, line)| line.ends_with("is in effect"))
+            .expect("it is logged");
         assert!((32..36).contains(&effect.0), "{protocol}: {effect:?}");
         for host in &stage.world.hosts {
             assert_eq!(
@@ -77,8 +81,16 @@ fn a_pending_gate_activates_in_the_first_slot_of_the_next_epoch() {
 #[test]
 fn all_gates_that_a_new_chain_lacks_activate_together_and_the_cluster_goes_on() {
     let names = stress::requestable_gates();
-    let requests = String::from_iter(names.iter().map(|name| format!("[[step]]\ndo = 'activate-feature {name}'\n")));
-    let checks = String::from_iter(names.iter().map(|name| format!("[[step]]\nexpect = 'feature {name} is active'\n")));
+    let requests = String::from_iter(
+        names
+            .iter()
+            .map(|name| format!("[[step]]\ndo = 'activate-feature {name}'\n")),
+    );
+    let checks = String::from_iter(
+        names
+            .iter()
+            .map(|name| format!("[[step]]\nexpect = 'feature {name} is active'\n")),
+    );
     let ending = "[[step]]\nat = 'slot 80'\ndo = 'restart 1'\n[[step]]\ndo = 'send last'\nexpect = 'last is finalized on node-1'";
     for protocol in PROTOCOLS {
         let (_, report) = play("slots-per-epoch = 32", protocol, &format!("{requests}{checks}{ending}"));
@@ -91,7 +103,11 @@ fn all_gates_that_a_new_chain_lacks_activate_together_and_the_cluster_goes_on() 
 fn outlive(name: &'static str) {
     sundog_shell::log_to_stderr("off");
     for alpenglow in [false, true] {
-        let mut plan = Plan { alpenglow, slots_per_epoch: 32, ..Plan::calm(1) };
+        let mut plan = Plan {
+            alpenglow,
+            slots_per_epoch: 32,
+            ..Plan::calm(1)
+        };
         let ahead = sundog_runtime::genesis::leaders_ahead(32, Duration::from_millis(plan.slot_ms));
         plan.add(0, 32 + (ahead as u32 + 32).max(3 * 32), Disruption::Gate { name });
 
@@ -117,7 +133,11 @@ fn the_chain_outlives_each_gate_that_it_lacks() {
 #[test]
 fn a_migration_to_alpenglow_fails_the_run_with_the_reason() {
     let (_, report) = play("", "tower", "[[step]]\ndo = 'activate-feature alpenglow'");
-    assert!(report.broken.is_some_and(|broken| broken.why.contains("cannot migrate to Alpenglow")));
+    assert!(
+        report
+            .broken
+            .is_some_and(|broken| broken.why.contains("cannot migrate to Alpenglow"))
+    );
 }
 
 #[test]
@@ -126,24 +146,49 @@ fn a_balance_rule_holds_or_says_what_the_balance_is_and_a_dead_node_proves_nothi
     let funded = format!(
         "[[step]]\nexpect = 'the balance of {wallet} is 0 SOL'\n[[step]]\ndo = 'set-account {wallet} --lamports 2500000000'\n"
     );
-    let why = |rest: &str| play("", "tower", &format!("{funded}{rest}")).1.broken.map(|broken| broken.why);
+    let why = |rest: &str| {
+        play("", "tower", &format!("{funded}{rest}"))
+            .1
+            .broken
+            .map(|broken| broken.why)
+    };
 
-    assert_eq!(why(&format!("expect = 'the balance of {wallet} is at least 2.5 SOL on node-2 within 20 slots'")), None);
-    let wrong = why(&format!("expect = 'balance of {wallet} is 3 SOL on node-1 within 20 slots'"));
+    assert_eq!(
+        why(&format!(
+            "expect = 'the balance of {wallet} is at least 2.5 SOL on node-2 within 20 slots'"
+        )),
+        None
+    );
+    let wrong = why(&format!(
+        "expect = 'balance of {wallet} is 3 SOL on node-1 within 20 slots'"
+    ));
     assert_eq!(wrong.as_deref(), Some("it is 2.5 SOL on node-1"));
-    let dead =
-        why(&format!("[[step]]\ndo = 'kill 2'\nexpect = 'the balance of {wallet} is 0 SOL on node-2 within 5 slots'"));
-    assert_eq!(dead.as_deref(), Some("it was never checked: the node to query does not respond"));
+    let dead = why(&format!(
+        "[[step]]\ndo = 'kill 2'\nexpect = 'the balance of {wallet} is 0 SOL on node-2 within 5 slots'"
+    ));
+    assert_eq!(
+        dead.as_deref(),
+        Some("it was never checked: the node to query does not respond")
+    );
 }
 
 #[test]
 fn the_simulator_refuses_to_run_a_command() {
-    let command = play("", "tower", "[[step]]\ndo = 'run app'").1.broken.expect("it is refused");
+    let command = play("", "tower", "[[step]]\ndo = 'run app'")
+        .1
+        .broken
+        .expect("it is refused");
     assert_eq!(command.why, "the simulator cannot run your command; use a localnet");
 }
 
 #[test]
 fn the_simulator_refuses_settings_of_single_nodes() {
-    let settings = play("[cluster.settings.node-1]\nworkers = 1", "tower", "[[step]]\nat = 'slot 5'").1.broken;
+    let settings = play(
+        "[cluster.settings.node-1]\nworkers = 1",
+        "tower",
+        "[[step]]\nat = 'slot 5'",
+    )
+    .1
+    .broken;
     assert!(settings.is_some_and(|broken| broken.why.contains("cannot give settings to single nodes")));
 }

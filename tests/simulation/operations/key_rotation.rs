@@ -21,7 +21,11 @@ fn rotate(stakes: &[u64], alpenglow: bool, slots_per_epoch: u64) {
     plan.minority = vec![temporary];
     plan.alpenglow = alpenglow;
     plan.slots_per_epoch = slots_per_epoch;
-    plan.add(4, if slots_per_epoch == 32 { 200 } else { 20 }, Disruption::Rotation { host: 0, temporary });
+    plan.add(
+        4,
+        if slots_per_epoch == 32 { 200 } else { 20 },
+        Disruption::Rotation { host: 0, temporary },
+    );
 
     let outcome = stress::run(&plan);
     assert_eq!(outcome.violations, [], "{plan}");
@@ -59,7 +63,11 @@ fn the_new_identity_takes_over_when_the_epochs_of_the_old_one_have_passed() {
 #[test]
 fn a_validator_inherits_only_an_intact_and_newer_tower_of_its_own_vote_account() {
     for setup in [Setup::default(), Setup::alpenglow(Scheme::StandIn)] {
-        let mut world = World::new(WorldConfig { seed: 123, setup, ..WorldConfig::default() });
+        let mut world = World::new(WorldConfig {
+            seed: 123,
+            setup,
+            ..WorldConfig::default()
+        });
         run_to_root(&mut world, 2);
         let earlier = world.hosts[0].tower.clone().expect("it has voted");
         let root = world.rooted_everywhere().get();
@@ -70,16 +78,43 @@ fn a_validator_inherits_only_an_intact_and_newer_tower_of_its_own_vote_account()
             identity: world.hosts[host].identity.pubkey(),
             bytes: world.hosts[host].tower.clone().expect("it has voted"),
         };
-        let voter = sundog_node::Voter { account: host.vote.pubkey(), keys: vec![Arc::clone(&host.vote)] };
+        let voter = sundog_node::Voter {
+            account: host.vote.pubkey(),
+            keys: vec![Arc::clone(&host.vote)],
+        };
         let node = Incumbent(host.node.as_ref().expect("it runs"));
         let inherit = |own: Option<&[u8]>, other| node.inherit_tower(&host.identity, &voter, own, &[other]);
 
         assert_eq!(inherit(Some(&earlier), file(0)), Some(file(0)));
-        assert_eq!(inherit(Some(&file(0).bytes), SavedVotes { bytes: earlier.clone(), ..file(0) }), None, "older");
+        assert_eq!(
+            inherit(
+                Some(&file(0).bytes),
+                SavedVotes {
+                    bytes: earlier.clone(),
+                    ..file(0)
+                }
+            ),
+            None,
+            "older"
+        );
         assert_eq!(inherit(None, file(1)), None, "another validator's");
-        assert_eq!(inherit(None, SavedVotes { bytes: earlier[..20].to_vec(), ..file(0) }), None, "damaged");
+        assert_eq!(
+            inherit(
+                None,
+                SavedVotes {
+                    bytes: earlier[..20].to_vec(),
+                    ..file(0)
+                }
+            ),
+            None,
+            "damaged"
+        );
         assert_eq!(inherit(Some(&earlier[..20]), file(0)), None, "ours is damaged");
-        assert_eq!(node.inherit_tower(&Keypair::new(), &voter, None, &[file(0)]), None, "a hot spare");
+        assert_eq!(
+            node.inherit_tower(&Keypair::new(), &voter, None, &[file(0)]),
+            None,
+            "a hot spare"
+        );
         holds_under(setup, &world);
     }
 }

@@ -8,7 +8,11 @@ use sundog_turbine::sync::Refusal;
 /// Three validators, and a machine without stake that is started later.
 fn with_newcomer(seed: u64) -> World {
     let stakes = vec![1_000, 600, 400, 0];
-    let mut world = World::new(WorldConfig { seed, stakes, ..WorldConfig::default() });
+    let mut world = World::new(WorldConfig {
+        seed,
+        stakes,
+        ..WorldConfig::default()
+    });
     world.kill(NEWCOMER);
     world
 }
@@ -24,14 +28,23 @@ fn run_cluster_to(world: &mut World, slot: u64) {
 
 /// Blocks that a node received by bulk sync since its last start.
 fn synced(world: &World, host: usize) -> u64 {
-    world.hosts[host].observed.view.as_ref().map_or(0, |view| view.sync.blocks_released)
+    world.hosts[host]
+        .observed
+        .view
+        .as_ref()
+        .map_or(0, |view| view.sync.blocks_released)
 }
 
 /// Runs until a node has rooted what the cluster has finalized at the call, and 80 slots more, so that it keeps up.
 fn run_to_arrival(world: &mut World, host: usize) {
     let target = finalized(world, 0) + 80;
     let done = world.run_until(PATIENCE * 2, |world| root(world, host).get() >= target);
-    assert!(done, "node {host} is at {} of {target}: {:?}", root(world, host), world.outcome());
+    assert!(
+        done,
+        "node {host} is at {} of {target}: {:?}",
+        root(world, host),
+        world.outcome()
+    );
     holds(world);
 }
 
@@ -49,12 +62,24 @@ fn nodes_thousands_of_slots_behind_catch_up_by_bulk_sync() {
     run_to_arrival(&mut world, NEWCOMER);
     let took = world.engine.now().since(began);
     // A fifth of the slots belongs to the stopped node, and these stay empty.
-    assert!(synced(&world, 2) >= 750, "{} of the blocks came in bulk", synced(&world, 2));
-    assert!(synced(&world, NEWCOMER) >= 1_700, "{} of the blocks came in bulk", synced(&world, NEWCOMER));
+    assert!(
+        synced(&world, 2) >= 750,
+        "{} of the blocks came in bulk",
+        synced(&world, 2)
+    );
+    assert!(
+        synced(&world, NEWCOMER) >= 1_700,
+        "{} of the blocks came in bulk",
+        synced(&world, NEWCOMER)
+    );
     assert!(took < Duration::from_secs(100), "virtual time: {took:?}");
     let blocks = |host: usize| world.hosts[host].observed.blocks.clone();
     let (newcomer, old) = (blocks(NEWCOMER), blocks(0));
-    assert!(newcomer.iter().all(|(slot, hash)| old.get(slot).is_none_or(|other| other == hash)));
+    assert!(
+        newcomer
+            .iter()
+            .all(|(slot, hash)| old.get(slot).is_none_or(|other| other == hash))
+    );
 }
 
 #[test]
@@ -91,10 +116,24 @@ fn honest_servers_are_never_blamed_wherever_their_roots_stand() {
         run_cluster_to(&mut world, 150 + more);
         world.start(NEWCOMER);
         run_to_arrival(&mut world, NEWCOMER);
-        let metrics = world.hosts[NEWCOMER].observed.view.as_ref().expect("it runs").sync.clone();
-        let refused: Vec<_> = Refusal::ALL.iter().copied().filter(|why| metrics.refused[*why] > 0).collect();
+        let metrics = world.hosts[NEWCOMER]
+            .observed
+            .view
+            .as_ref()
+            .expect("it runs")
+            .sync
+            .clone();
+        let refused: Vec<_> = Refusal::ALL
+            .iter()
+            .copied()
+            .filter(|why| metrics.refused[*why] > 0)
+            .collect();
         assert_eq!(refused, [], "{more} slots later");
-        assert!(metrics.blocks_released >= 100, "{} blocks came in bulk", metrics.blocks_released);
+        assert!(
+            metrics.blocks_released >= 100,
+            "{} blocks came in bulk",
+            metrics.blocks_released
+        );
     }
 }
 
@@ -109,7 +148,11 @@ fn arrives_among(seed: u64, faults: [SyncFault; 2]) {
     }
     world.start(NEWCOMER);
     run_to_arrival(&mut world, NEWCOMER);
-    assert!(synced(&world, NEWCOMER) >= 250, "{faults:?}: {} of the blocks came in bulk", synced(&world, NEWCOMER));
+    assert!(
+        synced(&world, NEWCOMER) >= 250,
+        "{faults:?}: {} of the blocks came in bulk",
+        synced(&world, NEWCOMER)
+    );
 }
 
 #[test]

@@ -18,9 +18,13 @@ fn same_banks(world: &mut World, slot: u64) {
     run_to_root(world, slot);
     let banks = |world: &World| -> Vec<_> {
         let views = world.hosts.iter().filter_map(|h| h.observed.view.as_ref());
-        views.map(|v| (v.finalized.slot(), v.finalized.hash(), v.finalized.transaction_count())).collect()
+        views
+            .map(|v| (v.finalized.slot(), v.finalized.hash(), v.finalized.transaction_count()))
+            .collect()
     };
-    let level = world.run_until(PATIENCE, |world| banks(world).windows(2).all(|pair| pair[0].0 == pair[1].0));
+    let level = world.run_until(PATIENCE, |world| {
+        banks(world).windows(2).all(|pair| pair[0].0 == pair[1].0)
+    });
     let banks = banks(world);
     assert!(level && banks.windows(2).all(|pair| pair[0] == pair[1]), "{banks:?}");
     holds(world);
@@ -88,27 +92,38 @@ fn validators_killed_at_once_resume_from_their_ledgers_and_towers() {
             "the next vote is above the last one of the earlier run"
         );
         let chain = host.rooted_chain(host.observed.rooted.last().copied().expect("it rooted"));
-        assert!(durable.iter().all(|root| chain.contains(root)), "the chain goes on from there");
+        assert!(
+            durable.iter().all(|root| chain.contains(root)),
+            "the chain goes on from there"
+        );
     }
     same_banks(&mut world, 110);
 }
 
 fn durable_root(world: &World, host: usize) -> Slot {
     let store = std::sync::Arc::clone(&world.hosts[host].store);
-    sundog_ledger::Ledger::new(store).root().expect("memory does not fail").expect("genesis at least")
+    sundog_ledger::Ledger::new(store)
+        .root()
+        .expect("memory does not fail")
+        .expect("genesis at least")
 }
 
 #[test]
 fn a_node_without_stake_and_without_a_ledger_joins_late_and_follows() {
-    let config = WorldConfig { seed: 24, stakes: vec![1_000, 600, 400, 0], ..WorldConfig::default() };
+    let config = WorldConfig {
+        seed: 24,
+        stakes: vec![1_000, 600, 400, 0],
+        ..WorldConfig::default()
+    };
     let mut world = World::new(config);
     world.kill(3);
     run_to_root(&mut world, 60);
     assert_eq!(root(&world, 3), Slot::ZERO, "it was not there");
     world.start(3);
     let behind = finalized(&world, 0);
-    let caught_up =
-        world.run_until(PATIENCE, |world| world.hosts[3].observed.blocks.keys().last() > Some(&Slot::new(behind + 40)));
+    let caught_up = world.run_until(PATIENCE, |world| {
+        world.hosts[3].observed.blocks.keys().last() > Some(&Slot::new(behind + 40))
+    });
     assert!(caught_up, "{:?}", world.outcome());
     let view = world.hosts[3].observed.view.clone().expect("a view");
     assert!(view.turbine.repaired > 0, "what it missed came by repair");
@@ -133,16 +148,30 @@ fn a_node_that_dies_right_after_a_vote_for_its_own_block_still_has_the_block() {
         let (me, before) = (identity(&world, 0), world.hosts[0].observed.voted.last().copied());
         let own = |world: &World| {
             let leaders = &world.hosts[0].observed.view.as_ref()?.leaders;
-            let voted = world.hosts[0].observed.voted.last().copied().filter(|slot| Some(*slot) > before)?;
+            let voted = world.hosts[0]
+                .observed
+                .voted
+                .last()
+                .copied()
+                .filter(|slot| Some(*slot) > before)?;
             (leaders.leader(voted) == Some(me)).then_some(voted)
         };
-        assert!(world.run_until(PATIENCE, |world| own(world).is_some()), "it votes for a block of its own");
+        assert!(
+            world.run_until(PATIENCE, |world| own(world).is_some()),
+            "it votes for a block of its own"
+        );
         let voted = own(&world).expect("it just did");
         world.kill(0);
         let ledger = Ledger::new(Arc::<MemoryStore>::clone(&world.hosts[0].store));
         let shreds = ledger.data_shreds(voted).expect("memory does not fail");
-        let last = shreds.last().and_then(|shred| Shred::raw(shred.clone()).parse().ok()).expect("there are shreds");
-        assert!(last.last_in_slot() && shreds.len() == last.index().get() as usize + 1, "slot {voted} is whole");
+        let last = shreds
+            .last()
+            .and_then(|shred| Shred::raw(shred.clone()).parse().ok())
+            .expect("there are shreds");
+        assert!(
+            last.last_in_slot() && shreds.len() == last.index().get() as usize + 1,
+            "slot {voted} is whole"
+        );
         world.start(0);
     }
     same_banks(&mut world, 100);

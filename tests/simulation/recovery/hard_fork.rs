@@ -32,7 +32,11 @@ fn play(world: &mut World, history: &str) {
 
 fn start(seed: u64, setup: Setup) -> World {
     sundog_shell::log_to_stderr("off");
-    let mut world = World::new(WorldConfig { seed, setup, ..WorldConfig::default() });
+    let mut world = World::new(WorldConfig {
+        seed,
+        setup,
+        ..WorldConfig::default()
+    });
     // The faults begin at another point of a slot for each seed.
     let time = world.config.slot * (120 + 13 * seed as u32) / 10;
     run_for(&mut world, time);
@@ -46,11 +50,17 @@ fn assert_keeps_confirmed(seed: u64, setup: Setup, history: &str) {
     play(&mut world, history);
     // A killed node keeps its last view.
     let views = world.hosts.iter().filter_map(|host| host.observed.view.as_ref());
-    let confirmed = views.map(|view| &view.confirmed).max_by_key(|bank| bank.slot()).expect("a view");
+    let confirmed = views
+        .map(|view| &view.confirmed)
+        .max_by_key(|bank| bank.slot())
+        .expect("a view");
     let (slot, blockhash) = (confirmed.slot(), confirmed.last_blockhash());
     assert!(slot > Slot::ZERO, "{case}");
     if let Err(Refusal(why)) = act(&mut world, "restart --hard-fork") {
-        let commands: Vec<&str> = why.split('`').filter_map(|part| part.strip_prefix("sundog localnet ")).collect();
+        let commands: Vec<&str> = why
+            .split('`')
+            .filter_map(|part| part.strip_prefix("sundog localnet "))
+            .collect();
         assert!(!commands.is_empty(), "{case}: {why}");
         play(&mut world, &format!("{}; 24", commands.join("; ")));
         act(&mut world, "restart --hard-fork").expect(&case);
@@ -63,12 +73,18 @@ fn assert_keeps_confirmed(seed: u64, setup: Setup, history: &str) {
     }
     let goal = world.hosts[0].restart.hard_forks[0].saturating_add(8);
     let is_finalized = |world: &World| {
-        world.hosts.iter().all(|host| host.node.as_ref().is_some_and(|node| node.slots().root() > goal))
+        world
+            .hosts
+            .iter()
+            .all(|host| host.node.as_ref().is_some_and(|node| node.slots().root() > goal))
     };
     assert!(world.run_until(PATIENCE, is_finalized), "{case}: {:?}", world.outcome());
     for host in &world.hosts {
         let root = &host.observed.view.as_ref().expect("it runs").finalized;
-        assert!(root.last_valid_block_height(&blockhash).is_some(), "{case}: the block of slot {slot} was rolled back");
+        assert!(
+            root.last_valid_block_height(&blockhash).is_some(),
+            "{case}: the block of slot {slot} was rolled back"
+        );
     }
 }
 
@@ -97,7 +113,12 @@ fn after_a_refused_hard_fork_the_nodes_run_on_as_on_a_localnet() {
     let refusal = act(&mut world, "restart --hard-fork=999").expect_err("there is no such block");
     assert!(refusal.0.contains("cannot roll back to slot 999"), "{refusal}");
     run_to_root(&mut world, 8);
-    assert!(world.hosts.iter().all(|host| host.node.is_some() && host.restart.hard_forks.is_empty()));
+    assert!(
+        world
+            .hosts
+            .iter()
+            .all(|host| host.node.is_some() && host.restart.hard_forks.is_empty())
+    );
 }
 
 #[test]

@@ -22,12 +22,16 @@ fn left_behind(slot: u64) -> World {
 }
 
 fn stored_root(world: &World) -> Option<Slot> {
-    Ledger::new(world.hosts[REJOINER].store.clone()).root().expect("memory does not fail")
+    Ledger::new(world.hosts[REJOINER].store.clone())
+        .root()
+        .expect("memory does not fail")
 }
 
 fn finalize(world: &mut World, slot: u64) -> Arc<Bank> {
     let bank = |world: &World| Some(Arc::clone(&world.hosts[0].observed.view.as_ref()?.finalized));
-    assert!(world.run_until(PATIENCE, |world| bank(world).is_some_and(|bank| bank.slot().get() >= slot)));
+    assert!(world.run_until(PATIENCE, |world| {
+        bank(world).is_some_and(|bank| bank.slot().get() >= slot)
+    }));
     bank(world).expect("it runs")
 }
 
@@ -42,7 +46,10 @@ fn a_node_refuses_a_finalized_state_from_another_fork_and_accepts_one_from_its_o
     let foreign = finalize(&mut other, 48);
     let refused = offer_state(&mut world, REJOINER, &foreign);
     assert!(
-        matches!(refused, Err(DescentError::OtherFork(_) | DescentError::OtherBankHash(_))),
+        matches!(
+            refused,
+            Err(DescentError::OtherFork(_) | DescentError::OtherBankHash(_))
+        ),
         "invariant violated by node-{REJOINER}: it left its root for a state from another fork: {refused:?}"
     );
     assert_eq!(stored_root(&world), root);

@@ -34,12 +34,19 @@ impl Chain {
             Ok(())
         };
         sundog_runtime::snapshot::write_parts(&bank, 20_000, &mut keep).expect("memory");
-        Served { draft: Draft::new(&bank, subtotals, self).expect("the ledger is whole"), bank, parts }
+        Served {
+            draft: Draft::new(&bank, subtotals, self).expect("the ledger is whole"),
+            bank,
+            parts,
+        }
     }
 
     fn offer(&mut self, served: &Served) -> Offer {
         self.run_to(|bank| bank.block_height() >= served.bank.block_height() + 154);
-        served.draft.certified(self, &self.view().finalized).expect("the votes have landed")
+        served
+            .draft
+            .certified(self, &self.view().finalized)
+            .expect("the votes have landed")
     }
 
     fn rebuild(&self, offer: &Checked, parts: &[Vec<u8>]) -> Result<Arc<Bank>, SnapshotError> {
@@ -57,14 +64,27 @@ impl Chain {
         let checked = offer.check(&self.genesis(), given).expect("it is true");
         let bank = self.rebuild(&checked, &served.parts).expect("it is whole");
         assert_eq!(checked.agrees_with(&bank), Ok(()));
-        let blocks = self.ledger().slots(Slot::ZERO, bank.slot(), usize::MAX).expect("memory");
+        let blocks = self
+            .ledger()
+            .slots(Slot::ZERO, bank.slot(), usize::MAX)
+            .expect("memory");
         let facts = |bank: &Bank| {
-            let hashes = blocks.iter().map(|(_, meta)| meta.blockhash).chain([bank.genesis_hash()]);
+            let hashes = blocks
+                .iter()
+                .map(|(_, meta)| meta.blockhash)
+                .chain([bank.genesis_hash()]);
             let usable: Vec<_> = hashes
-                .map(|hash| bank.last_valid_block_height(&hash).filter(|_| bank.is_blockhash_valid(&hash)))
+                .map(|hash| {
+                    bank.last_valid_block_height(&hash)
+                        .filter(|_| bank.is_blockhash_valid(&hash))
+                })
                 .collect();
-            let counts =
-                [bank.block_height(), bank.capitalization(), bank.transaction_count(), bank.lamports_per_signature()];
+            let counts = [
+                bank.block_height(),
+                bank.capitalization(),
+                bank.transaction_count(),
+                bank.lamports_per_signature(),
+            ];
             (
                 bank.hash(),
                 bank.parent_slot(),
@@ -119,21 +139,41 @@ fn a_later_root_needs_a_checkpoint_and_nothing_else_in_its_offer_can_be_false() 
     assert!(served.bank.slot().get() > 175 && served.parts.len() > 3);
     chain.assert_joins(&served, offer.clone(), &given);
 
-    let (unknown, check) = (Some(Refusal::Epoch(served.bank.epoch().get())), |change: &dyn Fn(&mut Offer)| {
-        forged(&offer, change).check(&genesis, &given)
-    });
+    let (unknown, check) = (
+        Some(Refusal::Epoch(served.bank.epoch().get())),
+        |change: &dyn Fn(&mut Offer)| forged(&offer, change).check(&genesis, &given),
+    );
     assert_eq!(offer.clone().check(&genesis, &[]).err(), unknown);
     assert_eq!(
-        check(&|it| it.root.stakes[0].epochs.values_mut().for_each(|epoch| epoch.by_vote_account.clear())).err(),
+        check(&|it| it.root.stakes[0]
+            .epochs
+            .values_mut()
+            .for_each(|epoch| epoch.by_vote_account.clear()))
+        .err(),
         unknown
     );
     assert_eq!(check(&|it| drop(it.root.parts.pop())).err(), Some(Refusal::Sum));
     assert_eq!(check(&|it| it.root.parts.swap(0, 1)).err(), Some(Refusal::Listing));
-    assert_eq!(check(&|it| drop(it.certificate.headers.drain(..9))).err(), Some(Refusal::NotFinalized));
-    assert_eq!(prove::certificate(&chain, served.bank.slot(), prove::Wanted { depth: usize::MAX, rooted: true }), None);
+    assert_eq!(
+        check(&|it| drop(it.certificate.headers.drain(..9))).err(),
+        Some(Refusal::NotFinalized)
+    );
+    assert_eq!(
+        prove::certificate(
+            &chain,
+            served.bank.slot(),
+            prove::Wanted {
+                depth: usize::MAX,
+                rooted: true
+            }
+        ),
+        None
+    );
 
     let claim = |change: &dyn Fn(&mut Offer)| {
-        chain.rebuild(&check(change).expect("only the accounts can tell"), &served.parts).err()
+        chain
+            .rebuild(&check(change).expect("only the accounts can tell"), &served.parts)
+            .err()
     };
     assert!(matches!(
         claim(&|it| it.root.slot = Slot::new(it.root.slot.get() ^ 1)),
@@ -154,19 +194,30 @@ fn a_later_root_needs_a_checkpoint_and_nothing_else_in_its_offer_can_be_false() 
     let (lie, truth) = (lie.expect("the sum is the same"), check(&|_| ()).expect("it is true"));
     assert!(lie.fits(0, &false_part) && !lie.fits(1, &served.parts[1]) && !truth.fits(0, &false_part));
     assert!(Subtotal::of(&served.parts[1].repeat(2)).is_err(), "an account twice");
-    assert!(Subtotal::of(&forged(&served.parts[1], |part| part[48..56].fill(0))).is_err(), "one without lamports");
+    assert!(
+        Subtotal::of(&forged(&served.parts[1], |part| part[48..56].fill(0))).is_err(),
+        "one without lamports"
+    );
 }
 
 #[test]
 fn a_returning_node_needs_no_checkpoint_while_the_stakes_are_those_that_it_knew() {
-    let config =
-        WorldConfig { stakes: vec![1], slots_per_epoch: 32, leaders_ahead: Some(128), ..WorldConfig::default() };
+    let config = WorldConfig {
+        stakes: vec![1],
+        slots_per_epoch: 32,
+        leaders_ahead: Some(128),
+        ..WorldConfig::default()
+    };
     let mut chain = Chain(World::new(config));
     let old_root = chain.run_to(|bank| bank.block_height() > 4);
     let known = sundog_join::stakes_of(&old_root, old_root.epoch()).expect("its own epoch");
     let served = chain.serve(165);
     let offer = chain.offer(&served);
-    chain.assert_joins(&served, offer.clone(), &Vec::from_iter(offer.unchanged_checkpoints(&known)));
+    chain.assert_joins(
+        &served,
+        offer.clone(),
+        &Vec::from_iter(offer.unchanged_checkpoints(&known)),
+    );
 
     let changed = forged(&offer, |it| {
         for stakes in &mut it.root.stakes {
@@ -179,7 +230,10 @@ fn a_returning_node_needs_no_checkpoint_while_the_stakes_are_those_that_it_knew(
 
 #[test]
 fn the_state_of_another_chain_with_the_same_validators_is_refused() {
-    let mut chain = Chain(World::new(WorldConfig { stakes: vec![1], ..WorldConfig::default() }));
+    let mut chain = Chain(World::new(WorldConfig {
+        stakes: vec![1],
+        ..WorldConfig::default()
+    }));
     let served = chain.serve(20);
     let offer = chain.offer(&served);
     let own = chain.genesis();
@@ -188,9 +242,14 @@ fn the_state_of_another_chain_with_the_same_validators_is_refused() {
     let checked = offer.check(&trusted, &[]).expect("votes do not name their genesis");
     let ancestry = |genesis: &Bank| {
         let anchor = Anchor::new(genesis.slot(), genesis.hash());
-        verify_ancestry(&[anchor], checked.block(), &mut |after, last| prove::headers(&chain, after, last))
+        verify_ancestry(&[anchor], checked.block(), &mut |after, last| {
+            prove::headers(&chain, after, last)
+        })
     };
     assert_eq!(ancestry(&own), Ok(()));
     assert_eq!(ancestry(&trusted), Err(AncestryError::OtherChain(Slot::ZERO)));
-    assert!(matches!(chain.rebuild(&checked, &served.parts), Err(SnapshotError::Claim("the genesis"))));
+    assert!(matches!(
+        chain.rebuild(&checked, &served.parts),
+        Err(SnapshotError::Claim("the genesis"))
+    ));
 }

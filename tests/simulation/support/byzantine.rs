@@ -30,9 +30,16 @@ pub(crate) fn one_block_with(
 
     // A block gets its id from its last FEC set.
     let block_id = |world: &World| world.hosts[leader].node.as_ref()?.slots().get(slot)?.block_id;
-    assert!(world.run_until(PATIENCE, |world| block_id(world).is_some()), "the leader finishes slot {slot}");
+    assert!(
+        world.run_until(PATIENCE, |world| block_id(world).is_some()),
+        "the leader finishes slot {slot}"
+    );
     world.undo(&command);
 
-    assert_eq!(world.hosts[leader].byzantine_slots().last(), Some(&slot), "the fault ends before the next block");
+    assert_eq!(
+        world.hosts[leader].byzantine_slots().last(),
+        Some(&slot),
+        "the fault ends before the next block"
+    );
     slot
 }

@@ -27,7 +27,11 @@ const LIAR: usize = 2;
 /// A world in which the leader made two versions, and neither part has heard of the other's version; and the slot.
 /// `with` changes the world before it starts.
 pub(crate) fn forked_with(seed: u64, with: fn(&mut World)) -> (World, Slot) {
-    let mut world = World::new(WorldConfig { seed, stakes: STAKES.to_vec(), ..WorldConfig::default() });
+    let mut world = World::new(WorldConfig {
+        seed,
+        stakes: STAKES.to_vec(),
+        ..WorldConfig::default()
+    });
     with(&mut world);
     run_to_root(&mut world, 4);
     let slot = run_to_lie(&mut world, Slot::new(24));
@@ -45,11 +49,15 @@ pub(crate) fn run_to_lie(world: &mut World, from: Slot) -> Slot {
             world.cut_one_way(0, winner);
         }
     });
-    let executed =
-        world.run_until(PATIENCE, |world| world.hosts.iter().all(|host| host.observed.blocks.contains_key(&slot)));
+    let executed = world.run_until(PATIENCE, |world| {
+        world.hosts.iter().all(|host| host.observed.blocks.contains_key(&slot))
+    });
     assert!(executed, "seed {seed}: everybody executes a version of {slot}");
     let [ours, theirs] = [LOSERS, WINNERS].map(|part| part.map(|host| version(world, host, slot)));
-    assert!(ours[0] == ours[1] && theirs[0] == theirs[1] && ours[0] != theirs[0], "seed {seed}: two versions");
+    assert!(
+        ours[0] == ours[1] && theirs[0] == theirs[1] && ours[0] != theirs[0],
+        "seed {seed}: two versions"
+    );
     slot
 }
 
@@ -77,15 +85,27 @@ pub(crate) fn all_go_on(world: &mut World, slots: &[Slot]) {
     let last = slots.last().expect("a slot").get();
     let target = (0..4).map(|host| finalized(world, host)).max().expect("four").max(last) + 48;
     let done = world.run_until(PATIENCE, |world| world.rooted_everywhere() >= Slot::new(target));
-    assert!(done, "seed {seed}: slot {target} was not rooted everywhere: {:?}", world.outcome());
+    assert!(
+        done,
+        "seed {seed}: slot {target} was not rooted everywhere: {:?}",
+        world.outcome()
+    );
     let chain = world.hosts[WINNERS[0]].rooted_chain(root(world, WINNERS[0]));
     for slot in slots {
-        assert!(chain.contains(slot), "seed {seed}: {slot} was left by all: {}", standing(world, *slot));
+        assert!(
+            chain.contains(slot),
+            "seed {seed}: {slot} was left by all: {}",
+            standing(world, *slot)
+        );
     }
     for host in 0..4 {
         let chain = world.hosts[host].rooted_chain(root(world, host));
         for slot in slots {
-            assert_eq!(version(world, host, *slot), version(world, WINNERS[0], *slot), "seed {seed}: node {host}");
+            assert_eq!(
+                version(world, host, *slot),
+                version(world, WINNERS[0], *slot),
+                "seed {seed}: node {host}"
+            );
             assert!(chain.contains(slot), "seed {seed}: node {host} has {slot} on its chain");
         }
     }
@@ -99,7 +119,10 @@ pub(crate) fn gone_for(world: &mut World, slots: u64) {
     world.heal();
     let target = finalized(world, WINNERS[0]) + slots;
     let limit = PATIENCE * 3;
-    assert!(world.run_until(limit, |world| finalized(world, WINNERS[0]) >= target), "70 % go on");
+    assert!(
+        world.run_until(limit, |world| finalized(world, WINNERS[0]) >= target),
+        "70 % go on"
+    );
 }
 
 /// Like [`gone_for`], and then starts the losers again.

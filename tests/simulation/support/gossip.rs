@@ -8,5 +8,10 @@ pub(crate) const SECOND: Duration = Duration::from_secs(1);
 
 /// The nodes that have a value in this node's table.
 pub(crate) fn origins(world: &GossipWorld, node: usize) -> Vec<Pubkey> {
-    world.hosts[node].gossip.iter().flat_map(|gossip| gossip.table().origins()).copied().collect()
+    world.hosts[node]
+        .gossip
+        .iter()
+        .flat_map(|gossip| gossip.table().origins())
+        .copied()
+        .collect()
 }

@@ -16,13 +16,17 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 
 /// The first `count` of a test's seeds or cases. `.ci/full slow` runs them all.
 pub(crate) fn sample<T>(count: usize, all: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
-    all.into_iter().take(if cfg!(feature = "full") { usize::MAX } else { count })
+    all.into_iter()
+        .take(if cfg!(feature = "full") { usize::MAX } else { count })
 }
 
 /// The usual three validators.
 pub(crate) fn three(seed: u64) -> World {
     sundog_shell::log_to_stderr("off");
-    World::new(WorldConfig { seed, ..WorldConfig::default() })
+    World::new(WorldConfig {
+        seed,
+        ..WorldConfig::default()
+    })
 }
 
 /// Runs until every running node has rooted `slot`.
@@ -59,16 +63,28 @@ pub(crate) fn holds(world: &World) {
 
 /// The same under either protocol. Only Tower BFT has lockouts.
 pub(crate) fn holds_under(setup: sundog_sim::Setup, world: &World) {
-    if setup.alpenglow.is_some() { is_safe(world) } else { holds(world) }
+    if setup.alpenglow.is_some() {
+        is_safe(world)
+    } else {
+        holds(world)
+    }
 }
 
 /// Asserts that no roots conflict, no invariant is broken and no block is duplicated.
 pub(crate) fn is_safe(world: &World) {
     assert_eq!(world.outcome().conflict, None, "seed {}", world.config.seed);
     assert_eq!(world.violation(), None, "seed {}", world.config.seed);
-    assert!(world.signed_twice().is_empty(), "two versions of {:?} were signed", world.signed_twice());
+    assert!(
+        world.signed_twice().is_empty(),
+        "two versions of {:?} were signed",
+        world.signed_twice()
+    );
     for (number, host) in world.hosts.iter().enumerate() {
-        assert!(host.observed.refrozen.is_empty(), "node {number} froze two versions of {:?}", host.observed.refrozen);
+        assert!(
+            host.observed.refrozen.is_empty(),
+            "node {number} froze two versions of {:?}",
+            host.observed.refrozen
+        );
     }
 }
 
@@ -82,7 +98,12 @@ pub(crate) fn clock(world: &World) -> u64 {
 #[track_caller]
 pub(crate) fn agrees_after(world: &mut World) {
     let recovery = world.recover();
-    assert!(recovery.in_time(), "seed {}: {recovery:?}: {:?}", world.config.seed, world.outcome());
+    assert!(
+        recovery.in_time(),
+        "seed {}: {recovery:?}: {:?}",
+        world.config.seed,
+        world.outcome()
+    );
     holds(world);
 }
 
@@ -91,7 +112,10 @@ pub(crate) struct Dice(pub u64);
 
 impl Dice {
     pub(crate) fn roll(&mut self, below: u64) -> u64 {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        self.0 = self
+            .0
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) % below
     }
 }

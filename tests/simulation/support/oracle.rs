@@ -11,8 +11,9 @@ const TOWER_VOTES: usize = 31;
 pub(crate) fn lockouts_kept(world: &World) {
     // A vote for a block that was discarded later still counts.
     let lost = world.hosts.iter().flat_map(|h| h.observed.lost_parents.clone());
-    let parents: BTreeMap<Slot, Slot> =
-        lost.chain(world.hosts.iter().flat_map(|h| h.observed.parents.clone())).collect();
+    let parents: BTreeMap<Slot, Slot> = lost
+        .chain(world.hosts.iter().flat_map(|h| h.observed.parents.clone()))
+        .collect();
     for (number, host) in world.hosts.iter().enumerate() {
         if let Err(broken) = replay(&host.observed.voted, &parents).and_then(|()| ascending(host)) {
             panic!("seed {}: node {number} {broken}", world.config.seed);
@@ -31,11 +32,16 @@ fn replay(voted: &[Slot], parents: &BTreeMap<Slot, Slot>) -> Result<(), String> 
         if before.is_some_and(|before| vote < before) {
             return Err(format!("voted for {vote} after {before:?}"));
         }
-        while stack.last().is_some_and(|&(slot, confirmations)| slot.get() + (1 << confirmations) < vote.get()) {
+        while stack
+            .last()
+            .is_some_and(|&(slot, confirmations)| slot.get() + (1 << confirmations) < vote.get())
+        {
             stack.pop();
         }
         if let Some((slot, confirmations)) = stack.iter().find(|(slot, _)| !descends(vote, *slot, parents)) {
-            return Err(format!("voted for {vote} while its vote for {slot} held for 2^{confirmations} slots"));
+            return Err(format!(
+                "voted for {vote} while its vote for {slot} held for 2^{confirmations} slots"
+            ));
         }
         if stack.len() == TOWER_VOTES {
             stack.remove(0);
@@ -69,7 +75,9 @@ fn ascending(host: &Host) -> Result<(), String> {
         let last = vote.last_slot().ok_or("voted for nothing")?;
         let voted_root = vote.root.unwrap_or_default();
         if last < slot || voted_root < root {
-            return Err(format!("went back from {slot} on root {root} to {last} on root {voted_root}"));
+            return Err(format!(
+                "went back from {slot} on root {root} to {last} on root {voted_root}"
+            ));
         }
         if *hashes.entry(last).or_insert(vote.hash) != vote.hash {
             return Err(format!("voted for two blocks of slot {last}"));
@@ -91,7 +99,9 @@ mod tests {
     /// Slots 1 to 9 in a chain, and slots 20 and 21 on top of slot 2.
     fn parents() -> BTreeMap<Slot, Slot> {
         let chain = (1..10).map(|slot| (slot, slot - 1)).chain([(20, 2), (21, 20)]);
-        chain.map(|(slot, parent)| (Slot::new(slot), Slot::new(parent))).collect()
+        chain
+            .map(|(slot, parent)| (Slot::new(slot), Slot::new(parent)))
+            .collect()
     }
 
     fn judge(voted: &[u64]) -> Result<(), String> {
@@ -101,7 +111,10 @@ mod tests {
 
     #[test]
     fn the_oracle_reports_a_vote_on_another_fork_only_during_a_lockout() {
-        assert!(judge(&[1, 2, 3, 4, 20]).is_ok(), "every vote since the fork had run out");
+        assert!(
+            judge(&[1, 2, 3, 4, 20]).is_ok(),
+            "every vote since the fork had run out"
+        );
         let broken = judge(&[1, 2, 3, 4, 5, 6, 7, 20]).unwrap_err();
         assert!(broken.contains("its vote for 3"), "{broken}");
         assert!(judge(&[2, 1]).is_err(), "votes only go up");

@@ -23,14 +23,21 @@ impl Chain {
     }
 
     pub(crate) fn genesis(&self) -> Arc<Bank> {
-        Bank::genesis_block(&self.0.genesis, Arc::new(RootedAccounts::new(Arc::new(MemoryStore::new()))))
-            .expect("a genesis")
+        Bank::genesis_block(
+            &self.0.genesis,
+            Arc::new(RootedAccounts::new(Arc::new(MemoryStore::new()))),
+        )
+        .expect("a genesis")
     }
 
     /// Runs until the newest block is one for which this holds, and returns its bank.
     pub(crate) fn run_to(&mut self, holds: impl Fn(&Bank) -> bool) -> Arc<Bank> {
         assert!(self.0.run_until(2 * PATIENCE, |world| {
-            world.hosts[0].observed.view.as_ref().is_some_and(|view| holds(&view.processed))
+            world.hosts[0]
+                .observed
+                .view
+                .as_ref()
+                .is_some_and(|view| holds(&view.processed))
         }));
         Arc::clone(&self.view().processed)
     }
@@ -39,7 +46,11 @@ impl Chain {
 impl Blocks for Chain {
     fn slots_from(&self, first: Slot, limit: usize) -> Vec<Slot> {
         let ancestors = self.view().processed.slot_hashes().into_iter().rev();
-        ancestors.map(|(slot, _)| Slot::new(slot)).filter(|slot| *slot >= first).take(limit).collect()
+        ancestors
+            .map(|(slot, _)| Slot::new(slot))
+            .filter(|slot| *slot >= first)
+            .take(limit)
+            .collect()
     }
 
     fn header(&self, slot: Slot) -> Option<Header> {
@@ -47,11 +58,18 @@ impl Blocks for Chain {
     }
 
     fn transactions(&self, slot: Slot) -> Vec<VersionedTransaction> {
-        self.ledger().transactions(slot).expect("memory").into_iter().map(|executed| executed.transaction).collect()
+        self.ledger()
+            .transactions(slot)
+            .expect("memory")
+            .into_iter()
+            .map(|executed| executed.transaction)
+            .collect()
     }
 
     fn stakes_at(&self, slot: Slot) -> Option<Arc<EpochStakes>> {
-        self.view().processed.epoch_stakes(Epoch::new(self.0.genesis.epoch_schedule.get_epoch(slot.get())))
+        self.view()
+            .processed
+            .epoch_stakes(Epoch::new(self.0.genesis.epoch_schedule.get_epoch(slot.get())))
     }
 
     fn footers(&self) -> Option<&dyn Footers> {

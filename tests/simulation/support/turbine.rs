@@ -58,7 +58,11 @@ pub(crate) struct Acts {
 impl Acts {
     /// Sends nothing except what the node's machine sends, if that keeps running.
     pub(crate) fn idle(honest: bool) -> Self {
-        Self { honest, hear: Box::new(|_, _| Vec::new()), tick: Box::new(|_| Vec::new()) }
+        Self {
+            honest,
+            hear: Box::new(|_, _| Vec::new()),
+            tick: Box::new(|_| Vec::new()),
+        }
     }
 }
 
@@ -90,13 +94,25 @@ pub(crate) struct Trial {
 }
 
 pub(crate) fn config(seed: u64, nodes: usize) -> SpreadConfig {
-    let network =
-        Network { delay_min: Duration::from_millis(20), delay_max: Duration::from_millis(60), ..Network::default() };
-    SpreadConfig { seed, nodes, network, note_copies: true, ..SpreadConfig::default() }
+    let network = Network {
+        delay_min: Duration::from_millis(20),
+        delay_max: Duration::from_millis(60),
+        ..Network::default()
+    };
+    SpreadConfig {
+        seed,
+        nodes,
+        network,
+        note_copies: true,
+        ..SpreadConfig::default()
+    }
 }
 
 pub(crate) fn with_loss(config: SpreadConfig, percent: u32) -> SpreadConfig {
-    let network = Network { loss_ppm: percent * 10_000, ..config.network };
+    let network = Network {
+        loss_ppm: percent * 10_000,
+        ..config.network
+    };
     SpreadConfig { network, ..config }
 }
 
@@ -104,7 +120,14 @@ impl Trial {
     pub(crate) fn new(config: SpreadConfig) -> Self {
         let world = SpreadWorld::new(config);
         let (hostile, forked) = (BTreeSet::new(), BTreeSet::new());
-        Self { world, hostile, forked, tip: Slot::ZERO, blocks: Vec::new(), peak: 0 }
+        Self {
+            world,
+            hostile,
+            forked,
+            tip: Slot::ZERO,
+            blocks: Vec::new(),
+            peak: 0,
+        }
     }
 
     pub(crate) fn replace(&mut self, node: usize, actor: Acts) {
@@ -113,7 +136,11 @@ impl Trial {
     }
 
     pub(crate) fn honest(&self) -> impl Iterator<Item = (usize, &SpreadHost)> {
-        self.world.hosts.iter().enumerate().filter(|(number, _)| !self.hostile.contains(number))
+        self.world
+            .hosts
+            .iter()
+            .enumerate()
+            .filter(|(number, _)| !self.hostile.contains(number))
     }
 
     pub(crate) fn others(&self, node: usize) -> Vec<usize> {
@@ -138,8 +165,18 @@ impl Trial {
         self.world.input_all(|| Input::Tip(slot));
         let complete = |slot: &&Slot| self.world.complete_everywhere(**slot);
         let old = |slot: &&Slot, behind: u64| slot.get() + behind <= self.tip.get();
-        let wanted = self.blocks.iter().filter(|slot| old(slot, 2) && !complete(slot)).copied().collect::<Vec<_>>();
-        let root = self.blocks.iter().take_while(|slot| old(slot, ROOT_BEHIND) && complete(slot)).last().copied();
+        let wanted = self
+            .blocks
+            .iter()
+            .filter(|slot| old(slot, 2) && !complete(slot))
+            .copied()
+            .collect::<Vec<_>>();
+        let root = self
+            .blocks
+            .iter()
+            .take_while(|slot| old(slot, ROOT_BEHIND) && complete(slot))
+            .last()
+            .copied();
         self.world.input_all(|| Input::Wanted(wanted.clone()));
         if let Some(root) = root {
             self.world.set_root(root);
@@ -162,7 +199,12 @@ impl Trial {
             return self.pass(SLOT);
         }
         let parent = self.blocks.last().copied().unwrap_or_default();
-        for set in self.world.block(Block { slot, parent, sets, version: 0 }) {
+        for set in self.world.block(Block {
+            slot,
+            parent,
+            sets,
+            version: 0,
+        }) {
             self.pass(SLOT / sets as u32);
             self.world.publish(set);
         }
@@ -183,7 +225,9 @@ impl Trial {
     /// The next leader whose window begins at or after this slot, and the first slot of that window.
     pub(crate) fn turn_from(&self, slot: u64) -> (usize, Slot) {
         let leader = |slot: u64| self.world.leader(Slot::new(slot));
-        let first = (slot..).find(|slot| leader(*slot) != leader(slot - 1)).expect("leaders change");
+        let first = (slot..)
+            .find(|slot| leader(*slot) != leader(slot - 1))
+            .expect("leaders change");
         (leader(first), Slot::new(first))
     }
 
@@ -201,7 +245,11 @@ impl Trial {
     pub(crate) fn check(&self, name: &str, bound: usize) {
         assert!(self.peak <= bound, "{name}: {} bytes held, {bound} allowed", self.peak);
         for (number, host) in self.honest() {
-            let missing: Vec<_> = self.blocks.iter().filter(|slot| !host.reports.complete.contains_key(slot)).collect();
+            let missing: Vec<_> = self
+                .blocks
+                .iter()
+                .filter(|slot| !host.reports.complete.contains_key(slot))
+                .collect();
             assert_eq!(missing, Vec::<&Slot>::new(), "{name}: node {number} lacks blocks");
             assert_eq!(host.reports.completed_again, 0);
             let dead = host.reports.dead.keys().find(|slot| self.blocks.contains(slot));
@@ -218,16 +266,29 @@ impl Trial {
     fn check_reports(&self, number: usize, host: &SpreadHost) {
         let mut kinds: BTreeMap<Slot, BTreeSet<DuplicateReason>> = BTreeMap::new();
         for found in &host.reports.duplicates {
-            assert!(self.forked.contains(&found.slot), "node {number} accuses the honest leader of {}", found.slot);
-            assert!(kinds.entry(found.slot).or_default().insert(found.why), "node {number}: {:?} twice", found.why);
+            assert!(
+                self.forked.contains(&found.slot),
+                "node {number} accuses the honest leader of {}",
+                found.slot
+            );
+            assert!(
+                kinds.entry(found.slot).or_default().insert(found.why),
+                "node {number}: {:?} twice",
+                found.why
+            );
         }
         for slot in &self.forked {
             let leader = self.world.hosts[self.world.leader(*slot)].key();
             let reported = |why| kinds.get(slot).is_some_and(|kinds| kinds.contains(&why));
-            assert!(reported(DuplicateReason::ForkedSet), "node {number} did not notice slot {slot}: {kinds:?}");
+            assert!(
+                reported(DuplicateReason::ForkedSet),
+                "node {number} did not notice slot {slot}: {kinds:?}"
+            );
             let of_slot = host.reports.duplicates.iter().filter(|found| found.slot == *slot);
             let proofs: Vec<_> = of_slot.filter_map(|found| found.proof.as_ref()).collect();
-            let [proof] = proofs[..] else { panic!("node {number}: {} proofs of slot {slot}", proofs.len()) };
+            let [proof] = proofs[..] else {
+                panic!("node {number}: {} proofs of slot {slot}", proofs.len())
+            };
             let shreds = decode(proof).unwrap().map(|bytes| Shred::raw(bytes).parse().unwrap());
             let signed = |shred: &Shred<_>| shred.clone().verify(&leader, signature_holds).is_ok();
             let kind = conflicts(&shreds[0], &shreds[1], SHRED_VERSION, signed).unwrap();
@@ -249,7 +310,9 @@ impl Trial {
     pub(crate) fn one_batch(&self, slot: Slot, parent: Slot, sets: usize) -> Vec<FecSet> {
         let mut shredder = Shredder::new(slot, parent, SHRED_VERSION, Hash::default()).unwrap();
         let bytes = vec![slot.get() as u8; shredder.room(true) - (1_024 - sets) * 30_816];
-        let made = shredder.shred(&bytes, 63, true, &*self.world.hosts[self.world.leader(slot)].identity).unwrap();
+        let made = shredder
+            .shred(&bytes, 63, true, &*self.world.hosts[self.world.leader(slot)].identity)
+            .unwrap();
         assert_eq!(made.len(), sets);
         made
     }
@@ -264,7 +327,11 @@ impl Trial {
         let signer = &self.world.hosts[self.world.leader(set.data[0].slot())].identity;
         let mut data = seal::sign(shreds.collect(), &**signer).unwrap();
         let code = data.split_off(32);
-        FecSet { root: data[0].merkle_root(), data, code }
+        FecSet {
+            root: data[0].merkle_root(),
+            data,
+            code,
+        }
     }
 }
 
@@ -283,5 +350,9 @@ pub(crate) fn part_of(set: &FecSet, keep: impl Fn(usize) -> bool) -> FecSet {
         .filter(|(place, _)| keep(*place))
         .map(|(_, shred)| shred.clone())
         .partition(|shred| shred.kind() == Kind::Data);
-    FecSet { root: set.root, data, code }
+    FecSet {
+        root: set.root,
+        data,
+        code,
+    }
 }

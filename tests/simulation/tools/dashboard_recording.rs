@@ -26,7 +26,11 @@ fn a_recording_describes_a_fork_and_does_not_change_the_history() {
         "the partition is healed",
         "node-1 switched away from the fork",
     ] {
-        assert!(events.any(|event| event.contains(words)), "{words}: {:#?}", glance.events);
+        assert!(
+            events.any(|event| event.contains(words)),
+            "{words}: {:#?}",
+            glance.events
+        );
     }
     for (place, host) in world.hosts.iter().enumerate() {
         let vote = glance.row(place).vote.as_ref().expect("a vote");
@@ -36,11 +40,18 @@ fn a_recording_describes_a_fork_and_does_not_change_the_history() {
 
 #[test]
 fn recording_consensus_alone_notes_every_block_and_keeps_the_outcome() {
-    for config in (0..5).map(|seed| VotesConfig { seed, ..VotesConfig::default() }) {
+    for config in (0..5).map(|seed| VotesConfig {
+        seed,
+        ..VotesConfig::default()
+    }) {
         let (outcome, batch) = votes::play_with_journal(&votes::scenario(&config));
         assert_eq!(outcome, votes::run(&config));
         assert_eq!(
-            batch.notes.iter().filter(|note| matches!(note.what, NoteKind::Block { .. })).count() as u64,
+            batch
+                .notes
+                .iter()
+                .filter(|note| matches!(note.what, NoteKind::Block { .. }))
+                .count() as u64,
             outcome.blocks
         );
     }

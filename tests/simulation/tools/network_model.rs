@@ -22,7 +22,11 @@ fn block_success(erasure: &str) -> (f64, f64) {
     // One of the two large validators leads, so the other is the root of every tree.
     let stakes = [1 << 60; 2].into_iter().chain([1; LEAVES as usize]);
     let cluster = Cluster::new(stakes.map(Validator::new).collect(), mainnet::uniform_geography(2.0));
-    let mut plan = Plan { protocol: Protocol::TurbineOnly, erasure: erasure.parse().unwrap(), ..Plan::default() };
+    let mut plan = Plan {
+        protocol: Protocol::TurbineOnly,
+        erasure: erasure.parse().unwrap(),
+        ..Plan::default()
+    };
     (plan.slots, plan.block_shreds, plan.loss_percent, plan.bandwidth_mbps) = (1, 6_400, 15.0, 100_000);
     (plan.repair, plan.relay_recovered) = (false, false);
 
@@ -44,7 +48,10 @@ fn block_success(erasure: &str) -> (f64, f64) {
 fn turbine_reproduces_agaves_block_success_rates() {
     for (erasure, published, error_max) in [("32:32", 0.990_45, 0.004), ("16:16", 0.425_83, 0.02)] {
         let (mean, error) = block_success(erasure);
-        assert!(error < error_max && (mean - published).abs() < 3.0 * error, "{erasure}: {mean} ± {error}");
+        assert!(
+            error < error_max && (mean - published).abs() < 3.0 * error,
+            "{erasure}: {mean} ± {error}"
+        );
     }
 }
 
@@ -55,14 +62,27 @@ fn medians(outcome: &Outcome) -> [f64; 3] {
 
 /// The same medians, for full validators.
 fn full_medians(setup: Setup) -> [f64; 3] {
-    let mut world = World::new(WorldConfig { seed: 1, stakes: STAKES_SOL.into(), setup, ..WorldConfig::default() });
+    let mut world = World::new(WorldConfig {
+        seed: 1,
+        stakes: STAKES_SOL.into(),
+        setup,
+        ..WorldConfig::default()
+    });
     // By stage and slot: the time and stake of each node that got there, in order.
     let mut arrivals = BTreeMap::<(usize, u64), Vec<(u64, u64)>>::new();
     let mut reached = [[0; 3]; 10];
     let done = world.run_until(Duration::from_secs(120), |world| {
         for (node, host) in world.hosts.iter().enumerate() {
-            let frozen = host.observed.blocks.last_key_value().map_or(Slot::ZERO, |(slot, _)| *slot);
-            let confirmed = host.observed.view.as_ref().map_or(Slot::ZERO, |view| view.confirmed.slot());
+            let frozen = host
+                .observed
+                .blocks
+                .last_key_value()
+                .map_or(Slot::ZERO, |(slot, _)| *slot);
+            let confirmed = host
+                .observed
+                .view
+                .as_ref()
+                .map_or(Slot::ZERO, |view| view.confirmed.slot());
             for (stage, newest) in [frozen, confirmed, host.observed.finalized].into_iter().enumerate() {
                 while reached[node][stage] < newest.get() {
                     reached[node][stage] += 1;
@@ -99,7 +119,10 @@ fn model_medians(protocol: Protocol) -> [f64; 3] {
     let mut plan = Plan::default();
     (plan.protocol, plan.slots, plan.block_shreds) = (protocol, *MEASURED.end(), 32);
     (plan.jitter_ms, plan.bandwidth_mbps) = (20, 1_000_000);
-    medians(&run(&plan, &Cluster::new(STAKES_SOL.map(Validator::new).into(), mainnet::uniform_geography(10.0))))
+    medians(&run(
+        &plan,
+        &Cluster::new(STAKES_SOL.map(Validator::new).into(), mainnet::uniform_geography(10.0)),
+    ))
 }
 
 #[track_caller]
@@ -119,14 +142,21 @@ fn ten_towers_are_within_15_percent_of_full_validators() {
 fn ten_votors_are_within_15_percent_of_full_validators() {
     // A full validator reports a block as confirmed only once it is finalized.
     let [received, _, finalized] = model_medians(Protocol::Alpenglow);
-    agree([received, finalized, finalized], full_medians(Setup::alpenglow(Scheme::StandIn)), 0.15);
+    agree(
+        [received, finalized, finalized],
+        full_medians(Setup::alpenglow(Scheme::StandIn)),
+        0.15,
+    );
 }
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn pooling_tower_votes_moves_the_medians_by_less_than_5_percent() {
     let cluster = Cluster::new(mainnet::validators(250), mainnet::geography());
-    let mut plan = Plan { block_shreds: 32, ..Plan::default() };
+    let mut plan = Plan {
+        block_shreds: 32,
+        ..Plan::default()
+    };
     let pooled = medians(&run(&plan, &cluster));
     plan.exact_votes = true;
     agree(pooled, medians(&run(&plan, &cluster)), 0.05);
@@ -139,9 +169,15 @@ fn a_row_of_the_network_essay_matches_its_run() {
     let outcome = run(&plan, &Cluster::new(mainnet::validators(50), mainnet::geography()));
     let cells = [50, 60, 80, 100].map(|share: usize| outcome.finalized[share - 1].median_ms.unwrap().to_string());
 
-    let row = format!("| `--nodes 50 --block-size 32` | half a round trip | {} |", cells.join(" | "));
+    let row = format!(
+        "| `--nodes 50 --block-size 32` | half a round trip | {} |",
+        cells.join(" | ")
+    );
     let essay = include_str!("../../../docs/essays/network.md");
-    assert!(essay.contains(&row), "rerun the commands in docs/essays/network.md; one row is now\n{row}");
+    assert!(
+        essay.contains(&row),
+        "rerun the commands in docs/essays/network.md; one row is now\n{row}"
+    );
 }
 
 #[test]

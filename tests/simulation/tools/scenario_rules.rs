@@ -57,7 +57,11 @@ impl Stage for Defective {
         matches!(self.1, Defect::RealTime | Defect::SlowCommands)
     }
     fn life(&self, node: usize) -> Life {
-        if self.1 == Defect::Crash { Life::Failed("a panic".to_owned()) } else { self.0.life(node) }
+        if self.1 == Defect::Crash {
+            Life::Failed("a panic".to_owned())
+        } else {
+            self.0.life(node)
+        }
     }
     fn rpc_p99(&self) -> Option<Duration> {
         (self.1 == Defect::SlowRpc).then_some(Duration::from_millis(200))
@@ -113,7 +117,12 @@ impl Stage for Defective {
 
 fn play(file: &str, defect: Defect) -> Report {
     let scenario: Scenario = file.parse().expect(file);
-    sundog_scenario::play(&scenario, &mut Defective(SimStage::new(&scenario), defect), &|_, _| {}, Period::Scenario)
+    sundog_scenario::play(
+        &scenario,
+        &mut Defective(SimStage::new(&scenario), defect),
+        &|_, _| {},
+        Period::Scenario,
+    )
 }
 
 /// Asserts that `rule` breaks under `key` in a file that starts with `setup`, and returns the reason.
@@ -148,21 +157,30 @@ fn rules_about_progress_fail_in_a_stalled_cluster() {
 fn a_cluster_that_confirms_but_does_not_finalize_does_not_pass() {
     let file = "slots = 136\ncluster.nodes = 1";
     let broken = play(file, Defect::NoRoots).broken.expect("nothing is finalized");
-    assert!(broken.rule == NO_HALT && broken.why.contains("nothing was finalized after slot 0"), "{broken}");
+    assert!(
+        broken.rule == NO_HALT && broken.why.contains("nothing was finalized after slot 0"),
+        "{broken}"
+    );
 }
 
 #[test]
 fn a_short_run_on_a_localnet_waits_for_its_first_root() {
     let file = "slots = 4\ncluster.nodes = 1";
     let [simulated, real] = [Defect::None, Defect::RealTime].map(|defect| play(file, defect));
-    assert!(simulated.slot < 32 && real.slot >= 32 && real.broken.is_none(), "{simulated:?} {real:?}");
+    assert!(
+        simulated.slot < 32 && real.slot >= 32 && real.broken.is_none(),
+        "{simulated:?} {real:?}"
+    );
 }
 
 #[test]
 fn a_deadline_on_a_localnet_starts_when_its_command_has_ended() {
     let file = "cluster.nodes = 1\nstep = [{ do = 'heal', expect = 'node-0 is down within 8 slots' }]";
     let [quick, slow] = [Defect::RealTime, Defect::SlowCommands].map(|defect| play(file, defect));
-    assert!(slow.broken.is_some() && slow.slot >= quick.slot + 29, "{quick:?} {slow:?}");
+    assert!(
+        slow.broken.is_some() && slow.slot >= quick.slot + 29,
+        "{quick:?} {slow:?}"
+    );
 }
 
 #[test]
@@ -209,7 +227,11 @@ fn rules_that_correct_nodes_always_keep_fail_on_a_defective_stage() {
         (NO_BROKEN_LOCKOUT, Defect::Siblings, "another fork"),
         (NO_NODE_FAILS, Defect::Crash, "a panic"),
         ("rpc p99 < 200 ms", Defect::SlowRpc, "200 ms"),
-        ("account scans are consistent", Defect::TornScan, "part of a transaction"),
+        (
+            "account scans are consistent",
+            Defect::TornScan,
+            "part of a transaction",
+        ),
         ("account scans are consistent", Defect::UnconfirmedScan, "are confirmed"),
     ] {
         let why = breaks("slots = 48\ncluster.nodes = 1\nload.rate = 10", "always", rule, defect);
@@ -220,11 +242,17 @@ fn rules_that_correct_nodes_always_keep_fail_on_a_defective_stage() {
 #[test]
 fn an_always_rule_is_checked_early_in_a_run_after_a_short_one_and_during_recovery() {
     for (setup, rule) in [
-        ("step = [{ at = 'slot 10', do = 'kill 0', for = '40 slots' }]", "confirmed within 16 slots"),
+        (
+            "step = [{ at = 'slot 10', do = 'kill 0', for = '40 slots' }]",
+            "confirmed within 16 slots",
+        ),
         ("step = [{ do = 'kill 0' }]", "finalized within 8 slots"),
         ("step = [{ do = 'kill 2' }]", "no node is down"),
         ("step = [{ at = 'slot 4', do = 'kill 2' }]", "no node is down"),
-        ("rules.end = ['the cluster recovers']", "node-1 makes a block within 2 slots"),
+        (
+            "rules.end = ['the cluster recovers']",
+            "node-1 makes a block within 2 slots",
+        ),
     ] {
         breaks(setup, "always", rule, Defect::None);
     }
@@ -243,7 +271,11 @@ fn a_rule_does_not_hold_for_lack_of_data() {
         ("end", "node-2 does not count votes within 4 slots", "never checked"),
         ("always", "node-2 does not count votes", "never checked"),
         ("always", "account scans are consistent", "never checked"),
-        ("always", "no node counts gossip_dropped walclock", "no such counter or label"),
+        (
+            "always",
+            "no node counts gossip_dropped walclock",
+            "no such counter or label",
+        ),
     ] {
         let why = breaks(setup, key, rule, Defect::None);
         assert!(why.contains(reason), "{rule}: {why}");
@@ -254,10 +286,17 @@ fn a_rule_does_not_hold_for_lack_of_data() {
 fn a_run_that_ends_halted_fails_unless_its_file_allows_or_asserts_that() {
     let run = |node, rules| play(&format!("step = [{{ do = 'kill {node}' }}]\n{rules}"), Defect::None);
     assert_eq!(run(0, "").broken.expect("a halt").rule, NO_HALT);
-    for rules in ["rules.allow-halt = true", "rules.end = ['nothing is finalized for 8 slots']"] {
+    for rules in [
+        "rules.allow-halt = true",
+        "rules.end = ['nothing is finalized for 8 slots']",
+    ] {
         for (node, halts) in [(0, true), (2, false)] {
             let report = run(node, rules);
-            assert_eq!((report.has_allowed_halt(), report.broken), (halts, None), "kill {node}, {rules}");
+            assert_eq!(
+                (report.has_allowed_halt(), report.broken),
+                (halts, None),
+                "kill {node}, {rules}"
+            );
         }
     }
 }
@@ -267,6 +306,12 @@ fn a_run_that_ends_halted_fails_unless_its_file_allows_or_asserts_that() {
 fn a_cluster_split_in_half_by_a_duplicate_block_has_not_recovered() {
     let setup = "step = [{ at = 'slot 8', do = 'equivocate 0 --to 1,2' }, { after = '60 slots', do = 'heal' }]";
     assert!(breaks(setup, "end", RECOVERS, Defect::None).contains("halted"));
-    let report = play(&format!("{setup}\nrules = {{ allow-halt = true, end = ['{RECOVERS}'] }}"), Defect::None);
-    assert_eq!((report.has_allowed_halt(), report.rules[0].verdict, report.broken), (true, Verdict::Unchecked, None));
+    let report = play(
+        &format!("{setup}\nrules = {{ allow-halt = true, end = ['{RECOVERS}'] }}"),
+        Defect::None,
+    );
+    assert_eq!(
+        (report.has_allowed_halt(), report.rules[0].verdict, report.broken),
+        (true, Verdict::Unchecked, None)
+    );
 }

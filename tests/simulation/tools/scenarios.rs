@@ -6,10 +6,17 @@ use sundog_sim::{SimStage, search::Trial, votes::checker::HaltCause};
 /// Plays each scenario of a set as it is written. With a protocol, plays those that name none under that one.
 fn all_pass(set: &str, protocol: Option<Protocol>) -> usize {
     let mut played = 0;
-    for file in std::fs::read_dir(format!("{}/../tools/scenario/library/{set}", env!("CARGO_MANIFEST_DIR"))).expect(set)
+    for file in std::fs::read_dir(format!(
+        "{}/../tools/scenario/library/{set}",
+        env!("CARGO_MANIFEST_DIR")
+    ))
+    .expect(set)
     {
         let path = file.expect("a file").path();
-        let mut scenario: Scenario = std::fs::read_to_string(&path).expect("text").parse().expect("a scenario");
+        let mut scenario: Scenario = std::fs::read_to_string(&path)
+            .expect("text")
+            .parse()
+            .expect("a scenario");
         match (protocol, scenario.only_under()) {
             (Some(_), Some(_)) => continue,
             (Some(_), None) => scenario.rules.protocol = protocol,
@@ -18,7 +25,12 @@ fn all_pass(set: &str, protocol: Option<Protocol>) -> usize {
 
         let report = SimStage::new(&scenario).play(&scenario, &|_, _| {}, Period::Scenario);
         assert_eq!(report.broken, None, "sundog scenario run {}", path.display());
-        assert_eq!(report.has_allowed_halt(), scenario.rules.allow_halt, "whether {} halts", path.display());
+        assert_eq!(
+            report.has_allowed_halt(),
+            scenario.rules.allow_halt,
+            "whether {} halts",
+            path.display()
+        );
         played += 1;
     }
     played
@@ -46,9 +58,21 @@ fn the_app_fault_and_outage_scenarios_pass() {
 
 #[test]
 fn each_cause_of_a_halt_has_a_scenario_that_shows_it() {
-    for cause in [HaltCause::Divided, HaltCause::Versions, HaltCause::Bound, HaltCause::Deadlock] {
-        let path = format!("{}/../tools/scenario/library/{}.toml", env!("CARGO_MANIFEST_DIR"), cause.scenario());
-        let scenario: Scenario = std::fs::read_to_string(&path).expect("text").parse().expect("a scenario");
+    for cause in [
+        HaltCause::Divided,
+        HaltCause::Versions,
+        HaltCause::Bound,
+        HaltCause::Deadlock,
+    ] {
+        let path = format!(
+            "{}/../tools/scenario/library/{}.toml",
+            env!("CARGO_MANIFEST_DIR"),
+            cause.scenario()
+        );
+        let scenario: Scenario = std::fs::read_to_string(&path)
+            .expect("text")
+            .parse()
+            .expect("a scenario");
         assert!(scenario.rules.allow_halt, "{path}");
 
         let trial = Trial::of(scenario);
@@ -60,16 +84,36 @@ fn each_cause_of_a_halt_has_a_scenario_that_shows_it() {
 fn a_rule_can_quote_the_text_of_an_event() {
     let events = [
         ("faults/one-way-cut", "fork_switch", "switched away from the fork"),
-        ("faults/losing-duplicate", "block_dumped", "the cluster chose a different version"),
-        ("faults/endless-equivocation", "duplicate_detected", "detected a duplicate block"),
-        ("outages/2025-04-09-bank-hash-mismatch", "bank_hash_mismatch", "bank hash mismatch"),
+        (
+            "faults/losing-duplicate",
+            "block_dumped",
+            "the cluster chose a different version",
+        ),
+        (
+            "faults/endless-equivocation",
+            "duplicate_detected",
+            "detected a duplicate block",
+        ),
+        (
+            "outages/2025-04-09-bank-hash-mismatch",
+            "bank_hash_mismatch",
+            "bank hash mismatch",
+        ),
     ];
     for (name, code, words) in events {
         let path = format!("{}/../tools/scenario/library/{name}.toml", env!("CARGO_MANIFEST_DIR"));
         let file = std::fs::read_to_string(path).expect("text");
-        let scenario: Scenario =
-            file.replace(&format!("reports {code}"), &format!("says '{words}'")).parse().expect("a scenario");
+        let scenario: Scenario = file
+            .replace(&format!("reports {code}"), &format!("says '{words}'"))
+            .parse()
+            .expect("a scenario");
         assert!(scenario.to_string().contains(words), "{name} waits for the event");
-        assert_eq!(SimStage::new(&scenario).play(&scenario, &|_, _| {}, Period::Scenario).broken, None, "{name}");
+        assert_eq!(
+            SimStage::new(&scenario)
+                .play(&scenario, &|_, _| {}, Period::Scenario)
+                .broken,
+            None,
+            "{name}"
+        );
     }
 }

@@ -20,7 +20,11 @@ const TIP: u64 = 1_000_000;
 
 /// Both protocols, without and with instant slots.
 fn setup(number: u64) -> Setup {
-    let mut setup = if number.is_multiple_of(2) { Setup::default() } else { Setup::alpenglow(Scheme::StandIn) };
+    let mut setup = if number.is_multiple_of(2) {
+        Setup::default()
+    } else {
+        Setup::alpenglow(Scheme::StandIn)
+    };
     setup.instant = number % 4 >= 2;
     setup
 }
@@ -28,9 +32,18 @@ fn setup(number: u64) -> Setup {
 /// Execution is slow here, so that slots often end in the middle of a bundle.
 fn started(seed: u64) -> World {
     sundog_shell::log_to_stderr("off");
-    let config = WorldConfig { seed, transaction: Duration::from_millis(10), ..WorldConfig::default() };
-    let mut world = World::new(WorldConfig { setup: setup(seed), ..config });
-    assert!(world.run_until(PATIENCE, |world| (0..3).all(|host| view(world, host).confirmed.slot().get() > 4)));
+    let config = WorldConfig {
+        seed,
+        transaction: Duration::from_millis(10),
+        ..WorldConfig::default()
+    };
+    let mut world = World::new(WorldConfig {
+        setup: setup(seed),
+        ..config
+    });
+    assert!(world.run_until(PATIENCE, |world| {
+        (0..3).all(|host| view(world, host).confirmed.slot().get() > 4)
+    }));
     world
 }
 
@@ -55,12 +68,20 @@ fn tip(payer: &Keypair, lamports: u64) -> Instruction {
 fn outcome(world: &mut World, host: usize, ticket: u64) -> Status {
     let status = |world: &World| view(world, host).bundles.get(&ticket).cloned();
     let is_done = |world: &World| matches!(status(world), Some(Status::Confirmed | Status::Rejected { .. }));
-    assert!(world.run_until(PATIENCE, is_done), "seed {}: {:?}", world.config.seed, status(world));
+    assert!(
+        world.run_until(PATIENCE, is_done),
+        "seed {}: {:?}",
+        world.config.seed,
+        status(world)
+    );
     status(world).expect("it is done")
 }
 
 fn slot_of(world: &World, host: usize, transaction: &VersionedTransaction) -> Option<u64> {
-    view(world, host).confirmed.signature_status(&transaction.signatures[0]).map(|(slot, _)| slot)
+    view(world, host)
+        .confirmed
+        .signature_status(&transaction.signatures[0])
+        .map(|(slot, _)| slot)
 }
 
 /// `holds` also checks lockouts, which Alpenglow does not have.
@@ -74,14 +95,25 @@ fn assert_safe(world: &World) {
 /// Funds a new wallet, which then tips. In an invalid bundle, one transaction overspends or has no fee payer.
 fn draw_bundle(world: &World, rng: &mut ChaCha8Rng, is_valid: bool) -> Vec<VersionedTransaction> {
     let (faucet, wallet) = (faucet(world), Keypair::new_from_array(rng.r#gen()));
-    let mut bundle = vec![signed(world, &faucet, &[transfer(&faucet.pubkey(), &wallet.pubkey(), 10 * TIP)])];
+    let mut bundle = vec![signed(
+        world,
+        &faucet,
+        &[transfer(&faucet.pubkey(), &wallet.pubkey(), 10 * TIP)],
+    )];
     for extra in 0..rng.gen_range(1..=3) {
         bundle.push(signed(world, &wallet, &[tip(&wallet, TIP + extra)]));
     }
 
     if !is_valid {
-        let payer = if rng.r#gen() { wallet } else { Keypair::new_from_array(rng.r#gen()) };
-        bundle.insert(rng.gen_range(1..=bundle.len()), signed(world, &payer, &[tip(&payer, 100 * TIP)]));
+        let payer = if rng.r#gen() {
+            wallet
+        } else {
+            Keypair::new_from_array(rng.r#gen())
+        };
+        bundle.insert(
+            rng.gen_range(1..=bundle.len()),
+            signed(world, &payer, &[tip(&payer, 100 * TIP)]),
+        );
     }
     bundle
 }
@@ -125,7 +157,9 @@ fn survives_faults(seed: u64) -> bool {
         let slot = slot_of(&world, host, &bundle[0]);
         assert_eq!(slot.is_some(), status == Status::Confirmed, "seed {seed}: {status:?}");
         assert_eq!(slot.is_some(), is_valid, "seed {seed}: {status:?}");
-        was_abandoned |= minority.signature_status(&bundle[0].signatures[0]).is_some_and(|(at, _)| Some(at) != slot);
+        was_abandoned |= minority
+            .signature_status(&bundle[0].signatures[0])
+            .is_some_and(|(at, _)| Some(at) != slot);
     }
     assert_safe(&world);
     was_abandoned
@@ -133,7 +167,10 @@ fn survives_faults(seed: u64) -> bool {
 
 #[test]
 fn bundles_stay_atomic_through_forks_and_crashes() {
-    assert!([0, 1, 2, 3].map(survives_faults).contains(&true), "a bundle landed again after its fork lost");
+    assert!(
+        [0, 1, 2, 3].map(survives_faults).contains(&true),
+        "a bundle landed again after its fork lost"
+    );
 }
 
 #[test]
@@ -150,7 +187,11 @@ fn the_highest_real_tip_per_compute_unit_wins_a_conflict() {
         let spend = transfer(&faucet.pubkey(), &Pubkey::new_from_array([9; 32]), most);
 
         // What each claims to tip, what it does tip, and the units that it requests.
-        let bids = [(9 * TIP, 9 * TIP, 100_000), (99 * TIP, TIP, 10_000), (2 * TIP, 2 * TIP, 10_000)];
+        let bids = [
+            (9 * TIP, 9 * TIP, 100_000),
+            (99 * TIP, TIP, 10_000),
+            (2 * TIP, 2 * TIP, 10_000),
+        ];
         let tickets = bids.map(|(claimed, paid, units)| {
             let [limit, _] = payments::budget(units, 0);
             let bundle = [signed(&world, &faucet, &[limit, spend.clone(), tip(&faucet, paid)])];
@@ -159,8 +200,13 @@ fn the_highest_real_tip_per_compute_unit_wins_a_conflict() {
 
         assert_eq!(outcome(&mut world, 2, tickets[2]), Status::Confirmed);
         for loser in &tickets[..2] {
-            let Status::Rejected { rejection, .. } = outcome(&mut world, 2, *loser) else { panic!("two landed") };
-            assert_eq!(rejection.winner.map(|bid| (bid.tip_lamports, bid.units)), Some((2 * TIP, 10_000)));
+            let Status::Rejected { rejection, .. } = outcome(&mut world, 2, *loser) else {
+                panic!("two landed")
+            };
+            assert_eq!(
+                rejection.winner.map(|bid| (bid.tip_lamports, bid.units)),
+                Some((2 * TIP, 10_000))
+            );
         }
         assert_safe(&world);
     }
@@ -177,10 +223,19 @@ fn a_bundle_that_fits_only_in_part_waits_for_the_next_block() {
 
     // A block may allocate 100 MB, and each bundle takes 40.
     let bundles = ["a", "b", "c"].map(|name| {
-        [0, 1, 2, 3].map(|index| signed(&world, &faucet, &[allocate(format!("{name}{index}")), tip(&faucet, TIP)]))
+        [0, 1, 2, 3].map(|index| {
+            signed(
+                &world,
+                &faucet,
+                &[allocate(format!("{name}{index}")), tip(&faucet, TIP)],
+            )
+        })
     });
     let tickets = bundles.each_ref().map(|bundle| world.submit_bundle(0, TIP, bundle));
-    assert_eq!(tickets.map(|ticket| outcome(&mut world, 0, ticket)), [const { Status::Confirmed }; 3]);
+    assert_eq!(
+        tickets.map(|ticket| outcome(&mut world, 0, ticket)),
+        [const { Status::Confirmed }; 3]
+    );
 
     let [first, second, third] = bundles.map(|bundle| slot_of(&world, 0, &bundle[0]));
     assert!(first == second && second < third, "{first:?}, {second:?}, {third:?}");
@@ -192,8 +247,13 @@ fn a_bundle_that_outlasts_its_slot_lands_whole_and_the_next_such_bundle_waits() 
     let mut world = started(0);
     world.config.transaction = Duration::from_millis(50);
     let faucet = faucet(&world);
-    let newest =
-        |world: &World| world.hosts[0].observed.started.last_key_value().map(|(slot, leader)| (slot.get(), *leader));
+    let newest = |world: &World| {
+        world.hosts[0]
+            .observed
+            .started
+            .last_key_value()
+            .map(|(slot, leader)| (slot.get(), *leader))
+    };
     let opens_window =
         |world: &World| newest(world).is_some_and(|(slot, leader)| slot % 4 == 0 && leader == identity(world, 0));
 

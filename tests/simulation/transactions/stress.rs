@@ -25,14 +25,26 @@ fn plans(seed: u64, slot_ms: u64) -> [Plan; 2] {
 fn passes(plan: &Plan) -> StressOutcome {
     sundog_shell::log_to_stderr("off");
     let outcome = stress::run(plan);
-    assert_eq!((&outcome.violations[..], outcome.landed), (&[][..], outcome.accepted), "{plan:?}");
+    assert_eq!(
+        (&outcome.violations[..], outcome.landed),
+        (&[][..], outcome.accepted),
+        "{plan:?}"
+    );
     outcome
 }
 
 #[test]
 fn forty_of_the_heaviest_calls_land_and_no_slot_is_skipped() {
     for mut plan in plans(1, 400) {
-        plan.add(0, 0, Disruption::Burst { host: 0, count: 40, call: HEAVIEST });
+        plan.add(
+            0,
+            0,
+            Disruption::Burst {
+                host: 0,
+                count: 40,
+                call: HEAVIEST,
+            },
+        );
         let outcome = passes(&plan);
         assert!(outcome.landed > 40 && outcome.skipped == 0, "{outcome:?}");
         assert!(outcome.transfer_ms_max <= 4 * plan.slot_ms, "{outcome:?}");
@@ -47,10 +59,40 @@ fn a_call_a_bundle_and_a_program_that_each_outlast_several_slots_land() {
     for instant in [false, true] {
         for mut plan in plans(2, 50) {
             plan.instant = instant;
-            plan.add(0, 140, Disruption::Slow { hosts: vec![0, 1, 2], factor: 10 });
-            plan.add(1, 0, Disruption::Burst { host: 0, count: 1, call: HEAVIEST });
-            plan.add(20, 0, Disruption::Bundle { host: 1, call: HEAVIEST });
-            plan.add(60, 0, Disruption::Burst { host: 2, count: 1, call: first_call });
+            plan.add(
+                0,
+                140,
+                Disruption::Slow {
+                    hosts: vec![0, 1, 2],
+                    factor: 10,
+                },
+            );
+            plan.add(
+                1,
+                0,
+                Disruption::Burst {
+                    host: 0,
+                    count: 1,
+                    call: HEAVIEST,
+                },
+            );
+            plan.add(
+                20,
+                0,
+                Disruption::Bundle {
+                    host: 1,
+                    call: HEAVIEST,
+                },
+            );
+            plan.add(
+                60,
+                0,
+                Disruption::Burst {
+                    host: 2,
+                    count: 1,
+                    call: first_call,
+                },
+            );
             assert!(passes(&plan).landed >= 3);
         }
     }
@@ -59,8 +101,22 @@ fn a_call_a_bundle_and_a_program_that_each_outlast_several_slots_land() {
 #[test]
 fn a_leader_is_not_skipped_during_a_batch_of_several_seconds() {
     for mut plan in plans(7, 50) {
-        plan.add(0, 140, Disruption::Slow { hosts: vec![0, 1, 2], factor: 30 });
-        plan.add(20, 0, Disruption::Bundle { host: 1, call: HEAVIEST });
+        plan.add(
+            0,
+            140,
+            Disruption::Slow {
+                hosts: vec![0, 1, 2],
+                factor: 30,
+            },
+        );
+        plan.add(
+            20,
+            0,
+            Disruption::Bundle {
+                host: 1,
+                call: HEAVIEST,
+            },
+        );
         assert_eq!(passes(&plan).skipped, 0);
     }
 }
@@ -70,7 +126,15 @@ fn a_starved_lone_validator_skips_no_slot() {
     for mut plan in plans(3, 50) {
         plan.stakes.truncate(1);
         plan.slots_per_epoch = 32;
-        plan.add(0, 400, Disruption::Starve { hosts: vec![0], run_ms: 80, stall_ms: 1_200 });
+        plan.add(
+            0,
+            400,
+            Disruption::Starve {
+                hosts: vec![0],
+                run_ms: 80,
+                stall_ms: 1_200,
+            },
+        );
         let outcome = passes(&plan);
         assert!(outcome.skipped == 0 && (1..200).contains(&outcome.slots), "{outcome:?}");
     }
@@ -121,7 +185,17 @@ fn a_vote_in_a_skipped_window_does_not_take_processed_back() {
 #[test]
 fn seeds_with_all_faults_keep_every_rule_and_give_the_same_history_each_time() {
     sundog_shell::log_to_stderr("off");
-    for (seed, alpenglow) in sample(1, [(24, false), (24, true), (22, false), (14, true), (93, false), (105, false)]) {
+    for (seed, alpenglow) in sample(
+        1,
+        [
+            (24, false),
+            (24, true),
+            (22, false),
+            (14, true),
+            (93, false),
+            (105, false),
+        ],
+    ) {
         let plan = stress::draw_all_faults(seed, alpenglow);
         let outcome = stress::run(&plan);
         assert_eq!(outcome.violations, [], "{plan}");
@@ -135,7 +209,10 @@ fn a_stranded_validator_that_finality_needs_finds_the_right_ancestors() {
     sundog_shell::log_to_stderr("off");
     let outcome = stress::run(&stress::draw_all_faults(63, false));
     assert_eq!(outcome.violations, []);
-    assert_eq!(["dead block", "permitted halt"].map(|path| outcome.paths[path]), [true, false]);
+    assert_eq!(
+        ["dead block", "permitted halt"].map(|path| outcome.paths[path]),
+        [true, false]
+    );
 }
 
 /// In the first two, a slow hasher used to restart its recorder for every slot that a lone fork had passed. In the third,
@@ -145,7 +222,11 @@ fn a_stranded_validator_that_finality_needs_finds_the_right_ancestors() {
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn the_halts_that_all_faults_have_found_stay_fixed() {
     for seed in [2_254, 2_284, 2_143, 1_112, 3_052] {
-        assert_eq!(stress::run(&stress::draw_all_faults(seed, false)).violations, [], "seed {seed}");
+        assert_eq!(
+            stress::run(&stress::draw_all_faults(seed, false)).violations,
+            [],
+            "seed {seed}"
+        );
     }
 }
 

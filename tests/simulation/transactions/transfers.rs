@@ -17,7 +17,13 @@ const SOL: u64 = 1_000_000_000;
 
 /// The newest confirmed blockhash, as a client would request it from a node.
 fn blockhash(world: &World, host: usize) -> Hash {
-    world.hosts[host].observed.view.as_ref().expect("a view").confirmed.last_blockhash()
+    world.hosts[host]
+        .observed
+        .view
+        .as_ref()
+        .expect("a view")
+        .confirmed
+        .last_blockhash()
 }
 
 /// Sends a transfer through a node, and returns its signature.
@@ -36,13 +42,18 @@ fn ledger(world: &World, host: usize) -> Ledger {
 fn landed(world: &World, host: usize, signature: &Signature) -> Vec<Slot> {
     let ledger = ledger(world, host);
     let positions = ledger.positions(signature).expect("memory does not fail");
-    positions.into_iter().map(|(slot, _)| slot).filter(|slot| ledger.is_rooted(*slot).expect("memory")).collect()
+    positions
+        .into_iter()
+        .map(|(slot, _)| slot)
+        .filter(|slot| ledger.is_rooted(*slot).expect("memory"))
+        .collect()
 }
 
 /// Runs until every signature is in a finalized block of every node.
 fn run_to_landed(world: &mut World, signatures: &[Signature]) {
-    let mut missing: BTreeSet<(usize, usize)> =
-        (0..world.hosts.len()).flat_map(|host| (0..signatures.len()).map(move |i| (host, i))).collect();
+    let mut missing: BTreeSet<(usize, usize)> = (0..world.hosts.len())
+        .flat_map(|host| (0..signatures.len()).map(move |i| (host, i)))
+        .collect();
     for _ in 0..60 {
         run_for(world, Duration::from_secs(1));
         missing.retain(|(host, i)| landed(world, *host, &signatures[*i]).is_empty());
@@ -50,12 +61,21 @@ fn run_to_landed(world: &mut World, signatures: &[Signature]) {
             return;
         }
     }
-    panic!("{} of {} never landed: {:?}", missing.len(), signatures.len() * world.hosts.len(), world.outcome());
+    panic!(
+        "{} of {} never landed: {:?}",
+        missing.len(),
+        signatures.len() * world.hosts.len(),
+        world.outcome()
+    );
 }
 
 /// A world with `count` accounts of 10 SOL each.
 fn funded(seed: u64, count: u8) -> (World, Vec<Keypair>) {
-    let mut world = World::new(WorldConfig { seed, slot: Duration::from_millis(200), ..WorldConfig::default() });
+    let mut world = World::new(WorldConfig {
+        seed,
+        slot: Duration::from_millis(200),
+        ..WorldConfig::default()
+    });
     run_to_root(&mut world, 2);
     let faucet = World::faucet(seed);
     let accounts: Vec<Keypair> = (1..=count).map(|n| Keypair::new_from_array([n; 32])).collect();
@@ -75,7 +95,12 @@ fn two_thousand_transfers_over_three_nodes_land_once_and_add_up_to_the_lamport()
     for turn in 0..2_000_usize {
         let (from, to) = (turn % accounts.len(), (turn * 7 + 1 + turn / 30) % accounts.len());
         let lamports = 1_000 + turn as u64;
-        signatures.push(send(&mut world, turn % 3, &accounts[from], (&accounts[to].pubkey(), lamports)));
+        signatures.push(send(
+            &mut world,
+            turn % 3,
+            &accounts[from],
+            (&accounts[to].pubkey(), lamports),
+        ));
         due[from] -= lamports + 5_000;
         due[to] += lamports;
         if turn % 10 == 9 {
@@ -84,7 +109,10 @@ fn two_thousand_transfers_over_three_nodes_land_once_and_add_up_to_the_lamport()
     }
     run_to_landed(&mut world, &signatures);
     for host in 0..3 {
-        let twice: Vec<_> = signatures.iter().filter(|s| landed(&world, host, s).len() != 1).collect();
+        let twice: Vec<_> = signatures
+            .iter()
+            .filter(|s| landed(&world, host, s).len() != 1)
+            .collect();
         assert!(twice.is_empty(), "node {host}: {twice:?} landed more than once");
         let bank = &world.hosts[host].observed.view.as_ref().expect("a view").finalized;
         let held: Vec<u64> = accounts.iter().map(|a| bank.balance(&a.pubkey())).collect();
@@ -100,11 +128,17 @@ fn withdrawals_and_commissions_of_vote_accounts_that_are_sent_once_land() {
     let (mut world, _) = funded(33, 1);
     let faucet = World::faucet(33);
     let accounts: Vec<_> = world.hosts.iter().map(|host| host.vote.pubkey()).collect();
-    let paid: Vec<Signature> = accounts.iter().map(|vote| send(&mut world, 0, &faucet, (vote, SOL))).collect();
+    let paid: Vec<Signature> = accounts
+        .iter()
+        .map(|vote| send(&mut world, 0, &faucet, (vote, SOL)))
+        .collect();
     run_to_landed(&mut world, &paid);
     let mut signatures = Vec::new();
     for host in 0..3 {
-        let (payer, vote) = (Arc::clone(&world.hosts[host].identity), Arc::clone(&world.hosts[host].vote));
+        let (payer, vote) = (
+            Arc::clone(&world.hosts[host].identity),
+            Arc::clone(&world.hosts[host].vote),
+        );
         let key = vote.pubkey();
         let done = [
             instruction::withdraw(&key, &key, SOL / 2, &Pubkey::new_from_array([host as u8 + 1; 32])),
@@ -121,8 +155,15 @@ fn withdrawals_and_commissions_of_vote_accounts_that_are_sent_once_land() {
     }
     let first = world.hosts[0].observed.view.as_ref().expect("a view").clock_slot;
     run_to_landed(&mut world, &signatures);
-    let last = signatures.iter().flat_map(|signature| landed(&world, 0, signature)).max().expect("they landed");
-    assert!(last <= first.saturating_add(8), "sent at {first}, landed by {last}: the next two leaders take them");
+    let last = signatures
+        .iter()
+        .flat_map(|signature| landed(&world, 0, signature))
+        .max()
+        .expect("they landed");
+    assert!(
+        last <= first.saturating_add(8),
+        "sent at {first}, landed by {last}: the next two leaders take them"
+    );
     let bank = &world.hosts[0].observed.view.as_ref().expect("a view").finalized;
     assert!(bank.vote_accounts().iter().all(|account| account.commission == 7));
     holds(&world);
@@ -160,7 +201,9 @@ fn transactions_sent_to_a_non_leader_land_with_the_next_two_leaders() {
     let leaders = world.hosts[0].observed.view.as_ref().expect("a view").leaders.clone();
     let predicted = |(signature, leaders_then): &&(Signature, Vec<Pubkey>)| {
         let slot = landed(&world, 0, signature)[0];
-        leaders.leader(slot).is_some_and(|leader| leaders_then.contains(&leader))
+        leaders
+            .leader(slot)
+            .is_some_and(|leader| leaders_then.contains(&leader))
     };
     let hits = sent.iter().filter(predicted).count();
     assert!(hits >= 45, "{hits} of 50 landed with a predicted leader");

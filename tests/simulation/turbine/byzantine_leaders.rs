@@ -18,13 +18,22 @@ use sundog_types::Slot;
 
 /// The leader of a slot sends `count` versions of it to disjoint groups of nodes.
 fn forked(seed: u64, count: usize) -> Trial {
-    let mut trial = Trial::new(SpreadConfig { fanout: 6, ..config(seed, 40) });
+    let mut trial = Trial::new(SpreadConfig {
+        fanout: 6,
+        ..config(seed, 40)
+    });
     let (leader, slot) = trial.turn_from(6);
     trial.replace(leader, Acts::idle(true));
     trial.forked.insert(slot);
     let parent = trial.lead_up_to(slot);
-    let versions =
-        (1..=count).map(|version| trial.world.block(Block { slot, parent, sets: 4, version: version as u8 }));
+    let versions = (1..=count).map(|version| {
+        trial.world.block(Block {
+            slot,
+            parent,
+            sets: 4,
+            version: version as u8,
+        })
+    });
     let versions: Vec<_> = versions.collect();
     let others = trial.others(leader);
     for set in 0..4 {
@@ -52,7 +61,10 @@ fn every_node_detects_a_duplicate_block() {
         let slot = trial.forked.first().unwrap();
         for (number, host) in trial.honest() {
             let dead = host.reports.dead.get(slot) == Some(&DeadReason::ForkedSet);
-            assert!(dead || host.reports.complete.contains_key(slot), "node {number} hangs between two versions");
+            assert!(
+                dead || host.reports.complete.contains_key(slot),
+                "node {number} hangs between two versions"
+            );
         }
     }
 }
@@ -73,13 +85,26 @@ fn every_node_detects_three_versions_of_a_block_and_retransmits_at_most_two() {
 /// A leader sends 38 of the 64 shreds of each set, but only 31 if `decodable` returns false. The nodes in `away` are
 /// down meanwhile.
 fn withheld(seed: u64, loss_percent: u32, away: Range<usize>, decodable: impl Fn(usize) -> bool) -> (Trial, Slot) {
-    let mut trial = Trial::new(SpreadConfig { fanout: 6, ..with_loss(config(seed, 40), loss_percent) });
+    let mut trial = Trial::new(SpreadConfig {
+        fanout: 6,
+        ..with_loss(config(seed, 40), loss_percent)
+    });
     let (leader, slot) = trial.turn_from(6);
     trial.replace(leader, Acts::idle(false));
     let parent = trial.lead_up_to(slot);
     away.clone().for_each(|node| trial.world.hosts[node].alive = false);
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    for (number, set) in trial.world.block(Block { slot, parent, sets: 4, version: 1 }).iter().enumerate() {
+    for (number, set) in trial
+        .world
+        .block(Block {
+            slot,
+            parent,
+            sets: 4,
+            version: 1,
+        })
+        .iter()
+        .enumerate()
+    {
         let mut places: Vec<usize> = (0..64).collect();
         places.shuffle(&mut rng);
         places.truncate(if decodable(number) { 38 } else { 31 });
@@ -101,8 +126,14 @@ fn a_partly_withheld_block_arrives_by_recovery_and_repair() {
     for (number, host) in trial.honest() {
         let how = host.reports.complete[&slot];
         let repaired = host.turbine.metrics().repaired;
-        assert!(how.recovered > 0 || how.repaired > 0, "node {number} did not get all of it");
-        assert!(number < 30 || repaired > 32, "node {number} was away and asked for {repaired} shreds");
+        assert!(
+            how.recovered > 0 || how.repaired > 0,
+            "node {number} did not get all of it"
+        );
+        assert!(
+            number < 30 || repaired > 32,
+            "node {number} was away and asked for {repaired} shreds"
+        );
     }
 }
 
@@ -112,14 +143,25 @@ fn an_unrecoverable_block_costs_little_and_is_pruned_by_the_root() {
     trial.lead(24, 4);
     trial.finish();
     let waiting = |host: &SpreadHost| host.turbine.slot_status(slot).is_some();
-    assert!(trial.honest().all(|(_, host)| waiting(host) && !host.reports.complete.contains_key(&slot)));
+    assert!(
+        trial
+            .honest()
+            .all(|(_, host)| waiting(host) && !host.reports.complete.contains_key(&slot))
+    );
     trial.lead(16, 1);
     trial.finish();
     trial.check("40% withheld, not decodable", SMALL);
     for (number, host) in trial.honest() {
-        assert!(!waiting(host) && host.reports.dead.is_empty(), "node {number} still waits for slot {slot}");
+        assert!(
+            !waiting(host) && host.reports.dead.is_empty(),
+            "node {number} still waits for slot {slot}"
+        );
         // A few dozen shreds are missing; each is requested less and less often.
-        assert!(host.traffic.requests < 3_000, "node {number} made {} requests", host.traffic.requests);
+        assert!(
+            host.traffic.requests < 3_000,
+            "node {number} made {} requests",
+            host.traffic.requests
+        );
     }
 }
 
@@ -127,7 +169,10 @@ fn an_unrecoverable_block_costs_little_and_is_pruned_by_the_root() {
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn a_block_of_ten_thousand_data_shreds_on_a_parent_300_slots_back_arrives() {
     const SETS: usize = 10_016 / 32;
-    let mut trial = Trial::new(SpreadConfig { fanout: 6, ..with_loss(config(6, 20), 1) });
+    let mut trial = Trial::new(SpreadConfig {
+        fanout: 6,
+        ..with_loss(config(6, 20), 1)
+    });
     trial.lead(3, 2);
     trial.finish();
     let parent = *trial.blocks.last().unwrap();
@@ -142,17 +187,34 @@ fn a_block_of_ten_thousand_data_shreds_on_a_parent_300_slots_back_arrives() {
     trial.finish();
     // All of it is one batch, so all of it is held until the last shred has arrived.
     trial.check("10,016 data shreds", SETS * SET_BYTES + SMALL);
-    assert!(trial.honest().all(|(_, host)| host.reports.complete[&slot].shreds == 10_016));
+    assert!(
+        trial
+            .honest()
+            .all(|(_, host)| host.reports.complete[&slot].shreds == 10_016)
+    );
 }
 
 /// The code shreds of a slot's last set are noise with a valid signature. If `withheld`, only twelve of its data shreds
 /// are sent, so that every node has to decode.
 fn undecodable(seed: u64, withheld: bool) -> Trial {
-    let mut trial = Trial::new(SpreadConfig { fanout: 6, ..config(seed, 30) });
+    let mut trial = Trial::new(SpreadConfig {
+        fanout: 6,
+        ..config(seed, 30)
+    });
     let (leader, slot) = trial.turn_from(6);
     trial.replace(leader, Acts::idle(false));
     let parent = trial.lead_up_to(slot);
-    for (number, set) in trial.world.block(Block { slot, parent, sets: 4, version: 1 }).into_iter().enumerate() {
+    for (number, set) in trial
+        .world
+        .block(Block {
+            slot,
+            parent,
+            sets: 4,
+            version: 1,
+        })
+        .into_iter()
+        .enumerate()
+    {
         let noise = |place: usize, bytes: &mut BytesMut| {
             if place >= 32 {
                 bytes[200..900].fill(place as u8);

@@ -24,10 +24,17 @@ use sundog_types::{
 
 #[test]
 fn a_node_that_floods_repair_gets_only_its_share_of_responses() {
-    let mut trial = Trial::new(SpreadConfig { fanout: 2, ..with_loss(config(40, 12), 20) });
+    let mut trial = Trial::new(SpreadConfig {
+        fanout: 2,
+        ..with_loss(config(40, 12), 20)
+    });
     let node = 5;
     let me = Arc::clone(&trial.world.hosts[node].identity);
-    let servers: Vec<_> = trial.others(node).into_iter().map(|to| (to, trial.world.hosts[to].key())).collect();
+    let servers: Vec<_> = trial
+        .others(node)
+        .into_iter()
+        .map(|to| (to, trial.world.hosts[to].key()))
+        .collect();
     let got: Arc<Mutex<BTreeMap<usize, u64>>> = Arc::default();
     let (gets, signer) = (Arc::clone(&got), Arc::clone(&me));
     let hear = Box::new(move |_, datagram: &Datagram| {
@@ -36,7 +43,13 @@ fn a_node_that_floods_repair_gets_only_its_share_of_responses() {
         }
         *gets.lock().unwrap().entry(datagram.from).or_default() += datagram.bytes.len() as u64;
         let pong = decode_ping(&datagram.bytes).map(|ping| encode_pong(&Pong::answer(&ping.token, &*signer)));
-        pong.map(|bytes| Sending { to: datagram.from, port: Port::ServeRepair, bytes }).into_iter().collect()
+        pong.map(|bytes| Sending {
+            to: datagram.from,
+            port: Port::ServeRepair,
+            bytes,
+        })
+        .into_iter()
+        .collect()
     });
     let mut nonce = 0;
     let tick = Box::new(move |now: Now| {
@@ -46,17 +59,39 @@ fn a_node_that_floods_repair_gets_only_its_share_of_responses() {
             for number in 0..24_u64 {
                 nonce += 1;
                 let ask = match number {
-                    0..20 => Ask::Orphan { slot: highest.saturating_sub(number % 4) },
-                    _ => Ask::Window { slot: highest.saturating_sub(2), index: u64::from(nonce) % 128 },
+                    0..20 => Ask::Orphan {
+                        slot: highest.saturating_sub(number % 4),
+                    },
+                    _ => Ask::Window {
+                        slot: highest.saturating_sub(2),
+                        index: u64::from(nonce) % 128,
+                    },
                 };
                 let sender = me.identity();
-                let request = Request { sender, recipient: *recipient, timestamp_ms: now.unix_ms, nonce, ask };
-                sendings.push(Sending { to: *to, port: Port::ServeRepair, bytes: request.sign(&*me) });
+                let request = Request {
+                    sender,
+                    recipient: *recipient,
+                    timestamp_ms: now.unix_ms,
+                    nonce,
+                    ask,
+                };
+                sendings.push(Sending {
+                    to: *to,
+                    port: Port::ServeRepair,
+                    bytes: request.sign(&*me),
+                });
             }
         }
         sendings
     });
-    trial.replace(node, Acts { honest: false, hear, tick });
+    trial.replace(
+        node,
+        Acts {
+            honest: false,
+            hear,
+            tick,
+        },
+    );
     trial.lead(6, 4);
     trial.finish();
     trial.check("asks for everything", SMALL);
@@ -68,7 +103,11 @@ fn a_node_that_floods_repair_gets_only_its_share_of_responses() {
         );
     }
     for why in [DropReason::RequestBudget, DropReason::AnswerBudget] {
-        assert!(trial.dropped(why) > 100, "it asks for more than its share: {why} {}", trial.dropped(why));
+        assert!(
+            trial.dropped(why) > 100,
+            "it asks for more than its share: {why} {}",
+            trial.dropped(why)
+        );
     }
     let repaired: u64 = trial.honest().map(|(_, host)| host.turbine.metrics().repaired).sum();
     assert!(repaired > 0, "others were served meanwhile");
@@ -92,19 +131,29 @@ fn liar(lie: Lie) -> Acts {
     let mut known: BTreeMap<(Slot, u32), Bytes> = BTreeMap::new();
     let hear = Box::new(move |_, datagram: &Datagram| {
         if datagram.port == Port::TvuQuic {
-            if let Ok(shred) = Shred::raw(datagram.bytes.clone()).parse().and_then(Shred::trust_own_ledger)
+            if let Ok(shred) = Shred::raw(datagram.bytes.clone())
+                .parse()
+                .and_then(Shred::trust_own_ledger)
                 && shred.kind() == Kind::Data
             {
                 known.insert((shred.slot(), shred.index().get()), datagram.bytes.clone());
             }
             return Vec::new();
         }
-        let Ok(Packet::Request(request, _)) = Packet::decode(&datagram.bytes) else { return Vec::new() };
+        let Ok(Packet::Request(request, _)) = Packet::decode(&datagram.bytes) else {
+            return Vec::new();
+        };
         let asked = match request.ask {
             Ask::Window { slot, index } => known.get(&(slot, index as u32)),
-            ask => known.range(..(ask.slot().next(), 0)).next_back().map(|(_, shred)| shred),
+            ask => known
+                .range(..(ask.slot().next(), 0))
+                .next_back()
+                .map(|(_, shred)| shred),
         };
-        let other = known.iter().find(|((slot, _), _)| *slot != request.ask.slot()).map(|(_, shred)| shred);
+        let other = known
+            .iter()
+            .find(|((slot, _), _)| *slot != request.ask.slot())
+            .map(|(_, shred)| shred);
         let noise = Bytes::from(vec![7; 1_203]);
         let (shred, times) = match lie {
             Lie::Noise => (noise, 1),
@@ -116,15 +165,33 @@ fn liar(lie: Lie) -> Acts {
             }
         };
         let bytes = encode_shred_response(&shred, request.nonce);
-        vec![Sending { to: datagram.from, port: Port::Repair, bytes }; times]
+        vec![
+            Sending {
+                to: datagram.from,
+                port: Port::Repair,
+                bytes
+            };
+            times
+        ]
     });
-    Acts { hear, ..Acts::idle(false) }
+    Acts {
+        hear,
+        ..Acts::idle(false)
+    }
 }
 
 #[test]
 fn false_repair_responses_are_refused_and_other_peers_are_asked() {
-    let mut trial = Trial::new(SpreadConfig { fanout: 4, ..with_loss(config(41, 16), 10) });
-    for (node, lie) in [(4, Lie::Noise), (7, Lie::OtherShred), (9, Lie::Damaged), (11, Lie::Many)] {
+    let mut trial = Trial::new(SpreadConfig {
+        fanout: 4,
+        ..with_loss(config(41, 16), 10)
+    });
+    for (node, lie) in [
+        (4, Lie::Noise),
+        (7, Lie::OtherShred),
+        (9, Lie::Damaged),
+        (11, Lie::Many),
+    ] {
         trial.replace(node, liar(lie));
     }
     trial.lead(8, 4);

@@ -12,13 +12,21 @@ use sundog_types::Slot;
 
 fn timeline(world: &World, host: usize, slot: Slot) -> Timeline {
     let ledger = Ledger::new(Arc::<MemoryStore>::clone(&world.hosts[host].store));
-    let bytes = ledger.timeline(slot).expect("memory does not fail").expect("written down once the block is complete");
+    let bytes = ledger
+        .timeline(slot)
+        .expect("memory does not fail")
+        .expect("written down once the block is complete");
     Timeline::decode(&bytes).expect("it was encoded by a node")
 }
 
 #[test]
 fn seven_nodes_with_a_fanout_of_two_record_three_turbine_layers() {
-    let config = WorldConfig { seed: 31, stakes: vec![100; 7], fanout: Some(2), ..WorldConfig::default() };
+    let config = WorldConfig {
+        seed: 31,
+        stakes: vec![100; 7],
+        fanout: Some(2),
+        ..WorldConfig::default()
+    };
     let mut world = World::new(config);
     run_to_root(&mut world, 8);
     holds(&world);
@@ -28,11 +36,18 @@ fn seven_nodes_with_a_fanout_of_two_record_three_turbine_layers() {
         for host in 0..7 {
             let timeline = timeline(&world, host, slot);
             let leads = timeline.leader == identity(&world, host);
-            assert!(timeline.complete_ms.is_some() && timeline.arrivals.len() >= 32, "{timeline:?}");
+            assert!(
+                timeline.complete_ms.is_some() && timeline.arrivals.len() >= 32,
+                "{timeline:?}"
+            );
             for arrival in &timeline.arrivals {
                 assert_eq!(leads, arrival.how == ArrivalPath::Own, "node {host}: {arrival:?}");
                 if let ArrivalPath::Turbine { layer, from } = arrival.how {
-                    assert_eq!(layer == 0, from == Sender::Peer(timeline.leader), "the leader sends to the root");
+                    assert_eq!(
+                        layer == 0,
+                        from == Sender::Peer(timeline.leader),
+                        "the leader sends to the root"
+                    );
                     layers.insert(layer);
                 }
             }

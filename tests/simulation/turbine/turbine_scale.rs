@@ -5,7 +5,15 @@ use sundog_sim::spread::{Plan, Row, measure};
 
 /// With 5 percent of the nodes dead.
 fn plan(nodes: usize, fanout: usize, loss_percent: u32, slots: u64) -> Plan {
-    Plan { seed: 5, nodes, fanout, loss_percent, dead_percent: 5, slots, sets: 1 }
+    Plan {
+        seed: 5,
+        nodes,
+        fanout,
+        loss_percent,
+        dead_percent: 5,
+        slots,
+        sets: 1,
+    }
 }
 
 #[track_caller]
@@ -13,7 +21,10 @@ fn everybody_has_every_block(plan: &Plan) -> Row {
     let row = measure(plan);
     assert!(row.complete >= 1.0, "{row:#?}");
     assert!(row.ms.iter().all(Option::is_some), "{row:#?}");
-    assert!(row.bytes_mean >= row.bytes_bound, "less than the bound is impossible: {row:#?}");
+    assert!(
+        row.bytes_mean >= row.bytes_bound,
+        "less than the bound is impossible: {row:#?}"
+    );
     row
 }
 
@@ -44,7 +55,10 @@ fn two_thousand_nodes_have_a_block_by_three_hops_whatever_is_lost() {
     for loss in [0, 5, 15] {
         let row = everybody_has_every_block(&plan(2_000, 200, loss, 1));
         assert_eq!(row.hops_max, 3, "leader, root, layers 1 and 2: {row:#?}");
-        assert!(row.complete_without_repair >= 0.99, "a wide tree hardly needs repair: {row:#?}");
+        assert!(
+            row.complete_without_repair >= 0.99,
+            "a wide tree hardly needs repair: {row:#?}"
+        );
     }
 }
 
@@ -67,7 +81,12 @@ fn ten_thousand_nodes_have_a_block() {
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn a_turbine_measurement_is_determined_by_its_seed() {
-    let run = |seed| measure(&Plan { seed, ..plan(60, 2, 15, 2) });
+    let run = |seed| {
+        measure(&Plan {
+            seed,
+            ..plan(60, 2, 15, 2)
+        })
+    };
     assert_eq!(run(3), run(3));
     assert_ne!(run(3).history, run(4).history);
 }

@@ -23,10 +23,26 @@ use sundog_types::{
 /// Number of transfers in each block, and the names of its two measurements.
 const BLOCKS: [(usize, &str, &str); 5] = [
     (0, "shredding an empty block", "replaying an empty block"),
-    (10, "shredding a block of 10 transfers", "replaying a block of 10 transfers"),
-    (100, "shredding a block of 100 transfers", "replaying a block of 100 transfers"),
-    (1_000, "shredding a block of 1,000 transfers", "replaying a block of 1,000 transfers"),
-    (10_000, "shredding a block of 10,000 transfers", "replaying a block of 10,000 transfers"),
+    (
+        10,
+        "shredding a block of 10 transfers",
+        "replaying a block of 10 transfers",
+    ),
+    (
+        100,
+        "shredding a block of 100 transfers",
+        "replaying a block of 100 transfers",
+    ),
+    (
+        1_000,
+        "shredding a block of 1,000 transfers",
+        "replaying a block of 1,000 transfers",
+    ),
+    (
+        10_000,
+        "shredding a block of 10,000 transfers",
+        "replaying a block of 10,000 transfers",
+    ),
 ];
 const TICKS: usize = 64;
 /// Maximum number of transactions in an entry, as leaders make them.
@@ -41,8 +57,15 @@ fn entries(start: Hash, transfers: &[VersionedTransaction]) -> Vec<Entry> {
     for tick in 0..TICKS {
         let some = &transfers[(tick * share).min(transfers.len())..((tick + 1) * share).min(transfers.len())];
         let records = some.chunks(ENTRY_TRANSACTIONS).map(<[_]>::to_vec);
-        entries.extend(records.map(|transactions| Entry { num_hashes: 1, transactions, ..Entry::default() }));
-        entries.push(Entry { num_hashes: 1, ..Entry::default() });
+        entries.extend(records.map(|transactions| Entry {
+            num_hashes: 1,
+            transactions,
+            ..Entry::default()
+        }));
+        entries.push(Entry {
+            num_hashes: 1,
+            ..Entry::default()
+        });
     }
     let mut hash = start;
     for entry in &mut entries {
@@ -66,7 +89,11 @@ fn batches(entries: &[Entry]) -> Vec<Bytes> {
 }
 
 pub(crate) fn parts() -> anyhow::Result<Vec<Part<'static>>> {
-    let largest = BLOCKS.iter().map(|(transfers, ..)| *transfers).max().unwrap_or_default();
+    let largest = BLOCKS
+        .iter()
+        .map(|(transfers, ..)| *transfers)
+        .max()
+        .unwrap_or_default();
     let scene = Scene::new(largest)?;
     let transfers = scene.transfers();
     let mut parts = Vec::new();
@@ -77,23 +104,39 @@ pub(crate) fn parts() -> anyhow::Result<Vec<Part<'static>>> {
         let replay = {
             let batches = batches.clone();
             move || {
-                let start = Start::Child { parent: Arc::clone(&parent), leader: Pubkey::default() };
+                let start = Start::Child {
+                    parent: Arc::clone(&parent),
+                    leader: Pubkey::default(),
+                };
                 let slot = parent.slot().next();
                 // The verifier remembers no earlier checks.
                 let verifier = Verifier::of_keys();
-                let replay = Replay { slot, attempt: 1, start, batches: batches.clone(), last: true };
+                let replay = Replay {
+                    slot,
+                    attempt: 1,
+                    start,
+                    batches: batches.clone(),
+                    last: true,
+                };
                 pool.install(|| replay.run(&verifier))
             }
         };
         let replayed = replay();
-        anyhow::ensure!(replayed.frozen && replayed.committed.len() == count, "a block was rejected");
+        anyhow::ensure!(
+            replayed.frozen && replayed.committed.len() == count,
+            "a block was rejected"
+        );
         let signer = Identity::new(Keypair::new_from_array([1; 32]));
         let shred = move || {
             let shredder = Shredder::new(Slot::new(1), Slot::ZERO, 1, Hash::default());
             let mut shredder = shredder.expect("slot 1 follows slot 0");
             for (place, batch) in batches.iter().enumerate() {
                 let last = place + 1 == batches.len();
-                keep(shredder.shred(batch, 0, last, &signer).expect("a block has room for 10,000 transfers"));
+                keep(
+                    shredder
+                        .shred(batch, 0, last, &signer)
+                        .expect("a block has room for 10,000 transfers"),
+                );
             }
         };
         parts.push(Part::new(shredding, "blocks", 1, shred));

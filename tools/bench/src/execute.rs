@@ -49,10 +49,14 @@ impl Scene {
     pub(super) fn new(transfers: usize) -> anyhow::Result<Self> {
         let payers: Vec<Keypair> = (0..transfers).map(|number| keypair(9, number)).collect();
         let voters: Vec<Keypair> = (0..VOTES).map(|number| keypair(8, number)).collect();
-        let funded = || Account { lamports: 1_000_000_000_000, ..Account::default() };
+        let funded = || Account {
+            lamports: 1_000_000_000_000,
+            ..Account::default()
+        };
         let accounts = payers.iter().map(|payer| (payer.pubkey(), funded()));
-        let more_accounts: BTreeMap<Pubkey, Account> =
-            accounts.chain((0..transfers).map(|number| (pubkey(3, number), funded()))).collect();
+        let more_accounts: BTreeMap<Pubkey, Account> = accounts
+            .chain((0..transfers).map(|number| (pubkey(3, number), funded())))
+            .collect();
         let validator = |(number, voter): (usize, &Keypair)| GenesisValidator {
             identity: voter.pubkey(),
             identity_lamports: 1_000_000_000,
@@ -80,7 +84,12 @@ impl Scene {
         };
         let accounts = Arc::new(RootedAccounts::new(Arc::new(MemoryStore::new())));
         let mut rules = GenesisRules::default();
-        rules.bls_keys.extend(voters.iter().enumerate().map(|(number, voter)| (pubkey(5, number), bls_key(voter))));
+        rules.bls_keys.extend(
+            voters
+                .iter()
+                .enumerate()
+                .map(|(number, voter)| (pubkey(5, number), bls_key(voter))),
+        );
         let root = Bank::genesis_block(&genesis.build(&rules)?, Arc::clone(&accounts))?;
         accounts.store().commit(&root.root_batch(), true)?;
         root.squash();
@@ -103,7 +112,10 @@ impl Scene {
             let blockhash = self.root.last_blockhash();
             let message = Message::new_with_blockhash(&[instruction], Some(&voter.pubkey()), &blockhash);
             let signature = voter.sign_message(&message.serialize());
-            VersionedTransaction { signatures: vec![signature], message: VersionedMessage::Legacy(message) }
+            VersionedTransaction {
+                signatures: vec![signature],
+                message: VersionedMessage::Legacy(message),
+            }
         };
         self.voters.iter().enumerate().map(vote).collect()
     }
@@ -201,10 +213,17 @@ pub(crate) fn parts() -> anyhow::Result<Vec<Part<'static>>> {
     let vote = executing(&scene.root, &votes)?;
     Ok(vec![
         Part::new("independent transfers, one core", "transfers", TRANSFERS, execute),
-        Part::timed("independent transfers, with the bank freeze", "transfers", TRANSFERS, move || whole().1),
+        Part::timed(
+            "independent transfers, with the bank freeze",
+            "transfers",
+            TRANSFERS,
+            move || whole().1,
+        ),
         Part::timed("bank freeze with 5,000 accounts", "freezes", 1, move || freeze().0),
         Part::new("transfers above 31 unrooted blocks", "transfers", TRANSFERS, above),
-        Part::timed("bank freeze above 31 unrooted blocks", "freezes", 1, move || freeze_above().0),
+        Part::timed("bank freeze above 31 unrooted blocks", "freezes", 1, move || {
+            freeze_above().0
+        }),
         Part::new("votes, one core", "votes", VOTES, vote),
         Part::timed("bank freeze of an empty block", "freezes", 1, move || empty().0),
     ])

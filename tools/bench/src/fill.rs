@@ -39,8 +39,11 @@ pub(crate) fn fill(ledger: &Path, payer: Pubkey, blocks: u64, per_block: u64) ->
         let slot = first.saturating_add(block);
         let mut bank = Bank::child(&parent, slot, payer);
         let numbers = (block * per_block..(block + 1) * per_block).step_by(PER_TRANSACTION as usize);
-        let executed =
-            bank.execute(numbers.map(|first| paying(payer, first, parent.last_blockhash())).collect::<Vec<_>>());
+        let executed = bank.execute(
+            numbers
+                .map(|first| paying(payer, first, parent.last_blockhash()))
+                .collect::<Vec<_>>(),
+        );
         let rejected = executed.first_rejected().map(|(_, error)| error);
         let committed = bank.commit(executed);
         if let Some(error) = rejected.or_else(|| committed.iter().find_map(|each| each.meta.status.clone().err())) {
@@ -54,7 +57,9 @@ pub(crate) fn fill(ledger: &Path, payer: Pubkey, blocks: u64, per_block: u64) ->
         sundog_ledger::set_root(&mut batch, slot, &[]);
         if (block + 1).is_multiple_of(WRITE_EVERY) || block + 1 == blocks {
             batch.writes.extend(bank.root_batch().writes);
-            store.commit(&std::mem::take(&mut batch), true).context("cannot fill the ledger")?;
+            store
+                .commit(&std::mem::take(&mut batch), true)
+                .context("cannot fill the ledger")?;
             bank.squash();
             bank.written();
         }
@@ -73,7 +78,10 @@ fn paying(payer: Pubkey, first: u64, blockhash: Hash) -> VersionedTransaction {
     let message = Message::new_with_blockhash(&instructions, Some(&payer), &blockhash);
     let signature = Signature::try_from(address(!first).as_ref().repeat(2)).expect("64 bytes");
     let signatures = vec![signature; message.header.num_required_signatures.into()];
-    VersionedTransaction { signatures, message: VersionedMessage::Legacy(message) }
+    VersionedTransaction {
+        signatures,
+        message: VersionedMessage::Legacy(message),
+    }
 }
 
 /// The account with this number.

@@ -97,7 +97,11 @@ impl Scene {
             assert!(choice.add(key(slot), key(slot - 1)));
         }
         for (place, fork) in (0..LENGTH).flat_map(|place| (0..FORKS).map(move |fork| (place, fork))) {
-            let parent = if place == 0 { key(fork / 2) } else { block(fork, place - 1) };
+            let parent = if place == 0 {
+                key(fork / 2)
+            } else {
+                block(fork, place - 1)
+            };
             assert!(choice.add(block(fork, place), parent));
         }
         let voters: Vec<Pubkey> = (0..VOTERS)
@@ -111,12 +115,24 @@ impl Scene {
         for first in [key(0), block(0, LENGTH / 2)].map(|(slot, _)| slot) {
             let mut stake = |voter: &Pubkey| {
                 let stake = 1_000_000 + u64::from(rng.next_u32());
-                (*voter, VoteStake { node: *voter, authorized_voter: *voter, stake })
+                (
+                    *voter,
+                    VoteStake {
+                        node: *voter,
+                        authorized_voter: *voter,
+                        stake,
+                    },
+                )
             };
             let by_vote_account = voters.iter().map(&mut stake).collect();
             assert!(stakes.set_electorate(first, &Arc::new(EpochStakes { by_vote_account })));
         }
-        let mut round = |place| voters.iter().map(|voter| (*voter, block(rng.next_u64() % FORKS, place))).collect();
+        let mut round = |place| {
+            voters
+                .iter()
+                .map(|voter| (*voter, block(rng.next_u64() % FORKS, place)))
+                .collect()
+        };
         let rounds = (0..LENGTH).map(&mut round).collect();
         Self { choice, stakes, rounds }
     }
@@ -130,7 +146,9 @@ impl Scene {
 
     fn vote_on(&self, choice: &mut ForkChoice, size: usize) {
         for batch in self.rounds.iter().flat_map(|round| round.chunks(size)) {
-            choice.vote(batch.iter().copied(), |voter, slot| self.stakes.electorate(slot).of_vote_account(voter));
+            choice.vote(batch.iter().copied(), |voter, slot| {
+                self.stakes.electorate(slot).of_vote_account(voter)
+            });
             keep(choice.best_overall());
         }
     }
@@ -150,12 +168,16 @@ impl Scene {
 }
 
 fn hashing() -> (usize, Duration) {
-    timed(HASHES, || keep((0..HASHES).fold([0; 32], |hash: [u8; 32], _| Sha256::digest(hash).into())))
+    timed(HASHES, || {
+        keep((0..HASHES).fold([0; 32], |hash: [u8; 32], _| Sha256::digest(hash).into()))
+    })
 }
 
 fn verifying(signer: &Keypair) -> (usize, Duration) {
     let signature = signer.sign_message(&[1; 64]);
-    timed(VERIFIED, || (0..VERIFIED).for_each(|_| keep(signature.verify(signer.pubkey().as_ref(), &[1; 64]))))
+    timed(VERIFIED, || {
+        (0..VERIFIED).for_each(|_| keep(signature.verify(signer.pubkey().as_ref(), &[1; 64])))
+    })
 }
 
 /// Measures and prints the figures. `stretch`: how long each figure is measured.
@@ -189,15 +211,24 @@ pub(crate) fn run(stretch: Duration, json: bool) {
         return;
     }
     let line = |name: &str, rate: Rate| {
-        let Rate { median, lowest, highest } = rate;
-        say(format_args!("{name:<44} {median:>14.0} /s  ({lowest:.0} to {highest:.0})"));
+        let Rate {
+            median,
+            lowest,
+            highest,
+        } = rate;
+        say(format_args!(
+            "{name:<44} {median:>14.0} /s  ({lowest:.0} to {highest:.0})"
+        ));
     };
     line("sequential SHA-256", report.sha256_chain);
     line("strict verification of a signature", report.strict_verify);
     line("votes of 2,000 voters on 64 forks, singly", report.singly);
     line("the same in batches of 2,000", report.in_batches);
     if let Some(bytes) = report.resident_bytes {
-        say(format_args!("{:<44} {bytes:>14} bytes", "memory of the tree and the votes"));
+        say(format_args!(
+            "{:<44} {bytes:>14} bytes",
+            "memory of the tree and the votes"
+        ));
     }
 }
 
@@ -212,7 +243,10 @@ mod tests {
         assert!(one.iter().eq(all.iter()));
         // The newest votes are all in the second epoch, and none of the first epoch's weights are left.
         let last = block(0, LENGTH - 1).0;
-        assert_eq!(one.get(&one.root()).map(|root| root.stake_subtree), Some(scene.stakes.total(last)));
+        assert_eq!(
+            one.get(&one.root()).map(|root| root.stake_subtree),
+            Some(scene.stakes.total(last))
+        );
         assert_ne!(scene.stakes.total(last), scene.stakes.total(Slot::ZERO));
     }
 }

@@ -37,7 +37,10 @@ const WEIGHED: usize = 50_000;
 /// Bytes of the contact info that shares a datagram with a filter.
 const CALLER_BYTES: usize = 180;
 
-const START: Now = Now { mono_us: 1_000_000_000, unix_ms: 1_760_000_000_000 };
+const START: Now = Now {
+    mono_us: 1_000_000_000,
+    unix_ms: 1_760_000_000_000,
+};
 
 /// The figures of one run, on one core.
 #[derive(Debug, Serialize)]
@@ -130,7 +133,9 @@ fn vote_data(identity: &Keypair, origin: Pubkey, wallclock: u64) -> CrdsData {
         switch: false,
     };
     let transaction = tower_sync_transaction(&vote, Hash::new_from_array([6; 32]), identity, identity);
-    let transaction = transaction.into_legacy_transaction().expect("votes are legacy transactions");
+    let transaction = transaction
+        .into_legacy_transaction()
+        .expect("votes are legacy transactions");
     let vote = Vote::new(origin, transaction, wallclock).expect("it is a vote");
     CrdsData::Vote(0, vote)
 }
@@ -193,8 +198,9 @@ fn merging_checked(packets: &[Vec<u8>]) -> Work<'_> {
     Box::new(move || {
         let (mut table, verifier) = (table(), Verifier::without_memory());
         let done = timed(SIGNED, || {
-            for checked in
-                packets.chunks(CHECKS_AT_ONCE).flat_map(|some| check_all(some, &verifier, ValueCache::disabled()))
+            for checked in packets
+                .chunks(CHECKS_AT_ONCE)
+                .flat_map(|some| check_all(some, &verifier, ValueCache::disabled()))
             {
                 for value in values_of(checked.expect("what we signed").message()) {
                     keep(table.offer(START, value.clone()));
@@ -213,7 +219,11 @@ fn report(stretch: Duration) -> Report {
     let (contact_packets, vote_packets) = (datagrams(contacts.iter().cloned()), datagrams(signed.iter().cloned()));
     let [older, newer] = [0, 1].map(|later| votes(MERGED, START.unix_ms + later).collect::<Vec<_>>());
     let fill = |table: &mut Table, values: Vec<CrdsValue>| {
-        timed(MERGED, || values.into_iter().for_each(|value| assert!(table.offer(START, value).is_taken())))
+        timed(MERGED, || {
+            values
+                .into_iter()
+                .for_each(|value| assert!(table.offer(START, value).is_taken()))
+        })
     };
     let mut full = table();
     fill(&mut full, older.clone());
@@ -237,7 +247,10 @@ fn report(stretch: Duration) -> Report {
             fill(&mut table, newer.clone())
         }),
         Box::new(|| {
-            let size = FilterSize { items_min: 65_536, caller_bytes: CALLER_BYTES };
+            let size = FilterSize {
+                items_min: 65_536,
+                caller_bytes: CALLER_BYTES,
+            };
             timed(1, || keep(filters::build(&full, size, &mut rng)))
         }),
     ];
@@ -266,9 +279,13 @@ fn weigh() -> Memory {
     let mut table = table();
     for packet in &packets {
         let message = Protocol::decode(packet).expect("what we packed");
-        values_of(&message).iter().for_each(|value| assert!(table.offer(START, value.clone()).is_taken()));
+        values_of(&message)
+            .iter()
+            .for_each(|value| assert!(table.offer(START, value.clone()).is_taken()));
     }
-    let grown = resident_bytes().zip(before).map(|(after, before)| after.saturating_sub(before));
+    let grown = resident_bytes()
+        .zip(before)
+        .map(|(after, before)| after.saturating_sub(before));
     Memory {
         values: table.len(),
         held_bytes_per_1000: table.held_bytes() / (WEIGHED / 1_000),
@@ -287,14 +304,26 @@ pub(crate) fn run(stretch: Duration, json: bool) {
     line("strict verification of a signature", report.strict_verify_per_second);
     for (name, kind) in [("contact infos", &report.contact_info), ("votes", &report.vote)] {
         line(&format!("{name} decoded"), kind.decode_per_second);
-        line(&format!("{name} decoded, verified, merged"), kind.decode_verify_merge_per_second);
+        line(
+            &format!("{name} decoded, verified, merged"),
+            kind.decode_verify_merge_per_second,
+        );
     }
     line("votes merged", report.merge_per_second);
     line("newer votes merged", report.replace_per_second);
-    say(format_args!("{:<44} {:>14.3} ms", "filters over 10,000 values", report.filter_build_ms));
+    say(format_args!(
+        "{:<44} {:>14.3} ms",
+        "filters over 10,000 values", report.filter_build_ms
+    ));
     let memory = &report.memory;
-    say(format_args!("{:<44} {:>14} bytes", "1,000 votes in the table", memory.held_bytes_per_1000));
+    say(format_args!(
+        "{:<44} {:>14} bytes",
+        "1,000 votes in the table", memory.held_bytes_per_1000
+    ));
     if let Some(bytes) = memory.resident_bytes_per_1000 {
-        say(format_args!("{:<44} {bytes:>14} bytes", "the same, by growth of the process"));
+        say(format_args!(
+            "{:<44} {bytes:>14} bytes",
+            "the same, by growth of the process"
+        ));
     }
 }

@@ -89,8 +89,13 @@ fn measure(accounts: u64) -> anyhow::Result<Size> {
             let asked = Instant::now();
             let answer: Value = client.request(method, &json!([address(call).to_string()]))?;
             times.push(asked.elapsed());
-            let is_whole = answer.as_array().map_or(answer["value"].is_object(), |list| list.len() as u64 == ANSWERED);
-            ensure!(is_whole, "{method} did not return the data that was written; please report this bug");
+            let is_whole = answer
+                .as_array()
+                .map_or(answer["value"].is_object(), |list| list.len() as u64 == ANSWERED);
+            ensure!(
+                is_whole,
+                "{method} did not return the data that was written; please report this bug"
+            );
         }
         times.compact_sort();
         Ok(times[times.len() / 2].as_secs_f64() * 1e3)

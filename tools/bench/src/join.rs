@@ -52,10 +52,25 @@ pub(crate) fn run(args: &JoinArgs, json: bool) -> anyhow::Result<()> {
     localnet.start(&[])?;
     localnet.stop();
     let ledgers = [0, 1, 2].map(|node| localnet.layout.of_node(node, "ledger"));
-    let per_block = args.accounts.div_ceil(args.slots).max(1).next_multiple_of(PER_TRANSACTION);
-    tell(format_args!("building {} blocks with {} accounts", args.slots, args.slots * per_block));
-    fill(&ledgers[0], files::read_keypair(&localnet.layout.faucet())?.pubkey(), args.slots, per_block)?;
-    ledgers[1..].iter().try_for_each(|ledger| renew(ledger, Some(&ledgers[0])).map(drop))?;
+    let per_block = args
+        .accounts
+        .div_ceil(args.slots)
+        .max(1)
+        .next_multiple_of(PER_TRANSACTION);
+    tell(format_args!(
+        "building {} blocks with {} accounts",
+        args.slots,
+        args.slots * per_block
+    ));
+    fill(
+        &ledgers[0],
+        files::read_keypair(&localnet.layout.faucet())?.pubkey(),
+        args.slots,
+        per_block,
+    )?;
+    ledgers[1..]
+        .iter()
+        .try_for_each(|ledger| renew(ledger, Some(&ledgers[0])).map(drop))?;
     let cluster = localnet.start(&["--faults"])?;
     tell("waiting for the three nodes to serve a root (about 250 slots)");
     until(|| localnet.layout.roots().len() >= 3)?;
@@ -68,7 +83,16 @@ pub(crate) fn run(args: &JoinArgs, json: bool) -> anyhow::Result<()> {
         return Ok(());
     }
     say("peers                           state s  caught up s  fetched MB  memory MB  excluded  malicious");
-    for Joined { peers, state_seconds: state, caught_up_seconds: all, fetched_mb, memory_mb, left_out, liars } in both {
+    for Joined {
+        peers,
+        state_seconds: state,
+        caught_up_seconds: all,
+        fetched_mb,
+        memory_mb,
+        left_out,
+        liars,
+    } in both
+    {
         let memory = memory_mb.map_or_else(|| "-".to_owned(), |mb| mb.to_string());
         say(format_args!(
             "{peers:30}  {state:7.1}  {all:11.1}  {fetched_mb:10.1}  {memory:>9}  {left_out:8}  {liars:9}"
@@ -80,7 +104,10 @@ pub(crate) fn run(args: &JoinArgs, json: bool) -> anyhow::Result<()> {
 fn until(mut holds: impl FnMut() -> bool) -> anyhow::Result<()> {
     let began = Instant::now();
     while !holds() {
-        ensure!(began.elapsed() < PATIENCE, "no progress for ten minutes; please report this bug");
+        ensure!(
+            began.elapsed() < PATIENCE,
+            "no progress for ten minutes; please report this bug"
+        );
         std::thread::sleep(Duration::from_millis(20));
     }
     Ok(())
@@ -118,8 +145,19 @@ fn join(localnet: &OwnLocalnet, node: usize, peers: &'static str, victim: Option
             .filter_map(|line| line.split_once(field)?.1.split(' ').next())
             .collect_set()
     };
-    let bytes: f64 = values(PROVEN, "bytes=").first().context("the new node did not fetch any state")?.parse()?;
+    let bytes: f64 = values(PROVEN, "bytes=")
+        .first()
+        .context("the new node did not fetch any state")?
+        .parse()?;
     let memory_mb = nodes[node].pid.and_then(memory_bytes).map(|bytes| bytes / 1_000_000);
     let [left_out, liars] = ["dropped a peer", "sent invalid data"].map(|words| values(words, "peer=").len());
-    Ok(Joined { peers, state_seconds, caught_up_seconds, fetched_mb: bytes / 1e6, memory_mb, left_out, liars })
+    Ok(Joined {
+        peers,
+        state_seconds,
+        caught_up_seconds,
+        fetched_mb: bytes / 1e6,
+        memory_mb,
+        left_out,
+        liars,
+    })
 }

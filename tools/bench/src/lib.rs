@@ -127,7 +127,13 @@ impl<'a> Part<'a> {
         count: usize,
         work: impl FnMut() -> Duration + 'a,
     ) -> Self {
-        Self { name, unit, count, bytes: 0, work: Box::new(work) }
+        Self {
+            name,
+            unit,
+            count,
+            bytes: 0,
+            work: Box::new(work),
+        }
     }
 
     /// The same for work that processes this many bytes.
@@ -174,7 +180,10 @@ fn report(stretch: Duration, parts: Vec<Part<'_>>) -> Report {
     };
     let mut figures: Vec<Figure> = all.iter().zip(rates).map(figure).collect();
     let rest = figures.split_off(calibrating);
-    Report { calibration: figures, figures: rest }
+    Report {
+        calibration: figures,
+        figures: rest,
+    }
 }
 
 /// The calibration: one chain of SHA-256 with each library, and strict verification.
@@ -203,14 +212,19 @@ pub(crate) fn keep<T>(value: T) {
 
 /// Resident memory of this process.
 pub(crate) fn resident_bytes() -> Option<usize> {
-    sundog_platform::usage::memory_bytes(std::process::id())?.try_into().ok()
+    sundog_platform::usage::memory_bytes(std::process::id())?
+        .try_into()
+        .ok()
 }
 
 /// Runs the benchmark that the arguments name, and prints its figures.
 pub fn run(args: BenchArgs) -> anyhow::Result<()> {
     let stretch = Duration::from_secs(args.measure.unwrap_or(2));
     if args.measure.is_some()
-        && matches!(args.what, What::Join(_) | What::Growth(_) | What::Tps(_) | What::Slot(_) | What::Network(_))
+        && matches!(
+            args.what,
+            What::Join(_) | What::Growth(_) | What::Tps(_) | What::Slot(_) | What::Network(_)
+        )
     {
         sundog_terminal::tell(
             "--measure has no effect on benchmarks of a whole cluster; see their own flags in --help",
@@ -246,10 +260,18 @@ pub fn run(args: BenchArgs) -> anyhow::Result<()> {
         return Ok(());
     }
     for figure in report.calibration.iter().chain(&report.figures) {
-        let bytes = figure.megabytes_per_second.map_or_else(String::new, |mb| format!("  {mb:.1} MB/s"));
-        let Rate { median, lowest, highest } = figure.per_second;
+        let bytes = figure
+            .megabytes_per_second
+            .map_or_else(String::new, |mb| format!("  {mb:.1} MB/s"));
+        let Rate {
+            median,
+            lowest,
+            highest,
+        } = figure.per_second;
         let (name, unit) = (figure.name, figure.unit);
-        say(format_args!("{name:<50} {median:>12.0} {unit}/s  ({lowest:.0} to {highest:.0}){bytes}"));
+        say(format_args!(
+            "{name:<50} {median:>12.0} {unit}/s  ({lowest:.0} to {highest:.0}){bytes}"
+        ));
     }
     Ok(())
 }

@@ -30,7 +30,9 @@ const SET_BYTES: usize = 30_816;
 /// One chain of hashes.
 pub(crate) fn poh() -> Vec<Part<'static>> {
     let mut chain = Chain::new(Hash::default(), None);
-    vec![Part::new("PoH hash rate", "hashes", 10_000, move || keep(chain.advance(10_000)))]
+    vec![Part::new("PoH hash rate", "hashes", 10_000, move || {
+        keep(chain.advance(10_000))
+    })]
 }
 
 /// Verifying a block of ticks.
@@ -38,7 +40,10 @@ pub(crate) fn verify() -> anyhow::Result<Vec<Part<'static>>> {
     let mut hash = Hash::default();
     let entries: Vec<Entry> = (0..TICKS)
         .map(|_| {
-            let mut entry = Entry { num_hashes: HASHES_PER_TICK, ..Entry::default() };
+            let mut entry = Entry {
+                num_hashes: HASHES_PER_TICK,
+                ..Entry::default()
+            };
             hash = sundog_poh::next_hash(hash, &entry);
             entry.hash = hash;
             entry
@@ -46,13 +51,19 @@ pub(crate) fn verify() -> anyhow::Result<Vec<Part<'static>>> {
         .collect();
     let budget = sundog_poh::hash_budget(TICKS as u64, Some(HASHES_PER_TICK));
     let mut parts = Vec::new();
-    for (name, threads) in
-        [("PoH verification of 64 ticks, one core", 1), ("PoH verification of 64 ticks, all cores", 0)]
-    {
-        let (pool, entries) = (rayon::ThreadPoolBuilder::new().num_threads(threads).build()?, entries.clone());
+    for (name, threads) in [
+        ("PoH verification of 64 ticks, one core", 1),
+        ("PoH verification of 64 ticks, all cores", 0),
+    ] {
+        let (pool, entries) = (
+            rayon::ThreadPoolBuilder::new().num_threads(threads).build()?,
+            entries.clone(),
+        );
         let check = move || pool.install(|| sundog_poh::verify_entries(Hash::default(), &entries, budget));
         let count = TICKS * HASHES_PER_TICK as usize;
-        parts.push(Part::new(name, "hashes", count, move || check().expect("the block is right")));
+        parts.push(Part::new(name, "hashes", count, move || {
+            check().expect("the block is right")
+        }));
     }
     Ok(parts)
 }
@@ -107,17 +118,27 @@ pub(crate) fn merkle() -> Vec<Part<'static>> {
 /// Finding a node's children in the Turbine trees of a cluster, for every node in turn.
 pub(crate) fn tree() -> Vec<Part<'static>> {
     let key = |number| pubkey(7, number);
-    let stakes: BTreeMap<Pubkey, u64> =
-        (0..STAKED).map(|number| (key(number), 1_000_000_000_000 / (number as u64 + 1))).collect();
+    let stakes: BTreeMap<Pubkey, u64> = (0..STAKED)
+        .map(|number| (key(number), 1_000_000_000_000 / (number as u64 + 1)))
+        .collect();
     let nodes = ClusterNodes::new(&stakes, (0..NODES).map(|number| (key(number), None)), false);
     let mut drawn = 0;
     let work = move || {
         drawn += 1;
-        let shred = ShredId { slot: Slot::new(9), index: ShredIndex::new(drawn as u32), kind: Kind::Data };
+        let shred = ShredId {
+            slot: Slot::new(9),
+            index: ShredIndex::new(drawn as u32),
+            kind: Kind::Data,
+        };
         let mut order = nodes.draw(&key(0), &shred, TreeRng::ChaCha8);
         keep(nodes.retransmit_peers(&mut order, &key(1 + drawn * 7 % (NODES - 1)), FANOUT));
     };
-    vec![Part::new("Turbine children among 3,000 nodes, 2,000 staked", "shreds", 1, work)]
+    vec![Part::new(
+        "Turbine children among 3,000 nodes, 2,000 staked",
+        "shreds",
+        1,
+        work,
+    )]
 }
 
 /// Checking transfer packets, with everything that a verifier can remember, and shreds whose set's root is known or
@@ -159,7 +180,11 @@ fn shreds_verified() -> [Part<'static>; 3] {
     let parse = |shred: &Bytes| Shred::raw(shred.clone()).parse().expect("it is a shred");
     let (verifier, again) = (Verifier::of_keys(), shreds.clone());
     let holds = move |signer: &Pubkey, root: &[u8], signature: &_| verifier.holds_once(signer, root, signature);
-    let first = move || again.iter().for_each(|shred| keep(parse(shred).verify(&leader, &holds)));
+    let first = move || {
+        again
+            .iter()
+            .for_each(|shred| keep(parse(shred).verify(&leader, &holds)))
+    };
     let apart = shreds.clone();
     let known = move || apart.iter().for_each(|shred| keep(parse(shred).trust(&root)));
     let together = move || {

@@ -27,7 +27,9 @@ pub(super) fn timed(count: usize, work: impl FnOnce()) -> (usize, Duration) {
 
 /// The rates of all works. `stretch`: how long each is measured.
 pub(super) fn rates<const N: usize>(stretch: Duration, works: [Work<'_>; N]) -> [Rate; N] {
-    rates_of_all(stretch, works.into()).try_into().expect("a rate for each work")
+    rates_of_all(stretch, works.into())
+        .try_into()
+        .expect("a rate for each work")
 }
 
 /// The same for any number of works.
@@ -46,7 +48,11 @@ pub(super) fn rates_of_all(stretch: Duration, mut works: Vec<Work<'_>>) -> Vec<R
     }
     let median = |mut rates: Vec<f64>| {
         rates.compact_sort_by(f64::total_cmp);
-        Rate { median: rates[rates.len() / 2], lowest: rates[0], highest: rates[rates.len() - 1] }
+        Rate {
+            median: rates[rates.len() / 2],
+            lowest: rates[0],
+            highest: rates[rates.len() - 1],
+        }
     };
     rates.into_iter().map(median).collect()
 }

@@ -47,7 +47,8 @@ fn sample(seed: u8) -> Duration {
     let (key, signature) = (signer.verifying_key().to_bytes(), signer.sign(&message));
     let verify = || {
         let key = VerifyingKey::from_bytes(black_box(&key)).expect("the key was just made");
-        key.verify_strict(&message, &signature).expect("the signature was just made");
+        key.verify_strict(&message, &signature)
+            .expect("the signature was just made");
     };
 
     // The caches are cold after the pause.

@@ -43,6 +43,9 @@ mod tests {
         assert!(resolved.concat().contains(&SocketAddr::from(([127, 0, 0, 1], 8_010))));
 
         let error = resolve(&[UNRESOLVABLE.into()]).expect_err("none resolves").to_string();
-        assert!(error.contains(&format!("no entrypoint resolves: {UNRESOLVABLE}")), "{error}");
+        assert!(
+            error.contains(&format!("no entrypoint resolves: {UNRESOLVABLE}")),
+            "{error}"
+        );
     }
 }

@@ -24,7 +24,11 @@ pub(crate) struct Heartbeat {
 
 impl Heartbeat {
     pub(crate) fn start(status: String) -> Self {
-        let interval = if std::io::stderr().is_terminal() { TERMINAL_INTERVAL } else { PIPE_INTERVAL };
+        let interval = if std::io::stderr().is_terminal() {
+            TERMINAL_INTERVAL
+        } else {
+            PIPE_INTERVAL
+        };
         Self::with_printer(status, interval, sundog_terminal::tell)
     }
 
@@ -39,7 +43,11 @@ impl Heartbeat {
                 print(line);
             }
         });
-        Self { status, stop, thread: thread.ok() }
+        Self {
+            status,
+            stop,
+            thread: thread.ok(),
+        }
     }
 
     pub(crate) fn set(&self, status: String) {
@@ -63,7 +71,10 @@ mod tests {
     fn a_long_run_prints_its_newest_status_and_a_short_run_prints_nothing() {
         let start = |interval| {
             let (sender, lines) = mpsc::sync_channel(1);
-            (Heartbeat::with_printer("slot 1".to_owned(), interval, move |line| drop(sender.try_send(line))), lines)
+            (
+                Heartbeat::with_printer("slot 1".to_owned(), interval, move |line| drop(sender.try_send(line))),
+                lines,
+            )
         };
         let (long, lines) = start(Duration::from_millis(1));
         long.set("slot 2".to_owned());

@@ -25,7 +25,11 @@ fn tip(error: &Error, arguments: &[OsString]) -> Option<String> {
             if command == word && spellings::localnet().find_subcommand(&word).is_some() {
                 return Some(format!("this is a command of the localnet: `sundog localnet {word}`"));
             }
-            if command == word || command == "localnet" { for_missing_command(&word) } else { None }
+            if command == word || command == "localnet" {
+                for_missing_command(&word)
+            } else {
+                None
+            }
         }
         ErrorKind::UnknownArgument if command == "sim" && context(ContextKind::InvalidArg)? == "--scenario" => {
             Some("to run a named scenario, use `sundog scenario run NAME`; to search for failures, use --chaos".into())
@@ -68,7 +72,14 @@ mod tests {
 
     #[test]
     fn what_people_guess_works_or_leads_to_the_right_command() {
-        for guess in ["status", "start", "stop", "localnet start -r", "localnet stop", "localnet dashboard"] {
+        for guess in [
+            "status",
+            "start",
+            "stop",
+            "localnet start -r",
+            "localnet stop",
+            "localnet dashboard",
+        ] {
             assert_eq!(parsed(&format!("sundog {guess}")).err(), None, "{guess}");
         }
         for (guess, tip) in [

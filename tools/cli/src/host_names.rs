@@ -23,7 +23,9 @@ fn console_of(arguments: &[OsString]) -> Option<ConsoleInfo> {
     }
 
     // `--dir` may follow the nodes, so a first pass takes any word for a node.
-    let matches = with_nodes(spellings::localnet(), |_| Ok(0)).try_get_matches_from(&arguments[1..]).ok()?;
+    let matches = with_nodes(spellings::localnet(), |_| Ok(0))
+        .try_get_matches_from(&arguments[1..])
+        .ok()?;
     if !Order::has_subcommand(matches.subcommand_name()?) {
         return None;
     }
@@ -91,8 +93,19 @@ mod tests {
 
     fn order(line: &str) -> String {
         let hosts = ["paris", "tokyo", "votes", "node-0", "lab", "lab"];
-        let hosts = hosts.map(|name| Host { name: name.to_owned(), ..Host::default() }).to_vec();
-        let localnet = with_hosts(spellings::localnet(), ConsoleInfo { hosts, ..ConsoleInfo::default() });
+        let hosts = hosts
+            .map(|name| Host {
+                name: name.to_owned(),
+                ..Host::default()
+            })
+            .to_vec();
+        let localnet = with_hosts(
+            spellings::localnet(),
+            ConsoleInfo {
+                hosts,
+                ..ConsoleInfo::default()
+            },
+        );
         match localnet.no_binary_name(true).try_get_matches_from(line.split(' ')) {
             Ok(matches) => Order::from_arg_matches(&matches).unwrap().to_string(),
             Err(error) => error.to_string(),

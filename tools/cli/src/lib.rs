@@ -143,8 +143,13 @@ pub fn command() -> clap::Command {
 fn parse_or_exit(version: &'static str) -> Cli {
     let arguments = spellings::of_this_process();
     // The stand-ins have `--version` too.
-    let versioned =
-        |command: clap::Command| if command.get_version().is_some() { command.version(version) } else { command };
+    let versioned = |command: clap::Command| {
+        if command.get_version().is_some() {
+            command.version(version)
+        } else {
+            command
+        }
+    };
     let mut command = host_names::accepted_by(versioned(command()).mut_subcommands(versioned), &arguments);
 
     let matches = command.try_get_matches_from_mut(&arguments);
@@ -179,7 +184,9 @@ pub fn main(version: &'static str) -> ExitCode {
     if std::process::id() == 1 {
         match sundog_platform::kernel::init::supervise() {
             Ok(code) => return code,
-            Err(error) => tell(format_args!("warning: as process 1, this command cannot reap orphans ({error})")),
+            Err(error) => tell(format_args!(
+                "warning: as process 1, this command cannot reap orphans ({error})"
+            )),
         }
     }
     run(version)

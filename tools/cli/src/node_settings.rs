@@ -50,12 +50,19 @@ pub(crate) fn resolve<'a>(
 
 /// A setting's flag, its aliases, and its key in a configuration file.
 fn names(arg: &Arg) -> impl Iterator<Item = String> {
-    let flags = arg.get_long().into_iter().chain(arg.get_all_aliases().unwrap_or_default()).map(str::to_owned);
+    let flags = arg
+        .get_long()
+        .into_iter()
+        .chain(arg.get_all_aliases().unwrap_or_default())
+        .map(str::to_owned);
     flags.chain([arg.get_id().as_str().replace('_', "-")])
 }
 
 fn checked_value(arg: &Arg, value: &str, origin: Origin) -> anyhow::Result<String> {
-    let kind = arg.get_value_names().and_then(|kinds| kinds.first()).map_or("", |kind| kind.as_str());
+    let kind = arg
+        .get_value_names()
+        .and_then(|kinds| kinds.first())
+        .map_or("", |kind| kind.as_str());
     let name = arg.get_long().unwrap_or_default();
     ensure!(
         origin != Origin::Scenario || PLAIN_VALUES.contains(&kind),
@@ -66,14 +73,24 @@ fn checked_value(arg: &Arg, value: &str, origin: Origin) -> anyhow::Result<Strin
     }
 
     // The node runs in the supervisor's working directory.
-    let files = value.split(',').map(|file| Ok(std::path::absolute(meant(Path::new(file)))?.display().to_string()));
-    Ok(files.collect::<std::io::Result<Vec<_>>>().with_context(|| format!("`{name}` needs a file"))?.join(","))
+    let files = value
+        .split(',')
+        .map(|file| Ok(std::path::absolute(meant(Path::new(file)))?.display().to_string()));
+    Ok(files
+        .collect::<std::io::Result<Vec<_>>>()
+        .with_context(|| format!("`{name}` needs a file"))?
+        .join(","))
 }
 
 fn unknown(command: &Command, key: &str) -> String {
     let likeness = |name: &&str| strsim::jaro_winkler(name, key);
-    let free = command.get_arguments().filter_map(Arg::get_long).filter(|name| check_is_free(name).is_ok());
-    let nearest = free.max_by(|one, other| likeness(one).total_cmp(&likeness(other))).unwrap_or_default();
+    let free = command
+        .get_arguments()
+        .filter_map(Arg::get_long)
+        .filter(|name| check_is_free(name).is_ok());
+    let nearest = free
+        .max_by(|one, other| likeness(one).total_cmp(&likeness(other)))
+        .unwrap_or_default();
     format!("a validator has no setting `{key}`; did you mean `{nearest}`? `sundog validator --help` lists them")
 }
 
@@ -81,7 +98,13 @@ fn unknown(command: &Command, key: &str) -> String {
 fn check_together(flags: &[String]) -> anyhow::Result<()> {
     let mut settings: Settings = parse(flags).map_err(|error| {
         let text = error.to_string();
-        anyhow!(text.lines().next().unwrap_or_default().trim_start_matches("error: ").to_owned())
+        anyhow!(
+            text.lines()
+                .next()
+                .unwrap_or_default()
+                .trim_start_matches("error: ")
+                .to_owned()
+        )
     })?;
     // The localnet provides these.
     for required in [&mut settings.identity, &mut settings.ledger, &mut settings.genesis] {
@@ -101,9 +124,16 @@ mod tests {
 
     #[test]
     fn any_spelling_of_a_setting_resolves_to_its_flag_and_files_become_absolute() {
-        let given = [("LEDGER_SLOTS", " 600"), ("--workers", "1"), ("authorized-voters", "a.json")];
+        let given = [
+            ("LEDGER_SLOTS", " 600"),
+            ("--workers", "1"),
+            ("authorized-voters", "a.json"),
+        ];
         let settings = resolve(given, Origin::Command).unwrap();
-        assert_eq!(Vec::from_iter(settings.keys()), ["authorized-voter", "ledger-slots", "workers"]);
+        assert_eq!(
+            Vec::from_iter(settings.keys()),
+            ["authorized-voter", "ledger-slots", "workers"]
+        );
         assert_eq!(settings["ledger-slots"], "600");
         assert!(Path::new(&settings["authorized-voter"]).is_absolute());
     }
@@ -121,8 +151,17 @@ mod tests {
     #[test]
     fn a_scenario_cannot_point_a_node_at_files_hosts_or_keys() {
         for key in ["authorized-voter", "faucet-address", "operator", "operator-port"] {
-            assert!(refusal(key, "1", Origin::Scenario).contains("a scenario file cannot set"), "{key}");
+            assert!(
+                refusal(key, "1", Origin::Scenario).contains("a scenario file cannot set"),
+                "{key}"
+            );
         }
-        assert!(resolve([("limit-ledger-size", "1000"), ("shared-machine", "false")], Origin::Scenario).is_ok());
+        assert!(
+            resolve(
+                [("limit-ledger-size", "1000"), ("shared-machine", "false")],
+                Origin::Scenario
+            )
+            .is_ok()
+        );
     }
 }

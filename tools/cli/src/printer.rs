@@ -31,7 +31,12 @@ pub(crate) struct Printer {
 impl Printer {
     pub(crate) fn new() -> Self {
         let width = Screen::now().columns().clamp(2 * MARGIN, WIDTH_MAX);
-        Self { width, heading: None, steps: BTreeMap::new(), routine_steps: BTreeMap::new() }
+        Self {
+            width,
+            heading: None,
+            steps: BTreeMap::new(),
+            routine_steps: BTreeMap::new(),
+        }
     }
 
     /// The lines of the steps that have settled by `now`. A step that has not holds back those after it.
@@ -65,7 +70,11 @@ impl Printer {
             if step.tone != Tone::Plain || *routine_steps <= ROUTINE_STEPS_MAX {
                 lines.extend(self.step_lines(step));
             } else if *routine_steps == ROUTINE_STEPS_MAX + 1 {
-                lines.push(format!("{:MARGIN$}{}", "", style::dim("… --json and the dashboard have the rest")));
+                lines.push(format!(
+                    "{:MARGIN$}{}",
+                    "",
+                    style::dim("… --json and the dashboard have the rest")
+                ));
             }
         }
         lines
@@ -74,18 +83,28 @@ impl Printer {
     fn step_lines(&self, step: &Step) -> Vec<String> {
         let room = self.width - MARGIN;
         let [text, detail] = [&step.text, &step.detail].map(|text| printable(text));
-        let mut parts: Vec<String> = folded(&text, room).iter().map(|part| style::toned(part, step.tone)).collect();
+        let mut parts: Vec<String> = folded(&text, room)
+            .iter()
+            .map(|part| style::toned(part, step.tone))
+            .collect();
         if !detail.is_empty() {
             let beside = format!(" · {detail}");
             if text.chars().count() + beside.chars().count() <= room {
                 parts[0] += &style::dim(&beside);
             } else {
-                parts.extend(folded(&detail, room - 2).iter().map(|part| format!("  {}", style::dim(part))));
+                parts.extend(
+                    folded(&detail, room - 2)
+                        .iter()
+                        .map(|part| format!("  {}", style::dim(part))),
+                );
             }
         }
 
         let mut time = step.ms.map(|ms| format!("{} ms  ", grouped(ms)));
-        parts.iter().map(|part| format!("{:>MARGIN$}{part}", time.take().unwrap_or_default())).collect()
+        parts
+            .iter()
+            .map(|part| format!("{:>MARGIN$}{part}", time.take().unwrap_or_default()))
+            .collect()
     }
 }
 
@@ -109,7 +128,14 @@ mod tests {
 
     fn steps(count: u64) -> Vec<Step> {
         let marks = Vec::from_iter((0..count).map(|at| json!({"at": at, "words": format!("did {at}\u{7}")})));
-        Journey::new(&[Answer { node: NodeId(1), facts: json!({"steps": marks}) }], &[]).steps
+        Journey::new(
+            &[Answer {
+                node: NodeId(1),
+                facts: json!({"steps": marks}),
+            }],
+            &[],
+        )
+        .steps
     }
 
     #[test]
@@ -127,6 +153,9 @@ mod tests {
         let mut steps = steps(30);
         steps[20].tone = Tone::Bad;
         let lines = Printer::new().remaining(&steps);
-        assert!(lines.len() == ROUTINE_STEPS_MAX + 3 && lines[lines.len() - 1].contains("did 20"), "{lines:?}");
+        assert!(
+            lines.len() == ROUTINE_STEPS_MAX + 3 && lines[lines.len() - 1].contains("did 20"),
+            "{lines:?}"
+        );
     }
 }

@@ -39,9 +39,11 @@ pub(crate) fn of_this_process() -> Vec<OsString> {
 pub(crate) fn version_line(own: &str) -> String {
     let [major, minor, patch] = Rules::default().version();
     let agave = format!("{major}.{minor}.{patch}");
-    for (name, version) in
-        [(test_validator::NAME, agave.as_str()), (agave::NAME, &agave), (surfpool::NAME, sundog_rpc::SURFNET_VERSION)]
-    {
+    for (name, version) in [
+        (test_validator::NAME, agave.as_str()),
+        (agave::NAME, &agave),
+        (surfpool::NAME, sundog_rpc::SURFNET_VERSION),
+    ] {
         if sundog_localnet::is_called_as(name) {
             return format!("{name} {version} ({own})");
         }
@@ -51,7 +53,10 @@ pub(crate) fn version_line(own: &str) -> String {
 
 /// Rewrites arguments, which begin with the program's name, into the form that the parser knows.
 pub(crate) fn normalized(mut arguments: Vec<OsString>) -> Vec<OsString> {
-    if arguments.get(1).is_some_and(|word| FORWARDED.iter().any(|name| word == name)) {
+    if arguments
+        .get(1)
+        .is_some_and(|word| FORWARDED.iter().any(|name| word == name))
+    {
         arguments.insert(1, LOCALNET.into());
     }
     match arguments.get(1).and_then(|word| word.to_str()) {
@@ -93,7 +98,13 @@ mod tests {
 
     /// The subcommands of a line, and the raw values of their arguments.
     fn meaning(line: &str) -> Vec<String> {
-        let words = normalized(["sundog"].into_iter().chain(line.split(' ')).map(OsString::from).collect());
+        let words = normalized(
+            ["sundog"]
+                .into_iter()
+                .chain(line.split(' '))
+                .map(OsString::from)
+                .collect(),
+        );
         let mut matches = crate::Cli::command().try_get_matches_from(words).expect(line);
         let mut meaning = Vec::new();
         while let Some((name, inner)) = matches.remove_subcommand() {
@@ -127,9 +138,15 @@ mod tests {
     fn start_takes_its_options_on_either_side_and_needs_no_localnet_before_it() {
         for (typed, meant) in [
             ("sundog start --fast", "sundog localnet --fast start"),
-            ("sundog localnet --dir a start --stakes 1 2", "sundog localnet --dir a --stakes 1 2 start"),
+            (
+                "sundog localnet --dir a start --stakes 1 2",
+                "sundog localnet --dir a --stakes 1 2 start",
+            ),
             ("sundog stop 2", "sundog localnet stop 2"),
-            ("sundog localnet save start --dir a", "sundog localnet save start --dir a"),
+            (
+                "sundog localnet save start --dir a",
+                "sundog localnet save start --dir a",
+            ),
             ("sundog surfpool start --offline", "sundog surfpool start --offline"),
             ("sundog", "sundog"),
         ] {

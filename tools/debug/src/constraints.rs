@@ -73,7 +73,10 @@ impl Code {
         let mut functions = self.0.split("fn ").skip(1);
         let handler = functions.find(|text| word(text).replace('_', "").eq_ignore_ascii_case(instruction))?;
         let (_, arguments) = handler.split('{').next()?.split_once("Context<")?;
-        let path = arguments.split(',').map(str::trim).find(|argument| !argument.starts_with('\''))?;
+        let path = arguments
+            .split(',')
+            .map(str::trim)
+            .find(|argument| !argument.starts_with('\''))?;
         Some(word(path.split(['<', '>']).next()?.rsplit("::").next()?))
     }
 
@@ -240,15 +243,34 @@ struct Plain { pool: u8 }
 
     fn fields(source: &str, account: &str, name: &str) -> Vec<Field> {
         let account = Some(account.to_owned());
-        Code::new(source).fields(&LoggedError { name: name.to_owned(), number: 0, account, left: None, right: None })
+        Code::new(source).fields(&LoggedError {
+            name: name.to_owned(),
+            number: 0,
+            account,
+            left: None,
+            right: None,
+        })
     }
 
     #[test]
     fn an_error_points_at_its_constraint_or_else_at_the_field() {
-        let errors = ["ConstraintMut", "ConstraintSeeds", "Small", "ConstraintHasOne", "ConstraintRaw", "Other"];
+        let errors = [
+            "ConstraintMut",
+            "ConstraintSeeds",
+            "Small",
+            "ConstraintHasOne",
+            "ConstraintRaw",
+            "Other",
+        ];
         for (error, line) in errors.into_iter().zip([7, 8, 10, 14, 14, 14]) {
-            let [field] = &fields(SOURCE, "pool", error)[..] else { panic!("one struct has this account") };
-            assert_eq!((&*field.owner, &field.lines, field.line), ("Pay", &(6..=14), line), "{error}");
+            let [field] = &fields(SOURCE, "pool", error)[..] else {
+                panic!("one struct has this account")
+            };
+            assert_eq!(
+                (&*field.owner, &field.lines, field.line),
+                ("Pay", &(6..=14), line),
+                "{error}"
+            );
         }
         assert_eq!(fields(SOURCE, "owner", "AccountNotSigner")[0].lines, 15..=15);
         assert!(fields(SOURCE, "mint", "ConstraintMut").is_empty());
@@ -267,7 +289,10 @@ struct Plain { pool: u8 }
             for other in ["", ")", "[", "\"", ",", "'é'"] {
                 assert!(fields(&format!("{before}{other}{after}"), "pool", "Small").len() <= 2);
             }
-            assert_eq!(fields(before, "pool", "Small").is_empty(), at <= SOURCE.find("}\n#[derive(Clone").unwrap());
+            assert_eq!(
+                fields(before, "pool", "Small").is_empty(),
+                at <= SOURCE.find("}\n#[derive(Clone").unwrap()
+            );
         }
     }
 }

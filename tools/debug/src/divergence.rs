@@ -38,7 +38,13 @@ pub(crate) fn compare(
 
     let own = &traced.recording;
     let mut changes = Vec::new();
-    for address in own.accounts.keys().chain(other.accounts.keys()).chain(&causes).collect_set() {
+    for address in own
+        .accounts
+        .keys()
+        .chain(other.accounts.keys())
+        .chain(&causes)
+        .collect_set()
+    {
         let change = match *address {
             sysvar::clock::ID => {
                 Some(format!("{} -> {}", clock(other), clock(own))).filter(|_| clock(other) != clock(own))
@@ -57,7 +63,10 @@ pub(crate) fn compare(
         }
     }
     changes.compact_sort_by_key(|change| !change.is_cause);
-    (parting.map(|(call, step)| call.place(step)).unwrap_or_default(), changes)
+    (
+        parting.map(|(call, step)| call.place(step)).unwrap_or_default(),
+        changes,
+    )
 }
 
 /// Where `traced` leaves the path of another execution. There is no step if a program had other code.
@@ -71,10 +80,21 @@ fn parting<'a>(call: Call<'a>, others: &[Invocation]) -> Option<Parting<'a>> {
     let own = call.invocation;
     let is_same =
         |other: &&Invocation| (other.program, other.caller) == (own.program, own.caller) && other.code == own.code;
-    let Some(other) = others.get(call.index).filter(is_same) else { return Some((call, None)) };
+    let Some(other) = others.get(call.index).filter(is_same) else {
+        return Some((call, None));
+    };
 
-    let shared = own.counters.iter().zip(&other.counters).take_while(|(own, other)| own == other).count();
-    let mut callees = own.syscalls.iter().filter(|syscall| syscall.step < shared).filter_map(|syscall| syscall.callee);
+    let shared = own
+        .counters
+        .iter()
+        .zip(&other.counters)
+        .take_while(|(own, other)| own == other)
+        .count();
+    let mut callees = own
+        .syscalls
+        .iter()
+        .filter(|syscall| syscall.step < shared)
+        .filter_map(|syscall| syscall.callee);
     let inner = callees.find_map(|callee| parting(call.traced.call(callee), others));
     let differs = own.counters != other.counters || own.error != other.error;
     inner.or(differs.then_some((call, shared.checked_sub(1))))
@@ -85,7 +105,11 @@ fn causes((call, step): Parting<'_>, other: &Recording) -> BTreeSet<Pubkey> {
     let own = &call.traced.recording;
     let Some(step) = step else {
         let program = call.invocation.program;
-        return account(own, &program).and_then(code_address).into_iter().chain([program]).collect_set();
+        return account(own, &program)
+            .and_then(code_address)
+            .into_iter()
+            .chain([program])
+            .collect_set();
     };
     let flow = match effect(call.invocation, step) {
         Effect::Branch { left, right } => call.flow(step, &[left, right.unwrap_or(left)], u8::MAX),
@@ -97,8 +121,13 @@ fn causes((call, step): Parting<'_>, other: &Recording) -> BTreeSet<Pubkey> {
     for (address, start) in &call.invocation.accounts {
         let missing = Account::default();
         let [own, other] = [own, other].map(|recording| account(recording, address).unwrap_or(&missing));
-        let read = flow.memory.range(start + OWNER_OFFSET as u64..start + (DATA_OFFSET + own.data.len()) as u64);
-        if read.map(|at| (at - start) as usize).any(|offset| input_byte(own, offset) != input_byte(other, offset)) {
+        let read = flow
+            .memory
+            .range(start + OWNER_OFFSET as u64..start + (DATA_OFFSET + own.data.len()) as u64);
+        if read
+            .map(|at| (at - start) as usize)
+            .any(|offset| input_byte(own, offset) != input_byte(other, offset))
+        {
             causes.insert(*address);
         }
     }
@@ -106,7 +135,10 @@ fn causes((call, step): Parting<'_>, other: &Recording) -> BTreeSet<Pubkey> {
 }
 
 fn input_byte(account: &Account, offset: usize) -> Option<u8> {
-    let (lamports, length) = (account.lamports.to_le_bytes(), (account.data.len() as u64).to_le_bytes());
+    let (lamports, length) = (
+        account.lamports.to_le_bytes(),
+        (account.data.len() as u64).to_le_bytes(),
+    );
     account
         .owner
         .as_array()
@@ -125,7 +157,11 @@ fn account<'a>(recording: &'a Recording, address: &Pubkey) -> Option<&'a Account
 fn clock(recording: &Recording) -> String {
     match recording.sysvars.get(&sysvar::clock::ID).map(|data| data.as_chunks().0) {
         Some([slot, .., time]) => {
-            format!("slot {} at Unix time {}", u64::from_le_bytes(*slot), i64::from_le_bytes(*time))
+            format!(
+                "slot {} at Unix time {}",
+                u64::from_le_bytes(*slot),
+                i64::from_le_bytes(*time)
+            )
         }
         _ => "no clock".to_owned(),
     }

@@ -45,5 +45,8 @@ fn code_segment(bytes: &[u8]) -> Option<&[u8]> {
     }
     let header = object::elf::FileHeader64::<LittleEndian>::parse(bytes).ok()?;
     let mut segments = header.program_headers(LittleEndian, bytes).ok()?.iter();
-    segments.find(|segment| segment.p_vaddr(LittleEndian) == CODE_ADDRESS)?.data(LittleEndian, bytes).ok()
+    segments
+        .find(|segment| segment.p_vaddr(LittleEndian) == CODE_ADDRESS)?
+        .data(LittleEndian, bytes)
+        .ok()
 }

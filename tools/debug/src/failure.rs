@@ -15,7 +15,13 @@ const EXHAUSTED: [&str; 2] = ["exceeded CUs meter", "Computational budget exceed
 /// `None` if no deployed program was running, although the transaction may have failed, for example for lack of rent.
 pub(crate) fn find(traced: &Traced, workspace: &Workspace) -> Option<Failure> {
     // A failed call fails all its callers, and nothing begins after it.
-    let call = traced.call(traced.trace.invocations.iter().rposition(|invocation| invocation.error.is_some())?);
+    let call = traced.call(
+        traced
+            .trace
+            .invocations
+            .iter()
+            .rposition(|invocation| invocation.error.is_some())?,
+    );
     let message = call.invocation.error.clone()?;
     let last = call.last_step();
     if last.is_none() && call.invocation.caller.is_none() {
@@ -39,7 +45,14 @@ pub(crate) fn find(traced: &Traced, workspace: &Workspace) -> Option<Failure> {
     let place = call.place(step);
     let located_by = place.source.as_ref().map(|_| Locator::LineTable);
     let function = place.user_frame().and_then(|each| each.frame.function.clone());
-    let mut failure = Failure { kind, message, place, located_by, function, panic: None };
+    let mut failure = Failure {
+        kind,
+        message,
+        place,
+        located_by,
+        function,
+        panic: None,
+    };
     match (kind, last) {
         (FailureKind::Returned, Some(exit)) => add_logged_error(&mut failure, call, exit),
         (FailureKind::Returned, None) => {
@@ -57,13 +70,18 @@ pub(crate) fn find(traced: &Traced, workspace: &Workspace) -> Option<Failure> {
 fn add_logged_error(failure: &mut Failure, call: Call<'_>, exit: usize) {
     let messages = logged::messages(&call.traced.trace.logs);
     let logged = logged::last_error(&messages).filter(|(error, _)| error.number == call.operand(exit));
-    let (Some((error, claim)), Some(found)) = (logged, call.found()) else { return };
+    let (Some((error, claim)), Some(found)) = (logged, call.found()) else {
+        return;
+    };
 
     let (source, locator) = match claim {
         Some(claim) => (evidence::logged_source(found, &claim), Locator::Log),
         None => {
             let instruction = logged::instruction(&messages);
-            (evidence::constraint_source(found, &error, &failure.place.stack, instruction), Locator::Constraint)
+            (
+                evidence::constraint_source(found, &error, &failure.place.stack, instruction),
+                Locator::Constraint,
+            )
         }
     };
     if source.is_some() {
@@ -77,11 +95,20 @@ fn declaration_of_existing_account(failure: &Failure, call: Call<'_>, workspace:
     // The data of an inner instruction is not recorded.
     let caller = Some(call.traced.call(call.invocation.caller?)).filter(|caller| caller.invocation.caller.is_none())?;
     let data = &call.traced.trace.instruction_data[caller.invocation.instruction];
-    let described = Idls::new(workspace).get(&caller.invocation.program)?.describe_instruction(data)?;
+    let described = Idls::new(workspace)
+        .get(&caller.invocation.program)?
+        .describe_instruction(data)?;
 
-    let index = caller.invocation.accounts.iter().position(|(account, _)| account.to_string() == address)?;
+    let index = caller
+        .invocation
+        .accounts
+        .iter()
+        .position(|(account, _)| account.to_string() == address)?;
     let name = described["account_names"][index].as_str()?.rsplit('.').next()?;
-    let error = LoggedError { account: Some(snake_case(name)), ..error };
+    let error = LoggedError {
+        account: Some(snake_case(name)),
+        ..error
+    };
     let instruction = described["name"].as_str()?.replace('_', "");
     evidence::constraint_source(caller.found()?, &error, &failure.place.stack, Some(&instruction))
 }
@@ -97,7 +124,11 @@ fn snake_case(name: &str) -> String {
 }
 
 fn add_logged_panic(failure: &mut Failure, call: Call<'_>) {
-    let last_log = call.invocation.syscalls.iter().rfind(|syscall| &*syscall.name == "sol_log_");
+    let last_log = call
+        .invocation
+        .syscalls
+        .iter()
+        .rfind(|syscall| &*syscall.name == "sol_log_");
     let has_logged = last_log.is_some_and(|syscall| is_in_panic_handler(call, syscall.step));
     let panic = logged::panic(&logged::messages(&call.traced.trace.logs), &failure.message, has_logged);
     failure.panic = panic.message;
@@ -108,7 +139,10 @@ fn add_logged_panic(failure: &mut Failure, call: Call<'_>) {
     if innermost.any(|each| each.frame.is_own && each.frame.line.is_some() && !is_panic_handler(&each.frame)) {
         return;
     }
-    let source = call.found().zip(panic.claim).and_then(|(found, claim)| evidence::logged_source(found, &claim));
+    let source = call
+        .found()
+        .zip(panic.claim)
+        .and_then(|(found, claim)| evidence::logged_source(found, &claim));
     if source.is_some() {
         (failure.place.source, failure.located_by) = (source, Some(Locator::Log));
     }

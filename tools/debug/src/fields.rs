@@ -51,11 +51,18 @@ impl Changes {
             return changes;
         };
 
-        changes.add("lamports", [before.lamports, after.lamports], |old, new| format!("{old} -> {new} lamports"));
-        changes.add("owner", [before.owner, after.owner], |old, new| format!("owner {old} -> {new}"));
-        changes.add("size", [before.data.len(), after.data.len()], |old, new| format!("{old} -> {new} bytes"));
-        changes
-            .add("executable", [before.executable, after.executable], |old, new| format!("executable {old} -> {new}"));
+        changes.add("lamports", [before.lamports, after.lamports], |old, new| {
+            format!("{old} -> {new} lamports")
+        });
+        changes.add("owner", [before.owner, after.owner], |old, new| {
+            format!("owner {old} -> {new}")
+        });
+        changes.add("size", [before.data.len(), after.data.len()], |old, new| {
+            format!("{old} -> {new} bytes")
+        });
+        changes.add("executable", [before.executable, after.executable], |old, new| {
+            format!("executable {old} -> {new}")
+        });
         if before.data == after.data {
             return changes;
         }
@@ -91,7 +98,12 @@ impl Changes {
             return;
         }
         let [before, after] = shortened(values.map(|value| value.to_string()));
-        self.fields.push(FieldChange { field: field.to_owned(), text: text(&before, &after), before, after });
+        self.fields.push(FieldChange {
+            field: field.to_owned(),
+            text: text(&before, &after),
+            before,
+            after,
+        });
     }
 
     /// The IDL's decoder bounds the depth.
@@ -104,7 +116,9 @@ impl Changes {
                 }
             }
             (Value::Array(old), Value::Array(new)) => {
-                self.add(path, [old.len(), new.len()], |old, new| format!("{path}: {old} -> {new} items"));
+                self.add(path, [old.len(), new.len()], |old, new| {
+                    format!("{path}: {old} -> {new} items")
+                });
                 for (index, (old, new)) in old.iter().zip(new).enumerate() {
                     self.add_values(&format!("{path}[{index}]"), old, new);
                 }
@@ -119,7 +133,11 @@ impl Changes {
         let last = differing.next_back().unwrap_or(first);
         let shown = first..(last + 1).min(first + SHOWN_BYTES_MAX);
 
-        let more = if shown.contains(&last) { String::new() } else { format!(", and more up to byte {last}") };
+        let more = if shown.contains(&last) {
+            String::new()
+        } else {
+            format!(", and more up to byte {last}")
+        };
         let values = [before, after].map(|data| format!("0x{}", hex::encode(&data[shown.clone()])));
         let text = |old: &str, new: &str| format!("data at byte {first}: {old} -> {new}{more}");
         self.add(&format!("data[{first}..{}]", last + 1), values, text);
@@ -128,8 +146,16 @@ impl Changes {
 
 /// Cuts long values down to the part where they begin to differ.
 fn shortened(values: [String; 2]) -> [String; 2] {
-    let shared = values[0].chars().zip(values[1].chars()).take_while(|(old, new)| old == new).count();
-    let skipped = if shared < SHOWN_CHARACTERS_MAX { 0 } else { shared - SHOWN_CHARACTERS_MAX / 2 };
+    let shared = values[0]
+        .chars()
+        .zip(values[1].chars())
+        .take_while(|(old, new)| old == new)
+        .count();
+    let skipped = if shared < SHOWN_CHARACTERS_MAX {
+        0
+    } else {
+        shared - SHOWN_CHARACTERS_MAX / 2
+    };
     values.map(|value| {
         let mut rest = value.chars().skip(skipped);
         let shown = String::from_iter(rest.by_ref().take(SHOWN_CHARACTERS_MAX));
@@ -146,7 +172,10 @@ pub(crate) struct Idls {
 
 impl Idls {
     pub(crate) fn new(workspace: &Workspace) -> Self {
-        Self { workspace: workspace.clone(), known: BTreeMap::new() }
+        Self {
+            workspace: workspace.clone(),
+            known: BTreeMap::new(),
+        }
     }
 
     pub(crate) fn get(&mut self, program: &Pubkey) -> Option<&Idl> {
@@ -154,9 +183,15 @@ impl Idls {
             self.known.clear();
         }
         let find_in = |target: &Path| {
-            fs::read_dir(target.join("idl")).ok()?.flatten().find_map(|file| read(target, &file.path(), program))
+            fs::read_dir(target.join("idl"))
+                .ok()?
+                .flatten()
+                .find_map(|file| read(target, &file.path(), program))
         };
-        self.known.entry(*program).or_insert_with(|| self.workspace.targets().find_map(find_in)).as_ref()
+        self.known
+            .entry(*program)
+            .or_insert_with(|| self.workspace.targets().find_map(find_in))
+            .as_ref()
     }
 }
 
@@ -166,14 +201,18 @@ fn read(target: &Path, file: &Path, program: &Pubkey) -> Option<Idl> {
     if file.extension()? != "json" || !metadata.is_file() || metadata.len() > IDL_BYTES_MAX {
         return None;
     }
-    let mut idl = serde_json::from_slice::<Value>(&fs::read(file).ok()?).ok().filter(Value::is_object)?;
+    let mut idl = serde_json::from_slice::<Value>(&fs::read(file).ok()?)
+        .ok()
+        .filter(Value::is_object)?;
 
     let is_its_own = match idl["address"].as_str().or(idl["metadata"]["address"].as_str()) {
         Some(address) => address == program.to_string(),
         // Anchor 0.29 adds the address only when it deploys.
         None => {
             let keypair = fs::read(target.join(format!("deploy/{}-keypair.json", file.file_stem()?.display()))).ok()?;
-            serde_json::from_slice::<Vec<u8>>(&keypair).ok()?.ends_with(program.as_ref())
+            serde_json::from_slice::<Vec<u8>>(&keypair)
+                .ok()?
+                .ends_with(program.as_ref())
         }
     };
     idl["address"] = program.to_string().into();
@@ -204,7 +243,10 @@ mod tests {
     fn fields_beyond_the_limit_are_counted_and_long_values_are_cut() {
         let many = text(&json!(vec![0; FIELDS_MAX + 3]), &json!(vec![1; FIELDS_MAX + 3]));
         assert!(many.ends_with("Book[7]: 0 -> 1; and 3 more"), "{many}");
-        assert_eq!(text(&json!("é".repeat(200)), &json!(null)), format!("Book: \"{}… -> null", "é".repeat(79)));
+        assert_eq!(
+            text(&json!("é".repeat(200)), &json!(null)),
+            format!("Book: \"{}… -> null", "é".repeat(79))
+        );
     }
 
     #[test]
@@ -214,7 +256,10 @@ mod tests {
             text(&json!(format!("{long}a")), &json!(format!("{long}b"))),
             format!("Book: …{kept}a\" -> …{kept}b\"")
         );
-        assert_eq!(text(&json!([long, 1]), &json!([long, 2, 3])), "Book: 2 -> 3 items; Book[1]: 1 -> 2");
+        assert_eq!(
+            text(&json!([long, 1]), &json!([long, 2, 3])),
+            "Book: 2 -> 3 items; Book[1]: 1 -> 2"
+        );
     }
 
     #[test]

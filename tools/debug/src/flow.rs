@@ -50,7 +50,14 @@ impl Flow {
             Effect::Shift { register, bytes } => {
                 let mask = mem::take(&mut self.registers[register]);
                 let distance = bytes.unsigned_abs().into();
-                (if bytes > 0 { mask.unbounded_shr(distance) } else { mask.unbounded_shl(distance) }, Some(register))
+                (
+                    if bytes > 0 {
+                        mask.unbounded_shr(distance)
+                    } else {
+                        mask.unbounded_shl(distance)
+                    },
+                    Some(register),
+                )
             }
             Effect::Load { to, bytes } => {
                 let mask = mem::take(&mut self.registers[to]);
@@ -59,9 +66,10 @@ impl Flow {
                 }
                 (mask, None)
             }
-            Effect::Store { from, bytes } => {
-                (self.take(address, bytes.into()).iter().map(|byte| 1 << byte).sum(), from)
-            }
+            Effect::Store { from, bytes } => (
+                self.take(address, bytes.into()).iter().map(|byte| 1 << byte).sum(),
+                from,
+            ),
             Effect::Syscall(syscall) => return self.undo_syscall(syscall),
             Effect::Exit => {
                 self.callers.push(self.registers);
@@ -112,7 +120,10 @@ impl Flow {
 
     /// Stops following a range of memory, and returns the offsets in it that were followed.
     fn take(&mut self, start: u64, length: u64) -> Vec<u64> {
-        self.memory.extract_if(start..start.saturating_add(length), |_| true).map(|address| address - start).collect()
+        self.memory
+            .extract_if(start..start.saturating_add(length), |_| true)
+            .map(|address| address - start)
+            .collect()
     }
 }
 
@@ -128,6 +139,9 @@ mod tests {
             assert!(flow.undo(Effect::Compute { to: 0, with: Some(1) }, 0));
             assert!(flow.undo(Effect::Load { to: 1, bytes: 8 }, 8 * word));
         }
-        assert_eq!((flow.memory.len(), flow.memory.first()), (FOLLOWED_MAX, Some(&(7 * FOLLOWED_MAX as u64))));
+        assert_eq!(
+            (flow.memory.len(), flow.memory.first()),
+            (FOLLOWED_MAX, Some(&(7 * FOLLOWED_MAX as u64)))
+        );
     }
 }

@@ -31,9 +31,15 @@ pub(crate) enum Discarded {
 
 impl Relocate for Discarded {
     fn relocate_address(&self, offset: usize, address: u64) -> gimli::Result<u64> {
-        let (Self::Outside(ranges), 0) = (self, address) else { return Ok(address) };
+        let (Self::Outside(ranges), 0) = (self, address) else {
+            return Ok(address);
+        };
         let nearest = ranges.get(ranges.partition_point(|range| range.end <= offset));
-        Ok(if nearest.is_some_and(|range| range.contains(&offset)) { 0 } else { TOMBSTONE })
+        Ok(if nearest.is_some_and(|range| range.contains(&offset)) {
+            0
+        } else {
+            TOMBSTONE
+        })
     }
 
     fn relocate_offset(&self, _: usize, value: usize) -> gimli::Result<usize> {
@@ -55,7 +61,9 @@ impl LineTables {
         let mut dwarf = Dwarf::load(|id| reader(id, Discarded::Nowhere))?;
 
         if code.start > 0 {
-            let Ok(roots) = unit_roots(&dwarf) else { return Ok(Self::Corrupt) };
+            let Ok(roots) = unit_roots(&dwarf) else {
+                return Ok(Self::Corrupt);
+            };
             dwarf.debug_info = reader(SectionId::DebugInfo, Discarded::Outside(roots.into()))?.into();
             dwarf.debug_line = reader(SectionId::DebugLine, Discarded::Outside(Rc::default()))?.into();
             dwarf.debug_addr = reader(SectionId::DebugAddr, Discarded::Outside(Rc::default()))?.into();
@@ -77,7 +85,9 @@ fn unit_roots(dwarf: &Dwarf<Reader>) -> gimli::Result<Vec<Range<usize>>> {
     let mut roots = Vec::new();
     let mut headers = dwarf.units();
     while let Some(header) = headers.next()? {
-        let Some(start) = header.debug_info_offset() else { continue };
+        let Some(start) = header.debug_info_offset() else {
+            continue;
+        };
         let abbreviations = dwarf.abbreviations(&header)?;
         let mut entries = header.entries_raw(&abbreviations, None)?;
         if let Some(root) = entries.read_abbreviation()? {
@@ -109,7 +119,9 @@ impl Sample {
     }
 
     fn add(&mut self, unit: gimli::Unit<Reader>, code: &Range<u64>) -> gimli::Result<()> {
-        let Some(program) = unit.line_program else { return Ok(()) };
+        let Some(program) = unit.line_program else {
+            return Ok(());
+        };
         let mut rows = program.rows();
         let mut is_first = true;
         while !self.is_full()
@@ -172,7 +184,9 @@ mod tests {
     }
 
     fn place(tables: &LineTables, address: u64) -> Option<(String, u32)> {
-        let LineTables::Sound(context) = tables else { panic!("the tables are not used") };
+        let LineTables::Sound(context) = tables else {
+            panic!("the tables are not used")
+        };
         let frame = context.find_frames(address).skip_all_loads().unwrap().next().unwrap()?;
         Some((frame.function?.raw_name().unwrap().into_owned(), frame.location?.line?))
     }
@@ -180,7 +194,10 @@ mod tests {
     #[test]
     fn discarded_functions_do_not_hide_the_code_that_they_overlap() {
         let tables = tables(&[("gone", 0, 0x400, 7), ("lost", 0, 0x300, 8), ("kept", 0x120, 0x80, 42)]);
-        assert_eq!([0x160, 0x200].map(|address| place(&tables, address)), [Some(("kept".to_owned(), 42)), None]);
+        assert_eq!(
+            [0x160, 0x200].map(|address| place(&tables, address)),
+            [Some(("kept".to_owned(), 42)), None]
+        );
     }
 
     #[test]

@@ -50,7 +50,9 @@ pub(crate) fn messages(logs: &[String]) -> Vec<&str> {
 
 /// The name of the instruction, which Anchor logs before it checks any account.
 pub(crate) fn instruction<'a>(messages: &[&'a str]) -> Option<&'a str> {
-    messages.iter().find_map(|message| message.strip_prefix("Instruction: "))
+    messages
+        .iter()
+        .find_map(|message| message.strip_prefix("Instruction: "))
 }
 
 impl LoggedError {
@@ -70,12 +72,24 @@ impl LoggedError {
     #[must_use]
     pub fn find_existing_account(logs: &[String]) -> Option<(Self, String)> {
         // No program can log a line that starts like these.
-        let [.., refusal, failure] = &logs[..=logs.iter().position(|line| is_failure(line))?] else { return None };
-        let rest = refusal.strip_prefix("Allocate: ").or(refusal.strip_prefix("Create Account: "))?;
+        let [.., refusal, failure] = &logs[..=logs.iter().position(|line| is_failure(line))?] else {
+            return None;
+        };
+        let rest = refusal
+            .strip_prefix("Allocate: ")
+            .or(refusal.strip_prefix("Create Account: "))?;
         let address = rest.strip_prefix("account Address { address: ")?.split(',').next()?;
 
-        let error = Self { name: ALREADY_IN_USE.to_owned(), number: 0, account: None, left: None, right: None };
-        failure.ends_with("custom program error: 0x0").then(|| (error, address.to_owned()))
+        let error = Self {
+            name: ALREADY_IN_USE.to_owned(),
+            number: 0,
+            account: None,
+            left: None,
+            right: None,
+        };
+        failure
+            .ends_with("custom program error: 0x0")
+            .then(|| (error, address.to_owned()))
     }
 }
 
@@ -85,11 +99,15 @@ fn is_failure(line: &str) -> bool {
 
 /// The last error in Anchor's format, and where it was thrown.
 pub(crate) fn last_error(messages: &[&str]) -> Option<(LoggedError, Option<Claim>)> {
-    (0..messages.len()).rev().find_map(|index| error(messages[index], &messages[index + 1..]))
+    (0..messages.len())
+        .rev()
+        .find_map(|index| error(messages[index], &messages[index + 1..]))
 }
 
 fn error(message: &str, following: &[&str]) -> Option<(LoggedError, Option<Claim>)> {
-    let rest = message.strip_prefix("AnchorError ").or(message.strip_prefix("ProgramError "))?;
+    let rest = message
+        .strip_prefix("AnchorError ")
+        .or(message.strip_prefix("ProgramError "))?;
     let (origin, rest) = rest.split_once(". Error Code: ")?;
     let (name, rest) = rest.split_once(". Error Number: ")?;
     let number = rest.split_once('.')?.0.parse().ok()?;
@@ -103,7 +121,16 @@ fn error(message: &str, following: &[&str]) -> Option<(LoggedError, Option<Claim
     let (left, right) = values.map(|(left, right)| (left.to_owned(), right.to_owned())).unzip();
     let account = origin.strip_prefix("caused by account: ").map(str::to_owned);
     let claim = origin.strip_prefix("thrown in ").and_then(|place| claim(place, "0"));
-    Some((LoggedError { name: name.to_owned(), number, account, left, right }, claim))
+    Some((
+        LoggedError {
+            name: name.to_owned(),
+            number,
+            account,
+            left,
+            right,
+        },
+        claim,
+    ))
 }
 
 /// `reason` is why the runtime stopped the program. `has_logged` is whether its panic handler wrote the last message.
@@ -114,10 +141,14 @@ pub(crate) fn panic(messages: &[&str], reason: &str, has_logged: bool) -> Panic 
     }
 
     // Newer handlers pass the place to `sol_panic_`, after they have logged the message alone.
-    let place = reason.strip_prefix("SBF program Panicked in ").and_then(|place| place.rsplit_once(" at "));
+    let place = reason
+        .strip_prefix("SBF program Panicked in ")
+        .and_then(|place| place.rsplit_once(" at "));
     Panic {
         claim: place.and_then(|(file, position)| claim_with_column(&format!("{file}:{position}"))),
-        message: last.filter(|message| has_logged && *message != PINOCCHIO_PANIC).map(str::to_owned),
+        message: last
+            .filter(|message| has_logged && *message != PINOCCHIO_PANIC)
+            .map(str::to_owned),
     }
 }
 
@@ -129,7 +160,10 @@ fn rust_panic(message: &str) -> Option<Panic> {
         (None, Some((place, message))) => (message, place),
         (None, None) => ("", rest.trim_end_matches(':')),
     };
-    Some(Panic { claim: claim_with_column(place), message: (!message.is_empty()).then(|| message.to_owned()) })
+    Some(Panic {
+        claim: claim_with_column(place),
+        message: (!message.is_empty()).then(|| message.to_owned()),
+    })
 }
 
 fn claim_with_column(place: &str) -> Option<Claim> {
@@ -139,7 +173,11 @@ fn claim_with_column(place: &str) -> Option<Claim> {
 
 fn claim(place: &str, column: &str) -> Option<Claim> {
     let (file, line) = place.rsplit_once(':')?;
-    Some(Claim { file: file.to_owned(), line: line.parse().ok()?, column: column.parse().ok()? })
+    Some(Claim {
+        file: file.to_owned(),
+        line: line.parse().ok()?,
+        column: column.parse().ok()?,
+    })
 }
 
 #[cfg(test)]
@@ -160,9 +198,17 @@ mod tests {
     fn a_constraint_has_its_account_and_both_values() {
         for values in [&["Left:", "a", "Right:", "b"][..], &["Left: a", "Right: b"]] {
             let error = LoggedError::find(&failing(&[&[SEEDS], values].concat()), Some(2_006)).unwrap();
-            assert_eq!([error.account, error.left, error.right].map(Option::unwrap), ["pool", "a", "b"]);
+            assert_eq!(
+                [error.account, error.left, error.right].map(Option::unwrap),
+                ["pool", "a", "b"]
+            );
         }
-        assert_eq!(LoggedError::find(&failing(&[SEEDS, "Left: a"]), Some(2_006)).unwrap().left, None);
+        assert_eq!(
+            LoggedError::find(&failing(&[SEEDS, "Left: a"]), Some(2_006))
+                .unwrap()
+                .left,
+            None
+        );
     }
 
     #[test]
@@ -198,7 +244,17 @@ mod tests {
     fn a_thrown_error_has_its_place() {
         let log = "AnchorError thrown in src/lib.rs:42. Error Code: Late. Error Number: 6001. Error Message: No.";
         let (error, claim) = last_error(&[SEEDS, log, "Bye"]).unwrap();
-        assert_eq!((error.number, claim), (6_001, Some(Claim { file: "src/lib.rs".into(), line: 42, column: 0 })));
+        assert_eq!(
+            (error.number, claim),
+            (
+                6_001,
+                Some(Claim {
+                    file: "src/lib.rs".into(),
+                    line: 42,
+                    column: 0
+                })
+            )
+        );
         for end in 0..log.find("6001.").unwrap() + 5 {
             assert!(last_error(&[&log[..end]]).is_none());
         }
@@ -207,10 +263,17 @@ mod tests {
     #[test]
     fn every_panic_handlers_format_gives_the_place_and_the_message() {
         let expected = |message: Option<&str>| Panic {
-            claim: Some(Claim { file: "src/a.rs".into(), line: 56, column: 30 }),
+            claim: Some(Claim {
+                file: "src/a.rs".into(),
+                line: 56,
+                column: 30,
+            }),
             message: message.map(str::to_owned),
         };
-        for log in ["panicked at src/a.rs:56:30:\noverflow", "panicked at 'overflow', src/a.rs:56:30"] {
+        for log in [
+            "panicked at src/a.rs:56:30:\noverflow",
+            "panicked at 'overflow', src/a.rs:56:30",
+        ] {
             assert_eq!(panic(&[log], "SBF program panicked", true), expected(Some("overflow")));
         }
         let reason = "SBF program Panicked in src/a.rs at 56:30";

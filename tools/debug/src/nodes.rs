@@ -30,14 +30,22 @@ pub(crate) const UNSUPPORTED: &str =
 #[must_use]
 pub fn trace(nodes: &dyn Source, workspace: &Workspace, signature: &Signature, slot: Option<RpcSlot>) -> Report {
     let report = runs(nodes, signature).and_then(|runs| report(nodes, workspace, &runs, slot));
-    report.unwrap_or_else(|why| Report { unavailable: Some(why), ..Report::default() })
+    report.unwrap_or_else(|why| Report {
+        unavailable: Some(why),
+        ..Report::default()
+    })
 }
 
 /// Fetches the state that one of a node's executions saw.
 pub(crate) fn recording(nodes: &dyn Source, node: u64, id: u64) -> Result<Recording, String> {
-    let replies = query::recording(NodeId(node), id).ask(nodes).map_err(|error| error.to_string())?;
+    let replies = query::recording(NodeId(node), id)
+        .ask(nodes)
+        .map_err(|error| error.to_string())?;
     let text = replies.iter().find_map(|reply| reply.recording.as_ref()).ok_or(GONE)?;
-    let recording = BASE64_STANDARD.decode(text).ok().and_then(|bytes| Recording::decode(&bytes));
+    let recording = BASE64_STANDARD
+        .decode(text)
+        .ok()
+        .and_then(|bytes| Recording::decode(&bytes));
     recording.ok_or_else(|| {
         "the node sent its state in an unknown format; use the same version of Sundog as the node".to_owned()
     })
@@ -45,25 +53,64 @@ pub(crate) fn recording(nodes: &dyn Source, node: u64, id: u64) -> Result<Record
 
 fn runs(nodes: &dyn Source, signature: &Signature) -> Result<Vec<Run>, String> {
     let mut runs = Vec::new();
-    for reply in query::executions(signature).ask(nodes).map_err(|error| error.to_string())? {
+    for reply in query::executions(signature)
+        .ask(nodes)
+        .map_err(|error| error.to_string())?
+    {
         if reply.is_supported == Some(false) {
             return Err(UNSUPPORTED.to_owned());
         }
-        runs.extend(reply.facts.executions.into_iter().map(|execution| run_of(reply.node, execution)));
+        runs.extend(
+            reply
+                .facts
+                .executions
+                .into_iter()
+                .map(|execution| run_of(reply.node, execution)),
+        );
     }
     Ok(runs)
 }
 
 pub(crate) fn run_of(node: NodeId, execution: Execution) -> Run {
-    let Execution { id, message_hash, kind, slot, parent_hash, error, units, .. } = execution;
-    let kind = if kind == ExecutionKind::Block { Kind::Block } else { Kind::Simulation };
-    Run { kind, slot: slot.get(), error, units, node: node.0, id, message_hash, parent_hash }
+    let Execution {
+        id,
+        message_hash,
+        kind,
+        slot,
+        parent_hash,
+        error,
+        units,
+        ..
+    } = execution;
+    let kind = if kind == ExecutionKind::Block {
+        Kind::Block
+    } else {
+        Kind::Simulation
+    };
+    Run {
+        kind,
+        slot: slot.get(),
+        error,
+        units,
+        node: node.0,
+        id,
+        message_hash,
+        parent_hash,
+    }
 }
 
 fn report(nodes: &dyn Source, workspace: &Workspace, runs: &[Run], slot: Option<RpcSlot>) -> Result<Report, String> {
     // A preflight never stands in for a block whose state is gone.
-    let wanted = runs.iter().filter(|run| slot.is_none_or(|slot| run.kind == Kind::Block && run.slot == slot.get()));
-    let rank = |run: &&Run| (run.kind == Kind::Block, run.kind != Kind::Block && run.error.is_some(), run.slot);
+    let wanted = runs
+        .iter()
+        .filter(|run| slot.is_none_or(|slot| run.kind == Kind::Block && run.slot == slot.get()));
+    let rank = |run: &&Run| {
+        (
+            run.kind == Kind::Block,
+            run.kind != Kind::Block && run.error.is_some(),
+            run.slot,
+        )
+    };
     let run = wanted.max_by_key(rank).ok_or(GONE)?;
     let traced = Traced::new(recording(nodes, run.node, run.id)?, workspace)?;
 
@@ -92,7 +139,10 @@ fn counterpart<'a>(runs: &'a [Run], run: &Run) -> Option<&'a Run> {
         _ => run.kind == Kind::Block && run.error.is_some() && other.error.is_none(),
     };
     // A simulation does not verify signatures, so it can carry this one with any message.
-    let others = runs.iter().filter(|other| other.message_hash == run.message_hash).filter(differs);
+    let others = runs
+        .iter()
+        .filter(|other| other.message_hash == run.message_hash)
+        .filter(differs);
     others.max_by_key(|other| (other.error != run.error, other.kind == Kind::Block, other.slot))
 }
 
@@ -110,17 +160,31 @@ fn compare(
     }
 
     let (place, mut accounts) = divergence::compare(traced, &recording, &trace.invocations, &mut Idls::new(workspace));
-    for account in accounts.iter_mut().filter(|account| !account.address.starts_with("Sysvar")).take(WRITERS_MAX) {
+    for account in accounts
+        .iter_mut()
+        .filter(|account| !account.address.starts_with("Sysvar"))
+        .take(WRITERS_MAX)
+    {
         account.writer = writer(nodes, run, &account.address)?;
         account.other_writer = writer(nodes, other, &account.address)?;
     }
-    Ok(Divergence { summary: summary(run, other), other: other.clone(), place, accounts })
+    Ok(Divergence {
+        summary: summary(run, other),
+        other: other.clone(),
+        place,
+        accounts,
+    })
 }
 
 fn writer(nodes: &dyn Source, run: &Run, account: &str) -> Result<Option<Writer>, String> {
-    let replies = query::writer(NodeId(run.node), run.id, account).ask(nodes).map_err(|error| error.to_string())?;
+    let replies = query::writer(NodeId(run.node), run.id, account)
+        .ask(nodes)
+        .map_err(|error| error.to_string())?;
     let write = replies.into_iter().find_map(|reply| reply.facts.writer);
-    Ok(write.map(|write| Writer { slot: write.slot.get(), signature: write.signature }))
+    Ok(write.map(|write| Writer {
+        slot: write.slot.get(),
+        signature: write.signature,
+    }))
 }
 
 fn summary(run: &Run, other: &Run) -> String {
@@ -132,6 +196,9 @@ fn summary(run: &Run, other: &Run) -> String {
         (own, others) if own != others => {
             format!("it failed in {there} on another fork, and with another error in {here}")
         }
-        _ => format!("it used {} compute units in {there} on another fork, but {} in {here}", other.units, run.units),
+        _ => format!(
+            "it used {} compute units in {there} on another fork, but {} in {here}",
+            other.units, run.units
+        ),
     }
 }

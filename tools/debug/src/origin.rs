@@ -59,13 +59,17 @@ fn logged_by_anchor(call: Call<'_>, exit: usize) -> Option<usize> {
         frame.line == Some(claim.line) && frame.file.as_ref().is_some_and(|path| path.ends_with(&claim.file))
     };
     let mut seen = HashSet::new();
-    (0..exit).rev().find(|step| seen.insert(call.invocation.counters[*step]) && call.frames(*step).iter().any(is_there))
+    (0..exit)
+        .rev()
+        .find(|step| seen.insert(call.invocation.counters[*step]) && call.frames(*step).iter().any(is_there))
 }
 
 /// A `match` turns a `ProgramError` into its code. If `step` is an arm of that, this follows the variant that it tested.
 fn converted_variant(call: Call<'_>, step: usize) -> Option<Flow> {
     let frames = call.frames(step);
-    let may_be_inlined = frames.first().is_none_or(|inner| inner.function.as_deref() == Some("entrypoint"));
+    let may_be_inlined = frames
+        .first()
+        .is_none_or(|inner| inner.function.as_deref() == Some("entrypoint"));
     if !may_be_inlined && !frames.iter().any(is_conversion) {
         return None;
     }
@@ -90,7 +94,9 @@ fn check_behind_conversion(call: Call<'_>, step: usize) -> Option<usize> {
         let frames = call.frames(*check);
         frames.first().is_some_and(|inner| inner.line.is_some()) && !frames.iter().any(is_conversion)
     };
-    check.filter(is_placed).or_else(|| branch_before(call, step, |frame| is_conversion(frame) || is_destructor(frame)))
+    check
+        .filter(is_placed)
+        .or_else(|| branch_before(call, step, |frame| is_conversion(frame) || is_destructor(frame)))
 }
 
 /// The last branch before a step in the same call, apart from those in inlined functions that are `skipped`.
@@ -131,19 +137,29 @@ fn deciding_branch(call: Call<'_>, loaded: usize, used: usize) -> Option<usize> 
 /// A step's frames. One that has no line is shown with those of the nearest step before it that has.
 fn shown_frames(call: Call<'_>, step: usize) -> Vec<Frame> {
     let mut earlier = (0..=step).rev().take(LINE_DISTANCE_MAX).map(|step| call.frames(step));
-    earlier.find(|frames| frames.first().is_some_and(|inner| inner.line.is_some())).unwrap_or_default()
+    earlier
+        .find(|frames| frames.first().is_some_and(|inner| inner.line.is_some()))
+        .unwrap_or_default()
 }
 
 /// A dependency's conversion needs no care, since only the workspace's own lines are shown.
 fn is_in_own_inlined_conversion(frames: &[Frame]) -> bool {
-    let Some((outer, inlined)) = frames.split_last() else { return false };
+    let Some((outer, inlined)) = frames.split_last() else {
+        return false;
+    };
     !is_conversion(outer) && inlined.iter().any(|frame| frame.is_own && is_conversion(frame))
 }
 
 fn is_conversion(frame: &Frame) -> bool {
-    frame.function.as_ref().is_some_and(|name| ["::from", "::into", "_to_u64"].iter().any(|end| name.ends_with(end)))
+    frame
+        .function
+        .as_ref()
+        .is_some_and(|name| ["::from", "::into", "_to_u64"].iter().any(|end| name.ends_with(end)))
 }
 
 fn is_destructor(frame: &Frame) -> bool {
-    frame.function.as_ref().is_some_and(|name| ["::drop_in_place", "::drop"].iter().any(|end| name.ends_with(end)))
+    frame
+        .function
+        .as_ref()
+        .is_some_and(|name| ["::drop_in_place", "::drop"].iter().any(|end| name.ends_with(end)))
 }

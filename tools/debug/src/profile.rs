@@ -44,8 +44,12 @@ pub(crate) fn of(traced: &Traced) -> Profile {
 
 impl Tree {
     fn label(&mut self, call: Call<'_>, kind: CostKind, name: &str) -> usize {
-        let label =
-            Label { program: call.invocation.program, program_name: call.program_name(), kind, name: name.into() };
+        let label = Label {
+            program: call.invocation.program,
+            program_name: call.program_name(),
+            kind,
+            name: name.into(),
+        };
         self.labels.insert_full(label).0
     }
 
@@ -72,7 +76,11 @@ impl Tree {
         self.add_steps(node, call);
         let syscalls: u64 = invocation.syscalls.iter().map(|syscall| syscall.units).sum();
         let used = invocation.counters.len() as u64 + syscalls + invocation.heap_units;
-        let forfeited = if invocation.error.is_some() { invocation.units.saturating_sub(used) } else { 0 };
+        let forfeited = if invocation.error.is_some() {
+            invocation.units.saturating_sub(used)
+        } else {
+            0
+        };
         for (name, units) in [(HEAP, invocation.heap_units), (FORFEITED, forfeited)] {
             let label = self.label(call, CostKind::Overhead, name);
             let overhead = self.child(Some(node), label);
@@ -97,7 +105,12 @@ impl Tree {
         let mut path: Vec<(usize, usize)> = Vec::new();
         for (step, counter) in invocation.counters.iter().enumerate() {
             let chain = chains[*counter as usize].get_or_insert_with(|| self.chain(call, step, entry));
-            path.truncate(path.iter().zip(chain.iter()).take_while(|((known, _), label)| known == *label).count());
+            path.truncate(
+                path.iter()
+                    .zip(chain.iter())
+                    .take_while(|((known, _), label)| known == *label)
+                    .count(),
+            );
             let mut node = path.last().map_or(base, |(_, node)| *node);
             for label in &chain[path.len()..] {
                 node = self.child(Some(node), *label);
@@ -130,7 +143,12 @@ impl Tree {
     }
 
     fn chain(&mut self, call: Call<'_>, step: usize, entry: usize) -> Vec<usize> {
-        let mut names: Vec<String> = call.frames(step).into_iter().rev().filter_map(|frame| frame.function).collect();
+        let mut names: Vec<String> = call
+            .frames(step)
+            .into_iter()
+            .rev()
+            .filter_map(|frame| frame.function)
+            .collect();
         if names.is_empty() {
             names.push(if entry == 0 {
                 "entrypoint".to_owned()
@@ -138,11 +156,19 @@ impl Tree {
                 format!("function_{:#x}", call.address(entry))
             });
         }
-        names.iter().map(|name| self.label(call, CostKind::Function, name)).collect()
+        names
+            .iter()
+            .map(|name| self.label(call, CostKind::Function, name))
+            .collect()
     }
 
     fn into_profile(self) -> Profile {
-        let unused = |Label { program_name, kind, name, .. }: &Label| FunctionCost {
+        let unused = |Label {
+                          program_name,
+                          kind,
+                          name,
+                          ..
+                      }: &Label| FunctionCost {
             name: name.to_string(),
             program: program_name.clone(),
             kind: *kind,
@@ -152,11 +178,20 @@ impl Tree {
         let mut functions: Vec<FunctionCost> = self.labels.iter().map(unused).collect();
         let mut stacks = Vec::new();
         for (&(parent, label), &units) in self.nodes.iter().filter(|(_, units)| **units > 0) {
-            let upward =
-                std::iter::successors(Some((parent, label)), |(parent, _)| Some(*self.nodes.get_index((*parent)?)?.0));
+            let upward = std::iter::successors(Some((parent, label)), |(parent, _)| {
+                Some(*self.nodes.get_index((*parent)?)?.0)
+            });
             let mut labels: Vec<usize> = upward.map(|(_, label)| label).collect();
-            let frames = labels.iter().rev().map(|label| Rc::clone(&self.labels[*label].name)).collect();
-            stacks.push(StackCost { frames, kind: self.labels[label].kind, units });
+            let frames = labels
+                .iter()
+                .rev()
+                .map(|label| Rc::clone(&self.labels[*label].name))
+                .collect();
+            stacks.push(StackCost {
+                frames,
+                kind: self.labels[label].kind,
+                units,
+            });
 
             // A recursive function counts once in its total.
             functions[label].own += units;
@@ -168,7 +203,11 @@ impl Tree {
         }
         functions.retain(|function| function.total > 0);
         functions.compact_sort_by_key(|function| Reverse((function.own, function.total)));
-        Profile { units: self.nodes.values().sum(), functions, stacks }
+        Profile {
+            units: self.nodes.values().sum(),
+            functions,
+            stacks,
+        }
     }
 }
 
@@ -183,6 +222,9 @@ mod tests {
         for label in 1..STACKS_MAX {
             assert_eq!(tree.child(Some(root), label), label);
         }
-        assert_eq!((tree.child(Some(7), 1), tree.child(Some(root), 9), tree.nodes.len()), (7, 9, STACKS_MAX));
+        assert_eq!(
+            (tree.child(Some(7), 1), tree.child(Some(root), 9), tree.nodes.len()),
+            (7, 9, STACKS_MAX)
+        );
     }
 }

@@ -8,5 +8,9 @@ pub(crate) const BYTES_MAX: u64 = 512 << 20;
 /// A file's content. It is empty if the file is missing, is no regular file, or is too large.
 pub(crate) fn read(path: impl AsRef<Path>) -> Vec<u8> {
     let fits = fs::metadata(&path).is_ok_and(|metadata| metadata.is_file() && metadata.len() <= BYTES_MAX);
-    if fits { fs::read(path).unwrap_or_default() } else { Vec::new() }
+    if fits {
+        fs::read(path).unwrap_or_default()
+    } else {
+        Vec::new()
+    }
 }

@@ -44,7 +44,12 @@ impl Sources {
     /// The path from the base, if this function's file is one of the workspace's.
     pub(crate) fn own_path(&self, path: &str, function: Option<&str>) -> Option<String> {
         let resolve = || self.resolve(Path::new(path));
-        let own = self.resolved.borrow_mut().entry(path.to_owned()).or_insert_with(resolve).clone()?;
+        let own = self
+            .resolved
+            .borrow_mut()
+            .entry(path.to_owned())
+            .or_insert_with(resolve)
+            .clone()?;
         // `cargo build-sbf` records each dependency's paths from its own root, so they all claim `src/lib.rs`.
         let is_own = match (&self.root_crate, function) {
             _ if !path.trim_start_matches("./").starts_with("src/") => true,
@@ -59,28 +64,41 @@ impl Sources {
     fn defines(&self, own_path: &str, function: &str) -> bool {
         let read = || fs::read_to_string(self.file(own_path)?).ok();
         let search = || read().is_some_and(|text| text.contains(&format!(" {function}(")));
-        *self.definitions.borrow_mut().entry((own_path.to_owned(), function.to_owned())).or_insert_with(search)
+        *self
+            .definitions
+            .borrow_mut()
+            .entry((own_path.to_owned(), function.to_owned()))
+            .or_insert_with(search)
     }
 
     /// The file behind a path that [`Self::own_path`] returned. It is checked again, since it may have become a link.
     pub(crate) fn file(&self, own_path: &str) -> Option<PathBuf> {
-        let is_named = self.resolved.borrow().values().any(|known| known.as_deref() == Some(own_path));
+        let is_named = self
+            .resolved
+            .borrow()
+            .values()
+            .any(|known| known.as_deref() == Some(own_path));
         self.checked(own_path).filter(|_| is_named)
     }
 
     /// The same as [`Self::own_path`], for a path that the program with this library name logged.
     pub(crate) fn logged_path(&self, path: &str, library: &str) -> Option<String> {
         let is_ambiguous = path.trim_start_matches("./").starts_with("src/");
-        self.resolve(Path::new(path)).filter(|_| !is_ambiguous || self.root_crate.as_deref() == Some(library))
+        self.resolve(Path::new(path))
+            .filter(|_| !is_ambiguous || self.root_crate.as_deref() == Some(library))
     }
 
     /// The Rust files of the crate with this library name, as paths from the base.
     pub(crate) fn of_crate(&self, library: &str) -> Vec<String> {
         let is_crate = |directory: &PathBuf| crate_name(directory).as_deref() == Some(library);
-        let Some(home) = directories(&self.root).find(is_crate) else { return Vec::new() };
+        let Some(home) = directories(&self.root).find(is_crate) else {
+            return Vec::new();
+        };
         let files = directories(&home.join("src")).flat_map(|directory| entries(&directory));
         let rust = files.filter(|file| file.extension().is_some_and(|extension| extension == "rs"));
-        rust.filter_map(|file| self.resolve(&file)).take(CRATE_FILES_MAX).collect()
+        rust.filter_map(|file| self.resolve(&file))
+            .take(CRATE_FILES_MAX)
+            .collect()
     }
 
     /// The text behind a path that [`Self::logged_path`] or [`Self::of_crate`] returned.
@@ -107,7 +125,12 @@ impl Sources {
 
 /// What is in a directory, in order.
 pub(crate) fn entries(directory: &Path) -> BTreeSet<PathBuf> {
-    fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path()).collect_set()
+    fs::read_dir(directory)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path())
+        .collect_set()
 }
 
 /// A directory and those below it that can hold sources, the nearest first. Links are not followed.
@@ -130,7 +153,9 @@ fn directories(top: &Path) -> impl Iterator<Item = PathBuf> + use<> {
 
 fn crate_name(root: &Path) -> Option<String> {
     let manifest: toml::Table = fs::read_to_string(root.join("Cargo.toml")).ok()?.parse().ok()?;
-    let name = ["lib", "package"].iter().find_map(|table| manifest.get(*table)?.get("name")?.as_str())?;
+    let name = ["lib", "package"]
+        .iter()
+        .find_map(|table| manifest.get(*table)?.get("name")?.as_str())?;
     Some(name.replace('-', "_"))
 }
 
@@ -147,7 +172,12 @@ mod tests {
     #[test]
     fn of_the_functions_that_claim_the_same_relative_path_only_the_root_crates_are_its_own() {
         let sources = Sources::new(env!("CARGO_MANIFEST_DIR").as_ref(), env!("CARGO_MANIFEST_DIR").as_ref()).unwrap();
-        let functions = ["sundog_debug::run", "<u8 as sundog_debug::Run>::run", "sdk::sundog_debug::run", "entrypoint"];
+        let functions = [
+            "sundog_debug::run",
+            "<u8 as sundog_debug::Run>::run",
+            "sdk::sundog_debug::run",
+            "entrypoint",
+        ];
         assert_eq!(
             functions.map(|name| sources.own_path("src/lib.rs", Some(name)).is_some()),
             [true, true, false, false]
@@ -173,6 +203,9 @@ mod tests {
             }
         }
         assert_eq!(directories(root.path()).count(), DIRECTORIES_MAX);
-        assert_eq!(Sources::new(root.path(), root.path()).unwrap().of_crate("large").len(), CRATE_FILES_MAX);
+        assert_eq!(
+            Sources::new(root.path(), root.path()).unwrap().of_crate("large").len(),
+            CRATE_FILES_MAX
+        );
     }
 }

@@ -56,7 +56,12 @@ pub(crate) fn effect(invocation: &Invocation, step: usize) -> Effect<'_> {
     {
         match opcode & 15 {
             0xc => return Effect::Load { to, bytes: 1 << size },
-            0x7 | 0xf => return Effect::Store { from: operand, bytes: 1 << size },
+            0x7 | 0xf => {
+                return Effect::Store {
+                    from: operand,
+                    bytes: 1 << size,
+                };
+            }
             _ => {}
         }
     }
@@ -71,13 +76,25 @@ pub(crate) fn effect(invocation: &Invocation, step: usize) -> Effect<'_> {
         (0x05, _) => Effect::Jump,
         (0x18, _) => Effect::Move { to, from: None },
         (0xb4 | 0xb7 | 0xbc | 0xbf, _) => Effect::Move { to, from: operand },
-        (0x64 | 0x67, _) => Effect::Shift { register: to, bytes: shift },
-        (0x74 | 0x77 | 0xc4 | 0xc7, _) => Effect::Shift { register: to, bytes: -shift },
+        (0x64 | 0x67, _) => Effect::Shift {
+            register: to,
+            bytes: shift,
+        },
+        (0x74 | 0x77 | 0xc4 | 0xc7, _) => Effect::Shift {
+            register: to,
+            bytes: -shift,
+        },
         (_, 1) => Effect::Load { to, bytes },
         (_, 2) => Effect::Store { from: None, bytes },
-        (_, 3) => Effect::Store { from: Some(source), bytes },
+        (_, 3) => Effect::Store {
+            from: Some(source),
+            bytes,
+        },
         (_, 6) if invocation.is_v2 => Effect::Compute { to, with: operand },
-        (_, 5 | 6) => Effect::Branch { left: to, right: operand },
+        (_, 5 | 6) => Effect::Branch {
+            left: to,
+            right: operand,
+        },
         _ => Effect::Compute { to, with: operand },
     }
 }

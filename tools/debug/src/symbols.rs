@@ -59,7 +59,10 @@ impl Symbols {
     /// # Errors
     /// If the file is malformed.
     pub fn parse(bytes: &[u8], base: &Path, root: &Path) -> Result<Self, ElfError> {
-        Ok(Self { sources: Sources::new(base, root), ..Self::parse_foreign(bytes)? })
+        Ok(Self {
+            sources: Sources::new(base, root),
+            ..Self::parse_foreign(bytes)?
+        })
     }
 
     /// Reads an ELF file that anyone may have deployed, so none of its paths is opened.
@@ -67,11 +70,16 @@ impl Symbols {
         let file = elf::parse(bytes)?;
         let (address, code) = elf::code(bytes)?;
         let mut functions = BTreeMap::<u64, Function>::new();
-        for symbol in file.symbols().filter(|symbol| symbol.kind() == SymbolKind::Text && !symbol.is_undefined()) {
+        for symbol in file
+            .symbols()
+            .filter(|symbol| symbol.kind() == SymbolKind::Text && !symbol.is_undefined())
+        {
             let name = symbol.name().map_err(ElfError::Malformed)?;
             let function = functions.entry(symbol.address()).or_default();
             function.size = function.size.max(symbol.size());
-            function.names.push(name[..name.floor_char_boundary(SYMBOL_BYTES_MAX)].to_owned());
+            function
+                .names
+                .push(name[..name.floor_char_boundary(SYMBOL_BYTES_MAX)].to_owned());
         }
         Ok(Self {
             address,
@@ -114,7 +122,9 @@ impl Symbols {
     /// The functions that an instruction is part of, innermost first. All but the last were inlined.
     #[must_use]
     pub fn frames(&self, counter: u32) -> Vec<Frame> {
-        let address = self.address.saturating_add(u64::from(counter) * INSTRUCTION_BYTES as u64);
+        let address = self
+            .address
+            .saturating_add(u64::from(counter) * INSTRUCTION_BYTES as u64);
         let names: Vec<String> = match self.functions.range(..=address).next_back() {
             Some((start, function)) if function.size == 0 || address - start < function.size => {
                 function.names.iter().map(|name| self.name(name)).collect()
@@ -126,13 +136,18 @@ impl Symbols {
         // Discarded functions overlap the code before v3. If the line tables could not hide one, its name gives it away.
         let is_another = |name: &String| name.contains("::") && !names.is_empty() && !names.contains(name);
         if self.address <= u32::MAX.into()
-            && frames.last().is_some_and(|outer| outer.function.as_ref().is_some_and(is_another))
+            && frames
+                .last()
+                .is_some_and(|outer| outer.function.as_ref().is_some_and(is_another))
         {
             frames.clear();
         }
         match (frames.last_mut(), names.into_iter().next()) {
             (Some(outer), name) if outer.function.is_none() => outer.function = name,
-            (None, function @ Some(_)) => frames.push(Frame { function, ..Frame::default() }),
+            (None, function @ Some(_)) => frames.push(Frame {
+                function,
+                ..Frame::default()
+            }),
             _ => {}
         }
         frames
@@ -140,16 +155,24 @@ impl Symbols {
 
     fn name(&self, symbol: &str) -> String {
         let symbol = &symbol[..symbol.floor_char_boundary(SYMBOL_BYTES_MAX)];
-        self.demangled.borrow_mut().entry(symbol.to_owned()).or_insert_with(|| demangle(symbol)).clone()
+        self.demangled
+            .borrow_mut()
+            .entry(symbol.to_owned())
+            .or_insert_with(|| demangle(symbol))
+            .clone()
     }
 
     fn inline_chain(&self, address: u64) -> Option<Vec<Frame>> {
-        let LineTables::Sound(lines) = &self.lines else { return None };
+        let LineTables::Sound(lines) = &self.lines else {
+            return None;
+        };
         let mut found = lines.find_frames(address).skip_all_loads().ok()?;
         let mut frames = Vec::new();
         while let Some(frame) = found.next().ok()? {
             let function = frame.function.and_then(|name| Some(self.name(&name.raw_name().ok()?)));
-            let (path, line) = frame.location.map_or((None, None), |location| (location.file, location.line));
+            let (path, line) = frame
+                .location
+                .map_or((None, None), |location| (location.file, location.line));
             let own = path.and_then(|path| self.sources.as_ref()?.own_path(path, function.as_deref()));
             let is_own = own.is_some();
             frames.push(Frame {
@@ -169,7 +192,9 @@ impl Symbols {
     }
 
     fn source_file(&self, frame: &Frame) -> Option<PathBuf> {
-        self.sources.as_ref()?.file(frame.file.as_deref().filter(|_| frame.is_own)?)
+        self.sources
+            .as_ref()?
+            .file(frame.file.as_deref().filter(|_| frame.is_own)?)
     }
 }
 
@@ -212,8 +237,17 @@ mod tests {
 
     #[test]
     fn names_lose_their_hash_and_type_arguments() {
-        assert_eq!(demangle("_ZN5vault5Vault5debit17h0123456789abcdefE.llvm.12"), "vault::Vault::debit");
-        assert_eq!(demangle("<a::B<c::D<u8>> as e::F>::map::<fn() -> vault::G>"), "<a::B as e::F>::map");
-        assert_eq!(demangle("a::<impl b::From<C> for u64>::from"), "a::<impl b::From for u64>::from");
+        assert_eq!(
+            demangle("_ZN5vault5Vault5debit17h0123456789abcdefE.llvm.12"),
+            "vault::Vault::debit"
+        );
+        assert_eq!(
+            demangle("<a::B<c::D<u8>> as e::F>::map::<fn() -> vault::G>"),
+            "<a::B as e::F>::map"
+        );
+        assert_eq!(
+            demangle("a::<impl b::From<C> for u64>::from"),
+            "a::<impl b::From for u64>::from"
+        );
     }
 }

@@ -27,10 +27,22 @@ const STOCK: [(Pubkey, &str); 10] = [
     (ids::stake::ID, "stake"),
     (ids::address_lookup_table::ID, "address-lookup-table"),
     (ids::bpf_loader_upgradeable::ID, "bpf-upgradeable-loader"),
-    (Pubkey::from_str_const("TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA"), "spl-token"),
-    (Pubkey::from_str_const("TokenzQdBNbLqP5VEhdkAS6EPFLC1PHnBqCXEpPxuEb"), "spl-token-2022"),
-    (Pubkey::from_str_const("ATokenGPvbdGVxr1b2hvZbsiqW5xWH25efTNsLJA8knL"), "spl-associated-token-account"),
-    (Pubkey::from_str_const("MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr"), "spl-memo"),
+    (
+        Pubkey::from_str_const("TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA"),
+        "spl-token",
+    ),
+    (
+        Pubkey::from_str_const("TokenzQdBNbLqP5VEhdkAS6EPFLC1PHnBqCXEpPxuEb"),
+        "spl-token-2022",
+    ),
+    (
+        Pubkey::from_str_const("ATokenGPvbdGVxr1b2hvZbsiqW5xWH25efTNsLJA8knL"),
+        "spl-associated-token-account",
+    ),
+    (
+        Pubkey::from_str_const("MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr"),
+        "spl-memo",
+    ),
 ];
 
 pub(crate) struct Traced {
@@ -55,23 +67,40 @@ impl Traced {
         let operands = Rc::<RefCell<BTreeMap<usize, Vec<u64>>>>::default();
         let collected = Rc::clone(&operands);
         let trace = recording.trace(move |index, invocation, steps| {
-            let values = steps.iter().enumerate().map(|(step, registers)| steps::operand(invocation, step, registers));
+            let values = steps
+                .iter()
+                .enumerate()
+                .map(|(step, registers)| steps::operand(invocation, step, registers));
             collected.borrow_mut().insert(index, values.collect());
         });
         let trace = trace.map_err(|error| format!("it does not run again on its recorded state: {error}"))?;
 
         let mut programs = IndexMap::new();
-        for Invocation { program, .. } in trace.invocations.iter().filter(|invocation| !invocation.counters.is_empty())
+        for Invocation { program, .. } in trace
+            .invocations
+            .iter()
+            .filter(|invocation| !invocation.counters.is_empty())
         {
             let deployed = recording.elf(program).unwrap_or_default();
             let address = elf::code(deployed).map_or(0, |(address, _)| address);
-            programs.entry(*program).or_insert_with(|| (workspace.symbols(deployed, program), address));
+            programs
+                .entry(*program)
+                .or_insert_with(|| (workspace.symbols(deployed, program), address));
         }
-        Ok(Self { recording, trace, operands: operands.take(), programs })
+        Ok(Self {
+            recording,
+            trace,
+            operands: operands.take(),
+            programs,
+        })
     }
 
     pub(crate) fn call(&self, index: usize) -> Call<'_> {
-        Call { traced: self, index, invocation: &self.trace.invocations[index] }
+        Call {
+            traced: self,
+            index,
+            invocation: &self.trace.invocations[index],
+        }
     }
 
     /// The calls that an invocation made, or the transaction for `None`.
@@ -92,24 +121,38 @@ impl Traced {
             let name = self.name(address);
             let is_stock = name.is_some() && found.name.is_none();
             let notes = if is_stock { Vec::new() } else { found.notes.clone() };
-            programs.push(Program { address: address.to_string(), name, symbols, file: found.file.clone(), notes });
+            programs.push(Program {
+                address: address.to_string(),
+                name,
+                symbols,
+                file: found.file.clone(),
+                notes,
+            });
         }
         programs
     }
 
     fn name(&self, program: &Pubkey) -> Option<String> {
         let stock = stock_name(program).map(str::to_owned);
-        self.programs.get(program).and_then(|(found, _)| found.name.clone()).or(stock)
+        self.programs
+            .get(program)
+            .and_then(|(found, _)| found.name.clone())
+            .or(stock)
     }
 }
 
 impl<'a> Call<'a> {
     pub(crate) fn program_name(self) -> String {
-        self.traced.name(&self.invocation.program).unwrap_or_else(|| self.invocation.program.to_string())
+        self.traced
+            .name(&self.invocation.program)
+            .unwrap_or_else(|| self.invocation.program.to_string())
     }
 
     pub(crate) fn found(self) -> Option<&'a Found> {
-        self.traced.programs.get(&self.invocation.program).map(|(found, _)| found)
+        self.traced
+            .programs
+            .get(&self.invocation.program)
+            .map(|(found, _)| found)
     }
 
     pub(crate) fn last_step(self) -> Option<usize> {
@@ -121,7 +164,13 @@ impl<'a> Call<'a> {
     }
 
     pub(crate) fn flow(self, before: usize, registers: &[usize], mask: u8) -> Flow {
-        Flow::of(self.invocation, &self.traced.operands[&self.index], before, registers, mask)
+        Flow::of(
+            self.invocation,
+            &self.traced.operands[&self.index],
+            before,
+            registers,
+            mask,
+        )
     }
 
     pub(crate) fn address(self, step: usize) -> u64 {
@@ -132,7 +181,9 @@ impl<'a> Call<'a> {
     /// A step's inline chain, innermost first. It is empty without symbols.
     pub(crate) fn frames(self, step: usize) -> Vec<Frame> {
         let symbols = self.found().and_then(|found| found.symbols.as_ref());
-        symbols.map(|symbols| symbols.frames(self.invocation.counters[step])).unwrap_or_default()
+        symbols
+            .map(|symbols| symbols.frames(self.invocation.counters[step]))
+            .unwrap_or_default()
     }
 
     /// The same, from the nearest earlier step with a line if the compiler gave this one none.
@@ -141,13 +192,21 @@ impl<'a> Call<'a> {
         let function = |frames: &[Frame]| frames.last().and_then(|outer| outer.function.clone());
         let mut earlier = (0..=step).rev().take(LINELESS_STEPS_MAX).map(|step| self.frames(step));
         let has_line = |frames: &[Frame]| frames.first().is_some_and(|inner| inner.line.is_some());
-        earlier.find(|frames| has_line(frames) && function(frames) == function(&own)).unwrap_or(own)
+        earlier
+            .find(|frames| has_line(frames) && function(frames) == function(&own))
+            .unwrap_or(own)
     }
 
     /// Its number in the instruction tree.
     fn number(self) -> String {
-        let Some(caller) = self.invocation.caller else { return (self.invocation.instruction + 1).to_string() };
-        let position = self.traced.callees(Some(caller)).filter(|sibling| sibling.index <= self.index).count();
+        let Some(caller) = self.invocation.caller else {
+            return (self.invocation.instruction + 1).to_string();
+        };
+        let position = self
+            .traced
+            .callees(Some(caller))
+            .filter(|sibling| sibling.index <= self.index)
+            .count();
         format!("{}.{position}", self.traced.call(caller).number())
     }
 
@@ -174,7 +233,11 @@ impl<'a> Call<'a> {
         }
 
         if let Some(caller) = self.invocation.caller.map(|caller| self.traced.call(caller)) {
-            let syscall = caller.invocation.syscalls.iter().find(|syscall| syscall.callee == Some(self.index));
+            let syscall = caller
+                .invocation
+                .syscalls
+                .iter()
+                .find(|syscall| syscall.callee == Some(self.index));
             let outer = caller.place(syscall.map(|syscall| syscall.step));
             place.stack.extend(outer.stack);
             place.source = place.source.or(outer.source);
@@ -187,7 +250,10 @@ impl<'a> Call<'a> {
         let symbols = found.symbols.as_ref()?;
         let text = symbols.source(frame)?;
         let first_line = line.saturating_sub(CONTEXT_LINES).max(1);
-        let lines = text.lines().take(line.saturating_add(CONTEXT_LINES) as usize).skip(first_line as usize - 1);
+        let lines = text
+            .lines()
+            .take(line.saturating_add(CONTEXT_LINES) as usize)
+            .skip(first_line as usize - 1);
         let is_edited = found.is_edited(frame);
         Some(Source {
             file: frame.file.clone()?,
@@ -200,10 +266,16 @@ impl<'a> Call<'a> {
 }
 
 pub(crate) fn stock_name(program: &Pubkey) -> Option<&'static str> {
-    STOCK.iter().find(|(address, _)| address == program).map(|(_, name)| *name)
+    STOCK
+        .iter()
+        .find(|(address, _)| address == program)
+        .map(|(_, name)| *name)
 }
 
 /// The entrypoint macros expand to a panic handler in the user's file, but the cause is further down the stack.
 pub(crate) fn is_panic_handler(frame: &Frame) -> bool {
-    frame.function.as_ref().is_some_and(|name| name.ends_with("custom_panic") || name.ends_with("rust_begin_unwind"))
+    frame
+        .function
+        .as_ref()
+        .is_some_and(|name| name.ends_with("custom_panic") || name.ends_with("rust_begin_unwind"))
 }

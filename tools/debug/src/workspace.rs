@@ -85,7 +85,12 @@ impl Workspace {
     /// A workspace that is built into its `target` directory.
     #[must_use]
     pub fn new(root: &Path) -> Self {
-        Self { root: root.to_owned(), target: root.join("target"), base: root.to_owned(), included: Vec::new() }
+        Self {
+            root: root.to_owned(),
+            target: root.join("target"),
+            base: root.to_owned(),
+            included: Vec::new(),
+        }
     }
 
     /// The same workspace, built into another directory.
@@ -97,7 +102,10 @@ impl Workspace {
     /// The same workspace, which also uses the builds and sources of a project in another directory.
     #[must_use]
     pub fn including(mut self, project: Self) -> Self {
-        self.included.push(Self { base: self.base.clone(), ..project });
+        self.included.push(Self {
+            base: self.base.clone(),
+            ..project
+        });
         self
     }
 
@@ -124,7 +132,12 @@ impl Workspace {
         let mut files = Vec::new();
         for project in self.projects() {
             let deploy = project.target.join("deploy");
-            files.extend(project.own_candidates().into_iter().filter(|file| file.parent() == Some(&deploy)));
+            files.extend(
+                project
+                    .own_candidates()
+                    .into_iter()
+                    .filter(|file| file.parent() == Some(&deploy)),
+            );
         }
         files
     }
@@ -144,7 +157,11 @@ impl Workspace {
 
     fn command_with(&self, for_anchor: &str, options: &str) -> String {
         let is_anchor = self.root.join("Anchor.toml").exists();
-        if let Some(project) = self.included.first().filter(|_| !is_anchor && self.own_candidates().is_empty()) {
+        if let Some(project) = self
+            .included
+            .first()
+            .filter(|_| !is_anchor && self.own_candidates().is_empty())
+        {
             return project.command_with(for_anchor, options);
         }
 
@@ -168,7 +185,9 @@ impl Workspace {
     fn strips(&self) -> bool {
         let text = fs::read_to_string(self.root.join("Cargo.toml")).unwrap_or_default();
         let manifest: toml::Table = text.parse().unwrap_or_default();
-        let strip = manifest.get("profile").and_then(|profiles| profiles.get("release")?.get("strip"));
+        let strip = manifest
+            .get("profile")
+            .and_then(|profiles| profiles.get("release")?.get("strip"));
         strip.is_some_and(|strip| strip.as_bool() != Some(false) && strip.as_str() != Some("none"))
     }
 
@@ -179,7 +198,10 @@ impl Workspace {
     fn own_candidates(&self) -> Vec<PathBuf> {
         let mut directories = vec![self.target.join("deploy"), self.target.join("deploy/debug")];
         for triple in entries(&self.target) {
-            if ["sbpf", "sbf", "bpf"].iter().any(|prefix| stem(&triple).starts_with(prefix)) {
+            if ["sbpf", "sbf", "bpf"]
+                .iter()
+                .any(|prefix| stem(&triple).starts_with(prefix))
+            {
                 directories.extend(entries(&triple));
             }
         }
@@ -199,7 +221,11 @@ impl Workspace {
             Ok((_, code)) => code,
             Err(error) => {
                 let notes = vec![format!("the deployed program {error}")];
-                return Found { build_notes: notes.clone(), notes, ..Found::default() };
+                return Found {
+                    build_notes: notes.clone(),
+                    notes,
+                    ..Found::default()
+                };
             }
         };
         let mut best = self.search(code, program);
@@ -244,11 +270,19 @@ impl Workspace {
             }
         }
         unusable.retain(|(file, _)| found.name.as_ref().is_none_or(|name| name == stem(file)));
-        Search { project: self, found, unusable }
+        Search {
+            project: self,
+            found,
+            unusable,
+        }
     }
 
     fn matching(&self, file: PathBuf) -> Option<MatchingBuild> {
-        Some(MatchingBuild { time: modified(&file), file, sources: self.sources()?.into() })
+        Some(MatchingBuild {
+            time: modified(&file),
+            file,
+            sources: self.sources()?.into(),
+        })
     }
 
     fn sources(&self) -> Option<Sources> {
@@ -257,7 +291,10 @@ impl Workspace {
 
     fn read(&self, file: &Path, code: &[u8]) -> Build {
         let unreadable = |why| Build::Unusable(Unusable::Unreadable(why));
-        if file.metadata().is_ok_and(|metadata| metadata.len() > project_files::BYTES_MAX) {
+        if file
+            .metadata()
+            .is_ok_and(|metadata| metadata.len() > project_files::BYTES_MAX)
+        {
             return unreadable(format!("is larger than {} MiB", project_files::BYTES_MAX >> 20));
         }
         let bytes = match fs::read(file) {
@@ -272,7 +309,9 @@ impl Workspace {
             if other.elf_symbol_table().is_empty() {
                 return Ok(Build::OtherStripped);
             }
-            Ok(Build::Unusable(Unusable::OtherCode { has_lines: other.section_by_name(".debug_line").is_some() }))
+            Ok(Build::Unusable(Unusable::OtherCode {
+                has_lines: other.section_by_name(".debug_line").is_some(),
+            }))
         });
         build.unwrap_or_else(|error| unreadable(error.to_string()))
     }
@@ -292,7 +331,12 @@ impl Workspace {
 
 impl Search<'_> {
     fn rank(&self) -> (u8, bool, bool, bool) {
-        (self.found.quality(), self.found.build.is_some(), self.found.name.is_some(), !self.unusable.is_empty())
+        (
+            self.found.quality(),
+            self.found.build.is_some(),
+            self.found.name.is_some(),
+            !self.unusable.is_empty(),
+        )
     }
 
     fn add_notes(&mut self) {
@@ -319,15 +363,21 @@ impl Search<'_> {
 
         // The failure itself may have its line from the logs.
         let (cause, remedy, then) = self.remedy();
-        self.found.build_notes.push(format!("{cause}for source lines, {remedy}"));
         self.found
-            .notes
-            .push(format!("{cause}for lines in the call stack, {remedy}{then}, and send the transaction again"));
+            .build_notes
+            .push(format!("{cause}for source lines, {remedy}"));
+        self.found.notes.push(format!(
+            "{cause}for lines in the call stack, {remedy}{then}, and send the transaction again"
+        ));
     }
 
     /// Why there are no lines, what to do, and what must follow. It never asks for a build that is already there.
     fn remedy(&self) -> (String, String, &'static str) {
-        let Self { project, found, unusable } = self;
+        let Self {
+            project,
+            found,
+            unusable,
+        } = self;
         if found.has_corrupt_lines() {
             let cause = format!("its line tables are corrupt, as platform tools before {TOOLS_VERSION} write them; ");
             let remedy = format!("build it with `{}` or a later version", project.newer_tools_command());
@@ -340,7 +390,11 @@ impl Search<'_> {
         {
             return (String::new(), "deploy the current build".to_owned(), "");
         }
-        (String::new(), format!("build it with `{}`", project.build_command()), ", deploy it")
+        (
+            String::new(),
+            format!("build it with `{}`", project.build_command()),
+            ", deploy it",
+        )
     }
 }
 
@@ -377,7 +431,10 @@ impl Found {
     /// Whether a frame's source file is newer than the build.
     pub(crate) fn is_edited(&self, frame: &Frame) -> bool {
         let file = frame.file.as_ref().filter(|_| frame.is_own);
-        self.build.as_ref().zip(file).is_some_and(|(build, file)| build.is_older_than(file))
+        self.build
+            .as_ref()
+            .zip(file)
+            .is_some_and(|(build, file)| build.is_older_than(file))
     }
 
     fn quality(&self) -> u8 {
@@ -402,5 +459,7 @@ fn modified(file: &Path) -> Option<SystemTime> {
 
 /// A file's name up to its first dot.
 fn stem(file: &Path) -> &str {
-    file.file_name().and_then(|name| name.to_str()?.split('.').next()).unwrap_or_default()
+    file.file_name()
+        .and_then(|name| name.to_str()?.split('.').next())
+        .unwrap_or_default()
 }

@@ -89,7 +89,9 @@ impl Transaction {
             intent += &format!(" {program} {:?}", instruction.data);
             for index in instruction.accounts.iter().map(|index| usize::from(*index)) {
                 // A looked-up account is identified by its position after the static keys.
-                intent += &keys.get(index).map_or_else(|| format!("#{}", index - keys.len()), Pubkey::to_string);
+                intent += &keys
+                    .get(index)
+                    .map_or_else(|| format!("#{}", index - keys.len()), Pubkey::to_string);
             }
         }
         let mut writes = Vec::new();
@@ -109,7 +111,12 @@ impl Transaction {
             name[..8].copy_from_slice(&xxh3_64(&transaction::encode_transaction(decoded)).to_le_bytes());
             signature = name.into();
         }
-        Some(Self { signature: signature.to_string(), intent: xxh3_64(intent.as_bytes()), writes, lookups })
+        Some(Self {
+            signature: signature.to_string(),
+            intent: xxh3_64(intent.as_bytes()),
+            writes,
+            lookups,
+        })
     }
 }
 
@@ -133,7 +140,11 @@ impl Call {
 
     /// Stands for a whole batch.
     pub(crate) fn batch() -> Self {
-        Self { id: Value::Null, method: BATCH.to_owned(), params: Vec::new() }
+        Self {
+            id: Value::Null,
+            method: BATCH.to_owned(),
+            params: Vec::new(),
+        }
     }
 
     fn of(call: Value) -> Option<Self> {
@@ -144,7 +155,11 @@ impl Call {
             Some(named @ Value::Object(_)) => vec![named],
             _ => Vec::new(),
         };
-        Some(Self { id: call.remove("id").unwrap_or_default(), method, params })
+        Some(Self {
+            id: call.remove("id").unwrap_or_default(),
+            method,
+            params,
+        })
     }
 
     pub(crate) fn param(&self, index: usize) -> &Value {
@@ -167,8 +182,16 @@ impl Call {
 
     /// The commitment of the state that it reads.
     pub(crate) fn commitment(&self) -> Commitment {
-        let default = if self.method == "getSignatureStatuses" { Commitment::Processed } else { Commitment::Finalized };
-        let name = if self.method == SEND { "preflightCommitment" } else { "commitment" };
+        let default = if self.method == "getSignatureStatuses" {
+            Commitment::Processed
+        } else {
+            Commitment::Finalized
+        };
+        let name = if self.method == SEND {
+            "preflightCommitment"
+        } else {
+            "commitment"
+        };
         Commitment::parse(self.option(name)).unwrap_or(default)
     }
 
@@ -179,7 +202,11 @@ impl Call {
 
     /// The same in full, and sanitized.
     pub(crate) fn decode(&self) -> Option<VersionedTransaction> {
-        if self.method == SEND { decode(self.param(0), self.option("encoding")) } else { None }
+        if self.method == SEND {
+            decode(self.param(0), self.option("encoding"))
+        } else {
+            None
+        }
     }
 
     pub(crate) fn is_send(&self) -> bool {
@@ -205,12 +232,20 @@ impl Call {
     }
 
     pub(crate) fn signatures(&self) -> Vec<String> {
-        self.decode_all().iter().filter_map(Transaction::of).map(|transaction| transaction.signature).collect()
+        self.decode_all()
+            .iter()
+            .filter_map(Transaction::of)
+            .map(|transaction| transaction.signature)
+            .collect()
     }
 
     /// The id of the bundle that it sends.
     pub(crate) fn bundle_id(&self) -> Option<String> {
-        let transactions = if self.method == SEND_BUNDLE { self.decode_all() } else { Vec::new() };
+        let transactions = if self.method == SEND_BUNDLE {
+            self.decode_all()
+        } else {
+            Vec::new()
+        };
         let signatures = Vec::from_iter(transactions.iter().map(|transaction| transaction.signatures[0]));
         (!signatures.is_empty()).then(|| id_of(&signatures))
     }

@@ -33,7 +33,9 @@ struct Tip {
 
 impl Tip {
     const fn move_to(&mut self, slot: u64, chain_height: u64) {
-        self.height = self.height.saturating_add(chain_height.saturating_sub(self.chain_height));
+        self.height = self
+            .height
+            .saturating_add(chain_height.saturating_sub(self.chain_height));
         self.slot = slot;
         self.chain_height = chain_height;
     }
@@ -47,27 +49,36 @@ pub(crate) struct Clock {
 impl Clock {
     /// Follows a node until the clock is dropped.
     pub(crate) fn follow(node: Client) -> std::io::Result<Arc<Self>> {
-        let clock = Arc::new(Self { started: Instant::now(), tip: watch::Sender::new(Tip::default()) });
+        let clock = Arc::new(Self {
+            started: Instant::now(),
+            tip: watch::Sender::new(Tip::default()),
+        });
         clock.poll(&node);
         let weak = Arc::downgrade(&clock);
-        std::thread::Builder::new().name("gateway-clock".into()).spawn(move || {
-            while let Some(clock) = Weak::upgrade(&weak) {
-                clock.poll(&node);
-                drop(clock);
-                std::thread::sleep(2 * POLL_INTERVAL);
-            }
-        })?;
+        std::thread::Builder::new()
+            .name("gateway-clock".into())
+            .spawn(move || {
+                while let Some(clock) = Weak::upgrade(&weak) {
+                    clock.poll(&node);
+                    drop(clock);
+                    std::thread::sleep(2 * POLL_INTERVAL);
+                }
+            })?;
         Ok(clock)
     }
 
     fn poll(&self, node: &Client) {
         if let Ok(info) = node.epoch_info(Commitment::Confirmed) {
-            self.tip.send_modify(|tip| tip.move_to(info.absolute_slot, info.block_height));
+            self.tip
+                .send_modify(|tip| tip.move_to(info.absolute_slot, info.block_height));
         }
     }
 
     pub(crate) fn stamp(&self) -> Stamp {
-        Stamp { micros: self.started.elapsed().as_micros() as u64, slot: self.tip.borrow().slot }
+        Stamp {
+            micros: self.started.elapsed().as_micros() as u64,
+            slot: self.tip.borrow().slot,
+        }
     }
 
     pub(crate) fn height(&self) -> u64 {
@@ -99,7 +110,11 @@ impl Clock {
 
     pub(crate) async fn reach(&self, height: u64) {
         // The sender outlives this call.
-        let _ = self.tip.subscribe().wait_for(|tip| tip.is_released || tip.height >= height).await;
+        let _ = self
+            .tip
+            .subscribe()
+            .wait_for(|tip| tip.is_released || tip.height >= height)
+            .await;
     }
 
     /// Blocks the thread until a condition holds, for at most this many blocks. Returns whether it held.

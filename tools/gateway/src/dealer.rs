@@ -76,11 +76,17 @@ impl Dealer {
 
         // An app often connects while it sends, and either may win. So that a fault can be repeated, position 0.1 also
         // stands for a method's first subscription when that comes after a transaction.
-        let first = Trigger { transaction: 0, ..trigger.clone() };
+        let first = Trigger {
+            transaction: 0,
+            ..trigger.clone()
+        };
         match (&plan.source, &plan.dealing) {
             (Source::Exactly(_), _) => fault.or_else(|| plan.fault_at(&first)),
             (_, Dealing::Fixed) => fault,
-            _ => Some(Fault { trigger: first, ..fault? }),
+            _ => Some(Fault {
+                trigger: first,
+                ..fault?
+            }),
         }
     }
 
@@ -98,8 +104,13 @@ impl Dealer {
 
         let kind = self.pick(plan, trigger, target)?;
         self.dealt.insert((kind, trigger.is_first_send()));
-        let member = plan.choose(kind, &format!("{trigger} member"), &target.places(kind)).flatten();
-        let mut fault = Fault { member, ..plan.fault_of(kind, trigger)? };
+        let member = plan
+            .choose(kind, &format!("{trigger} member"), &target.places(kind))
+            .flatten();
+        let mut fault = Fault {
+            member,
+            ..plan.fault_of(kind, trigger)?
+        };
         if kind == Kind::Stale && is_first_lookup(trigger) {
             fault.length = plan.lags().pop_last()?;
         }
@@ -108,7 +119,9 @@ impl Dealer {
 
     fn pick(&self, plan: &Plan, trigger: &Trigger, target: &Target) -> Option<Kind> {
         let suits = |kind| kind != Kind::Congestion && target.suits(kind, trigger);
-        let Dealing::Short { debuts, urgent } = &plan.dealing else { return plan.drawn_at(trigger, suits) };
+        let Dealing::Short { debuts, urgent } = &plan.dealing else {
+            return plan.drawn_at(trigger, suits);
+        };
         let has_hung = self.dealt.iter().any(|(kind, _)| *kind == Kind::Hang);
         let suits = |kind| suits(kind) && !(kind == Kind::Hang && has_hung);
 
@@ -135,8 +148,11 @@ mod tests {
             let plan = Plan::of_seed(&Profile::named("production").expect("built in"), seed);
             let mut dealer = Dealer::default();
             for nth in 1..=calls {
-                let trigger =
-                    Trigger { transaction: u32::from(method.starts_with("send")), method: method.to_owned(), nth };
+                let trigger = Trigger {
+                    transaction: u32::from(method.starts_with("send")),
+                    method: method.to_owned(),
+                    nth,
+                };
                 faults.extend(dealer.deal(&plan, &trigger, target));
             }
         }
@@ -148,37 +164,79 @@ mod tests {
     fn an_app_with_a_single_request_meets_the_faults_that_suit_it() {
         let plain = Target::default;
         let cases = [
-            (SEND, plain(), "drop lost-response delay congestion gateway-timeout fork"),
             (
                 SEND,
-                Target { creates_account: true, has_socket: true, ..plain() },
+                plain(),
+                "drop lost-response delay congestion gateway-timeout fork",
+            ),
+            (
+                SEND,
+                Target {
+                    creates_account: true,
+                    has_socket: true,
+                    ..plain()
+                },
                 "front-run drop lost-response delay congestion fork",
             ),
-            (SEND, Target { needs_unrooted_table: true, ..plain() }, "unrooted-table"),
+            (
+                SEND,
+                Target {
+                    needs_unrooted_table: true,
+                    ..plain()
+                },
+                "unrooted-table",
+            ),
             ("sendBundle", plain(), "lost-auction unbundled delay lost-response"),
             ("getBalance", plain(), "hang rate-limit bad-gateway"),
             ("getSlot", plain(), "skip"),
             ("getBlock", plain(), "skip strangers"),
             ("getSignaturesForAddress", plain(), "strangers"),
-            ("logsSubscribe", Target { has_socket: true, ..plain() }, "strangers silence disconnect"),
+            (
+                "logsSubscribe",
+                Target {
+                    has_socket: true,
+                    ..plain()
+                },
+                "strangers silence disconnect",
+            ),
             ("grpc", plain(), "stream-drop"),
-            (BATCH, Target { members: vec![true], ..plain() }, "gateway-timeout"),
+            (
+                BATCH,
+                Target {
+                    members: vec![true],
+                    ..plain()
+                },
+                "gateway-timeout",
+            ),
         ];
         for (method, target, expected) in cases {
             let names = Vec::from_iter(met(method, 1, &target).iter().map(|fault| fault.kind.name()));
-            assert!(expected.split(' ').all(|name| names.contains(&name)), "{method} met {names:?}");
+            assert!(
+                expected.split(' ').all(|name| names.contains(&name)),
+                "{method} met {names:?}"
+            );
         }
     }
 
     #[test]
     fn a_fault_on_a_first_subscription_repeats_whether_or_not_a_send_overtakes_it() {
-        let after = |transaction| Trigger { transaction, method: "accountSubscribe".to_owned(), nth: 1 };
-        let target = Target { has_socket: true, ..Target::default() };
+        let after = |transaction| Trigger {
+            transaction,
+            method: "accountSubscribe".to_owned(),
+            nth: 1,
+        };
+        let target = Target {
+            has_socket: true,
+            ..Target::default()
+        };
         let seeded = Plan::of_seed(&Profile::parse("faults.silence.percent = 1").expect("valid"), 0);
         let fault = Dealer::default().deal(&seeded, &after(1), &target).expect("its debut");
         for sent in [0, 1] {
             let (plan, mut dealer) = (Plan::exactly(vec![fault.clone()]), Dealer::default());
-            assert_eq!([sent, 2].map(|sent| dealer.deal(&plan, &after(sent), &target)), [Some(fault.clone()), None]);
+            assert_eq!(
+                [sent, 2].map(|sent| dealer.deal(&plan, &after(sent), &target)),
+                [Some(fault.clone()), None]
+            );
         }
     }
 
@@ -186,7 +244,11 @@ mod tests {
     fn a_first_lookup_meets_the_longest_lag_in_the_first_cycle_of_seeds() {
         for method in ["getBlock", "getTransaction"] {
             let plan = Plan::of_seed(&Profile::named("production").expect("built in"), 2);
-            let trigger = Trigger { transaction: 0, method: method.to_owned(), nth: 1 };
+            let trigger = Trigger {
+                transaction: 0,
+                method: method.to_owned(),
+                nth: 1,
+            };
             let fault = Dealer::default().deal(&plan, &trigger, &Target::default());
             assert_eq!(fault, Some(Fault::new(Kind::Stale, 24, trigger)));
         }
@@ -195,7 +257,12 @@ mod tests {
     #[test]
     fn made_up_subscription_methods_are_not_all_remembered() {
         let mut dealer = Dealer::default();
-        assert_eq!((0..99).filter(|number| dealer.is_first_stream(&format!("{number}Subscribe"))).count(), STREAMS_MAX);
+        assert_eq!(
+            (0..99)
+                .filter(|number| dealer.is_first_stream(&format!("{number}Subscribe")))
+                .count(),
+            STREAMS_MAX
+        );
     }
 
     #[test]
@@ -208,9 +275,22 @@ mod tests {
 
     #[test]
     fn a_batch_is_hit_as_a_whole_and_in_its_members_and_only_its_sends_are_dropped() {
-        let faults = met(BATCH, 200, &Target { members: vec![false, true], ..Target::default() });
-        let places =
-            |kind| BTreeSet::from_iter(faults.iter().filter(|fault| fault.kind == kind).map(|fault| fault.member));
+        let faults = met(
+            BATCH,
+            200,
+            &Target {
+                members: vec![false, true],
+                ..Target::default()
+            },
+        );
+        let places = |kind| {
+            BTreeSet::from_iter(
+                faults
+                    .iter()
+                    .filter(|fault| fault.kind == kind)
+                    .map(|fault| fault.member),
+            )
+        };
         assert_eq!(places(Kind::Drop), [Some(2)].into());
         assert_eq!(places(Kind::Stale), [None, Some(1), Some(2)].into());
         assert_eq!(places(Kind::LostResponse), [None].into());

@@ -57,14 +57,24 @@ impl Contents {
         let mut names: Vec<String> = keys.iter().map(Pubkey::to_string).collect();
         for is_writable in [true, false] {
             for lookup in lookups {
-                let indexes = if is_writable { &lookup.writable_indexes } else { &lookup.readonly_indexes };
+                let indexes = if is_writable {
+                    &lookup.writable_indexes
+                } else {
+                    &lookup.readonly_indexes
+                };
                 names.extend(indexes.iter().map(|index| format!("{}#{index}", lookup.account_key)));
             }
         }
 
-        let mut contents = Self { has_lookup_tables: !lookups.is_empty(), ..Self::default() };
+        let mut contents = Self {
+            has_lookup_tables: !lookups.is_empty(),
+            ..Self::default()
+        };
         for instruction in message.instructions() {
-            let (program, data) = (&keys[usize::from(instruction.program_id_index)], instruction.data.as_slice());
+            let (program, data) = (
+                &keys[usize::from(instruction.program_id_index)],
+                instruction.data.as_slice(),
+            );
             let name = name_of(program, data);
             if name == NONCE_ADVANCE {
                 contents.has_durable_nonce = true;
@@ -73,7 +83,9 @@ impl Contents {
             } else if *program != compute_budget::ID {
                 let accounts = Vec::from_iter(instruction.accounts.iter().map(|index| &names[usize::from(*index)]));
                 let accounts = xxh3_64(format!("{program} {:?} {accounts:?}", data.first()).as_bytes());
-                contents.effects.push(Effect::new(name, xxh3_64(&[program.as_ref(), data].concat()), accounts));
+                contents
+                    .effects
+                    .push(Effect::new(name, xxh3_64(&[program.as_ref(), data].concat()), accounts));
             }
         }
 
@@ -87,7 +99,10 @@ impl Contents {
 
 /// Whether an instruction of a sanitized message with these static keys is a transfer to a tip account.
 pub(crate) fn is_tip(keys: &[Pubkey], instruction: &CompiledInstruction) -> bool {
-    let recipient = instruction.accounts.get(1).and_then(|index| keys.get(usize::from(*index)));
+    let recipient = instruction
+        .accounts
+        .get(1)
+        .and_then(|index| keys.get(usize::from(*index)));
     recipient.is_some_and(|recipient| TIP_ACCOUNTS.contains(recipient))
         && name_of(instruction.program_id(keys), &instruction.data) == SOL_TRANSFER
 }
@@ -136,10 +151,18 @@ mod tests {
 
     #[test]
     fn fees_memos_and_nonces_do_not_change_a_payments_effect() {
-        let memo: (Pubkey, &[u8]) = (Pubkey::from_str_const("MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr"), b"again");
+        let memo: (Pubkey, &[u8]) = (
+            Pubkey::from_str_const("MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr"),
+            b"again",
+        );
         let payment: (Pubkey, &[u8]) = (system_program::ID, &[2, 0, 0, 0, 9]);
         let plain = contents(&[payment]);
-        let dressed = contents(&[(system_program::ID, &[4, 0, 0, 0]), (compute_budget::ID, &[3, 1]), memo, payment]);
+        let dressed = contents(&[
+            (system_program::ID, &[4, 0, 0, 0]),
+            (compute_budget::ID, &[3, 1]),
+            memo,
+            payment,
+        ]);
         assert_eq!((plain.effects.len(), &plain.effects), (1, &dressed.effects));
         assert!(dressed.has_durable_nonce && !plain.has_durable_nonce);
         assert_eq!(contents(&[memo]).effects[0].name, MEMO);

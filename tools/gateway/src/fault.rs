@@ -18,7 +18,12 @@ pub(crate) const GRPC: &str = "grpc";
 /// The methods from which an app learns the price of compute units.
 pub(crate) const FEE_QUERIES: [&str; 3] = [FEES, "getPriorityFeeEstimate", QUICKNODE_FEES];
 /// The methods of Jito's block engine, which is one service and not a pool of nodes.
-pub const BLOCK_ENGINE: [&str; 4] = [SEND_BUNDLE, "getBundleStatuses", "getInflightBundleStatuses", "getTipAccounts"];
+pub const BLOCK_ENGINE: [&str; 4] = [
+    SEND_BUNDLE,
+    "getBundleStatuses",
+    "getInflightBundleStatuses",
+    "getTipAccounts",
+];
 
 /// The methods with which an app follows slots or blocks.
 pub(crate) const FOLLOWS_SLOTS: [&str; 8] = [
@@ -32,8 +37,14 @@ pub(crate) const FOLLOWS_SLOTS: [&str; 8] = [
     "blockSubscribe",
 ];
 /// The methods that show an app other people's transactions, or lead it to them.
-const FOLLOWS_TRANSACTIONS: [&str; 6] =
-    [HISTORY, "getBlock", "getBlocks", "getBlocksWithLimit", "blockSubscribe", "logsSubscribe"];
+const FOLLOWS_TRANSACTIONS: [&str; 6] = [
+    HISTORY,
+    "getBlock",
+    "getBlocks",
+    "getBlocksWithLimit",
+    "blockSubscribe",
+    "logsSubscribe",
+];
 
 /// What can go wrong with a request. Seeds enable the kinds in turn, so their order decides which ones meet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
@@ -154,9 +165,11 @@ impl Kind {
         let name = self.name();
         match self.lengths() {
             None => Err(format!("`{name}` has no length; remove the number")),
-            Some(range) if !range.contains(&length) => {
-                Err(format!("`{name}` takes a length from {} to {}, not {length}", range.start(), range.end()))
-            }
+            Some(range) if !range.contains(&length) => Err(format!(
+                "`{name}` takes a length from {} to {}, not {length}",
+                range.start(),
+                range.end()
+            )),
             Some(_) => Ok(()),
         }
     }
@@ -219,7 +232,11 @@ pub struct Trigger {
 impl Trigger {
     /// The request that first sends a transaction.
     pub(crate) fn first_send(transaction: u32) -> Self {
-        Self { transaction, method: SEND.to_owned(), nth: 1 }
+        Self {
+            transaction,
+            method: SEND.to_owned(),
+            nth: 1,
+        }
     }
 
     pub fn is_first_send(&self) -> bool {
@@ -232,7 +249,11 @@ impl Trigger {
 
     /// The request in words.
     pub fn describe(&self) -> String {
-        let Self { transaction, method, nth } = self;
+        let Self {
+            transaction,
+            method,
+            nth,
+        } = self;
         if self.is_first_send() || self.is_first_bundle_send() {
             format!("{method} #{transaction}")
         } else if method == SEND {
@@ -248,7 +269,11 @@ impl Trigger {
 impl fmt::Display for Trigger {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}", self.method, self.transaction)?;
-        if self.is_first_send() || self.is_first_bundle_send() { Ok(()) } else { write!(f, ".{}", self.nth) }
+        if self.is_first_send() || self.is_first_bundle_send() {
+            Ok(())
+        } else {
+            write!(f, ".{}", self.nth)
+        }
     }
 }
 
@@ -266,7 +291,12 @@ pub struct Fault {
 impl Fault {
     /// A fault on a whole request.
     pub const fn new(kind: Kind, length: u32, trigger: Trigger) -> Self {
-        Self { kind, length, trigger, member: None }
+        Self {
+            kind,
+            length,
+            trigger,
+            member: None,
+        }
     }
 
     /// Whether its kind, length, trigger and member fit together. A fault on a batch also needs the right calls in it.
@@ -292,23 +322,37 @@ impl FromStr for Fault {
     fn from_str(text: &str) -> Result<Self, String> {
         let malformed = || "write a fault as drop@sendTransaction:3 or stale-24@getBalance:2.1".to_owned();
         let (what, request) = text.trim().split_once('@').ok_or_else(malformed)?;
-        let (request, member) = match request.split_once('/').map(|(request, member)| (request, member.parse())) {
+        let (request, member) = match request
+            .split_once('/')
+            .map(|(request, member)| (request, member.parse()))
+        {
             Some((request, Ok(member @ 1..))) => (request, Some(member)),
             Some(_) => return Err("count a batch's members from 1, as in drop@batch:0.1/2".to_owned()),
             None => (request, None),
         };
         let (method, position) = request.split_once(':').ok_or_else(malformed)?;
         let (transaction, nth) = position.split_once('.').unwrap_or((position, "1"));
-        let (Ok(transaction), Ok(nth @ 1..)) = (transaction.parse(), nth.parse()) else { return Err(malformed()) };
-        let trigger = Trigger { transaction, method: method.to_owned(), nth };
+        let (Ok(transaction), Ok(nth @ 1..)) = (transaction.parse(), nth.parse()) else {
+            return Err(malformed());
+        };
+        let trigger = Trigger {
+            transaction,
+            method: method.to_owned(),
+            nth,
+        };
         if !is_method_name(method) || matches!(method, SEND | SEND_BUNDLE) && transaction == 0 {
             return Err(malformed());
         }
 
-        let numbered = what.rsplit_once('-').and_then(|(name, length)| Some((name, length.parse::<u32>().ok()?)));
+        let numbered = what
+            .rsplit_once('-')
+            .and_then(|(name, length)| Some((name, length.parse::<u32>().ok()?)));
         let name = numbered.map_or(what, |(name, _)| name);
         let Some(kind) = Kind::ALL.into_iter().find(|kind| kind.name() == name) else {
-            return Err(format!("there is no fault `{name}`; choose from {}", Kind::ALL.map(Kind::name).join(", ")));
+            return Err(format!(
+                "there is no fault `{name}`; choose from {}",
+                Kind::ALL.map(Kind::name).join(", ")
+            ));
         };
         match numbered {
             Some((_, length)) => kind.check_length(length)?,
@@ -317,7 +361,10 @@ impl FromStr for Fault {
         }
 
         if member.is_some() && method != BATCH {
-            return Err(format!("only a batch has members; remove the `/` and its number from {}", text.trim()));
+            return Err(format!(
+                "only a batch has members; remove the `/` and its number from {}",
+                text.trim()
+            ));
         }
         if member.is_some() && !kind.can_hit_member() {
             return Err(format!(
@@ -325,9 +372,17 @@ impl FromStr for Fault {
             ));
         }
         if member.is_none() && !kind.applies_to(&trigger) {
-            return Err(format!("`{name}` does not apply to {}; choose another request", trigger.describe()));
+            return Err(format!(
+                "`{name}` does not apply to {}; choose another request",
+                trigger.describe()
+            ));
         }
-        Ok(Self { kind, length: numbered.map_or(0, |(_, length)| length), trigger, member })
+        Ok(Self {
+            kind,
+            length: numbered.map_or(0, |(_, length)| length),
+            trigger,
+            member,
+        })
     }
 }
 
@@ -364,8 +419,16 @@ mod tests {
     fn a_fault_is_valid_only_if_its_parts_fit() {
         let on_send = |kind, length| Fault::new(kind, length, Trigger::first_send(1));
         assert!(on_send(Kind::Drop, 0).is_valid() && on_send(Kind::Delay, 9).is_valid());
-        let on_member = Fault { member: Some(1), ..on_send(Kind::Drop, 0) };
-        for wrong in [on_send(Kind::Drop, 9), on_send(Kind::Delay, 0), on_send(Kind::StreamDrop, 0), on_member] {
+        let on_member = Fault {
+            member: Some(1),
+            ..on_send(Kind::Drop, 0)
+        };
+        for wrong in [
+            on_send(Kind::Drop, 9),
+            on_send(Kind::Delay, 0),
+            on_send(Kind::StreamDrop, 0),
+            on_member,
+        ] {
             assert!(!wrong.is_valid(), "{wrong}");
         }
     }

@@ -27,7 +27,11 @@ const WORKING_BLOCKS: u32 = 16;
 const OUTAGE_BLOCKS: u32 = 8;
 
 pub(crate) async fn serve(shared: Arc<Shared>, listener: TcpListener, node: Option<SocketAddr>) {
-    let streams = Arc::new(Streams { shared, node, reopen_height: AtomicU64::new(0) });
+    let streams = Arc::new(Streams {
+        shared,
+        node,
+        reopen_height: AtomicU64::new(0),
+    });
     let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     loop {
         let Ok((app, _)) = listener.accept().await else {
@@ -35,7 +39,9 @@ pub(crate) async fn serve(shared: Arc<Shared>, listener: TcpListener, node: Opti
             tokio::time::sleep(crate::clock::POLL_INTERVAL).await;
             continue;
         };
-        let Ok(place) = Arc::clone(&places).try_acquire_owned() else { continue };
+        let Ok(place) = Arc::clone(&places).try_acquire_owned() else {
+            continue;
+        };
         let streams = Arc::clone(&streams);
         tokio::spawn(async move {
             streams.serve(app).await;
@@ -53,15 +59,31 @@ struct Streams {
 
 impl Streams {
     async fn serve(&self, mut app: TcpStream) -> Option<()> {
-        let Shared { clock, journal, plan, positions, dealer, .. } = &*self.shared;
+        let Shared {
+            clock,
+            journal,
+            plan,
+            positions,
+            dealer,
+            ..
+        } = &*self.shared;
         let (began, position) = (clock.stamp(), lock(positions).next_in_run(GRPC)?);
         let fault = lock(dealer).deal(plan, &position, &Target::default());
         let (method, response) = (GRPC.to_owned(), "connected".to_owned());
-        let mut event =
-            Box::new(Event { began, ended: began, method, response, position: Some(position), ..Event::default() });
+        let mut event = Box::new(Event {
+            began,
+            ended: began,
+            method,
+            response,
+            position: Some(position),
+            ..Event::default()
+        });
 
         clock.reach(self.reopen_height.load(Ordering::Relaxed)).await;
-        let Some((fault, _held)) = fault.filter(|fault| fault.kind == Kind::StreamDrop).zip(self.shared.hold()) else {
+        let Some((fault, _held)) = fault
+            .filter(|fault| fault.kind == Kind::StreamDrop)
+            .zip(self.shared.hold())
+        else {
             journal.add(Traffic::Grpc(event)).await;
             return self.relay(&mut app).await;
         };
@@ -71,7 +93,8 @@ impl Streams {
             _ = self.relay(&mut app) => false,
         };
         if is_dropped {
-            self.reopen_height.store(clock.deadline(OUTAGE_BLOCKS), Ordering::Relaxed);
+            self.reopen_height
+                .store(clock.deadline(OUTAGE_BLOCKS), Ordering::Relaxed);
             (event.fault, event.ended) = (Some(fault), clock.stamp());
         }
         journal.add(Traffic::Grpc(event)).await;

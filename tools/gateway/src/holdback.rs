@@ -24,14 +24,20 @@ pub(crate) struct Holdback(watch::Sender<Option<Held>>);
 impl Holdback {
     pub(crate) fn begin(&self, signature: String, clock: &Clock) {
         let until_height = clock.deadline(SUBSCRIPTION_BLOCKS);
-        self.0.send_replace(Some(Held { signature, until_height, is_subscribed: false }));
+        self.0.send_replace(Some(Held {
+            signature,
+            until_height,
+            is_subscribed: false,
+        }));
     }
 
     /// The signature that a call sends, if that transaction is held.
     pub(crate) fn held_in(&self, call: &Call, clock: &Clock) -> Option<String> {
         let held = self.0.borrow();
         let held = held.as_ref().filter(|held| !clock.has_reached(held.until_height))?;
-        call.transaction().map(|sent| sent.signature).filter(|signature| *signature == held.signature)
+        call.transaction()
+            .map(|sent| sent.signature)
+            .filter(|signature| *signature == held.signature)
     }
 
     /// Notes that the app has subscribed, and that its WebSocket is broken.

@@ -68,11 +68,18 @@ impl Idle {
     }
 
     pub(crate) fn note_call(&self, method: &str, origin: Option<&Origin>, has_fault: bool) {
-        let Some(test) = origin.and_then(|origin| origin.test.as_ref()) else { return };
+        let Some(test) = origin.and_then(|origin| origin.test.as_ref()) else {
+            return;
+        };
         let wait = &mut lock(&self.state).wait;
         match wait {
             _ if has_fault => {
-                *wait = Some(Wait { test: test.clone(), skipped: Duration::ZERO, horizon: None, disturbed: None });
+                *wait = Some(Wait {
+                    test: test.clone(),
+                    skipped: Duration::ZERO,
+                    horizon: None,
+                    disturbed: None,
+                });
             }
             Some(wait) if wait.test != *test => wait.disturbed = Some(Instant::now()),
             Some(wait) if method == SEND => wait.skipped = Duration::ZERO,
@@ -84,7 +91,9 @@ impl Idle {
     fn while_idle<T>(&self, test: &str, action: impl FnOnce(&mut Wait) -> T) -> Option<T> {
         let State { in_flight, wait } = &mut *lock(&self.state);
         let wait = wait.as_mut().filter(|wait| wait.test == test && *in_flight == 0)?;
-        wait.disturbed.is_none_or(|at| at.elapsed() > OTHERS_QUIET).then(|| action(wait))
+        wait.disturbed
+            .is_none_or(|at| at.elapsed() > OTHERS_QUIET)
+            .then(|| action(wait))
     }
 }
 
@@ -95,7 +104,12 @@ pub(crate) fn skip(idle: &Idle, pool: &Pool, test: &str, wanted: Duration) -> Op
     let (so_far, horizon) = idle.while_idle(test, |wait| (wait.skipped, wait.horizon))?;
     let client = pool.client(pool.primary);
     let first = client.block_height(Commitment::Confirmed).ok()?;
-    let last_valid = || client.latest_blockhash().ok().map(|latest| latest.value.last_valid_block_height);
+    let last_valid = || {
+        client
+            .latest_blockhash()
+            .ok()
+            .map(|latest| latest.value.last_valid_block_height)
+    };
     let horizon = horizon.or_else(|| Some(last_valid()?.min(first + BLOCKS_MAX) + FINALITY_BLOCKS))?;
     idle.while_idle(test, |wait| wait.horizon = Some(horizon))?;
 
@@ -104,7 +118,10 @@ pub(crate) fn skip(idle: &Idle, pool: &Pool, test: &str, wanted: Duration) -> Op
     let step = if first > horizon { longest } else { wanted.min(longest) };
     if let Some(slot_time) = slot_time {
         // There is always one block, in which anything that is on its way can land.
-        let blocks = horizon.saturating_sub(first).min(step.div_duration_f64(slot_time) as u64).max(1);
+        let blocks = horizon
+            .saturating_sub(first)
+            .min(step.div_duration_f64(slot_time) as u64)
+            .max(1);
         let params = json!([SCRATCH_ACCOUNT.to_string(), {"lamports": 0}]);
         for _ in 0..blocks {
             idle.while_idle(test, |_| ())?;
@@ -125,7 +142,10 @@ mod tests {
     #[test]
     fn time_is_skipped_only_after_the_tests_own_fault_and_never_during_a_request() {
         let idle = Idle::default();
-        let origin = Origin { test: Some("a".to_owned()), ..Origin::default() };
+        let origin = Origin {
+            test: Some("a".to_owned()),
+            ..Origin::default()
+        };
         let may_skip = |test| idle.while_idle(test, |_| ()).is_some();
         idle.note_call(SEND, Some(&origin), false);
         assert!(!may_skip("a"));

@@ -42,16 +42,31 @@ pub struct Listeners {
 impl Listeners {
     /// Binds a port and the one above it, or `websocket`. Port 0 picks free ones.
     pub fn bind(ip: IpAddr, port: u16, websocket: Option<u16>) -> anyhow::Result<Self> {
-        let claim = (port == 0).then(|| PortClaim::take(std::process::id() as u16)).transpose()?;
+        let claim = (port == 0)
+            .then(|| PortClaim::take(std::process::id() as u16))
+            .transpose()?;
         let port = claim.as_ref().map_or(port, |claim| claim.port(0));
-        let websocket = websocket.or(port.checked_add(1)).context("the WebSocket needs the port above --rpc-port")?;
+        let websocket = websocket
+            .or(port.checked_add(1))
+            .context("the WebSocket needs the port above --rpc-port")?;
         let bind = |port| bind_exclusively(SocketAddr::new(ip, port)).with_context(|| taken(port));
-        let reached = if ip.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { ip };
+        let reached = if ip.is_unspecified() {
+            Ipv4Addr::LOCALHOST.into()
+        } else {
+            ip
+        };
         let addresses = [port, websocket].map(|port| SocketAddr::new(reached, port));
         let listeners = vec![bind(port)?, bind(websocket)?];
         let grpc = bind_exclusively((Ipv4Addr::LOCALHOST, 0).into()).context("there is no free port for gRPC")?;
         let grpc_address = grpc.local_addr()?;
-        Ok(Self { listeners, addresses, grpc, grpc_address, claim: claim.map(Arc::new), is_closed: None })
+        Ok(Self {
+            listeners,
+            addresses,
+            grpc,
+            grpc_address,
+            claim: claim.map(Arc::new),
+            is_closed: None,
+        })
     }
 
     pub fn rpc_url(&self) -> String {
@@ -68,14 +83,26 @@ impl Listeners {
 
     /// The ports that serve HTTP and WebSocket.
     pub fn ports(&self) -> Vec<u16> {
-        BTreeSet::from_iter(self.bound().map(|address| address.port())).into_iter().collect()
+        BTreeSet::from_iter(self.bound().map(|address| address.port()))
+            .into_iter()
+            .collect()
     }
 
     /// Another handle to the same sockets. A port stays bound until its last handle is dropped.
     pub fn try_clone(&self) -> io::Result<Self> {
-        let listeners = self.listeners.iter().map(TcpListener::try_clone).collect::<io::Result<_>>()?;
+        let listeners = self
+            .listeners
+            .iter()
+            .map(TcpListener::try_clone)
+            .collect::<io::Result<_>>()?;
         let (grpc, claim, is_closed) = (self.grpc.try_clone()?, self.claim.clone(), self.is_closed.clone());
-        Ok(Self { listeners, grpc, claim, is_closed, ..*self })
+        Ok(Self {
+            listeners,
+            grpc,
+            claim,
+            is_closed,
+            ..*self
+        })
     }
 
     /// Another handle that has these ports too. They also get `::1`, to which Node may resolve `localhost`.
@@ -83,7 +110,9 @@ impl Listeners {
         let mut wider = self.try_clone()?;
         for &port in ports {
             if !wider.ports().contains(&port) {
-                wider.listeners.push(bind_exclusively(SocketAddr::new(ip, port)).with_context(|| taken(port))?);
+                wider
+                    .listeners
+                    .push(bind_exclusively(SocketAddr::new(ip, port)).with_context(|| taken(port))?);
             }
 
             let twin = SocketAddr::from((Ipv6Addr::LOCALHOST, port));
@@ -100,21 +129,29 @@ impl Listeners {
 
     /// Makes the gateway look dead to HTTP clients once a condition holds, while it still follows the chain.
     pub fn closed_when(self, is_closed: impl Fn() -> bool + Send + Sync + RefUnwindSafe + 'static) -> Self {
-        Self { is_closed: Some(Arc::new(is_closed)), ..self }
+        Self {
+            is_closed: Some(Arc::new(is_closed)),
+            ..self
+        }
     }
 
     /// Whether a connection is waiting for a gateway to accept it.
     pub fn has_client(&self) -> io::Result<bool> {
-        tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-            let mut sockets = Vec::new();
-            for socket in self.sockets() {
-                socket.set_nonblocking(true)?;
-                // Tokio's listener cannot report readiness without accepting, but its stream can.
-                sockets.push(tokio::net::TcpStream::from_std(OwnedFd::from(socket.try_clone()?).into())?);
-            }
-            let any = futures_util::future::select_all(sockets.iter().map(|socket| Box::pin(socket.readable())));
-            Ok(tokio::time::timeout(Duration::from_millis(1), any).await.is_ok())
-        })
+        tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()?
+            .block_on(async {
+                let mut sockets = Vec::new();
+                for socket in self.sockets() {
+                    socket.set_nonblocking(true)?;
+                    // Tokio's listener cannot report readiness without accepting, but its stream can.
+                    sockets.push(tokio::net::TcpStream::from_std(
+                        OwnedFd::from(socket.try_clone()?).into(),
+                    )?);
+                }
+                let any = futures_util::future::select_all(sockets.iter().map(|socket| Box::pin(socket.readable())));
+                Ok(tokio::time::timeout(Duration::from_millis(1), any).await.is_ok())
+            })
     }
 
     /// Closes the connections that are waiting.
@@ -138,7 +175,10 @@ impl Listeners {
         for listener in self.listeners.drain(..) {
             listener.set_nonblocking(true)?;
             let listener = tokio::net::TcpListener::from_std(listener)?;
-            let (capped, router) = (Capped::new(listener, CONNECTIONS_MAX, SILENCE, Arc::default()), router.clone());
+            let (capped, router) = (
+                Capped::new(listener, CONNECTIONS_MAX, SILENCE, Arc::default()),
+                router.clone(),
+            );
             let task = tokio::spawn(http_server::serve(capped, move |_, permit| {
                 router.clone().layer(Extension(Arc::clone(permit)))
             }));
@@ -165,7 +205,9 @@ impl Listeners {
 
 /// A response that closes the connection instead.
 fn hang_up() -> Response {
-    Response::new(Body::from_stream(futures_util::stream::iter([Err::<Bytes, _>(io::Error::other("closed"))])))
+    Response::new(Body::from_stream(futures_util::stream::iter([Err::<Bytes, _>(
+        io::Error::other("closed"),
+    )])))
 }
 
 fn taken(port: u16) -> String {

@@ -54,7 +54,9 @@ pub struct Origin {
 impl Origin {
     pub(crate) fn take_from_headers(headers: &mut HeaderMap) -> Option<Arc<Self>> {
         let encoded = headers.remove(HEADER).filter(|value| value.len() <= BYTES_MAX)?;
-        serde_json::from_slice(&BASE64_STANDARD.decode(encoded).ok()?).ok().map(Arc::new)
+        serde_json::from_slice(&BASE64_STANDARD.decode(encoded).ok()?)
+            .ok()
+            .map(Arc::new)
     }
 
     /// Splits a tagged WebSocket message into its origin and what the app wrote.
@@ -70,14 +72,23 @@ impl Origin {
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        let texts = [&self.test, &self.site, &self.via, &self.entry, &self.call, &self.client, &self.transport];
+        let texts = [
+            &self.test,
+            &self.site,
+            &self.via,
+            &self.entry,
+            &self.call,
+            &self.client,
+            &self.transport,
+        ];
         size_of::<Self>() + texts.into_iter().flatten().map(String::len).sum::<usize>()
     }
 }
 
 /// Whether `name` is a test's id, or its last parts.
 pub fn names_test(name: &str, id: &str) -> bool {
-    id.strip_suffix(name).is_some_and(|rest| rest.is_empty() || rest.ends_with(" > "))
+    id.strip_suffix(name)
+        .is_some_and(|rest| rest.is_empty() || rest.ends_with(" > "))
 }
 
 #[cfg(test)]
@@ -109,6 +120,9 @@ mod tests {
     #[test]
     fn a_name_matches_only_whole_parts() {
         let matches = ["repays", "shop > repays", "a.js > shop > repays", "pays", "shop"];
-        assert_eq!(matches.map(|name| names_test(name, "a.js > shop > repays")), [true, true, true, false, false]);
+        assert_eq!(
+            matches.map(|name| names_test(name, "a.js > shop > repays")),
+            [true, true, true, false, false]
+        );
     }
 }

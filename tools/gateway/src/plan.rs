@@ -15,8 +15,15 @@ const SEEDS_PER_CYCLE: u64 = 3;
 const EXTRA_ONE_IN: u64 = 4;
 
 /// The faults that a seed's first transactions meet, one each.
-const OPENINGS: [Kind; 7] =
-    [Kind::LostResponse, Kind::Drop, Kind::Delay, Kind::Congestion, Kind::Disconnect, Kind::Fork, Kind::Skip];
+const OPENINGS: [Kind; 7] = [
+    Kind::LostResponse,
+    Kind::Drop,
+    Kind::Delay,
+    Kind::Congestion,
+    Kind::Disconnect,
+    Kind::Fork,
+    Kind::Skip,
+];
 /// The faults that wait for the first request that suits them. Those that suit the fewest requests choose first.
 const DEBUTS: [Kind; 9] = [
     Kind::LostAuction,
@@ -31,8 +38,15 @@ const DEBUTS: [Kind; 9] = [
 ];
 /// These do so only in the second cycle of seeds. They suit an app's very first request, so an app that never retries
 /// would not get any further in any seed.
-const LATE_DEBUTS: [Kind; 7] =
-    [Kind::Disconnect, Kind::Hang, Kind::RateLimit, Kind::Quota, Kind::BadGateway, Kind::Stale, Kind::Slow];
+const LATE_DEBUTS: [Kind; 7] = [
+    Kind::Disconnect,
+    Kind::Hang,
+    Kind::RateLimit,
+    Kind::Quota,
+    Kind::BadGateway,
+    Kind::Stale,
+    Kind::Slow,
+];
 
 /// The faults of one run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,7 +75,11 @@ pub(crate) enum Dealing {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Source {
     /// The first transactions meet the `opening` faults, one each. All other faults are drawn at a profile's rates.
-    Seeded { seed: u64, profile: Profile, opening: Vec<Kind> },
+    Seeded {
+        seed: u64,
+        profile: Profile,
+        opening: Vec<Kind>,
+    },
     /// Only these faults happen.
     Exactly(Vec<Fault>),
 }
@@ -70,7 +88,12 @@ impl Plan {
     pub const CALM: Self = Self::exactly(Vec::new());
 
     pub(crate) const fn of(source: Source) -> Self {
-        Self { source, scope: Scope::Everything, dealing: Dealing::Fixed, reads_fees: true }
+        Self {
+            source,
+            scope: Scope::Everything,
+            dealing: Dealing::Fixed,
+            reads_fees: true,
+        }
     }
 
     /// These faults and no others.
@@ -92,8 +115,17 @@ impl Plan {
 
     /// All of a profile's faults at once.
     pub const fn of_profile(profile: Profile) -> Self {
-        let source = Source::Seeded { seed: 0, profile, opening: Vec::new() };
-        Self { source, scope: Scope::Everything, dealing: Dealing::Endless, reads_fees: true }
+        let source = Source::Seeded {
+            seed: 0,
+            profile,
+            opening: Vec::new(),
+        };
+        Self {
+            source,
+            scope: Scope::Everything,
+            dealing: Dealing::Endless,
+            reads_fees: true,
+        }
     }
 
     /// The subset of a profile's faults that a seed enables. A bug that needs one fault often hides behind another, so
@@ -126,7 +158,10 @@ impl Plan {
             debuts.extend(in_turn(&LATE_DEBUTS));
             urgent.push(Kind::FrontRun);
         }
-        Self { dealing: Dealing::Short { debuts, urgent }, ..Self::of(Source::Seeded { seed, profile, opening }) }
+        Self {
+            dealing: Dealing::Short { debuts, urgent },
+            ..Self::of(Source::Seeded { seed, profile, opening })
+        }
     }
 
     /// The plan without the faults that are meant for other tests.
@@ -135,7 +170,11 @@ impl Plan {
             return Cow::Borrowed(self);
         };
         let test = origin.and_then(Origin::product_test).unwrap_or_default();
-        let own = faults.iter().zip(ids).filter(|(_, id)| *id == test).map(|(fault, _)| fault.clone());
+        let own = faults
+            .iter()
+            .zip(ids)
+            .filter(|(_, id)| *id == test)
+            .map(|(fault, _)| fault.clone());
         Cow::Owned(Self::exactly(own.collect()).within(Scope::Test(test.to_owned())))
     }
 
@@ -159,7 +198,9 @@ impl Plan {
     /// Whether its faults only try the timeouts of a test's product. Those count seconds, and the faults count blocks, so
     /// short slots would let an impatient product pass.
     pub fn needs_mainnet_pace(&self) -> bool {
-        let Source::Exactly(faults) = &self.source else { return false };
+        let Source::Exactly(faults) = &self.source else {
+            return false;
+        };
         self.scope.counts_by_test() && !faults.is_empty() && faults.iter().all(|fault| fault.kind.is_lateness())
     }
 
@@ -168,11 +209,15 @@ impl Plan {
         match &self.source {
             Source::Seeded { profile, .. } => {
                 let stale = profile.rates.get(&Kind::Stale).filter(|rate| rate.percent > 0);
-                stale.map(|rate| rate.lengths.iter().copied().collect()).unwrap_or_default()
+                stale
+                    .map(|rate| rate.lengths.iter().copied().collect())
+                    .unwrap_or_default()
             }
-            Source::Exactly(faults) => {
-                faults.iter().filter(|fault| fault.kind == Kind::Stale).map(|fault| fault.length).collect()
-            }
+            Source::Exactly(faults) => faults
+                .iter()
+                .filter(|fault| fault.kind == Kind::Stale)
+                .map(|fault| fault.length)
+                .collect(),
         }
     }
 
@@ -181,17 +226,29 @@ impl Plan {
         if let Source::Exactly(faults) = &self.source {
             return faults.iter().find(|fault| fault.trigger == *trigger).cloned();
         }
-        let kind = self.opening_at(trigger).or_else(|| self.drawn_at(trigger, |kind| kind.applies_to(trigger)))?;
+        let kind = self
+            .opening_at(trigger)
+            .or_else(|| self.drawn_at(trigger, |kind| kind.applies_to(trigger)))?;
         self.fault_of(kind, trigger)
     }
 
     /// Whether a request first sends a transaction whose subscription is going to break. A seed decides that only once
     /// the app subscribes.
     pub(crate) fn loses_notification_of(&self, send: &Trigger) -> bool {
-        let Source::Exactly(faults) = &self.source else { return false };
-        let is_next = |Trigger { transaction, method, nth }: &Trigger| {
+        let Source::Exactly(faults) = &self.source else {
+            return false;
+        };
+        let is_next = |Trigger {
+                           transaction,
+                           method,
+                           nth,
+                       }: &Trigger| {
             // In a script, position 0.1 also stands for a first subscription that follows a transaction.
-            let after = if self.scope == Scope::Everything { 1.max(*transaction) } else { *transaction };
+            let after = if self.scope == Scope::Everything {
+                1.max(*transaction)
+            } else {
+                *transaction
+            };
             method == SIGNATURE_SUBSCRIBE && *nth == 1 && after == send.transaction
         };
         let breaks = |fault: &Fault| matches!(fault.kind, Kind::Silence | Kind::Disconnect) && is_next(&fault.trigger);
@@ -199,14 +256,18 @@ impl Plan {
     }
 
     pub(crate) fn opening_at(&self, trigger: &Trigger) -> Option<Kind> {
-        let Source::Seeded { opening, .. } = &self.source else { return None };
+        let Source::Seeded { opening, .. } = &self.source else {
+            return None;
+        };
         let kind = *opening.get((trigger.transaction as usize).checked_sub(1)?)?;
         (trigger.is_first_send() || trigger.is_first_bundle_send() && kind.applies_to(trigger)).then_some(kind)
     }
 
     /// The kind that a request draws among those that suit it. If it draws several, the lowest draw wins.
     pub(crate) fn drawn_at(&self, trigger: &Trigger, suits: impl Fn(Kind) -> bool) -> Option<Kind> {
-        let Source::Seeded { seed, profile, .. } = &self.source else { return None };
+        let Source::Seeded { seed, profile, .. } = &self.source else {
+            return None;
+        };
         let position = trigger.to_string();
         let mut drawn = Vec::new();
         for (kind, rate) in &profile.rates {
@@ -222,14 +283,18 @@ impl Plan {
 
     /// A fault with the length that the seed draws for it.
     pub(crate) fn fault_of(&self, kind: Kind, trigger: &Trigger) -> Option<Fault> {
-        let Source::Seeded { profile, .. } = &self.source else { return None };
+        let Source::Seeded { profile, .. } = &self.source else {
+            return None;
+        };
         let length = self.choose(kind, &trigger.to_string(), &profile.rates.get(&kind)?.lengths);
         Some(Fault::new(kind, length.unwrap_or(0), trigger.clone()))
     }
 
     /// The seed's choice among some options.
     pub(crate) fn choose<T: Copy>(&self, kind: Kind, purpose: &str, options: &[T]) -> Option<T> {
-        let Source::Seeded { seed, .. } = &self.source else { return None };
+        let Source::Seeded { seed, .. } = &self.source else {
+            return None;
+        };
         let index = (draw(*seed, kind, purpose) / 100).checked_rem(options.len() as u64)?;
         Some(options[index as usize])
     }
@@ -268,16 +333,37 @@ mod tests {
         let profile = Profile::parse("faults.drop.percent = 30").expect("valid");
         for seed in 0..3 {
             let plan = Plan::of_seed(&profile, seed);
-            let dropped = (1..=1_000).filter_map(|number| plan.fault_at(&Trigger::first_send(number))).count();
+            let dropped = (1..=1_000)
+                .filter_map(|number| plan.fault_at(&Trigger::first_send(number)))
+                .count();
             assert!((250..350).contains(&dropped), "{dropped}");
-            assert_eq!(plan.fault_at(&Trigger { transaction: 1, method: "getSlot".into(), nth: 1 }), None);
+            assert_eq!(
+                plan.fault_at(&Trigger {
+                    transaction: 1,
+                    method: "getSlot".into(),
+                    nth: 1
+                }),
+                None
+            );
         }
     }
 
     #[test]
     fn a_test_with_one_transaction_meets_a_different_fault_in_each_default_seed() {
-        let met = |seed| Plan::of_seed(&production(), seed).fault_at(&Trigger::first_send(1)).expect("a fault").kind;
-        let expected = [Kind::Drop, Kind::LostResponse, Kind::Delay, Kind::Congestion, Kind::Disconnect, Kind::Fork];
+        let met = |seed| {
+            Plan::of_seed(&production(), seed)
+                .fault_at(&Trigger::first_send(1))
+                .expect("a fault")
+                .kind
+        };
+        let expected = [
+            Kind::Drop,
+            Kind::LostResponse,
+            Kind::Delay,
+            Kind::Congestion,
+            Kind::Disconnect,
+            Kind::Fork,
+        ];
         assert_eq!([0, 1, 2, 3, 4, 5].map(met), expected);
     }
 
@@ -286,9 +372,18 @@ mod tests {
         let plan = Plan::of_profile(production());
         let triggers: Vec<_> = (1..50).map(Trigger::first_send).collect();
         let faults: Vec<_> = triggers.iter().filter_map(|trigger| plan.fault_at(trigger)).collect();
-        let list = Plan::exactly(faults.iter().map(|fault| fault.to_string().parse().expect("valid")).collect());
+        let list = Plan::exactly(
+            faults
+                .iter()
+                .map(|fault| fault.to_string().parse().expect("valid"))
+                .collect(),
+        );
         assert!(faults.len() > 20);
-        assert!(triggers.iter().all(|trigger| list.fault_at(trigger) == plan.fault_at(trigger)));
+        assert!(
+            triggers
+                .iter()
+                .all(|trigger| list.fault_at(trigger) == plan.fault_at(trigger))
+        );
     }
 
     #[test]
@@ -296,8 +391,13 @@ mod tests {
         let faults = [Kind::Drop, Kind::Hang].map(|kind| Fault::new(kind, 0, Trigger::first_send(1)));
         let plan = Plan::exactly(faults.to_vec()).within(Scope::Tests(vec!["a".into(), "b".into()]));
         let met = |test: &str| {
-            let origin = Origin { test: Some(test.to_owned()), ..Origin::default() };
-            plan.for_origin(Some(&origin)).fault_at(&Trigger::first_send(1)).map(|fault| fault.kind)
+            let origin = Origin {
+                test: Some(test.to_owned()),
+                ..Origin::default()
+            };
+            plan.for_origin(Some(&origin))
+                .fault_at(&Trigger::first_send(1))
+                .map(|fault| fault.kind)
         };
         assert_eq!(["a", "b", "c"].map(met), [Some(Kind::Drop), Some(Kind::Hang), None]);
     }

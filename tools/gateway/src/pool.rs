@@ -47,10 +47,19 @@ pub(crate) struct Pool {
 
 impl Pool {
     pub(crate) fn new(nodes: Vec<Node>) -> anyhow::Result<Self> {
-        let primary = (0..nodes.len()).rev().max_by_key(|node| nodes[*node].stake).context("there is no node")?;
+        let primary = (0..nodes.len())
+            .rev()
+            .max_by_key(|node| nodes[*node].stake)
+            .context("there is no node")?;
         let mut authorities = Vec::new();
         for node in &nodes {
-            authorities.push(node.rpc.parse::<Uri>()?.authority().context("a node has no RPC address")?.clone());
+            authorities.push(
+                node.rpc
+                    .parse::<Uri>()?
+                    .authority()
+                    .context("a node has no RPC address")?
+                    .clone(),
+            );
         }
         let clients = nodes.iter().map(|node| Client::new(&node.rpc).as_app()).collect();
         let ledger_clients = nodes.iter().map(|node| Client::new(&node.rpc)).collect();
@@ -58,7 +67,14 @@ impl Pool {
         connector.set_nodelay(true);
         let mut builder = legacy::Client::builder(TokioExecutor::new());
         let http = builder.pool_max_idle_per_host(IDLE_CONNECTIONS_MAX).build(connector);
-        Ok(Self { nodes, primary, authorities, clients, ledger_clients, http })
+        Ok(Self {
+            nodes,
+            primary,
+            authorities,
+            clients,
+            ledger_clients,
+            http,
+        })
     }
 
     /// A blocking client of a node, which sees what an app sees.
@@ -77,7 +93,10 @@ impl Pool {
 
     /// A node's slot in the ledger, which cheats do not move. 0 if it does not respond.
     pub(crate) fn ledger_slot(&self, node: usize, commitment: Commitment) -> u64 {
-        self.ledger_clients[node].ledger_slot(commitment.into()).unwrap_or_default().get()
+        self.ledger_clients[node]
+            .ledger_slot(commitment.into())
+            .unwrap_or_default()
+            .get()
     }
 
     /// What a node knows about each of these signatures. `None` if it does not respond.
@@ -94,7 +113,12 @@ impl Pool {
 
     /// How far a transaction has come on a node.
     pub(crate) fn commitment_of(&self, node: usize, signature: &str) -> Option<Commitment> {
-        Some(self.statuses(node, &[signature.to_owned()])?.pop()??.commitment().into())
+        Some(
+            self.statuses(node, &[signature.to_owned()])?
+                .pop()??
+                .commitment()
+                .into(),
+        )
     }
 
     /// Sends an app's request to a node, with its headers: the node refuses cheats from foreign web pages by `Origin`.
@@ -104,7 +128,12 @@ impl Pool {
         let uri = Uri::builder().scheme("http").authority(self.authorities[node].clone());
         *request.uri_mut() = uri.path_and_query(head.uri.path_and_query()?.clone()).build().ok()?;
         *request.headers_mut() = head.headers.clone();
-        for hop_by_hop in [header::HOST, header::CONNECTION, header::TRANSFER_ENCODING, header::EXPECT] {
+        for hop_by_hop in [
+            header::HOST,
+            header::CONNECTION,
+            header::TRANSFER_ENCODING,
+            header::EXPECT,
+        ] {
             request.headers_mut().remove(hop_by_hop);
         }
         Some(self.http.request(request).await.ok()?.map(Body::new))

@@ -80,18 +80,32 @@ impl Profile {
         if let Some(profile) = Self::named(name) {
             return Ok(profile);
         }
-        ensure!(path.exists(), "there is no profile `{name}`; use calm, {}, or a TOML file", STRESSED.join(", "));
+        ensure!(
+            path.exists(),
+            "there is no profile `{name}`; use calm, {}, or a TOML file",
+            STRESSED.join(", ")
+        );
         Self::parse(&files::read_text(path)?.text).with_context(|| format!("{name} is not a valid profile"))
     }
 
     pub(crate) fn named(name: &str) -> Option<Self> {
         let is_calm = name == "calm";
         // A file that builds on `calm` gets the lengths of `production`.
-        let column = if is_calm { 0 } else { STRESSED.iter().position(|known| *known == name)? };
+        let column = if is_calm {
+            0
+        } else {
+            STRESSED.iter().position(|known| *known == name)?
+        };
         let mut rates = BTreeMap::new();
         for (kind, columns) in RATES {
             let (percent, lengths) = columns[column];
-            rates.insert(kind, Rate { percent: if is_calm { 0 } else { percent }, lengths: lengths.to_vec() });
+            rates.insert(
+                kind,
+                Rate {
+                    percent: if is_calm { 0 } else { percent },
+                    lengths: lengths.to_vec(),
+                },
+            );
         }
         Some(Self { rates })
     }
@@ -103,7 +117,10 @@ impl Profile {
             bail!("there is no base `{}`; use calm, {}", quote(base), STRESSED.join(", "));
         };
         for (kind, change) in file.faults {
-            let (name, rate) = (kind.name(), profile.rates.get_mut(&kind).expect("a profile has every kind"));
+            let (name, rate) = (
+                kind.name(),
+                profile.rates.get_mut(&kind).expect("a profile has every kind"),
+            );
             if let Some(percent) = change.percent {
                 ensure!(
                     percent <= PERCENT_MAX,
@@ -115,8 +132,14 @@ impl Profile {
                 for length in &lengths {
                     kind.check_length(*length).map_err(|why| anyhow!(why))?;
                 }
-                ensure!((1..=LENGTHS_MAX).contains(&lengths.len()), "`{name}` takes 1 to {LENGTHS_MAX} lengths");
-                ensure!(rate.percent > 0, "`{name}` has lengths but never happens; set its percent");
+                ensure!(
+                    (1..=LENGTHS_MAX).contains(&lengths.len()),
+                    "`{name}` takes 1 to {LENGTHS_MAX} lengths"
+                );
+                ensure!(
+                    rate.percent > 0,
+                    "`{name}` has lengths but never happens; set its percent"
+                );
                 rate.lengths = lengths;
             }
         }
@@ -144,7 +167,13 @@ mod tests {
         let text = "base = 'outage'\n[faults]\ndrop = { percent = 0 }\nstale = { lengths = [5] }";
         let profile = Profile::parse(text).expect("valid");
         assert_eq!(profile.rates[&Kind::Drop].percent, 0);
-        assert_eq!(profile.rates[&Kind::Stale], Rate { percent: 40, lengths: vec![5] });
+        assert_eq!(
+            profile.rates[&Kind::Stale],
+            Rate {
+                percent: 40,
+                lengths: vec![5]
+            }
+        );
         assert_eq!(profile.rates[&Kind::BadGateway].percent, 30);
         assert!(Profile::parse("").expect("valid").is_calm());
     }
@@ -174,11 +203,20 @@ mod tests {
             for (percent, lengths) in columns {
                 let lengths: Vec<String> = lengths.iter().map(u32::to_string).collect();
                 let shown = percent > 0 && !lengths.is_empty();
-                let lengths = if shown { format!(" ({})", lengths.join(", ")) } else { String::new() };
+                let lengths = if shown {
+                    format!(" ({})", lengths.join(", "))
+                } else {
+                    String::new()
+                };
                 cells += &format!(" {percent}%{lengths} |");
             }
             let start = format!("| `{}` |", kind.name());
-            assert!(guide.lines().any(|line| line.starts_with(&start) && line.ends_with(&cells)), "{start} …{cells}");
+            assert!(
+                guide
+                    .lines()
+                    .any(|line| line.starts_with(&start) && line.ends_with(&cells)),
+                "{start} …{cells}"
+            );
         }
     }
 }

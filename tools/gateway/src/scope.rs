@@ -30,8 +30,12 @@ impl Scope {
         match self {
             Self::Everything => true,
             Self::Product => !self.is_set_up(origin),
-            Self::Test(name) => origin.and_then(Origin::product_test).is_some_and(|id| names_test(name, id)),
-            Self::Tests(ids) => origin.and_then(Origin::product_test).is_some_and(|id| ids.iter().any(|own| own == id)),
+            Self::Test(name) => origin
+                .and_then(Origin::product_test)
+                .is_some_and(|id| names_test(name, id)),
+            Self::Tests(ids) => origin
+                .and_then(Origin::product_test)
+                .is_some_and(|id| ids.iter().any(|own| own == id)),
         }
     }
 
@@ -64,15 +68,28 @@ pub(crate) struct Positions {
 
 impl Positions {
     pub(crate) fn new(scope: Scope) -> Self {
-        Self { scope, run: Numbering::default(), tests: VecDeque::new() }
+        Self {
+            scope,
+            run: Numbering::default(),
+            tests: VecDeque::new(),
+        }
     }
 
     /// Counts a request. `signature` is that of the transaction which it sends.
     pub(crate) fn next(&mut self, method: &str, signature: Option<&str>, origin: Option<&Origin>) -> Position {
         let in_run = self.run.next(method, signature);
-        let in_test = self.of_test(origin).and_then(|numbering| numbering.next(method, signature));
-        let in_scope = if self.scope.counts_by_test() { in_test.clone() } else { in_run };
-        Position { in_test, in_scope: in_scope.filter(|_| self.scope.covers(origin)) }
+        let in_test = self
+            .of_test(origin)
+            .and_then(|numbering| numbering.next(method, signature));
+        let in_scope = if self.scope.counts_by_test() {
+            in_test.clone()
+        } else {
+            in_run
+        };
+        Position {
+            in_test,
+            in_scope: in_scope.filter(|_| self.scope.covers(origin)),
+        }
     }
 
     /// Counts a request that cannot have an origin, and so belongs to the run under every scope.
@@ -85,14 +102,23 @@ impl Positions {
         if !self.scope.covers(origin) {
             return None;
         }
-        let numbering = if self.scope.counts_by_test() { self.of_test(origin)? } else { &mut self.run };
+        let numbering = if self.scope.counts_by_test() {
+            self.of_test(origin)?
+        } else {
+            &mut self.run
+        };
         Some(Trigger::first_send(numbering.transactions().saturating_add(1)))
     }
 
     fn of_test(&mut self, origin: Option<&Origin>) -> Option<&mut Numbering> {
         let id = origin?.product_test()?;
-        let known = self.tests.iter().position(|(test, _)| test == id).and_then(|index| self.tests.remove(index));
-        self.tests.push_front(known.unwrap_or_else(|| (id.to_owned(), Numbering::default())));
+        let known = self
+            .tests
+            .iter()
+            .position(|(test, _)| test == id)
+            .and_then(|index| self.tests.remove(index));
+        self.tests
+            .push_front(known.unwrap_or_else(|| (id.to_owned(), Numbering::default())));
         self.tests.truncate(TESTS_MAX);
         Some(&mut self.tests[0].1)
     }
@@ -141,7 +167,11 @@ impl Numbering {
 
         let nth = self.calls.get(method).map_or(1, |count| count.saturating_add(1));
         self.calls.insert(method.to_owned(), nth);
-        Some(Trigger { transaction: self.transactions, method: method.to_owned(), nth })
+        Some(Trigger {
+            transaction: self.transactions,
+            method: method.to_owned(),
+            nth,
+        })
     }
 }
 
@@ -150,16 +180,26 @@ mod tests {
     use super::*;
 
     fn origin(test: &str, role: Role) -> Origin {
-        Origin { test: Some(test.to_owned()), role, ..Origin::default() }
+        Origin {
+            test: Some(test.to_owned()),
+            role,
+            ..Origin::default()
+        }
     }
 
     #[test]
     fn other_tests_and_test_code_do_not_shift_a_tests_positions() {
-        let origins =
-            [origin("a", Role::Product), origin("b", Role::Test), origin("b", Role::Hook), origin("b", Role::Product)];
+        let origins = [
+            origin("a", Role::Product),
+            origin("b", Role::Test),
+            origin("b", Role::Hook),
+            origin("b", Role::Product),
+        ];
         let counted = |scope| {
             let mut positions = Positions::new(scope);
-            origins.each_ref().map(|origin| Some(positions.next("getSlot", None, Some(origin)).in_scope?.nth))
+            origins
+                .each_ref()
+                .map(|origin| Some(positions.next("getSlot", None, Some(origin)).in_scope?.nth))
         };
         assert_eq!(counted(Scope::Everything), [1, 2, 3, 4].map(Some));
         assert_eq!(counted(Scope::Product), [Some(1), None, None, Some(4)]);
@@ -185,23 +225,36 @@ mod tests {
                 numbering.next(SEND, Some("a"));
                 numbering.next("getBalance", None);
             }
-            [numbering.next(SEND, Some("b")), numbering.next("getBalance", None), numbering.next(SEND, Some("a"))]
-                .map(|trigger| trigger.expect("numbered").to_string())
+            [
+                numbering.next(SEND, Some("b")),
+                numbering.next("getBalance", None),
+                numbering.next(SEND, Some("a")),
+            ]
+            .map(|trigger| trigger.expect("numbered").to_string())
         };
-        assert_eq!(position_after(1), ["sendTransaction:2", "getBalance:2.1", "sendTransaction:2.2"]);
+        assert_eq!(
+            position_after(1),
+            ["sendTransaction:2", "getBalance:2.1", "sendTransaction:2.2"]
+        );
         assert_eq!(position_after(9), position_after(1));
     }
 
     #[test]
     fn numbering_is_bounded_and_skips_malformed_requests() {
         let mut numbering = Numbering::default();
-        assert_eq!((numbering.next("rm -rf", None), numbering.next(SEND, None)), (None, None));
+        assert_eq!(
+            (numbering.next("rm -rf", None), numbering.next(SEND, None)),
+            (None, None)
+        );
         for number in 0..=SIGNATURES_MAX {
             numbering.next(SEND, Some(&number.to_string()));
         }
         for number in 0..=METHODS_MAX {
             numbering.next(&format!("method{number}"), None);
         }
-        assert_eq!((numbering.signatures.len(), numbering.calls.len()), (SIGNATURES_MAX, METHODS_MAX));
+        assert_eq!(
+            (numbering.signatures.len(), numbering.calls.len()),
+            (SIGNATURES_MAX, METHODS_MAX)
+        );
     }
 }

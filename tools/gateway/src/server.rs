@@ -48,12 +48,18 @@ impl Gateway {
         output: Output,
     ) -> anyhow::Result<Self> {
         let mut builder = tokio::runtime::Builder::new_multi_thread();
-        builder.worker_threads(1).max_blocking_threads(BLOCKING_THREADS_MAX).thread_name("gateway");
+        builder
+            .worker_threads(1)
+            .max_blocking_threads(BLOCKING_THREADS_MAX)
+            .thread_name("gateway");
         let runtime = builder.enable_all().build()?;
         let _context = runtime.enter();
         let pool = Arc::new(Pool::new(nodes)?);
         let clock = Clock::follow(pool.client(pool.primary).clone())?;
-        assert!(plan.lags().iter().all(|lag| pool.lagging_by(*lag).is_some()), "every lag has its node");
+        assert!(
+            plan.lags().iter().all(|lag| pool.lagging_by(*lag).is_some()),
+            "every lag has its node"
+        );
         let shared = Arc::new(Shared {
             is_calm: plan.kinds().is_empty(),
             positions: Mutex::new(Positions::new(plan.scope.clone())),
@@ -74,7 +80,11 @@ impl Gateway {
             control,
         });
         listeners.serve(&Router::new().fallback(http::respond).with_state(Arc::clone(&shared)))?;
-        Ok(Self { shared, runtime, listeners })
+        Ok(Self {
+            shared,
+            runtime,
+            listeners,
+        })
     }
 
     /// Relays [`Listeners::grpc_url`] to a node's Yellowstone URL. If that is empty, connections are closed at once.
@@ -83,7 +93,11 @@ impl Gateway {
         let listener = self.listeners.grpc.try_clone()?;
         listener.set_nonblocking(true)?;
         let node = url.trim_start_matches("http://").parse().ok();
-        self.runtime.spawn(grpc::serve(Arc::clone(&self.shared), tokio::net::TcpListener::from_std(listener)?, node));
+        self.runtime.spawn(grpc::serve(
+            Arc::clone(&self.shared),
+            tokio::net::TcpListener::from_std(listener)?,
+            node,
+        ));
         Ok(())
     }
 
@@ -109,7 +123,9 @@ impl Gateway {
 
     /// Ends all faults, lets transactions in flight land, and compares the traffic with the chain.
     pub fn finish(self) -> Record {
-        let Shared { clock, journal, held, .. } = &*self.shared;
+        let Shared {
+            clock, journal, held, ..
+        } = &*self.shared;
         let ended = clock.stamp();
         clock.release();
 

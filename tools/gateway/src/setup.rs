@@ -66,7 +66,9 @@ impl Setup {
     /// Blocks until the lagging nodes have those changes. A long set-up thus waits once, before the product starts.
     pub(crate) fn catch_up(&self, pool: &Pool, clock: &Clock) {
         let _spreading = lock(&self.spreading);
-        let Some(mut signatures) = lock(&self.unspread).take() else { return };
+        let Some(mut signatures) = lock(&self.unspread).take() else {
+            return;
+        };
         clock.wait_until(LANDING_WAIT_BLOCKS, || {
             signatures.retain(|signature| pool.commitment_of(pool.primary, signature) < Some(Commitment::Confirmed));
             signatures.is_empty()
@@ -96,8 +98,9 @@ impl Setup {
             return;
         }
         for signature in &airdrops {
-            clock
-                .wait_until(WAIT_BLOCKS, || pool.commitment_of(pool.primary, signature) >= Some(Commitment::Confirmed));
+            clock.wait_until(WAIT_BLOCKS, || {
+                pool.commitment_of(pool.primary, signature) >= Some(Commitment::Confirmed)
+            });
         }
         let slot = pool.ledger_slot(pool.primary, Commitment::Confirmed);
         self.slot.fetch_max(slot, Ordering::Relaxed);
@@ -108,7 +111,10 @@ impl Setup {
 
     /// Blocks until a lagging node has finalized as much of the set-up as the primary node has.
     pub(crate) fn await_finalized(&self, pool: &Pool, clock: &Clock, node: usize) {
-        let slot = self.slot.load(Ordering::Relaxed).min(pool.ledger_slot(pool.primary, Commitment::Finalized));
+        let slot = self
+            .slot
+            .load(Ordering::Relaxed)
+            .min(pool.ledger_slot(pool.primary, Commitment::Finalized));
         clock.wait_until(WAIT_BLOCKS, || pool.ledger_slot(node, Commitment::Finalized) >= slot);
     }
 }

@@ -60,9 +60,14 @@ impl Shared {
 
         let origin = exchange.origin.as_deref();
         let plan = self.plan.for_origin(origin);
-        let fault = position.in_scope.as_ref().and_then(|trigger| lock(&self.dealer).deal(&plan, trigger, target));
+        let fault = position
+            .in_scope
+            .as_ref()
+            .and_then(|trigger| lock(&self.dealer).deal(&plan, trigger, target));
         if fault.is_none()
-            && position.in_scope.is_some_and(|trigger| plan.loses_notification_of(&trigger))
+            && position
+                .in_scope
+                .is_some_and(|trigger| plan.loses_notification_of(&trigger))
             && let Some(signature) = signature
         {
             self.holdback.begin(signature, &self.clock);

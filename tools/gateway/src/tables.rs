@@ -36,7 +36,12 @@ impl Tables {
     pub(crate) fn resolve(&mut self, pool: &Pool, transaction: &mut Transaction) {
         for (table, indexes) in std::mem::take(&mut transaction.lookups) {
             let has_all = |known: &Vec<String>| indexes.iter().all(|index| usize::from(*index) < known.len());
-            let addresses = self.0.remove(&table).filter(has_all).or_else(|| fetch(pool, &table)).unwrap_or_default();
+            let addresses = self
+                .0
+                .remove(&table)
+                .filter(has_all)
+                .or_else(|| fetch(pool, &table))
+                .unwrap_or_default();
             for index in indexes {
                 transaction.writes.extend(addresses.get(usize::from(index)).cloned());
             }
@@ -50,7 +55,10 @@ pub(crate) fn account_keys(pool: &Pool, message: &VersionedMessage) -> Option<Ve
     let (mut keys, mut readonly) = (message.static_account_keys().to_vec(), Vec::new());
     for lookup in message.address_table_lookups().unwrap_or_default() {
         let addresses = fetch(pool, &lookup.account_key.to_string())?;
-        for (indexes, list) in [(&lookup.writable_indexes, &mut keys), (&lookup.readonly_indexes, &mut readonly)] {
+        for (indexes, list) in [
+            (&lookup.writable_indexes, &mut keys),
+            (&lookup.readonly_indexes, &mut readonly),
+        ] {
             for index in indexes {
                 list.push(addresses.get(usize::from(*index))?.parse().ok()?);
             }
@@ -69,6 +77,9 @@ pub(crate) fn fetch(pool: &Pool, table: &str) -> Option<Vec<String>> {
 pub(crate) fn read(client: &Client, table: &str, commitment: Commitment) -> Option<(u64, Option<Table>)> {
     let params = json!([table, {"commitment": commitment.name(), "encoding": "jsonParsed"}]);
     let account: WithContext<Option<Value>> = client.request("getAccountInfo", &params).ok()?;
-    let info = account.value.as_ref().and_then(|account| account.pointer("/data/parsed/info"));
+    let info = account
+        .value
+        .as_ref()
+        .and_then(|account| account.pointer("/data/parsed/info"));
     Some((account.slot(), info.and_then(|info| Table::deserialize(info).ok())))
 }

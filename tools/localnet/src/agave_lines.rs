@@ -12,14 +12,20 @@ pub(crate) const STATUS_EVERY: Duration = Duration::from_secs(1);
 
 /// The lines that come before the validator starts.
 pub(crate) fn opening(ledger: impl Display) -> [String; 3] {
-    [format!("Ledger location: {ledger}"), format!("Log: {ledger}/validator.log"), "Initializing...".to_owned()]
+    [
+        format!("Ledger location: {ledger}"),
+        format!("Log: {ledger}/validator.log"),
+        "Initializing...".to_owned(),
+    ]
 }
 
 /// The line that Surfpool prints once it has started, even if it is offline.
 pub(crate) fn surfpool_ready(client: &Client) -> Result<String, RequestError> {
     let now = client.epoch_info(Commitment::Processed)?;
     let (epoch, index, slot) = (now.epoch, now.slot_index, now.absolute_slot);
-    Ok(format!("Datasource connection successful. Epoch {epoch} / Slot index {index} / Slot {slot}."))
+    Ok(format!(
+        "Datasource connection successful. Epoch {epoch} / Slot index {index} / Slot {slot}."
+    ))
 }
 
 /// What a running node says about itself.
@@ -37,7 +43,10 @@ impl Overview {
         let votes = client.vote_accounts(Commitment::Processed, true)?;
         Ok(Self {
             identity,
-            vote_account: votes.all().find(|vote| vote.node_pubkey == name).map(|vote| vote.vote_pubkey.clone()),
+            vote_account: votes
+                .all()
+                .find(|vote| vote.node_pubkey == name)
+                .map(|vote| vote.vote_pubkey.clone()),
             genesis_hash: client.request("getGenesisHash", &json!([]))?,
             contact: client.cluster_nodes()?.into_iter().find(|node| node.pubkey == name),
         })
@@ -46,7 +55,11 @@ impl Overview {
     /// The lines that say that the validator is ready. Apps connect to these URLs.
     pub(crate) fn lines(&self, rpc: &str, websocket: &str) -> Vec<String> {
         let mut lines = vec![format!("Identity: {}", self.identity)];
-        lines.extend(self.vote_account.iter().map(|address| format!("Vote Account: {address}")));
+        lines.extend(
+            self.vote_account
+                .iter()
+                .map(|address| format!("Vote Account: {address}")),
+        );
         lines.push(format!("Genesis Hash: {}", self.genesis_hash));
         if let Some(contact) = &self.contact {
             lines.extend(contact.version.iter().map(|version| format!("Version: {version}")));
@@ -54,7 +67,10 @@ impl Overview {
             lines.extend(contact.gossip.map(|address| format!("Gossip Address: {address}")));
             lines.extend(contact.tpu_quic.map(|address| format!("TPU QUIC Address: {address}")));
         }
-        lines.extend([format!("JSON RPC URL: {rpc}"), format!("WebSocket PubSub URL: {websocket}")]);
+        lines.extend([
+            format!("JSON RPC URL: {rpc}"),
+            format!("WebSocket PubSub URL: {websocket}"),
+        ]);
         lines
     }
 
@@ -73,7 +89,10 @@ impl Overview {
             confirmed: client.rpc_slot(Commitment::Confirmed)?,
             processed: client.rpc_slot(Commitment::Processed)?,
             snapshot,
-            transactions: client.epoch_info(Commitment::Processed)?.transaction_count.unwrap_or_default(),
+            transactions: client
+                .epoch_info(Commitment::Processed)?
+                .transaction_count
+                .unwrap_or_default(),
             lamports: client.balance(&self.identity, Commitment::Confirmed)?,
         })
     }
@@ -99,16 +118,35 @@ pub(crate) struct Status {
 
 impl Display for Status {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { processed, confirmed, finalized, transactions, lamports, .. } = self;
+        let Self {
+            processed,
+            confirmed,
+            finalized,
+            transactions,
+            lamports,
+            ..
+        } = self;
         let seconds = self.uptime.as_secs();
-        write!(f, "{:02}:{:02}:{:02} ", seconds / 3_600, seconds / 60 % 60, seconds % 60)?;
+        write!(
+            f,
+            "{:02}:{:02}:{:02} ",
+            seconds / 3_600,
+            seconds / 60 % 60,
+            seconds % 60
+        )?;
         if !self.is_healthy {
             f.write_str("| health unknown ")?;
         }
 
         let snapshot = self.snapshot.map_or_else(|| "-".to_owned(), |slot| slot.to_string());
-        write!(f, "| Processed Slot: {processed} | Confirmed Slot: {confirmed} | Finalized Slot: {finalized} ")?;
-        write!(f, "| Full Snapshot Slot: {snapshot} | Incremental Snapshot Slot: - | Transactions: {transactions} ")?;
+        write!(
+            f,
+            "| Processed Slot: {processed} | Confirmed Slot: {confirmed} | Finalized Slot: {finalized} "
+        )?;
+        write!(
+            f,
+            "| Full Snapshot Slot: {snapshot} | Incremental Snapshot Slot: - | Transactions: {transactions} "
+        )?;
         write!(f, "| ◎{:#}", Sol::from_lamports(*lamports))
     }
 }
@@ -136,7 +174,12 @@ mod tests {
              Incremental Snapshot Slot: - | Transactions: 138 | ◎499.000310000"
         );
 
-        let unhealthy = Status { is_healthy: false, snapshot: None, ..status }.to_string();
+        let unhealthy = Status {
+            is_healthy: false,
+            snapshot: None,
+            ..status
+        }
+        .to_string();
         assert!(
             unhealthy.starts_with("01:02:05 | health unknown | Processed")
                 && unhealthy.contains("Full Snapshot Slot: - |")

@@ -22,7 +22,11 @@ const TIMES: &[&str] = &[
 
 /// A time of a node whose clock is `offset_ms` ahead. 0 stands for an unknown time, and stays.
 pub(crate) const fn time(unix_ms: u64, offset_ms: i64) -> u64 {
-    if unix_ms == 0 { 0 } else { unix_ms.saturating_add_signed(offset_ms.saturating_neg()) }
+    if unix_ms == 0 {
+        0
+    } else {
+        unix_ms.saturating_add_signed(offset_ms.saturating_neg())
+    }
 }
 
 /// The same for all times in a reply.
@@ -35,11 +39,16 @@ pub(crate) fn reply(facts: &mut Value, offset_ms: i64) {
 fn shift(value: &mut Value, path: &str, offset_ms: i64) {
     let (step, rest) = path.split_once('.').unwrap_or((path, ""));
     match (step, value) {
-        ("", value) => *value = value.as_u64().map_or_else(|| value.take(), |at| time(at, offset_ms).into()),
-        ("*", Value::Array(items)) => items.iter_mut().for_each(|item| shift(item, rest, offset_ms)),
-        (name, Value::Object(fields)) => {
-            fields.get_mut(name).into_iter().for_each(|field| shift(field, rest, offset_ms))
+        ("", value) => {
+            *value = value
+                .as_u64()
+                .map_or_else(|| value.take(), |at| time(at, offset_ms).into())
         }
+        ("*", Value::Array(items)) => items.iter_mut().for_each(|item| shift(item, rest, offset_ms)),
+        (name, Value::Object(fields)) => fields
+            .get_mut(name)
+            .into_iter()
+            .for_each(|field| shift(field, rest, offset_ms)),
         _ => {}
     }
 }

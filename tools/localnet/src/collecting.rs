@@ -24,7 +24,9 @@ const LAST_ROUNDS_MAX: usize = 10;
 
 /// Creates the directory that [`TRACE_VARIABLE`] names, if it is set.
 pub fn trace_dir() -> anyhow::Result<Option<PathBuf>> {
-    let Some(path) = std::env::var_os(TRACE_VARIABLE).filter(|path| !path.is_empty()) else { return Ok(None) };
+    let Some(path) = std::env::var_os(TRACE_VARIABLE).filter(|path| !path.is_empty()) else {
+        return Ok(None);
+    };
     let path = meant(Path::new(&path));
     sundog_storage::files::make_directory(&path).context(TRACE_VARIABLE)?;
     Ok(Some(path))
@@ -44,7 +46,11 @@ impl Collecting {
         notify: impl Fn(String) + Send + 'static,
     ) -> std::io::Result<Self> {
         let (stop, stopped) = sync_channel(1);
-        let mut poller = Poller { layout: layout.clone(), collector, cursors: BTreeMap::new() };
+        let mut poller = Poller {
+            layout: layout.clone(),
+            collector,
+            cursors: BTreeMap::new(),
+        };
         let thread = std::thread::Builder::new().name("collect".into()).spawn(move || {
             while stopped.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 poller.round(false, &notify);
@@ -55,7 +61,10 @@ impl Collecting {
                 }
             }
         })?;
-        Ok(Self { stop, thread: Some(thread) })
+        Ok(Self {
+            stop,
+            thread: Some(thread),
+        })
     }
 }
 
@@ -82,7 +91,11 @@ struct Cursor {
 
 impl Cursor {
     fn new(node: &ClusterNode) -> Self {
-        Self { pid: node.pid, server: Server::of(node), next: 0 }
+        Self {
+            pid: node.pid,
+            server: Server::of(node),
+            next: 0,
+        }
     }
 }
 
@@ -97,7 +110,10 @@ impl Poller {
 
         let mut has_news = false;
         for node in cluster.own_awake() {
-            let cursor = self.cursors.entry(node.name.clone()).or_insert_with(|| Cursor::new(node));
+            let cursor = self
+                .cursors
+                .entry(node.name.clone())
+                .or_insert_with(|| Cursor::new(node));
             if cursor.pid != node.pid {
                 *cursor = Cursor::new(node);
             }

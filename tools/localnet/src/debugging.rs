@@ -39,7 +39,11 @@ pub fn builds() -> Workspace {
 #[must_use]
 pub fn builds_for(programs: &[PathBuf]) -> Workspace {
     let builds = builds();
-    if builds.deployed().is_empty() { builds_from(&workspace::root(), projects_around(programs)) } else { builds }
+    if builds.deployed().is_empty() {
+        builds_from(&workspace::root(), projects_around(programs))
+    } else {
+        builds
+    }
 }
 
 /// Notes where a localnet's programs come from, for later commands. A start that names none keeps the earlier note.
@@ -63,7 +67,9 @@ fn projects_around(programs: &[PathBuf]) -> Vec<PathBuf> {
 fn builds_from(start: &Path, mut others: Vec<PathBuf>) -> Workspace {
     let start = start.canonicalize().unwrap_or_else(|_| start.to_owned());
     let is_root = |directory: &&Path| {
-        [workspace::MANIFEST, "Cargo.lock", "target"].iter().any(|name| directory.join(name).exists())
+        [workspace::MANIFEST, "Cargo.lock", "target"]
+            .iter()
+            .any(|name| directory.join(name).exists())
     };
     let root = start.ancestors().find(is_root).unwrap_or(&start);
     let mut builds = project(root);
@@ -104,8 +110,11 @@ mod tests {
         fs::write(top.join("app/Cargo.lock"), "").unwrap();
 
         let localnet = Layout::new(&top);
-        let is_used =
-            |file: &str| builds_from(&top.join("app"), remembered(&localnet)).candidates().contains(&top.join(file));
+        let is_used = |file: &str| {
+            builds_from(&top.join("app"), remembered(&localnet))
+                .candidates()
+                .contains(&top.join(file))
+        };
         assert_eq!(["app/program/shop.so", "elsewhere/shop.so"].map(is_used), [true, false]);
 
         remember(&localnet, &[top.join("elsewhere/target/deploy/shop.so")]).unwrap();

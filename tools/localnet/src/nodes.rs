@@ -32,18 +32,31 @@ impl Server {
     }
 
     fn named(&self, answers: Vec<Answer>) -> Vec<Reply<Value>> {
-        answers.into_iter().map(|Answer { node, facts }| Reply { node, name: self.name.clone(), facts }).collect()
+        answers
+            .into_iter()
+            .map(|Answer { node, facts }| Reply {
+                node,
+                name: self.name.clone(),
+                facts,
+            })
+            .collect()
     }
 
     fn silence(&self, why: String) -> Silence {
-        Silence { name: self.name.clone(), why }
+        Silence {
+            name: self.name.clone(),
+            why,
+        }
     }
 }
 
 /// A single node has nothing to keep track of, because its silence fails the query.
 impl Source for Server {
     fn get(&self, path: &str, _: Option<NodeId>) -> Result<Vec<Reply<Value>>, Unanswered> {
-        let gathered = self.dashboard.gather(path).map_err(|why| Unanswered(vec![self.silence(why)]))?;
+        let gathered = self
+            .dashboard
+            .gather(path)
+            .map_err(|why| Unanswered(vec![self.silence(why)]))?;
         Ok(self.named(gathered.answers))
     }
 
@@ -57,7 +70,10 @@ pub fn features(cluster: &Cluster) -> Option<FeatureReport> {
         return None;
     }
     let replies = query::features().ask(&Nodes::of(cluster).ok()?).ok()?;
-    replies.into_iter().map(|reply| reply.facts).max_by_key(|report| report.slot)
+    replies
+        .into_iter()
+        .map(|reply| reply.facts)
+        .max_by_key(|report| report.slot)
 }
 
 /// The nodes behind one view. A view takes many queries, so a server that has failed once is not waited for again.
@@ -78,7 +94,10 @@ impl Nodes {
     pub fn of(cluster: &Cluster) -> anyhow::Result<Self> {
         let mut nodes = Self::default();
         for (number, node) in cluster.nodes.iter().enumerate() {
-            let identity = node.identity.parse().context("cluster.json is damaged; restart the localnet")?;
+            let identity = node
+                .identity
+                .parse()
+                .context("cluster.json is damaged; restart the localnet")?;
             nodes.members.push(Member::new(&identity, node.stake).numbered(number));
             if node.client.is_some() || cluster.has_left(number) {
                 continue;
@@ -87,14 +106,23 @@ impl Nodes {
             if cluster.awake(number).is_some() {
                 nodes.servers.push(Server::of(node));
             } else {
-                let why = if node.pid.is_some() { "is paused" } else { "is not running" };
-                nodes.miss(Silence { name: node.name.clone(), why: why.to_owned() });
+                let why = if node.pid.is_some() {
+                    "is paused"
+                } else {
+                    "is not running"
+                };
+                nodes.miss(Silence {
+                    name: node.name.clone(),
+                    why: why.to_owned(),
+                });
             }
         }
 
         // The times in all replies are converted to the console's clock.
         for (number, host) in cluster.console.iter().flat_map(|console| &console.hosts).enumerate() {
-            nodes.clock_offsets_ms.insert(Layout::node_name(number), host.clock_offset_ms);
+            nodes
+                .clock_offsets_ms
+                .insert(Layout::node_name(number), host.clock_offset_ms);
         }
         Ok(nodes)
     }
@@ -119,7 +147,9 @@ impl Nodes {
 
     /// Gives the servers that have failed another chance.
     pub fn retry(&self) {
-        self.silent.borrow_mut().retain(|silence| self.servers.iter().all(|server| server.name != silence.name));
+        self.silent
+            .borrow_mut()
+            .retain(|silence| self.servers.iter().all(|server| server.name != silence.name));
     }
 
     /// Makes a JSON-RPC call to every server that takes them.
@@ -130,7 +160,9 @@ impl Nodes {
         &self,
         call: impl Fn(&Client) -> Result<T, RequestError> + Sync,
     ) -> Result<Vec<T>, Unanswered> {
-        let results = self.each(None, |server| server.rpc.as_ref().map(&call).transpose().map_err(why_silent))?;
+        let results = self.each(None, |server| {
+            server.rpc.as_ref().map(&call).transpose().map_err(why_silent)
+        })?;
         Ok(results.into_iter().filter_map(|(_, result)| result).collect())
     }
 
@@ -149,7 +181,12 @@ impl Nodes {
         thread::scope(|scope| {
             let mut asking = Vec::new();
             for server in self.servers.iter().filter(is_asked) {
-                asking.push((server, thread::Builder::new().name("ask".into()).spawn_scoped(scope, || ask(server))));
+                asking.push((
+                    server,
+                    thread::Builder::new()
+                        .name("ask".into())
+                        .spawn_scoped(scope, || ask(server)),
+                ));
             }
             for (server, thread) in asking {
                 match thread.map(|thread| thread.join().expect("asking does not panic")) {
@@ -159,7 +196,11 @@ impl Nodes {
                 }
             }
         });
-        if heard.is_empty() { Err(Unanswered(self.silent())) } else { Ok(heard) }
+        if heard.is_empty() {
+            Err(Unanswered(self.silent()))
+        } else {
+            Ok(heard)
+        }
     }
 }
 
@@ -168,7 +209,9 @@ impl Source for Nodes {
         let mut replies = Vec::new();
         for (server, Gathered { mut answers, silent }) in self.each(only, |server| server.dashboard.gather(path))? {
             let offset_ms = self.clock_offsets_ms.get(&server.name).copied().unwrap_or_default();
-            answers.iter_mut().for_each(|answer| clock_shift::reply(&mut answer.facts, offset_ms));
+            answers
+                .iter_mut()
+                .for_each(|answer| clock_shift::reply(&mut answer.facts, offset_ms));
             replies.extend(server.named(answers));
             silent.into_iter().for_each(|silence| self.miss(silence));
         }
@@ -208,13 +251,30 @@ mod tests {
 
     #[test]
     fn a_server_that_failed_is_named_once_and_not_asked_again_until_a_retry() {
-        let server = |name: &str| Server::of(&ClusterNode { name: name.to_owned(), ..ClusterNode::default() });
-        let nodes = Nodes { servers: vec![server("a"), server("b")], ..Nodes::default() };
+        let server = |name: &str| {
+            Server::of(&ClusterNode {
+                name: name.to_owned(),
+                ..ClusterNode::default()
+            })
+        };
+        let nodes = Nodes {
+            servers: vec![server("a"), server("b")],
+            ..Nodes::default()
+        };
         let heard = |failing: &str| {
-            let heard = nodes.each(None, |server| if server.name == failing { Err("hung".to_owned()) } else { Ok(()) });
+            let heard = nodes.each(None, |server| {
+                if server.name == failing {
+                    Err("hung".to_owned())
+                } else {
+                    Ok(())
+                }
+            });
             heard.map(|heard| heard.len()).map_err(|error| error.to_string())
         };
-        assert_eq!([heard("a"), heard(""), heard("b")], [Ok(1), Ok(1), Err("a hung; b hung".to_owned())]);
+        assert_eq!(
+            [heard("a"), heard(""), heard("b")],
+            [Ok(1), Ok(1), Err("a hung; b hung".to_owned())]
+        );
 
         nodes.retry();
         assert_eq!((heard(""), nodes.silent()), (Ok(2), Vec::new()));
@@ -223,7 +283,12 @@ mod tests {
     #[test]
     fn only_a_bounded_number_of_silent_nodes_are_named() {
         let nodes = Nodes::default();
-        (0..=SILENT_MAX).for_each(|number| nodes.miss(Silence { name: number.to_string(), why: String::new() }));
+        (0..=SILENT_MAX).for_each(|number| {
+            nodes.miss(Silence {
+                name: number.to_string(),
+                why: String::new(),
+            })
+        });
         assert_eq!(nodes.silent().len(), SILENT_MAX);
     }
 }

@@ -15,7 +15,9 @@ const POLL_EVERY: Duration = Duration::from_millis(20);
 
 /// Waits briefly if the directory or a named port is in use. The start itself reports what is still taken afterwards.
 pub fn await_end(args: &StartArgs, interrupt: &Interrupt) {
-    let Ok(ports) = spec::ports::resolve(args, false, &mut Vec::new()) else { return };
+    let Ok(ports) = spec::ports::resolve(args, false, &mut Vec::new()) else {
+        return;
+    };
     if !ports.is_known_by_port {
         return;
     }
@@ -43,6 +45,10 @@ pub fn await_if_ending(args: &StartArgs, interrupt: &Interrupt) {
 
 /// Whether node 0 has stopped serving although its supervisor still lists it as running.
 fn is_exiting(layout: &Layout) -> bool {
-    let Ok(cluster) = Cluster::read(&layout.cluster()) else { return false };
-    cluster.awake(0).is_some_and(|node| Client::with_timeout(&node.rpc, SIGNAL_WAIT).identity().is_err())
+    let Ok(cluster) = Cluster::read(&layout.cluster()) else {
+        return false;
+    };
+    cluster
+        .awake(0)
+        .is_some_and(|node| Client::with_timeout(&node.rpc, SIGNAL_WAIT).identity().is_err())
 }

@@ -43,16 +43,24 @@ impl ProcessGroup {
     pub fn spawn(command: &mut Command) -> anyhow::Result<(Self, Child)> {
         let run_id = format!("{:016x}", RandomState::new().hash_one(std::process::id()));
         let mut shell = Command::new("/bin/sh");
-        shell.args(["-c", &GUARD.join("\n"), "sh", &format!("{MARKER}={run_id}")]).process_group(0);
+        shell
+            .args(["-c", &GUARD.join("\n"), "sh", &format!("{MARKER}={run_id}")])
+            .process_group(0);
         shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
         let group = Self(shell.spawn().context("cannot start /bin/sh")?);
 
         // If this process itself runs inside a test, the command must not take itself for a part of that test.
-        command.env_remove("NODE_TEST_CONTEXT").env_remove("_SUNDOG_RUNNING").env_remove("_SUNDOG_VITEST_WORKER");
+        command
+            .env_remove("NODE_TEST_CONTEXT")
+            .env_remove("_SUNDOG_RUNNING")
+            .env_remove("_SUNDOG_VITEST_WORKER");
         command.env(MARKER, run_id).process_group(i32::try_from(group.0.id())?);
         let child = command.current_dir(meant(Path::new("."))).stdin(Stdio::null()).spawn();
         let program = command.get_program().display();
-        Ok((group, child.with_context(|| format!("cannot run `{program}`; check the command after `--`"))?))
+        Ok((
+            group,
+            child.with_context(|| format!("cannot run `{program}`; check the command after `--`"))?,
+        ))
     }
 
     /// Does what Ctrl-C does in a terminal.

@@ -48,7 +48,13 @@ pub fn gather(
             .unwrap_or_default();
     }
     journal.about.title = format!("recording of the {}", journal.about.title);
-    broken.into_iter().for_each(|rule| journal.push(Note { at, node: NodeId::ALL, what: NoteKind::Broken(rule) }));
+    broken.into_iter().for_each(|rule| {
+        journal.push(Note {
+            at,
+            node: NodeId::ALL,
+            what: NoteKind::Broken(rule),
+        })
+    });
 
     let mut details = Details::new(interrupt, LAST_DETAILS);
     let remote = remote.relaying();
@@ -58,21 +64,30 @@ pub fn gather(
             return Vec::new();
         }
         spinner.step(format!("collecting transactions and shreds: {}", details.asked));
-        let gathered =
-            remote.gather(path).map_err(|why| missing.miss(Silence { name: "the localnet".to_owned(), why }));
+        let gathered = remote.gather(path).map_err(|why| {
+            missing.miss(Silence {
+                name: "the localnet".to_owned(),
+                why,
+            })
+        });
         let Gathered { answers, silent } = gathered.unwrap_or_default();
         silent.into_iter().for_each(|silence| missing.miss(silence));
         answers
     };
     let numbering = remote.numbering().clone();
-    let mut recording = Recording::new(journal.into_batch(), numbering, named, |question| ask(&question.to_string()));
+    let mut recording = Recording::new(journal.into_batch(), numbering, named, |question| {
+        ask(&question.to_string())
+    });
     recording.add_mechanisms(|path| ask(&format!("explore/{path}")));
 
     for silence in missing.silent() {
         spinner.tell(format_args!("the recording lacks some details, because {silence}"));
     }
     if details.skipped > 0 {
-        spinner.tell(format_args!("interrupted, so {} transactions and blocks have no details", details.skipped));
+        spinner.tell(format_args!(
+            "interrupted, so {} transactions and blocks have no details",
+            details.skipped
+        ));
     }
     Ok(recording)
 }
@@ -88,7 +103,13 @@ struct Details<'a> {
 
 impl<'a> Details<'a> {
     const fn new(interrupt: &'a Interrupt, grace: Duration) -> Self {
-        Self { interrupt, grace, deadline: None, asked: 0, skipped: 0 }
+        Self {
+            interrupt,
+            grace,
+            deadline: None,
+            asked: 0,
+            skipped: 0,
+        }
     }
 
     /// Whether one more request may be made.
@@ -114,7 +135,11 @@ pub fn check_replay_file(file: &Path) -> anyhow::Result<()> {
 pub fn write_replay(file: &Path, recording: &Recording) -> anyhow::Result<()> {
     let page = sundog_watch::page::replay(recording);
     files::write_whole(&meant(file), page.as_bytes()).with_context(|| unwritable(file))?;
-    tell(format_args!("wrote {} ({} KB); open it in a browser", file.display(), page.len() / 1_000));
+    tell(format_args!(
+        "wrote {} ({} KB); open it in a browser",
+        file.display(),
+        page.len() / 1_000
+    ));
     Ok(())
 }
 

@@ -28,13 +28,20 @@ const TRANSFER_UNITS: u32 = 10_000;
 pub fn send(layout: &Layout, cluster: &Cluster, node: Option<&ClusterNode>) -> anyhow::Result<(Signature, String)> {
     let node = node.or_else(|| entry_node(cluster));
     let node = node.context("no Sundog node is running; `sundog status` shows how to start one")?;
-    ensure!(node.client.is_none(), "{} runs Agave, which records no trace; choose another node", node.name);
+    ensure!(
+        node.client.is_none(),
+        "{} runs Agave, which records no trace; choose another node",
+        node.name
+    );
 
     let client = Client::new(&node.rpc);
     let lamports = client.rent_minimum(0)?;
     let recipient = Keypair::new().pubkey();
     if cluster.faucet.is_empty() {
-        return Ok((airdrop(cluster, &client, &recipient, lamports.max(1))?.parse()?, node.name.clone()));
+        return Ok((
+            airdrop(cluster, &client, &recipient, lamports.max(1))?.parse()?,
+            node.name.clone(),
+        ));
     }
 
     let blockhash = client.latest_blockhash()?.value.blockhash;
@@ -66,7 +73,11 @@ pub fn airdrop(cluster: &Cluster, client: &Client, recipient: &Pubkey, lamports:
     // Two equal airdrops under one blockhash would be one transaction, so each asks for its own compute unit limit.
     let faucet = files::read_keypair(Path::new(&cluster.faucet))?;
     let mut instructions = payments::budget(TRANSFER_UNITS + (unix_ms() % 100_000) as u32, 0).to_vec();
-    instructions.push(solana_system_interface::instruction::transfer(&faucet.pubkey(), recipient, lamports));
+    instructions.push(solana_system_interface::instruction::transfer(
+        &faucet.pubkey(),
+        recipient,
+        lamports,
+    ));
     let transfer = payments::signed(&faucet, &instructions, client.latest_blockhash()?.value.blockhash);
     Ok(client.send_transaction(&encode_transaction(&transfer), Preflight::Confirmed, None)?)
 }
@@ -100,7 +111,10 @@ fn entry_node(cluster: &Cluster) -> Option<&ClusterNode> {
             number,
             side: cluster.network.group_of(number),
             side_stake: side_stake(number),
-            slot: Client::with_timeout(&node.rpc, SLOT_TIMEOUT).ledger_slot(Commitment::Processed).ok().map(Slot::get),
+            slot: Client::with_timeout(&node.rpc, SLOT_TIMEOUT)
+                .ledger_slot(Commitment::Processed)
+                .ok()
+                .map(Slot::get),
             is_lagged: cluster.lags_on_purpose(number) || faults.any(|set| matches!(set.fault, Fault::Lag { .. })),
             is_staked: node.stake > 0,
             leads_soon: false,
@@ -118,9 +132,22 @@ fn entry_node(cluster: &Cluster) -> Option<&ClusterNode> {
 /// is behind would sign with an old blockhash, and forward to leaders whose slots are over.
 fn best(candidates: &[Candidate]) -> Option<usize> {
     let rank = |node: &&Candidate| {
-        let tip = candidates.iter().filter(|other| other.side == node.side).filter_map(|other| other.slot).max();
-        let behind = node.slot.zip(tip).map_or(u64::MAX, |(slot, tip)| (tip - slot).saturating_sub(CURRENT_SLOTS));
-        (node.side_stake, Reverse(behind), !node.is_lagged, node.is_staked, !node.leads_soon)
+        let tip = candidates
+            .iter()
+            .filter(|other| other.side == node.side)
+            .filter_map(|other| other.slot)
+            .max();
+        let behind = node
+            .slot
+            .zip(tip)
+            .map_or(u64::MAX, |(slot, tip)| (tip - slot).saturating_sub(CURRENT_SLOTS));
+        (
+            node.side_stake,
+            Reverse(behind),
+            !node.is_lagged,
+            node.is_staked,
+            !node.leads_soon,
+        )
     };
     candidates.iter().max_by_key(rank).map(|node| node.number)
 }
@@ -128,7 +155,11 @@ fn best(candidates: &[Candidate]) -> Option<usize> {
 fn upcoming_leaders(node: &ClusterNode) -> Result<Vec<String>, RequestError> {
     let client = Client::new(&node.rpc);
     let next = client.ledger_slot(Commitment::Processed)?.saturating_add(1);
-    Ok(client.slot_leaders(next, LEADS_SOON_SLOTS)?.iter().map(ToString::to_string).collect())
+    Ok(client
+        .slot_leaders(next, LEADS_SOON_SLOTS)?
+        .iter()
+        .map(ToString::to_string)
+        .collect())
 }
 
 #[cfg(test)]
@@ -137,10 +168,26 @@ mod tests {
 
     #[test]
     fn a_node_that_leads_soon_is_chosen_only_over_one_that_is_behind() {
-        let leader = Candidate { slot: Some(32), leads_soon: true, ..Candidate::default() };
-        let choice =
-            |slot, is_lagged| best(&[leader, Candidate { number: 1, slot, is_lagged, ..Candidate::default() }]);
+        let leader = Candidate {
+            slot: Some(32),
+            leads_soon: true,
+            ..Candidate::default()
+        };
+        let choice = |slot, is_lagged| {
+            best(&[
+                leader,
+                Candidate {
+                    number: 1,
+                    slot,
+                    is_lagged,
+                    ..Candidate::default()
+                },
+            ])
+        };
         assert_eq!(choice(Some(31), false), Some(1));
-        assert_eq!([choice(Some(12), false), choice(Some(32), true), choice(None, false)], [Some(0); 3]);
+        assert_eq!(
+            [choice(Some(12), false), choice(Some(32), true), choice(None, false)],
+            [Some(0); 3]
+        );
     }
 }

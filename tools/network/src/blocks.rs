@@ -49,7 +49,11 @@ pub(crate) struct Blocks {
 impl Blocks {
     /// Starts with the genesis block, which is final everywhere.
     pub(crate) fn new(nodes: usize, sets: u32) -> Self {
-        let mut blocks = Self { by_slot: BTreeMap::new(), nodes, sets };
+        let mut blocks = Self {
+            by_slot: BTreeMap::new(),
+            nodes,
+            sets,
+        };
         blocks.add(Slot::ZERO, Slot::ZERO, 0, 0);
         blocks.get_mut(Slot::ZERO).times.fill([0; 4]);
         blocks
@@ -68,7 +72,10 @@ impl Blocks {
             repaired: vec![false; self.nodes],
             times: vec![[NEVER; 4]; self.nodes],
         };
-        assert!(self.by_slot.insert(slot, block).is_none(), "a leader produces slot {slot} once");
+        assert!(
+            self.by_slot.insert(slot, block).is_none(),
+            "a leader produces slot {slot} once"
+        );
     }
 
     pub(crate) fn get(&self, slot: Slot) -> &Block {

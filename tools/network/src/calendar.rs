@@ -10,7 +10,10 @@ pub(crate) type Ms = u32;
 pub(crate) const NEVER: Ms = Ms::MAX;
 
 pub(crate) fn clock(now: Ms) -> Now {
-    Now { mono_us: u64::from(now) * 1_000, unix_ms: 1_800_000_000_000 + u64::from(now) }
+    Now {
+        mono_us: u64::from(now) * 1_000,
+        unix_ms: 1_800_000_000_000 + u64::from(now),
+    }
 }
 
 /// Pending events. The senders' upload queues bound their number.
@@ -21,7 +24,10 @@ pub(crate) struct Calendar<E> {
 
 impl<E> Calendar<E> {
     pub(crate) const fn new() -> Self {
-        Self { first: 0, buckets: VecDeque::new() }
+        Self {
+            first: 0,
+            buckets: VecDeque::new(),
+        }
     }
 
     /// Adds an event. One that is overdue happens next.
@@ -40,13 +46,18 @@ impl<E> Calendar<E> {
             self.buckets.pop_front();
             self.first += 1;
         }
-        self.buckets.front_mut().filter(|bucket| !bucket.is_empty()).map(std::mem::take)
+        self.buckets
+            .front_mut()
+            .filter(|bucket| !bucket.is_empty())
+            .map(std::mem::take)
     }
 }
 
 /// When a machine's `poll_timeout` is due.
 pub(crate) fn deadline(timeout: Option<Now>) -> Ms {
-    timeout.and_then(|due| Ms::try_from(due.mono_us.div_ceil(1_000)).ok()).unwrap_or(NEVER)
+    timeout
+        .and_then(|due| Ms::try_from(due.mono_us.div_ceil(1_000)).ok())
+        .unwrap_or(NEVER)
 }
 
 #[cfg(test)]
@@ -59,9 +70,15 @@ mod tests {
         for (at, event) in [(7, 'b'), (3, 'a'), (7, 'c')] {
             calendar.push(at, event);
         }
-        assert_eq!([2, 6, 6].map(|now| calendar.take_due(now)), [None, Some(vec!['a']), None]);
+        assert_eq!(
+            [2, 6, 6].map(|now| calendar.take_due(now)),
+            [None, Some(vec!['a']), None]
+        );
 
         calendar.push(1, 'x');
-        assert_eq!([6, 7, 9].map(|now| calendar.take_due(now)), [Some(vec!['x']), Some(vec!['b', 'c']), None]);
+        assert_eq!(
+            [6, 7, 9].map(|now| calendar.take_due(now)),
+            [Some(vec!['x']), Some(vec!['b', 'c']), None]
+        );
     }
 }

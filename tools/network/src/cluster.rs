@@ -38,7 +38,11 @@ impl Validator {
     /// An online validator without a location.
     #[must_use]
     pub const fn new(stake: u64) -> Self {
-        Self { stake, region: None, online: true }
+        Self {
+            stake,
+            region: None,
+            online: true,
+        }
     }
 }
 
@@ -145,7 +149,9 @@ fn locate(validators: &[Validator], geography: &[Region]) -> Vec<usize> {
         geography.iter().map(|region| amount * weight(region) / total).collect()
     };
     let mut seats = split(unlocated().count() as f64, |region| region.node_weight);
-    let mut lacking = split(unlocated().map(|validator| validator.stake as f64).sum(), |region| region.stake_weight);
+    let mut lacking = split(unlocated().map(|validator| validator.stake as f64).sum(), |region| {
+        region.stake_weight
+    });
 
     let mut regions = Vec::new();
     for validator in validators {

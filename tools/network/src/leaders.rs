@@ -42,8 +42,13 @@ fn rank(cluster: &Cluster) -> Vec<(usize, u128)> {
         remoteness.push(cluster.online_nodes().map(weighted).sum::<f64>() as u128);
     }
     let mut nodes: Vec<usize> = (0..cluster.nodes()).collect();
-    nodes
-        .compact_sort_by_key(|&node| (!cluster.online[node], remoteness[cluster.regions[node]], cluster.regions[node]));
+    nodes.compact_sort_by_key(|&node| {
+        (
+            !cluster.online[node],
+            remoteness[cluster.regions[node]],
+            cluster.regions[node],
+        )
+    });
 
     let (mut ranked, mut cumulative) = (Vec::new(), 0);
     for node in nodes {
@@ -76,14 +81,25 @@ mod tests {
     use crate::{Validator, mainnet};
 
     fn measured(seed: u64, cluster: &Cluster) -> Vec<usize> {
-        stratified(&Plan { seed, ..Plan::default() }, cluster, 21).split_off(1)
+        stratified(
+            &Plan {
+                seed,
+                ..Plan::default()
+            },
+            cluster,
+            21,
+        )
+        .split_off(1)
     }
 
     #[test]
     fn europe_leads_its_share_of_twenty_slots_to_within_one_window() {
         let cluster = Cluster::new(mainnet::validators(200), mainnet::geography());
         for seed in 0..100 {
-            let european = measured(seed, &cluster).iter().filter(|leader| cluster.regions[**leader] < 4).count();
+            let european = measured(seed, &cluster)
+                .iter()
+                .filter(|leader| cluster.regions[**leader] < 4)
+                .count();
             assert!((11..=18).contains(&european), "seed {seed}: {european}");
         }
     }
@@ -96,6 +112,11 @@ mod tests {
         for leader in (0..1_000).flat_map(|seed| measured(seed, &cluster)) {
             led[leader] += 1;
         }
-        assert!(led.iter().zip(&cluster.stakes).all(|(slots, stake)| slots.abs_diff(stake * 1_000) < 200), "{led:?}");
+        assert!(
+            led.iter()
+                .zip(&cluster.stakes)
+                .all(|(slots, stake)| slots.abs_diff(stake * 1_000) < 200),
+            "{led:?}"
+        );
     }
 }

@@ -26,7 +26,10 @@ pub(crate) struct Packet {
 
 impl Packet {
     pub(crate) const fn new(traffic: Traffic, payload_bytes: usize) -> Self {
-        Self { traffic, bytes: payload_bytes as u64 + HEADER_BYTES }
+        Self {
+            traffic,
+            bytes: payload_bytes as u64 + HEADER_BYTES,
+        }
     }
 }
 
@@ -56,14 +59,27 @@ pub(crate) struct Links {
 
 impl Links {
     pub(crate) fn new(plan: &Plan, cluster: &Cluster) -> Self {
-        let interface = |(&region, &online)| Interface { region, online, ..Interface::default() };
-        let halved = |round_trips: &[f64]| round_trips.iter().map(|ms| (ms * NS_PER_MS as f64 / 2.0) as u64).collect();
+        let interface = |(&region, &online)| Interface {
+            region,
+            online,
+            ..Interface::default()
+        };
+        let halved = |round_trips: &[f64]| {
+            round_trips
+                .iter()
+                .map(|ms| (ms * NS_PER_MS as f64 / 2.0) as u64)
+                .collect()
+        };
         Self {
             now: 0,
             rng: ChaCha8Rng::seed_from_u64(!plan.seed),
             interfaces: cluster.regions.iter().zip(&cluster.online).map(interface).collect(),
             overflows: 0,
-            one_way_ns: cluster.geography.iter().map(|region| halved(&region.round_trips_ms)).collect(),
+            one_way_ns: cluster
+                .geography
+                .iter()
+                .map(|region| halved(&region.round_trips_ms))
+                .collect(),
             jitter_ns: u64::from(plan.jitter_ms) * NS_PER_MS,
             loss: (plan.loss_percent / 100.0 * f64::from(u32::MAX)) as u32,
             ps_per_byte: 8_000_000 / u64::from(plan.bandwidth_mbps),
@@ -114,7 +130,11 @@ impl Links {
         if !self.interfaces[to].online || self.loss > 0 && self.rng.next_u32() < self.loss {
             return None;
         }
-        let jitter_ns = if self.jitter_ns > 0 { (u64::from(self.rng.next_u32()) * self.jitter_ns) >> 32 } else { 0 };
+        let jitter_ns = if self.jitter_ns > 0 {
+            (u64::from(self.rng.next_u32()) * self.jitter_ns) >> 32
+        } else {
+            0
+        };
         // Rounding to the nearest millisecond keeps the error from adding up over several hops.
         Some(((leaves_ns + self.delay_ns(from, to) + jitter_ns + NS_PER_MS / 2) / NS_PER_MS) as Ms)
     }
@@ -128,7 +148,13 @@ mod tests {
     #[test]
     fn packets_take_half_a_round_trip_after_their_turn_and_a_full_queue_drops_them() {
         let cluster = Cluster::new(mainnet::validators(2), mainnet::uniform_geography(60.0));
-        let mut links = Links::new(&Plan { bandwidth_mbps: 1, ..Plan::default() }, &cluster);
+        let mut links = Links::new(
+            &Plan {
+                bandwidth_mbps: 1,
+                ..Plan::default()
+            },
+            &cluster,
+        );
         let ten_ms = Packet::new(Traffic::Turbine, 1_222);
         let arrivals: Vec<Ms> = (0..103).filter_map(|_| links.send(0, 1, ten_ms)).collect();
 

@@ -12,8 +12,12 @@ pub const LATENCY_CREDIT: &str = Hub::CREDIT;
 pub const LOCAL_ROUND_TRIP_MS: f64 = Hub::LOCAL_ROUND_TRIP_MS as f64;
 
 /// Ranks among the epoch's 954 validators, and their stakes in SOL.
-const RANKS: [f64; 12] = [1.0, 5.0, 10.0, 20.0, 50.0, 100.0, 200.0, 400.0, 600.0, 800.0, 900.0, 954.0];
-const STAKES_SOL: [f64; 12] = [14e6, 9e6, 6.2e6, 3.8e6, 2e6, 800e3, 300e3, 180e3, 77e3, 23e3, 2.6e3, 0.01];
+const RANKS: [f64; 12] = [
+    1.0, 5.0, 10.0, 20.0, 50.0, 100.0, 200.0, 400.0, 600.0, 800.0, 900.0, 954.0,
+];
+const STAKES_SOL: [f64; 12] = [
+    14e6, 9e6, 6.2e6, 3.8e6, 2e6, 800e3, 300e3, 180e3, 77e3, 23e3, 2.6e3, 0.01,
+];
 
 /// Each region with its coordinates, validators, and percent of the stake.
 const HUBS: [(Hub, [f64; 2], f64, f64); 9] = [
@@ -49,9 +53,18 @@ pub fn validators(count: usize) -> Vec<Validator> {
 pub fn geography() -> Geography {
     let mut regions = Vec::new();
     for (hub, coordinates, node_weight, stake_weight) in HUBS {
-        let round_trips_ms = HUBS.iter().map(|(other, ..)| hub.round_trip_ms(*other).into()).collect();
+        let round_trips_ms = HUBS
+            .iter()
+            .map(|(other, ..)| hub.round_trip_ms(*other).into())
+            .collect();
         let coordinates = Some(coordinates);
-        regions.push(Region { name: hub.name().to_owned(), coordinates, node_weight, stake_weight, round_trips_ms });
+        regions.push(Region {
+            name: hub.name().to_owned(),
+            coordinates,
+            node_weight,
+            stake_weight,
+            round_trips_ms,
+        });
     }
     regions
 }
@@ -60,7 +73,9 @@ pub fn geography() -> Geography {
 #[must_use]
 pub fn uniform_geography(round_trip_ms: f64) -> Geography {
     let mut regions = geography();
-    regions.iter_mut().for_each(|region| region.round_trips_ms.fill(round_trip_ms));
+    regions
+        .iter_mut()
+        .for_each(|region| region.round_trips_ms.fill(round_trip_ms));
     regions
 }
 
@@ -74,12 +89,18 @@ mod tests {
         let cluster = Cluster::new(validators(954), geography());
         let total = cluster.total_stake() as f64;
         let holders = |share: f64| (0..).find(|top| cluster.stakes[..*top].iter().sum::<u64>() as f64 >= total * share);
-        assert_eq!([1.0 / 3.0, 0.5, 0.6, 2.0 / 3.0, 0.8].map(holders), [20, 44, 67, 91, 190].map(Some));
+        assert_eq!(
+            [1.0 / 3.0, 0.5, 0.6, 2.0 / 3.0, 0.8].map(holders),
+            [20, 44, 67, 91, 190].map(Some)
+        );
 
         for (region, (hub, _, nodes, percent)) in HUBS.into_iter().enumerate() {
             let members = || (0..954).filter(|node| cluster.regions[*node] == region);
             let share = members().map(|node| cluster.stakes[node] as f64).sum::<f64>() / total * 100.0;
-            assert!((share - percent).abs() < 0.1 && (members().count() as f64 - nodes).abs() <= 6.0, "{hub}: {share}");
+            assert!(
+                (share - percent).abs() < 0.1 && (members().count() as f64 - nodes).abs() <= 6.0,
+                "{hub}: {share}"
+            );
         }
     }
 }

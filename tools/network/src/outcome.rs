@@ -83,12 +83,17 @@ impl Outcome {
     pub(crate) fn measure(world: &World<'_>, chain: &[Slot], tip: Slot, duration: Ms) -> Self {
         let cluster = world.cluster;
         let measured = world.blocks.by_slot.range(Slot::new(1)..=Slot::new(world.plan.slots));
-        let produced: Vec<Slot> =
-            measured.filter(|(_, block)| block.ends < world.now()).map(|(slot, _)| *slot).collect();
+        let produced: Vec<Slot> = measured
+            .filter(|(_, block)| block.ends < world.now())
+            .map(|(slot, _)| *slot)
+            .collect();
         let decided = tip.get().min(world.plan.slots);
         let chosen = Sample::of(chain);
-        let finality_margin =
-            if world.plan.protocol == Protocol::Tower { rooting_margin(world, tip, chosen) } else { 0 };
+        let finality_margin = if world.plan.protocol == Protocol::Tower {
+            rooting_margin(world, tip, chosen)
+        } else {
+            0
+        };
 
         let (mut deliveries, mut unrepaired) = (0, 0);
         for block in produced.iter().map(|slot| world.blocks.get(*slot)) {
@@ -130,10 +135,16 @@ pub(crate) fn percent(part: u128, whole: u128) -> Option<f64> {
 fn regions(cluster: &Cluster) -> Vec<RegionShare> {
     let mut shares = Vec::new();
     for (index, region) in cluster.geography.iter().enumerate() {
-        let members: Vec<usize> = (0..cluster.nodes()).filter(|node| cluster.regions[*node] == index).collect();
+        let members: Vec<usize> = (0..cluster.nodes())
+            .filter(|node| cluster.regions[*node] == index)
+            .collect();
         let stake: u64 = members.iter().map(|node| cluster.stakes[*node]).sum();
         let stake_percent = percent(stake.into(), cluster.total_stake().into()).unwrap_or_default();
-        shares.push(RegionShare { name: region.name.clone(), nodes: members.len(), stake_percent });
+        shares.push(RegionShare {
+            name: region.name.clone(),
+            nodes: members.len(),
+            stake_percent,
+        });
     }
     shares.retain(|share| share.nodes > 0);
     shares.compact_sort_by(|one, other| other.stake_percent.total_cmp(&one.stake_percent));
@@ -142,12 +153,18 @@ fn regions(cluster: &Cluster) -> Vec<RegionShare> {
 
 /// Each interval extends at least `margin` to either side of its median.
 fn latencies(world: &World<'_>, slots: &[Slot], stage: Stage, margin: Ms) -> Vec<Latency> {
-    let curves: Vec<Vec<Ms>> = slots.iter().map(|slot| curve(world.cluster, world.blocks.get(*slot), stage)).collect();
+    let curves: Vec<Vec<Ms>> = slots
+        .iter()
+        .map(|slot| curve(world.cluster, world.blocks.get(*slot), stage))
+        .collect();
     let ranks = Sample::of(slots).interval_ranks();
 
     let mut latencies = Vec::new();
     for stake_percent in 1..=100 {
-        let mut times: Vec<Ms> = curves.iter().map(|curve| curve[usize::from(stake_percent) - 1]).collect();
+        let mut times: Vec<Ms> = curves
+            .iter()
+            .map(|curve| curve[usize::from(stake_percent) - 1])
+            .collect();
         times.sort_unstable();
         let [median_ms, p90_ms] = [50, 90].map(|percentile| {
             let rank = (times.len() * percentile).div_ceil(100).checked_sub(1)?;
@@ -162,7 +179,13 @@ fn latencies(world: &World<'_>, slots: &[Slot], stage: Stage, margin: Ms) -> Vec
             high = high.max(median.saturating_add(margin));
         }
         let [low_ms, high_ms] = [low, high].map(|time| (time != NEVER).then_some(time));
-        latencies.push(Latency { stake_percent, median_ms, p90_ms, low_ms, high_ms });
+        latencies.push(Latency {
+            stake_percent,
+            median_ms,
+            p90_ms,
+            low_ms,
+            high_ms,
+        });
     }
     latencies
 }
@@ -174,20 +197,30 @@ fn curve(cluster: &Cluster, block: &Block, stage: Stage) -> Vec<Ms> {
         // A certificate can overtake its block, but a node cannot serve a block before it has replayed it.
         _ => block.time(node, stage).max(block.time(node, Stage::Replayed)),
     };
-    let mut arrivals: Vec<(Ms, u64)> = cluster.online_nodes().map(|node| (time(node), cluster.stakes[node])).collect();
+    let mut arrivals: Vec<(Ms, u64)> = cluster
+        .online_nodes()
+        .map(|node| (time(node), cluster.stakes[node]))
+        .collect();
     arrivals.sort_unstable();
 
     let online = u128::from(cluster.online_stake());
     let (mut curve, mut reached) = (Vec::new(), 0);
     for (at, stake) in arrivals {
         reached += u128::from(stake);
-        curve.resize((reached * 100 / online) as usize, if at == NEVER { NEVER } else { at - block.ends });
+        curve.resize(
+            (reached * 100 / online) as usize,
+            if at == NEVER { NEVER } else { at - block.ends },
+        );
     }
     curve
 }
 
 fn rates(world: &World<'_>, duration: Ms, bytes: fn(&Interface) -> [u64; 3]) -> Rates {
-    let nodes: Vec<[u64; 3]> = world.cluster.online_nodes().map(|node| bytes(&world.links.interfaces[node])).collect();
+    let nodes: Vec<[u64; 3]> = world
+        .cluster
+        .online_nodes()
+        .map(|node| bytes(&world.links.interfaces[node]))
+        .collect();
     let mut totals: Vec<u64> = nodes.iter().map(|node| node.iter().sum()).collect();
     totals.sort_unstable();
 

@@ -129,7 +129,10 @@ impl FromStr for Erasure {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        match text.split_once(':').map(|(data, coding)| (data.parse(), coding.parse())) {
+        match text
+            .split_once(':')
+            .map(|(data, coding)| (data.parse(), coding.parse()))
+        {
             Some((Ok(data @ 1..=128), Ok(coding))) if coding <= 128 - data => Ok(Self { data, coding }),
             _ => Err("write DATA:CODING, such as 32:32, with at least 1 data shred and at most 128 shreds in all"),
         }

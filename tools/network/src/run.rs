@@ -30,7 +30,10 @@ pub fn run(plan: &Plan, cluster: &Cluster, progress: &dyn Fn(Slot, Slot)) -> Out
         Protocol::Alpenglow => {
             let mut votors = Votors::new(&mut world);
             let outcome = run_consensus(&mut world, &mut votors, progress);
-            Outcome { fast_finalized_percent: votors.fast_percent(), ..outcome }
+            Outcome {
+                fast_finalized_percent: votors.fast_percent(),
+                ..outcome
+            }
         }
         Protocol::TurbineOnly => run_turbine(&mut world, progress),
     }
@@ -47,16 +50,25 @@ fn run_consensus(world: &mut World<'_>, validators: &mut dyn Validators, progres
         progress(world.blocks.newest(), finalized);
 
         // The first finalized block at or after the target decides every measured slot.
-        let Some(last) = world.blocks.fork(finalized).take_while(|slot| *slot >= target).last() else { continue };
+        let Some(last) = world.blocks.fork(finalized).take_while(|slot| *slot >= target).last() else {
+            continue;
+        };
         let block = world.blocks.get(last);
         let is_done = |node| block.has(node, Stage::Finalized) && block.has(node, Stage::Replayed);
-        let wait = if world.cluster.online_nodes().all(is_done) { 0 } else { stragglers_ms };
+        let wait = if world.cluster.online_nodes().all(is_done) {
+            0
+        } else {
+            stragglers_ms
+        };
         ends = ends.min(world.now() + wait);
     }
 
     let tip = validators.tip();
     let chain: Vec<Slot> = world.blocks.fork(tip).filter(|slot| *slot <= target).collect();
-    Outcome { stalled: ends == NEVER, ..Outcome::measure(world, &chain, tip, world.now()) }
+    Outcome {
+        stalled: ends == NEVER,
+        ..Outcome::measure(world, &chain, tip, world.now())
+    }
 }
 
 fn run_turbine(world: &mut World<'_>, progress: &dyn Fn(Slot, Slot)) -> Outcome {

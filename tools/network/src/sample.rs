@@ -31,7 +31,11 @@ impl Sample {
         // Even the whole range misses the true median if every leader falls on the same side of it.
         let attainable = 100.0 * (1.0 - 2.0 * 0.5_f64.powi(leaders as i32));
         let confidence_percent = (leaders > 1).then_some(Self::CONFIDENCE_PERCENT.min(attainable as u8));
-        Self { blocks: slots.len(), leaders, confidence_percent }
+        Self {
+            blocks: slots.len(),
+            leaders,
+            confidence_percent,
+        }
     }
 
     /// The ranks of the two blocks whose times bound the median.
@@ -71,7 +75,10 @@ pub(crate) fn rooting_margin(world: &World<'_>, tip: Slot, sample: Sample) -> Ms
         f64::from(block.ends - world.blocks.get(block.parent).ends) - f64::from(world.plan.slot_ms)
     };
     let fork: Vec<Slot> = world.blocks.fork(tip).collect();
-    let delays: Vec<f64> = fork.chunk_by(share_window).map(|window| window.iter().map(delay).sum()).collect();
+    let delays: Vec<f64> = fork
+        .chunk_by(share_window)
+        .map(|window| window.iter().map(delay).sum())
+        .collect();
     if delays.len() < 2 || sample.leaders == 0 {
         return 0;
     }
@@ -79,7 +86,10 @@ pub(crate) fn rooting_margin(world: &World<'_>, tip: Slot, sample: Sample) -> Ms
     // A remote leader delays both its own window and the next, so neighbors are correlated.
     let mean = delays.iter().sum::<f64>() / delays.len() as f64;
     let covariance = |lag: usize| {
-        let products = delays.iter().zip(&delays[lag..]).map(|(one, other)| (one - mean) * (other - mean));
+        let products = delays
+            .iter()
+            .zip(&delays[lag..])
+            .map(|(one, other)| (one - mean) * (other - mean));
         products.sum::<f64>() / (delays.len() - 1) as f64
     };
     let variance = covariance(0) + 2.0 * covariance(1).max(0.0);
@@ -104,14 +114,23 @@ mod tests {
 
     #[test]
     fn the_ranks_are_those_of_the_sign_test() {
-        for (leaders, ranks) in [(6, [1, 6]), (9, [2, 8]), (20, [6, 15]), (100, [40, 61]), (2_500, [1_201, 1_300])] {
+        for (leaders, ranks) in [
+            (6, [1, 6]),
+            (9, [2, 8]),
+            (20, [6, 15]),
+            (100, [40, 61]),
+            (2_500, [1_201, 1_300]),
+        ] {
             assert_eq!(sample(leaders, 1).interval_ranks(), Some(ranks.map(|rank| rank - 1)));
         }
     }
 
     #[test]
     fn more_blocks_from_the_same_leaders_do_not_narrow_the_interval() {
-        assert_eq!([6, 20].map(|leaders| sample(leaders, 4).interval_ranks()), [Some([0, 23]), Some([20, 59])]);
+        assert_eq!(
+            [6, 20].map(|leaders| sample(leaders, 4).interval_ranks()),
+            [Some([0, 23]), Some([20, 59])]
+        );
     }
 
     #[test]

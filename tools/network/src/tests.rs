@@ -7,7 +7,13 @@ fn run(plan: Plan, cluster: &Cluster) -> Outcome {
 }
 
 fn small(protocol: Protocol) -> Plan {
-    Plan { protocol, slots: 12, block_shreds: 4, erasure: "4:4".parse().unwrap(), ..Plan::default() }
+    Plan {
+        protocol,
+        slots: 12,
+        block_shreds: 4,
+        erasure: "4:4".parse().unwrap(),
+        ..Plan::default()
+    }
 }
 
 /// Ten equal validators, 50 ms apart.
@@ -26,17 +32,27 @@ fn tower_confirms_one_hop_after_turbines_two_and_finalizes_32_blocks_later() {
     let outcome = run(small(Protocol::Tower), &even(0.0));
     let times = medians(&outcome);
     // Up to eight handovers each add the 100 ms that the next leader waits for its parent.
-    assert!(matches!(times, [Some(100), Some(151..=154), Some(12_900..=13_700)]), "{times:?}");
+    assert!(
+        matches!(times, [Some(100), Some(151..=154), Some(12_900..=13_700)]),
+        "{times:?}"
+    );
     assert_eq!((outcome.skipped_slots, outcome.stalled), (0, false));
 }
 
 #[test]
 fn alpenglow_takes_one_round_with_80_percent_online_and_two_with_less() {
-    let plan = Plan { erasure: "4:28".parse().unwrap(), replay_ms: 20, ..small(Protocol::Alpenglow) };
+    let plan = Plan {
+        erasure: "4:28".parse().unwrap(),
+        replay_ms: 20,
+        ..small(Protocol::Alpenglow)
+    };
     let [fast, slow] = [20.0, 30.0].map(|offline| run(plan, &even(offline)));
     assert!(matches!(medians(&fast)[2], Some(171..=174)), "{:?}", medians(&fast));
     assert!(matches!(medians(&slow)[2], Some(222..=228)), "{:?}", medians(&slow));
-    assert_eq!([fast.fast_finalized_percent, slow.fast_finalized_percent], [Some(100.0), Some(0.0)]);
+    assert_eq!(
+        [fast.fast_finalized_percent, slow.fast_finalized_percent],
+        [Some(100.0), Some(0.0)]
+    );
 }
 
 #[test]
@@ -54,10 +70,18 @@ fn deferring_votors_counting_changes_no_time() {
     cluster.stop_stake(10.0, 1);
     // The slow replay makes distant validators time out, so that slots are contested.
     for replay_ms in [0, 380] {
-        let plan = Plan { replay_ms, bandwidth_mbps: 1_000_000, ..small(Protocol::Alpenglow) };
+        let plan = Plan {
+            replay_ms,
+            bandwidth_mbps: 1_000_000,
+            ..small(Protocol::Alpenglow)
+        };
         let [deferred, exact] = [false, true].map(|exact_votes| run(Plan { exact_votes, ..plan }, &cluster));
         assert_eq!(deferred.skipped_slots, exact.skipped_slots);
-        assert_eq!((deferred.confirmed, deferred.finalized), (exact.confirmed, exact.finalized), "{replay_ms}");
+        assert_eq!(
+            (deferred.confirmed, deferred.finalized),
+            (exact.confirmed, exact.finalized),
+            "{replay_ms}"
+        );
     }
 }
 
@@ -72,7 +96,16 @@ fn the_offline_stake_comes_close_to_its_target_even_in_a_small_cluster() {
 
 #[test]
 fn the_slots_of_offline_leaders_are_skipped() {
-    let skipped = |protocol| run(Plan { slots: 40, ..small(protocol) }, &even(20.0)).skipped_slots;
+    let skipped = |protocol| {
+        run(
+            Plan {
+                slots: 40,
+                ..small(protocol)
+            },
+            &even(20.0),
+        )
+        .skipped_slots
+    };
     let leaderless = skipped(Protocol::TurbineOnly);
     assert!(leaderless > 0);
     assert_eq!([Protocol::Tower, Protocol::Alpenglow].map(skipped), [leaderless; 2]);
@@ -81,9 +114,19 @@ fn the_slots_of_offline_leaders_are_skipped() {
 #[test]
 fn every_follower_receives_each_shred_once_and_the_next_leader_a_copy() {
     for relay_recovered in [true, false] {
-        let outcome = run(Plan { fanout: 2, relay_recovered, ..small(Protocol::TurbineOnly) }, &even(0.0));
+        let outcome = run(
+            Plan {
+                fanout: 2,
+                relay_recovered,
+                ..small(Protocol::TurbineOnly)
+            },
+            &even(0.0),
+        );
         let per_slot = 9 * 8 * (1_228 + 28);
-        let (once, received) = (per_slot * 1_000 / 400 / 10, outcome.received_bytes_per_second.mean_turbine);
+        let (once, received) = (
+            per_slot * 1_000 / 400 / 10,
+            outcome.received_bytes_per_second.mean_turbine,
+        );
         // One of the nine may get each shred a second time.
         assert!(received > once && received <= once * 10 / 9, "{received}");
     }
@@ -91,16 +134,41 @@ fn every_follower_receives_each_shred_once_and_the_next_leader_a_copy() {
 
 #[test]
 fn repair_completes_what_turbine_loses_and_unrepaired_sets_expire() {
-    let lossy = |repair| run(Plan { loss_percent: 40.0, repair, ..small(Protocol::TurbineOnly) }, &even(0.0));
+    let lossy = |repair| {
+        run(
+            Plan {
+                loss_percent: 40.0,
+                repair,
+                ..small(Protocol::TurbineOnly)
+            },
+            &even(0.0),
+        )
+    };
     let (with, without) = (lossy(true), lossy(false));
     assert!(with.received[99].median_ms > Some(400) && with.sent_bytes_per_second.mean_repair > 0);
-    assert_eq!((without.received[99].median_ms, without.sent_bytes_per_second.mean_repair), (None, 0));
+    assert_eq!(
+        (
+            without.received[99].median_ms,
+            without.sent_bytes_per_second.mean_repair
+        ),
+        (None, 0)
+    );
 }
 
 #[test]
 fn a_seed_gives_one_outcome_even_on_a_network_bad_enough_to_fork() {
     for protocol in [Protocol::Tower, Protocol::Alpenglow] {
-        let outcome = |seed| run(Plan { seed, loss_percent: 45.0, jitter_ms: 400, ..small(protocol) }, &even(0.0));
+        let outcome = |seed| {
+            run(
+                Plan {
+                    seed,
+                    loss_percent: 45.0,
+                    jitter_ms: 400,
+                    ..small(protocol)
+                },
+                &even(0.0),
+            )
+        };
         assert_eq!(outcome(1), outcome(1));
         assert_ne!(outcome(1), outcome(2));
     }
@@ -108,7 +176,17 @@ fn a_seed_gives_one_outcome_even_on_a_network_bad_enough_to_fork() {
 
 #[test]
 fn the_slot_time_sets_towers_finality_and_the_traffic_but_not_alpenglows_finality() {
-    let both = |protocol| [400, 200].map(|slot_ms| run(Plan { slot_ms, ..small(protocol) }, &even(0.0)));
+    let both = |protocol| {
+        [400, 200].map(|slot_ms| {
+            run(
+                Plan {
+                    slot_ms,
+                    ..small(protocol)
+                },
+                &even(0.0),
+            )
+        })
+    };
     let [slow, fast] = both(Protocol::Tower).map(|outcome| medians(&outcome)[2].unwrap());
     assert!((slow - fast).abs_diff(32 * 200) < 10, "{slow} and {fast}");
 
@@ -125,7 +203,17 @@ fn very_short_or_long_slots_are_not_mistaken_for_a_stall() {
     for protocol in [Protocol::Tower, Protocol::Alpenglow] {
         for slot_ms in [20, 10_000] {
             let cluster = Cluster::new(vec![Validator::new(100); 4], mainnet::uniform_geography(10.0));
-            assert!(!run(Plan { slot_ms, ..small(protocol) }, &cluster).stalled, "{protocol} at {slot_ms} ms");
+            assert!(
+                !run(
+                    Plan {
+                        slot_ms,
+                        ..small(protocol)
+                    },
+                    &cluster
+                )
+                .stalled,
+                "{protocol} at {slot_ms} ms"
+            );
         }
     }
 }

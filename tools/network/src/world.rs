@@ -53,7 +53,10 @@ impl<'a> World<'a> {
             leaders::stratified(plan, cluster, slots)
         } else {
             let stakes = epoch_stakes(cluster.stakes.iter().copied().enumerate().collect());
-            LeaderSchedule::new(Epoch::new(plan.seed), slots, &stakes).iter().map(|leader| node_of(&leader)).collect()
+            LeaderSchedule::new(Epoch::new(plan.seed), slots, &stakes)
+                .iter()
+                .map(|leader| node_of(&leader))
+                .collect()
         };
         Self {
             plan,
@@ -77,7 +80,11 @@ impl<'a> World<'a> {
     }
 
     pub(crate) fn next_leader_slot(&self, node: usize, from: Slot) -> Option<Slot> {
-        let distance = self.leaders.get(from.get() as usize..)?.iter().position(|leader| *leader == node)?;
+        let distance = self
+            .leaders
+            .get(from.get() as usize..)?
+            .iter()
+            .position(|leader| *leader == node)?;
         Some(from.saturating_add(distance as u64))
     }
 
@@ -149,7 +156,14 @@ pub(crate) fn epoch_stakes(stakes: Vec<(usize, u64)>) -> EpochStakes {
     let mut epoch = EpochStakes::default();
     for (number, stake) in stakes {
         let key = key_of(number);
-        epoch.by_vote_account.insert(key, VoteStake { node: key, authorized_voter: key, stake });
+        epoch.by_vote_account.insert(
+            key,
+            VoteStake {
+                node: key,
+                authorized_voter: key,
+                stake,
+            },
+        );
     }
     epoch
 }

@@ -8,12 +8,24 @@ use sundog_gateway::{
 };
 
 pub(crate) fn faults(profile: &Profile, calm: &Record) -> Vec<Fault> {
-    let first = calm.events.iter().find(|event| event.transaction().is_some() && event.member.is_none());
+    let first = calm
+        .events
+        .iter()
+        .find(|event| event.transaction().is_some() && event.member.is_none());
     let Some(send) = first else { return Vec::new() };
 
-    let trigger = Trigger { transaction: 1, method: send.method.clone(), nth: 1 };
-    let kinds = [Kind::FailOnChain, Kind::Hang].into_iter().filter(|kind| profile.longest(*kind).is_some());
-    kinds.map(|kind| Fault::new(kind, 0, trigger.clone())).filter(Fault::is_valid).collect()
+    let trigger = Trigger {
+        transaction: 1,
+        method: send.method.clone(),
+        nth: 1,
+    };
+    let kinds = [Kind::FailOnChain, Kind::Hang]
+        .into_iter()
+        .filter(|kind| profile.longest(*kind).is_some());
+    kinds
+        .map(|kind| Fault::new(kind, 0, trigger.clone()))
+        .filter(Fault::is_valid)
+        .collect()
 }
 
 /// Judges a script whose transaction failed on chain, and returns a note if it is excused.
@@ -21,8 +33,20 @@ pub(crate) fn faults(profile: &Profile, calm: &Record) -> Vec<Fault> {
 /// It may rightly give up with an error, so its exit code counts only if it went on to look for the effect.
 pub(crate) fn judge_failed_send(trial: &mut Trial) -> Option<String> {
     let record = &trial.record;
-    let [Fault { kind: Kind::FailOnChain, .. }] = record.faults()[..] else { return None };
-    let failed = record.events.iter().find(|event| event.fault.is_some())?.transaction()?;
+    let [
+        Fault {
+            kind: Kind::FailOnChain,
+            ..
+        },
+    ] = record.faults()[..]
+    else {
+        return None;
+    };
+    let failed = record
+        .events
+        .iter()
+        .find(|event| event.fault.is_some())?
+        .transaction()?;
     let is_told = |fact: &Fact| matches!(fact, Fact::Told { signature, .. } if *signature == failed.signature);
     let since_told = Vec::from_iter(record.facts().map(|(_, fact)| fact).skip_while(|fact| !is_told(fact)));
 
@@ -39,7 +63,10 @@ pub(crate) fn judge_failed_send(trial: &mut Trial) -> Option<String> {
     if trial.failure.is_none() && !since_told.is_empty() && !has_sent_another {
         trial.failure = Some("false success: exit code 0, although its transaction failed".to_owned());
     } else if !has_looked && !trial.has_hung && trial.warnings.is_empty() {
-        return trial.failure.take().map(|why| format!("note: truthful error: {why} after its transaction failed"));
+        return trial
+            .failure
+            .take()
+            .map(|why| format!("note: truthful error: {why} after its transaction failed"));
     }
     None
 }
@@ -54,7 +81,11 @@ mod tests {
     fn fails(afterwards: &[Fact], exit_code: u8) -> bool {
         let mut record = record(&[&[sent("a", true), told("a", 1, Confirmed)], afterwards].concat(), &[]);
         record.events[0].fault = "fail-on-chain@sendTransaction:1".parse().ok();
-        let mut trial = Trial { record, failure: (exit_code > 0).then(String::new), ..Trial::default() };
+        let mut trial = Trial {
+            record,
+            failure: (exit_code > 0).then(String::new),
+            ..Trial::default()
+        };
         judge_failed_send(&mut trial);
         trial.failure.is_some()
     }

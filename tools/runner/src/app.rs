@@ -40,7 +40,11 @@ pub(crate) struct Ending {
 
 /// Runs a command until it exits, its time is up, or `stop` returns true. `echo` gets its output as it comes.
 pub(crate) fn run(
-    &Launch { words, environment, limit }: &Launch<'_>,
+    &Launch {
+        words,
+        environment,
+        limit,
+    }: &Launch<'_>,
     interrupt: &Interrupt,
     stop: &mut dyn FnMut() -> bool,
     mut echo: Option<&mut dyn Write>,
@@ -87,7 +91,11 @@ pub(crate) fn run(
         Some(status) => failure_of(status),
     };
     let code = status.and_then(|status| status.code()?.try_into().ok());
-    Ok(Ending { failure, code, output: tail(&mut log)? })
+    Ok(Ending {
+        failure,
+        code,
+        output: tail(&mut log)?,
+    })
 }
 
 /// Copies the log from `offset` on. The app shares the file's own position, so that must not move.
@@ -135,22 +143,36 @@ mod tests {
 
     fn shell(script: &str, limit: Duration) -> Ending {
         let words = ["sh", "-c", script].map(str::to_owned);
-        let launch = Launch { words: &words, environment: &[("GIVEN", "value".to_owned())], limit };
+        let launch = Launch {
+            words: &words,
+            environment: &[("GIVEN", "value".to_owned())],
+            limit,
+        };
         run(&launch, &Interrupt::default(), &mut || false, None).expect("it runs")
     }
 
     #[test]
     fn the_exit_code_and_the_end_of_the_output_are_kept() {
-        let ending = shell("head -c 99999 /dev/zero; echo $GIVEN >&2; exit 3", Duration::from_secs(600));
+        let ending = shell(
+            "head -c 99999 /dev/zero; echo $GIVEN >&2; exit 3",
+            Duration::from_secs(600),
+        );
         assert_eq!(ending.failure.as_deref(), Some("exit code 3"));
         assert!(ending.output.ends_with("value\n") && ending.output.len() as u64 == OUTPUT_BYTES_MAX);
-        assert_eq!(shell("sleep 600", Duration::ZERO).failure.as_deref(), Some("timed out after 0 s"));
+        assert_eq!(
+            shell("sleep 600", Duration::ZERO).failure.as_deref(),
+            Some("timed out after 0 s")
+        );
     }
 
     #[test]
     fn the_caller_can_stop_an_app_before_its_time_is_up() {
         let words = ["sleep", "600"].map(str::to_owned);
-        let launch = Launch { words: &words, environment: &[], limit: Duration::from_secs(600) };
+        let launch = Launch {
+            words: &words,
+            environment: &[],
+            limit: Duration::from_secs(600),
+        };
         let ending = run(&launch, &Interrupt::default(), &mut || true, None).expect("it runs");
         assert_eq!(ending.failure.as_deref(), Some(STOPPED));
     }

@@ -89,7 +89,10 @@ pub struct TestArgs {
 }
 
 pub(crate) fn inject_flag(faults: &[Fault]) -> String {
-    format!("--inject {}", faults.iter().map(Fault::to_string).collect::<Vec<_>>().join(","))
+    format!(
+        "--inject {}",
+        faults.iter().map(Fault::to_string).collect::<Vec<_>>().join(",")
+    )
 }
 
 impl TestArgs {
@@ -127,7 +130,10 @@ impl TestArgs {
     /// The line of an explanation that repeats a run, with the program named as the user called it.
     pub(crate) fn repeat_line(&self, selection: &str) -> Line {
         let program = Invocation::of_this_process().reworded("`sundog test`");
-        Line::Repeat(self.command_line(selection).replacen("sundog test", program.trim_matches('`'), 1))
+        Line::Repeat(
+            self.command_line(selection)
+                .replacen("sundog test", program.trim_matches('`'), 1),
+        )
     }
 
     /// A shell command that runs the same tests on the same cluster, with `selection` choosing the faults.
@@ -146,7 +152,10 @@ impl TestArgs {
 }
 
 fn seeds(text: &str) -> Result<Range<u64>, String> {
-    match text.split_once("..").and_then(|(from, to)| from.parse().ok().zip(to.parse().ok())) {
+    match text
+        .split_once("..")
+        .and_then(|(from, to)| from.parse().ok().zip(to.parse().ok()))
+    {
         Some((from, to)) if from < to => Ok(from..to),
         _ => Err("write seeds as FROM..TO with TO excluded, such as 0..50, or 7..8 for one seed".to_owned()),
     }
@@ -193,7 +202,11 @@ impl FromArgMatches for LocalnetFlags {
 
         given.retain(|flag| flag.row().from_user.is_passed());
         let sets_slots = given.flags().any(|flag| flag.row().from_user == UnderTest::SetsSlots);
-        Ok(Self { words: given.words(), shown: given.shown(), sets_slots })
+        Ok(Self {
+            words: given.words(),
+            shown: given.shown(),
+            sets_slots,
+        })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -212,7 +225,10 @@ mod tests {
         let line = "--fast --deny-warnings --account - a.json --fork https://rpc.example/KEY --faults --stakes 5,3 -- sh -c a;b";
         let args: TestArgs = parse(line.split(' ')).expect("valid");
         let words = args.localnet.words.join(" ");
-        assert!(words.contains("--account - a.json") && words.contains("/KEY") && args.localnet.sets_slots, "{words}");
+        assert!(
+            words.contains("--account - a.json") && words.contains("/KEY") && args.localnet.sets_slots,
+            "{words}"
+        );
         parse::<StartArgs>(&args.localnet.words).expect("the localnet takes them");
         assert_eq!(
             args.command_line("--seeds 3..4"),

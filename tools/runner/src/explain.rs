@@ -18,14 +18,31 @@ pub(crate) fn explain(record: &Record) -> Vec<String> {
 
 /// Labeled lines about the last faults of a run.
 pub(crate) fn fault_lines(record: &Record) -> Vec<Line> {
-    let faulted: Vec<_> = record.events.iter().filter_map(|event| Some((event, event.fault.as_ref()?))).collect();
+    let faulted: Vec<_> = record
+        .events
+        .iter()
+        .filter_map(|event| Some((event, event.fault.as_ref()?)))
+        .collect();
     let left_out = faulted.len().saturating_sub(EXPLAINED_MAX);
-    let mut lines =
-        Vec::from_iter((left_out > 0).then(|| format!("({left_out} earlier faults are not shown)")).map(Line::Other));
+    let mut lines = Vec::from_iter(
+        (left_out > 0)
+            .then(|| format!("({left_out} earlier faults are not shown)"))
+            .map(Line::Other),
+    );
     for (event, fault) in &faulted[left_out..] {
-        let subject = event.subject.as_deref().map(|subject| format!(" ({})", short(subject))).unwrap_or_default();
-        let member = fault.member.map(|member| format!(", member {member}: {}", event.method)).unwrap_or_default();
-        lines.push(Line::Other(format!("asked    {}{member}{subject}", fault.trigger.describe())));
+        let subject = event
+            .subject
+            .as_deref()
+            .map(|subject| format!(" ({})", short(subject)))
+            .unwrap_or_default();
+        let member = fault
+            .member
+            .map(|member| format!(", member {member}: {}", event.method))
+            .unwrap_or_default();
+        lines.push(Line::Other(format!(
+            "asked    {}{member}{subject}",
+            fault.trigger.describe()
+        )));
         lines.push(Line::Other(format!("told     {}", told(event, fault))));
         lines.push(Line::Other(format!("true     {}", truth(record, event, fault))));
         lines.push(Line::Fix(fix(event, fault.kind).to_owned()));
@@ -36,8 +53,14 @@ pub(crate) fn fault_lines(record: &Record) -> Vec<Line> {
 
 /// A busy machine skips slots without any fault, and the app may have ended because of that.
 fn unplanned_skip(record: &Record) -> Option<String> {
-    let last = record.events.last().filter(|event| event.error_code == Some(SLOT_SKIPPED))?;
-    let is_planned = record.faults().iter().any(|fault| matches!(fault.kind, Kind::Skip | Kind::Fork));
+    let last = record
+        .events
+        .last()
+        .filter(|event| event.error_code == Some(SLOT_SKIPPED))?;
+    let is_planned = record
+        .faults()
+        .iter()
+        .any(|fault| matches!(fault.kind, Kind::Skip | Kind::Fork));
     (!is_planned).then(|| {
         format!(
             "note     the last {} met a slot that the cluster skipped by itself; expect slots without blocks",
@@ -47,7 +70,15 @@ fn unplanned_skip(record: &Record) -> Option<String> {
 }
 
 fn told(event: &Event, fault: &Fault) -> String {
-    let is_accepted = event.facts.iter().any(|fact| matches!(fact, Fact::Sent { is_acknowledged: true, .. }));
+    let is_accepted = event.facts.iter().any(|fact| {
+        matches!(
+            fact,
+            Fact::Sent {
+                is_acknowledged: true,
+                ..
+            }
+        )
+    });
     let response = match event.response.as_str() {
         _ if is_accepted => "accepted",
         "" => "subscribed",
@@ -83,16 +114,25 @@ pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
         Kind::Unbundled => "the bundle failed, and a stranger rebroadcast the transaction with its tip".to_owned(),
         Kind::Delay => format!("this send was held up for {length} blocks on its way to the leaders"),
         Kind::Congestion => {
-            format!("competing bids used all compute units of account {} for up to {length} blocks", short(detail))
+            format!(
+                "competing bids used all compute units of account {} for up to {length} blocks",
+                short(detail)
+            )
         }
         Kind::Skip => format!("{detail} skipped its leader slots for {length} slots"),
         Kind::Fork => format!("the cluster abandoned that block, {detail}"),
         Kind::Silence => "the WebSocket stayed open but was dead; a new one would have worked".to_owned(),
         Kind::StreamDrop => {
-            format!("the Yellowstone stream dropped at slot {}, and the chain went on", event.ended.slot)
+            format!(
+                "the Yellowstone stream dropped at slot {}, and the chain went on",
+                event.ended.slot
+            )
         }
         Kind::Strangers => {
-            format!("a stranger sent {} versioned transactions, a failed transfer and dust", short(detail))
+            format!(
+                "a stranger sent {} versioned transactions, a failed transfer and dust",
+                short(detail)
+            )
         }
         Kind::FrontRun => format!("a stranger {detail} between preflight and execution"),
         Kind::FailOnChain => format!("its accounts changed after preflight, which caused {detail}"),
@@ -102,9 +142,15 @@ pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
         Kind::UnrootedTable => format!("leaders discarded it until lookup table {} was rooted", short(detail)),
         _ => detail.to_owned(),
     };
-    let Some(Fact::Sent { transaction, .. }) = event.facts.first() else { return what };
+    let Some(Fact::Sent { transaction, .. }) = event.facts.first() else {
+        return what;
+    };
     let was_lost = matches!(fault.kind, Kind::Drop | Kind::LostAuction) || fault.kind.is_refusal();
-    let sent = if event.bundle_index.is_some() { "its first transaction" } else { "the transaction" };
+    let sent = if event.bundle_index.is_some() {
+        "its first transaction"
+    } else {
+        "the transaction"
+    };
     let subject = if was_lost { "another send of it" } else { sent };
     match record.landed.get(&transaction.signature) {
         Some(landing) if landing.succeeded => format!("{what}; {subject} landed in slot {}", landing.slot),
@@ -213,7 +259,10 @@ mod tests {
     #[test]
     fn the_fix_for_a_stale_read_names_only_what_its_method_has() {
         let named = |method| ["minContextSlot", "context.slot"].map(|word| stale_fix(method).contains(word));
-        assert_eq!(["getBlock", "getTransaction", "getVoteAccounts"].map(named), [[false, false]; 3]);
+        assert_eq!(
+            ["getBlock", "getTransaction", "getVoteAccounts"].map(named),
+            [[false, false]; 3]
+        );
         assert_eq!(
             ["getBalance", "getSlot", "getSignatureStatuses"].map(named),
             [[true, true], [true, false], [false, true]]

@@ -50,9 +50,17 @@ mod tests {
 
     #[test]
     fn a_stored_cause_is_read_and_written_back_unchanged() {
-        let stored = ["test     fix it", "result   paid twice", "fix      retry", "repeat   sundog test"];
+        let stored = [
+            "test     fix it",
+            "result   paid twice",
+            "fix      retry",
+            "repeat   sundog test",
+        ];
         let lines = stored.map(|line| Line::from(line.to_owned()));
-        assert!(matches!(lines, [Line::Other(_), Line::Result(_), Line::Fix(_), Line::Repeat(_)]));
+        assert!(matches!(
+            lines,
+            [Line::Other(_), Line::Result(_), Line::Fix(_), Line::Repeat(_)]
+        ));
         assert_eq!(lines.map(String::from), stored);
     }
 }

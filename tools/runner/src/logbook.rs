@@ -23,14 +23,24 @@ impl<'a> Logbook<'a> {
     pub(crate) fn open(args: &'a TestArgs) -> anyhow::Result<Self> {
         let report = Report::new(args.command_line(&args.selection()), args.shard);
         let accepted = Accepted::load(&args.acceptance)?;
-        let logbook = Self { args, accepted, report: Report { min_coverage: args.min_coverage, ..report } };
+        let logbook = Self {
+            args,
+            accepted,
+            report: Report {
+                min_coverage: args.min_coverage,
+                ..report
+            },
+        };
         // A directory that cannot be written is reported before any time is spent.
         logbook.save()?;
         Ok(logbook)
     }
 
     pub(crate) fn save(&self) -> anyhow::Result<()> {
-        self.args.report.as_deref().map_or(Ok(()), |directory| self.report.write(&meant(directory)))
+        self.args
+            .report
+            .as_deref()
+            .map_or(Ok(()), |directory| self.report.write(&meant(directory)))
     }
 
     pub(crate) fn keep(&mut self, run: Run) -> anyhow::Result<()> {
@@ -42,7 +52,10 @@ impl<'a> Logbook<'a> {
         self.report.is_finished = true;
         self.save()?;
         if let Some(directory) = &self.args.report {
-            say(format_args!("report: {}", self.report.path(directory, "html").display()));
+            say(format_args!(
+                "report: {}",
+                self.report.path(directory, "html").display()
+            ));
         }
         Ok(())
     }
@@ -58,16 +71,26 @@ pub(crate) fn show_progress(name: &str) {
 /// Prints one line about a run of the whole command.
 pub(crate) fn print_result(name: &str, trial: &Trial) {
     let verdict = if trial.failure.is_some() { "FAILED" } else { "passed" };
-    let (seconds, faults) = (trial.duration.as_secs_f64(), counted(trial.record.faults().len(), "fault"));
+    let (seconds, faults) = (
+        trial.duration.as_secs_f64(),
+        counted(trial.record.faults().len(), "fault"),
+    );
     let why = trial.failure.as_ref().map(|why| format!(", {why}")).unwrap_or_default();
     say(format_args!("{name:<8} {verdict} {seconds:>5.1} s  {faults}{why}"));
 }
 
 pub(crate) fn warning_lines(trial: &Trial) -> Vec<String> {
-    let mut lines: Vec<_> =
-        trial.warnings.iter().take(WARNING_LINES).map(|warning| format!("warning  {warning}")).collect();
+    let mut lines: Vec<_> = trial
+        .warnings
+        .iter()
+        .take(WARNING_LINES)
+        .map(|warning| format!("warning  {warning}"))
+        .collect();
     if trial.warnings.len() > WARNING_LINES {
-        lines.push(format!("warning  and {} more, which --report lists", trial.warnings.len() - WARNING_LINES));
+        lines.push(format!(
+            "warning  and {} more, which --report lists",
+            trial.warnings.len() - WARNING_LINES
+        ));
     }
     if !trial.record.is_complete {
         lines.push(

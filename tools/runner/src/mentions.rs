@@ -9,12 +9,16 @@ pub(crate) const NOTIFICATION: &str = "signatureNotification";
 
 /// The signatures that a request asks about. A history only happens to list its signatures.
 pub(crate) fn named_by(request: &Event) -> impl Iterator<Item = &str> {
-    request.facts.iter().filter(|_| request.method != HISTORY).filter_map(|fact| match fact {
-        Fact::Asked { signature } | Fact::NotFound { signature, .. } | Fact::Told { signature, .. } => {
-            Some(signature.as_str())
-        }
-        _ => None,
-    })
+    request
+        .facts
+        .iter()
+        .filter(|_| request.method != HISTORY)
+        .filter_map(|fact| match fact {
+            Fact::Asked { signature } | Fact::NotFound { signature, .. } | Fact::Told { signature, .. } => {
+                Some(signature.as_str())
+            }
+            _ => None,
+        })
 }
 
 /// Gives each subscription whose origin is a guess to the code that deals with its transaction.
@@ -25,7 +29,12 @@ pub(crate) fn attribute_subscriptions(events: &mut [Event]) {
     let mut next_to_ask = BTreeMap::new();
     let mut senders = BTreeMap::new();
     for event in events.iter().rev() {
-        senders.extend(event.transaction().map(|sent| sent.signature.clone()).zip(event.origin.clone()));
+        senders.extend(
+            event
+                .transaction()
+                .map(|sent| sent.signature.clone())
+                .zip(event.origin.clone()),
+        );
     }
 
     for event in events.iter_mut().rev() {
@@ -37,13 +46,21 @@ pub(crate) fn attribute_subscriptions(events: &mut [Event]) {
                 _ => {}
             }
         }
-        let Some(guess) = event.origin.clone().filter(|origin| origin.is_guess) else { continue };
-        let Some(signature) = named_by(event).next() else { continue };
+        let Some(guess) = event.origin.clone().filter(|origin| origin.is_guess) else {
+            continue;
+        };
+        let Some(signature) = named_by(event).next() else {
+            continue;
+        };
 
         // Concurrent calls of one function each wait for their own transaction.
-        let sibling = senders.get(signature).filter(|sender| sender.entry == guess.entry && sender.test == guess.test);
+        let sibling = senders
+            .get(signature)
+            .filter(|sender| sender.entry == guess.entry && sender.test == guess.test);
         let from_sibling = sibling.map(|sender| with_call(&guess, sender));
-        let Some(owner) = from_sibling.or_else(|| next_to_ask.get(signature).cloned()) else { continue };
+        let Some(owner) = from_sibling.or_else(|| next_to_ask.get(signature).cloned()) else {
+            continue;
+        };
 
         // The gateway has counted it among the requests of the test that was guessed.
         if owner.product_test() != guess.product_test() {

@@ -28,7 +28,10 @@ pub(crate) struct Pace {
 
 impl Pace {
     pub(crate) fn new(is_given: bool) -> Self {
-        Self { slot_ms: (!is_given).then_some(SHORTEST_SLOT_MS), is_settled: is_given }
+        Self {
+            slot_ms: (!is_given).then_some(SHORTEST_SLOT_MS),
+            is_settled: is_given,
+        }
     }
 
     pub(crate) const fn slot_ms(&self) -> Option<u64> {
@@ -55,8 +58,13 @@ impl Pace {
 
     /// Doubles the slot time, if it can grow.
     pub(crate) fn slow_down(&mut self) -> bool {
-        let Some(slot_ms) = self.slot_ms.filter(|_| self.can_slow_down()) else { return false };
-        tell(format_args!("this machine does not keep up with {slot_ms} ms slots; trying {} ms", 2 * slot_ms));
+        let Some(slot_ms) = self.slot_ms.filter(|_| self.can_slow_down()) else {
+            return false;
+        };
+        tell(format_args!(
+            "this machine does not keep up with {slot_ms} ms slots; trying {} ms",
+            2 * slot_ms
+        ));
         self.slot_ms = Some(2 * slot_ms);
         self.is_settled = 2 * slot_ms >= LONGEST_SLOT_MS;
         true
@@ -74,7 +82,10 @@ impl Progress {
     /// Whether the cluster made fewer than half of the blocks that its faults allowed.
     pub(crate) fn is_starved(self, slot_ms: u64, faults: &[Fault]) -> bool {
         let mut expected = self.time.as_millis() as u64 / slot_ms;
-        for fault in faults.iter().filter(|fault| matches!(fault.kind, Kind::Skip | Kind::Fork)) {
+        for fault in faults
+            .iter()
+            .filter(|fault| matches!(fault.kind, Kind::Skip | Kind::Fork))
+        {
             expected = expected.saturating_sub(fault.length.into());
         }
         expected >= WATCHED_SLOTS && 2 * self.blocks < expected
@@ -92,7 +103,14 @@ impl StallWatch {
     pub(crate) fn new(slot_ms: u64, faults: impl IntoIterator<Item = Kind>) -> Self {
         let stalls = faults.into_iter().any(|kind| matches!(kind, Kind::Skip | Kind::Fork));
         let period = if stalls { FAULTED_STALL_TIME } else { STALL_TIME };
-        Self { slot_ms, period, last: Progress { blocks: 0, time: Duration::ZERO } }
+        Self {
+            slot_ms,
+            period,
+            last: Progress {
+                blocks: 0,
+                time: Duration::ZERO,
+            },
+        }
     }
 
     /// Whether a period has just ended with under a quarter of its blocks. A cluster that makes more may still let the
@@ -118,14 +136,21 @@ pub(crate) struct Meter {
 impl Meter {
     pub(crate) fn start(cluster: &Cluster) -> Self {
         let client = Client::new(&cluster.nodes[0].rpc);
-        Self { first_height: height(&client), started: Instant::now(), client }
+        Self {
+            first_height: height(&client),
+            started: Instant::now(),
+            client,
+        }
     }
 
     /// A node that does not respond has made no progress.
     pub(crate) fn read(&self) -> Progress {
         let time = self.started.elapsed();
         let heights = height(&self.client).zip(self.first_height);
-        Progress { blocks: heights.map_or(0, |(last, first)| last.saturating_sub(first)), time }
+        Progress {
+            blocks: heights.map_or(0, |(last, first)| last.saturating_sub(first)),
+            time,
+        }
     }
 }
 
@@ -164,7 +189,12 @@ mod tests {
     fn a_stall_shows_in_its_own_period_however_well_the_run_began() {
         let mut watch = StallWatch::new(SHORTEST_SLOT_MS, [Kind::Drop]);
         let totals = [(1, 200), (2, 400), (3, 450), (4, 499), (5, 699)];
-        let stalls = totals.map(|(periods, blocks)| watch.end_period(Progress { blocks, time: periods * STALL_TIME }));
+        let stalls = totals.map(|(periods, blocks)| {
+            watch.end_period(Progress {
+                blocks,
+                time: periods * STALL_TIME,
+            })
+        });
         assert_eq!(stalls, [false, false, false, true, false]);
         assert!(StallWatch::new(SHORTEST_SLOT_MS, [Kind::Fork]).period > watch.period);
     }
@@ -172,7 +202,10 @@ mod tests {
     #[test]
     fn a_run_is_rejected_if_it_lacks_blocks_that_no_fault_explains() {
         sundog_terminal::mute();
-        let in_100_slots = |blocks| Progress { blocks, time: Duration::from_millis(100 * SHORTEST_SLOT_MS) };
+        let in_100_slots = |blocks| Progress {
+            blocks,
+            time: Duration::from_millis(100 * SHORTEST_SLOT_MS),
+        };
         let skip = ["skip-48@sendTransaction:1".parse().expect("a fault")];
         let mut pace = Pace::new(false);
         let is_starved = |blocks, faults| in_100_slots(blocks).is_starved(SHORTEST_SLOT_MS, faults);

@@ -40,15 +40,28 @@ struct Reducer<'a, 'b> {
 /// Reduces a failed run.
 pub(crate) fn reduce(trial: Trial, rerun: &mut Rerun<'_>) -> anyhow::Result<Reduction> {
     let (faults, suspects) = (trial.record.faults(), suspects(&trial));
-    let best = Reduction { faults, trial, failures: 0, attempts: 0, is_minimal: false };
-    let mut reducer = Reducer { best, passed: Vec::new(), rerun, is_out_of_time: false };
+    let best = Reduction {
+        faults,
+        trial,
+        failures: 0,
+        attempts: 0,
+        is_minimal: false,
+    };
+    let mut reducer = Reducer {
+        best,
+        passed: Vec::new(),
+        rerun,
+        is_out_of_time: false,
+    };
     for suspect in suspects {
         reducer.try_subset(vec![suspect])?;
     }
     reducer.search()?;
     reducer.best.is_minimal = reducer.best.faults.len() <= 1 || !reducer.is_out_of_time;
     while reducer.best.attempts < REPEATS {
-        let Some(trial) = (reducer.rerun)(&reducer.best.faults)? else { break };
+        let Some(trial) = (reducer.rerun)(&reducer.best.faults)? else {
+            break;
+        };
         reducer.best.attempts += 1;
         reducer.best.failures += u32::from(trial.failure.is_some());
     }
@@ -88,8 +101,14 @@ impl Suspicion {
 fn suspects(trial: &Trial) -> Vec<Fault> {
     let faults = trial.record.faults();
     let mut suspects: Vec<Fault> = Vec::new();
-    let mut faulted =
-        Vec::from_iter(trial.record.events.iter().rev().filter_map(|event| Some((event, event.fault.as_ref()?))));
+    let mut faulted = Vec::from_iter(
+        trial
+            .record
+            .events
+            .iter()
+            .rev()
+            .filter_map(|event| Some((event, event.fault.as_ref()?))),
+    );
     faulted.sort_by_key(|(event, fault)| {
         // The polls that follow a transaction must not crowd out what happened to it.
         let position = (
@@ -110,7 +129,10 @@ fn suspects(trial: &Trial) -> Vec<Fault> {
 fn without_retries(fault: &Fault, all: &[Fault]) -> Fault {
     let mut moved = fault.clone();
     for earlier in all.iter().rev() {
-        let retry = Trigger { nth: earlier.trigger.nth.saturating_add(1), ..earlier.trigger.clone() };
+        let retry = Trigger {
+            nth: earlier.trigger.nth.saturating_add(1),
+            ..earlier.trigger.clone()
+        };
         if earlier.kind.is_refusal() && earlier.member.is_none() && retry == moved.trigger {
             moved.trigger.nth -= 1;
         }
@@ -136,7 +158,13 @@ impl Reducer<'_, '_> {
         // A fault whose request never came is not part of the cause.
         let happened = trial.record.faults();
         let attempts = u32::from(happened.len() == faults.len());
-        self.best = Reduction { faults: happened, trial, failures: attempts, attempts, is_minimal: false };
+        self.best = Reduction {
+            faults: happened,
+            trial,
+            failures: attempts,
+            attempts,
+            is_minimal: false,
+        };
         Ok(true)
     }
 
@@ -152,7 +180,11 @@ impl Reducer<'_, '_> {
                     start += chunk;
                 }
             }
-            chunk = if chunk == 1 { 0 } else { chunk.min(self.best.faults.len()).div_ceil(2) };
+            chunk = if chunk == 1 {
+                0
+            } else {
+                chunk.min(self.best.faults.len()).div_ceil(2)
+            };
         }
         Ok(())
     }
@@ -164,16 +196,26 @@ mod tests {
     use sundog_gateway::journal::Record;
 
     fn drops(numbers: impl IntoIterator<Item = u32>) -> Vec<Fault> {
-        numbers.into_iter().map(|number| format!("drop@sendTransaction:{number}").parse().expect("a fault")).collect()
+        numbers
+            .into_iter()
+            .map(|number| format!("drop@sendTransaction:{number}").parse().expect("a fault"))
+            .collect()
     }
 
     fn trial(faults: &[Fault], fails: bool) -> Trial {
         let mut record = Record::default();
         for fault in faults {
-            let event = Event { fault: Some(fault.clone()), ..Event::default() };
+            let event = Event {
+                fault: Some(fault.clone()),
+                ..Event::default()
+            };
             record.events.push(event);
         }
-        Trial { failure: fails.then(String::new), record, ..Trial::default() }
+        Trial {
+            failure: fails.then(String::new),
+            record,
+            ..Trial::default()
+        }
     }
 
     /// Reduces 32 faults of an app that fails when it meets all of `cause`. Also returns the number of runs.
@@ -191,8 +233,14 @@ mod tests {
         for (first, second) in (1..=32).flat_map(|first| (first..=32).map(move |second| (first, second))) {
             let cause = drops(std::collections::BTreeSet::from([first, second]));
             let (reduction, runs) = reduced(&cause, 99);
-            assert_eq!((&reduction.faults, reduction.failures, reduction.attempts), (&cause, 3, 3));
-            assert!(reduction.is_minimal && runs <= 14 * cause.len(), "{runs} runs for {cause:?}");
+            assert_eq!(
+                (&reduction.faults, reduction.failures, reduction.attempts),
+                (&cause, 3, 3)
+            );
+            assert!(
+                reduction.is_minimal && runs <= 14 * cause.len(),
+                "{runs} runs for {cause:?}"
+            );
         }
     }
 
@@ -203,14 +251,22 @@ mod tests {
 
     #[test]
     fn a_fault_on_a_retry_is_tried_on_the_first_attempt() {
-        let faults = ["rate-limit@getSlot:1.2", "bad-gateway@getSlot:1.3", "stale-9@getSlot:1.4"];
+        let faults = [
+            "rate-limit@getSlot:1.2",
+            "bad-gateway@getSlot:1.3",
+            "stale-9@getSlot:1.4",
+        ];
         let faults: Vec<Fault> = faults.iter().map(|fault| fault.parse().expect("a fault")).collect();
         assert_eq!(suspects(&trial(&faults, true))[0].to_string(), "stale-9@getSlot:1.2");
     }
 
     #[test]
     fn a_lasting_fault_is_tried_before_later_ones_and_a_hang_only_if_the_app_ended_in_it() {
-        let faults = ["hang@getSlot:0.1", "silence@slotSubscribe:0.1", "drop@sendTransaction:1"];
+        let faults = [
+            "hang@getSlot:0.1",
+            "silence@slotSubscribe:0.1",
+            "drop@sendTransaction:1",
+        ];
         let mut trial = trial(&faults.map(|fault| fault.parse().expect("a fault")), true);
         let kinds = |trial: &Trial| Vec::from_iter(suspects(trial).iter().map(|fault| fault.kind));
         assert_eq!(kinds(&trial), [Kind::Hang, Kind::Silence, Kind::Drop]);
@@ -228,6 +284,9 @@ mod tests {
     fn a_failure_that_never_returns_is_counted_honestly() {
         let reduction =
             reduce(trial(&drops(1..=3), true), &mut |faults| Ok(Some(trial(faults, false)))).expect("no error");
-        assert_eq!((reduction.faults.len(), reduction.failures, reduction.attempts), (3, 0, 3));
+        assert_eq!(
+            (reduction.faults.len(), reduction.failures, reduction.attempts),
+            (3, 0, 3)
+        );
     }
 }

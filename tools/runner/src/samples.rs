@@ -12,24 +12,40 @@ pub(crate) fn sent(signature: &str, is_acknowledged: bool) -> Fact {
         writes: vec!["shop".to_owned()],
         lookups: Vec::new(),
     };
-    Fact::Sent { transaction, is_acknowledged }
+    Fact::Sent {
+        transaction,
+        is_acknowledged,
+    }
 }
 
 pub(crate) fn asked(signature: &str) -> Fact {
-    Fact::Asked { signature: signature.to_owned() }
+    Fact::Asked {
+        signature: signature.to_owned(),
+    }
 }
 
 pub(crate) fn told(signature: &str, slot: u64, commitment: Commitment) -> Fact {
-    Fact::Told { signature: signature.to_owned(), slot, commitment }
+    Fact::Told {
+        signature: signature.to_owned(),
+        slot,
+        commitment,
+    }
 }
 
 pub(crate) fn read(slot: u64, commitment: Commitment) -> Fact {
-    Fact::Read { address: "shop".to_owned(), slot, commitment }
+    Fact::Read {
+        address: "shop".to_owned(),
+        slot,
+        commitment,
+    }
 }
 
 /// A record with one fact in each slot from 1 on.
 pub(crate) fn record(facts: &[Fact], landed: &[(&str, u64)]) -> Record {
-    let mut record = Record { is_complete: true, ..Record::default() };
+    let mut record = Record {
+        is_complete: true,
+        ..Record::default()
+    };
     for (slot, fact) in (1..).zip(facts) {
         record.ended = Stamp { micros: slot, slot };
         let mut event = Event::default();
@@ -37,7 +53,13 @@ pub(crate) fn record(facts: &[Fact], landed: &[(&str, u64)]) -> Record {
         record.events.push(event);
     }
     for (signature, slot) in landed {
-        record.landed.insert((*signature).to_owned(), Landing { slot: *slot, succeeded: true });
+        record.landed.insert(
+            (*signature).to_owned(),
+            Landing {
+                slot: *slot,
+                succeeded: true,
+            },
+        );
     }
     record
 }
@@ -47,6 +69,10 @@ pub(crate) fn bundle_with_tip(sends: &mut [Event]) {
     let (began, last) = (sends[0].began, sends.len() - 1);
     for (index, send) in sends.iter_mut().enumerate() {
         (send.began, send.bundle_index, send.contents.has_tip) = (began, Some(index as u8), index == last);
-        send.position = Some(Trigger { transaction: 1, method: "sendBundle".to_owned(), nth: 1 });
+        send.position = Some(Trigger {
+            transaction: 1,
+            method: "sendBundle".to_owned(),
+            nth: 1,
+        });
     }
 }

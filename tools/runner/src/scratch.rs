@@ -29,15 +29,31 @@ pub(crate) struct Scratch {
 
 impl Scratch {
     pub(crate) fn new() -> anyhow::Result<Self> {
-        let directory = tempfile::Builder::new().prefix("sundog-").permissions(Permissions::from_mode(0o700)).tempdir();
+        let directory = tempfile::Builder::new()
+            .prefix("sundog-")
+            .permissions(Permissions::from_mode(0o700))
+            .tempdir();
         let directory = directory.context("cannot create a temporary directory; check TMPDIR")?;
         let mut marker = OsString::from(format!("{MARKER}="));
         marker.push(directory.path());
 
         let mut shell = Command::new("/bin/sh");
-        shell.args(["-c", &[IGNORE_SIGNALS, "read -r _", KILL_MARKED, CLEAN_UP, REMOVE].join("\n"), "sh"]).arg(marker);
-        shell.process_group(0).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
-        Ok(Self { guard: shell.spawn().context("cannot start /bin/sh")?, directory })
+        shell
+            .args([
+                "-c",
+                &[IGNORE_SIGNALS, "read -r _", KILL_MARKED, CLEAN_UP, REMOVE].join("\n"),
+                "sh",
+            ])
+            .arg(marker);
+        shell
+            .process_group(0)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null());
+        Ok(Self {
+            guard: shell.spawn().context("cannot start /bin/sh")?,
+            directory,
+        })
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -59,7 +75,9 @@ pub(crate) struct Cleanup {
 
 impl Cleanup {
     pub(crate) fn new(scratch: &Path) -> Self {
-        Self { script: scratch.join("cleanup") }
+        Self {
+            script: scratch.join("cleanup"),
+        }
     }
 
     /// A directory stays if something else has put a file into it.
@@ -67,7 +85,10 @@ impl Cleanup {
         let missing = path.ancestors().take_while(|ancestor| !ancestor.exists());
         let missing = Vec::from_iter(missing.map(|ancestor| quoted(&ancestor.to_string_lossy())));
         // Directories go last, and the newest first.
-        self.add(&format!(r#"set -- {} "$@"; trap 'rmdir -- "$@"' EXIT"#, missing.join(" ")))?;
+        self.add(&format!(
+            r#"set -- {} "$@"; trap 'rmdir -- "$@"' EXIT"#,
+            missing.join(" ")
+        ))?;
         fs::create_dir_all(path)
     }
 
@@ -77,14 +98,24 @@ impl Cleanup {
     }
 
     fn add(&self, line: &str) -> std::io::Result<()> {
-        File::options().create(true).append(true).open(&self.script)?.write_all(format!("{line}\n").as_bytes())
+        File::options()
+            .create(true)
+            .append(true)
+            .open(&self.script)?
+            .write_all(format!("{line}\n").as_bytes())
     }
 }
 
 impl Drop for Cleanup {
     fn drop(&mut self) {
         // If the shell cannot start, the script stays for the guard.
-        if self.script.exists() && Command::new("/bin/sh").arg(&self.script).process_group(0).output().is_ok() {
+        if self.script.exists()
+            && Command::new("/bin/sh")
+                .arg(&self.script)
+                .process_group(0)
+                .output()
+                .is_ok()
+        {
             let _ = fs::remove_file(&self.script);
         }
     }

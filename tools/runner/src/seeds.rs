@@ -33,10 +33,16 @@ pub(crate) struct Seeds<'a, 'b> {
 impl Seeds<'_, '_> {
     pub(crate) fn run(mut self, profile: &Profile, aimed: &[Fault]) -> anyhow::Result<()> {
         let (started, seeds) = (Instant::now(), self.args.seeds_or_default());
-        let is_late = || self.args.budget.is_some_and(|budget| started.elapsed().as_secs() >= budget);
+        let is_late = || {
+            self.args
+                .budget
+                .is_some_and(|budget| started.elapsed().as_secs() >= budget)
+        };
         for seed in self.args.shard.map_or(seeds.clone(), |shard| shard.of(&seeds)) {
             if is_late() {
-                say(format_args!("the time ran out before seed {seed}; raise --budget, or use --shard"));
+                say(format_args!(
+                    "the time ran out before seed {seed}; raise --budget, or use --shard"
+                ));
                 break;
             }
 
@@ -73,7 +79,11 @@ impl Seeds<'_, '_> {
         let mut lines = warning_lines(&trial);
         if trial.failure.is_some() {
             lines.extend(explain(&trial.record));
-            lines.push(self.args.repeat_line(&inject_flag(std::slice::from_ref(fault))).to_string());
+            lines.push(
+                self.args
+                    .repeat_line(&inject_flag(std::slice::from_ref(fault)))
+                    .to_string(),
+            );
         }
         print_details(&trial, &lines);
         self.logbook.keep(Run::of(fault.kind.name(), &trial, lines))
@@ -81,9 +91,15 @@ impl Seeds<'_, '_> {
 
     fn trial(&mut self, name: &str, plan: Plan) -> anyhow::Result<Trial> {
         show_progress(name);
-        let scope = if self.suite.is_some() { Scope::Product } else { Scope::Everything };
-        let mut trial =
-            self.trials.run(&Setup::of(self.args, plan.within(scope).with_fee_history(self.reads_fees)), &[])?;
+        let scope = if self.suite.is_some() {
+            Scope::Product
+        } else {
+            Scope::Everything
+        };
+        let mut trial = self.trials.run(
+            &Setup::of(self.args, plan.within(scope).with_fee_history(self.reads_fees)),
+            &[],
+        )?;
         anyhow::ensure!(
             trial.failure.is_some() || !trial.record.events.is_empty(),
             "{} made no request although the calm run did, so it tried nothing; turn off any cache of test results",
@@ -108,8 +124,15 @@ impl Seeds<'_, '_> {
     fn worst_finding(&self, calm: &Trial, trial: &Trial) -> Option<String> {
         let mut findings = Vec::new();
         for test in calm.results.with_status(Status::Passed) {
-            let Some(judgment) = judge(calm, trial, &test.id) else { continue };
-            let text = format!("{} at {} in {}", judgment.verdict.name(), Site::of(judgment.request).line, test.id);
+            let Some(judgment) = judge(calm, trial, &test.id) else {
+                continue;
+            };
+            let text = format!(
+                "{} at {} in {}",
+                judgment.verdict.name(),
+                Site::of(judgment.request).line,
+                test.id
+            );
             if judgment.verdict.fails(self.args.strict) {
                 findings.push((judgment.verdict, text));
             } else {
@@ -125,7 +148,9 @@ impl Seeds<'_, '_> {
         let budget = Duration::from_secs(self.args.reduce_seconds);
         let mut rerun = |faults: &[Fault]| {
             let has_time = started.elapsed() < budget;
-            has_time.then(|| self.trial("  rerun", Plan::exactly(faults.to_vec()))).transpose()
+            has_time
+                .then(|| self.trial("  rerun", Plan::exactly(faults.to_vec())))
+                .transpose()
         };
         let reduction = reduce(trial, &mut rerun)?;
         let mut lines = vec![headline(seed, first, &reduction)];
@@ -134,18 +159,28 @@ impl Seeds<'_, '_> {
 
         // `--inject` alone judges by the exit code, which a suite's finding may not change.
         let is_injectable = self.suite.is_none() && (1..=REPEATED_FAULTS_MAX).contains(&reduction.faults.len());
-        let selection =
-            if is_injectable { inject_flag(&reduction.faults) } else { self.args.seeds_flags(&(seed..seed + 1)) };
+        let selection = if is_injectable {
+            inject_flag(&reduction.faults)
+        } else {
+            self.args.seeds_flags(&(seed..seed + 1))
+        };
         lines.push(self.args.repeat_line(&selection).to_string());
         print_details(&reduction.trial, &lines);
 
         self.logbook.report.runs.pop();
-        self.logbook.keep(Run::of(&format!("seed {seed}"), &reduction.trial, lines))
+        self.logbook
+            .keep(Run::of(&format!("seed {seed}"), &reduction.trial, lines))
     }
 }
 
 fn headline(seed: u64, first: usize, reduction: &Reduction) -> String {
-    let Reduction { faults, failures, attempts, is_minimal, .. } = reduction;
+    let Reduction {
+        faults,
+        failures,
+        attempts,
+        is_minimal,
+        ..
+    } = reduction;
     let size = counted(faults.len(), "fault");
     let cause = match faults.len() {
         0 => "failed without any fault, so the tests may be flaky".to_owned(),

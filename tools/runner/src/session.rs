@@ -39,10 +39,12 @@ pub fn run(args: &TestArgs) -> ExitCode {
 /// Runs a command that Ctrl-C can interrupt, and prints its error.
 pub(crate) fn exit_code_of(command: impl FnOnce(&Interrupt) -> anyhow::Result<u8>) -> ExitCode {
     let mut interrupt = Interrupt::default();
-    let done = Interrupt::listen(|| ()).map_err(anyhow::Error::from).and_then(|listening| {
-        interrupt = listening;
-        command(&interrupt)
-    });
+    let done = Interrupt::listen(|| ())
+        .map_err(anyhow::Error::from)
+        .and_then(|listening| {
+            interrupt = listening;
+            command(&interrupt)
+        });
     ExitCode::from(match done {
         Ok(code) => code,
         Err(_) if interrupt.is_asked() => INTERRUPTED,
@@ -64,11 +66,18 @@ impl<'a> Session<'a> {
     fn start(args: &'a TestArgs, interrupt: &'a Interrupt) -> anyhow::Result<Self> {
         let profile = Profile::load(&args.conditions, &meant(Path::new(&args.conditions)))?;
         for (index, fault) in args.inject.iter().enumerate() {
-            let is_taken = args.inject[..index].iter().any(|earlier| earlier.trigger == fault.trigger);
+            let is_taken = args.inject[..index]
+                .iter()
+                .any(|earlier| earlier.trigger == fault.trigger);
             ensure!(!is_taken, "{} has two faults; keep one", fault.trigger.describe());
         }
         let trials = Trials::new(args, interrupt)?;
-        Ok(Self { args, profile, trials, logbook: Logbook::open(args)? })
+        Ok(Self {
+            args,
+            profile,
+            trials,
+            logbook: Logbook::open(args)?,
+        })
     }
 
     fn run(mut self) -> anyhow::Result<u8> {
@@ -93,16 +102,27 @@ impl<'a> Session<'a> {
     /// The single run of `--inject` without `--test`. Every request counts, and the exit code judges it.
     fn inject(&mut self) -> anyhow::Result<u8> {
         self.args.acceptance.refuse()?;
-        ensure!(self.args.product.is_empty(), "--inject alone hits any code; add --test NAME, or remove --product");
+        ensure!(
+            self.args.product.is_empty(),
+            "--inject alone hits any code; add --test NAME, or remove --product"
+        );
         let trial = self.trial("inject", Plan::exactly(self.args.inject.clone()))?;
         let happened = trial.record.faults();
-        let missing: Vec<Fault> = self.args.inject.iter().filter(|fault| !happened.contains(fault)).cloned().collect();
+        let missing: Vec<Fault> = self
+            .args
+            .inject
+            .iter()
+            .filter(|fault| !happened.contains(fault))
+            .cloned()
+            .collect();
         let mut lines = explain(&trial.record);
         lines.extend(warning_lines(&trial));
         print_details(&trial, &lines);
         self.logbook.keep(Run::of("inject", &trial, lines))?;
         for fault in &missing {
-            tell(format_args!("{fault} did not happen: the app made no such request, or the cluster did not allow it"));
+            tell(format_args!(
+                "{fault} did not happen: the app made no such request, or the cluster did not allow it"
+            ));
         }
         Ok(match trial.failure {
             Some(_) => FAILED_UNDER_CONDITIONS,
@@ -158,7 +178,11 @@ impl<'a> Session<'a> {
         if self.logbook.report.runs[1..].iter().any(|run| run.failure.is_some()) {
             return Ok(FAILED_UNDER_CONDITIONS);
         }
-        Ok(if is_calm_broken || doubt.is_some() || shortfall.is_some() { BROKEN } else { 0 })
+        Ok(if is_calm_broken || doubt.is_some() || shortfall.is_some() {
+            BROKEN
+        } else {
+            0
+        })
     }
 
     fn check_names(&self, calm: &Trial) -> anyhow::Result<()> {
@@ -181,26 +205,54 @@ impl<'a> Session<'a> {
         }
 
         let is_suite = self.is_suite(&calm)?;
-        let Self { args, trials, logbook, profile } = self;
+        let Self {
+            args,
+            trials,
+            logbook,
+            profile,
+        } = self;
         trials.attachment.is_enabled = is_suite || !args.test.is_empty();
         if is_suite {
             second_calm::mark_random_fields(&mut calm, trials)?;
         }
         if !is_suite || args.seeds.is_some() {
-            ensure!(args.min_coverage.is_none(), "a script has no call sites to cover; remove --min-coverage");
+            ensure!(
+                args.min_coverage.is_none(),
+                "a script has no call sites to cover; remove --min-coverage"
+            );
             args.acceptance.refuse()?;
             let is_last_shard = args.shard.is_none_or(|shard| shard.index == shard.count);
-            let aimed =
-                if args.seeds.is_none() && is_last_shard { aimed::faults(profile, &calm.record) } else { Vec::new() };
+            let aimed = if args.seeds.is_none() && is_last_shard {
+                aimed::faults(profile, &calm.record)
+            } else {
+                Vec::new()
+            };
             let (reads_fees, suite) = (calm.record.reads_fees(), is_suite.then_some(calm));
-            return Seeds { args, trials, logbook, suite, reads_fees }.run(profile, &aimed);
+            return Seeds {
+                args,
+                trials,
+                logbook,
+                suite,
+                reads_fees,
+            }
+            .run(profile, &aimed);
         }
 
         let search = Search::new(args, profile, logbook, &calm);
-        let Some(name) = args.test.last().filter(|_| !args.inject.is_empty()) else { return search.run(trials) };
+        let Some(name) = args.test.last().filter(|_| !args.inject.is_empty()) else {
+            return search.run(trials);
+        };
         let tests = calm.results.named(name);
-        ensure!(tests.len() == 1, "{} tests are named `{name}`; name one, such as `{}`", tests.len(), tests[0].id);
-        ensure!(tests[0].status == Status::Passed, "`{name}` does not pass without faults; try --whole-suite");
+        ensure!(
+            tests.len() == 1,
+            "{} tests are named `{name}`; name one, such as `{}`",
+            tests.len(),
+            tests[0].id
+        );
+        ensure!(
+            tests[0].status == Status::Passed,
+            "`{name}` does not pass without faults; try --whole-suite"
+        );
         search.repeat(trials, &tests[0].id)
     }
 
@@ -210,7 +262,12 @@ impl<'a> Session<'a> {
             tell(format_args!("note: {problem}"));
         }
         let (mut attributed, mut unattributed) = (0, 0);
-        for event in calm.record.events.iter().filter(|event| !event.method.ends_with("Notification")) {
+        for event in calm
+            .record
+            .events
+            .iter()
+            .filter(|event| !event.method.ends_with("Notification"))
+        {
             match &event.origin {
                 Some(origin) => attributed += usize::from(origin.product_test().is_some()),
                 None => unattributed += 1,
@@ -234,9 +291,17 @@ impl<'a> Session<'a> {
             Some(runner) => format!("no request could be traced to product code under {runner}"),
             None => format!("the command did not run {RUNNERS}"),
         };
-        ensure!(calm.failure.is_none(), "{why}, so the failing tests cannot be set aside; fix or skip them");
-        ensure!(self.args.product.is_empty() && self.args.inject.is_empty(), "{why}; remove --product and --test");
-        tell(format_args!("{why}, so any request can meet a fault, and the exit code decides"));
+        ensure!(
+            calm.failure.is_none(),
+            "{why}, so the failing tests cannot be set aside; fix or skip them"
+        );
+        ensure!(
+            self.args.product.is_empty() && self.args.inject.is_empty(),
+            "{why}; remove --product and --test"
+        );
+        tell(format_args!(
+            "{why}, so any request can meet a fault, and the exit code decides"
+        ));
         Ok(false)
     }
 }
@@ -244,7 +309,11 @@ impl<'a> Session<'a> {
 fn set_aside_lines(calm: &Trial) -> Vec<String> {
     let mut lines = Vec::new();
     for test in calm.results.with_status(Status::Failed) {
-        lines.push(format!("set aside  {}: {}", test.id, first_line(test.error.as_deref().unwrap_or("it failed"))));
+        lines.push(format!(
+            "set aside  {}: {}",
+            test.id,
+            first_line(test.error.as_deref().unwrap_or("it failed"))
+        ));
     }
     lines
 }

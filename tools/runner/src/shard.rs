@@ -43,10 +43,14 @@ impl FromStr for Shard {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let numbers = text.split_once('/').and_then(|(index, count)| index.parse().ok().zip(count.parse().ok()));
+        let numbers = text
+            .split_once('/')
+            .and_then(|(index, count)| index.parse().ok().zip(count.parse().ok()));
         match numbers {
             Some((index, count)) if (1..=count).contains(&index) && count <= SHARDS_MAX => Ok(Self { index, count }),
-            _ => Err(format!("write a shard as 2/8, counting from 1, with at most {SHARDS_MAX} shards")),
+            _ => Err(format!(
+                "write a shard as 2/8, counting from 1, with at most {SHARDS_MAX} shards"
+            )),
         }
     }
 }
@@ -64,11 +68,22 @@ mod tests {
     #[test]
     fn shards_cover_every_seed_once() {
         for (seeds, count) in [(0..50, 8), (7..10, 5), (u64::MAX - 9..u64::MAX, 3)] {
-            let covered: Vec<u64> = (1..=count).flat_map(|index| Shard { index, count }.of(&seeds)).collect();
+            let covered: Vec<u64> = (1..=count)
+                .flat_map(|index| Shard { index, count }.of(&seeds))
+                .collect();
             assert_eq!(covered, Vec::from_iter(seeds));
         }
         for work in 0..20 {
-            assert_eq!((1..=3).filter(|index| Shard { index: *index, count: 3 }.owns(work)).count(), 1);
+            assert_eq!(
+                (1..=3)
+                    .filter(|index| Shard {
+                        index: *index,
+                        count: 3
+                    }
+                    .owns(work))
+                    .count(),
+                1
+            );
         }
         for wrong in ["0/8", "9/8", "2", "a/b", "1/0", "1/10001", "-1/2"] {
             assert!(wrong.parse::<Shard>().is_err(), "{wrong}");

@@ -82,7 +82,9 @@ impl Trial {
     }
 
     pub(crate) fn has_passed(&self, test: &str) -> bool {
-        self.results.test(test).is_some_and(|test| test.status == Status::Passed)
+        self.results
+            .test(test)
+            .is_some_and(|test| test.status == Status::Passed)
     }
 
     /// Whether a transaction that never landed had an old blockhash when it was first sent.
@@ -99,10 +101,15 @@ impl Trial {
     pub(crate) fn part(&self, test: &str, tests: usize) -> Self {
         let mut part = self.clone();
         if tests > 1 {
-            let is_own =
-                |event: &Event| event.origin.as_ref().is_none_or(|origin| origin.test.as_deref() == Some(test));
+            let is_own = |event: &Event| {
+                event
+                    .origin
+                    .as_ref()
+                    .is_none_or(|origin| origin.test.as_deref() == Some(test))
+            };
             part.record.events.retain(is_own);
-            part.warnings.retain(|warning| part.record.events.iter().any(|event| event.began == warning.cause));
+            part.warnings
+                .retain(|warning| part.record.events.iter().any(|event| event.began == warning.cause));
             part.has_hung = self.overdue.as_deref() == Some(test);
             part.duration /= tests as u32;
         }
@@ -129,7 +136,10 @@ pub(crate) struct Selection {
 impl Selection {
     pub(crate) fn of(args: &TestArgs) -> Self {
         let is_limited = !args.test.is_empty() && !args.whole_suite;
-        Self { names: is_limited.then(|| args.test.clone()), files: None }
+        Self {
+            names: is_limited.then(|| args.test.clone()),
+            files: None,
+        }
     }
 
     pub(crate) fn of_tests<'a>(tests: impl IntoIterator<Item = &'a Test>) -> Self {
@@ -139,7 +149,10 @@ impl Selection {
             files.extend(test.file.clone());
         }
         files.dedup();
-        Self { names: Some(names), files: (!files.is_empty()).then_some(files) }
+        Self {
+            names: Some(names),
+            files: (!files.is_empty()).then_some(files),
+        }
     }
 }
 
@@ -164,12 +177,21 @@ enum Stop {
 impl Setup {
     /// The tests that the user selected.
     pub(crate) fn of(args: &TestArgs, plan: Plan) -> Self {
-        Self { plan, selection: Selection::of(args), watched: Vec::new(), speed: Speed::RealTime, deadline: None }
+        Self {
+            plan,
+            selection: Selection::of(args),
+            watched: Vec::new(),
+            speed: Speed::RealTime,
+            deadline: None,
+        }
     }
 
     fn overdue(&self, results: &Results) -> Option<&String> {
         let exceeds = |test: &Test, limit: Duration| test.status == Status::Running && test.app_time() > limit;
-        let found = self.watched.iter().find(|(id, limit)| results.test(id).is_some_and(|test| exceeds(test, *limit)));
+        let found = self
+            .watched
+            .iter()
+            .find(|(id, limit)| results.test(id).is_some_and(|test| exceeds(test, *limit)));
         found.map(|(id, _)| id)
     }
 
@@ -180,7 +202,12 @@ impl Setup {
         let is_late = self.deadline.is_some_and(|deadline| Instant::now() >= deadline);
         let started = Vec::from_iter(self.watched.iter().filter_map(|(id, _)| results.test(id)));
         let is_running = started.iter().any(|test| test.status == Status::Running);
-        let quiet = started.iter().map(|test| test.since).max().unwrap_or(launched).elapsed();
+        let quiet = started
+            .iter()
+            .map(|test| test.since)
+            .max()
+            .unwrap_or(launched)
+            .elapsed();
 
         if !is_running && started.len() == self.watched.len() {
             (is_late || quiet > CLEANUP_TIME).then_some(Stop::Done)
@@ -260,9 +287,15 @@ impl<'a> Trials<'a> {
     /// An app that waits for an expiry would take a minute in each run, so such faults age blockhashes faster.
     fn lifetime(&self, plan: &Plan) -> Lifetime {
         if plan.kinds().iter().any(|kind| AGING_FAULTS.contains(kind)) {
-            Lifetime { blocks: BLOCKHASH_BLOCKS.into(), time: self.blockhash_held }
+            Lifetime {
+                blocks: BLOCKHASH_BLOCKS.into(),
+                time: self.blockhash_held,
+            }
         } else {
-            Lifetime { blocks: 0, time: BLOCKHASH_TIME }
+            Lifetime {
+                blocks: 0,
+                time: BLOCKHASH_TIME,
+            }
         }
     }
 
@@ -278,7 +311,11 @@ impl<'a> Trials<'a> {
     fn run_until_unspoiled(&mut self, setup: &Setup) -> anyhow::Result<Trial> {
         let trial = self.run_once(setup)?;
         let is_instant = setup.speed == Speed::Instant;
-        let slot_time = if is_instant { Duration::from_millis(SHORTEST_SLOT_MS) } else { self.clusters.slot_time() };
+        let slot_time = if is_instant {
+            Duration::from_millis(SHORTEST_SLOT_MS)
+        } else {
+            self.clusters.slot_time()
+        };
         let missing = mainnet_blockhash_time()?.saturating_sub(slot_time * BLOCKHASH_BLOCKS);
         let is_shortened = self.lifetime(&setup.plan).blocks > 0 && !setup.plan.needs_mainnet_pace();
         if !is_shortened || missing <= self.blockhash_held || !trial.has_lost_a_late_send() {
@@ -286,8 +323,17 @@ impl<'a> Trials<'a> {
         }
 
         self.blockhash_held = missing;
-        let watched = setup.watched.iter().map(|(id, limit)| (id.clone(), *limit + missing)).collect();
-        self.run_once(&Setup { plan: setup.plan.clone(), selection: setup.selection.clone(), watched, ..*setup })
+        let watched = setup
+            .watched
+            .iter()
+            .map(|(id, limit)| (id.clone(), *limit + missing))
+            .collect();
+        self.run_once(&Setup {
+            plan: setup.plan.clone(),
+            selection: setup.selection.clone(),
+            watched,
+            ..*setup
+        })
     }
 
     fn run_once(&mut self, setup: &Setup) -> anyhow::Result<Trial> {
@@ -309,34 +355,40 @@ impl<'a> Trials<'a> {
         let (mut results, mut stop, mut app_duration) = (Results::default(), None, Duration::ZERO);
         let mut overdue = None;
         let lifetime = self.lifetime(&setup.plan);
-        let mut hosted = self.clusters.host(&setup.plan, lifetime, setup.speed, &mut |environment, is_void| {
-            let (events, launched) = (self.attachment.begin(&settings)?, Instant::now());
-            let environment = [environment, &self.attachment.environment(is_quick)].concat();
-            (results, stop) = (Results::default(), None);
-            if self.is_one_test {
-                results.start_only_test();
-            }
-            let launch = app::Launch { words: &self.args.command, environment: &environment, limit: timeout };
-            let mut should_stop = || {
-                // The last read reports a lasting error.
-                let _ = results.read(&events);
-                stop = setup.reason_to_stop(&results, launched, self.start_limit.unwrap_or(timeout));
-                stop.is_some() || is_void()
-            };
-            let ending = app::run(&launch, self.interrupt, &mut should_stop, None)?;
-
-            app_duration = launched.elapsed();
-            stop = stop.or((app_duration >= timeout).then_some(Stop::Hung));
-            overdue = setup.overdue(&results).cloned();
-            // An interrupted runner marks its open tests as failed, which would hide a hang.
-            if stop.is_none() {
-                results.read(&events)?;
+        let mut hosted = self
+            .clusters
+            .host(&setup.plan, lifetime, setup.speed, &mut |environment, is_void| {
+                let (events, launched) = (self.attachment.begin(&settings)?, Instant::now());
+                let environment = [environment, &self.attachment.environment(is_quick)].concat();
+                (results, stop) = (Results::default(), None);
                 if self.is_one_test {
-                    results.end_only_test(ending.failure.clone(), app_duration);
+                    results.start_only_test();
                 }
-            }
-            Ok(ending)
-        })?;
+                let launch = app::Launch {
+                    words: &self.args.command,
+                    environment: &environment,
+                    limit: timeout,
+                };
+                let mut should_stop = || {
+                    // The last read reports a lasting error.
+                    let _ = results.read(&events);
+                    stop = setup.reason_to_stop(&results, launched, self.start_limit.unwrap_or(timeout));
+                    stop.is_some() || is_void()
+                };
+                let ending = app::run(&launch, self.interrupt, &mut should_stop, None)?;
+
+                app_duration = launched.elapsed();
+                stop = stop.or((app_duration >= timeout).then_some(Stop::Hung));
+                overdue = setup.overdue(&results).cloned();
+                // An interrupted runner marks its open tests as failed, which would hide a hang.
+                if stop.is_none() {
+                    results.read(&events)?;
+                    if self.is_one_test {
+                        results.end_only_test(ending.failure.clone(), app_duration);
+                    }
+                }
+                Ok(ending)
+            })?;
 
         self.start_limit.get_or_insert(2 * started.elapsed() + START_MARGIN);
         if setup.plan.kinds().is_empty() && hosted.record.blockhash_held > BRIEF_HOLD {
@@ -344,12 +396,17 @@ impl<'a> Trials<'a> {
         }
         if !results.tests.is_empty() {
             mentions::attribute_subscriptions(&mut hosted.record.events);
-            self.transports.get_or_insert_with(|| Transports::of(&hosted.record)).lift_sites(&mut hosted.record);
+            self.transports
+                .get_or_insert_with(|| Transports::of(&hosted.record))
+                .lift_sites(&mut hosted.record);
         }
 
         let is_denied = self.args.deny_warnings && !hosted.warnings.is_empty();
         Ok(Trial {
-            failure: hosted.ending.failure.or(is_denied.then(|| "warnings are denied".to_owned())),
+            failure: hosted
+                .ending
+                .failure
+                .or(is_denied.then(|| "warnings are denied".to_owned())),
             record: hosted.record,
             results,
             warnings: hosted.warnings,
@@ -373,7 +430,11 @@ mod tests {
     fn is_spoiled(sends: [&str; 2], age: u64, landed: &[(&str, u64)]) -> bool {
         let mut record = record(&sends.map(|signature| sent(signature, true)), landed);
         record.events[1].blockhash_age = age;
-        Trial { record, ..Trial::default() }.has_lost_a_late_send()
+        Trial {
+            record,
+            ..Trial::default()
+        }
+        .has_lost_a_late_send()
     }
 
     #[test]

@@ -80,7 +80,9 @@ impl History<'_> {
 
     /// Whether the app knew by then that it had reached a commitment.
     fn was_known(&self, by: Stamp, level: Commitment) -> bool {
-        self.told.iter().any(|(event, _, commitment)| event.ended.micros <= by.micros && *commitment >= level)
+        self.told
+            .iter()
+            .any(|(event, _, commitment)| event.ended.micros <= by.micros && *commitment >= level)
     }
 }
 
@@ -139,21 +141,38 @@ pub(crate) fn wasted_tip(record: &Record, tip: &Event) -> Option<String> {
     let landing_of = |send: &Event| record.landed.get(&send.transaction()?.signature);
     let landing = landing_of(tip).filter(|landing| landing.succeeded && tip.contents.is_only_tip())?;
     let start = record.events.partition_point(|event| event.began < tip.began);
-    let mut request = record.events[start..].iter().take_while(|event| event.began == tip.began).peekable();
+    let mut request = record.events[start..]
+        .iter()
+        .take_while(|event| event.began == tip.began)
+        .peekable();
     // Without this fault, the same tip may have paid for another bundle.
-    request.peek()?.fault.as_ref().filter(|fault| fault.kind == Kind::Unbundled)?;
+    request
+        .peek()?
+        .fault
+        .as_ref()
+        .filter(|fault| fault.kind == Kind::Unbundled)?;
     let missing = request.find(|event| event.is_bundled_with(tip) && landing_of(event) != Some(landing))?;
 
-    let (tip, missing) = (short(&tip.transaction()?.signature), short(&missing.transaction()?.signature));
-    Some(format!("the tip {tip} landed in slot {} without {missing}, which it was meant to pay for", landing.slot))
+    let (tip, missing) = (
+        short(&tip.transaction()?.signature),
+        short(&missing.transaction()?.signature),
+    );
+    Some(format!(
+        "the tip {tip} landed in slot {} without {missing}, which it was meant to pay for",
+        landing.slot
+    ))
 }
 
 type Finding = (Mistake, String, Stamp);
 
 impl<'a> Analysis<'a> {
     fn of(record: &'a Record) -> Self {
-        let mut analysis =
-            Self { record, is_calm: record.faults().is_empty(), histories: Vec::new(), accounts: BTreeMap::new() };
+        let mut analysis = Self {
+            record,
+            is_calm: record.faults().is_empty(),
+            histories: Vec::new(),
+            accounts: BTreeMap::new(),
+        };
         let mut positions: BTreeMap<&str, usize> = BTreeMap::new();
         for (event, fact) in record.facts() {
             if let Fact::Sent { transaction, .. } = fact
@@ -183,7 +202,9 @@ impl<'a> Analysis<'a> {
                     continue;
                 }
             };
-            let Some(position) = positions.get(signature.as_str()) else { continue };
+            let Some(position) = positions.get(signature.as_str()) else {
+                continue;
+            };
             let history = &mut analysis.histories[*position];
             match fact {
                 Fact::Sent { is_acknowledged, .. } => {
@@ -210,7 +231,11 @@ impl<'a> Analysis<'a> {
             first.first_send.is_bundled_with(second.first_send) && first.landing == second.landing
         };
         for bundle in self.histories.chunk_by_mut(landed_together) {
-            let told = bundle.iter().map(|history| &history.told).find(|told| !told.is_empty()).cloned();
+            let told = bundle
+                .iter()
+                .map(|history| &history.told)
+                .find(|told| !told.is_empty())
+                .cloned();
             for history in bundle.iter_mut().filter(|history| history.told.is_empty()) {
                 history.told = told.clone().unwrap_or_default();
             }
@@ -219,12 +244,20 @@ impl<'a> Analysis<'a> {
 
     fn note_account(&mut self, event: &'a Event, fact: &'a Fact) {
         match fact {
-            Fact::Read { address, slot, commitment } => {
+            Fact::Read {
+                address,
+                slot,
+                commitment,
+            } => {
                 let account = self.accounts.entry(address).or_default();
                 account.reads.push((event, *slot, *commitment));
                 account.last_seen = Some((event, *slot, *commitment));
             }
-            Fact::Notified { address, slot, commitment } => {
+            Fact::Notified {
+                address,
+                slot,
+                commitment,
+            } => {
                 let account = self.accounts.entry(address).or_default();
                 account.notified.push(*slot);
                 account.last_seen = Some((event, *slot, *commitment));
@@ -247,7 +280,13 @@ impl<'a> Analysis<'a> {
     fn landed_twice(&self, first: &History<'a>) -> Option<Finding> {
         let (landing, doubted) = (first.landing.filter(|landing| landing.succeeded)?, first.doubted?);
         // Without a fault, an app that follows an accepted transaction to its end has not given up on it.
-        let is_accepted = matches!(first.first_send.facts[..], [Fact::Sent { is_acknowledged: true, .. }]);
+        let is_accepted = matches!(
+            first.first_send.facts[..],
+            [Fact::Sent {
+                is_acknowledged: true,
+                ..
+            }]
+        );
         let is_followed = is_accepted && first.was_known(self.record.ended, Commitment::Confirmed);
         if is_followed && self.is_calm {
             return None;
@@ -275,17 +314,27 @@ impl<'a> Analysis<'a> {
 
     /// Whether the app had read an account that shows the outcome of a durable transaction, as nonce users do.
     fn saw_nonce_advance(&self, history: &History<'a>, by: Stamp) -> bool {
-        let Some(landing) = history.landing.filter(|_| history.first_send.contents.has_durable_nonce) else {
+        let Some(landing) = history
+            .landing
+            .filter(|_| history.first_send.contents.has_durable_nonce)
+        else {
             return false;
         };
-        let mut reads = self.written(history).into_iter().flat_map(|(_, account)| &account.reads);
+        let mut reads = self
+            .written(history)
+            .into_iter()
+            .flat_map(|(_, account)| &account.reads);
         reads.any(|(read, slot, _)| *slot >= landing.slot && read.ended.micros <= by.micros)
     }
 
     fn gave_up(&self, history: &History<'a>) -> Option<Finding> {
         let is_unknown = history.told.is_empty() && !self.saw_nonce_advance(history, self.record.ended);
         let landing = history.landing.filter(|_| history.doubted.is_some() && is_unknown)?;
-        let detail = format!("the app stopped waiting for {}, which landed in slot {}", history.name(), landing.slot);
+        let detail = format!(
+            "the app stopped waiting for {}, which landed in slot {}",
+            history.name(),
+            landing.slot
+        );
         Some((Mistake::GaveUp, detail, history.first_send.began))
     }
 
@@ -297,8 +346,11 @@ impl<'a> Analysis<'a> {
                     continue;
                 }
                 // A fresh read makes up for it, unless the app has acted on the stale one by then.
-                let next_send =
-                    self.histories.iter().map(|next| next.first_send.began).find(|sent| *sent > event.began);
+                let next_send = self
+                    .histories
+                    .iter()
+                    .map(|next| next.first_send.began)
+                    .find(|sent| *sent > event.began);
                 let mut later = account.reads[index..].iter();
                 if !later.any(|(read, slot, _)| *slot >= landed && next_send.is_none_or(|sent| read.began < sent)) {
                     let detail = format!(
@@ -324,8 +376,10 @@ impl<'a> Analysis<'a> {
             && is_abandoned(slot)
             && event.began >= history.last_asked
         {
-            let detail =
-                format!("{} was last seen processed in slot {slot}, which was abandoned; {fate}", history.name());
+            let detail = format!(
+                "{} was last seen processed in slot {slot}, which was abandoned; {fate}",
+                history.name()
+            );
             return Some((Mistake::RolledBack, detail, history.first_send.began));
         }
         for (address, account) in self.written(history) {
@@ -348,12 +402,17 @@ impl<'a> Analysis<'a> {
     fn missed_notification(&self, history: &History<'a>) -> Option<Finding> {
         let landed = history.landing?.slot;
         // Apps confirm their own transactions by status, which tells their listeners nothing.
-        let was_listed = history.told.iter().any(|(event, ..)| event.method == "getSignaturesForAddress");
+        let was_listed = history
+            .told
+            .iter()
+            .any(|(event, ..)| event.method == "getSignaturesForAddress");
         for (address, account) in self.written(history) {
             let is_in_gap = |(from, to): &&(Stamp, Option<Stamp>)| {
                 (from.slot..=to.unwrap_or(self.record.ended).slot).contains(&landed)
             };
-            let Some((dropped, _)) = account.gaps.iter().find(is_in_gap) else { continue };
+            let Some((dropped, _)) = account.gaps.iter().find(is_in_gap) else {
+                continue;
+            };
             let caught_up = was_listed || account.reads.iter().any(|(_, slot, _)| *slot >= landed);
             if !caught_up && !account.notified.contains(&landed) {
                 let detail = format!(
@@ -361,8 +420,16 @@ impl<'a> Analysis<'a> {
                     history.name(),
                     short(address)
                 );
-                let faulted = self.record.events.iter().rfind(|event| event.began <= *dropped && event.fault.is_some());
-                return Some((Mistake::MissedNotification, detail, faulted.map_or(*dropped, |event| event.began)));
+                let faulted = self
+                    .record
+                    .events
+                    .iter()
+                    .rfind(|event| event.began <= *dropped && event.fault.is_some());
+                return Some((
+                    Mistake::MissedNotification,
+                    detail,
+                    faulted.map_or(*dropped, |event| event.began),
+                ));
             }
         }
         None
@@ -372,11 +439,18 @@ impl<'a> Analysis<'a> {
 /// A `getTransaction` that found nothing after the app knew better, and was not repeated.
 fn stale_lookup(history: &History<'_>) -> Option<Finding> {
     let (event, commitment) = history.not_found.last()?;
-    let was_repeated = history.told.iter().any(|(later, ..)| later.began > event.began && later.method == event.method);
+    let was_repeated = history
+        .told
+        .iter()
+        .any(|(later, ..)| later.began > event.began && later.method == event.method);
     if was_repeated || !history.was_known(event.began, *commitment) {
         return None;
     }
-    let detail = format!("getTransaction did not find {}, which was {}", history.name(), commitment.name());
+    let detail = format!(
+        "getTransaction did not find {}, which was {}",
+        history.name(),
+        commitment.name()
+    );
     Some((Mistake::StaleRead, detail, event.began))
 }
 
@@ -389,7 +463,10 @@ mod tests {
     fn check(facts: &[Fact], landed: &[(&str, u64)], expected: &[Mistake]) {
         let mut record = record(facts, landed);
         record.abandoned.insert(13);
-        assert_eq!(find(&record).iter().map(|warning| warning.mistake).collect::<Vec<_>>(), expected);
+        assert_eq!(
+            find(&record).iter().map(|warning| warning.mistake).collect::<Vec<_>>(),
+            expected
+        );
         record.is_complete = false;
         assert_eq!(find(&record), []);
     }
@@ -397,17 +474,42 @@ mod tests {
     #[test]
     fn signing_again_in_doubt_is_reported_and_a_second_payment_is_not() {
         let both = [("a", 5), ("b", 6)];
-        check(&[sent("a", true), asked("a"), sent("b", true), told("b", 6, Confirmed)], &both, &[LandedTwice]);
-        check(&[sent("a", false), sent("b", true), told("a", 5, Confirmed)], &both, &[LandedTwice]);
-        check(&[sent("a", true), asked("a"), told("a", 5, Confirmed), sent("b", true)], &both, &[]);
+        check(
+            &[sent("a", true), asked("a"), sent("b", true), told("b", 6, Confirmed)],
+            &both,
+            &[LandedTwice],
+        );
+        check(
+            &[sent("a", false), sent("b", true), told("a", 5, Confirmed)],
+            &both,
+            &[LandedTwice],
+        );
+        check(
+            &[sent("a", true), asked("a"), told("a", 5, Confirmed), sent("b", true)],
+            &both,
+            &[],
+        );
         check(&[sent("a", true), sent("b", true)], &both, &[]);
-        check(&[sent("a", true), asked("a"), sent("b", true), told("a", 5, Confirmed)], &both, &[]);
-        check(&[sent("a", true), asked("a"), sent("b", true), told("b", 6, Confirmed)], &both[1..], &[]);
+        check(
+            &[sent("a", true), asked("a"), sent("b", true), told("a", 5, Confirmed)],
+            &both,
+            &[],
+        );
+        check(
+            &[sent("a", true), asked("a"), sent("b", true), told("b", 6, Confirmed)],
+            &both[1..],
+            &[],
+        );
     }
 
     #[test]
     fn equal_payments_with_a_durable_nonce_are_settled_by_reading_the_accounts() {
-        let facts = [sent("a", false), read(5, Confirmed), sent("b", false), read(6, Confirmed)];
+        let facts = [
+            sent("a", false),
+            read(5, Confirmed),
+            sent("b", false),
+            read(6, Confirmed),
+        ];
         let mut record = record(&facts, &[("a", 5), ("b", 6)]);
         assert_eq!(find(&record).len(), 2);
         for event in &mut record.events {
@@ -432,9 +534,28 @@ mod tests {
         then(&[read(4, Confirmed), sent("b", true), read(5, Confirmed)], &[StaleRead]);
         then(&[read(4, Confirmed), read(5, Confirmed)], &[]);
         then(&[read(4, Finalized)], &[]);
-        then(&[Fact::NotFound { signature: "a".into(), commitment: Confirmed }], &[StaleRead]);
-        then(&[Fact::NotFound { signature: "a".into(), commitment: Confirmed }, told("a", 5, Confirmed)], &[]);
-        check(&[sent("a", true), read(4, Confirmed), told("a", 5, Confirmed)], &[("a", 5)], &[]);
+        then(
+            &[Fact::NotFound {
+                signature: "a".into(),
+                commitment: Confirmed,
+            }],
+            &[StaleRead],
+        );
+        then(
+            &[
+                Fact::NotFound {
+                    signature: "a".into(),
+                    commitment: Confirmed,
+                },
+                told("a", 5, Confirmed),
+            ],
+            &[],
+        );
+        check(
+            &[sent("a", true), read(4, Confirmed), told("a", 5, Confirmed)],
+            &[("a", 5)],
+            &[],
+        );
     }
 
     #[test]
@@ -444,7 +565,11 @@ mod tests {
         check(&[sent("a", true), told("a", 13, Processed), asked("a")], &[], &[]);
         check(&[sent("a", true), told("a", 12, Processed)], &[("a", 12)], &[]);
         check(&[sent("a", true), read(13, Processed)], &[("a", 12)], &[]);
-        let notified = |slot| Fact::Notified { address: "shop".into(), slot, commitment: Processed };
+        let notified = |slot| Fact::Notified {
+            address: "shop".into(),
+            slot,
+            commitment: Processed,
+        };
         check(&[sent("a", true), notified(13)], &[], &[RolledBack]);
         check(&[sent("a", true), notified(13), notified(14)], &[], &[]);
     }
@@ -452,12 +577,24 @@ mod tests {
     #[test]
     fn a_change_between_subscriptions_is_reported_unless_the_app_catches_up() {
         let address = || "shop".to_owned();
-        let gap = [Fact::Unsubscribed { address: address() }, sent("a", true), Fact::Subscribed { address: address() }];
+        let gap = [
+            Fact::Unsubscribed { address: address() },
+            sent("a", true),
+            Fact::Subscribed { address: address() },
+        ];
         check(&gap, &[("a", 2)], &[MissedNotification]);
         check(&gap, &[("a", 4)], &[]);
         check(&[&gap[..], &[read(3, Confirmed)]].concat(), &[("a", 2)], &[]);
         check(
-            &[&gap[..], &[Fact::Notified { address: address(), slot: 2, commitment: Confirmed }]].concat(),
+            &[
+                &gap[..],
+                &[Fact::Notified {
+                    address: address(),
+                    slot: 2,
+                    commitment: Confirmed,
+                }],
+            ]
+            .concat(),
             &[("a", 2)],
             &[],
         );
@@ -473,8 +610,16 @@ mod tests {
 
     #[test]
     fn one_signature_confirms_a_bundle_and_a_tip_that_lands_without_it_is_wasted() {
-        let facts = [sent("a", true), sent("tip", true), asked("a"), told("tip", 9, Commitment::Confirmed)];
-        for (landed, expected) in [(&[("a", 9), ("tip", 9)][..], None), (&[("tip", 9)], Some(Mistake::WastedTip))] {
+        let facts = [
+            sent("a", true),
+            sent("tip", true),
+            asked("a"),
+            told("tip", 9, Commitment::Confirmed),
+        ];
+        for (landed, expected) in [
+            (&[("a", 9), ("tip", 9)][..], None),
+            (&[("tip", 9)], Some(Mistake::WastedTip)),
+        ] {
             let mut record = record(&facts, landed);
             crate::samples::bundle_with_tip(&mut record.events[..2]);
             record.events[0].fault = "unbundled-4@sendBundle:1".parse().ok();

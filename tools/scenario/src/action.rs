@@ -61,7 +61,11 @@ impl FromStr for Action {
         }
         // Addresses are case-sensitive.
         let exact = line.trim().trim_start_matches("sundog localnet");
-        if exact.split_whitespace().next().is_some_and(<Cheating as clap::Subcommand>::has_subcommand) {
+        if exact
+            .split_whitespace()
+            .next()
+            .is_some_and(<Cheating as clap::Subcommand>::has_subcommand)
+        {
             return Order::read(exact);
         }
         let is_setup = |word: &str| ["--binary", "--set"].contains(&word.split('=').next().unwrap_or_default());
@@ -79,7 +83,14 @@ impl fmt::Display for Action {
             Self::Order(order) => order.fmt(f),
             Self::Cheat(cheating) => cheating.fmt(f),
             Self::Command(step) => step.fmt(f),
-            Self::Sign(Signing { name, node, price, nonce, failing, hot }) => {
+            Self::Sign(Signing {
+                name,
+                node,
+                price,
+                nonce,
+                failing,
+                hot,
+            }) => {
                 write!(
                     f,
                     "sign {name} {node}{}{}{}",
@@ -87,9 +98,18 @@ impl fmt::Display for Action {
                     flag(failing, " --failing"),
                     flag(hot, " --hot")
                 )?;
-                if *price > 0 { write!(f, " --price={price}") } else { Ok(()) }
+                if *price > 0 {
+                    write!(f, " --price={price}")
+                } else {
+                    Ok(())
+                }
             }
-            Self::Send { name, node, retries, skip_preflight } => {
+            Self::Send {
+                name,
+                node,
+                retries,
+                skip_preflight,
+            } => {
                 write!(f, "send {name} {node}{}", flag(skip_preflight, " --skip-preflight"))?;
                 retries.iter().try_for_each(|retries| write!(f, " --retries={retries}"))
             }

@@ -24,8 +24,17 @@ pub(crate) struct Always<'a> {
 impl<'a> Always<'a> {
     /// Starts following a rule. `slot` is the slot duration.
     pub(crate) fn new(rule: &'a Rule, since: Since, slot: Duration) -> Self {
-        let window = if let When::Within(span) = rule.when { Some(span.slots(slot)) } else { None };
-        Self { rule, has_held: false, since, window }
+        let window = if let When::Within(span) = rule.when {
+            Some(span.slots(slot))
+        } else {
+            None
+        };
+        Self {
+            rule,
+            has_held: false,
+            since,
+            window,
+        }
     }
 
     /// Whether the rule has not held yet, and still has time to.
@@ -40,7 +49,11 @@ impl<'a> Always<'a> {
                 | Fact::NewBlock(Level::Finalized)
                 | Fact::Transfer(_, Fate::Reached(Level::Finalized))
         );
-        let start = if needs_root { self.since.slot.max(FIRST_ROOT_SLOT) } else { self.since.slot };
+        let start = if needs_root {
+            self.since.slot.max(FIRST_ROOT_SLOT)
+        } else {
+            self.since.slot
+        };
         start + self.window.unwrap_or_default()
     }
 
@@ -54,7 +67,11 @@ impl<'a> Always<'a> {
             return Err(Broken::new(self.rule, found));
         }
         if holds && self.window.is_some() {
-            self.since = Since { slot, nodes: facts.picture.nodes.clone(), event: facts.picture.events };
+            self.since = Since {
+                slot,
+                nodes: facts.picture.nodes.clone(),
+                event: facts.picture.events,
+            };
         }
         self.has_held |= holds;
         Ok(())

@@ -25,7 +25,11 @@ impl Balance {
             [number, "lamports" | "lamport"] => number.replace('_', "").parse().ok()?,
             _ => return None,
         };
-        Some(Self { address, lamports, or_else })
+        Some(Self {
+            address,
+            lamports,
+            or_else,
+        })
     }
 
     /// Whether a balance meets the rule.
@@ -53,9 +57,16 @@ mod tests {
 
     #[test]
     fn an_amount_that_is_unclear_or_inexact_is_refused() {
-        for text in
-            ["5", "-1 sol", "1,5 sol", "0.0000000001 sol", "1.5 lamports", ". sol", "18446744074 sol", "1.+5 sol"]
-        {
+        for text in [
+            "5",
+            "-1 sol",
+            "1,5 sol",
+            "0.0000000001 sol",
+            "1.5 lamports",
+            ". sol",
+            "18446744074 sol",
+            "1.+5 sol",
+        ] {
             assert_eq!(read(text), None, "{text}");
         }
     }

@@ -152,16 +152,37 @@ impl Cheating {
     /// If data is not hex, or a feature gate is unknown.
     pub fn cheat(&self) -> Result<Cheat, Refusal> {
         Ok(match self.clone() {
-            Self::SetAccount { address, lamports, owner, data, executable } => {
+            Self::SetAccount {
+                address,
+                lamports,
+                owner,
+                data,
+                executable,
+            } => {
                 let data = data.as_deref().map(hex).transpose()?;
                 Cheat::SetAccount {
                     address,
-                    change: AccountChange { lamports, data, owner, executable, rent_epoch: None },
+                    change: AccountChange {
+                        lamports,
+                        data,
+                        owner,
+                        executable,
+                        rent_epoch: None,
+                    },
                 }
             }
-            Self::SetTokenAccount { owner, mint, amount, state, delegate, delegated_amount, program } => {
-                let state =
-                    state.and_then(|name| token::STATES.iter().position(|state| *state == name)).map(|at| at as u8);
+            Self::SetTokenAccount {
+                owner,
+                mint,
+                amount,
+                state,
+                delegate,
+                delegated_amount,
+                program,
+            } => {
+                let state = state
+                    .and_then(|name| token::STATES.iter().position(|state| *state == name))
+                    .map(|at| at as u8);
                 let change = TokenChange {
                     amount,
                     state,
@@ -169,21 +190,38 @@ impl Cheating {
                     delegated_amount,
                     close_authority: None,
                 };
-                Cheat::SetTokenAccount { owner, mint, program: program.unwrap_or(token::TOKEN), change }
+                Cheat::SetTokenAccount {
+                    owner,
+                    mint,
+                    program: program.unwrap_or(token::TOKEN),
+                    change,
+                }
             }
-            Self::TimeTravel { timestamp: Some(seconds), .. } => Cheat::TimeTravel(Destination::Timestamp(seconds)),
+            Self::TimeTravel {
+                timestamp: Some(seconds),
+                ..
+            } => Cheat::TimeTravel(Destination::Timestamp(seconds)),
             Self::TimeTravel { epoch: Some(epoch), .. } => Cheat::TimeTravel(Destination::Epoch(epoch)),
             Self::TimeTravel { slot, .. } => Cheat::TimeTravel(Destination::Slot(slot.unwrap_or(0))),
             Self::PauseClock => Cheat::PauseClock,
             Self::ResumeClock => Cheat::ResumeClock,
             Self::ResetAccount { address } => Cheat::ResetAccount(address),
-            Self::WriteProgram { program, code, offset, authority } => {
-                Cheat::WriteProgram { program, offset, bytes: hex(&code)?, authority }
-            }
+            Self::WriteProgram {
+                program,
+                code,
+                offset,
+                authority,
+            } => Cheat::WriteProgram {
+                program,
+                offset,
+                bytes: hex(&code)?,
+                authority,
+            },
             Self::SetProgramAuthority { program, authority } => Cheat::SetProgramAuthority { program, authority },
-            Self::ActivateFeature(activation) => {
-                Cheat::ActivateFeature { gate: activation.address()?, travel: activation.travel }
-            }
+            Self::ActivateFeature(activation) => Cheat::ActivateFeature {
+                gate: activation.address()?,
+                travel: activation.travel,
+            },
         })
     }
 
@@ -208,14 +246,28 @@ fn flag(name: &str, value: Option<impl Display>) -> String {
 impl Display for Cheating {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let parts = match self.clone() {
-            Self::SetAccount { address, lamports, owner, data, executable } => vec![
+            Self::SetAccount {
+                address,
+                lamports,
+                owner,
+                data,
+                executable,
+            } => vec![
                 format!("set-account {address}"),
                 flag("lamports", lamports),
                 flag("owner", owner),
                 flag("data", data),
                 flag("executable", executable),
             ],
-            Self::SetTokenAccount { owner, mint, amount, state, delegate, delegated_amount, program } => vec![
+            Self::SetTokenAccount {
+                owner,
+                mint,
+                amount,
+                state,
+                delegate,
+                delegated_amount,
+                program,
+            } => vec![
                 format!("set-token-account {owner} {mint}"),
                 flag("amount", amount),
                 flag("state", state),
@@ -224,13 +276,26 @@ impl Display for Cheating {
                 flag("program", program),
             ],
             Self::TimeTravel { timestamp, slot, epoch } => {
-                vec!["time-travel".to_owned(), flag("timestamp", timestamp), flag("slot", slot), flag("epoch", epoch)]
+                vec![
+                    "time-travel".to_owned(),
+                    flag("timestamp", timestamp),
+                    flag("slot", slot),
+                    flag("epoch", epoch),
+                ]
             }
             Self::PauseClock => vec!["pause-clock".to_owned()],
             Self::ResumeClock => vec!["resume-clock".to_owned()],
             Self::ResetAccount { address } => vec![format!("reset-account {address}")],
-            Self::WriteProgram { program, code, offset, authority } => {
-                vec![format!("write-program {program} {code} --offset={offset}"), flag("authority", authority)]
+            Self::WriteProgram {
+                program,
+                code,
+                offset,
+                authority,
+            } => {
+                vec![
+                    format!("write-program {program} {code} --offset={offset}"),
+                    flag("authority", authority),
+                ]
             }
             Self::SetProgramAuthority { program, authority } => {
                 vec![
@@ -240,7 +305,11 @@ impl Display for Cheating {
             }
             Self::ActivateFeature(Activation { gate, wait, travel }) => {
                 let switch = |is_set, name: &str| if is_set { format!(" --{name}") } else { String::new() };
-                vec![format!("activate-feature {gate}"), switch(wait, "wait"), switch(travel, "travel")]
+                vec![
+                    format!("activate-feature {gate}"),
+                    switch(wait, "wait"),
+                    switch(travel, "travel"),
+                ]
             }
         };
         f.write_str(&parts.concat())

@@ -24,7 +24,11 @@ fn demand(path: &str, holds: bool, why: &str) -> Result<(), Wrong> {
 
 fn within(path: &str, value: impl Into<u64>, range: RangeInclusive<u64>) -> Result<(), Wrong> {
     let value = value.into();
-    demand(path, range.contains(&value), &format!("{value} is out of range; use {} to {}", range.start(), range.end()))
+    demand(
+        path,
+        range.contains(&value),
+        &format!("{value} is out of range; use {} to {}", range.start(), range.end()),
+    )
 }
 
 /// What the steps so far have brought about.
@@ -45,25 +49,52 @@ impl Scenario {
     /// # Errors
     /// The path of the first wrong key, and why it is wrong.
     pub fn check(&self) -> Result<(), Wrong> {
-        let (nodes, most) = (self.cluster.stakes.len(), if self.consensus.is_some() { 200 } else { 32 });
+        let (nodes, most) = (
+            self.cluster.stakes.len(),
+            if self.consensus.is_some() { 200 } else { 32 },
+        );
         within("cluster.nodes", nodes as u64, 1..=most).and(within("step", self.nodes() as u64, 1..=most))?;
         let agree = self.cluster.nodes.is_none_or(|given| usize::from(given) == nodes);
-        demand("cluster.nodes", agree, "it does not match the number of stakes; remove one of the two")?;
-        self.cluster.stakes.iter().try_for_each(|stake| within("cluster.stakes", *stake, 1..=100_000_000))?;
+        demand(
+            "cluster.nodes",
+            agree,
+            "it does not match the number of stakes; remove one of the two",
+        )?;
+        self.cluster
+            .stakes
+            .iter()
+            .try_for_each(|stake| within("cluster.stakes", *stake, 1..=100_000_000))?;
         within("cluster.slot-ms", self.cluster.slot_ms, 20..=10_000)?;
         within("cluster.slots-per-epoch", self.cluster.slots_per_epoch, 32..=1_000_000)?;
         within("slots", self.slots.unwrap_or(1), 1..=SLOTS_MAX)?;
         within("sim.loss", self.sim.loss, 0..=90)?;
-        demand("sim.delay-ms", self.sim.delay_ms.is_sorted(), "put the minimum delay first")?;
+        demand(
+            "sim.delay-ms",
+            self.sim.delay_ms.is_sorted(),
+            "put the minimum delay first",
+        )?;
         let is_empty = self.steps.is_empty() && self.slots.is_none() && self.rules.end.is_empty();
-        demand("step", !is_empty, "the scenario is empty; add a [[step]], or set the number of `slots` to run")?;
+        demand(
+            "step",
+            !is_empty,
+            "the scenario is empty; add a [[step]], or set the number of `slots` to run",
+        )?;
         let twins = self.consensus.iter().flat_map(|alone| alone.twin).count();
         let has_regions = !self.cluster.regions.is_empty();
-        let mut so_far = SoFar { nodes: nodes + twins, has_load: self.load.is_some(), has_regions, ..SoFar::default() };
+        let mut so_far = SoFar {
+            nodes: nodes + twins,
+            has_load: self.load.is_some(),
+            has_regions,
+            ..SoFar::default()
+        };
         let mut slot = 0;
         for (number, step) in self.steps.iter().enumerate() {
             let (path, next) = (format!("step.{number}"), step.at.map_or(slot, |at| at.0));
-            demand(&format!("{path}.at"), next >= slot, "steps run in order; move this one up")?;
+            demand(
+                &format!("{path}.at"),
+                next >= slot,
+                "steps run in order; move this one up",
+            )?;
             within(&format!("{path}.at"), next, 0..=SLOTS_MAX)?;
             so_far.step(&path, step)?;
             slot = next;
@@ -77,7 +108,10 @@ impl Scenario {
         }
         if let Some(load) = &self.load {
             within("load.rate", load.rate, 1..=1_000)?;
-            at("load.nodes", load.nodes.iter().try_for_each(|node| so_far.exists(*node)))?;
+            at(
+                "load.nodes",
+                load.nodes.iter().try_for_each(|node| so_far.exists(*node)),
+            )?;
         }
         for (number, rule) in self.rules.always.iter().enumerate() {
             at(&format!("rules.always.{number}"), so_far.rule(rule, "always"))?;
@@ -127,8 +161,11 @@ impl Scenario {
         for (number, step) in self.steps.iter().enumerate() {
             let is_known = match step.verb() {
                 Some(FaultCommand::Link(order)) if order.protocols.is_empty() => {
-                    let only_delays =
-                        order.treatment == LinkFaults { delay_ms: order.treatment.delay_ms, ..LinkFaults::default() };
+                    let only_delays = order.treatment
+                        == LinkFaults {
+                            delay_ms: order.treatment.delay_ms,
+                            ..LinkFaults::default()
+                        };
                     order.treatment.block || only_delays && order.one_way && order.ends.1.0.is_none()
                 }
                 Some(FaultCommand::Fault(order)) => order.fault == sundog_faults::Fault::Equivocate { to: Vec::new() },
@@ -156,16 +193,27 @@ impl<'a> SoFar<'a> {
     }
 
     fn step(&mut self, path: &str, step: &'a Step) -> Result<(), Wrong> {
-        at(&format!("{path}.when"), step.when.iter().try_for_each(|rule| self.rule(rule, "when")))?;
-        at(&format!("{path}.do"), step.action.iter().try_for_each(|action| self.action(action)))?;
-        let starts_command = step.command().is_some_and(|command| !matches!(command, CommandStep::Stop { .. }));
+        at(
+            &format!("{path}.when"),
+            step.when.iter().try_for_each(|rule| self.rule(rule, "when")),
+        )?;
+        at(
+            &format!("{path}.do"),
+            step.action.iter().try_for_each(|action| self.action(action)),
+        )?;
+        let starts_command = step
+            .command()
+            .is_some_and(|command| !matches!(command, CommandStep::Stop { .. }));
         let lasts = step.span.is_none() || step.verb().is_some_and(FaultCommand::lasts) || starts_command;
         demand(
             &format!("{path}.for"),
             lasts,
             "this step does nothing that can be undone; remove `for`, or wait with `after`",
         )?;
-        at(&format!("{path}.expect"), step.expect.iter().try_for_each(|rule| self.rule(rule, "expect")))
+        at(
+            &format!("{path}.expect"),
+            step.expect.iter().try_for_each(|rule| self.rule(rule, "expect")),
+        )
     }
 
     fn action(&mut self, action: &'a Action) -> Result<(), Refusal> {

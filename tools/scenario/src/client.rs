@@ -69,7 +69,9 @@ impl Client {
 
     /// Sends so many transfers of the load to a node.
     pub(crate) fn load(&mut self, stage: &mut dyn Stage, node: usize, count: usize) {
-        let Some((blockhash, last_valid)) = stage.blockhash(node) else { return };
+        let Some((blockhash, last_valid)) = stage.blockhash(node) else {
+            return;
+        };
         let payees = &self.payees()[..=usize::from(self.pays_both)];
         for _ in 0..count.min(WAITING_MAX - self.waiting.len()) {
             let number = self.transfers.accepted + self.transfers.refused;
@@ -91,12 +93,16 @@ impl Client {
         }
         // The height first: what has not landed after that never will.
         let signatures: Vec<_> = self.waiting.iter().map(|(signature, _)| *signature).collect();
-        let Some((height, statuses)) = stage.height(node).zip(stage.statuses(node, &signatures)) else { return };
+        let Some((height, statuses)) = stage.height(node).zip(stage.statuses(node, &signatures)) else {
+            return;
+        };
         let mut statuses = statuses.into_iter();
         self.waiting.retain(|(_, last_valid)| {
             let status = statuses.next().flatten();
-            let (has_landed, has_expired) =
-                (status >= Some(Level::Confirmed), status.is_none() && height > *last_valid);
+            let (has_landed, has_expired) = (
+                status >= Some(Level::Confirmed),
+                status.is_none() && height > *last_valid,
+            );
             self.transfers.landed += u64::from(has_landed);
             self.transfers.expired += u64::from(has_expired);
             !has_landed && !has_expired
@@ -107,8 +113,14 @@ impl Client {
     pub(crate) fn read_nonce(&mut self, stage: &mut dyn Stage, node: usize) -> bool {
         self.nonce_node = node;
         let account = stage.account(node, &self.address("nonce"));
-        if let Some(new) = account.and_then(|(_, data)| data.get(NONCE)?.try_into().ok()).map(Hash::new_from_array) {
-            self.nonce = Some((new, self.nonce.map_or(0, |(old, changes)| changes + u64::from(old != new))));
+        if let Some(new) = account
+            .and_then(|(_, data)| data.get(NONCE)?.try_into().ok())
+            .map(Hash::new_from_array)
+        {
+            self.nonce = Some((
+                new,
+                self.nonce.map_or(0, |(old, changes)| changes + u64::from(old != new)),
+            ));
         }
         self.nonce.is_some()
     }
@@ -124,7 +136,11 @@ impl Client {
             &payer,
             LAMPORTS,
         );
-        stage.send(node, &payments::signed(&self.payer, &open, blockhash), Sending::default())
+        stage.send(
+            node,
+            &payments::signed(&self.payer, &open, blockhash),
+            Sending::default(),
+        )
     }
 
     /// Signs a transfer. One that is signed anew pays the same payee.
@@ -132,18 +148,41 @@ impl Client {
         let (payer, nonce) = (self.payer.pubkey(), self.nonce.filter(|_| how.nonce));
         let (blockhash, last_valid) =
             nonce.map_or_else(|| blockhash(stage, how.node), |(nonce, _)| Ok((nonce, u64::MAX)))?;
-        let payee =
-            self.named.get(&how.name).map_or_else(|| self.address(&self.named.len().to_string()), |known| known.payee);
+        let payee = self
+            .named
+            .get(&how.name)
+            .map_or_else(|| self.address(&self.named.len().to_string()), |known| known.payee);
         let mut instructions =
             Vec::from_iter(nonce.map(|_| instruction::advance_nonce_account(&self.address("nonce"), &payer)));
-        instructions.extend(payments::budget(if how.hot { HOT_UNITS } else { UNITS }, how.price.into()));
+        instructions.extend(payments::budget(
+            if how.hot { HOT_UNITS } else { UNITS },
+            how.price.into(),
+        ));
         // An instruction that checks no signatures, and so does nothing but name the account.
-        let (program_id, accounts) =
-            (solana_sdk_ids::ed25519_program::ID, vec![AccountMeta::new(HOT_ACCOUNT.into(), false)]);
-        instructions.extend(how.hot.then(|| Instruction { program_id, accounts, data: vec![0, 0] }));
-        instructions.push(instruction::transfer(&payer, &payee, if how.failing { u64::MAX } else { LAMPORTS }));
+        let (program_id, accounts) = (
+            solana_sdk_ids::ed25519_program::ID,
+            vec![AccountMeta::new(HOT_ACCOUNT.into(), false)],
+        );
+        instructions.extend(how.hot.then(|| Instruction {
+            program_id,
+            accounts,
+            data: vec![0, 0],
+        }));
+        instructions.push(instruction::transfer(
+            &payer,
+            &payee,
+            if how.failing { u64::MAX } else { LAMPORTS },
+        ));
         let transaction = payments::signed(&self.payer, &instructions, blockhash);
-        self.named.insert(how.name.clone(), Named { payee, transaction, last_valid, refusal: None });
+        self.named.insert(
+            how.name.clone(),
+            Named {
+                payee,
+                transaction,
+                last_valid,
+                refusal: None,
+            },
+        );
         Ok(())
     }
 
@@ -156,7 +195,14 @@ impl Client {
         how: Sending,
     ) -> Result<String, Refusal> {
         if !self.named.contains_key(name) {
-            self.sign(stage, &Signing { name: name.to_owned(), node, ..Signing::default() })?;
+            self.sign(
+                stage,
+                &Signing {
+                    name: name.to_owned(),
+                    node,
+                    ..Signing::default()
+                },
+            )?;
         }
         let named = self.named.get_mut(name).expect("it is signed");
         named.refusal = stage.send(node, &named.transaction, how).err();
@@ -183,35 +229,56 @@ impl Client {
             }
             _ => "cheats cannot change accounts that consensus depends on, or a missing program",
         };
-        stage.send(node, &transaction, Sending::default()).map_err(|why| Refusal(format!("{why}; {limits}")))?;
+        stage
+            .send(node, &transaction, Sending::default())
+            .map_err(|why| Refusal(format!("{why}; {limits}")))?;
         let signature = transaction.signatures[0];
-        let named = Named { payee: Pubkey::default(), transaction, last_valid, refusal: None };
+        let named = Named {
+            payee: Pubkey::default(),
+            transaction,
+            last_valid,
+            refusal: None,
+        };
         self.named.insert(cheating::NAME.to_owned(), named);
         Ok(format!("the cheat was accepted, signature {signature}"))
     }
 
     /// Whether a transfer has met a fate on a node, and what was found.
     pub(crate) fn has_met(&self, stage: &mut dyn Stage, name: &str, node: usize, fate: Fate) -> (bool, String) {
-        let Some(named) = self.named.get(name) else { return (false, "it is not signed".to_owned()) };
+        let Some(named) = self.named.get(name) else {
+            return (false, "it is not signed".to_owned());
+        };
         if let Fate::Paid(times) = fate {
-            let paid = stage.account(node, &named.payee).map_or(0, |(lamports, _)| lamports / LAMPORTS);
+            let paid = stage
+                .account(node, &named.payee)
+                .map_or(0, |(lamports, _)| lamports / LAMPORTS);
             return (paid == times, format!("its recipient was paid {paid} times"));
         }
         let is_old = stage.height(node) > Some(named.last_valid);
-        let status = stage.statuses(node, &named.transaction.signatures).and_then(|mut found| found.pop()?);
+        let status = stage
+            .statuses(node, &named.transaction.signatures)
+            .and_then(|mut found| found.pop()?);
         let holds = match fate {
             Fate::Reached(level) => status >= Some(level),
             Fate::Expired => is_old && status.is_none(),
             _ => named.refusal.is_some(),
         };
-        let status = status.as_ref().map_or_else(|| if is_old { "expired" } else { "unknown" }.to_owned(), word);
-        let refusal = named.refusal.as_ref().map(|why| format!(", and was refused: {why}")).unwrap_or_default();
+        let status = status
+            .as_ref()
+            .map_or_else(|| if is_old { "expired" } else { "unknown" }.to_owned(), word);
+        let refusal = named
+            .refusal
+            .as_ref()
+            .map(|why| format!(", and was refused: {why}"))
+            .unwrap_or_default();
         (holds, format!("it is {status} on node-{node}{refusal}"))
     }
 }
 
 fn blockhash(stage: &mut dyn Stage, node: usize) -> Result<(Hash, u64), Refusal> {
-    stage.blockhash(node).ok_or_else(|| Refusal(format!("node-{node} returned no blockhash; choose a running node")))
+    stage
+        .blockhash(node)
+        .ok_or_else(|| Refusal(format!("node-{node} returned no blockhash; choose a running node")))
 }
 
 #[cfg(test)]
@@ -265,7 +332,10 @@ mod tests {
 
     #[test]
     fn the_load_pauses_while_too_many_transfers_wait() {
-        let mut client = Client { waiting: vec![Default::default(); WAITING_MAX - 2], ..Client::new(Stalled.faucet()) };
+        let mut client = Client {
+            waiting: vec![Default::default(); WAITING_MAX - 2],
+            ..Client::new(Stalled.faucet())
+        };
         client.load(&mut Stalled, 0, 5);
         assert_eq!((client.transfers.accepted, client.waiting.len()), (2, WAITING_MAX));
         client.follow(&mut Stalled, 0);

@@ -6,8 +6,9 @@ use std::{fmt, str::FromStr};
 use sundog_faults::{Refusal, notation, refuse};
 
 /// Words of the rules' grammar, which a rule would not take for a name.
-const RESERVED_NAMES: [&str; 14] =
-    ["a", "all", "balance", "cheat", "does", "feature", "for", "no", "node", "not", "nothing", "on", "the", "within"];
+const RESERVED_NAMES: [&str; 14] = [
+    "a", "all", "balance", "cheat", "does", "feature", "for", "no", "node", "not", "nothing", "on", "the", "within",
+];
 const NAME_CHARS_MAX: usize = 32;
 const QUOTES: [char; 2] = ['\'', '"'];
 
@@ -52,7 +53,9 @@ impl CommandStep {
 fn checked_name(word: &str) -> Result<String, Refusal> {
     let name = word.to_lowercase();
     let is_word = name.starts_with(|first: char| first.is_ascii_lowercase())
-        && name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_".contains(letter));
+        && name
+            .chars()
+            .all(|letter| letter.is_ascii_alphanumeric() || "-_".contains(letter));
     if !is_word || name.len() > NAME_CHARS_MAX || RESERVED_NAMES.contains(&&*name) || notation::node(&name).is_ok() {
         refuse!(
             "`{word}` cannot name a run of your command; use a word such as `payer`, as in `start payer -- --fast`"
@@ -90,7 +93,11 @@ fn split(text: &str) -> Result<Vec<String>, Refusal> {
 fn quoted(word: &str) -> String {
     let is_plain =
         !word.is_empty() && !word.contains(|letter: char| letter.is_whitespace() || QUOTES.contains(&letter));
-    if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', "'\"'\"'")) }
+    if is_plain {
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', "'\"'\"'"))
+    }
 }
 
 impl FromStr for CommandStep {
@@ -124,7 +131,12 @@ impl fmt::Display for CommandStep {
             Self::Start { arguments, .. } => ("start", &arguments[..]),
             Self::Stop { .. } => ("stop", &[][..]),
         };
-        write!(f, "{verb} {}{}", self.name(), if arguments.is_empty() { "" } else { " --" })?;
+        write!(
+            f,
+            "{verb} {}{}",
+            self.name(),
+            if arguments.is_empty() { "" } else { " --" }
+        )?;
         arguments.iter().try_for_each(|word| write!(f, " {}", quoted(word)))
     }
 }
@@ -137,15 +149,29 @@ mod tests {
     #[test]
     fn arguments_are_split_at_spaces_and_quotes_and_nothing_is_expanded() {
         let step: CommandStep = r#"Start Payer -- --To AbC "two words" '' $HOME;ls * #1 a,b"#.parse().unwrap();
-        let arguments = ["--To", "AbC", "two words", "", "$HOME;ls", "*", "#1", "a,b"].map(str::to_owned).to_vec();
-        assert_eq!(step, CommandStep::Start { name: "payer".to_owned(), arguments });
+        let arguments = ["--To", "AbC", "two words", "", "$HOME;ls", "*", "#1", "a,b"]
+            .map(str::to_owned)
+            .to_vec();
+        assert_eq!(
+            step,
+            CommandStep::Start {
+                name: "payer".to_owned(),
+                arguments
+            }
+        );
     }
 
     #[test]
     fn a_step_without_a_name_or_with_an_open_quote_is_refused() {
-        for line in
-            ["run", "run ./pay.sh", "run payer --fast", "start not", "run node-2", "run a1 -- 'open", "stop x -- y"]
-        {
+        for line in [
+            "run",
+            "run ./pay.sh",
+            "run payer --fast",
+            "start not",
+            "run node-2",
+            "run a1 -- 'open",
+            "stop x -- y",
+        ] {
             assert!(line.parse::<CommandStep>().is_err(), "{line}");
         }
     }

@@ -46,7 +46,9 @@ fn duplicate_finding(verb: &str, slot: Option<u64>) -> Finding {
 impl Facts<'_> {
     /// The nodes that run.
     pub(crate) fn running(&self) -> Vec<usize> {
-        (0..self.picture.nodes.len()).filter(|node| self.stage.life(*node) == Life::Runs).collect()
+        (0..self.picture.nodes.len())
+            .filter(|node| self.stage.life(*node) == Life::Runs)
+            .collect()
     }
 
     /// The first of the running nodes that have the newest confirmed block.
@@ -61,15 +63,22 @@ impl Facts<'_> {
     /// The slot that the furthest running node is in, unless that node lags.
     pub(crate) fn clock(&self) -> u64 {
         let nodes = self.running().into_iter().filter(|node| !self.lagging.contains(node));
-        nodes.map(|node| self.picture.nodes[node].state.clock).max().unwrap_or_default()
+        nodes
+            .map(|node| self.picture.nodes[node].state.clock)
+            .max()
+            .unwrap_or_default()
     }
 
     /// Notes which nodes lag. A healed node counts again once its clock is no longer ahead.
     pub(crate) fn track_lags(&mut self, network: &Network) {
         let clock = self.clock();
-        self.lagging.retain(|node| clock > 0 && self.picture.nodes[*node].state.clock > clock);
+        self.lagging
+            .retain(|node| clock > 0 && self.picture.nodes[*node].state.clock > clock);
 
-        let lags = network.faults.iter().filter(|set| matches!(set.fault, Fault::Lag { .. }));
+        let lags = network
+            .faults
+            .iter()
+            .filter(|set| matches!(set.fault, Fault::Lag { .. }));
         self.lagging.extend(lags.map(|set| set.node));
     }
 
@@ -85,7 +94,10 @@ impl Facts<'_> {
             Fact::Run(ref name, ref fact) => self.runs.missing_evidence(name, fact, rule.is_denied),
             Fact::Balance(Balance { address, .. }) | Fact::Feature { gate: address, .. } => {
                 let node = rule.node.unwrap_or_else(|| self.best());
-                self.stage.balance(node, &address).is_none().then_some("the node to query does not respond")
+                self.stage
+                    .balance(node, &address)
+                    .is_none()
+                    .then_some("the node to query does not respond")
             }
             Fact::Transfer(..) | Fact::Counts(..) if rule.is_denied => {
                 let can_answer = asked.iter().any(|node| self.stage.life(*node) == Life::Runs);
@@ -93,7 +105,9 @@ impl Facts<'_> {
             }
             Fact::ScansConsistent => {
                 let payees = self.client.payees();
-                let has_data = asked.iter().any(|node| scan::balances(self.stage, *node, &payees).is_some());
+                let has_data = asked
+                    .iter()
+                    .any(|node| scan::balances(self.stage, *node, &payees).is_some());
                 (!has_data).then_some("no scan shows a finalized transfer")
             }
             _ => None,
@@ -105,11 +119,18 @@ impl Facts<'_> {
         let asked = self.asked(rule);
         let beyond = |level, slot: u64| {
             let slots = asked.iter().map(|node| (self.picture.nodes[*node].at(level), node));
-            let found = if matches!(rule.fact, Fact::Stirs(_)) { slots.max() } else { slots.min() };
+            let found = if matches!(rule.fact, Fact::Stirs(_)) {
+                slots.max()
+            } else {
+                slots.min()
+            };
             let words = |(at, node)| {
                 (
                     at > slot,
-                    format!("node-{node} has {} slot {at}, and only slots after {slot} count as new", word(&level)),
+                    format!(
+                        "node-{node} has {} slot {at}, and only slots after {slot} count as new",
+                        word(&level)
+                    ),
                 )
             };
             found.map_or((false, "no node is running".to_owned()), words)
@@ -118,9 +139,11 @@ impl Facts<'_> {
             Fact::Invariant => (true, String::new()),
             Fact::Recovers => beyond(Level::Finalized, furthest(&since.nodes, Level::Finalized)),
             Fact::Advances(level) => beyond(*level, furthest(&since.nodes, *level)),
-            Fact::Stirs(level) => {
-                beyond(*level, rule.node.map_or(furthest(&since.nodes, *level), |node| since.nodes[node].at(*level)))
-            }
+            Fact::Stirs(level) => beyond(
+                *level,
+                rule.node
+                    .map_or(furthest(&since.nodes, *level), |node| since.nodes[node].at(*level)),
+            ),
             Fact::NewBlock(level) => beyond(*level, furthest(&since.nodes, Level::Processed)),
             Fact::Counts(least, metric, label) => self.counts(rule, *least, metric, label.as_deref())?,
             Fact::Transfer(name, fate) => {
@@ -138,14 +161,22 @@ impl Facts<'_> {
                 (times == 1, format!("it advanced {times} times"))
             }
             Fact::LoadLands { may_expire } => {
-                let Transfers { accepted, refused, landed, expired } = self.client.transfers;
+                let Transfers {
+                    accepted,
+                    refused,
+                    landed,
+                    expired,
+                } = self.client.transfers;
                 let found = format!(
                     "{refused} were refused and {accepted} accepted, of which {landed} landed and {expired} expired"
                 );
                 if expired > 0 && !may_expire && !rule.is_denied {
                     return Err(Broken::new(rule, found));
                 }
-                (landed > 0 && landed + expired * u64::from(*may_expire) == accepted, found)
+                (
+                    landed > 0 && landed + expired * u64::from(*may_expire) == accepted,
+                    found,
+                )
             }
             Fact::RpcBelow(limit) => {
                 let ms = self.stage.rpc_p99().unwrap_or_default().as_millis();
@@ -157,7 +188,9 @@ impl Facts<'_> {
                     .rev()
                     .map(|node| (self.of_node(fact, node, since), node))
                     .max_by_key(|((is_true, _), _)| *is_true);
-                found.map(|((is_true, found), node)| (is_true, format!("node-{node} {found}"))).unwrap_or_default()
+                found
+                    .map(|((is_true, found), node)| (is_true, format!("node-{node} {found}")))
+                    .unwrap_or_default()
             }
         };
         Ok((is_true != rule.is_denied, found))
@@ -172,7 +205,10 @@ impl Facts<'_> {
                 "there is no such counter or label here; docs/reference/metrics.md lists them",
             ));
         }
-        Ok((counts.iter().any(|count| *count >= least), format!("the counts are {counts:?}")))
+        Ok((
+            counts.iter().any(|count| *count >= least),
+            format!("the counts are {counts:?}"),
+        ))
     }
 
     /// Whether a gate is active in a node's confirmed block. `None` unless it is active or pending.
@@ -194,9 +230,10 @@ impl Facts<'_> {
                 (is_true, found)
             }
             Fact::Balance(balance) => match self.stage.balance(node, &balance.address) {
-                Some(lamports) => {
-                    (balance.allows(lamports), format!("it is {} SOL on node-{node}", Sol::from_lamports(lamports)))
-                }
+                Some(lamports) => (
+                    balance.allows(lamports),
+                    format!("it is {} SOL on node-{node}", Sol::from_lamports(lamports)),
+                ),
                 None => return Ok((false, format!("node-{node} does not respond"))),
             },
             Fact::Feature { gate, is_active } => {
@@ -230,12 +267,14 @@ impl Facts<'_> {
                     format!("last voted for slot {}{why}", seen.vote.block.0),
                 )
             }
-            Fact::MakesBlock => {
-                (seen.made > since.nodes[node].made, format!("produced its last block in slot {}", seen.made))
-            }
-            Fact::VotedForDuplicate => {
-                (self.picture.is_duplicate(seen.vote.block.0), format!("last voted for slot {}", seen.vote.block.0))
-            }
+            Fact::MakesBlock => (
+                seen.made > since.nodes[node].made,
+                format!("produced its last block in slot {}", seen.made),
+            ),
+            Fact::VotedForDuplicate => (
+                self.picture.is_duplicate(seen.vote.block.0),
+                format!("last voted for slot {}", seen.vote.block.0),
+            ),
             Fact::BuildsOnDuplicate => {
                 let own = |slot: &u64| self.picture.leaders.get(slot) == Some(&node);
                 let made = (since.nodes[node].made + 1..=seen.made).filter(own);
@@ -246,14 +285,20 @@ impl Facts<'_> {
             Fact::Reports(code) => {
                 let is_reported =
                     events.any(|event| event.code == Some(*code)) || seen.state.codes().any(|held| held == *code);
-                (is_reported, format!("{} {code}", if is_reported { "reports" } else { "does not report" }))
+                (
+                    is_reported,
+                    format!("{} {code}", if is_reported { "reports" } else { "does not report" }),
+                )
             }
             Fact::Says(words) => {
                 let why = seen.state.why();
                 let said = events.map(|event| &event.text).chain(&seen.state.trouble).chain(&why);
-                let found =
-                    said.map(|said| (said.to_lowercase().contains(words), said)).max_by_key(|(is_true, _)| *is_true);
-                found.map_or((false, "says nothing".to_owned()), |(is_true, said)| (is_true, format!("says: {said}")))
+                let found = said
+                    .map(|said| (said.to_lowercase().contains(words), said))
+                    .max_by_key(|(is_true, _)| *is_true);
+                found.map_or((false, "says nothing".to_owned()), |(is_true, said)| {
+                    (is_true, format!("says: {said}"))
+                })
             }
             _ => match self.stage.life(node) {
                 Life::Runs | Life::Paused => (false, "runs".to_owned()),

@@ -9,9 +9,17 @@ impl Picture {
     pub(crate) fn voted_forks(&self, nodes: &[usize]) -> Vec<u64> {
         let votes: BTreeSet<BlockKey> = nodes.iter().map(|node| self.nodes[*node].vote.block).collect();
         let is_tip = |vote: &&BlockKey| {
-            votes.iter().filter(|other| other.0 > vote.0).all(|other| self.conflicts(**vote, *other))
+            votes
+                .iter()
+                .filter(|other| other.0 > vote.0)
+                .all(|other| self.conflicts(**vote, *other))
         };
-        votes.iter().filter(|vote| vote.0 > 0).filter(is_tip).map(|vote| vote.0).collect()
+        votes
+            .iter()
+            .filter(|vote| vote.0 > 0)
+            .filter(is_tip)
+            .map(|vote| vote.0)
+            .collect()
     }
 
     /// Whether nodes have replayed more than one version of a slot.
@@ -27,6 +35,8 @@ impl Picture {
     /// The newest duplicate slot on a node's finalized chain.
     pub(crate) fn finalized_duplicate(&self, node: usize) -> Option<u64> {
         let finalized = self.versions(self.nodes[node].state.finalized).next()?;
-        self.ancestry(finalized).map(|block| block.0).find(|slot| self.is_duplicate(*slot))
+        self.ancestry(finalized)
+            .map(|block| block.0)
+            .find(|slot| self.is_duplicate(*slot))
     }
 }

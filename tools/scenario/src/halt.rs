@@ -8,10 +8,18 @@ pub const NO_HALT: &str = "no halt";
 impl Scenario {
     /// Whether the file allows a halt, or asserts after its last action that voting or confirmation has stopped.
     pub(crate) fn expects_halt(&self) -> bool {
-        let last_action = self.steps.iter().rposition(|step| step.verb().is_some()).unwrap_or_default();
+        let last_action = self
+            .steps
+            .iter()
+            .rposition(|step| step.verb().is_some())
+            .unwrap_or_default();
         let expected = self.steps[last_action..].iter().flat_map(|step| &step.expect);
         let is_stall = |rule: &Rule| {
-            rule.is_denied && matches!(rule.fact, Fact::Stirs(_) | Fact::Advances(_) | Fact::NewBlock(_) | Fact::Votes)
+            rule.is_denied
+                && matches!(
+                    rule.fact,
+                    Fact::Stirs(_) | Fact::Advances(_) | Fact::NewBlock(_) | Fact::Votes
+                )
         };
         self.rules.allow_halt || expected.chain(&self.rules.end).any(is_stall)
     }
@@ -37,7 +45,9 @@ impl Report {
     /// Whether the cluster halted and the file allows that.
     #[must_use]
     pub fn has_allowed_halt(&self) -> bool {
-        self.rules.iter().any(|check| check.rule == NO_HALT && check.verdict == Verdict::Unchecked)
+        self.rules
+            .iter()
+            .any(|check| check.rule == NO_HALT && check.verdict == Verdict::Unchecked)
     }
 }
 

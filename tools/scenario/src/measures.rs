@@ -113,7 +113,10 @@ impl Gauge {
 
     /// When the first finalized block from this time on was made.
     pub(crate) fn first_finalized_from(&self, time: u64) -> Option<u64> {
-        let finalized = self.decided.iter().filter(|(_, decided)| matches!(decided, Decided::Finalized { .. }));
+        let finalized = self
+            .decided
+            .iter()
+            .filter(|(_, decided)| matches!(decided, Decided::Finalized { .. }));
         finalized.map(|(made, _)| *made).find(|made| *made >= time)
     }
 
@@ -124,8 +127,12 @@ impl Gauge {
     }
 
     fn chain(&self, tip: Option<BlockKey>) -> impl Iterator<Item = BlockKey> {
-        let parent =
-            |block: &BlockKey| self.open.get(block).map(|(parent, _)| *parent).filter(|parent| parent.0 < block.0);
+        let parent = |block: &BlockKey| {
+            self.open
+                .get(block)
+                .map(|(parent, _)| *parent)
+                .filter(|parent| parent.0 < block.0)
+        };
         std::iter::successors(tip, parent).filter(|block| self.open.contains_key(block))
     }
 
@@ -138,10 +145,15 @@ impl Gauge {
     fn finalize(&mut self, node: NodeId, slot: u64) {
         // A state names only the slot. If that has two versions, the node's last vote tells which one it means.
         let by_vote = self.chain(self.voted.get(&node).copied()).find(|block| block.0 == slot);
-        let Some(tip) = by_vote.or_else(|| self.open.keys().rfind(|block| block.0 == slot).copied()) else { return };
+        let Some(tip) = by_vote.or_else(|| self.open.keys().rfind(|block| block.0 == slot).copied()) else {
+            return;
+        };
         let chain: BTreeSet<BlockKey> = self.chain(Some(tip)).collect();
-        let blocks: Vec<(BlockKey, u64)> =
-            self.open.range(..BlockKey(slot + 1, 0)).map(|(block, (_, made))| (*block, *made)).collect();
+        let blocks: Vec<(BlockKey, u64)> = self
+            .open
+            .range(..BlockKey(slot + 1, 0))
+            .map(|(block, (_, made))| (*block, *made))
+            .collect();
         for empty in (self.finalized + 1..slot).rev().take(OPEN_MAX) {
             self.empty.insert(empty, ());
         }
@@ -149,7 +161,13 @@ impl Gauge {
             self.empty.remove(&block.0);
             if chain.contains(&block) {
                 let skipped_before = block.0 - self.finalized - 1;
-                self.decide(made, Decided::Finalized { finality_ms: self.now.saturating_sub(made), skipped_before });
+                self.decide(
+                    made,
+                    Decided::Finalized {
+                        finality_ms: self.now.saturating_sub(made),
+                        skipped_before,
+                    },
+                );
                 self.finalized = block.0;
                 self.finalized_made = made;
             } else {
@@ -164,10 +182,17 @@ impl Gauge {
 
     /// The figures for the blocks made up to this time.
     pub(crate) fn finish(self, period_ms: u64) -> Measures {
-        let mut measures = Measures { recovery_ms: self.recovery_ms, period_ms, ..Measures::default() };
+        let mut measures = Measures {
+            recovery_ms: self.recovery_ms,
+            period_ms,
+            ..Measures::default()
+        };
         for (made, decided) in self.decided.into_iter().filter(|(made, _)| *made <= period_ms) {
             match decided {
-                Decided::Finalized { finality_ms, skipped_before } => {
+                Decided::Finalized {
+                    finality_ms,
+                    skipped_before,
+                } => {
                     measures.blocks.push((made, finality_ms));
                     measures.skipped_slots += skipped_before;
                 }
@@ -189,23 +214,48 @@ mod tests {
     use sundog_telemetry::State;
 
     fn block(slot: u64, parent: u64) -> NoteKind {
-        NoteKind::Block { key: BlockKey(slot, 1), parent: BlockKey(parent, 1), transactions: 0, last: None }
+        NoteKind::Block {
+            key: BlockKey(slot, 1),
+            parent: BlockKey(parent, 1),
+            transactions: 0,
+            last: None,
+        }
     }
 
     fn finalized(finalized: u64) -> NoteKind {
-        NoteKind::State(State { finalized, ..State::default() })
+        NoteKind::State(State {
+            finalized,
+            ..State::default()
+        })
     }
 
     fn take(gauge: &mut Gauge, notes: impl IntoIterator<Item = (u64, NoteKind)>) {
-        notes.into_iter().for_each(|(at, what)| gauge.take(&Note { at, node: NodeId(1), what }));
+        notes.into_iter().for_each(|(at, what)| {
+            gauge.take(&Note {
+                at,
+                node: NodeId(1),
+                what,
+            })
+        });
     }
 
     #[test]
     fn a_fork_counts_as_rolled_back_and_recovery_waits_for_a_block_made_after_the_fault() {
         let mut gauge = Gauge::default();
-        take(&mut gauge, [(1_000, block(1, 0)), (1_100, block(2, 1)), (1_200, block(4, 1)), (1_250, finalized(0))]);
+        take(
+            &mut gauge,
+            [
+                (1_000, block(1, 0)),
+                (1_100, block(2, 1)),
+                (1_200, block(4, 1)),
+                (1_250, finalized(0)),
+            ],
+        );
         gauge.faults_changed();
-        take(&mut gauge, [(1_300, finalized(4)), (1_400, block(5, 4)), (1_410, finalized(5))]);
+        take(
+            &mut gauge,
+            [(1_300, finalized(4)), (1_400, block(5, 4)), (1_410, finalized(5))],
+        );
         let expected = Measures {
             finality_median_ms: Some(100),
             finality_max_ms: Some(300),
@@ -231,7 +281,15 @@ mod tests {
     fn only_blocks_of_the_period_count_and_those_without_a_verdict_are_reported() {
         let measures = |period_ms| {
             let mut gauge = Gauge::default();
-            take(&mut gauge, [(0, block(1, 0)), (10, block(4, 1)), (20, finalized(4)), (30, block(5, 4))]);
+            take(
+                &mut gauge,
+                [
+                    (0, block(1, 0)),
+                    (10, block(4, 1)),
+                    (20, finalized(4)),
+                    (30, block(5, 4)),
+                ],
+            );
             let measures = gauge.finish(period_ms);
             (measures.blocks.len(), measures.skipped_slots, measures.undecided_blocks)
         };

@@ -56,14 +56,20 @@ impl Picture {
 
     /// Takes new notes, and judges the votes among them.
     pub(crate) fn take(&mut self, batch: Batch) -> Result<(), Broken> {
-        let places: BTreeMap<NodeId, usize> =
-            batch.about.members.iter().map(|member| member.id).zip(0..self.nodes.len()).collect();
+        let places: BTreeMap<NodeId, usize> = batch
+            .about
+            .members
+            .iter()
+            .map(|member| member.id)
+            .zip(0..self.nodes.len())
+            .collect();
         for note in batch.notes {
             let Some(&node) = places.get(&note.node) else { continue };
             match note.what {
                 NoteKind::Leaders { from, leaders } => {
-                    for (slot, leader) in
-                        (from..).zip(leaders).filter_map(|(slot, who)| Some((slot, *places.get(&who)?)))
+                    for (slot, leader) in (from..)
+                        .zip(leaders)
+                        .filter_map(|(slot, who)| Some((slot, *places.get(&who)?)))
                     {
                         self.leaders.insert(slot, leader);
                     }
@@ -111,12 +117,15 @@ impl Picture {
 
     /// The blocks that nodes have replayed in a slot.
     pub(crate) fn versions(&self, slot: u64) -> impl Iterator<Item = BlockKey> {
-        self.parents.range(BlockKey(slot, 0)..=BlockKey(slot, u32::MAX)).map(|(block, _)| *block)
+        self.parents
+            .range(BlockKey(slot, 0)..=BlockKey(slot, u32::MAX))
+            .map(|(block, _)| *block)
     }
 
     /// Whether `new` is known not to descend from `old`.
     pub(crate) fn conflicts(&self, old: BlockKey, new: BlockKey) -> bool {
-        self.below(new, old.0).is_some_and(|block| block != old && block != BlockKey(old.0, 0))
+        self.below(new, old.0)
+            .is_some_and(|block| block != old && block != BlockKey(old.0, 0))
     }
 
     fn vote(&mut self, node: usize, vote: Vote) -> Result<(), Broken> {
@@ -126,7 +135,9 @@ impl Picture {
             .iter()
             .flat_map(|&[first, count, length]| (0..length).map(move |at| (first + at, count.saturating_sub(at))));
         // The votes of a tower are on one chain, so the newest that still binds speaks for all.
-        let binding = votes.map(|(old, count)| (old, old + (1 << count.min(32)))).rfind(|(_, until)| *until >= slot);
+        let binding = votes
+            .map(|(old, count)| (old, old + (1 << count.min(32))))
+            .rfind(|(_, until)| *until >= slot);
         if let Some((old, until)) =
             binding.filter(|(old, _)| self.below(vote.block, *old).is_some_and(|block| block.0 != *old))
         {
@@ -136,7 +147,11 @@ impl Picture {
             );
             return Err(Broken::new(NO_BROKEN_LOCKOUT, why));
         }
-        if let Some(root) = self.below(vote.block, vote.root).filter(|root| root.1 != 0).map(|root| (root, node)) {
+        if let Some(root) = self
+            .below(vote.block, vote.root)
+            .filter(|root| root.1 != 0)
+            .map(|root| (root, node))
+        {
             let other = self.root.unwrap_or(root);
             let ((old, first), (new, second)) = (root.min(other), root.max(other));
             if self.conflicts(old, new) {
@@ -163,7 +178,12 @@ mod tests {
         for (slot, parent) in [(2, 1), (4, 2), (3, 1), (5, 3), (6, 5), (7, 6)] {
             picture.parents.insert(BlockKey(slot, 9), BlockKey(parent, 9));
         }
-        let vote = |slot, root| Vote { voter: NodeId(1), block: BlockKey(slot, 9), root, tower: vec![[slot, 1, 1]] };
+        let vote = |slot, root| Vote {
+            voter: NodeId(1),
+            block: BlockKey(slot, 9),
+            root,
+            tower: vec![[slot, 1, 1]],
+        };
         votes
             .iter()
             .try_for_each(|&(node, slot, root)| picture.vote(node, vote(slot, root)))

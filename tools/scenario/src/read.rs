@@ -24,7 +24,12 @@ pub struct FileError {
 fn places(path: String, from: usize, value: &Spanned<DeValue<'_>>, found: &mut Vec<(String, Range<usize>)>) {
     found.push((path.clone(), from..value.span().end));
     for (key, inner) in value.get_ref().as_table().into_iter().flatten() {
-        places(format!("{path}.{}", key.get_ref().replace("steps", "step")), key.span().start, inner, found);
+        places(
+            format!("{path}.{}", key.get_ref().replace("steps", "step")),
+            key.span().start,
+            inner,
+            found,
+        );
     }
     for (place, inner) in value.get_ref().as_array().into_iter().flatten().enumerate() {
         places(format!("{path}.{place}"), inner.span().start, inner, found);
@@ -37,9 +42,20 @@ impl FromStr for Scenario {
     fn from_str(text: &str) -> Result<Self, FileError> {
         let error = |at: usize, path: &str, why: String| {
             let line = text.bytes().take(at).filter(|byte| *byte == b'\n').count();
-            let written = text.lines().nth(line).and_then(|line| line.split('=').next()).unwrap_or_default();
-            let key = path.rsplit('.').find(|part| part.starts_with(char::is_alphabetic)).unwrap_or(written);
-            FileError { line: line + 1, key: quote(key).chars().take(40).collect(), why }
+            let written = text
+                .lines()
+                .nth(line)
+                .and_then(|line| line.split('=').next())
+                .unwrap_or_default();
+            let key = path
+                .rsplit('.')
+                .find(|part| part.starts_with(char::is_alphabetic))
+                .unwrap_or(written);
+            FileError {
+                line: line + 1,
+                key: quote(key).chars().take(40).collect(),
+                why,
+            }
         };
         let start = |wrong: &toml::de::Error| wrong.span().unwrap_or_default().start;
         let table = DeTable::parse(text).map_err(|wrong| {
@@ -47,14 +63,26 @@ impl FromStr for Scenario {
             error(start(&wrong), "", format!("{}; {remedy}", wrong.message()))
         })?;
         let mut found = Vec::new();
-        places(String::new(), 0, &Spanned::new(0..0, DeValue::Table(table.into_inner())), &mut found);
+        places(
+            String::new(),
+            0,
+            &Spanned::new(0..0, DeValue::Table(table.into_inner())),
+            &mut found,
+        );
         let mut scenario: Self = toml::from_str(text).map_err(|wrong| {
-            let path = found.iter().rev().find(|(_, span)| span.contains(&start(&wrong))).map_or("", |(path, _)| path);
+            let path = found
+                .iter()
+                .rev()
+                .find(|(_, span)| span.contains(&start(&wrong)))
+                .map_or("", |(path, _)| path);
             error(start(&wrong), path, plain(wrong.message()))
         })?;
         scenario.fill_in();
         scenario.check().map_err(|(path, why)| {
-            let nearest = found.iter().rev().find(|(known, _)| format!(".{path}.").starts_with(&format!("{known}.")));
+            let nearest = found
+                .iter()
+                .rev()
+                .find(|(known, _)| format!(".{path}.").starts_with(&format!("{known}.")));
             error(nearest.map_or(0, |(_, span)| span.start), &path, why.0)
         })?;
         Ok(scenario)
@@ -81,7 +109,9 @@ impl Scenario {
     fn fill_in(&mut self) {
         if self.cluster.stakes.is_empty() {
             let nodes = self.cluster.nodes.unwrap_or(3).into();
-            self.cluster.stakes = (0..nodes).map(|node: usize| STAKES[node.min(STAKES.len() - 1)]).collect();
+            self.cluster.stakes = (0..nodes)
+                .map(|node: usize| STAKES[node.min(STAKES.len() - 1)])
+                .collect();
         }
         for step in &mut self.steps {
             if let Some(Action::Order(order)) = &mut step.action {
@@ -133,7 +163,10 @@ always = [
         ];
         for (old, new, line, key, remedy) in wrong {
             let error = FILE.replace(old, new).parse::<Scenario>().unwrap_err();
-            assert!((error.line, &*error.key) == (line, key) && error.why.contains(remedy), "{new}: {error}");
+            assert!(
+                (error.line, &*error.key) == (line, key) && error.why.contains(remedy),
+                "{new}: {error}"
+            );
         }
     }
 
@@ -148,8 +181,12 @@ always = [
 
     #[test]
     fn the_file_in_the_manual_is_one() {
-        let file =
-            include_str!("../../../docs/guides/scenarios.md").split("```").find_map(|part| part.strip_prefix("toml"));
-        assert_eq!(file.unwrap().parse::<Scenario>().map(|scenario| scenario.steps.len()), Ok(1));
+        let file = include_str!("../../../docs/guides/scenarios.md")
+            .split("```")
+            .find_map(|part| part.strip_prefix("toml"));
+        assert_eq!(
+            file.unwrap().parse::<Scenario>().map(|scenario| scenario.steps.len()),
+            Ok(1)
+        );
     }
 }

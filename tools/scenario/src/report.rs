@@ -16,7 +16,10 @@ pub struct Broken {
 impl Broken {
     /// This rule is broken for this reason.
     pub fn new(rule: impl ToString, why: impl ToString) -> Self {
-        Self { rule: rule.to_string(), why: why.to_string() }
+        Self {
+            rule: rule.to_string(),
+            why: why.to_string(),
+        }
     }
 
     /// This rule could not be checked at any moment, so it did not hold.
@@ -85,7 +88,10 @@ impl Report {
     /// The signatures of the transactions that steps sent.
     #[must_use]
     pub fn signatures(&self) -> Vec<sundog_types::Signature> {
-        self.log.iter().flat_map(|(_, line)| line.split([' ', ',']).filter_map(|word| word.parse().ok())).collect()
+        self.log
+            .iter()
+            .flat_map(|(_, line)| line.split([' ', ',']).filter_map(|word| word.parse().ok()))
+            .collect()
     }
 
     /// Ends with this rule broken.
@@ -96,9 +102,16 @@ impl Report {
 
     /// Gives a rule its verdict.
     pub fn note(&mut self, rule: &str, verdict: Verdict) {
-        match self.rules.iter_mut().find(|check| check.rule == rule && check.verdict == Verdict::Unchecked) {
+        match self
+            .rules
+            .iter_mut()
+            .find(|check| check.rule == rule && check.verdict == Verdict::Unchecked)
+        {
             Some(check) => check.verdict = verdict,
-            None => self.rules.push(Check { rule: rule.to_owned(), verdict }),
+            None => self.rules.push(Check {
+                rule: rule.to_owned(),
+                verdict,
+            }),
         }
     }
 
@@ -135,8 +148,15 @@ fn junit_suite(report: &Report) -> TestSuite {
         suite.add_test_case(case);
     }
 
-    let log = Vec::from_iter(report.log.iter().map(|(slot, line)| format!("slot {slot}: {}", printable(line))));
-    suite.set_time(Duration::from_secs_f64(report.seconds)).set_system_out(log.join("\n"));
+    let log = Vec::from_iter(
+        report
+            .log
+            .iter()
+            .map(|(slot, line)| format!("slot {slot}: {}", printable(line))),
+    );
+    suite
+        .set_time(Duration::from_secs_f64(report.seconds))
+        .set_system_out(log.join("\n"));
     suite
 }
 
@@ -146,10 +166,17 @@ mod tests {
 
     #[test]
     fn text_stays_text_in_junit() {
-        let mut report = Report { name: "<a>".into(), on: "sim", ..Report::default() };
+        let mut report = Report {
+            name: "<a>".into(),
+            on: "sim",
+            ..Report::default()
+        };
         report.fail(Broken::new("rpc p99 < 2 ms", "\"&\u{1b}"));
         let xml = junit(&[report]);
-        assert!(xml.contains(r#"<testcase name="1. rpc p99 &lt; 2 ms" classname="&lt;a&gt; on sim">"#), "{xml}");
+        assert!(
+            xml.contains(r#"<testcase name="1. rpc p99 &lt; 2 ms" classname="&lt;a&gt; on sim">"#),
+            "{xml}"
+        );
         assert!(xml.contains(r#"<failure message="slot 0: &quot;&amp; "/>"#), "{xml}");
     }
 }

@@ -154,25 +154,32 @@ impl Fact {
 
     /// The facts in which case matters. `text` is the rule as it was written, and `quoted` is taken from that.
     fn of_exact_words(words: &[&str], text: &str, quoted: &str) -> Result<Option<Self>, Refusal> {
-        let as_written =
-            |word: &str| text.split(' ').find(|written| written.eq_ignore_ascii_case(word)).unwrap_or_default();
+        let as_written = |word: &str| {
+            text.split(' ')
+                .find(|written| written.eq_ignore_ascii_case(word))
+                .unwrap_or_default()
+        };
         let run = |name: &str, fact| Some(Self::Run(name.to_owned(), fact));
         Ok(match words {
             ["the", "balance", "of", address, "is", amount @ ..] | ["balance", "of", address, "is", amount @ ..] => {
                 let address = as_written(address);
-                let Ok(address) = address.parse() else { refuse!("`{address}` is not an address in base58") };
+                let Ok(address) = address.parse() else {
+                    refuse!("`{address}` is not an address in base58")
+                };
                 let Some(balance) = Balance::read(address, amount) else {
                     refuse!("write the balance as `2.5 SOL` or `5000 lamports`, perhaps after `at least` or `at most`")
                 };
                 Some(Self::Balance(balance))
             }
-            ["feature", gate, "is", state @ ("pending" | "active")] => {
-                Some(Self::Feature { gate: cheating::known_gate(as_written(gate))?, is_active: *state == "active" })
-            }
+            ["feature", gate, "is", state @ ("pending" | "active")] => Some(Self::Feature {
+                gate: cheating::known_gate(as_written(gate))?,
+                is_active: *state == "active",
+            }),
             [name, "is", "running"] => run(name, RunFact::Running),
-            [name, "exits" | "exit", "with", status] => {
-                status.parse::<u8>().ok().and_then(|status| run(name, RunFact::Exits(status.into())))
-            }
+            [name, "exits" | "exit", "with", status] => status
+                .parse::<u8>()
+                .ok()
+                .and_then(|status| run(name, RunFact::Exits(status.into()))),
             [name, "fails" | "fail"] => run(name, RunFact::Fails),
             [name, "prints" | "print"] if !quoted.is_empty() => run(name, RunFact::Prints(quoted.to_owned())),
             _ => None,
@@ -233,8 +240,9 @@ impl FromStr for Rule {
         let (exact, after) = rest.rsplit_once(quotes).unwrap_or(("", rest));
         let quoted = &exact.to_lowercase();
         let plain = format!("{before} {after}").to_lowercase().replace('<', " < ");
-        let plain =
-            ('0'..='9').fold(plain, |plain, digit| plain.replace(&format!("node {digit}"), &format!("node-{digit}")));
+        let plain = ('0'..='9').fold(plain, |plain, digit| {
+            plain.replace(&format!("node {digit}"), &format!("node-{digit}"))
+        });
         let mut words: Vec<&str> = plain.split_whitespace().collect();
         let on = words
             .windows(2)
@@ -252,14 +260,28 @@ impl FromStr for Rule {
             _ => When::Unsaid,
         };
         if [NO_TWO_ROOTS, NO_BROKEN_LOCKOUT, NO_NODE_FAILS].contains(&&*words.join(" ")) {
-            return Ok(Self { text: words.join(" "), fact: Fact::Invariant, node: None, is_denied: false, when });
+            return Ok(Self {
+                text: words.join(" "),
+                fact: Fact::Invariant,
+                node: None,
+                is_denied: false,
+                when,
+            });
         }
-        let is_denied = words.iter().filter(|word| ["not", "no", "nothing"].contains(word)).count() % 2 == 1;
+        let is_denied = words
+            .iter()
+            .filter(|word| ["not", "no", "nothing"].contains(word))
+            .count()
+            % 2
+            == 1;
         words.retain(|word| !["does", "not"].contains(word));
         let (node, fact) = match (words.first().map(|first| notation::node(first)), &words[..]) {
             (_, ["a" | "no", "node", rest @ ..]) => (on, Fact::of_node(rest, quoted)),
             (Some(Ok(node)), [_, rest @ ..]) => (Some(node), Fact::of_node(rest, quoted)),
-            _ => (on, Fact::of_exact_words(&words, &text, exact)?.or_else(|| Fact::of_cluster(&words))),
+            _ => (
+                on,
+                Fact::of_exact_words(&words, &text, exact)?.or_else(|| Fact::of_cluster(&words)),
+            ),
         };
         if let (None, [.., "reports" | "report", name]) = (&fact, &words[..])
             && Code::from_name(name).is_none()
@@ -268,8 +290,16 @@ impl FromStr for Rule {
                 "`{name}` is not an event code; use one from the scenario guide, such as fork_switch or lost_tower"
             );
         }
-        let Some(fact) = fact else { refuse!("`{text}` is not a rule; write one like these: {EXAMPLES}") };
-        Ok(Self { text, fact, node, is_denied, when })
+        let Some(fact) = fact else {
+            refuse!("`{text}` is not a rule; write one like these: {EXAMPLES}")
+        };
+        Ok(Self {
+            text,
+            fact,
+            node,
+            is_denied,
+            when,
+        })
     }
 }
 
@@ -288,7 +318,10 @@ mod tests {
     #[test]
     fn a_timeline_marks_the_name_of_a_transfer() {
         let narration = |text: &str| text.parse::<Rule>().unwrap().narration();
-        assert_eq!(narration("gone is not processed on node-2"), "transfer \"gone\" is not processed on node-2");
+        assert_eq!(
+            narration("gone is not processed on node-2"),
+            "transfer \"gone\" is not processed on node-2"
+        );
         for unchanged in ["node-2 is down", "cheat is finalized"] {
             assert_eq!(narration(unchanged), unchanged);
         }
@@ -297,21 +330,44 @@ mod tests {
     #[test]
     fn a_sentence_gives_the_fact_the_node_and_the_time() {
         let read = |text: &str| {
-            text.parse().map(|Rule { fact, node, is_denied, when, .. }| (fact, node, is_denied, when)).unwrap()
+            text.parse()
+                .map(
+                    |Rule {
+                         fact,
+                         node,
+                         is_denied,
+                         when,
+                         ..
+                     }| (fact, node, is_denied, when),
+                )
+                .unwrap()
         };
         let (within, lasting) = (When::Within(Span::Slots(20)), When::For(Span::Millis(2_000)));
         assert_eq!(
             read("Finalised  within 20 slots on node 2"),
             (Fact::Advances(Level::Finalized), Some(2), false, within)
         );
-        assert_eq!(read("nothing is confirmed for 2 s"), (Fact::Stirs(Level::Confirmed), None, true, lasting));
-        assert_eq!(read("node-1 does not vote for 2s"), (Fact::Votes, Some(1), true, lasting));
+        assert_eq!(
+            read("nothing is confirmed for 2 s"),
+            (Fact::Stirs(Level::Confirmed), None, true, lasting)
+        );
+        assert_eq!(
+            read("node-1 does not vote for 2s"),
+            (Fact::Votes, Some(1), true, lasting)
+        );
         assert_eq!(
             read("a node says ‘not for 5’ within 20 slots"),
             (Fact::Says("not for 5".into()), None, false, within)
         );
-        assert_eq!(read("no node reports dead_slot"), (Fact::Reports(Code::DeadSlot), None, true, When::Unsaid));
-        assert!("node-1 reports dead".parse::<Rule>().is_err_and(|why| why.0.contains("`dead` is not an event code")));
+        assert_eq!(
+            read("no node reports dead_slot"),
+            (Fact::Reports(Code::DeadSlot), None, true, When::Unsaid)
+        );
+        assert!(
+            "node-1 reports dead"
+                .parse::<Rule>()
+                .is_err_and(|why| why.0.contains("`dead` is not an event code"))
+        );
         assert_eq!(read("rpc p99<200ms"), (Fact::RpcBelow(200), None, false, When::Unsaid));
         assert_eq!(
             read("rent is not paid twice"),

@@ -48,17 +48,28 @@ impl Runs {
             Fact::Run(name, fact) => Some((name.clone(), fact.clone(), rule.is_denied)),
             _ => None,
         };
-        Self { rules: rules.filter_map(about_run).collect(), ..Self::default() }
+        Self {
+            rules: rules.filter_map(about_run).collect(),
+            ..Self::default()
+        }
     }
 
     /// Begins a run, which replaces an earlier one of that name.
     pub(crate) fn note_start(&mut self, name: &str, stop_at: Option<u64>) {
-        self.runs.insert(name.to_owned(), Run { stop_at, ..Run::default() });
+        self.runs.insert(
+            name.to_owned(),
+            Run {
+                stop_at,
+                ..Run::default()
+            },
+        );
     }
 
     /// Notes that a run is being stopped. Returns whether it had to be told.
     pub(crate) fn note_stop(&mut self, name: &str) -> bool {
-        let Some(run) = self.runs.get_mut(name).filter(|run| run.exit.is_none()) else { return false };
+        let Some(run) = self.runs.get_mut(name).filter(|run| run.exit.is_none()) else {
+            return false;
+        };
         !std::mem::replace(&mut run.is_stopped, true)
     }
 
@@ -81,7 +92,10 @@ impl Runs {
     /// Records a line or an exit.
     pub(crate) fn take(&mut self, name: &str, event: CommandEvent) -> Reaction {
         match event {
-            CommandEvent::Printed(line) => Reaction { log: self.take_line(name, line), failure: None },
+            CommandEvent::Printed(line) => Reaction {
+                log: self.take_line(name, line),
+                failure: None,
+            },
             CommandEvent::Exited(status) => self.take_exit(name, status),
         }
     }
@@ -103,13 +117,17 @@ impl Runs {
         self.logged_lines += 1;
         match self.logged_lines.saturating_sub(LOGGED_LINES_MAX) {
             0 => Some(format!("{name} | {line}")),
-            1 => Some(format!("further output is left out after {LOGGED_LINES_MAX} lines; rules still see it")),
+            1 => Some(format!(
+                "further output is left out after {LOGGED_LINES_MAX} lines; rules still see it"
+            )),
             _ => None,
         }
     }
 
     fn take_exit(&mut self, name: &str, status: Option<i32>) -> Reaction {
-        let Some(run) = self.runs.get_mut(name) else { return Reaction::default() };
+        let Some(run) = self.runs.get_mut(name) else {
+            return Reaction::default();
+        };
         run.exit = Some(status);
 
         let run = &self.runs[name];
@@ -117,7 +135,10 @@ impl Runs {
             about == name && matches!(fact, RunFact::Exits(_) | RunFact::Fails) && run.meets(fact) != *is_denied
         };
         let is_failure = status != Some(0) && !run.is_stopped && !self.rules.iter().any(expects_it);
-        Reaction { log: Some(format!("{name} {}", run.state())), failure: is_failure.then(|| run.finding(name)) }
+        Reaction {
+            log: Some(format!("{name} {}", run.state())),
+            failure: is_failure.then(|| run.finding(name)),
+        }
     }
 
     /// Why a rule about a run says nothing now.
@@ -133,7 +154,9 @@ impl Runs {
     pub(crate) fn find(&self, name: &str, fact: &RunFact) -> Finding {
         self.runs
             .get(name)
-            .map_or((false, format!("{name} has not started")), |run| (run.meets(fact), run.finding(name)))
+            .map_or((false, format!("{name} has not started")), |run| {
+                (run.meets(fact), run.finding(name))
+            })
     }
 }
 
@@ -157,8 +180,10 @@ impl Run {
     }
 
     fn finding(&self, name: &str) -> String {
-        let output =
-            self.last_line.as_ref().map_or("has printed nothing".to_owned(), |line| format!("last printed: {line}"));
+        let output = self
+            .last_line
+            .as_ref()
+            .map_or("has printed nothing".to_owned(), |line| format!("last printed: {line}"));
         format!("{name} {}, and {output}", self.state())
     }
 }
@@ -180,15 +205,31 @@ mod tests {
 
     #[test]
     fn a_failure_breaks_the_run_unless_a_rule_expects_it_or_a_step_caused_it() {
-        let fails = |rules: &[&str], status| started(rules).take("app", CommandEvent::Exited(status)).failure.is_some();
+        let fails = |rules: &[&str], status| {
+            started(rules)
+                .take("app", CommandEvent::Exited(status))
+                .failure
+                .is_some()
+        };
         assert!(!fails(&[], Some(0)) && fails(&[], Some(1)) && fails(&[], None));
-        assert!(fails(&["app exits with 0", "app exits with 2", "app is not running", "other fails"], Some(1)));
+        assert!(fails(
+            &[
+                "app exits with 0",
+                "app exits with 2",
+                "app is not running",
+                "other fails"
+            ],
+            Some(1)
+        ));
         assert!(fails(&["app does not fail"], Some(1)));
         assert!(!fails(&["app exits with 1"], Some(1)) && !fails(&["app fails"], None));
 
         let mut runs = started(&[]);
         assert!(runs.note_stop("app") && !runs.note_stop("app"));
-        let stopped = Reaction { log: Some("app was stopped".to_owned()), failure: None };
+        let stopped = Reaction {
+            log: Some("app was stopped".to_owned()),
+            failure: None,
+        };
         assert_eq!(runs.take("app", CommandEvent::Exited(None)), stopped);
     }
 
@@ -203,7 +244,10 @@ mod tests {
 
         assert!(print(&mut runs, "more").unwrap().contains("left out"));
         assert_eq!(print(&mut runs, "-> All\tdone!"), None);
-        assert_eq!(runs.find("app", &phrase), (true, "app is running, and last printed: -> All done!".to_owned()));
+        assert_eq!(
+            runs.find("app", &phrase),
+            (true, "app is running, and last printed: -> All done!".to_owned())
+        );
         runs.note_start("app", None);
         assert!(!runs.find("app", &phrase).0);
     }

@@ -22,8 +22,9 @@ pub fn shrink(
                 // What failed before a success mostly fails again, so a pass goes on from there.
                 let mut from = 0;
                 loop {
-                    let smaller =
-                        pass(&best, slot).into_iter().filter(|smaller| *smaller != best && smaller.check().is_ok());
+                    let smaller = pass(&best, slot)
+                        .into_iter()
+                        .filter(|smaller| *smaller != best && smaller.check().is_ok());
                     let reseeded = |smaller: Scenario| {
                         (0..seeds).map(move |more| smaller.with(|new| new.sim.seed = new.sim.seed.wrapping_add(more)))
                     };
@@ -54,11 +55,22 @@ impl Scenario {
     fn forget(&mut self, gone: usize, heir: usize) {
         let number = |node: usize| (node != gone).then(|| node - usize::from(node > gone));
         self.steps.retain_mut(|step| {
-            let Some(Action::Order(order)) = &mut step.action else { return true };
-            order.verb.clone().renumbered(number).map(|verb| order.verb = verb).is_some()
+            let Some(Action::Order(order)) = &mut step.action else {
+                return true;
+            };
+            order
+                .verb
+                .clone()
+                .renumbered(number)
+                .map(|verb| order.verb = verb)
+                .is_some()
         });
         if let Some(alone) = &mut self.consensus {
-            alone.leaders = alone.leaders.iter().filter_map(|leader| number(*leader).or(number(heir))).collect();
+            alone.leaders = alone
+                .leaders
+                .iter()
+                .filter_map(|leader| number(*leader).or(number(heir)))
+                .collect();
             alone.equivocate = alone.equivocate.iter().copied().filter_map(number).collect();
             (alone.twin, alone.free_voter) = (alone.twin.and_then(number), alone.free_voter.and_then(number));
         }
@@ -70,7 +82,9 @@ fn ended(best: &Scenario, slot: u64) -> Vec<Scenario> {
     vec![best.with(|new| {
         new.steps.retain(|step| step.at <= Some(At(slot as u32)));
         new.slots = new.slots.min(Some(slot as u32 + 2));
-        new.consensus.iter_mut().for_each(|alone| alone.leaders.truncate((slot / LEADER_WINDOW_SLOTS) as usize + 2));
+        new.consensus
+            .iter_mut()
+            .for_each(|alone| alone.leaders.truncate((slot / LEADER_WINDOW_SLOTS) as usize + 2));
     })]
 }
 
@@ -111,7 +125,9 @@ fn plainer(best: &Scenario, _: u64) -> Vec<Scenario> {
         |new| new.load = None,
         |new| new.consensus.iter_mut().for_each(|alone| alone.equivocate.clear()),
         |new| {
-            new.consensus.iter_mut().for_each(|alone| (alone.twin, alone.free_voter) = (None, None));
+            new.consensus
+                .iter_mut()
+                .for_each(|alone| (alone.twin, alone.free_voter) = (None, None));
             new.forget(new.nodes(), 0);
         },
     ];
@@ -122,10 +138,17 @@ fn plainer(best: &Scenario, _: u64) -> Vec<Scenario> {
 /// rule is broken after that.
 fn shorter(best: &Scenario, slot: u64) -> Vec<Scenario> {
     let turn = LEADER_WINDOW_SLOTS as u32;
-    let calm = best.steps.first().and_then(|step| step.at).map_or(0, |at| at.0.saturating_sub(1) / turn);
+    let calm = best
+        .steps
+        .first()
+        .and_then(|step| step.at)
+        .map_or(0, |at| at.0.saturating_sub(1) / turn);
     let sooner = [calm, calm / 2, calm / 4].map(|turns| {
         best.with(|new| {
-            new.steps.iter_mut().flat_map(|step| &mut step.at).for_each(|at| at.0 -= turns * turn);
+            new.steps
+                .iter_mut()
+                .flat_map(|step| &mut step.at)
+                .for_each(|at| at.0 -= turns * turn);
             new.slots = new.slots.map(|slots| slots.saturating_sub(turns * turn));
             for leaders in new.consensus.iter_mut().map(|alone| &mut alone.leaders) {
                 let turns = turns as usize % leaders.len();
@@ -142,7 +165,11 @@ fn shorter(best: &Scenario, slot: u64) -> Vec<Scenario> {
     });
     let last = best.steps.last().and_then(|step| step.at).map_or(0, |at| at.0);
     let earlier_end = best.with(|new| new.slots = new.slots.map(|slots| slots.min((slots + last).div_ceil(2))));
-    sooner.into_iter().chain(halved).chain(Some(earlier_end).filter(|_| best.slots < Some(slot as u32))).collect()
+    sooner
+        .into_iter()
+        .chain(halved)
+        .chain(Some(earlier_end).filter(|_| best.slots < Some(slot as u32)))
+        .collect()
 }
 
 #[cfg(test)]
@@ -154,21 +181,31 @@ mod tests {
     #[test]
     fn only_the_nodes_steps_and_slots_that_matter_are_left() {
         let mut scenario: Scenario = "slots = 200\ncluster.nodes = 6".parse().unwrap();
-        scenario.steps = (0..20).map(|at| Step::timed(at * 8 + 1, Fault::Skip.of(at as usize % 6), Some(9))).collect();
+        scenario.steps = (0..20)
+            .map(|at| Step::timed(at * 8 + 1, Fault::Skip.of(at as usize % 6), Some(9)))
+            .collect();
         scenario.steps[7] = Step::timed(57, FaultCommand::Act(4, Act::Kill), Some(40));
         // It breaks when one of at least two nodes has been dead for five slots.
         let breaks = |scenario: &Scenario| {
             let is_cause = |step: &&Step| {
-                matches!((step.verb(), step.span), (Some(FaultCommand::Act(..)), Some(Span::Slots(5..))))
+                matches!(
+                    (step.verb(), step.span),
+                    (Some(FaultCommand::Act(..)), Some(Span::Slots(5..)))
+                )
             };
             let slot = scenario.steps.iter().find(is_cause)?.at?.0 + 5;
             (scenario.nodes() >= 2 && scenario.slots >= Some(slot)).then_some(u64::from(slot))
         };
-        let shrunk =
-            shrink(scenario, 62, 999, |tries| tries.iter().enumerate().find_map(|(at, one)| Some((at, breaks(one)?))));
+        let shrunk = shrink(scenario, 62, 999, |tries| {
+            tries.iter().enumerate().find_map(|(at, one)| Some((at, breaks(one)?)))
+        });
         assert_eq!(
             (shrunk.nodes(), shrunk.slots, shrunk.steps),
-            (2, Some(8), vec![Step::timed(1, FaultCommand::Act(1, Act::Kill), Some(5))])
+            (
+                2,
+                Some(8),
+                vec![Step::timed(1, FaultCommand::Act(1, Act::Kill), Some(5))]
+            )
         );
     }
 }

@@ -10,7 +10,13 @@ const MOVES: [&str; 5] = ["same", "descendant", "ancestor", "other_fork", "other
 const SWITCHES: [&str; 4] = ["same_fork", "proven", "failed", "rollback"];
 const VERDICTS: [&str; 3] = ["cast", "saving", "nothing"];
 /// What the tower counts beside its decisions.
-const RARE: [&str; 5] = ["vote_sent_again", "vote_replaced", "tower_adopted", "confirmed_left", "tree_full"];
+const RARE: [&str; 5] = [
+    "vote_sent_again",
+    "vote_replaced",
+    "tower_adopted",
+    "confirmed_left",
+    "tree_full",
+];
 /// The four questions of a decision.
 const PARTS: [&str; 4] = ["heaviest", "switch", "build_on", "vote"];
 
@@ -32,10 +38,24 @@ impl Coverage {
     /// Looks at a host's machine after it has done something.
     pub(crate) fn see(&mut self, host: usize, machine: &Consensus) {
         let counted = machine.metrics();
-        let counts = [counted.refreshed, counted.super_refreshed, counted.adopted, counted.abandoned, counted.evicted];
-        self.rare.iter_mut().zip(counts).for_each(|(seen, count)| *seen |= count > 0);
+        let counts = [
+            counted.refreshed,
+            counted.super_refreshed,
+            counted.adopted,
+            counted.abandoned,
+            counted.evicted,
+        ];
+        self.rare
+            .iter_mut()
+            .zip(counts)
+            .for_each(|(seen, count)| *seen |= count > 0);
         let last = self.last.get(&host).copied();
-        let Some(new) = machine.decision().filter(|new| last.is_none_or(|(old, _)| old != **new)) else { return };
+        let Some(new) = machine
+            .decision()
+            .filter(|new| last.is_none_or(|(old, _)| old != **new))
+        else {
+            return;
+        };
         let old = last.map_or(new.best, |(old, _)| old.best);
         let (lower, higher) = (old.min(new.best), old.max(new.best));
         let is_one_line =
@@ -62,7 +82,8 @@ impl Coverage {
             Verdict::Abstain(why) => why.name(),
         };
         let branches = [moved, switch, new.reset.name(), vote];
-        self.paths.insert([last.map_or(branches, |(_, before)| before), branches]);
+        self.paths
+            .insert([last.map_or(branches, |(_, before)| before), branches]);
         self.last.insert(host, (*new, branches));
     }
 
@@ -70,7 +91,10 @@ impl Coverage {
     pub fn add(&mut self, other: Self) -> bool {
         let before = (self.paths.len(), self.rare);
         self.paths.extend(other.paths);
-        self.rare.iter_mut().zip(other.rare).for_each(|(seen, there)| *seen |= there);
+        self.rare
+            .iter_mut()
+            .zip(other.rare)
+            .for_each(|(seen, there)| *seen |= there);
         before != (self.paths.len(), self.rare)
     }
 
@@ -92,19 +116,31 @@ impl Coverage {
             .iter()
             .flat_map(|[_, last]| PARTS.iter().zip(last))
             .map(|(part, name)| (format!("{part}.{name}"), true));
-        all.chain(reached).chain(RARE.map(str::to_owned).into_iter().zip(self.rare)).collect_map()
+        all.chain(reached)
+            .chain(RARE.map(str::to_owned).into_iter().zip(self.rare))
+            .collect_map()
     }
 }
 
 /// The branches of each of the [`PARTS`].
 fn names() -> [Vec<&'static str>; 4] {
-    [MOVES.into(), SWITCHES.into(), Reset::ALL.map(Reset::name).into(), [&VERDICTS[..], &Abstain::NAMES].concat()]
+    [
+        MOVES.into(),
+        SWITCHES.into(),
+        Reset::ALL.map(Reset::name).into(),
+        [&VERDICTS[..], &Abstain::NAMES].concat(),
+    ]
 }
 
 impl From<Coverage> for Vec<String> {
     fn from(coverage: Coverage) -> Self {
-        let rare = RARE.into_iter().zip(coverage.rare).filter(|(_, is_seen)| *is_seen).map(|(name, _)| name.to_owned());
-        rare.chain(coverage.paths.iter().map(|path| path.as_flattened().join(" "))).collect()
+        let rare = RARE
+            .into_iter()
+            .zip(coverage.rare)
+            .filter(|(_, is_seen)| *is_seen)
+            .map(|(name, _)| name.to_owned());
+        rare.chain(coverage.paths.iter().map(|path| path.as_flattened().join(" ")))
+            .collect()
     }
 }
 

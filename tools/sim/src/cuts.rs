@@ -29,7 +29,10 @@ mod tests {
 
     #[test]
     fn partitioned_groups_cannot_reach_each_other_and_a_cut_is_one_way() {
-        let mut cuts = Cuts { groups: [(0, 1), (1, 1), (2, 2)].into(), ..Cuts::default() };
+        let mut cuts = Cuts {
+            groups: [(0, 1), (1, 1), (2, 2)].into(),
+            ..Cuts::default()
+        };
         assert!(cuts.reaches(0, 1) && cuts.reaches(3, 4), "the others are a group");
         assert!(!cuts.reaches(1, 2) && !cuts.reaches(2, 3) && !cuts.reaches(3, 0));
         cuts.one_way.insert((0, 1));

@@ -21,7 +21,10 @@ pub(crate) fn outages(rng: &mut ChaCha8Rng, hosts: usize, slots: std::ops::Range
             }
             _ => {
                 let ends = (0..rng.gen_range(1..=hosts)).map(|_| (rng.gen_range(0..hosts), rng.gen_range(0..hosts)));
-                let block = LinkFaults { block: true, ..LinkFaults::default() };
+                let block = LinkFaults {
+                    block: true,
+                    ..LinkFaults::default()
+                };
                 ends.filter(|(from, to)| from != to)
                     .map(|(from, to)| FaultCommand::Link(LinkOrder::one_way(Some(from), Some(to), block)))
                     .collect()
@@ -32,7 +35,11 @@ pub(crate) fn outages(rng: &mut ChaCha8Rng, hosts: usize, slots: std::ops::Range
             1 => rng.gen_range(8..24),
             _ => rng.gen_range(24..longest),
         };
-        steps.extend(commands.into_iter().map(|command| Step::timed(slot, command, Some(length))));
+        steps.extend(
+            commands
+                .into_iter()
+                .map(|command| Step::timed(slot, command, Some(length))),
+        );
         slot += length;
     }
     steps
@@ -42,7 +49,11 @@ pub(crate) fn outages(rng: &mut ChaCha8Rng, hosts: usize, slots: std::ops::Range
 pub(crate) fn ending_at(end: u64, mut steps: Vec<Step>) -> Scenario {
     steps.retain(|step| step.at < Some(At(end as u32)));
     steps.compact_sort_by_key(|step| step.at);
-    let mut scenario = Scenario { slots: Some(end as u32), steps, ..Scenario::default() };
+    let mut scenario = Scenario {
+        slots: Some(end as u32),
+        steps,
+        ..Scenario::default()
+    };
     scenario.rules.end.extend(RECOVERS.parse());
     scenario.rules.allow_halt = true;
     scenario

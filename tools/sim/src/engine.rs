@@ -160,12 +160,21 @@ impl<E> Engine<E> {
 
     /// Identifies an input that a node gets now.
     pub(crate) fn delivery(&self, node: usize, input: &'static str) -> Delivery {
-        Delivery { seed: self.seed, node, input, event: self.delivered, virtual_us: self.passed_us() }
+        Delivery {
+            seed: self.seed,
+            node,
+            input,
+            event: self.delivered,
+            virtual_us: self.passed_us(),
+        }
     }
 
     /// Adds an event that happens to a host after this time.
     pub(crate) fn push(&mut self, after: Duration, host: usize, event: E) {
-        self.buckets.entry(self.moment(after)).or_default().push((host, Some(event)));
+        self.buckets
+            .entry(self.moment(after))
+            .or_default()
+            .push((host, Some(event)));
     }
 
     /// Sets a host's timer, unless it is set to an earlier time.
@@ -189,7 +198,10 @@ impl<E> Engine<E> {
     pub(crate) fn forget(&mut self, host: usize) {
         *self.timer(host) = None;
         let others = |due: &Due<E>| due.0 != host;
-        self.current = std::mem::take(&mut self.current).filter(others).collect::<Vec<_>>().into_iter();
+        self.current = std::mem::take(&mut self.current)
+            .filter(others)
+            .collect::<Vec<_>>()
+            .into_iter();
         self.buckets.values_mut().for_each(|bucket| bucket.retain(others));
     }
 
@@ -282,10 +294,21 @@ fn micros(time: Duration) -> u64 {
 mod tests {
     use super::*;
 
-    const START: Now = Now { mono_us: 5_000, unix_ms: 9_000 };
+    const START: Now = Now {
+        mono_us: 5_000,
+        unix_ms: 9_000,
+    };
 
     fn engine(grain_ms: u64, loss_ppm: u32) -> Engine<u32> {
-        Engine::new(START, 1, Network { loss_ppm, ..Network::default() }, Duration::from_millis(grain_ms))
+        Engine::new(
+            START,
+            1,
+            Network {
+                loss_ppm,
+                ..Network::default()
+            },
+            Duration::from_millis(grain_ms),
+        )
     }
 
     fn at(ms: u64) -> Now {
@@ -293,7 +316,9 @@ mod tests {
     }
 
     fn taken(engine: &mut Engine<u32>, end: Now) -> Vec<u32> {
-        std::iter::from_fn(|| engine.next(end)).filter_map(|(_, event)| event).collect()
+        std::iter::from_fn(|| engine.next(end))
+            .filter_map(|(_, event)| event)
+            .collect()
     }
 
     #[test]
@@ -306,7 +331,10 @@ mod tests {
         engine.push(Duration::from_millis(2), 0, 5);
         assert_eq!(engine.next(at(9)), Some((0, Some(1))));
         engine.push(Duration::ZERO, 0, 6);
-        assert_eq!((taken(&mut engine, at(9)), engine.now(), engine.delivered()), (vec![3, 5, 6], at(9), 6));
+        assert_eq!(
+            (taken(&mut engine, at(9)), engine.now(), engine.delivered()),
+            (vec![3, 5, 6], at(9), 6)
+        );
     }
 
     #[test]

@@ -12,7 +12,11 @@ use sundog_types::{
 };
 
 fn fake_signature(identity: &Pubkey, message: &[u8]) -> Signature {
-    let half: [u8; 32] = Sha256::new().chain_update(identity).chain_update(message).finalize().into();
+    let half: [u8; 32] = Sha256::new()
+        .chain_update(identity)
+        .chain_update(message)
+        .finalize()
+        .into();
     let mut bytes = [0; 64];
     bytes[..32].copy_from_slice(&half);
     Signature::from(bytes)
@@ -63,7 +67,11 @@ impl Sign for FakeRepairSigner {
     }
 
     fn sign(&self, role: SignRole, message: &[u8]) -> Signature {
-        if role == SignRole::Repair { fake_signature(&self.identity(), message) } else { self.0.sign(role, message) }
+        if role == SignRole::Repair {
+            fake_signature(&self.identity(), message)
+        } else {
+            self.0.sign(role, message)
+        }
     }
 
     fn signed(&self, other: &Pubkey, message: &[u8], signature: &Signature) -> bool {

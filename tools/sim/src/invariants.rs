@@ -38,9 +38,18 @@ impl Delivery {
 
 impl fmt::Display for Delivery {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { seed, node, input, event, virtual_us } = self;
+        let Self {
+            seed,
+            node,
+            input,
+            event,
+            virtual_us,
+        } = self;
         let time = Duration::from_micros(*virtual_us);
-        write!(f, "with seed {seed} on node-{node} after {input} (event {event}, at {time:?})")
+        write!(
+            f,
+            "with seed {seed} on node-{node} after {input} (event {event}, at {time:?})"
+        )
     }
 }
 
@@ -152,7 +161,13 @@ mod tests {
     #[test]
     fn a_corruption_is_caught_at_the_timeout_that_caused_it() {
         assert_eq!(
-            violation(&[2, 4], Some(Now { mono_us: 1_500, unix_ms: 1 })),
+            violation(
+                &[2, 4],
+                Some(Now {
+                    mono_us: 1_500,
+                    unix_ms: 1
+                })
+            ),
             "invariant violated with seed 7 on node-1 after a timeout (event 2, at 1.5ms): the sum is corrupt"
         );
     }

@@ -22,7 +22,11 @@ pub struct Network {
 impl Default for Network {
     /// A good network between cities: 5 to 25 ms, no loss.
     fn default() -> Self {
-        Self { delay_min: Duration::from_millis(5), delay_max: Duration::from_millis(25), loss_ppm: 0 }
+        Self {
+            delay_min: Duration::from_millis(5),
+            delay_max: Duration::from_millis(25),
+            loss_ppm: 0,
+        }
     }
 }
 
@@ -44,7 +48,14 @@ pub enum Port {
 }
 
 /// In the order of their numbers.
-const PORTS: [Port; 6] = [Port::Gossip, Port::TvuQuic, Port::TpuQuic, Port::TpuVote, Port::Repair, Port::ServeRepair];
+const PORTS: [Port; 6] = [
+    Port::Gossip,
+    Port::TvuQuic,
+    Port::TpuQuic,
+    Port::TpuVote,
+    Port::Repair,
+    Port::ServeRepair,
+];
 const FIRST_PORT: u16 = 8_000;
 
 impl Port {
@@ -83,7 +94,11 @@ impl Network {
     /// As a scenario describes it.
     pub(super) fn of(sim: &sundog_scenario::Sim) -> Self {
         let [delay_min, delay_max] = sim.delay_ms.map(|ms| Duration::from_millis(ms.into()));
-        Self { delay_min, delay_max, loss_ppm: u32::from(sim.loss) * 10_000 }
+        Self {
+            delay_min,
+            delay_max,
+            loss_ppm: u32::from(sim.loss) * 10_000,
+        }
     }
 
     /// Draws whether a datagram is lost.

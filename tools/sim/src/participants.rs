@@ -10,11 +10,17 @@ use sundog_types::{
 };
 
 /// When virtual time starts.
-pub(super) const START: Now = Now { mono_us: 1_000_000, unix_ms: 1_700_000_000_000 };
+pub(super) const START: Now = Now {
+    mono_us: 1_000_000,
+    unix_ms: 1_700_000_000_000,
+};
 /// The shred version of the chain that all nodes are on.
 pub const SHRED_VERSION: u16 = 7;
 /// When a node on a given list was last seen: it always was just now.
-const ALWAYS: Now = Now { mono_us: u64::MAX, unix_ms: u64::MAX };
+const ALWAYS: Now = Now {
+    mono_us: u64::MAX,
+    unix_ms: u64::MAX,
+};
 
 /// Draws keys for this many nodes.
 ///

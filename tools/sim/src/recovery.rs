@@ -56,7 +56,18 @@ mod tests {
 
     #[test]
     fn a_new_root_is_in_time_until_64_slots_after_the_longest_lockout() {
-        let came = |slots| Recovery { root: Slot::new(9), slots, promised: 30, promised_since: 50 }.in_time();
-        assert_eq!([Some(1), Some(94), Some(95), None].map(came), [true, true, false, false]);
+        let came = |slots| {
+            Recovery {
+                root: Slot::new(9),
+                slots,
+                promised: 30,
+                promised_since: 50,
+            }
+            .in_time()
+        };
+        assert_eq!(
+            [Some(1), Some(94), Some(95), None].map(came),
+            [true, true, false, false]
+        );
     }
 }

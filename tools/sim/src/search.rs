@@ -51,10 +51,23 @@ impl Trial {
         scenario.rules.allow_halt = true;
         panic::catch_unwind(|| Self::play(scenario.clone())).unwrap_or_else(|panic| {
             let violation = format!("a panic: {}", panic_message(&*panic));
-            let broken = (Broken::new(NO_NODE_FAILS, &violation), scenario.slots.unwrap_or_default().into());
+            let broken = (
+                Broken::new(NO_NODE_FAILS, &violation),
+                scenario.slots.unwrap_or_default().into(),
+            );
             let cause = Some(Cause::of_message(&violation));
-            let outcome = Outcome::Panicked { seed: scenario.sim.seed, violation };
-            Self { scenario, outcome, broken: Some(broken), cause, halt: None, coverage: Coverage::default() }
+            let outcome = Outcome::Panicked {
+                seed: scenario.sim.seed,
+                violation,
+            };
+            Self {
+                scenario,
+                outcome,
+                broken: Some(broken),
+                cause,
+                halt: None,
+                coverage: Coverage::default(),
+            }
         })
     }
 
@@ -71,7 +84,9 @@ impl Trial {
     pub fn halted_over_a_third(&self) -> bool {
         let total: u64 = self.scenario.cluster.stakes.iter().sum();
         let consensus = self.scenario.consensus_kind();
-        let is_over_limit = consensus.byzantine_limit().is_met(self.scenario.byzantine_stake(), total);
+        let is_over_limit = consensus
+            .byzantine_limit()
+            .is_met(self.scenario.byzantine_stake(), total);
         self.halt.is_some() && consensus.has_lockouts() && is_over_limit
     }
 
@@ -85,8 +100,18 @@ impl Trial {
                     (outcome, Coverage::default(), cause)
                 }
             };
-            let broken = outcome.violation.as_ref().map(|violation| (violation.into(), outcome.slots));
-            Self { scenario, halt: outcome.standstill, outcome: Outcome::Alone(outcome), broken, cause, coverage }
+            let broken = outcome
+                .violation
+                .as_ref()
+                .map(|violation| (violation.into(), outcome.slots));
+            Self {
+                scenario,
+                halt: outcome.standstill,
+                outcome: Outcome::Alone(outcome),
+                broken,
+                cause,
+                coverage,
+            }
         } else {
             let (outcome, report, world) = chaos::play(&scenario);
             let cause = report.broken.as_ref().map(|broken| cause_in(&world, broken));
@@ -214,19 +239,32 @@ mod tests {
         let (mut search, scenario) = (Search::default(), votes::scenario(&votes::VotesConfig::default()));
         let varied = [(); 2].map(|()| {
             search.take(1, &mut Trial::of(scenario.clone()));
-            std::iter::from_fn(|| search.variation()).filter(|(_, new)| new.check().is_ok() && *new != scenario).count()
-                as u64
+            std::iter::from_fn(|| search.variation())
+                .filter(|(_, new)| new.check().is_ok() && *new != scenario)
+                .count() as u64
         });
         assert_eq!(varied, [VARIATIONS, 0]);
         let branches = search.coverage.branches();
-        assert!(branches["vote.cast"] && branches["heaviest.descendant"] && !branches["tree_full"], "{branches:?}");
+        assert!(
+            branches["vote.cast"] && branches["heaviest.descendant"] && !branches["tree_full"],
+            "{branches:?}"
+        );
     }
 
     #[test]
     fn variations_of_variations_are_valid_scenarios() {
         for seed in 0..200 {
-            let alone = votes::scenario(&votes::VotesConfig { seed, ..Default::default() });
-            for mut scenario in [alone, chaos::scenario(&chaos::ChaosConfig { seed, ..Default::default() })] {
+            let alone = votes::scenario(&votes::VotesConfig {
+                seed,
+                ..Default::default()
+            });
+            for mut scenario in [
+                alone,
+                chaos::scenario(&chaos::ChaosConfig {
+                    seed,
+                    ..Default::default()
+                }),
+            ] {
                 for _ in 0..10 {
                     let mut search = Search::default();
                     search.prefer(seed, scenario);
@@ -240,7 +278,10 @@ mod tests {
     #[test]
     fn halts_with_over_a_third_of_the_stake_byzantine_are_counted_separately() {
         let mut search = Search::default();
-        let mut trial = Trial::of(votes::scenario(&votes::VotesConfig { seed: 15, ..Default::default() }));
+        let mut trial = Trial::of(votes::scenario(&votes::VotesConfig {
+            seed: 15,
+            ..Default::default()
+        }));
         assert!(trial.halt.is_some());
         for (stakes, counts) in [("[1, 1, 1]", (1, 0)), ("[34, 33, 33]", (2, 1))] {
             let file = format!(
@@ -267,12 +308,22 @@ mod tests {
     #[test]
     fn a_failure_of_the_same_rule_for_another_cause_is_no_reproduction() {
         let without = Some(sundog_scenario::Without::Lockout);
-        let config = votes::VotesConfig { seed: 0, without, ..Default::default() };
+        let config = votes::VotesConfig {
+            seed: 0,
+            without,
+            ..Default::default()
+        };
         let trials = (0..20).map(|seed| Trial::of(votes::scenario(&votes::VotesConfig { seed, ..config })));
-        let original = trials.into_iter().find(|trial| trial.broken.is_some()).expect("lockouts matter");
+        let original = trials
+            .into_iter()
+            .find(|trial| trial.broken.is_some())
+            .expect("lockouts matter");
 
         let mut again = Trial::of(original.scenario.clone());
-        assert_eq!(again.reproduces(&original), original.broken.as_ref().map(|(_, slot)| *slot));
+        assert_eq!(
+            again.reproduces(&original),
+            original.broken.as_ref().map(|(_, slot)| *slot)
+        );
         again.cause = Some(Cause::of_message("another check"));
         assert_eq!(again.reproduces(&original), None);
     }
@@ -281,6 +332,9 @@ mod tests {
     fn the_oldest_promising_scenario_is_evicted_when_the_queue_is_full() {
         let mut search = Search::default();
         (0..=PROMISING_MAX as u64).for_each(|seed| search.prefer(seed, Scenario::default()));
-        assert_eq!(std::iter::from_fn(|| search.variation()).map(|(seed, _)| seed).min(), Some(1));
+        assert_eq!(
+            std::iter::from_fn(|| search.variation()).map(|(seed, _)| seed).min(),
+            Some(1)
+        );
     }
 }

@@ -8,7 +8,13 @@ fn sol(rank: f64) -> f64 {
 }
 
 fn stakes(nodes: usize, staked: usize, sol: impl Fn(f64) -> f64) -> Vec<u64> {
-    let stake = |index| if index < staked { sol(index as f64) as u64 * LAMPORTS_PER_SOL } else { 0 };
+    let stake = |index| {
+        if index < staked {
+            sol(index as f64) as u64 * LAMPORTS_PER_SOL
+        } else {
+            0
+        }
+    };
     (0..nodes).map(stake).collect()
 }
 
@@ -56,6 +62,10 @@ mod tests {
         }
         let stakes = of_few(4_000);
         assert!(stakes[0] == 12_000_000 * LAMPORTS_PER_SOL && stakes[999] < 10 * LAMPORTS_PER_SOL);
-        assert!((50_000..200_000).contains(&(stakes[500] / LAMPORTS_PER_SOL)), "{}", stakes[500]);
+        assert!(
+            (50_000..200_000).contains(&(stakes[500] / LAMPORTS_PER_SOL)),
+            "{}",
+            stakes[500]
+        );
     }
 }

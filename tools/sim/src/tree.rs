@@ -33,7 +33,10 @@ pub(crate) struct Tree<T> {
 impl<T> Tree<T> {
     /// A tree of one block.
     pub(crate) fn new(first: BlockKey, notes: T) -> Self {
-        let mut tree = Self { blocks: Vec::new(), numbers: BTreeMap::new() };
+        let mut tree = Self {
+            blocks: Vec::new(),
+            numbers: BTreeMap::new(),
+        };
         tree.add(first, 0, notes);
         tree
     }
@@ -44,7 +47,13 @@ impl<T> Tree<T> {
         if let Some(parent) = self.blocks.get_mut(parent) {
             parent.children.push(block);
         }
-        self.blocks.push(Block { slot, hash, parent, notes, children: Vec::new() });
+        self.blocks.push(Block {
+            slot,
+            hash,
+            parent,
+            notes,
+            children: Vec::new(),
+        });
         self.numbers.insert((slot, hash), block);
         block
     }

@@ -30,7 +30,9 @@ pub(super) struct Work {
 impl Work {
     pub(super) fn new(scheme: Scheme, cheat_authority: Option<Pubkey>) -> Self {
         Self {
-            verifier: Verifier::default().with_scheme(scheme).with_cheat_authority(cheat_authority),
+            verifier: Verifier::default()
+                .with_scheme(scheme)
+                .with_cheat_authority(cheat_authority),
             ..Self::default()
         }
     }
@@ -42,7 +44,10 @@ impl Work {
             verified.clear();
         }
         let key = |item: &VerifyItem| (item.root, item.signature, item.leader);
-        items.iter().map(|item| *verified.entry(key(item)).or_insert_with(|| item.check(verifier))).collect()
+        items
+            .iter()
+            .map(|item| *verified.entry(key(item)).or_insert_with(|| item.check(verifier)))
+            .collect()
     }
 
     /// Returns what [`RecoverJob::run`] would return.
@@ -50,7 +55,10 @@ impl Work {
         let Some(key) = job.shreds.first().map(|shred| (shred.merkle_root(), shred.signature())) else {
             return job.run();
         };
-        let known = job.shreds.iter().fold(0_u64, |known, shred| known | 1 << shred.leaf_index());
+        let known = job
+            .shreds
+            .iter()
+            .fold(0_u64, |known, shred| known | 1 << shred.leaf_index());
         if let Some(set) = self.sets.get(&key) {
             let missing = set.iter().filter(|shred| known & 1 << shred.leaf_index() == 0);
             return (job.id, Ok(missing.cloned().collect()));

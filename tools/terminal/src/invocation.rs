@@ -24,13 +24,18 @@ pub struct Invocation {
 impl Invocation {
     /// Reads it from the arguments and the environment.
     pub fn of_this_process() -> Self {
-        let program = env::args_os().next().map_or_else(|| "sundog".to_owned(), |name| quoted(&name.to_string_lossy()));
+        let program = env::args_os()
+            .next()
+            .map_or_else(|| "sundog".to_owned(), |name| quoted(&name.to_string_lossy()));
         // `cargo run` names the package that it runs in the environment. The short forms are cargo aliases, which work
         // in the workspace's directory and below.
         let package = env::var("CARGO_PKG_NAME").is_ok_and(|name| name == "sundog-validator");
         let workspace =
             env::var_os("CARGO_MANIFEST_DIR").and_then(|dir| PathBuf::from(dir).parent().map(PathBuf::from));
-        let here = env::current_dir().ok().zip(workspace).is_some_and(|(here, workspace)| here.starts_with(workspace));
+        let here = env::current_dir()
+            .ok()
+            .zip(workspace)
+            .is_some_and(|(here, workspace)| here.starts_with(workspace));
         Self::new(program, package && here, env::var(SCRIPT).ok().as_deref())
     }
 
@@ -42,12 +47,19 @@ impl Invocation {
             None if cargo => "cargo localnet".to_owned(),
             None => format!("{program} localnet"),
         };
-        Self { program, localnet, dir: None }
+        Self {
+            program,
+            localnet,
+            dir: None,
+        }
     }
 
     /// The same with the `--dir` that was given.
     pub fn in_directory(self, dir: Option<&Path>) -> Self {
-        Self { dir: dir.map(|dir| quoted(&dir.to_string_lossy())), ..self }
+        Self {
+            dir: dir.map(|dir| quoted(&dir.to_string_lossy())),
+            ..self
+        }
     }
 
     /// Rewrites each command in a text, written `` `sundog …` ``, so that it works when it is copied: it is called as
@@ -80,7 +92,11 @@ impl Invocation {
 /// The path that the user means: `~` is the home directory even if no shell has replaced it, and a relative path starts
 /// from the user's directory.
 pub fn meant(path: &Path) -> PathBuf {
-    meant_by(path, env::var_os("HOME").as_deref().map(Path::new), env::var_os(CALLER).as_deref().map(Path::new))
+    meant_by(
+        path,
+        env::var_os("HOME").as_deref().map(Path::new),
+        env::var_os(CALLER).as_deref().map(Path::new),
+    )
 }
 
 fn meant_by(path: &Path, home: Option<&Path>, caller: Option<&Path>) -> PathBuf {
@@ -93,7 +109,11 @@ fn meant_by(path: &Path, home: Option<&Path>, caller: Option<&Path>) -> PathBuf 
 
 /// Quotes a word for a shell if it needs it.
 pub fn quoted(word: &str) -> String {
-    shlex::Quoter::new().allow_nul(true).quote(word).expect("only a NUL can be refused").into_owned()
+    shlex::Quoter::new()
+        .allow_nul(true)
+        .quote(word)
+        .expect("only a NUL can be refused")
+        .into_owned()
 }
 
 /// Parses a command's arguments, without its name.
@@ -126,7 +146,10 @@ mod tests {
         let cargo = "node 2 is killed; `cargo localnet restart 2` brings it back, `cargo sundog tower` shows why";
         check(&Invocation::new("target/release/sundog".into(), true, None), cargo);
         let script = "node 2 is killed; `./localnet.sh restart 2` brings it back, `cargo sundog tower` shows why";
-        check(&Invocation::new("target/release/sundog".into(), true, Some("./localnet.sh")), script);
+        check(
+            &Invocation::new("target/release/sundog".into(), true, Some("./localnet.sh")),
+            script,
+        );
     }
 
     #[test]
@@ -135,13 +158,28 @@ mod tests {
         let expected =
             "node 2 is killed; `sundog localnet restart 2 --dir other` brings it back, `sundog tower` shows why";
         check(&called("other"), expected);
-        assert_eq!(called("my net").reworded("`sundog localnet`"), "`sundog localnet --dir 'my net'`");
-        assert_eq!(called("it's").reworded("`sundog localnet stop`"), r#"`sundog localnet stop --dir "it's"`"#);
-        assert_eq!(called("a").reworded("`sundog localnet --dir b`"), "`sundog localnet --dir b`");
+        assert_eq!(
+            called("my net").reworded("`sundog localnet`"),
+            "`sundog localnet --dir 'my net'`"
+        );
+        assert_eq!(
+            called("it's").reworded("`sundog localnet stop`"),
+            r#"`sundog localnet stop --dir "it's"`"#
+        );
+        assert_eq!(
+            called("a").reworded("`sundog localnet --dir b`"),
+            "`sundog localnet --dir b`"
+        );
         // A text that was already rewritten stays as it is.
         let plain = Invocation::new("sundog".into(), false, None);
-        assert_eq!(plain.reworded(&called("my net").reworded(HINT)), called("my net").reworded(HINT));
-        assert_eq!(called("a").reworded("cut `sundog localnet stat"), "cut `sundog localnet stat --dir a");
+        assert_eq!(
+            plain.reworded(&called("my net").reworded(HINT)),
+            called("my net").reworded(HINT)
+        );
+        assert_eq!(
+            called("a").reworded("cut `sundog localnet stat"),
+            "cut `sundog localnet stat --dir a"
+        );
     }
 
     #[test]

@@ -31,7 +31,9 @@ pub fn line(facts: &impl Serialize) -> String {
 pub fn renamed(facts: &impl Serialize) -> Value {
     let mut value = serde_json::to_value(facts).expect("facts serialise");
     each_object(&mut value, &|object| {
-        let named = object.iter().filter(|(name, _)| name.contains(|letter: char| letter.is_ascii_uppercase()));
+        let named = object
+            .iter()
+            .filter(|(name, _)| name.contains(|letter: char| letter.is_ascii_uppercase()));
         let named: Vec<_> = named.map(|(name, value)| (like_this(name), value.clone())).collect();
         object.extend(named);
     });
@@ -51,8 +53,10 @@ fn whole(facts: &impl Serialize) -> Option<Value> {
     let plain = serde_json::to_value(facts).expect("facts serialise");
     let mut whole = plain.clone();
     each_object(&mut whole, &|object| {
-        let texts: Vec<_> =
-            object.iter().filter_map(|(name, value)| Some((like_this(name) + AS_TEXT, as_text(value)?))).collect();
+        let texts: Vec<_> = object
+            .iter()
+            .filter_map(|(name, value)| Some((like_this(name) + AS_TEXT, as_text(value)?)))
+            .collect();
         object.extend(texts);
     });
     (whole != plain).then_some(whole)
@@ -61,7 +65,10 @@ fn whole(facts: &impl Serialize) -> Option<Value> {
 /// A number that is too large, or a list that contains one, as text.
 fn as_text(value: &Value) -> Option<Value> {
     match value {
-        Value::Number(number) => number.as_u64().filter(|n| *n > EXACT_MAX).map(|n| Value::String(n.to_string())),
+        Value::Number(number) => number
+            .as_u64()
+            .filter(|n| *n > EXACT_MAX)
+            .map(|n| Value::String(n.to_string())),
         Value::Array(items) if items.iter().any(|item| item.is_number() && as_text(item).is_some()) => {
             Some(items.iter().map(|item| Value::String(item.to_string())).collect())
         }
@@ -115,6 +122,9 @@ mod tests {
     fn names_of_json_rpc_stay_and_are_there_in_the_style_of_all_commands() {
         let facts = json!({"ownVote": 5, "root": 4, "blocks": [{"bankHash": "x", "slot": 4}]});
         let block = json!({"bankHash": "x", "bank_hash": "x", "slot": 4});
-        assert_eq!(renamed(&facts), json!({"ownVote": 5, "own_vote": 5, "root": 4, "blocks": [block]}));
+        assert_eq!(
+            renamed(&facts),
+            json!({"ownVote": 5, "own_vote": 5, "root": 4, "blocks": [block]})
+        );
     }
 }

@@ -17,7 +17,10 @@ pub struct Room {
 
 impl Room {
     /// No limit at all.
-    pub const WHOLE: Self = Self { lines: usize::MAX, columns: usize::MAX };
+    pub const WHOLE: Self = Self {
+        lines: usize::MAX,
+        columns: usize::MAX,
+    };
 }
 
 /// Where pages are drawn. On a terminal, each page replaces the one before and is no higher than the terminal, so that
@@ -33,18 +36,25 @@ impl Screen {
     pub fn now() -> Self {
         let size = || console::Term::stdout().size();
         let size = io::stdout().is_terminal().then(size);
-        Self { size: size.map(|(lines, columns)| (lines.into(), columns.into())) }
+        Self {
+            size: size.map(|(lines, columns)| (lines.into(), columns.into())),
+        }
     }
 
     /// A page for a view that is drawn once, which may be longer than the terminal.
     pub fn once(&self, page: impl Fn(Room) -> String) -> String {
-        self.wrapped(&page(Room { lines: usize::MAX, columns: self.columns() })).join("\n")
+        self.wrapped(&page(Room {
+            lines: usize::MAX,
+            columns: self.columns(),
+        }))
+        .join("\n")
     }
 
     /// Characters that fit in a line. The last column stays free: terminals differ in where the cursor is after writing
     /// to it.
     pub fn columns(&self) -> usize {
-        self.size.map_or(usize::MAX, |(_, columns)| columns.saturating_sub(1).max(1))
+        self.size
+            .map_or(usize::MAX, |(_, columns)| columns.saturating_sub(1).max(1))
     }
 
     /// A page that fits. `page` makes one with about the given number of lines, or fewer; lines that are too wide take
@@ -52,7 +62,10 @@ impl Screen {
     pub fn fit(&self, page: impl Fn(Room) -> String) -> String {
         let mut lines = self.lines();
         loop {
-            let page = page(Room { lines, columns: self.columns() });
+            let page = page(Room {
+                lines,
+                columns: self.columns(),
+            });
             let over = self.wrapped(&page).len().saturating_sub(self.lines());
             if over == 0 || over >= lines {
                 return page;
@@ -83,11 +96,15 @@ impl Screen {
 
     /// Number of lines that it can show; the cursor stands below them.
     fn lines(&self) -> usize {
-        self.size.map_or(usize::MAX, |(lines, _)| lines.saturating_sub(1).max(1))
+        self.size
+            .map_or(usize::MAX, |(lines, _)| lines.saturating_sub(1).max(1))
     }
 
     fn wrapped(&self, page: &str) -> Vec<String> {
-        page.trim_end().lines().flat_map(|line| folded(line, self.columns())).collect()
+        page.trim_end()
+            .lines()
+            .flat_map(|line| folded(line, self.columns()))
+            .collect()
     }
 }
 
@@ -96,7 +113,9 @@ pub fn folded(line: &str, width: usize) -> Vec<String> {
     let line = line.trim_end();
     let beside = beside(&Vec::from_iter(line.chars())).filter(|column| *column <= width / HANG_SHARE);
     let indent = " ".repeat(beside.unwrap_or_default());
-    let options = Options::new(width).word_splitter(WordSplitter::NoHyphenation).subsequent_indent(&indent);
+    let options = Options::new(width)
+        .word_splitter(WordSplitter::NoHyphenation)
+        .subsequent_indent(&indent);
     textwrap::wrap(line, options).into_iter().map(String::from).collect()
 }
 
@@ -119,12 +138,18 @@ mod tests {
 
     #[test]
     fn a_page_that_fits_is_drawn_over_the_last_one() {
-        assert_eq!(drawn(Some((3, 80)), "one\ntwo\n\n"), "\x1b[Hone\x1b[K\ntwo\x1b[K\n\x1b[J");
+        assert_eq!(
+            drawn(Some((3, 80)), "one\ntwo\n\n"),
+            "\x1b[Hone\x1b[K\ntwo\x1b[K\n\x1b[J"
+        );
     }
 
     #[test]
     fn nothing_scrolls_and_a_line_that_is_too_wide_goes_on_in_the_next() {
-        let text = drawn(Some((5, 34)), "one that is longer than a terminal of thirty-four\nb\nc\nd\n");
+        let text = drawn(
+            Some((5, 34)),
+            "one that is longer than a terminal of thirty-four\nb\nc\nd\n",
+        );
         let expected = [
             "\x1b[Hone that is longer than a\x1b[K",
             "terminal of thirty-four\x1b[K",
@@ -152,14 +177,21 @@ mod tests {
     fn where_there_is_no_terminal_pages_are_whole() {
         let long = "x".repeat(500) + &"\ny".repeat(100);
         assert_eq!(drawn(None, &long), long.clone() + "\n");
-        assert_eq!(Screen { size: None }.fit(|room| room.lines.to_string()), usize::MAX.to_string());
+        assert_eq!(
+            Screen { size: None }.fit(|room| room.lines.to_string()),
+            usize::MAX.to_string()
+        );
     }
 
     #[test]
     fn a_page_is_made_lower_until_it_fits_with_its_wide_lines() {
         let screen = Screen { size: Some((11, 9)) };
         // Every third line takes up two.
-        let page = |room: Room| (0..room.lines).map(|n| if n % 3 == 0 { "0123456789\n" } else { "x\n" }).collect();
+        let page = |room: Room| {
+            (0..room.lines)
+                .map(|n| if n % 3 == 0 { "0123456789\n" } else { "x\n" })
+                .collect()
+        };
         let fitting: String = screen.fit(page);
         let height = screen.wrapped(&fitting).len();
         assert!((8..=10).contains(&height), "{height}: {fitting}");

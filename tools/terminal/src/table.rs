@@ -15,12 +15,22 @@ pub struct Column {
 impl Column {
     /// A left-aligned column. Columns with a higher rank are left out first.
     pub const fn left(head: &'static str, rank: u8) -> Self {
-        Self { head, left: true, rank, least: 0 }
+        Self {
+            head,
+            left: true,
+            rank,
+            least: 0,
+        }
     }
 
     /// A right-aligned column.
     pub const fn right(head: &'static str, rank: u8) -> Self {
-        Self { head, left: false, rank, least: 0 }
+        Self {
+            head,
+            left: false,
+            rank,
+            least: 0,
+        }
     }
 
     /// The same column, but never narrower than this, so that a live view does not jump.
@@ -50,24 +60,38 @@ impl<const N: usize> Table<N> {
     pub fn lines(&self, width: usize) -> Vec<String> {
         let mut shown: Vec<usize> = (0..N).collect();
         while shown.len() > 1 && self.across(&shown) > width {
-            let last = (0..shown.len()).max_by_key(|at| self.columns[shown[*at]].rank).unwrap_or_default();
+            let last = (0..shown.len())
+                .max_by_key(|at| self.columns[shown[*at]].rank)
+                .unwrap_or_default();
             shown.remove(last);
         }
         let head = self.columns.map(|column| column.head.to_owned());
-        std::iter::once(&head).chain(&self.rows).map(|row| self.line(row, &shown)).collect()
+        std::iter::once(&head)
+            .chain(&self.rows)
+            .map(|row| self.line(row, &shown))
+            .collect()
     }
 
     fn line(&self, row: &[String; N], shown: &[usize]) -> String {
         let cells = shown.iter().map(|at| {
             let (cell, width) = (&row[*at], self.wide(*at));
-            if self.columns[*at].left { format!("{cell:<width$}") } else { format!("{cell:>width$}") }
+            if self.columns[*at].left {
+                format!("{cell:<width$}")
+            } else {
+                format!("{cell:>width$}")
+            }
         });
         cells.collect::<Vec<_>>().join(GAP).trim_end().to_owned()
     }
 
     fn wide(&self, at: usize) -> usize {
         let Column { head, least, .. } = self.columns[at];
-        self.rows.iter().map(|row| row[at].chars().count()).chain([head.len(), least]).max().unwrap_or_default()
+        self.rows
+            .iter()
+            .map(|row| row[at].chars().count())
+            .chain([head.len(), least])
+            .max()
+            .unwrap_or_default()
     }
 
     fn across(&self, shown: &[usize]) -> usize {
@@ -80,14 +104,21 @@ mod tests {
     use super::*;
 
     fn table() -> Table<3> {
-        let columns = [Column::left("node", 0), Column::right("stake", 2), Column::right("root", 1).at_least(6)];
+        let columns = [
+            Column::left("node", 0),
+            Column::right("stake", 2),
+            Column::right("root", 1).at_least(6),
+        ];
         let row = |cells: [&str; 3]| cells.map(str::to_owned);
         Table::new(columns, vec![row(["node-0", "1000", "77"]), row(["node-1", "6", ""])])
     }
 
     #[test]
     fn columns_are_as_wide_as_what_is_in_them() {
-        assert_eq!(table().lines(usize::MAX), ["node    stake    root", "node-0   1000      77", "node-1      6"]);
+        assert_eq!(
+            table().lines(usize::MAX),
+            ["node    stake    root", "node-0   1000      77", "node-1      6"]
+        );
         assert_eq!(table().width(), 21);
         assert_eq!(table().lines(21), table().lines(usize::MAX));
     }

@@ -10,14 +10,22 @@ pub fn wrapped(text: &str, columns: usize, indent: &str) -> Vec<String> {
         return Vec::new();
     }
 
-    let options =
-        Options::new(columns).break_words(false).word_splitter(WordSplitter::NoHyphenation).subsequent_indent(indent);
-    textwrap::wrap(&words.join(" "), options).into_iter().map(String::from).collect()
+    let options = Options::new(columns)
+        .break_words(false)
+        .word_splitter(WordSplitter::NoHyphenation)
+        .subsequent_indent(indent);
+    textwrap::wrap(&words.join(" "), options)
+        .into_iter()
+        .map(String::from)
+        .collect()
 }
 
 /// Escapes text for an XML or HTML element, or for an attribute in double quotes. Control characters are left alone.
 pub fn escape_xml(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+    text.replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;")
+        .replace('"', "&quot;")
 }
 
 #[cfg(test)]

@@ -15,7 +15,11 @@ pub(super) struct BlockCommitmentCache {
 
 impl BlockCommitmentCache {
     pub(super) fn new(root: Slot) -> Self {
-        Self { confirmed: root, supermajority_root: root, finalized: root }
+        Self {
+            confirmed: root,
+            supermajority_root: root,
+            finalized: root,
+        }
     }
 
     pub(super) fn supermajority_root(&self) -> Slot {
@@ -34,10 +38,14 @@ impl BlockCommitmentCache {
     /// our saved tower, which is usually ahead of the account.
     pub(super) fn aggregate<T>(&mut self, block: &Block, forks: &Forks<T>, ours: Option<(Pubkey, Slot)>) {
         let roots = block.votes.iter().filter_map(|voter| {
-            let saved_root = ours.filter(|(account, _)| *account == voter.vote_account).map(|(_, root)| root);
+            let saved_root = ours
+                .filter(|(account, _)| *account == voter.vote_account)
+                .map(|(_, root)| root);
             Some((voter.stake, voter.root.map(Slot::new).max(saved_root)?))
         });
-        let Some(root) = supermajority_root(roots, block.total_stake) else { return };
+        let Some(root) = supermajority_root(roots, block.total_stake) else {
+            return;
+        };
 
         // A slot below our root has left the tree, but it must be an ancestor, because this fork's bank has it as a root.
         if root > self.supermajority_root && (root <= forks.root() || forks.is_ancestor(root, block.slot)) {
@@ -58,7 +66,10 @@ impl BlockCommitmentCache {
     }
 
     pub(super) fn check_invariants(&self, root: Slot) {
-        assert!(self.finalized <= root.min(self.supermajority_root), "tower: only a rooted block may be finalized");
+        assert!(
+            self.finalized <= root.min(self.supermajority_root),
+            "tower: only a rooted block may be finalized"
+        );
         assert!(root <= self.confirmed, "tower: the root must be confirmed");
     }
 }
@@ -74,7 +85,13 @@ mod tests {
         for block in [2, 1, 2].map(key) {
             cache.confirm(block, &mut out);
         }
-        assert_eq!(out, [Effect::Confirmed { slot: slot(2), hash: key(2).1 }]);
+        assert_eq!(
+            out,
+            [Effect::Confirmed {
+                slot: slot(2),
+                hash: key(2).1
+            }]
+        );
     }
 
     #[test]

@@ -32,7 +32,12 @@ pub struct Checks {
 
 impl Default for Checks {
     fn default() -> Self {
-        Self { lockout: true, threshold: true, switch: true, propagation: true }
+        Self {
+            lockout: true,
+            threshold: true,
+            switch: true,
+            propagation: true,
+        }
     }
 }
 

@@ -72,7 +72,12 @@ impl DuplicateSlotsTracker {
 
         if let Some(last_vote) = last_vote.filter(|voted| forks.is_on_fork(slot, *voted)) {
             let ancestors = forks.ancestors(slot).collect_set();
-            self.purged_vote = Some(PurgedVote { slot: last_vote, ancestors, duplicate: slot, is_proven });
+            self.purged_vote = Some(PurgedVote {
+                slot: last_vote,
+                ancestors,
+                duplicate: slot,
+                is_proven,
+            });
         } else if let Some(vote) = self.purged_vote.as_mut().filter(|vote| vote.ancestors.contains(&slot)) {
             // Our fork left the cluster's earlier than we thought.
             vote.ancestors.retain(|ancestor| *ancestor < slot);
@@ -99,7 +104,10 @@ impl DuplicateSlotsTracker {
 
     pub(super) fn check_invariants(&self, root: Slot) {
         for slots in [&self.dead, &self.duplicates, &self.to_repair] {
-            assert!(slots.first().is_none_or(|slot| *slot > root), "tower: marked slots must be above the root");
+            assert!(
+                slots.first().is_none_or(|slot| *slot > root),
+                "tower: marked slots must be above the root"
+            );
         }
     }
 }

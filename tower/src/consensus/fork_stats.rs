@@ -62,13 +62,25 @@ impl ForkStats {
             block_id: block.block_id,
             leader: block.leader,
             is_our_block: block.mine,
-            latest_leader_slot: if block.mine { Some(block.slot) } else { parent.latest_leader_slot },
+            latest_leader_slot: if block.mine {
+                Some(block.slot)
+            } else {
+                parent.latest_leader_slot
+            },
             block_height: parent.block_height + 1,
             voted_stakes,
             lockout_intervals,
-            stakes: if has_parent_stakes { Arc::clone(&parent.stakes) } else { Arc::new(stakes().collect()) },
+            stakes: if has_parent_stakes {
+                Arc::clone(&parent.stakes)
+            } else {
+                Arc::new(stakes().collect())
+            },
             total_stake: block.total_stake,
-            our_vote_state: block.votes.iter().find(|voter| Some(voter.vote_account) == vote_account).cloned(),
+            our_vote_state: block
+                .votes
+                .iter()
+                .find(|voter| Some(voter.vote_account) == vote_account)
+                .cloned(),
         }
     }
 

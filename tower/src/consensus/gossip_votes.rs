@@ -24,7 +24,10 @@ impl LatestGossipVotes {
 
     /// The votes whose blocks have not been pruned or purged since.
     pub(super) fn in_tree(&self, progress: &ProgressMap) -> BTreeMap<Pubkey, Slot> {
-        let votes = self.0.iter().filter(|(_, block)| progress.key_of(block.0) == Some(**block));
+        let votes = self
+            .0
+            .iter()
+            .filter(|(_, block)| progress.key_of(block.0) == Some(**block));
         votes.map(|(voter, (slot, _))| (*voter, *slot)).collect()
     }
 

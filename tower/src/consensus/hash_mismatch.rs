@@ -57,7 +57,9 @@ impl MismatchDetector {
         self.mismatch.take_if(|mismatch| !evidence.is_still_disputed(mismatch));
 
         for slot in std::mem::take(&mut self.disputed) {
-            let Some(dispute) = evidence.dispute(slot, None) else { continue };
+            let Some(dispute) = evidence.dispute(slot, None) else {
+                continue;
+            };
             if self.mismatch.is_some() || evidence.commitment.level(slot, dispute.ours) >= Level::Duplicate {
                 continue;
             }
@@ -79,7 +81,10 @@ impl MismatchDetector {
     }
 
     pub(super) fn check_invariants(&self, root: Slot) {
-        assert!(self.disputed.first().is_none_or(|slot| *slot > root), "tower: disputed slots must be above the root");
+        assert!(
+            self.disputed.first().is_none_or(|slot| *slot > root),
+            "tower: disputed slots must be above the root"
+        );
     }
 }
 
@@ -87,10 +92,19 @@ impl Evidence<'_> {
     /// The other bank hash that more than a third of the stake computed for our version of `slot`, if there is one.
     /// A vote is for our version if it carries our block ID, or `other_id`.
     fn dispute(&self, slot: Slot, other_id: Option<Hash>) -> Option<Divergence> {
-        let stats = self.progress.forks().get(slot).filter(|stats| stats.block_id != Hash::default())?;
+        let stats = self
+            .progress
+            .forks()
+            .get(slot)
+            .filter(|stats| stats.block_id != Hash::default())?;
         let (stakes, total) = (self.commitment.electorate(slot), self.commitment.total(slot));
         let is_our_version = |id| id == stats.block_id || Some(id) == other_id;
-        let is_leader = |voter| stakes.by_vote_account.get(voter).is_some_and(|account| account.node == stats.leader);
+        let is_leader = |voter| {
+            stakes
+                .by_vote_account
+                .get(voter)
+                .is_some_and(|account| account.node == stats.leader)
+        };
 
         let tally = |theirs| {
             // A leader's vote has no block ID, so it counts once another vote ties its bank hash to our version. If that
@@ -99,10 +113,23 @@ impl Evidence<'_> {
             let counts_leader = votes().any(|(_, id)| id == stats.block_id);
             let votes = votes().filter(|(voter, id)| is_our_version(*id) || (counts_leader && is_leader(*voter)));
 
-            let voters =
-                Vec::from_iter(votes.map(|(voter, _)| *voter).filter(|voter| !self.has_retracted(voter, slot)));
-            let stake = voters.iter().map(|voter| stakes.of_vote_account(voter)).fold(0, u64::saturating_add);
-            Divergence { slot, ours: stats.bank_hash, theirs, stake, total, voters }
+            let voters = Vec::from_iter(
+                votes
+                    .map(|(voter, _)| *voter)
+                    .filter(|voter| !self.has_retracted(voter, slot)),
+            );
+            let stake = voters
+                .iter()
+                .map(|voter| stakes.of_vote_account(voter))
+                .fold(0, u64::saturating_add);
+            Divergence {
+                slot,
+                ours: stats.bank_hash,
+                theirs,
+                stake,
+                total,
+                voters,
+            }
         };
 
         let other_hashes = self.commitment.versions(slot).filter(|hash| *hash != stats.bank_hash);
@@ -113,14 +140,25 @@ impl Evidence<'_> {
     /// Every descendant inherits a wrong bank hash, so the oldest dispute is the one to debug. The block ID of `slot`
     /// already commits to its ancestors, so their votes also count with the default ID.
     fn first_disputed_ancestor(&self, slot: Slot) -> Option<Divergence> {
-        let unrooted = self.progress.forks().ancestors(slot).filter(|slot| *slot > self.progress.root());
-        unrooted.filter_map(|slot| self.dispute(slot, Some(Hash::default()))).last()
+        let unrooted = self
+            .progress
+            .forks()
+            .ancestors(slot)
+            .filter(|slot| *slot > self.progress.root());
+        unrooted
+            .filter_map(|slot| self.dispute(slot, Some(Hash::default())))
+            .last()
     }
 
     fn is_still_disputed(&self, mismatch: &Divergence) -> bool {
         let stakes = self.commitment.electorate(mismatch.slot.max(self.progress.root()));
-        let retracted = mismatch.voters.iter().filter(|voter| self.has_retracted(voter, mismatch.slot));
-        let remaining = retracted.map(|voter| stakes.of_vote_account(voter)).fold(mismatch.stake, u64::saturating_sub);
+        let retracted = mismatch
+            .voters
+            .iter()
+            .filter(|voter| self.has_retracted(voter, mismatch.slot));
+        let remaining = retracted
+            .map(|voter| stakes.of_vote_account(voter))
+            .fold(mismatch.stake, u64::saturating_sub);
         is_superminority(remaining, mismatch.total)
     }
 
@@ -146,16 +184,33 @@ mod tests {
     impl Node {
         fn new() -> Self {
             let (detector, gossip_votes) = Default::default();
-            Self { detector, progress: chain(0), commitment: commitment(), gossip_votes }
+            Self {
+                detector,
+                progress: chain(0),
+                commitment: commitment(),
+                gossip_votes,
+            }
         }
 
         /// Replays the next block, for which `validator` has another bank hash. Returns the slot of the mismatch.
         fn replay(&mut self, number: u64, validator: u8, block_id: Hash) -> Option<Slot> {
-            let Self { detector, progress, commitment, gossip_votes } = self;
+            let Self {
+                detector,
+                progress,
+                commitment,
+                gossip_votes,
+            } = self;
             progress.insert(T0, &block(number, number - 1), None);
-            commitment.add_vote(account(validator), (slot(number), OTHER_HASH), block_id).unwrap();
+            commitment
+                .add_vote(account(validator), (slot(number), OTHER_HASH), block_id)
+                .unwrap();
 
-            let evidence = Evidence { progress, commitment, gossip_votes, vote_account: None };
+            let evidence = Evidence {
+                progress,
+                commitment,
+                gossip_votes,
+                vote_account: None,
+            };
             detector.watch_if_disputed(slot(number), &evidence);
             detector.check_bank_hashes(&evidence, &mut Vec::new());
             detector.slot()
@@ -166,7 +221,11 @@ mod tests {
     fn disputes_are_kept_only_for_the_grace_period() {
         let mut node = Node::new();
         for number in 1..=GRACE_SLOTS {
-            assert_eq!(node.replay(number, 1, key(number).1), None, "the others may only be slower");
+            assert_eq!(
+                node.replay(number, 1, key(number).1),
+                None,
+                "the others may only be slower"
+            );
             assert_eq!(node.detector.disputed.len() as u64, number);
         }
         for number in GRACE_SLOTS + 1..=400 {

@@ -20,7 +20,11 @@ pub(super) struct LastDecision {
 
 impl LastDecision {
     pub(super) fn new(root: BlockKey) -> Self {
-        Self { decision: None, reset_block: root, abstained: None }
+        Self {
+            decision: None,
+            reset_block: root,
+            abstained: None,
+        }
     }
 
     pub(super) fn get(&self) -> Option<&Decision> {
@@ -32,19 +36,25 @@ impl LastDecision {
     }
 
     pub(super) fn is_switch_retry_due(&self, now: Now) -> bool {
-        let Some((decided_at, decision)) = &self.decision else { return false };
+        let Some((decided_at, decision)) = &self.decision else {
+            return false;
+        };
         matches!(decision.switch, Switch::Failed { .. }) && now.since(*decided_at) >= SWITCH_RETRY_INTERVAL
     }
 
     /// Stores a decision, and reports a new block to build on or a new reason not to vote.
     pub(super) fn update(&mut self, now: Now, selection: &Selection, metrics: &mut Metrics, out: &mut Effects<Effect>) {
-        let Selection { decision, candidate, .. } = *selection;
+        let Selection {
+            decision, candidate, ..
+        } = *selection;
         self.decision = Some((now, decision));
 
         if self.reset_block != decision.build_on {
             self.reset_block = decision.build_on;
             metrics.resets[decision.reset] += 1;
-            out.push(Effect::Reset { slot: decision.build_on.0 });
+            out.push(Effect::Reset {
+                slot: decision.build_on.0,
+            });
         }
 
         let why = match decision.vote {
@@ -61,7 +71,11 @@ impl LastDecision {
 
     pub(super) fn check_invariants(&self, progress: &ProgressMap) {
         let in_tree = progress.key_of(self.reset_block.0);
-        assert_eq!(in_tree, Some(self.reset_block), "tower: the block to build on must be in the tree");
+        assert_eq!(
+            in_tree,
+            Some(self.reset_block),
+            "tower: the block to build on must be in the tree"
+        );
     }
 }
 
@@ -77,12 +91,31 @@ mod tests {
         let why = |stake| Abstain::Switch { stake, total: 100 };
         for stake in [10, 20] {
             let (switch, vote) = (Switch::Failed { stake, total: 100 }, Verdict::Abstain(why(stake)));
-            let decision = Decision { best: key(9), switch, vote, build_on: key(3), reset: Reset::OwnFork };
-            let selection = Selection { decision, candidate: slot(9), is_super_refresh: false };
+            let decision = Decision {
+                best: key(9),
+                switch,
+                vote,
+                build_on: key(3),
+                reset: Reset::OwnFork,
+            };
+            let selection = Selection {
+                decision,
+                candidate: slot(9),
+                is_super_refresh: false,
+            };
             last.update(T0, &selection, &mut Metrics::default(), &mut out);
         }
 
-        assert_eq!(out, [Effect::Reset { slot: slot(3) }, Effect::Abstained { slot: slot(9), why: why(10) }]);
+        assert_eq!(
+            out,
+            [
+                Effect::Reset { slot: slot(3) },
+                Effect::Abstained {
+                    slot: slot(9),
+                    why: why(10)
+                }
+            ]
+        );
         assert!(!last.is_switch_retry_due(T0));
         assert!(last.is_switch_retry_due(T0.after(SWITCH_RETRY_INTERVAL)));
     }

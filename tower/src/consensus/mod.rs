@@ -182,8 +182,12 @@ impl Consensus {
     /// have propagated, unless it is so recent that it may still be on its way.
     #[must_use]
     pub fn may_build(&self, parent: Slot, slot: Slot) -> bool {
-        let is_recent = |ours: Slot| slot.since(ours).is_none_or(|distance| distance.get() < LEADER_WINDOW_SLOTS);
-        self.newest_own(parent).is_none_or(|ours| is_recent(ours) || self.is_propagated(ours))
+        let is_recent = |ours: Slot| {
+            slot.since(ours)
+                .is_none_or(|distance| distance.get() < LEADER_WINDOW_SLOTS)
+        };
+        self.newest_own(parent)
+            .is_none_or(|ours| is_recent(ours) || self.is_propagated(ours))
     }
 
     /// Our latest block on the fork that we build on, if it has not propagated and is due for a retransmit
@@ -222,13 +226,18 @@ impl Consensus {
         if is_replayed || self.duplicates.slots().contains(&slot) {
             return Some((hash, None));
         }
-        Some((hash, self.commitment.block_id_with_leader((slot, hash), leader, stored_id)))
+        Some((
+            hash,
+            self.commitment.block_id_with_leader((slot, hash), leader, stored_id),
+        ))
     }
 
     /// Whether we have yet to replay the latest block that was duplicate-confirmed [`STRANDED_SLOTS`] before `slot`, or
     /// know of none for twice as long.
     fn is_stranded_below(&self, slot: Slot) -> bool {
-        let earlier = self.commitment.latest_duplicate_confirmed_through(slot.saturating_sub(STRANDED_SLOTS));
+        let earlier = self
+            .commitment
+            .latest_duplicate_confirmed_through(slot.saturating_sub(STRANDED_SLOTS));
         let earlier = earlier.filter(|(slot, _)| *slot > self.root());
         if earlier.is_some_and(|block| self.progress.key_of(block.0) != Some(block)) {
             return true;
@@ -256,9 +265,15 @@ impl Consensus {
     #[must_use]
     pub fn newest_chosen_on(&self, slot: Slot) -> Option<Slot> {
         let forks = self.progress.forks();
-        let later = forks.slots().rev().take_while(|later| *later > slot).filter_map(|slot| self.progress.key_of(slot));
+        let later = forks
+            .slots()
+            .rev()
+            .take_while(|later| *later > slot)
+            .filter_map(|slot| self.progress.key_of(slot));
         let confirmed = later.filter(|(slot, hash)| self.commitment.duplicate_confirmed_hash(*slot) == Some(*hash));
-        confirmed.map(|(slot, _)| slot).find(|later| forks.is_ancestor(slot, *later))
+        confirmed
+            .map(|(slot, _)| slot)
+            .find(|later| forks.is_ancestor(slot, *later))
     }
 }
 

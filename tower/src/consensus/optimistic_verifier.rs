@@ -24,8 +24,14 @@ impl OptimisticConfirmationVerifier {
         let above_root = self.unchecked.split_off(&(root.next(), Hash::default()));
         let up_to_root = std::mem::replace(&mut self.unchecked, above_root);
 
-        let rooted_version = move |slot| progress.key_of(slot).filter(|_| progress.forks().is_on_fork(slot, root));
-        up_to_root.into_iter().filter(move |block| rooted_version(block.0) != Some(*block))
+        let rooted_version = move |slot| {
+            progress
+                .key_of(slot)
+                .filter(|_| progress.forks().is_on_fork(slot, root))
+        };
+        up_to_root
+            .into_iter()
+            .filter(move |block| rooted_version(block.0) != Some(*block))
     }
 
     pub(super) fn len(&self) -> usize {
@@ -33,7 +39,10 @@ impl OptimisticConfirmationVerifier {
     }
 
     pub(super) fn check_invariants(&self, root: Slot) {
-        assert!(self.unchecked.first().is_none_or(|(slot, _)| *slot > root), "tower: every root must be verified");
+        assert!(
+            self.unchecked.first().is_none_or(|(slot, _)| *slot > root),
+            "tower: every root must be verified"
+        );
     }
 }
 

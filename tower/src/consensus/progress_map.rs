@@ -27,8 +27,18 @@ pub(super) struct LastVote {
 
 impl ProgressMap {
     pub(super) fn new(root @ (slot, bank_hash): BlockKey) -> Self {
-        let forks = Forks::new(slot, ForkStats { bank_hash, ..ForkStats::default() });
-        Self { forks, fork_choice: ForkChoice::new(root), propagation: Propagation::default() }
+        let forks = Forks::new(
+            slot,
+            ForkStats {
+                bank_hash,
+                ..ForkStats::default()
+            },
+        );
+        Self {
+            forks,
+            fork_choice: ForkChoice::new(root),
+            propagation: Propagation::default(),
+        }
     }
 
     pub(super) fn forks(&self) -> &Forks<ForkStats> {
@@ -63,8 +73,13 @@ impl ProgressMap {
         let slot = tower.lockouts().last_voted().filter(|&slot| slot > self.root())?;
 
         // A restored tower may not know the bank hash that it voted for. Any version matches then.
-        let voted_hash = tower.last_vote().map(|vote| vote.hash).filter(|hash| *hash != Hash::default());
-        let block = self.key_of(slot).filter(|(_, hash)| voted_hash.is_none_or(|voted| voted == *hash));
+        let voted_hash = tower
+            .last_vote()
+            .map(|vote| vote.hash)
+            .filter(|hash| *hash != Hash::default());
+        let block = self
+            .key_of(slot)
+            .filter(|(_, hash)| voted_hash.is_none_or(|voted| voted == *hash));
         Some(LastVote { slot, block })
     }
 
@@ -79,7 +94,11 @@ impl ProgressMap {
             return Err(DropReason::BelowRoot);
         }
         if let Some(known) = self.forks.get(block.slot) {
-            return Err(if known.bank_hash == block.hash { DropReason::Known } else { DropReason::OtherVersion });
+            return Err(if known.bank_hash == block.hash {
+                DropReason::Known
+            } else {
+                DropReason::OtherVersion
+            });
         }
         if self.key_of(block.parent) != Some((block.parent, block.parent_hash)) || block.parent >= block.slot {
             return Err(DropReason::UnknownParent);
@@ -94,9 +113,11 @@ impl ProgressMap {
         parent.lockout_intervals = Vec::new();
 
         self.forks.insert(block.slot, block.parent, stats);
-        self.fork_choice.add((block.slot, block.hash), (block.parent, block.parent_hash));
+        self.fork_choice
+            .add((block.slot, block.hash), (block.parent, block.parent_hash));
         if block.mine {
-            self.propagation.watch(now, block.slot, self.latest_leader_slot(block.parent));
+            self.propagation
+                .watch(now, block.slot, self.latest_leader_slot(block.parent));
         }
     }
 
@@ -106,26 +127,38 @@ impl ProgressMap {
         let last_vote = self.last_vote(tower).map_or(self.root(), |vote| vote.slot);
         let is_spare = |slot: Slot| slot != heaviest && slot != last_vote && !in_use.contains(&slot);
 
-        let (leaf, _) = self.forks.leaves().find(|(slot, _)| is_spare(*slot)).ok_or(DropReason::TreeFull)?;
+        let (leaf, _) = self
+            .forks
+            .leaves()
+            .find(|(slot, _)| is_spare(*slot))
+            .ok_or(DropReason::TreeFull)?;
         self.remove_leaf(leaf);
         Ok(())
     }
 
     fn remove_leaf(&mut self, leaf: Slot) {
         let parent_slot = self.forks.parent(leaf);
-        let Some((mut stats, new_tip)) = self.forks.remove_leaf(leaf) else { return };
+        let Some((mut stats, new_tip)) = self.forks.remove_leaf(leaf) else {
+            return;
+        };
         self.fork_choice.remove_leaf(&(leaf, stats.bank_hash));
 
         // Lockouts on the remaining blocks still hold, wherever we saw them, and a switch proof may depend on them.
         if let Some(new_tip) = new_tip {
-            stats.lockout_intervals.retain(|lockout| Some(lockout.start) <= parent_slot);
+            stats
+                .lockout_intervals
+                .retain(|lockout| Some(lockout.start) <= parent_slot);
             new_tip.lockout_intervals = stats.lockout_intervals;
         }
     }
 
     /// Removes a block and its descendants, and returns their slots.
     pub(super) fn purge(&mut self, slot: Slot) -> BTreeSet<Slot> {
-        let purged = self.forks.slots().filter(|other| self.forks.is_on_fork(slot, *other)).collect_set();
+        let purged = self
+            .forks
+            .slots()
+            .filter(|other| self.forks.is_on_fork(slot, *other))
+            .collect_set();
         for &leaf in purged.iter().rev() {
             self.remove_leaf(leaf);
         }
@@ -137,28 +170,41 @@ impl ProgressMap {
     pub(super) fn set_root(&mut self, root @ (slot, _): BlockKey) {
         self.forks.set_root(slot);
         self.fork_choice.set_root(&root);
-        self.propagation.retain(|leader_slot| leader_slot > slot && self.forks.contains(leader_slot));
+        self.propagation
+            .retain(|leader_slot| leader_slot > slot && self.forks.contains(leader_slot));
     }
 
     /// Adds each staked validator's latest vote in a new bank to fork choice, and returns those votes.
     pub(super) fn add_landed_votes(&mut self, block: &Block, commitment: &Commitment) -> Vec<(Pubkey, BlockKey)> {
         // Vote accounts store no bank hashes, but the vote program checked each vote against this fork's SlotHashes.
         let voted_block = |voter: &VoterState| Some((voter.vote_account, self.key_of(latest_vote(voter)?)?));
-        let mut votes: Vec<_> = block.votes.iter().filter(|voter| voter.stake > 0).filter_map(voted_block).collect();
+        let mut votes: Vec<_> = block
+            .votes
+            .iter()
+            .filter(|voter| voter.stake > 0)
+            .filter_map(voted_block)
+            .collect();
 
         // Walk the fork once for all voters, because a delinquent validator's vote can be far down.
         let oldest = votes.iter().map(|(_, (slot, _))| *slot).min().unwrap_or(block.slot);
-        let ancestors: Vec<Slot> = self.forks.ancestors(block.slot).take_while(|slot| *slot >= oldest).collect();
+        let ancestors: Vec<Slot> = self
+            .forks
+            .ancestors(block.slot)
+            .take_while(|slot| *slot >= oldest)
+            .collect();
         votes.retain(|(_, (voted, _))| ancestors.binary_search_by(|slot| voted.cmp(slot)).is_ok());
 
-        self.fork_choice.vote(votes.iter().copied(), |voter, slot| commitment.electorate(slot).of_vote_account(voter));
+        self.fork_choice.vote(votes.iter().copied(), |voter, slot| {
+            commitment.electorate(slot).of_vote_account(voter)
+        });
         votes
     }
 
     /// Gives a block the weight that it had before we dumped or evicted it. Its voters may be unable to vote again
     /// until their fork is the heaviest.
     pub(super) fn restore_votes(&mut self, block @ (slot, _): BlockKey, commitment: &Commitment) {
-        self.fork_choice.restore_votes(block, |voter| commitment.electorate(slot).of_vote_account(voter));
+        self.fork_choice
+            .restore_votes(block, |voter| commitment.electorate(slot).of_vote_account(voter));
     }
 
     pub(super) fn retain_voters(&mut self, keep: impl Fn(&Pubkey) -> bool) {
@@ -185,7 +231,10 @@ impl ProgressMap {
         let stats = self.forks.get(tip)?;
         let is_enough = |stake| exceeds(stake, stats.total_stake, DUPLICATE);
 
-        let voted = stats.voted_stakes.keys().rfind(|slot| is_enough(stats.voted_stake(**slot)));
+        let voted = stats
+            .voted_stakes
+            .keys()
+            .rfind(|slot| is_enough(stats.voted_stake(**slot)));
         let by_lockouts = voted.and_then(|voted| self.forks.ancestors(tip).find(|slot| slot <= voted));
 
         // When blocks are rare, every vote can expire before the next one arrives. Fork choice still has those votes.
@@ -205,38 +254,64 @@ impl ProgressMap {
 
     /// The latest unrooted block that we produced on the fork that ends in `tip`.
     pub(super) fn latest_leader_slot(&self, tip: Slot) -> Option<Slot> {
-        self.forks.get(tip)?.latest_leader_slot.filter(|slot| *slot > self.root())
+        self.forks
+            .get(tip)?
+            .latest_leader_slot
+            .filter(|slot| *slot > self.root())
     }
 
     /// Checks that more than a third of the stake has our latest block on the fork that ends in `tip`.
     pub(super) fn check_leader_slot_propagated(&self, tip: Slot) -> Result<(), Abstain> {
-        let Some(leader_slot) = self.latest_leader_slot(tip) else { return Ok(()) };
-        let Some((stake, total)) = self.propagation.lacking(leader_slot) else { return Ok(()) };
-        Err(Abstain::Propagation { own: leader_slot, stake, total })
+        let Some(leader_slot) = self.latest_leader_slot(tip) else {
+            return Ok(());
+        };
+        let Some((stake, total)) = self.propagation.lacking(leader_slot) else {
+            return Ok(());
+        };
+        Err(Abstain::Propagation {
+            own: leader_slot,
+            stake,
+            total,
+        })
     }
 
     /// Records that `voter` has `slot`, and therefore our blocks below it. Returns whether that made the latest of them
     /// propagated.
     pub(super) fn update_propagation(&mut self, slot: Slot, voter: &Pubkey, commitment: &Commitment) -> bool {
         let is_waiting = |leader_slot: &Slot| self.propagation.lacking(*leader_slot).is_some();
-        let Some(leader_slot) = self.latest_leader_slot(slot).filter(is_waiting) else { return false };
+        let Some(leader_slot) = self.latest_leader_slot(slot).filter(is_waiting) else {
+            return false;
+        };
 
-        self.propagation.support(leader_slot, voter, commitment.electorate(leader_slot));
+        self.propagation
+            .support(leader_slot, voter, commitment.electorate(leader_slot));
         self.propagation.lacking(leader_slot).is_none()
     }
 
     /// Our latest block on the fork that ends in `tip`, if it has not propagated and is due for a retransmit.
     pub(super) fn poll_retransmit(&mut self, now: Now, tip: Slot) -> Option<Slot> {
-        self.latest_leader_slot(tip).filter(|slot| self.propagation.resend(now, *slot))
+        self.latest_leader_slot(tip)
+            .filter(|slot| self.propagation.resend(now, *slot))
     }
 
     pub(super) fn check_invariants(&self, max_blocks: usize) {
         self.fork_choice.check_invariants();
 
         let root = self.key_of(self.root());
-        assert_eq!(root, Some(self.fork_choice.root()), "tower: fork choice must have the tree's root");
-        assert_eq!(self.forks.len(), self.fork_choice.len(), "tower: fork choice must have the tree's blocks");
-        assert!(self.forks.len() <= max_blocks, "tower: the tree must stay within its capacity");
+        assert_eq!(
+            root,
+            Some(self.fork_choice.root()),
+            "tower: fork choice must have the tree's root"
+        );
+        assert_eq!(
+            self.forks.len(),
+            self.fork_choice.len(),
+            "tower: fork choice must have the tree's blocks"
+        );
+        assert!(
+            self.forks.len() <= max_blocks,
+            "tower: the tree must stay within its capacity"
+        );
     }
 }
 
@@ -257,8 +332,20 @@ mod tests {
         assert_eq!(check(block(2, 1)), Ok(()));
         assert_eq!(check(block(0, 0)), Err(DropReason::BelowRoot));
         assert_eq!(check(block(1, 0)), Err(DropReason::Known));
-        assert_eq!(check(Block { hash: Hash::default(), ..block(1, 0) }), Err(DropReason::OtherVersion));
-        assert_eq!(check(Block { parent_hash: Hash::default(), ..block(2, 1) }), Err(DropReason::UnknownParent));
+        assert_eq!(
+            check(Block {
+                hash: Hash::default(),
+                ..block(1, 0)
+            }),
+            Err(DropReason::OtherVersion)
+        );
+        assert_eq!(
+            check(Block {
+                parent_hash: Hash::default(),
+                ..block(2, 1)
+            }),
+            Err(DropReason::UnknownParent)
+        );
     }
 
     #[test]
@@ -302,17 +389,31 @@ mod tests {
         progress.insert(T0, &tip, None);
         progress.add_landed_votes(&tip, &commitment());
 
-        assert_eq!(progress.duplicate_confirmed_ancestor(slot(50), &[slot(1), slot(3)].into()), Some(key(1)));
+        assert_eq!(
+            progress.duplicate_confirmed_ancestor(slot(50), &[slot(1), slot(3)].into()),
+            Some(key(1))
+        );
     }
 
     #[test]
     fn a_vote_for_a_descendant_propagates_our_block() {
         let mut progress = progress(&[]);
-        progress.insert(T0, &Block { mine: true, ..block(1, 0) }, None);
+        progress.insert(
+            T0,
+            &Block {
+                mine: true,
+                ..block(1, 0)
+            },
+            None,
+        );
         progress.insert(T0, &block(2, 1), None);
 
         assert!(!progress.update_propagation(slot(2), &account(0), &commitment()));
-        let waiting = Abstain::Propagation { own: slot(1), stake: 10, total: 100 };
+        let waiting = Abstain::Propagation {
+            own: slot(1),
+            stake: 10,
+            total: 100,
+        };
         assert_eq!(progress.check_leader_slot_propagated(slot(2)), Err(waiting));
 
         assert!(progress.update_propagation(slot(2), &account(1), &commitment()));

@@ -26,7 +26,12 @@ impl Consensus {
                 }
                 self.advance(now, out);
             }
-            Input::VoteSeen { vote_account, slot, hash, block_id } => {
+            Input::VoteSeen {
+                vote_account,
+                slot,
+                hash,
+                block_id,
+            } => {
                 self.commitment.add_vote(vote_account, (slot, hash), block_id)?;
                 self.on_gossip_vote(now, vote_account, (slot, hash), out);
             }
@@ -53,7 +58,8 @@ impl Consensus {
     fn insert_block(&mut self, now: Now, block: &Block) -> Result<(), DropReason> {
         self.progress.check_insert(block)?;
         if self.progress.forks().len() >= self.config.max_blocks {
-            self.progress.evict_leaf(self.voting.tower(), [block.parent, self.reset_block().0])?;
+            self.progress
+                .evict_leaf(self.voting.tower(), [block.parent, self.reset_block().0])?;
             self.metrics.evicted += 1;
         }
 
@@ -69,7 +75,11 @@ impl Consensus {
     }
 
     fn our_account_in(&self, block: &Block) -> Option<Pubkey> {
-        if block.is_hot_spare { None } else { self.voting.vote_account() }
+        if block.is_hot_spare {
+            None
+        } else {
+            self.voting.vote_account()
+        }
     }
 
     /// Counts the votes for a new bank, and the votes in it: Agave's `compute_bank_stats`.
@@ -96,13 +106,20 @@ impl Consensus {
                 self.check_slot_agrees_with_cluster(voted, out);
             }
         }
-        if let Some(ancestor) = self.progress.duplicate_confirmed_ancestor(slot, self.duplicates.slots()) {
+        if let Some(ancestor) = self
+            .progress
+            .duplicate_confirmed_ancestor(slot, self.duplicates.slots())
+        {
             self.progress.mark_duplicate_confirmed(ancestor);
         }
 
         // The cluster may already have confirmed this block, or another version of it.
         self.check_slot_agrees_with_cluster((slot, hash), out);
-        if let Some(other_hash) = self.commitment.duplicate_confirmed_hash(slot).filter(|other| *other != hash) {
+        if let Some(other_hash) = self
+            .commitment
+            .duplicate_confirmed_hash(slot)
+            .filter(|other| *other != hash)
+        {
             self.check_slot_agrees_with_cluster((slot, other_hash), out);
         }
 
@@ -111,7 +128,11 @@ impl Consensus {
             self.voting.observe(vote_state, &self.progress, &mut self.metrics);
         }
 
-        self.commitment_cache.aggregate(block, self.progress.forks(), our_account.zip(self.voting.durable_root()));
+        self.commitment_cache.aggregate(
+            block,
+            self.progress.forks(),
+            our_account.zip(self.voting.durable_root()),
+        );
     }
 
     fn on_gossip_vote(&mut self, now: Now, voter: Pubkey, block @ (slot, _): BlockKey, out: &mut Effects<Effect>) {
@@ -168,7 +189,8 @@ impl Consensus {
 
     fn on_dumped(&mut self, now: Now, slot: Slot, proven: bool, out: &mut Effects<Effect>) -> Result<(), DropReason> {
         let voted = self.progress.last_vote(self.tower()).and_then(|vote| vote.block);
-        self.duplicates.on_dumped(slot, proven, voted.map(|(slot, _)| slot), self.progress.forks());
+        self.duplicates
+            .on_dumped(slot, proven, voted.map(|(slot, _)| slot), self.progress.forks());
         if !self.progress.forks().contains(slot) {
             return Err(DropReason::Known);
         }
@@ -214,7 +236,12 @@ impl Consensus {
     /// Roots, votes and refreshes, after a new bank or a saved tower.
     fn advance(&mut self, now: Now, out: &mut Effects<Effect>) {
         // No fork can be rooted against a supermajority's root, so we follow it if we lag behind or do not vote.
-        for slot in self.voting.durable_root().into_iter().chain([self.commitment_cache.supermajority_root()]) {
+        for slot in self
+            .voting
+            .durable_root()
+            .into_iter()
+            .chain([self.commitment_cache.supermajority_root()])
+        {
             if let Some(root) = self.progress.key_of(slot).filter(|_| slot > self.root()) {
                 self.set_root(root, out);
             }
@@ -243,13 +270,28 @@ impl Consensus {
             keeps_lockouts_short: self.keeps_lockouts_short,
         });
         self.decision.update(now, &selection, &mut self.metrics, out);
-        let Verdict::Vote(slot) = selection.decision.vote else { return };
+        let Verdict::Vote(slot) = selection.decision.vote else {
+            return;
+        };
 
         // As in Agave, a leader votes without a block ID, which is not known until its last shreds are made.
         let stats = self.progress.forks().get(slot).expect("the candidate is in the tree");
-        let block_id = if stats.is_our_block { Hash::default() } else { stats.block_id };
+        let block_id = if stats.is_our_block {
+            Hash::default()
+        } else {
+            stats.block_id
+        };
         let switch = selection.decision.switch == Switch::Proven;
-        self.voting.cast(now, Ballot { slot, hash: stats.bank_hash, block_id, switch }, out);
+        self.voting.cast(
+            now,
+            Ballot {
+                slot,
+                hash: stats.bank_hash,
+                block_id,
+                switch,
+            },
+            out,
+        );
         self.duplicates.on_voted();
 
         self.metrics.votes += 1;
@@ -278,7 +320,8 @@ impl Consensus {
             self.drop_unstaked_voters();
         }
         self.duplicates.set_root(root);
-        self.mismatch.retain(|slot| slot > root && self.progress.forks().contains(slot));
+        self.mismatch
+            .retain(|slot| slot > root && self.progress.forks().contains(slot));
         self.gossip_votes.retain(|_, slot| slot >= root);
 
         self.metrics.roots += 1;
@@ -298,8 +341,23 @@ impl Consensus {
     }
 
     fn mismatch_with_evidence(&mut self) -> (&mut MismatchDetector, Evidence<'_>) {
-        let Self { mismatch, progress, commitment, gossip_votes, voting, .. } = self;
+        let Self {
+            mismatch,
+            progress,
+            commitment,
+            gossip_votes,
+            voting,
+            ..
+        } = self;
         let vote_account = voting.vote_account();
-        (mismatch, Evidence { progress, commitment, gossip_votes, vote_account })
+        (
+            mismatch,
+            Evidence {
+                progress,
+                commitment,
+                gossip_votes,
+                vote_account,
+            },
+        )
     }
 }

@@ -33,8 +33,19 @@ pub(super) fn signer() -> Arc<Identity> {
 }
 
 fn stakes() -> Arc<EpochStakes> {
-    let entry = |(node, stake)| (node, VoteStake { node, authorized_voter: node, stake });
-    Arc::new(EpochStakes { by_vote_account: (0..).map(account).zip(STAKES).map(entry).collect() })
+    let entry = |(node, stake)| {
+        (
+            node,
+            VoteStake {
+                node,
+                authorized_voter: node,
+                stake,
+            },
+        )
+    };
+    Arc::new(EpochStakes {
+        by_vote_account: (0..).map(account).zip(STAKES).map(entry).collect(),
+    })
 }
 
 pub(super) fn commitment() -> Commitment {
@@ -46,8 +57,13 @@ pub(super) fn commitment() -> Commitment {
 /// Another leader's block, in which nobody has voted. Its block ID equals its bank hash.
 pub(super) fn block(number: u64, parent: u64) -> Block {
     let ((slot, hash), (parent, parent_hash)) = (key(number), key(parent));
-    let voter =
-        |(vote_account, stake)| VoterState { vote_account, stake, lockouts: vec![], root: None, last_timestamp: 0 };
+    let voter = |(vote_account, stake)| VoterState {
+        vote_account,
+        stake,
+        lockouts: vec![],
+        root: None,
+        last_timestamp: 0,
+    };
     Block {
         slot,
         parent,
@@ -80,7 +96,16 @@ pub(super) fn chain(tip: u64) -> ProgressMap {
 pub(super) fn tower(votes: &[u64]) -> Tower {
     let mut tower = Tower::new(Slot::ZERO);
     for (slot, hash) in votes.iter().copied().map(key) {
-        tower.cast(account(0), Ballot { slot, hash, block_id: hash, switch: false }, 0);
+        tower.cast(
+            account(0),
+            Ballot {
+                slot,
+                hash,
+                block_id: hash,
+                switch: false,
+            },
+            0,
+        );
     }
     tower
 }

@@ -45,10 +45,24 @@ pub(super) fn select_vote_and_reset_forks(view: &View<'_>) -> Selection {
     let (build_on, reset) = select_reset_fork(view, last_vote, heaviest, switch);
 
     let is_super_refresh = last_vote.is_some_and(|vote| needs_super_refresh(view, vote, build_on.0, reset));
-    let (candidate, proof) = if is_super_refresh { (build_on.0, Switch::SameFork) } else { (heaviest.0, switch) };
+    let (candidate, proof) = if is_super_refresh {
+        (build_on.0, Switch::SameFork)
+    } else {
+        (heaviest.0, switch)
+    };
     let vote = select_vote(view, candidate, proof);
 
-    Selection { decision: Decision { best: heaviest, switch, vote, build_on, reset }, candidate, is_super_refresh }
+    Selection {
+        decision: Decision {
+            best: heaviest,
+            switch,
+            vote,
+            build_on,
+            reset,
+        },
+        candidate,
+        is_super_refresh,
+    }
 }
 
 /// Whether we may leave our last vote's fork for the heaviest block (protocol/votes.md#switching).
@@ -62,10 +76,15 @@ fn check_switch(view: &View<'_>, last_vote: LastVote, heaviest: Slot) -> Switch 
     }
 
     let stats = forks.get(heaviest).expect("fork choice has the tree's blocks");
-    let voted_fork = last_vote.block.and_then(|block| view.progress.fork_choice().get(&block));
+    let voted_fork = last_vote
+        .block
+        .and_then(|block| view.progress.fork_choice().get(&block));
     // If the supermajority has rooted another fork, no block in the tree leads to the purged vote's ancestors.
     let is_pruned = |ancestors: &BTreeSet<Slot>| !ancestors.contains(&forks.root());
-    let purged = view.purged_vote.filter(|purged| purged.slot == last_vote.slot).map(|purged| &purged.ancestors);
+    let purged = view
+        .purged_vote
+        .filter(|purged| purged.slot == last_vote.slot)
+        .map(|purged| &purged.ancestors);
     switch::check(&switch::Question {
         parents: &forks.parents(),
         root: forks.root(),
@@ -74,7 +93,10 @@ fn check_switch(view: &View<'_>, last_vote: LastVote, heaviest: Slot) -> Switch 
         purged: purged.filter(|ancestors| !is_pruned(ancestors)),
         candidate: heaviest,
         duplicate: voted_fork.and_then(|fork| fork.latest_invalid_ancestor),
-        tips: forks.leaves().map(|(tip, stats)| (tip, stats.lockout_intervals.as_slice())).collect(),
+        tips: forks
+            .leaves()
+            .map(|(tip, stats)| (tip, stats.lockout_intervals.as_slice()))
+            .collect(),
         heard: &view.gossip_votes.in_tree(view.progress),
         stakes: &stats.stakes,
         total: stats.total_stake,
@@ -87,9 +109,13 @@ fn switch_from_losing_duplicate(view: &View<'_>, last_vote: LastVote, heaviest: 
     if !is_on_losing_duplicate(view, last_vote) {
         return None;
     }
-    let Some(purged) = view.purged_vote else { return Some(Switch::Proven) };
+    let Some(purged) = view.purged_vote else {
+        return Some(Switch::Proven);
+    };
     if purged.ancestors.contains(&heaviest) {
-        return Some(Switch::Rollback { duplicate: purged.duplicate });
+        return Some(Switch::Rollback {
+            duplicate: purged.duplicate,
+        });
     }
 
     // Repair peers can make us dump a block, but only signed votes can release us from our vote for it.
@@ -110,7 +136,9 @@ fn is_on_losing_duplicate(view: &View<'_>, last_vote: LastVote) -> bool {
 }
 
 fn is_duplicate_confirmed(view: &View<'_>, slot: Slot) -> bool {
-    view.progress.key_of(slot).is_some_and(|block| view.progress.fork_choice().is_confirmed(&block))
+    view.progress
+        .key_of(slot)
+        .is_some_and(|block| view.progress.fork_choice().is_confirmed(&block))
 }
 
 /// The block to build on, and why. [`Reset`] explains each case.
@@ -167,7 +195,10 @@ fn needs_super_refresh(view: &View<'_>, last_vote: LastVote, tip: Slot, reset: R
     let is_stuck_on_duplicate = reset == Reset::Deepest;
     (reset == Reset::OwnFork || is_stuck_on_duplicate)
         && view.progress.blocks_between(last_vote.slot, tip) > SLOT_HASHES_MAX
-        && view.progress.my_latest_landed_vote(tip).is_some_and(|landed| landed < last_vote.slot)
+        && view
+            .progress
+            .my_latest_landed_vote(tip)
+            .is_some_and(|landed| landed < last_vote.slot)
 }
 
 fn select_vote(view: &View<'_>, candidate: Slot, switch: Switch) -> Verdict {
@@ -175,7 +206,11 @@ fn select_vote(view: &View<'_>, candidate: Slot, switch: Switch) -> Verdict {
         return Verdict::Saving;
     }
 
-    let stats = view.progress.forks().get(candidate).expect("fork choice has the tree's blocks");
+    let stats = view
+        .progress
+        .forks()
+        .get(candidate)
+        .expect("fork choice has the tree's blocks");
     if candidate <= view.progress.root() || stats.our_vote_state.is_none() {
         return Verdict::Nothing;
     }
@@ -185,7 +220,12 @@ fn select_vote(view: &View<'_>, candidate: Slot, switch: Switch) -> Verdict {
 
 /// The checks that every vote must pass (protocol/votes.md#casting): Agave's `can_vote_on_candidate_bank`.
 fn check_vote(view: &View<'_>, slot: Slot, stats: &ForkStats, switch: Switch) -> Result<(), Abstain> {
-    let View { progress, tower, checks, .. } = view;
+    let View {
+        progress,
+        tower,
+        checks,
+        ..
+    } = view;
 
     // The other checks mean nothing if our tower is missing votes that we have sent.
     view.history.allows(slot)?;
@@ -197,7 +237,9 @@ fn check_vote(view: &View<'_>, slot: Slot, stats: &ForkStats, switch: Switch) ->
 
     // Lockout: every unexpired vote must be for an ancestor of this block.
     let ancestors = LazyCell::new(|| progress.forks().ancestors(slot).map(Reverse).collect::<Vec<_>>());
-    tower.allows(slot, |voted| !checks.lockout || ancestors.binary_search(&Reverse(voted)).is_ok())?;
+    tower.allows(slot, |voted| {
+        !checks.lockout || ancestors.binary_search(&Reverse(voted)).is_ok()
+    })?;
 
     // Do not vouch for state that the cluster disputes.
     if let Some(slot) = view.mismatch {
@@ -271,13 +313,22 @@ mod tests {
         assert_eq!((stuck.build_on, stuck.reset), (key(3), Reset::OwnFork));
 
         let free = select(&progress, &[2], &[1, 3], None);
-        assert_eq!((free.vote, free.build_on, free.reset), (Verdict::Vote(slot(9)), key(9), Reset::Switched));
+        assert_eq!(
+            (free.vote, free.build_on, free.reset),
+            (Verdict::Vote(slot(9)), key(9), Reset::Switched)
+        );
     }
 
     #[test]
     fn a_switch_proof_does_not_lift_a_lockout() {
         let decision = select(&progress(&[(1, 0), (2, 0), (4, 1)]), &[2], &[1, 2], None);
-        assert_eq!(decision.vote, Verdict::Abstain(Abstain::LockedOut { by: slot(2), until: slot(4) }));
+        assert_eq!(
+            decision.vote,
+            Verdict::Abstain(Abstain::LockedOut {
+                by: slot(2),
+                until: slot(4)
+            })
+        );
         assert_eq!(decision.build_on, key(4));
     }
 
@@ -286,15 +337,23 @@ mod tests {
         let votes = Vec::from_iter(1..=8);
         assert_eq!(select(&chain(8), &votes[..7], &[], None).vote, Verdict::Vote(slot(8)));
 
-        let threshold = Abstain::Threshold { slot: slot(1), stake: 0, total: 100 };
+        let threshold = Abstain::Threshold {
+            slot: slot(1),
+            stake: 0,
+            total: 100,
+        };
         assert_eq!(select(&chain(9), &votes, &[], None).vote, Verdict::Abstain(threshold));
     }
 
     #[test]
     fn leaving_a_purged_duplicate_is_free_only_if_votes_prove_it_lost_and_we_keep_its_parent() {
         let switch = |blocks: &[(u64, u64)], is_proven| {
-            let purged =
-                PurgedVote { slot: slot(3), ancestors: [0, 2].map(slot).into(), duplicate: slot(3), is_proven };
+            let purged = PurgedVote {
+                slot: slot(3),
+                ancestors: [0, 2].map(slot).into(),
+                duplicate: slot(3),
+                is_proven,
+            };
             select(&progress(blocks), &[3], &[], Some(&purged)).switch
         };
         let failed = Switch::Failed { stake: 0, total: 100 };
@@ -308,15 +367,32 @@ mod tests {
     #[test]
     fn a_purged_vote_whose_fork_was_pruned_may_be_left_with_a_switch_proof() {
         // Our fork began at slot 2, and the root, slot 0 here, is not among its ancestors.
-        let purged = PurgedVote { slot: slot(3), ancestors: [slot(2)].into(), duplicate: slot(3), is_proven: false };
+        let purged = PurgedVote {
+            slot: slot(3),
+            ancestors: [slot(2)].into(),
+            duplicate: slot(3),
+            is_proven: false,
+        };
         let switch = |others: &[u8]| select(&progress(&[(1, 0), (9, 1)]), &[3], others, Some(&purged)).switch;
-        assert_eq!([switch(&[1]), switch(&[1, 3])], [Switch::Failed { stake: 38, total: 100 }, Switch::Proven]);
+        assert_eq!(
+            [switch(&[1]), switch(&[1, 3])],
+            [Switch::Failed { stake: 38, total: 100 }, Switch::Proven]
+        );
     }
 
     /// A tower whose only vote is for slot 2, with a bank hash that we no longer compute.
     fn mismatched_tower(block_id: Hash) -> Tower {
         let mut tower = Tower::new(Slot::ZERO);
-        tower.cast(account(0), Ballot { slot: slot(2), hash: OTHER_HASH, block_id, switch: false }, 0);
+        tower.cast(
+            account(0),
+            Ballot {
+                slot: slot(2),
+                hash: OTHER_HASH,
+                block_id,
+                switch: false,
+            },
+            0,
+        );
         tower
     }
 
@@ -328,13 +404,19 @@ mod tests {
         assert_eq!((one_fork.vote, one_fork.build_on), (Verdict::Vote(slot(3)), key(3)));
 
         let two_forks = select_with_tower(&progress(&[(1, 0), (2, 0), (3, 2), (9, 1)]), &tower, &[], None);
-        assert_eq!((two_forks.best, two_forks.vote, two_forks.build_on), (key(9), Verdict::Vote(slot(3)), key(3)));
+        assert_eq!(
+            (two_forks.best, two_forks.vote, two_forks.build_on),
+            (key(9), Verdict::Vote(slot(3)), key(3))
+        );
     }
 
     #[test]
     fn a_vote_for_another_version_of_a_block_still_needs_a_switch_proof() {
         let decision = select_with_tower(&chain(3), &mismatched_tower(OTHER_HASH), &[], None);
-        assert_eq!(decision.vote, Verdict::Abstain(Abstain::Switch { stake: 0, total: 100 }));
+        assert_eq!(
+            decision.vote,
+            Verdict::Abstain(Abstain::Switch { stake: 0, total: 100 })
+        );
     }
 
     #[test]
@@ -350,15 +432,30 @@ mod tests {
         let led_by = |leader| tree_with(Block { leader, ..block(2, 1) });
         let no_proof = Verdict::Abstain(Abstain::Switch { stake: 0, total: 100 });
 
-        assert_eq!(select_with_tower(&led_by(account(0)), &tower, &[], None).vote, Verdict::Vote(slot(3)));
+        assert_eq!(
+            select_with_tower(&led_by(account(0)), &tower, &[], None).vote,
+            Verdict::Vote(slot(3))
+        );
         assert_eq!(select_with_tower(&led_by(account(1)), &tower, &[], None).vote, no_proof);
 
-        let produced_again = tree_with(Block { leader: account(0), mine: true, ..block(2, 1) });
+        let produced_again = tree_with(Block {
+            leader: account(0),
+            mine: true,
+            ..block(2, 1)
+        });
         assert_eq!(select_with_tower(&produced_again, &tower, &[], None).vote, no_proof);
 
         let ancestors = [0, 1].map(slot).into();
-        let purged = PurgedVote { slot: slot(2), ancestors, duplicate: slot(2), is_proven: false };
-        assert_eq!(select_with_tower(&led_by(account(0)), &tower, &[], Some(&purged)).vote, no_proof);
+        let purged = PurgedVote {
+            slot: slot(2),
+            ancestors,
+            duplicate: slot(2),
+            is_proven: false,
+        };
+        assert_eq!(
+            select_with_tower(&led_by(account(0)), &tower, &[], Some(&purged)).vote,
+            no_proof
+        );
 
         let mut duplicate = led_by(account(0));
         duplicate.mark_duplicate(key(2));

@@ -19,18 +19,31 @@ fn assert_caught(invariant: &str, corrupt: fn(&mut Consensus)) {
     let mut machine = machine();
     corrupt(&mut machine);
     let panic = catch_unwind(AssertUnwindSafe(|| machine.check_invariants())).expect_err(invariant);
-    let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
+    let message = panic
+        .downcast_ref::<String>()
+        .map(String::as_str)
+        .or(panic.downcast_ref::<&str>().copied());
     assert!(message.unwrap().contains(invariant), "{message:?}");
 }
 
 #[test]
 fn a_part_that_disagrees_with_the_block_tree_violates_an_invariant() {
     assert_caught("must stay within its capacity", |machine| machine.config.max_blocks = 3);
-    assert_caught("to build on must be in the tree", |machine| drop(machine.progress.purge(slot(3))));
-    assert_caught("only a rooted block", |machine| machine.commitment_cache = BlockCommitmentCache::new(slot(1)));
-    assert_caught("tallies must follow the root", |machine| machine.commitment = Commitment::new(slot(1)));
-    assert_caught("marked slots must be above the root", |machine| assert!(machine.duplicates.mark_dead(slot(0))));
-    assert_caught("every root must be verified", |machine| machine.optimistic_verifier.add(key(0)));
+    assert_caught("to build on must be in the tree", |machine| {
+        drop(machine.progress.purge(slot(3)))
+    });
+    assert_caught("only a rooted block", |machine| {
+        machine.commitment_cache = BlockCommitmentCache::new(slot(1))
+    });
+    assert_caught("tallies must follow the root", |machine| {
+        machine.commitment = Commitment::new(slot(1))
+    });
+    assert_caught("marked slots must be above the root", |machine| {
+        assert!(machine.duplicates.mark_dead(slot(0)))
+    });
+    assert_caught("every root must be verified", |machine| {
+        machine.optimistic_verifier.add(key(0))
+    });
     assert_caught("the tower's root must not trail", |machine| {
         machine.progress.set_root(key(1));
         machine.commitment.set_root(slot(1));
@@ -43,18 +56,32 @@ const LATER: u64 = 4 + STRANDED_SLOTS;
 
 fn vote(voter: u8, number: u64, block_id: Hash) -> Input {
     let (slot, hash) = key(number);
-    Input::VoteSeen { vote_account: account(voter), slot, hash, block_id }
+    Input::VoteSeen {
+        vote_account: account(voter),
+        slot,
+        hash,
+        block_id,
+    }
 }
 
 /// The block ID of slot [`LATER`], if we have stored a block of `leader` for it and then get these inputs. Validators 2
 /// (51%) and 3 (1%) and we (10%) vote for it and for slot 4, but validator 2 names no ID.
 fn chosen_id(leader: u8, inputs: &[Input]) -> Option<Hash> {
     let mut machine = machine();
-    let votes = [4, LATER].map(|at| [vote(2, at, Hash::default()), vote(3, at, STORED_ID), vote(0, at, STORED_ID)]);
+    let votes = [4, LATER].map(|at| {
+        [
+            vote(2, at, Hash::default()),
+            vote(3, at, STORED_ID),
+            vote(0, at, STORED_ID),
+        ]
+    });
     for input in votes.iter().flatten().chain(inputs) {
         machine.handle(T0, input.clone(), &mut Vec::new());
     }
-    machine.chosen_version_of_stored(slot(LATER), &account(leader), STORED_ID).expect("62% voted for it").1
+    machine
+        .chosen_version_of_stored(slot(LATER), &account(leader), STORED_ID)
+        .expect("62% voted for it")
+        .1
 }
 
 #[test]
@@ -66,7 +93,11 @@ fn only_the_leaders_vote_counts_for_the_block_that_it_signed() {
 
 #[test]
 fn a_leaders_vote_names_no_block_that_is_duplicate_or_replayed() {
-    for input in [Input::Duplicate(slot(LATER)), Input::Dead(slot(LATER)), Input::Frozen(block(LATER, 3))] {
+    for input in [
+        Input::Duplicate(slot(LATER)),
+        Input::Dead(slot(LATER)),
+        Input::Frozen(block(LATER, 3)),
+    ] {
         assert_eq!(chosen_id(2, std::slice::from_ref(&input)), None, "{input:?}");
     }
 }

@@ -29,7 +29,10 @@ pub(super) struct VoteRefresh {
 
 impl VoteRefresh {
     pub(super) fn new(interval: Duration) -> Self {
-        Self { interval, ..Self::default() }
+        Self {
+            interval,
+            ..Self::default()
+        }
     }
 
     pub(super) fn deadline(&self) -> Option<Now> {
@@ -85,7 +88,10 @@ mod tests {
 
     #[test]
     fn a_vote_is_refreshed_after_16_blocks_until_it_leaves_slot_hashes() {
-        assert_eq!([17, 18, 513, 514].map(|tip| poll_vote_for_slot_1(&chain(tip))), [None, Some(18), Some(513), None]);
+        assert_eq!(
+            [17, 18, 513, 514].map(|tip| poll_vote_for_slot_1(&chain(tip))),
+            [None, Some(18), Some(513), None]
+        );
     }
 
     #[test]

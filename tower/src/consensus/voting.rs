@@ -40,7 +40,9 @@ impl Voting {
         signer: Arc<dyn Sign>,
     ) -> Self {
         let (root, _) = root_fork.root();
-        let mut tower = saved.zip(vote_account).map_or(Tower::new(root), |(saved, account)| saved.tower(account));
+        let mut tower = saved
+            .zip(vote_account)
+            .map_or(Tower::new(root), |(saved, account)| saved.tower(account));
         let durable_root = tower.lockouts().root();
         let history = VoteHistory::new(config.start, tower.lockouts().last_voted());
 
@@ -48,7 +50,17 @@ impl Voting {
         tower.raise_root(root, |vote| root_fork.has(vote));
 
         let refresh = VoteRefresh::new(config.refresh_after);
-        Self { vote_account, signer, tower, history, root_fork, durable_root, pending: None, last_save_id: 0, refresh }
+        Self {
+            vote_account,
+            signer,
+            tower,
+            history,
+            root_fork,
+            durable_root,
+            pending: None,
+            last_save_id: 0,
+            refresh,
+        }
     }
 
     pub(super) fn identity(&self) -> Pubkey {
@@ -82,15 +94,29 @@ impl Voting {
         let vote = self.tower.cast(vote_account, ballot, timestamp);
         self.history.record_vote(self.tower.lockouts());
 
-        self.pending = Some(PendingVote { slot: ballot.slot, vote, to_adopt: None });
+        self.pending = Some(PendingVote {
+            slot: ballot.slot,
+            vote,
+            to_adopt: None,
+        });
         self.last_save_id += 1;
-        out.push(Effect::Save { id: self.last_save_id, bytes: SavedTower::of(&self.tower).encode(&*self.signer) });
+        out.push(Effect::Save {
+            id: self.last_save_id,
+            bytes: SavedTower::of(&self.tower).encode(&*self.signer),
+        });
     }
 
     /// Sends the pending vote, now that its tower is durable. Returns the tower that was waiting for [`Self::adopt`].
     pub(super) fn on_saved(&mut self, id: u64, out: &mut Effects<Effect>) -> Result<Option<VoterState>, DropReason> {
-        let pending = self.pending.take_if(|_| id == self.last_save_id).ok_or(DropReason::Known)?;
-        out.push(Effect::Vote { vote: pending.vote, blockhash_of: pending.slot, last_slot: pending.slot });
+        let pending = self
+            .pending
+            .take_if(|_| id == self.last_save_id)
+            .ok_or(DropReason::Known)?;
+        out.push(Effect::Vote {
+            vote: pending.vote,
+            blockhash_of: pending.slot,
+            last_slot: pending.slot,
+        });
         self.refresh.on_sent(pending.slot);
         self.durable_root = self.tower.lockouts().root();
         Ok(pending.to_adopt)
@@ -101,13 +127,22 @@ impl Voting {
         let can_resend = mismatch.is_none() && !self.is_saving() && self.tower.last_vote().is_some();
         let last_vote = progress.last_vote(&self.tower).filter(|_| can_resend);
 
-        let tip = self.refresh.poll(now, last_vote.and_then(|vote| vote.block), progress)?;
-        Some(Effect::Vote { vote: self.tower.refresh()?, blockhash_of: tip, last_slot: last_vote?.slot })
+        let tip = self
+            .refresh
+            .poll(now, last_vote.and_then(|vote| vote.block), progress)?;
+        Some(Effect::Vote {
+            vote: self.tower.refresh()?,
+            blockhash_of: tip,
+            last_slot: last_vote?.slot,
+        })
     }
 
     /// Compares our history with a tower of ours that the cluster has, and adopts that tower if the operator allows it.
     pub(super) fn observe(&mut self, vote_state: &VoterState, progress: &ProgressMap, metrics: &mut Metrics) {
-        if !self.history.observe(&Lockouts::from_parts(&vote_state.lockouts, vote_state.root)) {
+        if !self
+            .history
+            .observe(&Lockouts::from_parts(&vote_state.lockouts, vote_state.root))
+        {
             return;
         }
         match &mut self.pending {
@@ -130,16 +165,22 @@ impl Voting {
         self.durable_root = lockouts.root();
 
         // Without the bank hash we cannot refresh the last vote, but the cluster already has it.
-        let last_vote = progress.key_of(lockouts.last_voted().unwrap_or_default()).map(|(_, hash)| VoteOnWire {
-            vote_account: vote_state.vote_account,
-            slots: lockouts.to_parts(),
-            root: lockouts.root().map(Slot::get),
-            hash,
-            block_id: Hash::default(),
-            timestamp: Some(vote_state.last_timestamp),
-            switch: false,
-        });
-        self.tower = Tower::restore(lockouts, last_vote, vote_state.last_timestamp.max(self.tower.last_timestamp()));
+        let last_vote = progress
+            .key_of(lockouts.last_voted().unwrap_or_default())
+            .map(|(_, hash)| VoteOnWire {
+                vote_account: vote_state.vote_account,
+                slots: lockouts.to_parts(),
+                root: lockouts.root().map(Slot::get),
+                hash,
+                block_id: Hash::default(),
+                timestamp: Some(vote_state.last_timestamp),
+                switch: false,
+            });
+        self.tower = Tower::restore(
+            lockouts,
+            last_vote,
+            vote_state.last_timestamp.max(self.tower.last_timestamp()),
+        );
         metrics.adopted += 1;
     }
 
@@ -152,16 +193,30 @@ impl Voting {
     pub(super) fn check_invariants(&self, root: Slot) {
         let lockouts = self.tower.lockouts();
         lockouts.check_invariants();
-        assert!(lockouts.root() >= Some(root), "tower: the tower's root must not trail the tree's");
-        assert!(self.durable_root <= lockouts.root(), "tower: the durable root must not be ahead of the tower's");
+        assert!(
+            lockouts.root() >= Some(root),
+            "tower: the tower's root must not trail the tree's"
+        );
+        assert!(
+            self.durable_root <= lockouts.root(),
+            "tower: the durable root must not be ahead of the tower's"
+        );
 
         // A supermajority may root past our last vote, even while it is being saved.
         let last_voted = lockouts.last_voted().filter(|slot| *slot > root);
         if let (Some(slot), Some(vote)) = (last_voted, self.tower.last_vote()) {
-            assert_eq!(vote.last_slot(), Some(slot.get()), "tower: the last vote must be the top lockout");
+            assert_eq!(
+                vote.last_slot(),
+                Some(slot.get()),
+                "tower: the last vote must be the top lockout"
+            );
         }
         if let Some(pending) = self.pending.as_ref().filter(|pending| pending.slot > root) {
-            assert_eq!(last_voted, Some(pending.slot), "tower: the pending vote must be the last");
+            assert_eq!(
+                last_voted,
+                Some(pending.slot),
+                "tower: the pending vote must be the last"
+            );
         }
     }
 }
@@ -174,11 +229,26 @@ mod tests {
 
     /// A validator that is saving its vote for slot 1.
     fn saving() -> Voting {
-        let config = ConsensusConfig { start: Start { permitted: true, ..Start::default() }, ..Default::default() };
+        let config = ConsensusConfig {
+            start: Start {
+                permitted: true,
+                ..Start::default()
+            },
+            ..Default::default()
+        };
         let mut voting = Voting::new(&config, Some(account(0)), key(0).into(), None, signer());
 
         let ((slot, hash), mut out) = (key(1), Vec::new());
-        voting.cast(T0, Ballot { slot, hash, block_id: hash, switch: false }, &mut out);
+        voting.cast(
+            T0,
+            Ballot {
+                slot,
+                hash,
+                block_id: hash,
+                switch: false,
+            },
+            &mut out,
+        );
         assert!(matches!(out[..], [Effect::Save { id: 1, .. }]));
         voting
     }
@@ -194,24 +264,38 @@ mod tests {
     #[test]
     fn a_newer_tower_is_adopted_only_after_the_pending_vote_is_sent() {
         let (mut voting, mut metrics) = (saving(), Metrics::default());
-        let on_chain = VoterState { lockouts: vec![(3, 1)], ..block(4, 3).votes.remove(0) };
+        let on_chain = VoterState {
+            lockouts: vec![(3, 1)],
+            ..block(4, 3).votes.remove(0)
+        };
         voting.observe(&on_chain, &chain(4), &mut metrics);
         assert_eq!(voting.tower.lockouts().last_voted(), Some(slot(1)));
 
         let deferred = voting.on_saved(1, &mut Vec::new()).unwrap().unwrap();
         voting.adopt(&deferred, &chain(4), &mut metrics);
-        assert_eq!((voting.tower.lockouts().last_voted(), metrics.adopted), (Some(slot(3)), 1));
+        assert_eq!(
+            (voting.tower.lockouts().last_voted(), metrics.adopted),
+            (Some(slot(3)), 1)
+        );
     }
 
     #[test]
     #[should_panic(expected = "the pending vote must be the last")]
     fn a_tower_without_the_pending_vote_violates_an_invariant() {
-        Voting { tower: Tower::new(slot(0)), ..saving() }.check_invariants(slot(0));
+        Voting {
+            tower: Tower::new(slot(0)),
+            ..saving()
+        }
+        .check_invariants(slot(0));
     }
 
     #[test]
     #[should_panic(expected = "the durable root must not be ahead")]
     fn a_durable_root_ahead_of_the_tower_violates_an_invariant() {
-        Voting { durable_root: Some(slot(1)), ..saving() }.check_invariants(slot(0));
+        Voting {
+            durable_root: Some(slot(1)),
+            ..saving()
+        }
+        .check_invariants(slot(0));
     }
 }

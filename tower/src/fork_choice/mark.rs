@@ -7,7 +7,9 @@ impl ForkChoice {
     /// Marks a block as an unconfirmed duplicate: neither it nor its descendants are followed. Its stake still counts
     /// for its ancestors. Returns `false` and changes nothing if the block is unknown or already confirmed.
     pub fn mark_invalid(&mut self, key: &BlockKey) -> bool {
-        let Some(id) = self.tree.find(key).filter(|&id| !self.tree.at(id).confirmed) else { return false };
+        let Some(id) = self.tree.find(key).filter(|&id| !self.tree.at(id).confirmed) else {
+            return false;
+        };
         for below in self.tree.subtree(id) {
             let node = self.tree.at_mut(below);
             node.invalid = node.invalid.max(Some(key.0));
@@ -25,7 +27,9 @@ impl ForkChoice {
     /// Marks a block as confirmed by 52 % of the stake: it and its ancestors are valid whatever duplicate proofs exist.
     /// Returns those newly confirmed, from the block down.
     pub fn mark_valid(&mut self, key: &BlockKey) -> Vec<BlockKey> {
-        let Some(id) = self.tree.find(key) else { return Vec::new() };
+        let Some(id) = self.tree.find(key) else {
+            return Vec::new();
+        };
         let line: Vec<_> = self.tree.line(id).collect();
         let mut touched = self.tree.subtree(id);
         touched.extend(&line[1..]);

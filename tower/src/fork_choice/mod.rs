@@ -89,7 +89,11 @@ impl ForkChoice {
     #[must_use]
     pub fn new(root: BlockKey) -> Self {
         let (tree, root) = Tree::new(root);
-        Self { root, tree, voters: IndexMap::new() }
+        Self {
+            root,
+            tree,
+            voters: IndexMap::new(),
+        }
     }
 
     /// The root.
@@ -133,7 +137,11 @@ impl ForkChoice {
 
     /// A block and its ancestors, up to the root; nothing if it is unknown.
     pub fn line(&self, key: &BlockKey) -> impl Iterator<Item = BlockKey> + '_ {
-        self.tree.find(key).into_iter().flat_map(|id| self.tree.line(id)).map(|id| self.tree.at(id).key)
+        self.tree
+            .find(key)
+            .into_iter()
+            .flat_map(|id| self.tree.line(id))
+            .map(|id| self.tree.at(id).key)
     }
 
     fn status(&self, id: Id, best: BlockKey, deepest: BlockKey) -> BlockStatus {
@@ -213,12 +221,18 @@ impl ForkChoice {
             };
             let stake = stake_of(&voter, block.0);
             if let Entry::Occupied(known) = &mut entry
-                && let Voter { at: Some(old), stake, .. } = *known.get()
+                && let Voter {
+                    at: Some(old), stake, ..
+                } = *known.get()
             {
                 self.tree.shift(old, stake.wrapping_neg());
             }
             self.tree.shift(at, stake);
-            entry.insert_entry(Voter { block, at: Some(at), stake });
+            entry.insert_entry(Voter {
+                block,
+                at: Some(at),
+                stake,
+            });
         }
         self.tree.settle();
     }
@@ -229,7 +243,11 @@ impl ForkChoice {
         let Some(at) = self.tree.find(&block) else { return };
         for (account, voter) in &mut self.voters {
             if voter.at.is_none() && voter.block == block {
-                *voter = Voter { block, at: Some(at), stake: stake_of(account) };
+                *voter = Voter {
+                    block,
+                    at: Some(at),
+                    stake: stake_of(account),
+                };
                 self.tree.shift(at, voter.stake);
             }
         }
@@ -240,7 +258,11 @@ impl ForkChoice {
         self.tree.check_invariants(self.root);
         if self.voters.len() <= CHECKED_VOTERS_MAX {
             let voted = self.voters.values().map(|voter| voter.stake).fold(0, u64::wrapping_add);
-            assert_eq!(self.tree.at(self.root).stake_subtree, voted, "tower: each voter's stake must count once");
+            assert_eq!(
+                self.tree.at(self.root).stake_subtree,
+                voted,
+                "tower: each voter's stake must count once"
+            );
         }
     }
 }

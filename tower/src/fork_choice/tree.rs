@@ -179,7 +179,10 @@ impl Tree {
         let id = self.place(key, Some(parent));
         let above = self.at(parent);
         // Below an invalid block, every new child becomes the heaviest; the walk from the root never gets there.
-        let rival = above.heaviest.map(|child| self.at(child)).filter(|child| child.invalid.is_none());
+        let rival = above
+            .heaviest
+            .map(|child| self.at(child))
+            .filter(|child| child.invalid.is_none());
         if rival.is_none_or(|rival| rival.weight() < (0, Reverse(key))) {
             self.at_mut(parent).heaviest = Some(id);
         }
@@ -191,7 +194,10 @@ impl Tree {
         let mut child = leaf;
         while let Some(parent) = self.at(child).parent {
             let (rank, above) = (self.at(child).depth_rank(), self.at(parent));
-            if above.deepest.is_some_and(|rival| rival != child && self.at(rival).depth_rank() > rank) {
+            if above
+                .deepest
+                .is_some_and(|rival| rival != child && self.at(rival).depth_rank() > rank)
+            {
                 return;
             }
             let grown = above.height <= rank.0;
@@ -208,9 +214,13 @@ impl Tree {
     /// Removes a leaf that is not the root, with the stake on it.
     pub(super) fn remove_leaf(&mut self, id: Id) -> bool {
         let leaf = self.at(id);
-        let (Some(parent), None) = (leaf.parent, leaf.first_child) else { return false };
+        let (Some(parent), None) = (leaf.parent, leaf.first_child) else {
+            return false;
+        };
         let (key, stake, next) = (leaf.key, leaf.stake_subtree, leaf.next_sibling);
-        let before = self.children(parent).find(|&child| self.at(child).next_sibling == Some(id));
+        let before = self
+            .children(parent)
+            .find(|&child| self.at(child).next_sibling == Some(id));
         match before {
             Some(before) => self.at_mut(before).next_sibling = next,
             None => self.at_mut(parent).first_child = next,
@@ -256,7 +266,9 @@ impl Tree {
     pub(super) fn elect(&mut self, id: Id) {
         let may_be_followed = |child: &&Node| child.invalid.is_none();
         let nodes = || self.children(id).map(|child| (child, self.at(child)));
-        let heaviest = nodes().filter(|(_, node)| may_be_followed(node)).max_by_key(|(_, node)| node.weight());
+        let heaviest = nodes()
+            .filter(|(_, node)| may_be_followed(node))
+            .max_by_key(|(_, node)| node.weight());
         let deepest = nodes().max_by_key(|(_, node)| node.depth_rank());
         let (heaviest, deepest) = (heaviest.map(|(child, _)| child), deepest.map(|(child, _)| child));
         let node = self.at_mut(id);
@@ -332,8 +344,15 @@ impl Tree {
 
     /// Checks the root, the newest block and its nearest ancestors.
     pub(super) fn check_invariants(&self, root: Id) {
-        assert!(self.queue.is_empty(), "tower: every change of stake must be carried to the root");
-        assert_eq!(self.places.len() + self.free.len(), self.nodes.len(), "tower: a slab entry is used or free");
+        assert!(
+            self.queue.is_empty(),
+            "tower: every change of stake must be carried to the root"
+        );
+        assert_eq!(
+            self.places.len() + self.free.len(),
+            self.nodes.len(),
+            "tower: a slab entry is used or free"
+        );
         self.check_block(root);
         let (_, newest) = self.places.last_key_value().expect("there is always a root");
         for id in self.line(*newest).take(1 + CHECKED_BLOCKS) {
@@ -350,12 +369,22 @@ impl Tree {
             stake = stake.wrapping_add(child.stake_subtree);
             height = height.max(child.height + 1);
             if child.invalid.is_none() && block.heaviest != Some(child_id) {
-                let is_lighter = block.heaviest.is_some_and(|heaviest| child.weight() < self.at(heaviest).weight());
+                let is_lighter = block
+                    .heaviest
+                    .is_some_and(|heaviest| child.weight() < self.at(heaviest).weight());
                 assert!(is_lighter, "tower: slot {} must follow its heaviest child", block.key.0);
             }
         }
-        assert_eq!(block.stake_subtree, stake, "tower: the weight of slot {} must be its subtree's", block.key.0);
-        assert_eq!(block.height, height, "tower: the height of slot {} must be its longest chain's", block.key.0);
+        assert_eq!(
+            block.stake_subtree, stake,
+            "tower: the weight of slot {} must be its subtree's",
+            block.key.0
+        );
+        assert_eq!(
+            block.height, height,
+            "tower: the height of slot {} must be its longest chain's",
+            block.key.0
+        );
     }
 
     /// Updates the parent's heaviest and deepest child after a child's stake changed.

@@ -65,7 +65,10 @@ pub(crate) fn hash_of(slot: u64) -> Hash {
 }
 
 pub(crate) fn at(slot: u64) -> Now {
-    Now { mono_us: slot * 400_000, unix_ms: 1_760_000_000_000 + slot * 400 }
+    Now {
+        mono_us: slot * 400_000,
+        unix_ms: 1_760_000_000_000 + slot * 400,
+    }
 }
 
 pub(crate) const ROOT: (Slot, Hash) = (Slot::ZERO, Hash::new_from_array([0xaa; 32]));
@@ -75,9 +78,18 @@ pub(crate) fn electorate(stakes: &[u64]) -> Arc<EpochStakes> {
     let voters = stakes.iter().enumerate().filter(|(_, stake)| **stake > 0);
     let voters = voters.map(|(node, &stake)| {
         let node = account(node);
-        (node, VoteStake { node, authorized_voter: node, stake })
+        (
+            node,
+            VoteStake {
+                node,
+                authorized_voter: node,
+                stake,
+            },
+        )
     });
-    Arc::new(EpochStakes { by_vote_account: voters.collect() })
+    Arc::new(EpochStakes {
+        by_vote_account: voters.collect(),
+    })
 }
 
 impl Cluster {
@@ -239,7 +251,15 @@ impl Cluster {
                     for to in self.reachable(from) {
                         let (vote_account, hash, block_id) = (vote.vote_account, vote.hash, vote.block_id);
                         self.nodes[to].pool.insert(vote_account, vote.clone());
-                        self.input(to, Input::VoteSeen { vote_account, slot: last_slot, hash, block_id });
+                        self.input(
+                            to,
+                            Input::VoteSeen {
+                                vote_account,
+                                slot: last_slot,
+                                hash,
+                                block_id,
+                            },
+                        );
                     }
                 }
                 Effect::Root { slot } => node.roots.push(slot.get()),
@@ -261,8 +281,15 @@ impl Cluster {
         let saved = saved.map(|b| SavedTower::decode(&b, &signer.identity()).expect("intact"));
         let root = (slot, hash);
         // Without it, it is told to vote once the lockouts that it sees have run out.
-        let start = Start { listen: !with_file, permitted: !with_file, ..Start::default() };
-        let config = ConsensusConfig { start, ..ConsensusConfig::default() };
+        let start = Start {
+            listen: !with_file,
+            permitted: !with_file,
+            ..Start::default()
+        };
+        let config = ConsensusConfig {
+            start,
+            ..ConsensusConfig::default()
+        };
         self.nodes[node].machine = Consensus::new(config, Some(account(node)), root, saved, signer);
         // What is only remembered in memory is told again.
         self.nodes[node].confirmed.clear();

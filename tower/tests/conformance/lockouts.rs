@@ -15,7 +15,12 @@ fn every_stack_grows_as_in_the_reference() {
         for step in list(&sequence["steps"]) {
             votes.vote(slot(&step["vote"]));
             assert_eq!(votes.to_parts(), stack(&step["stack"]), "{} {step}", sequence["name"]);
-            assert_eq!(votes.root().map(Slot::get), step["root"].as_u64(), "{}", sequence["name"]);
+            assert_eq!(
+                votes.root().map(Slot::get),
+                step["root"].as_u64(),
+                "{}",
+                sequence["name"]
+            );
         }
     }
     assert_eq!(sequences.len(), 33);
@@ -26,7 +31,10 @@ fn lockouts_are_as_long_as_in_the_reference() {
     let all = load("tower.json");
     for row in list(&all["lockouts"]["lockout_table"]) {
         let confirmations = u32::try_from(number(&row["confirmation_count"])).expect("u32");
-        let vote = Lockout { slot: Slot::new(1_000), confirmations };
+        let vote = Lockout {
+            slot: Slot::new(1_000),
+            confirmations,
+        };
         let last = slot(&row["last_locked_out_slot_of_vote_1000"]);
         assert_eq!((vote.slots(), vote.last_locked_out()), (number(&row["lockout"]), last));
         assert_eq!(vote.binds_at(last), flag(&row["locked_out_at_last"]));
@@ -40,10 +48,16 @@ fn thresholds_fail_at_the_same_depths() {
     let cases = list(&all["stake_thresholds"]);
     for case in cases {
         let votes = Lockouts::from_parts(&stack(&case["stack"]), case["root"].as_u64());
-        let voted: BTreeMap<Slot, u64> =
-            list(&case["voted_stakes"]).iter().map(|pair| (slot(&pair[0]), number(&pair[1]))).collect();
-        let failed =
-            failures(&votes, slot(&case["candidate"]), |slot| voted.get(&slot).copied(), number(&case["total_stake"]));
+        let voted: BTreeMap<Slot, u64> = list(&case["voted_stakes"])
+            .iter()
+            .map(|pair| (slot(&pair[0]), number(&pair[1])))
+            .collect();
+        let failed = failures(
+            &votes,
+            slot(&case["candidate"]),
+            |slot| voted.get(&slot).copied(),
+            number(&case["total_stake"]),
+        );
         let expected: Vec<(u64, u64)> = list(&case["failed"])
             .iter()
             .map(|f| match f.as_array() {

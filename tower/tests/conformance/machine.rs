@@ -58,7 +58,11 @@ fn two_halves_that_were_cut_apart_agree_again() {
         let healed = cluster.slot;
         cluster.run(600);
         for node in 0..3 {
-            assert!(cluster.root(node) > healed, "cut {cut}: {} <= {healed}", cluster.root(node));
+            assert!(
+                cluster.root(node) > healed,
+                "cut {cut}: {} <= {healed}",
+                cluster.root(node)
+            );
             cluster.check_promises(node);
         }
     }
@@ -100,7 +104,11 @@ fn the_same_history_twice_gives_the_same_votes() {
         cluster.run(30);
         cluster.nodes[1].side = 0;
         cluster.run(60);
-        cluster.nodes.into_iter().map(|node| (node.votes, node.saved, node.roots)).collect::<Vec<_>>()
+        cluster
+            .nodes
+            .into_iter()
+            .map(|node| (node.votes, node.saved, node.roots))
+            .collect::<Vec<_>>()
     };
     assert_eq!(run(), run());
 }
@@ -115,7 +123,10 @@ fn a_restarted_node_keeps_its_promises_and_goes_on() {
         let votes = cluster.nodes[0].votes.len();
         cluster.run(if with_file { 60 } else { 500 });
         let first = cluster.nodes[0].votes.get(votes).and_then(|vote| vote.last_slot());
-        assert!(with_file || first > last.map(|last| last + 128), "it waits: {first:?} after {last:?}");
+        assert!(
+            with_file || first > last.map(|last| last + 128),
+            "it waits: {first:?} after {last:?}"
+        );
         assert!(cluster.root(0) > 60, "with file: {with_file}, root {}", cluster.root(0));
         cluster.check_promises(0);
         if !with_file {
@@ -152,7 +163,11 @@ fn whatever_is_cut_and_killed_no_two_roots_conflict() {
         let healed = cluster.slot;
         cluster.run(700);
         for node in 0..6 {
-            assert!(cluster.root(node) > healed, "seed {seed} node {node}: {}", cluster.root(node));
+            assert!(
+                cluster.root(node) > healed,
+                "seed {seed} node {node}: {}",
+                cluster.root(node)
+            );
             cluster.check_promises(node);
         }
     }
@@ -166,10 +181,20 @@ pub(crate) fn alone(config: ConsensusConfig) -> Consensus {
 /// A block whose bank knows these towers.
 pub(crate) fn block(slot: u64, parent: u64, towers: &[&[(u64, u32)]]) -> Block {
     let stakes = electorate(&[1_000, 600, 400]);
-    let voters = stakes.by_vote_account.iter().enumerate().map(|(index, (&vote_account, voter))| {
-        let lockouts = towers.get(index).map_or(Vec::new(), |tower| tower.to_vec());
-        VoterState { vote_account, stake: voter.stake, lockouts, root: None, last_timestamp: 0 }
-    });
+    let voters = stakes
+        .by_vote_account
+        .iter()
+        .enumerate()
+        .map(|(index, (&vote_account, voter))| {
+            let lockouts = towers.get(index).map_or(Vec::new(), |tower| tower.to_vec());
+            VoterState {
+                vote_account,
+                stake: voter.stake,
+                lockouts,
+                root: None,
+                last_timestamp: 0,
+            }
+        });
     Block {
         slot: Slot::new(slot),
         parent: Slot::new(parent),
@@ -188,7 +213,12 @@ pub(crate) fn block(slot: u64, parent: u64, towers: &[&[(u64, u32)]]) -> Block {
 /// A vote of `voter` for the block of `slot`, heard in gossip.
 pub(crate) fn seen(voter: usize, slot: u64) -> Input {
     let (hash, block_id) = (hash_of(slot), hash_of(slot + 1_000));
-    Input::VoteSeen { vote_account: account(voter), slot: Slot::new(slot), hash, block_id }
+    Input::VoteSeen {
+        vote_account: account(voter),
+        slot: Slot::new(slot),
+        hash,
+        block_id,
+    }
 }
 
 pub(crate) fn frozen(machine: &mut Consensus, block: Block) -> Vec<Effect> {
@@ -208,20 +238,33 @@ pub(crate) fn saved(machine: &mut Consensus, id: u64) -> Vec<Effect> {
 fn a_vote_leaves_only_when_its_tower_is_durable() {
     let mut machine = alone(ConsensusConfig::default());
     let out = frozen(&mut machine, block(1, 0, &[]));
-    let [Effect::Reset { .. }, Effect::Save { id: 1, .. }] = out.as_slice() else { panic!("{out:?}") };
+    let [Effect::Reset { .. }, Effect::Save { id: 1, .. }] = out.as_slice() else {
+        panic!("{out:?}")
+    };
     let out = frozen(&mut machine, block(2, 1, &[]));
     assert_eq!(out, [Effect::Reset { slot: Slot::new(2) }], "one tower at a time");
     assert_eq!(saved(&mut machine, 7), []);
     let out = saved(&mut machine, 1);
-    let [Effect::Vote { vote, .. }, Effect::Save { id: 2, .. }] = out.as_slice() else { panic!("{out:?}") };
+    let [Effect::Vote { vote, .. }, Effect::Save { id: 2, .. }] = out.as_slice() else {
+        panic!("{out:?}")
+    };
     assert_eq!((vote.slots.as_slice(), vote.root), ([(1, 1)].as_slice(), Some(0)));
-    assert_eq!((vote.hash, vote.block_id, vote.switch), (hash_of(1), hash_of(1_001), false));
+    assert_eq!(
+        (vote.hash, vote.block_id, vote.switch),
+        (hash_of(1), hash_of(1_001), false)
+    );
 }
 
 #[test]
 fn a_vote_for_an_own_block_has_no_block_id() {
     let mut machine = alone(ConsensusConfig::default());
-    frozen(&mut machine, Block { mine: true, ..block(1, 0, &[]) });
+    frozen(
+        &mut machine,
+        Block {
+            mine: true,
+            ..block(1, 0, &[])
+        },
+    );
     let out = saved(&mut machine, 1);
     assert!(matches!(&out[0], Effect::Vote { vote, .. } if vote.block_id == Hash::default()));
 }
@@ -236,12 +279,27 @@ fn another_fork_is_refused_until_enough_stake_is_bound_to_it() {
     // 400 of 2,000 vote for 3, on 0: heavier, but 20 % are not enough to leave for.
     frozen(&mut machine, block(3, 0, &[]));
     let out = frozen(&mut machine, block(9, 3, &[&[], &[], &[(3, 2)]]));
-    let why = Abstain::Switch { stake: 400, total: 2_000 };
-    assert_eq!(out, [Effect::Abstained { slot: Slot::new(9), why }]);
-    assert_eq!(machine.reset_block().0, Slot::new(2), "builds on its own fork meanwhile");
+    let why = Abstain::Switch {
+        stake: 400,
+        total: 2_000,
+    };
+    assert_eq!(
+        out,
+        [Effect::Abstained {
+            slot: Slot::new(9),
+            why
+        }]
+    );
+    assert_eq!(
+        machine.reset_block().0,
+        Slot::new(2),
+        "builds on its own fork meanwhile"
+    );
     // 1,000 of 2,000 are.
     let out = frozen(&mut machine, block(10, 9, &[&[], &[(3, 2), (9, 1)], &[(3, 2), (9, 1)]]));
-    let [Effect::Reset { .. }, Effect::Save { id, .. }] = out.as_slice() else { panic!("{out:?}") };
+    let [Effect::Reset { .. }, Effect::Save { id, .. }] = out.as_slice() else {
+        panic!("{out:?}")
+    };
     let out = saved(&mut machine, *id);
     assert!(matches!(&out[0], Effect::Vote { vote, .. } if vote.switch && vote.slots == [(10, 1)]));
 }
@@ -255,26 +313,55 @@ fn a_vote_is_sent_again_on_its_own_fork_while_a_heavier_one_may_not_be_voted_for
     saved(&mut machine, 2);
     frozen(&mut machine, block(3, 0, &[]));
     let out = frozen(&mut machine, block(9, 3, &[&[], &[], &[(3, 2)]]));
-    assert!(matches!(out.as_slice(), [Effect::Abstained { slot, .. }] if slot.get() == 9), "bound to the lighter fork");
+    assert!(
+        matches!(out.as_slice(), [Effect::Abstained { slot, .. }] if slot.get() == 9),
+        "bound to the lighter fork"
+    );
     let mut out = frozen(&mut machine, block(20, 2, &[]));
     for slot in 21..=36 {
         out.extend(frozen(&mut machine, block(slot, slot - 1, &[])));
     }
-    let votes: Vec<_> = out.iter().filter(|effect| matches!(effect, Effect::Vote { .. })).collect();
-    let [Effect::Vote { vote, blockhash_of, last_slot }] = votes.as_slice() else { panic!("{out:?}") };
-    assert_eq!((blockhash_of.get(), last_slot.get()), (36, 2), "it can only land where it was cast, 16 blocks later");
-    assert_eq!(vote.timestamp, Some(1_760_000_001), "a second later than the first, so that nobody takes it for known");
+    let votes: Vec<_> = out
+        .iter()
+        .filter(|effect| matches!(effect, Effect::Vote { .. }))
+        .collect();
+    let [
+        Effect::Vote {
+            vote,
+            blockhash_of,
+            last_slot,
+        },
+    ] = votes.as_slice()
+    else {
+        panic!("{out:?}")
+    };
+    assert_eq!(
+        (blockhash_of.get(), last_slot.get()),
+        (36, 2),
+        "it can only land where it was cast, 16 blocks later"
+    );
+    assert_eq!(
+        vote.timestamp,
+        Some(1_760_000_001),
+        "a second later than the first, so that nobody takes it for known"
+    );
     // Seventeen more blocks at once: not before five seconds have gone by.
     let mut out = Vec::new();
     for slot in 37..=53 {
         machine.handle(at(36), Input::Frozen(block(slot, slot - 1, &[])), &mut out);
     }
-    assert!(!out.iter().any(|effect| matches!(effect, Effect::Vote { .. })), "{out:?}");
+    assert!(
+        !out.iter().any(|effect| matches!(effect, Effect::Vote { .. })),
+        "{out:?}"
+    );
     let due = machine.poll_timeout().expect("it is still missing");
     assert_eq!(due.since(at(36)), REFRESH);
     let mut out = Vec::new();
     machine.handle_timeout(due, &mut out);
-    assert!(matches!(out.as_slice(), [Effect::Vote { blockhash_of, .. }] if blockhash_of.get() == 53), "{out:?}");
+    assert!(
+        matches!(out.as_slice(), [Effect::Vote { blockhash_of, .. }] if blockhash_of.get() == 53),
+        "{out:?}"
+    );
     // Landed: nothing to send any more.
     for slot in 54..90 {
         frozen(&mut machine, block(slot, slot - 1, &[&[(1, 2), (2, 1)]]));
@@ -289,11 +376,20 @@ fn after_a_restart_the_last_vote_is_sent_once_more_although_nothing_is_built_on_
     saved(&mut machine, 1);
     assert_eq!(machine.poll_timeout(), None, "gossip holds the vote of this run");
     let file = sundog_tower::SavedTower::of(machine.tower());
-    let mut machine = Consensus::new(ConsensusConfig::default(), Some(account(0)), ROOT, Some(file), signer(0));
+    let mut machine = Consensus::new(
+        ConsensusConfig::default(),
+        Some(account(0)),
+        ROOT,
+        Some(file),
+        signer(0),
+    );
     frozen(&mut machine, block(1, 0, &[]));
     let (due, mut out) = (machine.poll_timeout().expect("nobody may have the vote"), Vec::new());
     machine.handle_timeout(due, &mut out);
-    assert!(matches!(out.as_slice(), [Effect::Vote { last_slot, .. }] if last_slot.get() == 1), "{out:?}");
+    assert!(
+        matches!(out.as_slice(), [Effect::Vote { last_slot, .. }] if last_slot.get() == 1),
+        "{out:?}"
+    );
     frozen(&mut machine, block(2, 0, &[]));
     assert_eq!(machine.poll_timeout(), None);
 }
@@ -329,21 +425,33 @@ fn the_clusters_version_of_a_dead_block_is_told_once() {
         let input = seen(voter, 2);
         machine.handle(at(3), input, &mut out);
     }
-    assert_eq!(out, [Effect::OtherVersion { slot: Slot::new(2), hash: hash_of(2) }]);
+    assert_eq!(
+        out,
+        [Effect::OtherVersion {
+            slot: Slot::new(2),
+            hash: hash_of(2)
+        }]
+    );
 }
 
 #[test]
 fn a_block_without_its_parent_is_dropped() {
     let mut machine = alone(ConsensusConfig::default());
     assert_eq!(frozen(&mut machine, block(5, 4, &[])), []);
-    let other_parent = Block { parent_hash: hash_of(77), ..block(1, 0, &[]) };
+    let other_parent = Block {
+        parent_hash: hash_of(77),
+        ..block(1, 0, &[])
+    };
     assert_eq!(frozen(&mut machine, other_parent), []);
     assert_eq!(machine.metrics().dropped[DropReason::UnknownParent], 2);
 }
 
 #[test]
 fn a_full_tree_forgets_stale_leaves_and_then_refuses() {
-    let config = ConsensusConfig { max_blocks: 64, ..ConsensusConfig::default() };
+    let config = ConsensusConfig {
+        max_blocks: 64,
+        ..ConsensusConfig::default()
+    };
     let mut machine = alone(config);
     for slot in 1..=300 {
         frozen(&mut machine, block(slot, 0, &[]));
@@ -375,7 +483,11 @@ fn marked_slots_and_votes_heard_are_bounded() {
         machine.handle(at(2), input, &mut out);
     }
     assert_eq!(machine.metrics().dropped[DropReason::Unstaked], 19_990);
-    assert!(machine.remembered() <= 4 * 1_024 + 3 * 64 + 3, "{}", machine.remembered());
+    assert!(
+        machine.remembered() <= 4 * 1_024 + 3 * 64 + 3,
+        "{}",
+        machine.remembered()
+    );
 }
 
 #[test]
@@ -390,11 +502,26 @@ fn a_start_above_the_towers_root_keeps_what_may_be_on_another_fork() {
     let stack = machine.tower().lockouts().to_parts();
     assert_eq!((stack[0], stack.len()), ((1, 8), 8), "the threshold holds at 8");
     let root = (Slot::new(12), hash_of(12));
-    let mut machine = Consensus::new(ConsensusConfig::default(), Some(account(0)), root, Some(file), signer(0));
+    let mut machine = Consensus::new(
+        ConsensusConfig::default(),
+        Some(account(0)),
+        root,
+        Some(file),
+        signer(0),
+    );
     assert_eq!(machine.tower().lockouts().root(), Some(Slot::new(12)));
     let out = frozen(&mut machine, block(200, 12, &[]));
-    let why = Abstain::LockedOut { by: Slot::new(1), until: Slot::new(257) };
-    assert_eq!(out[1], Effect::Abstained { slot: Slot::new(200), why });
+    let why = Abstain::LockedOut {
+        by: Slot::new(1),
+        until: Slot::new(257),
+    };
+    assert_eq!(
+        out[1],
+        Effect::Abstained {
+            slot: Slot::new(200),
+            why
+        }
+    );
     let out = frozen(&mut machine, block(258, 200, &[]));
     assert!(matches!(out[1], Effect::Save { .. }), "{out:?}");
     assert_eq!(machine.tower().lockouts().to_parts(), [(258, 1)]);
@@ -405,15 +532,30 @@ fn deep_restarted(ancestors: impl Iterator<Item = u64>) -> Consensus {
     let votes: Vec<(u64, u32)> = (1..=12).zip((1..=12).rev()).collect();
     let file = sundog_tower::SavedTower::of(&Tower::restore(Lockouts::from_parts(&votes, Some(0)), None, 0));
     let root = RootFork::new((Slot::new(600), hash_of(600)), ancestors.map(Slot::new));
-    Consensus::new(ConsensusConfig::default(), Some(account(0)), root, Some(file), signer(0))
+    Consensus::new(
+        ConsensusConfig::default(),
+        Some(account(0)),
+        root,
+        Some(file),
+        signer(0),
+    )
 }
 
 #[test]
 fn a_deep_vote_on_a_fork_that_was_left_still_binds_after_a_restart() {
     let mut machine = deep_restarted([599, 1, 0].into_iter());
     let out = frozen(&mut machine, block(1_028, 600, &[]));
-    let why = Abstain::LockedOut { by: Slot::new(2), until: Slot::new(2_050) };
-    assert_eq!(out[1], Effect::Abstained { slot: Slot::new(1_028), why });
+    let why = Abstain::LockedOut {
+        by: Slot::new(2),
+        until: Slot::new(2_050),
+    };
+    assert_eq!(
+        out[1],
+        Effect::Abstained {
+            slot: Slot::new(1_028),
+            why
+        }
+    );
     frozen(&mut machine, block(2_051, 1_028, &[]));
     assert_eq!(machine.tower().lockouts().to_parts(), [(2_051, 1)]);
 }
@@ -425,7 +567,13 @@ fn votes_on_the_roots_fork_do_not_bind_after_a_restart() {
 
 #[test]
 fn a_tower_that_is_taken_over_keeps_deep_votes_on_a_fork_that_was_left() {
-    let config = ConsensusConfig { start: Start { permitted: true, ..Start::default() }, ..ConsensusConfig::default() };
+    let config = ConsensusConfig {
+        start: Start {
+            permitted: true,
+            ..Start::default()
+        },
+        ..ConsensusConfig::default()
+    };
     let mut machine = alone(config);
     // The others root slot 30, which stands on slot 0.
     let mut rooting = block(31, 30, &[]);
@@ -447,8 +595,17 @@ fn a_start_at_a_block_that_the_tower_voted_for_leaves_that_vote_out_of_the_next(
     let mut machine = alone(ConsensusConfig::default());
     frozen(&mut machine, block(1, 0, &[]));
     saved(&mut machine, 1);
-    let (root, file) = ((Slot::new(1), hash_of(1)), sundog_tower::SavedTower::of(machine.tower()));
-    let mut machine = Consensus::new(ConsensusConfig::default(), Some(account(0)), root, Some(file), signer(0));
+    let (root, file) = (
+        (Slot::new(1), hash_of(1)),
+        sundog_tower::SavedTower::of(machine.tower()),
+    );
+    let mut machine = Consensus::new(
+        ConsensusConfig::default(),
+        Some(account(0)),
+        root,
+        Some(file),
+        signer(0),
+    );
     frozen(&mut machine, block(2, 1, &[]));
     let vote = machine.tower().last_vote().expect("nothing forbids it");
     assert_eq!((vote.root, vote.slots.as_slice()), (Some(1), &[(2, 1)][..]));
@@ -456,7 +613,10 @@ fn a_start_at_a_block_that_the_tower_voted_for_leaves_that_vote_out_of_the_next(
 
 #[test]
 fn what_binds_others_is_still_known_when_the_block_that_told_of_it_had_to_go() {
-    let config = ConsensusConfig { max_blocks: 64, ..ConsensusConfig::default() };
+    let config = ConsensusConfig {
+        max_blocks: 64,
+        ..ConsensusConfig::default()
+    };
     let mut machine = alone(config);
     let mut out = Vec::new();
     machine.handle(at(1), Input::Duplicate(Slot::new(2)), &mut out);
@@ -475,7 +635,10 @@ fn what_binds_others_is_still_known_when_the_block_that_told_of_it_had_to_go() {
     assert_eq!(machine.metrics().evicted, 1, "7 is the oldest tip that nothing needs");
     assert!(machine.fork_choice().get(&(Slot::new(7), hash_of(7))).is_none());
     assert_eq!(machine.decision().map(|decision| decision.switch), Some(Switch::Proven));
-    assert!(out.iter().any(|effect| matches!(effect, Effect::Save { .. })), "it votes: {out:?}");
+    assert!(
+        out.iter().any(|effect| matches!(effect, Effect::Save { .. })),
+        "it votes: {out:?}"
+    );
 }
 
 #[test]
@@ -484,28 +647,60 @@ fn a_vote_weighs_what_the_epoch_of_its_slot_says() {
     let (now, later) = (electorate(&[1_000, 600, 400]), electorate(&[1_000, 100, 900]));
     let mut out = Vec::new();
     for (first, stakes) in [(0, &now), (3, &later)] {
-        machine.handle(at(1), Input::Epoch { first: Slot::new(first), stakes: stakes.clone() }, &mut out);
+        machine.handle(
+            at(1),
+            Input::Epoch {
+                first: Slot::new(first),
+                stakes: stakes.clone(),
+            },
+            &mut out,
+        );
     }
     let weights = |machine: &Consensus| {
-        [1, 2, 3].map(|slot| machine.fork_choice().get(&(Slot::new(slot), hash_of(slot))).map(|block| block.stake_at))
+        [1, 2, 3].map(|slot| {
+            machine
+                .fork_choice()
+                .get(&(Slot::new(slot), hash_of(slot)))
+                .map(|block| block.stake_at)
+        })
     };
     frozen(&mut machine, block(1, 0, &[]));
     frozen(&mut machine, block(2, 1, &[&[], &[(1, 1)], &[(1, 1)]]));
     assert_eq!(weights(&machine), [Some(1_000), Some(0), None]);
-    let third = Block { epoch_stakes: later.clone(), ..block(3, 2, &[&[], &[(2, 1)], &[(1, 1)]]) };
+    let third = Block {
+        epoch_stakes: later.clone(),
+        ..block(3, 2, &[&[], &[(2, 1)], &[(1, 1)]])
+    };
     frozen(&mut machine, third);
-    assert_eq!(weights(&machine), [Some(400), Some(600), Some(0)], "the new epoch's first block knows old votes");
-    let fourth = Block { epoch_stakes: later, ..block(4, 3, &[&[], &[(3, 1)], &[(3, 1)]]) };
+    assert_eq!(
+        weights(&machine),
+        [Some(400), Some(600), Some(0)],
+        "the new epoch's first block knows old votes"
+    );
+    let fourth = Block {
+        epoch_stakes: later,
+        ..block(4, 3, &[&[], &[(3, 1)], &[(3, 1)]])
+    };
     frozen(&mut machine, fourth);
     assert_eq!(weights(&machine), [Some(0), Some(0), Some(1_000)]);
 }
 
 /// The slots that a machine says are rooted, and those that it says are final.
 fn settled(out: &[Effect]) -> (Vec<u64>, Vec<u64>) {
-    let roots =
-        out.iter().filter_map(|effect| if let Effect::Root { slot } = effect { Some(slot.get()) } else { None });
-    let finals =
-        out.iter().filter_map(|effect| if let Effect::Finalized { slot } = effect { Some(slot.get()) } else { None });
+    let roots = out.iter().filter_map(|effect| {
+        if let Effect::Root { slot } = effect {
+            Some(slot.get())
+        } else {
+            None
+        }
+    });
+    let finals = out.iter().filter_map(|effect| {
+        if let Effect::Finalized { slot } = effect {
+            Some(slot.get())
+        } else {
+            None
+        }
+    });
     (roots.collect(), finals.collect())
 }
 
@@ -527,9 +722,20 @@ fn a_supermajority_root_that_the_own_root_has_passed_is_final() {
         rooted.extend(roots);
         assert_eq!(finals, Vec::<u64>::new(), "half of the stake has a root at slot {slot}");
     }
-    assert_eq!((rooted.as_slice(), machine.root()), ((1..=9).collect::<Vec<_>>().as_slice(), Slot::new(9)));
-    assert_eq!(next(&mut machine, 41, Some(5)), (vec![10], vec![5]), "80 % have rooted 5 or above it");
-    assert_eq!(next(&mut machine, 42, Some(3)), (vec![11], vec![]), "what is final stays");
+    assert_eq!(
+        (rooted.as_slice(), machine.root()),
+        ((1..=9).collect::<Vec<_>>().as_slice(), Slot::new(9))
+    );
+    assert_eq!(
+        next(&mut machine, 41, Some(5)),
+        (vec![10], vec![5]),
+        "80 % have rooted 5 or above it"
+    );
+    assert_eq!(
+        next(&mut machine, 42, Some(3)),
+        (vec![11], vec![]),
+        "what is final stays"
+    );
     assert_eq!(next(&mut machine, 43, Some(11)), (vec![12], vec![11]));
     assert_eq!(
         next(&mut machine, 44, Some(13)),

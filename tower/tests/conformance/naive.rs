@@ -58,8 +58,16 @@ struct Naive {
 
 impl Naive {
     fn new(root: BlockKey) -> Self {
-        let plain = Plain { parent: None, invalid: None, confirmed: true };
-        Self { root, blocks: BTreeMap::from([(root, plain)]), votes: BTreeMap::new() }
+        let plain = Plain {
+            parent: None,
+            invalid: None,
+            confirmed: true,
+        };
+        Self {
+            root,
+            blocks: BTreeMap::from([(root, plain)]),
+            votes: BTreeMap::new(),
+        }
     }
 
     fn line(&self, key: BlockKey) -> Vec<BlockKey> {
@@ -67,16 +75,28 @@ impl Naive {
     }
 
     fn subtree(&self, key: BlockKey) -> BTreeSet<BlockKey> {
-        self.blocks.keys().filter(|below| self.line(**below).contains(&key)).copied().collect()
+        self.blocks
+            .keys()
+            .filter(|below| self.line(**below).contains(&key))
+            .copied()
+            .collect()
     }
 
     fn children(&self, key: BlockKey) -> Vec<BlockKey> {
-        self.blocks.iter().filter(|(_, plain)| plain.parent == Some(key)).map(|(child, _)| *child).collect()
+        self.blocks
+            .iter()
+            .filter(|(_, plain)| plain.parent == Some(key))
+            .map(|(child, _)| *child)
+            .collect()
     }
 
     fn add(&mut self, key: BlockKey, parent: BlockKey) {
         let invalid = self.blocks[&parent].invalid;
-        let plain = Plain { parent: Some(parent), invalid, confirmed: false };
+        let plain = Plain {
+            parent: Some(parent),
+            invalid,
+            confirmed: false,
+        };
         self.blocks.entry(key).or_insert(plain);
     }
 
@@ -110,7 +130,10 @@ impl Naive {
 
     fn forget(&mut self, gone: impl Fn(&BlockKey) -> bool) {
         self.blocks.retain(|key, _| !gone(key));
-        self.votes.values_mut().filter(|(block, _)| gone(block)).for_each(|(_, stake)| *stake = 0);
+        self.votes
+            .values_mut()
+            .filter(|(block, _)| gone(block))
+            .for_each(|(_, stake)| *stake = 0);
     }
 
     fn set_root(&mut self, root: BlockKey) {
@@ -121,7 +144,11 @@ impl Naive {
     }
 
     fn stake_at(&self, key: BlockKey) -> u64 {
-        self.votes.values().filter(|(block, _)| *block == key).map(|(_, stake)| stake).sum()
+        self.votes
+            .values()
+            .filter(|(block, _)| *block == key)
+            .map(|(_, stake)| stake)
+            .sum()
     }
 
     fn stake_subtree(&self, key: BlockKey) -> u64 {
@@ -129,18 +156,29 @@ impl Naive {
     }
 
     fn height(&self, key: BlockKey) -> usize {
-        1 + self.children(key).into_iter().map(|child| self.height(child)).max().unwrap_or(0)
+        1 + self
+            .children(key)
+            .into_iter()
+            .map(|child| self.height(child))
+            .max()
+            .unwrap_or(0)
     }
 
     fn best(&self, key: BlockKey) -> BlockKey {
-        let children = self.children(key).into_iter().filter(|child| self.blocks[child].invalid.is_none());
+        let children = self
+            .children(key)
+            .into_iter()
+            .filter(|child| self.blocks[child].invalid.is_none());
         let heaviest = children.max_by_key(|child| (self.stake_subtree(*child), Reverse(*child)));
         heaviest.map_or(key, |child| self.best(child))
     }
 
     fn deepest(&self, key: BlockKey) -> BlockKey {
         let rank = |child: &BlockKey| (self.height(*child), self.stake_subtree(*child), Reverse(*child));
-        self.children(key).into_iter().max_by_key(rank).map_or(key, |child| self.deepest(child))
+        self.children(key)
+            .into_iter()
+            .max_by_key(rank)
+            .map_or(key, |child| self.deepest(child))
     }
 }
 
@@ -160,15 +198,22 @@ fn apply(step: &Step, fast: &mut ForkChoice, naive: &mut Naive) {
         }
         Step::Votes(votes) => {
             // A voter votes once in a batch here, so that its stake is one.
-            let votes: BTreeMap<u8, (BlockKey, u64)> =
-                votes.iter().map(|(number, block, stake)| (*number, (pick(*block), *stake))).collect();
+            let votes: BTreeMap<u8, (BlockKey, u64)> = votes
+                .iter()
+                .map(|(number, block, stake)| (*number, (pick(*block), *stake)))
+                .collect();
             let stake_of = |key: &Pubkey, slot| {
                 let (block, stake) = votes[&key.to_bytes()[0]];
                 assert_eq!(slot, block.0);
                 stake
             };
-            fast.vote(votes.iter().map(|(number, (block, _))| (voter(*number), *block)), stake_of);
-            votes.iter().for_each(|(number, (block, stake))| naive.vote(voter(*number), *block, *stake));
+            fast.vote(
+                votes.iter().map(|(number, (block, _))| (voter(*number), *block)),
+                stake_of,
+            );
+            votes
+                .iter()
+                .for_each(|(number, (block, stake))| naive.vote(voter(*number), *block, *stake));
         }
         Step::Invalid(at) => {
             assert_eq!(fast.mark_invalid(&pick(*at)), !naive.blocks[&pick(*at)].confirmed);
@@ -213,8 +258,10 @@ fn compare(fast: &ForkChoice, naive: &Naive) {
             assert_eq!(status.best, naive.best(key));
         }
     }
-    let votes: BTreeMap<Pubkey, (BlockKey, u64)> =
-        fast.latest_votes().map(|(voter, block, stake)| (*voter, (block, stake))).collect();
+    let votes: BTreeMap<Pubkey, (BlockKey, u64)> = fast
+        .latest_votes()
+        .map(|(voter, block, stake)| (*voter, (block, stake)))
+        .collect();
     assert_eq!(votes, naive.votes);
 }
 

@@ -12,14 +12,22 @@ fn decided(value: &Value) -> Switch {
     } else if value.get("switch_proof").is_some() {
         Switch::Proven
     } else if let Some(failed) = value.get("failed") {
-        Switch::Failed { stake: number(&failed["stake"]), total: number(&failed["total"]) }
+        Switch::Failed {
+            stake: number(&failed["stake"]),
+            total: number(&failed["total"]),
+        }
     } else {
-        Switch::Rollback { duplicate: slot(&value["failed_duplicate_rollback"]) }
+        Switch::Rollback {
+            duplicate: slot(&value["failed_duplicate_rollback"]),
+        }
     }
 }
 
 fn answer(scenario: &Value) -> Switch {
-    let parents: BTreeMap<Slot, Slot> = list(&scenario["parents"]).iter().map(|p| (slot(&p[0]), slot(&p[1]))).collect();
+    let parents: BTreeMap<Slot, Slot> = list(&scenario["parents"])
+        .iter()
+        .map(|p| (slot(&p[0]), slot(&p[1])))
+        .collect();
     let parent = |slot: Slot| parents.get(&slot).copied();
     let under = |slot: Slot| std::iter::successors(parent(slot), |&slot| parent(slot));
     let computed: BTreeSet<Slot> = list(&scenario["computed"]).iter().map(slot).collect();
@@ -27,15 +35,26 @@ fn answer(scenario: &Value) -> Switch {
     let mut intervals = BTreeMap::<Slot, Vec<Interval>>::new();
     for i in list(&scenario["lockout_intervals"]) {
         let voter = numbered(index(&i["voter"]));
-        let interval = Interval { start: slot(&i["start"]), end: slot(&i["end"]), voter };
+        let interval = Interval {
+            start: slot(&i["start"]),
+            end: slot(&i["end"]),
+            voter,
+        };
         intervals.entry(slot(&i["bank"])).or_default().push(interval);
     }
     let tips = computed.difference(&built_on);
-    let tips = tips.map(|tip| (*tip, intervals.get(tip).map_or(&[][..], Vec::as_slice))).collect();
-    let heard: BTreeMap<Pubkey, Slot> =
-        list(&scenario["gossip_votes"]).iter().map(|v| (numbered(index(&v[0])), slot(&v[1]))).collect();
-    let stakes: BTreeMap<Pubkey, u64> =
-        list(&scenario["stakes"]).iter().enumerate().map(|(i, s)| (numbered(i), number(s))).collect();
+    let tips = tips
+        .map(|tip| (*tip, intervals.get(tip).map_or(&[][..], Vec::as_slice)))
+        .collect();
+    let heard: BTreeMap<Pubkey, Slot> = list(&scenario["gossip_votes"])
+        .iter()
+        .map(|v| (numbered(index(&v[0])), slot(&v[1])))
+        .collect();
+    let stakes: BTreeMap<Pubkey, u64> = list(&scenario["stakes"])
+        .iter()
+        .enumerate()
+        .map(|(i, s)| (numbered(i), number(s)))
+        .collect();
     let last_vote = slot(&scenario["last_voted_slot"]);
     let invalid = scenario["invalid_candidate"].as_u64().map(Slot::new);
     let duplicate = invalid.filter(|&i| i == last_vote || under(last_vote).any(|slot| slot == i));

@@ -57,7 +57,11 @@ pub(crate) fn stack(value: &Value) -> Vec<(u64, u32)> {
 #[track_caller]
 fn bytes32(value: &Value) -> [u8; 32] {
     let text = value.as_str().expect("base58 text");
-    bs58::decode(text).into_vec().expect("base58").try_into().expect("32 bytes")
+    bs58::decode(text)
+        .into_vec()
+        .expect("base58")
+        .try_into()
+        .expect("32 bytes")
 }
 
 /// A hash in base58.

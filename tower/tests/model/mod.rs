@@ -27,7 +27,10 @@ struct Made {
     switch: bool,
 }
 
-const ALL: Made = Made { lockout: true, switch: true };
+const ALL: Made = Made {
+    lockout: true,
+    switch: true,
+};
 
 fn key(voter: usize) -> Pubkey {
     Pubkey::new_from_array([u8::try_from(voter).unwrap(); 32])
@@ -63,9 +66,19 @@ fn switch(view: &View<'_>, last: usize, to: usize) -> Switch {
         })
         .collect();
     let newest = |(voter, history): (usize, &History)| Some((key(voter), slot(history.last()?)));
-    let heard = view.histories.iter().enumerate().filter(|_| view.hears).filter_map(newest).collect();
+    let heard = view
+        .histories
+        .iter()
+        .enumerate()
+        .filter(|_| view.hears)
+        .filter_map(newest)
+        .collect();
     let parents = |at: Slot| {
-        let block = tree.slots.iter().position(|&known| known == at.get()).filter(|&block| block > 0)?;
+        let block = tree
+            .slots
+            .iter()
+            .position(|&known| known == at.get())
+            .filter(|&block| block > 0)?;
         Some(slot(tree.parents[block]))
     };
     switch::check(&Question {
@@ -76,9 +89,17 @@ fn switch(view: &View<'_>, last: usize, to: usize) -> Switch {
         purged: None,
         candidate: slot(to),
         duplicate: None,
-        tips: tips.iter().map(|(tip, intervals)| (*tip, intervals.as_slice())).collect(),
+        tips: tips
+            .iter()
+            .map(|(tip, intervals)| (*tip, intervals.as_slice()))
+            .collect(),
         heard: &heard,
-        stakes: &view.stakes.iter().enumerate().map(|(voter, stake)| (key(voter), *stake)).collect(),
+        stakes: &view
+            .stakes
+            .iter()
+            .enumerate()
+            .map(|(voter, stake)| (key(voter), *stake))
+            .collect(),
         total: view.stakes.iter().sum(),
     })
 }
@@ -92,7 +113,10 @@ fn code(view: &View<'_>, voter: usize, to: usize, made: Made) -> Answer {
     let answer = |why: Abstain| match why {
         Abstain::NotNewer { .. } => Answer::NotNewer,
         Abstain::LockedOut { by, .. } => Answer::LockedOut { by: by.get() },
-        Abstain::Threshold { slot, stake, .. } => Answer::Alone { slot: slot.get(), stake },
+        Abstain::Threshold { slot, stake, .. } => Answer::Alone {
+            slot: slot.get(),
+            stake,
+        },
         other => panic!("{other:?} is not asked for"),
     };
     if let Err(why) = tower.allows(slot, is_ancestor) {
@@ -103,7 +127,11 @@ fn code(view: &View<'_>, voter: usize, to: usize, made: Made) -> Answer {
         return Answer::NoProof { bound: stake };
     }
     let behind = |slot: Slot| view.behind(to, slot.get());
-    tower.supported(slot, behind, total).map_or_else(answer, |()| Answer::Yes { switches: proof != Switch::SameFork })
+    tower
+        .supported(slot, behind, total)
+        .map_or_else(answer, |()| Answer::Yes {
+            switches: proof != Switch::SameFork,
+        })
 }
 
 /// What must never be.
@@ -117,7 +145,9 @@ enum Violation {
 fn violation(view: &View<'_>) -> Option<Violation> {
     let tree = view.tree;
     for (voter, history) in view.histories.iter().enumerate() {
-        let mut promises = view.before[voter].iter().fold(Vec::new(), |promises, &slot| after(&promises, slot));
+        let mut promises = view.before[voter]
+            .iter()
+            .fold(Vec::new(), |promises, &slot| after(&promises, slot));
         for block in history.blocks() {
             let slot = tree.slots[block];
             let kept = |&promise: &(u64, u32)| until(promise) < slot || tree.is_on(block, tree.block_at(promise.0));
@@ -129,13 +159,18 @@ fn violation(view: &View<'_>) -> Option<Violation> {
     }
     let voted = |block: usize| {
         let voters = view.histories.iter().zip(view.stakes);
-        voters.filter(|(history, _)| history.blocks().any(|b| b == block)).map(|(_, stake)| stake).sum::<u64>()
+        voters
+            .filter(|(history, _)| history.blocks().any(|b| b == block))
+            .map(|(_, stake)| stake)
+            .sum::<u64>()
     };
     let total: u64 = view.stakes.iter().sum();
     let confirmed: Vec<usize> = (1..=view.round).filter(|&block| voted(block) * 3 > total * 2).collect();
     let conflict = |&(a, b): &(usize, usize)| !tree.is_on(a, b) && !tree.is_on(b, a);
     let mut pairs = confirmed.iter().flat_map(|&a| confirmed.iter().map(move |&b| (a, b)));
-    pairs.find(conflict).map(|blocks| Violation::ConflictingConfirmations { blocks })
+    pairs
+        .find(conflict)
+        .map(|blocks| Violation::ConflictingConfirmations { blocks })
 }
 
 /// A world to be searched.
@@ -182,7 +217,13 @@ impl Setting<'_> {
 
     fn search_tree(&self, tree: &Tree, found: &mut Found) {
         let voters = self.stakes.len();
-        let trunk = |voter| if self.alone && voter == 0 { (1..=TRUNK).collect() } else { Vec::new() };
+        let trunk = |voter| {
+            if self.alone && voter == 0 {
+                (1..=TRUNK).collect()
+            } else {
+                Vec::new()
+            }
+        };
         let before: Vec<Vec<u64>> = (0..voters).map(trunk).collect();
         let last_round = tree.slots.len();
         let mut states = BTreeSet::from([vec![History::default(); voters]]);
@@ -205,7 +246,14 @@ impl Setting<'_> {
         }
         for histories in &states {
             let (round, hears) = (last_round - 1, self.hears);
-            let view = View { tree, round, histories, stakes: self.stakes, before: &before, hears };
+            let view = View {
+                tree,
+                round,
+                histories,
+                stakes: self.stakes,
+                before: &before,
+                hears,
+            };
             found.states += 1;
             found.violations.extend(violation(&view));
         }
@@ -258,7 +306,13 @@ fn search(settings: &[Setting<'_>]) -> Found {
 const WAYS: [(bool, bool); 3] = [(false, true), (false, false), (true, true)];
 
 fn search_ways(slots: &[u64], stakes: &[u64]) -> Found {
-    search(&WAYS.map(|(alone, hears)| Setting { slots, stakes, alone, hears, made: ALL }))
+    search(&WAYS.map(|(alone, hears)| Setting {
+        slots,
+        stakes,
+        alone,
+        hears,
+        made: ALL,
+    }))
 }
 
 /// Nothing is violated, every answer was given somewhere, and the whole world was searched.
@@ -285,7 +339,13 @@ fn unequal_voters_in_every_tree_of_three_blocks_keep_every_promise() {
 }
 
 fn without(made: Made) -> BTreeSet<Violation> {
-    let setting = Setting { slots: &[9, 10, 13, 14], stakes: &[1, 1, 1], alone: false, hears: true, made };
+    let setting = Setting {
+        slots: &[9, 10, 13, 14],
+        stakes: &[1, 1, 1],
+        alone: false,
+        hears: true,
+        made,
+    };
     search(&[setting]).violations
 }
 

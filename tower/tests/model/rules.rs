@@ -36,7 +36,10 @@ pub(crate) fn until((slot, confirmations): Promise) -> u64 {
 /// Promises after a vote: what has expired goes, newest first until one has not; each has at least as many
 /// confirmations as votes lie from it to the top.
 pub(crate) fn after(promises: &[Promise], slot: u64) -> Vec<Promise> {
-    let kept = promises.iter().rposition(|&promise| until(promise) >= slot).map_or(0, |at| at + 1);
+    let kept = promises
+        .iter()
+        .rposition(|&promise| until(promise) >= slot)
+        .map_or(0, |at| at + 1);
     let mut all = promises[..kept].to_vec();
     all.push((slot, 1));
     let height = all.len();
@@ -49,7 +52,11 @@ pub(crate) fn after(promises: &[Promise], slot: u64) -> Vec<Promise> {
 impl View<'_> {
     pub(crate) fn promises(&self, voter: usize, history: &History) -> Vec<Promise> {
         let slots = history.blocks().map(|block| self.tree.slots[block]);
-        self.before[voter].iter().copied().chain(slots).fold(Vec::new(), |promises, slot| after(&promises, slot))
+        self.before[voter]
+            .iter()
+            .copied()
+            .chain(slots)
+            .fold(Vec::new(), |promises, slot| after(&promises, slot))
     }
 
     fn share(&self, stake: u64) -> (u64, u64) {
@@ -99,7 +106,10 @@ impl View<'_> {
             let known = self.histories[voter].known_to(self.tree, block);
             self.promises(voter, &known).last().map(|promise| promise.0)
         };
-        (0..self.stakes.len()).filter(|&voter| newest(voter) >= Some(slot)).map(|voter| self.stakes[voter]).sum()
+        (0..self.stakes.len())
+            .filter(|&voter| newest(voter) >= Some(slot))
+            .map(|voter| self.stakes[voter])
+            .sum()
     }
 
     pub(crate) fn answer(&self, voter: usize, to: usize) -> Answer {

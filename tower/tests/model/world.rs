@@ -33,7 +33,9 @@ impl Tree {
 
     /// Blocks of the first `round` rounds that none of them is built on.
     pub(crate) fn tips(&self, round: usize) -> Vec<usize> {
-        (0..=round).filter(|block| !self.parents[1..=round].contains(block)).collect()
+        (0..=round)
+            .filter(|block| !self.parents[1..=round].contains(block))
+            .collect()
     }
 }
 
@@ -46,7 +48,12 @@ pub(crate) fn trees(slots: &[u64]) -> Vec<Tree> {
             .flat_map(|parents| (0..block).map(move |parent| [parents.as_slice(), &[parent]].concat()))
             .collect();
     }
-    all.into_iter().map(|parents| Tree { slots: slots.to_vec(), parents }).collect()
+    all.into_iter()
+        .map(|parents| Tree {
+            slots: slots.to_vec(),
+            parents,
+        })
+        .collect()
 }
 
 /// What one voter did: blocks and rounds, oldest first.
@@ -68,7 +75,9 @@ impl History {
     }
 
     fn entries(&self) -> impl Iterator<Item = (usize, usize)> + '_ {
-        self.votes[..usize::from(self.len)].iter().map(|&(block, round)| (usize::from(block), usize::from(round)))
+        self.votes[..usize::from(self.len)]
+            .iter()
+            .map(|&(block, round)| (usize::from(block), usize::from(round)))
     }
 
     pub(crate) fn last(&self) -> Option<usize> {
@@ -80,7 +89,12 @@ impl History {
     pub(crate) fn known_to(&self, tree: &Tree, block: usize) -> Self {
         let parent = tree.parents[block];
         let landed = |(voted, round): (usize, usize)| round < block && tree.is_on(parent, voted);
-        let count = self.entries().collect::<Vec<_>>().iter().rposition(|&vote| landed(vote)).map_or(0, |at| at + 1);
+        let count = self
+            .entries()
+            .collect::<Vec<_>>()
+            .iter()
+            .rposition(|&vote| landed(vote))
+            .map_or(0, |at| at + 1);
         let mut known = Self::default();
         for (voted, round) in self.entries().take(count) {
             known = known.with(voted, round);

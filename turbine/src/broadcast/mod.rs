@@ -27,7 +27,9 @@ impl BroadcastStage {
         }
 
         let root = nodes.broadcast_peer(cx.now, shred.id());
-        let next_leader = nodes.next_leader(shred.slot()).filter(|next| Some(next.to) != root.map(|root| root.to));
+        let next_leader = nodes
+            .next_leader(shred.slot())
+            .filter(|next| Some(next.to) != root.map(|root| root.to));
         cx.send(shred, SendKind::NextLeader, next_leader);
         cx.send(shred, SendKind::Broadcast, root);
     }
@@ -42,7 +44,9 @@ impl BroadcastStage {
     /// Sends shreds from our ledger again, for a block that did not propagate. Other leaders' shreds are ignored.
     pub(crate) fn rebroadcast(&self, cx: &mut Context, shreds: Vec<Bytes>, nodes: &mut ClusterNodesCache) {
         for bytes in shreds {
-            let Ok(shred) = Shred::raw(bytes).parse().and_then(Shred::trust_own_ledger) else { continue };
+            let Ok(shred) = Shred::raw(bytes).parse().and_then(Shred::trust_own_ledger) else {
+                continue;
+            };
             if nodes.leader(shred.slot()) == Some(nodes.identity()) {
                 self.broadcast(cx, &shred, nodes);
             }

@@ -85,18 +85,31 @@ impl ClusterNodesCache {
 
     pub(crate) fn set_epoch(&mut self, info: EpochInfo) {
         let stakes = self.trees.stakes(&info.stakes);
-        self.epochs.insert(info.first_slot, CachedEpoch { info, stakes, nodes: None });
+        self.epochs.insert(
+            info.first_slot,
+            CachedEpoch {
+                info,
+                stakes,
+                nodes: None,
+            },
+        );
     }
 
     pub(crate) fn set_peers(&mut self, peers: &Arc<Vec<Peer>>) {
         self.contacts = self.trees.contacts(peers, self.config.shred_version);
         let staked = peers.iter().filter(|peer| peer.stake > 0);
-        self.staked_ips = staked.filter_map(|peer| Some(peer.addresses.tvu?.ip().to_canonical())).collect();
+        self.staked_ips = staked
+            .filter_map(|peer| Some(peer.addresses.tvu?.ip().to_canonical()))
+            .collect();
     }
 
     /// The share of the verification queue that a shred from `source` is charged to.
     pub(crate) fn share(&self, slot: Slot, source: ArrivalPath) -> Share {
-        Share::of(source, |peer| self.is_staked(slot, peer), |host| self.staked_ips.contains(host))
+        Share::of(
+            source,
+            |peer| self.is_staked(slot, peer),
+            |host| self.staked_ips.contains(host),
+        )
     }
 
     fn epoch_of(&self, slot: Slot) -> Option<&CachedEpoch> {
@@ -121,7 +134,9 @@ impl ClusterNodesCache {
     }
 
     pub(crate) fn is_staked(&self, slot: Slot, node: &Pubkey) -> bool {
-        self.epoch_of(slot).and_then(|epoch| epoch.stakes.get(node)).is_some_and(|stake| *stake > 0)
+        self.epoch_of(slot)
+            .and_then(|epoch| epoch.stakes.get(node))
+            .is_some_and(|stake| *stake > 0)
     }
 
     /// Whether the cluster can do without trees. One that was given a fanout is meant to use them.
@@ -133,7 +148,11 @@ impl ClusterNodesCache {
     pub(crate) fn all_peers(&self) -> Vec<Receiver> {
         let mut receivers = Vec::new();
         for (&to, route) in self.contacts.iter().filter(|(node, _)| **node != self.me) {
-            receivers.push(Receiver { to, addresses: route.only(SocketAddr::is_ipv4, SocketAddr::is_ipv4), layer: 0 });
+            receivers.push(Receiver {
+                to,
+                addresses: route.only(SocketAddr::is_ipv4, SocketAddr::is_ipv4),
+                layer: 0,
+            });
         }
         receivers
     }
@@ -148,9 +167,15 @@ impl ClusterNodesCache {
 
     /// The leader of the window after a slot's, unless that is us or gossip does not know it.
     pub(crate) fn next_leader(&self, slot: Slot) -> Option<Receiver> {
-        let to = self.leader(slot.saturating_add(LEADER_WINDOW_SLOTS)).filter(|leader| *leader != self.me)?;
+        let to = self
+            .leader(slot.saturating_add(LEADER_WINDOW_SLOTS))
+            .filter(|leader| *leader != self.me)?;
         let addresses = self.contacts.get(&to)?.only(SocketAddr::is_ipv4, SocketAddr::is_ipv4);
-        Some(Receiver { to, addresses, layer: 0 })
+        Some(Receiver {
+            to,
+            addresses,
+            layer: 0,
+        })
     }
 
     /// Our distance from the root of a shred's tree, and our children in it.
@@ -159,32 +184,57 @@ impl ClusterNodesCache {
 
         // If the root reaches everybody, any other node is a leaf of the first layer, wherever the shuffle puts it.
         let is_single_layer = nodes.nodes().len() <= fanout && tree.leader != self.me && nodes.get(&self.me).is_some();
-        if is_single_layer && nodes.staked_root(&tree.leader, &shred, tree.rng).is_some_and(|root| root != self.me) {
+        if is_single_layer
+            && nodes
+                .staked_root(&tree.leader, &shred, tree.rng)
+                .is_some_and(|root| root != self.me)
+        {
             return Some((1, Vec::new()));
         }
 
-        let hop = self.trees.with_order(&nodes, &tree, |order| nodes.retransmit_peers(order, &self.me, fanout))?;
+        let hop = self
+            .trees
+            .with_order(&nodes, &tree, |order| nodes.retransmit_peers(order, &self.me, fanout))?;
 
         let layer = hop.depth.saturating_add(1);
-        Some((hop.depth, hop.children.into_iter().map(|child| self.receiver(&nodes, child, layer)).collect()))
+        Some((
+            hop.depth,
+            hop.children
+                .into_iter()
+                .map(|child| self.receiver(&nodes, child, layer))
+                .collect(),
+        ))
     }
 
     /// Our parent in a shred's tree, or `None` if we are its root.
     pub(crate) fn retransmit_parent(&mut self, now: Now, shred: ShredId) -> Option<Pubkey> {
         let (nodes, tree, fanout) = self.tree_of(now, shred, self.leader(shred.slot)?)?;
-        self.trees.with_order(&nodes, &tree, |order| nodes.parent(order, &self.me, fanout))
+        self.trees
+            .with_order(&nodes, &tree, |order| nodes.parent(order, &self.me, fanout))
     }
 
     /// What it takes to build a shred's tree: the nodes, the inputs of the shuffle, and the fanout.
     fn tree_of(&mut self, now: Now, shred: ShredId, leader: Pubkey) -> Option<(Arc<ClusterNodes>, TreeKey, usize)> {
         let gates = self.gates(shred.slot)?;
         let fanout = self.config.fanout.unwrap_or_else(|| fanout(shred.slot, gates));
-        Some((self.nodes(now, shred.slot)?, TreeKey { leader, shred, rng: TreeRng::of(gates) }, fanout))
+        Some((
+            self.nodes(now, shred.slot)?,
+            TreeKey {
+                leader,
+                shred,
+                rng: TreeRng::of(gates),
+            },
+            fanout,
+        ))
     }
 
     /// Approximate bytes of memory held, without those of a shared cache.
     pub(crate) fn held_bytes(&self) -> usize {
-        if Arc::strong_count(&self.trees) == 1 { self.trees.held_bytes() } else { 0 }
+        if Arc::strong_count(&self.trees) == 1 {
+            self.trees.held_bytes()
+        } else {
+            0
+        }
     }
 
     fn receiver(&self, nodes: &ClusterNodes, to: Pubkey, layer: u8) -> Receiver {
@@ -211,7 +261,12 @@ impl ClusterNodesCache {
         let stakes = Arc::clone(&epoch.stakes);
         let contacts = Arc::clone(&self.contacts);
         let one_per_address = self.config.one_node_per_address;
-        let nodes = self.trees.nodes(NodesKey { stakes, contacts, me: self.me, one_per_address });
+        let nodes = self.trees.nodes(NodesKey {
+            stakes,
+            contacts,
+            me: self.me,
+            one_per_address,
+        });
 
         let first_slot = epoch.info.first_slot;
         self.epochs.get_mut(&first_slot)?.nodes = Some((now, Arc::clone(&self.contacts), Arc::clone(&nodes)));
@@ -233,14 +288,20 @@ pub(crate) mod tests {
         stakes::{EpochStakes, VoteStake},
     };
 
-    const CONFIG: TurbineConfig = TurbineConfig { fanout: Some(2), ..TurbineConfig::new(7) };
+    const CONFIG: TurbineConfig = TurbineConfig {
+        fanout: Some(2),
+        ..TurbineConfig::new(7)
+    };
 
     pub(crate) fn key(number: u8) -> Pubkey {
         Pubkey::from([number; 32])
     }
 
     fn at(ms: u64) -> Now {
-        Now { mono_us: ms * 1_000, unix_ms: ms }
+        Now {
+            mono_us: ms * 1_000,
+            unix_ms: ms,
+        }
     }
 
     pub(crate) fn epoch(number: u64, stakes: Arc<EpochStakes>) -> EpochInfo {
@@ -257,15 +318,24 @@ pub(crate) mod tests {
 
     /// Node 1 is the leader; nodes 2 and 3 also have stake.
     fn stakes() -> Arc<EpochStakes> {
-        let vote = |(node, stake)| VoteStake { node: key(node), authorized_voter: key(node), stake };
+        let vote = |(node, stake)| VoteStake {
+            node: key(node),
+            authorized_voter: key(node),
+            stake,
+        };
         let accounts = [(1, 1 << 60), (2, 20), (3, 30)].map(|of| (key(100 + of.0), vote(of)));
-        Arc::new(EpochStakes { by_vote_account: accounts.into() })
+        Arc::new(EpochStakes {
+            by_vote_account: accounts.into(),
+        })
     }
 
     fn peer(number: u8, tvu: &str) -> Peer {
         Peer {
             identity: key(number),
-            addresses: Addresses { tvu: Some(tvu.parse().unwrap()), ..Addresses::default() },
+            addresses: Addresses {
+                tvu: Some(tvu.parse().unwrap()),
+                ..Addresses::default()
+            },
             stake: 0,
             last_seen: at(0),
             shred_version: 7,
@@ -283,15 +353,30 @@ pub(crate) mod tests {
     pub(crate) fn cluster(me: u8) -> (Context, ClusterNodesCache, FecSet) {
         let mut nodes = ClusterNodesCache::new(key(me), TurbineConfig::new(7), Arc::default());
         nodes.set_epoch(epoch(1, stakes()));
-        nodes.set_peers(&Arc::new([1, 2, 3].map(|number| peer(number, &format!("192.0.2.{number}:1"))).to_vec()));
+        nodes.set_peers(&Arc::new(
+            [1, 2, 3]
+                .map(|number| peer(number, &format!("192.0.2.{number}:1")))
+                .to_vec(),
+        ));
 
         let mut shredder = Shredder::new(Slot::new(33), Slot::new(32), 7, Default::default()).unwrap();
         let set = shredder.shred(b"entries", 0, true, &*signer()).unwrap().remove(0);
-        (Context { tip: Slot::new(32), ..Context::default() }, nodes, set)
+        (
+            Context {
+                tip: Slot::new(32),
+                ..Context::default()
+            },
+            nodes,
+            set,
+        )
     }
 
     fn shred(index: u32) -> ShredId {
-        ShredId { slot: Slot::new(33), index: ShredIndex::new(index), kind: Kind::Data }
+        ShredId {
+            slot: Slot::new(33),
+            index: ShredIndex::new(index),
+            kind: Kind::Data,
+        }
     }
 
     #[test]
@@ -316,7 +401,11 @@ pub(crate) mod tests {
         cache.set_peers(&Arc::new(vec![peer(2, "1.0.0.2:1"), peer(3, "1.0.0.3:1")]));
         let nodes = cache.nodes(at(0), Slot::new(33)).unwrap();
         assert_eq!(nodes.nodes().len(), 3);
-        cache.set_peers(&Arc::new(vec![peer(2, "1.0.0.2:1"), peer(3, "1.0.0.9:1"), peer(4, "1.0.0.4:1")]));
+        cache.set_peers(&Arc::new(vec![
+            peer(2, "1.0.0.2:1"),
+            peer(3, "1.0.0.9:1"),
+            peer(4, "1.0.0.4:1"),
+        ]));
         let same = cache.nodes(at(999), Slot::new(33)).unwrap();
         assert!(Arc::ptr_eq(&nodes, &same));
         let moved = cache.receiver(&same, key(3), 1).addresses.and_then(|route| route.tvu);
@@ -335,11 +424,19 @@ pub(crate) mod tests {
             (key(number), cache)
         });
         let mut caches = caches.collect::<BTreeMap<_, _>>();
-        let parts = caches.iter_mut().map(|(key, cache)| (*key, cache.retransmit_peers(at(0), shred(3)).unwrap()));
+        let parts = caches
+            .iter_mut()
+            .map(|(key, cache)| (*key, cache.retransmit_peers(at(0), shred(3)).unwrap()));
         let parts = parts.collect::<BTreeMap<_, _>>();
-        let parents = caches.iter_mut().map(|(key, cache)| (*key, cache.retransmit_parent(at(0), shred(3))));
+        let parents = caches
+            .iter_mut()
+            .map(|(key, cache)| (*key, cache.retransmit_parent(at(0), shred(3))));
         let parents = parents.collect::<BTreeMap<_, _>>();
-        assert_eq!(parents.values().filter(|parent| parent.is_none()).count(), 1, "one root");
+        assert_eq!(
+            parents.values().filter(|parent| parent.is_none()).count(),
+            1,
+            "one root"
+        );
         for (key, (depth, children)) in &parts {
             for child in children {
                 assert_eq!(parents[&child.to], Some(*key));
@@ -350,26 +447,49 @@ pub(crate) mod tests {
         let mut stranger = ClusterNodesCache::new(key(77), CONFIG, trees);
         assert!(stranger.retransmit_peers(at(0), shred(3)).is_none(), "no epoch");
         stranger.set_epoch(epoch(1, stakes()));
-        assert!(stranger.retransmit_peers(at(0), shred(3)).is_some(), "it counts itself in");
+        assert!(
+            stranger.retransmit_peers(at(0), shred(3)).is_some(),
+            "it counts itself in"
+        );
         assert!(!stranger.is_staked(Slot::new(33), &key(77)) && stranger.is_staked(Slot::new(33), &key(2)));
     }
 
     #[test]
     fn nothing_is_sent_to_ipv6() {
-        let mut cache = ClusterNodesCache::new(key(2), TurbineConfig { fanout: Some(9), ..CONFIG }, Arc::default());
+        let mut cache = ClusterNodesCache::new(
+            key(2),
+            TurbineConfig {
+                fanout: Some(9),
+                ..CONFIG
+            },
+            Arc::default(),
+        );
         cache.set_epoch(epoch(1, stakes()));
         let peers = [peer(2, "1.0.0.2:1"), peer(3, "[::1]:1"), peer(4, "1.0.0.4:1")];
         cache.set_peers(&Arc::new(peers.to_vec()));
-        let sent =
-            (0..40).filter_map(|index| cache.retransmit_peers(at(0), shred(index))).flat_map(|(_, children)| children);
-        let routes = sent.map(|child| (child.to, child.addresses.is_some())).collect::<BTreeMap<_, _>>();
-        assert_eq!(routes, BTreeMap::from([(key(3), false), (key(4), true)]), "it keeps its place in the tree");
+        let sent = (0..40)
+            .filter_map(|index| cache.retransmit_peers(at(0), shred(index)))
+            .flat_map(|(_, children)| children);
+        let routes = sent
+            .map(|child| (child.to, child.addresses.is_some()))
+            .collect::<BTreeMap<_, _>>();
+        assert_eq!(
+            routes,
+            BTreeMap::from([(key(3), false), (key(4), true)]),
+            "it keeps its place in the tree"
+        );
     }
 
     #[test]
     fn on_a_public_cluster_one_node_is_sent_to_at_an_address() {
-        let mut cache =
-            ClusterNodesCache::new(key(2), TurbineConfig { one_node_per_address: true, ..CONFIG }, Arc::default());
+        let mut cache = ClusterNodesCache::new(
+            key(2),
+            TurbineConfig {
+                one_node_per_address: true,
+                ..CONFIG
+            },
+            Arc::default(),
+        );
         cache.set_epoch(epoch(1, stakes()));
         cache.set_peers(&Arc::new([1, 3, 4].map(|number| peer(number, "1.0.0.1:1")).to_vec()));
         let nodes = cache.nodes(at(0), Slot::new(33)).unwrap();

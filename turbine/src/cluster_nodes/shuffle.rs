@@ -52,12 +52,26 @@ impl WeightedShuffle {
             sums[parent] = sums[2 * parent] + sums[2 * parent + 1];
         }
 
-        Self { weights: weights.into(), left_sums, width, total, zeros, removed: Vec::new() }
+        Self {
+            weights: weights.into(),
+            left_sums,
+            width,
+            total,
+            zeros,
+            removed: Vec::new(),
+        }
     }
 
     /// Removes an index before anything is drawn. Does nothing if it is already removed.
     pub fn remove(&mut self, index: usize) {
-        let Some(weight) = self.weights.get(index).copied().filter(|_| !self.removed.contains(&index)) else { return };
+        let Some(weight) = self
+            .weights
+            .get(index)
+            .copied()
+            .filter(|_| !self.removed.contains(&index))
+        else {
+            return;
+        };
         self.removed.push(index);
         if weight > 0 {
             self.subtract(index, weight);
@@ -93,7 +107,11 @@ impl WeightedShuffle {
         // From the removed index on, the running total is too high by its weight.
         let sum = sample_below(&mut rng, total);
         let index = self.find(sum);
-        Some(if without.is_some_and(|without| index >= without) { self.find(sum + removed_weight) } else { index })
+        Some(if without.is_some_and(|without| index >= without) {
+            self.find(sum + removed_weight)
+        } else {
+            index
+        })
     }
 
     /// The first index at which the running total of the remaining weights exceeds `sum`.
@@ -147,10 +165,20 @@ mod tests {
     #[test]
     fn each_is_drawn_once_and_by_the_weights_that_are_left() {
         let weights: Vec<u64> = (0..77).map(|index| (index * 7_919) % 31).collect();
-        for (seed, without) in [(1, None), (2, Some(0)), (3, Some(40)), (4, Some(76)), (5, Some(31)), (6, Some(99))] {
+        for (seed, without) in [
+            (1, None),
+            (2, Some(0)),
+            (3, Some(40)),
+            (4, Some(76)),
+            (5, Some(31)),
+            (6, Some(99)),
+        ] {
             let mut rng = ChaCha8Rng::from_seed([seed; 32]);
             let mut shuffle = WeightedShuffle::new(weights.clone());
-            without.into_iter().chain(without).for_each(|index| shuffle.remove(index));
+            without
+                .into_iter()
+                .chain(without)
+                .for_each(|index| shuffle.remove(index));
             let drawn: Vec<usize> = shuffle.shuffle(rng.clone()).collect();
             let mut left: Vec<(usize, u64)> = weights.iter().copied().enumerate().collect();
             left.retain(|(index, _)| Some(*index) != without);
@@ -187,8 +215,15 @@ mod tests {
             let rng = ChaCha8Rng::from_seed([seed; 32]);
             let mut shuffle = whole.clone();
             without.into_iter().for_each(|index| shuffle.remove(index));
-            assert_eq!(whole.first(without, rng.clone()), shuffle.shuffle(rng).next(), "{seed} without {without:?}");
+            assert_eq!(
+                whole.first(without, rng.clone()),
+                shuffle.shuffle(rng).next(),
+                "{seed} without {without:?}"
+            );
         }
-        assert_eq!(WeightedShuffle::new([0, 5, 0]).first(Some(1), ChaCha8Rng::from_seed([1; 32])), None);
+        assert_eq!(
+            WeightedShuffle::new([0, 5, 0]).first(Some(1), ChaCha8Rng::from_seed([1; 32])),
+            None
+        );
     }
 }

@@ -69,7 +69,11 @@ impl TreeRng {
     /// The generator for an epoch.
     #[must_use]
     pub const fn of(gates: Gates) -> Self {
-        if gates.has(Gate::ChaCha8) { Self::ChaCha8 } else { Self::ChaCha20 }
+        if gates.has(Gate::ChaCha8) {
+            Self::ChaCha8
+        } else {
+            Self::ChaCha20
+        }
     }
 }
 
@@ -125,9 +129,17 @@ impl ClusterNodes {
         one_per_address: bool,
     ) -> Self {
         let stake_of = |key: Pubkey| stakes.get(&key).copied().unwrap_or(0);
-        let from_gossip = contacts.into_iter().map(|(key, route)| Node { stake: stake_of(key), key, route });
+        let from_gossip = contacts.into_iter().map(|(key, route)| Node {
+            stake: stake_of(key),
+            key,
+            route,
+        });
         let staked = stakes.iter().filter(|(_, stake)| **stake > 0);
-        let from_stakes = staked.map(|(key, stake)| Node { stake: *stake, key: *key, route: None });
+        let from_stakes = staked.map(|(key, stake)| Node {
+            stake: *stake,
+            key: *key,
+            route: None,
+        });
         let mut nodes = from_gossip.chain(from_stakes).collect::<Vec<_>>();
 
         // A node can be in both lists. The entry with an address sorts first, and so survives.
@@ -140,10 +152,19 @@ impl ClusterNodes {
         let staked = nodes.partition_point(|node| node.stake > 0);
         nodes.truncate(staked + MAX_UNSTAKED_NODES);
 
-        let indexes = nodes.iter().enumerate().map(|(index, node)| (node.key, index)).collect();
+        let indexes = nodes
+            .iter()
+            .enumerate()
+            .map(|(index, node)| (node.key, index))
+            .collect();
         let shuffle = WeightedShuffle::new(nodes.iter().map(|node| node.stake));
         let digest = digest(&nodes);
-        Self { nodes, indexes, shuffle, digest }
+        Self {
+            nodes,
+            indexes,
+            shuffle,
+            digest,
+        }
     }
 
     /// The nodes in the order before they are shuffled.
@@ -184,7 +205,12 @@ impl ClusterNodes {
             TreeRng::ChaCha8 => Box::new(shuffle.shuffle(ChaCha8Rng::from_seed(seed))),
             TreeRng::ChaCha20 => Box::new(shuffle.shuffle(ChaCha20Rng::from_seed(seed))),
         };
-        Order { drawn: Vec::new(), positions: vec![UNDRAWN; self.nodes.len()], leader: leader_index, rest: Some(rest) }
+        Order {
+            drawn: Vec::new(),
+            positions: vec![UNDRAWN; self.nodes.len()],
+            leader: leader_index,
+            rest: Some(rest),
+        }
     }
 
     /// The node that the leader sends a shred to, or `None` if the leader is alone.
@@ -219,15 +245,25 @@ impl ClusterNodes {
         // The shuffle is drawn lazily, and most nodes are leaves. If two layers hold the whole cluster, a node that is
         // not in the first has no children, so we can stop drawing there.
         let two_layers = fanout.saturating_mul(fanout).saturating_add(fanout).saturating_add(1);
-        let last_parent = if self.nodes.len() <= two_layers { fanout } else { self.nodes.len() };
+        let last_parent = if self.nodes.len() <= two_layers {
+            fanout
+        } else {
+            self.nodes.len()
+        };
         let Some(position) = order.position_of(index, last_parent) else {
-            return Some(Hop { depth: 2, children: Vec::new() });
+            return Some(Hop {
+                depth: 2,
+                children: Vec::new(),
+            });
         };
 
         // Child positions ascend, so the first one past the end of the cluster ends the list.
         let children = child_positions(position, fanout).map_while(|child| order.at(child));
         let children = children.map(|index| self.nodes[index].key).collect();
-        Some(Hop { depth: depth(position, fanout), children })
+        Some(Hop {
+            depth: depth(position, fanout),
+            children,
+        })
     }
 
     /// The node that retransmits a shred to `node`. Returns `None` for the root, the leader and an unknown node.
@@ -300,7 +336,11 @@ impl Order {
     }
 
     pub(crate) fn held_bytes(&self) -> usize {
-        let drawing = if self.rest.is_some() { 24 * self.positions.len() } else { 0 };
+        let drawing = if self.rest.is_some() {
+            24 * self.positions.len()
+        } else {
+            0
+        };
         8 * self.positions.len() + drawing
     }
 
@@ -383,7 +423,10 @@ mod tests {
         let deepest = (0..10_000).map(|position| depth(position, 2)).max();
         assert_eq!(deepest, Some(13));
         for position in 0..60_000 {
-            let layer = [1, 201, 201 + 200 * 200].iter().filter(|first| position >= **first).count();
+            let layer = [1, 201, 201 + 200 * 200]
+                .iter()
+                .filter(|first| position >= **first)
+                .count();
             assert_eq!(usize::from(depth(position, 200)), layer, "{position}");
         }
     }
@@ -402,7 +445,10 @@ mod tests {
     fn of_the_nodes_at_one_address_the_first_is_sent_to() {
         let route = |ip: u8, udp: u16, quic: Option<u16>| {
             let at = |port| SocketAddr::from(([10, 0, 0, ip], port));
-            Some(Route { tvu: Some(at(udp)), tvu_quic: quic.map(at) })
+            Some(Route {
+                tvu: Some(at(udp)),
+                tvu_quic: quic.map(at),
+            })
         };
         let stakes = BTreeMap::from([(key(9), 50), (key(8), 40), (key(7), 30)]);
         let contacts = [
@@ -417,7 +463,11 @@ mod tests {
         assert_eq!(all.nodes().len(), 6);
         assert!(all.nodes()[..5].iter().all(|node| node.route.is_some()));
         let public = ClusterNodes::new(&stakes, contacts, true);
-        let kept = public.nodes().iter().map(|node| (node.key, node.route)).collect::<Vec<_>>();
+        let kept = public
+            .nodes()
+            .iter()
+            .map(|node| (node.key, node.route))
+            .collect::<Vec<_>>();
         let quic_alone = route(1, 4, Some(5)).map(|route| Route { tvu: None, ..route });
         let expected = [
             (key(9), route(1, 1, None)),
@@ -436,7 +486,11 @@ mod tests {
     fn an_order_that_is_asked_piecemeal_is_the_whole_order() {
         let stakes = (0..50).map(|i| (key(i), (i as u64 % 5) * 10)).collect();
         let nodes = ClusterNodes::new(&stakes, (0..60).map(|i| (key(i), None)), false);
-        let id = ShredId { slot: Slot::new(3), index: ShredIndex::new(9), kind: Kind::Data };
+        let id = ShredId {
+            slot: Slot::new(3),
+            index: ShredIndex::new(9),
+            kind: Kind::Data,
+        };
         let mut whole = nodes.draw(&key(7), &id, TreeRng::ChaCha8);
         let indexes = (0..).map_while(|position| whole.at(position)).collect::<Vec<_>>();
         assert_eq!(indexes.len(), 59, "all but the leader");
@@ -447,11 +501,20 @@ mod tests {
         }
         for (position, index) in indexes.iter().enumerate() {
             let mut order = nodes.draw(&key(7), &id, TreeRng::ChaCha8);
-            let (node, far) =
-                (nodes.nodes()[*index].key, nodes.retransmit_peers(&mut whole, &nodes.nodes()[*index].key, 8));
-            assert_eq!(nodes.retransmit_peers(&mut order, &node, 8), far, "drawn far before, or not");
+            let (node, far) = (
+                nodes.nodes()[*index].key,
+                nodes.retransmit_peers(&mut whole, &nodes.nodes()[*index].key, 8),
+            );
+            assert_eq!(
+                nodes.retransmit_peers(&mut order, &node, 8),
+                far,
+                "drawn far before, or not"
+            );
             assert_eq!(far.expect("it is listed").depth, depth(position, 8));
-            assert!(position <= 8 || order.drawn.len() == 9, "whoever is not among the first has no children");
+            assert!(
+                position <= 8 || order.drawn.len() == 9,
+                "whoever is not among the first has no children"
+            );
             assert_eq!(
                 nodes.parent(&mut order, &node, 8),
                 parent_position(position, 8).map(|at| nodes.nodes()[indexes[at]].key)

@@ -75,7 +75,13 @@ struct Tables {
 impl fmt::Debug for TreeCache {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let tables = self.lock();
-        write!(f, "TreeCache({} lists, {} of {} orders)", tables.lists.len(), tables.orders.len(), self.orders_max)
+        write!(
+            f,
+            "TreeCache({} lists, {} of {} orders)",
+            tables.lists.len(),
+            tables.orders.len(),
+            self.orders_max
+        )
     }
 }
 
@@ -89,14 +95,21 @@ impl TreeCache {
     /// An empty cache for `orders_max` orders. A shared one needs room for all the shreds that are in flight.
     #[must_use]
     pub fn new(orders_max: usize) -> Self {
-        Self { orders_max: orders_max.max(1), registry: None, tables: Mutex::default() }
+        Self {
+            orders_max: orders_max.max(1),
+            registry: None,
+            tables: Mutex::default(),
+        }
     }
 
     /// Like [`TreeCache::new`], but builds every tree from one list of peers, for simulations of thousands of
     /// validators. [`Input::Peers`](crate::Input::Peers) then no longer affects the trees.
     #[must_use]
     pub fn with_registry(orders_max: usize, registry: Arc<Vec<Peer>>) -> Self {
-        Self { registry: Some(registry), ..Self::new(orders_max) }
+        Self {
+            registry: Some(registry),
+            ..Self::new(orders_max)
+        }
     }
 
     /// Approximate bytes of memory held.
@@ -133,7 +146,12 @@ impl TreeCache {
 
         let on_our_chain = peers.iter().filter(|peer| peer.shred_version == shred_version);
         let contacts = on_our_chain.filter_map(|peer| Some((peer.identity, Route::of(&peer.addresses)?)));
-        insert(cached, SOURCES_MAX, (Arc::clone(peers), shred_version), contacts.collect_map())
+        insert(
+            cached,
+            SOURCES_MAX,
+            (Arc::clone(peers), shred_version),
+            contacts.collect_map(),
+        )
     }
 
     /// The list of nodes as `key.me` sees it.
@@ -151,7 +169,11 @@ impl TreeCache {
         }
 
         let contacts = key.contacts.iter().map(|(node, route)| (*node, Some(*route)));
-        let nodes = ClusterNodes::new(&key.stakes, contacts.chain(unlisted.map(|me| (me, None))), key.one_per_address);
+        let nodes = ClusterNodes::new(
+            &key.stakes,
+            contacts.chain(unlisted.map(|me| (me, None))),
+            key.one_per_address,
+        );
         insert(cached, LISTS_MAX, (key, unlisted), nodes)
     }
 
@@ -168,7 +190,12 @@ impl TreeCache {
         {
             tables.orders.remove(&oldest);
         }
-        query(tables.orders.entry(key).or_insert_with(|| nodes.draw(&tree.leader, &tree.shred, tree.rng)))
+        query(
+            tables
+                .orders
+                .entry(key)
+                .or_insert_with(|| nodes.draw(&tree.leader, &tree.shred, tree.rng)),
+        )
     }
 }
 
@@ -180,7 +207,11 @@ fn insert<K, V>(cached: &mut Cached<K, V>, capacity: usize, key: K, value: V) ->
 
 /// Appends an item. If the queue was full, returns the oldest one, which is evicted.
 fn push_evicting<T>(queue: &mut VecDeque<T>, item: T, capacity: usize) -> Option<T> {
-    let oldest = if queue.len() >= capacity { queue.pop_front() } else { None };
+    let oldest = if queue.len() >= capacity {
+        queue.pop_front()
+    } else {
+        None
+    };
     queue.push_back(item);
     oldest
 }
@@ -196,33 +227,61 @@ mod tests {
     }
 
     fn list(cache: &TreeCache, source: &NodesKey, me: u8) -> Arc<ClusterNodes> {
-        cache.nodes(NodesKey { me: key(me), ..source.clone() })
+        cache.nodes(NodesKey {
+            me: key(me),
+            ..source.clone()
+        })
     }
 
     fn source() -> NodesKey {
         let stakes = Arc::new((0..20).map(|number| (key(number), u64::from(number))).collect());
-        let route = Route { tvu: Some(([127, 0, 0, 1], 9).into()), tvu_quic: None };
+        let route = Route {
+            tvu: Some(([127, 0, 0, 1], 9).into()),
+            tvu_quic: None,
+        };
         let contacts = Arc::new((0..30).map(|number| (key(number), route)).collect());
-        NodesKey { stakes, contacts, me: key(0), one_per_address: false }
+        NodesKey {
+            stakes,
+            contacts,
+            me: key(0),
+            one_per_address: false,
+        }
     }
 
     fn tree(index: u32) -> TreeKey {
-        let shred = ShredId { slot: Slot::new(1), index: ShredIndex::new(index), kind: Kind::Data };
-        TreeKey { leader: key(19), shred, rng: TreeRng::ChaCha8 }
+        let shred = ShredId {
+            slot: Slot::new(1),
+            index: ShredIndex::new(index),
+            kind: Kind::Data,
+        };
+        TreeKey {
+            leader: key(19),
+            shred,
+            rng: TreeRng::ChaCha8,
+        }
     }
 
     fn hop(cache: &TreeCache, nodes: &ClusterNodes, index: u32, node: u8, fanout: usize) -> Option<Hop> {
-        cache.with_order(nodes, &tree(index), |order| nodes.retransmit_peers(order, &key(node), fanout))
+        cache.with_order(nodes, &tree(index), |order| {
+            nodes.retransmit_peers(order, &key(node), fanout)
+        })
     }
 
     #[test]
     fn nodes_of_one_list_share_it_and_a_stranger_has_its_own() {
         let (cache, source) = (TreeCache::default(), source());
-        let (one, other, stranger) = (list(&cache, &source, 3), list(&cache, &source, 25), list(&cache, &source, 99));
+        let (one, other, stranger) = (
+            list(&cache, &source, 3),
+            list(&cache, &source, 25),
+            list(&cache, &source, 99),
+        );
         assert!(Arc::ptr_eq(&one, &other));
         assert!(!Arc::ptr_eq(&one, &stranger));
         assert_ne!(one.digest(), stranger.digest());
-        assert!(hop(&cache, &stranger, 0, 99, 3).is_some(), "it has a place in its own list");
+        assert!(
+            hop(&cache, &stranger, 0, 99, 3).is_some(),
+            "it has a place in its own list"
+        );
         assert!(hop(&cache, &one, 0, 99, 3).is_none());
     }
 
@@ -263,7 +322,10 @@ mod tests {
     #[test]
     fn a_common_registry_holds_whatever_a_machine_is_told() {
         let cache = TreeCache::with_registry(4, Arc::new(Vec::new()));
-        assert!(Arc::ptr_eq(&cache.contacts(&Arc::default(), 1), &cache.contacts(&Arc::default(), 1)));
+        assert!(Arc::ptr_eq(
+            &cache.contacts(&Arc::default(), 1),
+            &cache.contacts(&Arc::default(), 1)
+        ));
     }
 
     #[test]

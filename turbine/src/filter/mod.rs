@@ -21,7 +21,10 @@ pub(crate) struct ShredFilter {
 
 impl ShredFilter {
     pub(crate) fn new(shred_version: u16) -> Self {
-        Self { versions: Versions::new(shred_version, Vec::new()), prehashed: VecDeque::new() }
+        Self {
+            versions: Versions::new(shred_version, Vec::new()),
+            prehashed: VecDeque::new(),
+        }
     }
 
     pub(crate) fn set_versions(&mut self, versions: Versions) {
@@ -35,12 +38,20 @@ impl ShredFilter {
 
     /// Parses a datagram, unless the network thread has done so.
     pub(crate) fn parse(&mut self, datagram: Bytes) -> Result<Shred<Parsed>, ShredDrop> {
-        let Some(position) = self.prehashed.iter().position(|shred| prehashed::is_parsed_from(shred, &datagram)) else {
+        let Some(position) = self
+            .prehashed
+            .iter()
+            .position(|shred| prehashed::is_parsed_from(shred, &datagram))
+        else {
             return Shred::raw(datagram).parse();
         };
 
         // The shreds ahead of this one were discarded before they got here.
-        Ok(self.prehashed.drain(..=position).next_back().expect("it was just found"))
+        Ok(self
+            .prehashed
+            .drain(..=position)
+            .next_back()
+            .expect("it was just found"))
     }
 
     /// Checks a shred's headers, and returns the leader that must have signed it.
@@ -80,7 +91,9 @@ impl ShredFilter {
         nodes: &ClusterNodesCache,
     ) -> bool {
         for shred in shreds {
-            let Some(gates) = nodes.gates(shred.slot()) else { return false };
+            let Some(gates) = nodes.gates(shred.slot()) else {
+                return false;
+            };
             let bounds = self.bounds(cx, shred.slot(), root, nodes);
             if let Err(why) = filter(shred.view(), &FilterContext { gates, ..bounds }) {
                 cx.metrics.refuse(why);
@@ -92,7 +105,12 @@ impl ShredFilter {
 
     fn bounds(&self, cx: &Context, slot: Slot, root: Slot, nodes: &ClusterNodesCache) -> FilterContext {
         let max_slot = highest_slot(cx.tip, nodes.slots_in_epoch(cx.tip));
-        FilterContext { root, max_slot, shred_version: self.versions.of(slot), gates: Gates::NONE }
+        FilterContext {
+            root,
+            max_slot,
+            shred_version: self.versions.of(slot),
+            gates: Gates::NONE,
+        }
     }
 }
 
@@ -133,7 +151,10 @@ mod tests {
         let mut forged = datagrams[0].to_vec();
         forged[200] ^= 1;
         assert_ne!(filter.parse(forged.into()).unwrap().merkle_root(), Ok(set.root));
-        assert!(filter.parse(datagrams[0].slice(..100)).is_err(), "a truncated view of the same buffer");
+        assert!(
+            filter.parse(datagrams[0].slice(..100)).is_err(),
+            "a truncated view of the same buffer"
+        );
         assert_eq!(filter.prehashed.len(), set.data.len());
 
         assert_eq!(filter.parse(datagrams[2].clone()).unwrap().merkle_root(), Ok(set.root));

@@ -8,7 +8,10 @@ use sundog_types::shred::{Parsed, Shred, hash_roots};
 /// Parses datagrams and computes their Merkle roots, for [`crate::Turbine::expect`]. Malformed ones are left out.
 #[must_use]
 pub fn prehash(datagrams: &[Bytes]) -> Vec<Shred<Parsed>> {
-    let shreds: Vec<_> = datagrams.iter().filter_map(|bytes| Shred::raw(bytes.clone()).parse().ok()).collect();
+    let shreds: Vec<_> = datagrams
+        .iter()
+        .filter_map(|bytes| Shred::raw(bytes.clone()).parse().ok())
+        .collect();
     hash_roots(&shreds);
     shreds
 }

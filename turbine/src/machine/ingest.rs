@@ -40,7 +40,13 @@ impl Turbine {
         self.window.check_room(set)?;
 
         let shred = self.filter.parse(bytes)?;
-        let unverified = Unverified { set, id: shred.id(), shred, source, share: self.nodes.share(slot, source) };
+        let unverified = Unverified {
+            set,
+            id: shred.id(),
+            shred,
+            source,
+            share: self.nodes.share(slot, source),
+        };
         if let Some(shred) = self.sigverify.verify_leader(&mut self.cx, unverified, leader) {
             self.verify_retransmitter(shred, source);
         }
@@ -64,14 +70,23 @@ impl Turbine {
     fn verify_retransmitter(&mut self, shred: Shred<Signed>, source: ArrivalPath) {
         if self.broadcast.is_direct(&self.nodes) || self.is_from_leader(&shred, source) {
             self.insert(shred, source);
-        } else if let Some(shred) = self.sigverify.verify_retransmitter(&mut self.cx, shred, source, &mut self.nodes) {
+        } else if let Some(shred) = self
+            .sigverify
+            .verify_retransmitter(&mut self.cx, shred, source, &mut self.nodes)
+        {
             self.insert(shred, source);
         }
     }
 
     /// Whether the shred's leader has sent it, by a connection that proves this. Such a copy has bypassed the tree.
     fn is_from_leader(&self, shred: &Shred<Signed>, source: ArrivalPath) -> bool {
-        let ArrivalPath::Turbine { from: Sender::Peer(peer), .. } = source else { return false };
+        let ArrivalPath::Turbine {
+            from: Sender::Peer(peer),
+            ..
+        } = source
+        else {
+            return false;
+        };
         self.nodes.leader(shred.slot()) == Some(peer)
     }
 
@@ -86,7 +101,15 @@ impl Turbine {
     /// Inserts a verified shred into the window, and sends it down its tree.
     fn insert(&mut self, mut shred: Shred<Signed>, source: ArrivalPath) {
         let is_from_leader = self.is_from_leader(&shred, source);
-        let Self { cx, nodes, window, retransmit, broadcast, repair, .. } = self;
+        let Self {
+            cx,
+            nodes,
+            window,
+            retransmit,
+            broadcast,
+            repair,
+            ..
+        } = self;
         let uses_tree = !broadcast.is_direct(nodes);
         if uses_tree && !matches!(source, ArrivalPath::Own | ArrivalPath::Stored) {
             shred = retransmit.resign(shred);
@@ -128,7 +151,12 @@ impl Turbine {
         }
         repair.on_shred_inserted(cx.now, set.slot, window);
         let layer = if is_from_leader { 0 } else { layer };
-        window.record_arrival(cx, &shred, source.in_layer(layer), nodes.leader(set.slot).unwrap_or_default());
+        window.record_arrival(
+            cx,
+            &shred,
+            source.in_layer(layer),
+            nodes.leader(set.slot).unwrap_or_default(),
+        );
         if source != ArrivalPath::Recovered {
             window.try_recover(cx, set);
         }
@@ -137,7 +165,9 @@ impl Turbine {
     pub(super) fn insert_recovered(&mut self, job: u64, outcome: Result<Vec<Shred<Signed>>, RecoverError>) {
         let root = self.window.root();
         let are_valid = |cx: &mut _, shreds: &[_]| self.filter.accepts_recovered(cx, shreds, root, &self.nodes);
-        let Some((set, shreds)) = self.window.finish_recovery(&mut self.cx, job, outcome, are_valid) else { return };
+        let Some((set, shreds)) = self.window.finish_recovery(&mut self.cx, job, outcome, are_valid) else {
+            return;
+        };
 
         for shred in shreds {
             self.insert(shred, ArrivalPath::Recovered);

@@ -96,7 +96,11 @@ impl Turbine {
     /// The Merkle root of a complete block's last FEC set. Known while the slot is above the root.
     #[must_use]
     pub fn block_id(&self, slot: Slot) -> Option<Hash> {
-        if let Status::Complete(block_id) = self.slot_status(slot)? { block_id } else { None }
+        if let Status::Complete(block_id) = self.slot_status(slot)? {
+            block_id
+        } else {
+            None
+        }
     }
 
     /// Whether one version of a slot was chosen, or one is known to have lost.
@@ -109,7 +113,9 @@ impl Turbine {
     /// to a version of which nobody has the rest, and what others have may not fit it. Slots of which a version was
     /// chosen are left out.
     pub fn mixed_from(&self, slot: Slot) -> impl Iterator<Item = Slot> + '_ {
-        self.window.incomplete_from(slot).filter(|slot| self.window.is_mixed(*slot))
+        self.window
+            .incomplete_from(slot)
+            .filter(|slot| self.window.is_mixed(*slot))
     }
 
     /// Whether a slot is incomplete and its shreds contradict each other, as in [`Self::mixed_from`].
@@ -141,7 +147,9 @@ impl Turbine {
     pub fn set_roots(&self, slot: Slot) -> Option<Vec<Hash>> {
         let block = self.window.block(slot)?;
         let firsts = (0..block.bounds().num_data_shreds()?).step_by(SHREDS_PER_KIND);
-        firsts.map(|first| Some(block.fec_set(FecSetIndex::new(first))?.merkle_root())).collect()
+        firsts
+            .map(|first| Some(block.fec_set(FecSetIndex::new(first))?.merkle_root()))
+            .collect()
     }
 
     /// The state of a slot. `None` if nothing of it is here, or it is not above the root.
@@ -159,7 +167,13 @@ impl Turbine {
     }
 
     fn dispatch(&mut self, input: Input) -> Result<(), Refusal> {
-        let Self { cx, nodes, window, repair, .. } = self;
+        let Self {
+            cx,
+            nodes,
+            window,
+            repair,
+            ..
+        } = self;
         match input {
             Input::Shred { bytes, from } => self.receive_shred(bytes, ArrivalPath::Turbine { layer: 0, from })?,
             Input::Verified { id, valid } => self.handle_verified(id, valid == [true]),
@@ -196,7 +210,12 @@ impl Turbine {
                 window.purge_slot(slot);
                 window.add_orphan(cx.now, slot);
             }
-            Input::Choose { slot, block_id, lost, fetch } => {
+            Input::Choose {
+                slot,
+                block_id,
+                lost,
+                fetch,
+            } => {
                 cx.metrics.chosen += 1;
                 self.sigverify.purge_slot(slot);
                 window.choose_block(slot, block_id, lost);
@@ -283,7 +302,9 @@ impl Machine for Turbine {
 
     fn handle_timeout(&mut self, now: Now, out: &mut Effects<Effect>) {
         if self.repair.next_tick().is_some_and(|due| now.reached(due)) {
-            self.step(now, out, |turbine| turbine.repair.tick(&mut turbine.cx, &turbine.window));
+            self.step(now, out, |turbine| {
+                turbine.repair.tick(&mut turbine.cx, &turbine.window)
+            });
         }
     }
 
@@ -294,7 +315,10 @@ impl Machine for Turbine {
     fn check_invariants(&self) {
         self.sigverify.check_invariants();
         self.window.check_invariants();
-        assert!(self.cx.tip >= self.window.root(), "turbine: the tip must not trail the root");
+        assert!(
+            self.cx.tip >= self.window.root(),
+            "turbine: the tip must not trail the root"
+        );
         self.repair.check_invariants(&self.window);
     }
 }
@@ -329,11 +353,21 @@ pub(crate) mod tests {
         let mut shredder = Shredder::new(Slot::new(5), Slot::new(4), 1, Hash::default()).unwrap();
         let shreds = shredder.shred(&[1; 5_000], 0, false, &*signer).unwrap()[0].data[..1].to_vec();
         let mut turbine = Turbine::new(TurbineConfig::new(1), signer, Arc::new(EmptyLedger), [0; 32]);
-        turbine.handle(Now::default(), Input::Synced { from: Pubkey::default(), shreds }, &mut Vec::new());
+        turbine.handle(
+            Now::default(),
+            Input::Synced {
+                from: Pubkey::default(),
+                shreds,
+            },
+            &mut Vec::new(),
+        );
         turbine.check_invariants();
         corrupt(&mut turbine.window);
         let panic = catch_unwind(AssertUnwindSafe(|| turbine.check_invariants())).expect_err(invariant);
-        let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
+        let message = panic
+            .downcast_ref::<String>()
+            .map(String::as_str)
+            .or(panic.downcast_ref::<&str>().copied());
         assert!(message.unwrap().contains(invariant), "{message:?}");
     }
 }

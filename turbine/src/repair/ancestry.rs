@@ -82,7 +82,11 @@ struct Query {
 impl Query {
     /// What over half of the peers and of their stake agree on, the highest slot first.
     fn agreed(&self) -> Vec<(Slot, Hash)> {
-        let agreed = self.answers.iter().rev().filter(|(_, support)| support.is_majority_of(&self.sample));
+        let agreed = self
+            .answers
+            .iter()
+            .rev()
+            .filter(|(_, support)| support.is_majority_of(&self.sample));
         agreed.map(|(block, _)| *block).collect()
     }
 }
@@ -96,7 +100,12 @@ pub(crate) struct Ancestry {
 
 impl Ancestry {
     pub(crate) fn new(signer: Arc<dyn Sign>, seed: [u8; 32]) -> Self {
-        Self { signer, rng: ChaCha8Rng::from_seed(seed), queries: SmallMap::default(), metrics: Metrics::default() }
+        Self {
+            signer,
+            rng: ChaCha8Rng::from_seed(seed),
+            queries: SmallMap::default(),
+            metrics: Metrics::default(),
+        }
     }
 
     /// Whether no answer is awaited.
@@ -111,13 +120,28 @@ impl Ancestry {
             self.metrics.ancestors_refused += 1;
             return Vec::new();
         }
-        let mut query = Query { until: now.after(ANSWERED_WITHIN), ..Query::default() };
+        let mut query = Query {
+            until: now.after(ANSWERED_WITHIN),
+            ..Query::default()
+        };
         let mut asked = Vec::new();
         for (peer, weight) in sample {
-            let free = |nonce: &u32| self.queries.values().chain([&query]).all(|query| !query.open.contains_key(nonce));
-            let nonce = std::iter::repeat_with(|| self.rng.r#gen()).find(free).expect("there are always more");
+            let free = |nonce: &u32| {
+                self.queries
+                    .values()
+                    .chain([&query])
+                    .all(|query| !query.open.contains_key(nonce))
+            };
+            let nonce = std::iter::repeat_with(|| self.rng.r#gen())
+                .find(free)
+                .expect("there are always more");
             query.sample.add(weight);
-            let to = Recipient { peer: peer.identity, address: peer.address, weight, retry: Retry::Unpinged };
+            let to = Recipient {
+                peer: peer.identity,
+                address: peer.address,
+                weight,
+                retry: Retry::Unpinged,
+            };
             query.open.insert(nonce, to);
             asked.push(peer.identity);
             out.push(self.request(now, slot, nonce, to));
@@ -151,8 +175,18 @@ impl Ancestry {
     fn request(&self, now: Now, slot: Slot, nonce: u32, to: Recipient) -> Effect {
         let ask = Ask::AncestorHashes { slot };
         let sender = self.signer.identity();
-        let request = Request { sender, recipient: to.peer, timestamp_ms: now.unix_ms, nonce, ask };
-        Effect::SendRepair { to: to.address, bytes: request.sign(&*self.signer), kind: RepairKind::Ancestors }
+        let request = Request {
+            sender,
+            recipient: to.peer,
+            timestamp_ms: now.unix_ms,
+            nonce,
+            ask,
+        };
+        Effect::SendRepair {
+            to: to.address,
+            bytes: request.sign(&*self.signer),
+            kind: RepairKind::Ancestors,
+        }
     }
 
     /// Whether a request with this nonce is open.
@@ -179,7 +213,10 @@ impl Ancestry {
                 }
             }
         }
-        out.extend(due.into_iter().map(|(slot, nonce, to)| self.request(now, slot, nonce, to)));
+        out.extend(
+            due.into_iter()
+                .map(|(slot, nonce, to)| self.request(now, slot, nonce, to)),
+        );
     }
 
     /// Takes an answer. `bytes` ends with a nonce for which [`Self::is_awaited`] holds. Returns the result once a
@@ -188,7 +225,10 @@ impl Ancestry {
     /// # Errors
     /// Why the answer is not counted.
     pub(crate) fn answered(&mut self, from: SocketAddr, bytes: &[u8]) -> Result<Option<Effect>, DropReason> {
-        let nonce = bytes.last_chunk().map(|nonce| u32::from_le_bytes(*nonce)).ok_or(DropReason::ResponseTooShort)?;
+        let nonce = bytes
+            .last_chunk()
+            .map(|nonce| u32::from_le_bytes(*nonce))
+            .ok_or(DropReason::ResponseTooShort)?;
         let asked = |(slot, query): (&Slot, &Query)| Some((*slot, *query.open.get(&nonce)?));
         let (slot, recipient) = self.queries.iter().find_map(asked).ok_or(DropReason::UnknownNonce)?;
         if !same_host(recipient.address, from) {
@@ -199,13 +239,21 @@ impl Ancestry {
             let descends = hashes.windows(2).all(|pair| pair[1].0 < pair[0].0);
             descends && hashes.first().is_none_or(|(first, _)| *first == slot)
         };
-        let outcome =
-            answer.and_then(|answer| if fits(&answer) { Ok(answer) } else { Err(DropReason::AncestorsWrong) });
+        let outcome = answer.and_then(|answer| {
+            if fits(&answer) {
+                Ok(answer)
+            } else {
+                Err(DropReason::AncestorsWrong)
+            }
+        });
         if let Some(query) = self.queries.get_mut(&slot) {
             // Each peer has one answer, and a bad one counts as such.
             query.open.remove(&nonce);
             for block in outcome.iter().flat_map(|answer| &answer.hashes) {
-                query.answers.get_or_insert_with(*block, Support::default).add(recipient.weight);
+                query
+                    .answers
+                    .get_or_insert_with(*block, Support::default)
+                    .add(recipient.weight);
             }
         }
         let agreed = self.find_agreement(slot);
@@ -255,7 +303,10 @@ mod tests {
     use std::collections::BTreeMap;
     use sundog_types::sign::Identity;
 
-    const NOW: Now = Now { mono_us: 1_000_000, unix_ms: 1_000_000 };
+    const NOW: Now = Now {
+        mono_us: 1_000_000,
+        unix_ms: 1_000_000,
+    };
     const SLOT: Slot = Slot::new(9);
 
     fn peer(number: u8, stake: u64) -> RepairPeer {
@@ -272,10 +323,17 @@ mod tests {
         let mut out = Vec::new();
         ancestry.ask(NOW, SLOT, peers.to_vec(), &mut out);
         let nonce = |effect: &Effect| {
-            let Effect::SendRepair { to: SocketAddr::V4(to), bytes, kind: RepairKind::Ancestors } = effect else {
+            let Effect::SendRepair {
+                to: SocketAddr::V4(to),
+                bytes,
+                kind: RepairKind::Ancestors,
+            } = effect
+            else {
                 panic!("a request, not {effect:?}")
             };
-            let Ok(Packet::Request(request, _)) = Packet::decode(bytes) else { panic!("it decodes") };
+            let Ok(Packet::Request(request, _)) = Packet::decode(bytes) else {
+                panic!("it decodes")
+            };
             assert_eq!(request.ask, Ask::AncestorHashes { slot: SLOT });
             (to.ip().octets()[3], request.nonce)
         };
@@ -283,7 +341,9 @@ mod tests {
     }
 
     fn chain(fill: u8, length: u64) -> Vec<(Slot, Hash)> {
-        (0..length).map(|back| (SLOT.saturating_sub(back), Hash::new_from_array([fill; 32]))).collect()
+        (0..length)
+            .map(|back| (SLOT.saturating_sub(back), Hash::new_from_array([fill; 32])))
+            .collect()
     }
 
     fn answer(
@@ -327,7 +387,11 @@ mod tests {
         let peers = [1, 2, 3, 4, 5].map(|number| peer(number, 100));
         let lies = [(1, chain(8, 4)), (2, chain(8, 4)), (3, chain(7, 4)), (4, chain(7, 4))];
         let (agreed, metrics) = outcome(&peers, &lies);
-        assert_eq!((agreed, metrics.ancestors_split), (None, 1), "two against two, and one silent");
+        assert_eq!(
+            (agreed, metrics.ancestors_split),
+            (None, 1),
+            "two against two, and one silent"
+        );
         let (agreed, metrics) = outcome(&peers, &[(1, Vec::new()), (2, Vec::new())]);
         assert_eq!((agreed, metrics.ancestors_unknown), (None, 1), "nobody knows");
     }
@@ -335,7 +399,13 @@ mod tests {
     #[test]
     fn many_with_little_stake_do_not_outvote_few_with_much() {
         let peers = [(1, 1), (2, 1), (3, 1), (4, 1_000), (5, 1_000)].map(|(number, stake)| peer(number, stake));
-        let small = [(1, chain(8, 4)), (2, chain(8, 4)), (3, chain(8, 4)), (4, chain(7, 4)), (5, chain(7, 4))];
+        let small = [
+            (1, chain(8, 4)),
+            (2, chain(8, 4)),
+            (3, chain(8, 4)),
+            (4, chain(7, 4)),
+            (5, chain(7, 4)),
+        ];
         assert_eq!(outcome(&peers, &small).0, None, "three of five, with hardly any stake");
         let both = [(1, chain(7, 4)), (4, chain(7, 4)), (5, chain(7, 4))];
         assert_eq!(outcome(&peers, &both).0, Some(chain(7, 4)));
@@ -349,7 +419,10 @@ mod tests {
         peers.push(peer(221, 0));
         let nonces = asked(&mut ancestry, &peers);
         assert_eq!(nonces.len(), SAMPLE);
-        assert!(nonces.keys().filter(|number| **number > 200).count() >= 19, "{nonces:?}");
+        assert!(
+            nonces.keys().filter(|number| **number > 200).count() >= 19,
+            "{nonces:?}"
+        );
         assert!(!nonces.contains_key(&221), "it has no stake");
         let strangers = asked(&mut self::ancestry(), &[peer(1, 0), peer(2, 0)]);
         assert_eq!(strangers.len(), 2, "where nobody has stake, all are asked");
@@ -359,18 +432,38 @@ mod tests {
     fn each_peer_answers_once_from_where_it_was_asked_and_what_is_wrong_is_named() {
         let mut ancestry = ancestry();
         let nonces = asked(&mut ancestry, &[1, 2, 3, 4].map(|number| peer(number, 100)));
-        assert_eq!(answer(&mut ancestry, 2, nonces[&1], chain(7, 2)).unwrap_err(), DropReason::OtherAddress);
+        assert_eq!(
+            answer(&mut ancestry, 2, nonces[&1], chain(7, 2)).unwrap_err(),
+            DropReason::OtherAddress
+        );
         assert!(answer(&mut ancestry, 1, nonces[&1], chain(7, 2)).is_ok());
-        assert_eq!(answer(&mut ancestry, 1, nonces[&1], chain(7, 2)).unwrap_err(), DropReason::UnknownNonce);
+        assert_eq!(
+            answer(&mut ancestry, 1, nonces[&1], chain(7, 2)).unwrap_err(),
+            DropReason::UnknownNonce
+        );
         let mut rising = chain(7, 3);
         rising.swap(1, 2);
-        assert_eq!(answer(&mut ancestry, 2, nonces[&2], rising).unwrap_err(), DropReason::AncestorsWrong);
+        assert_eq!(
+            answer(&mut ancestry, 2, nonces[&2], rising).unwrap_err(),
+            DropReason::AncestorsWrong
+        );
         let other = chain(7, 3)[1..].to_vec();
-        assert_eq!(answer(&mut ancestry, 3, nonces[&3], other).unwrap_err(), DropReason::AncestorsWrong);
-        let mut long = AncestorHashes { hashes: chain(7, 3), nonce: nonces[&4] }.encode().to_vec();
+        assert_eq!(
+            answer(&mut ancestry, 3, nonces[&3], other).unwrap_err(),
+            DropReason::AncestorsWrong
+        );
+        let mut long = AncestorHashes {
+            hashes: chain(7, 3),
+            nonce: nonces[&4],
+        }
+        .encode()
+        .to_vec();
         long.splice(4..4, [0]);
         let from = SocketAddr::from(([10, 0, 0, 4], 7));
-        assert_eq!(ancestry.answered(from, &long).unwrap_err(), DropReason::AncestorsMalformed);
+        assert_eq!(
+            ancestry.answered(from, &long).unwrap_err(),
+            DropReason::AncestorsMalformed
+        );
         assert!(ancestry.is_idle(), "nobody is left to answer");
     }
 
@@ -386,8 +479,12 @@ mod tests {
         ancestry.ask_again(NOW.after(AFTER_PONG), &mut out);
         ancestry.ponged(NOW.after(AFTER_PONG), &Pubkey::from([1; 32]));
         ancestry.ask_again(NOW.after(AFTER_PONG * 3), &mut out);
-        let [Effect::SendRepair { bytes, .. }] = &out[..] else { panic!("one request, not {out:?}") };
-        let Ok(Packet::Request(request, _)) = Packet::decode(bytes) else { panic!("it decodes") };
+        let [Effect::SendRepair { bytes, .. }] = &out[..] else {
+            panic!("one request, not {out:?}")
+        };
+        let Ok(Packet::Request(request, _)) = Packet::decode(bytes) else {
+            panic!("it decodes")
+        };
         assert_eq!(Some(&request.nonce), first.get(&1));
     }
 

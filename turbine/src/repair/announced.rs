@@ -61,10 +61,17 @@ mod tests {
         announced.note(node(1), 5, &[Slot::new(11)]);
         assert_eq!(announced.slots.len() as u64, SLOTS_MAX);
         assert_eq!(announced.of(Slot::new(11)).collect::<Vec<_>>(), [&node(1)], "once");
-        assert!([10, 11 + SLOTS_MAX].iter().all(|slot| announced.of(Slot::new(*slot)).next().is_none()));
+        assert!(
+            [10, 11 + SLOTS_MAX]
+                .iter()
+                .all(|slot| announced.of(Slot::new(*slot)).next().is_none())
+        );
         announced.set_root(Slot::new(8_000));
         announced.set_root(Slot::new(7));
-        assert_eq!(announced.slots.first_key_value().map(|(slot, _)| *slot), Some(Slot::new(8_001)));
+        assert_eq!(
+            announced.slots.first_key_value().map(|(slot, _)| *slot),
+            Some(Slot::new(8_001))
+        );
     }
 
     #[test]

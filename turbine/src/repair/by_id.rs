@@ -76,13 +76,28 @@ impl Fetch {
                 let is_possible = (1..=MAX_SHREDS_PER_SLOT / SET).contains(&sets);
                 (is_possible && proves_parent(block.id, parent, sets, &proof)).then(|| {
                     self.head = Some((parent, sets));
-                    self.waiting.extend((0..sets).map(|set| (Ask::SetRoot { block, index: set * SET }, None)));
+                    self.waiting.extend((0..sets).map(|set| {
+                        (
+                            Ask::SetRoot {
+                                block,
+                                index: set * SET,
+                            },
+                            None,
+                        )
+                    }));
                 })
             }
             (Ask::SetRoot { block, index }, Some(Proven::SetRoot { root, proof })) => {
                 proves_set(block.id, (index / SET, self.head?.1), root, &proof).then(|| {
-                    self.sets.insert(index / SET, Set { prefix: root, signed: None });
-                    self.waiting.extend((index..index + SET).map(|index| (Ask::WindowById { block, index }, None)));
+                    self.sets.insert(
+                        index / SET,
+                        Set {
+                            prefix: root,
+                            signed: None,
+                        },
+                    );
+                    self.waiting
+                        .extend((index..index + SET).map(|index| (Ask::WindowById { block, index }, None)));
                 })
             }
             _ => None,
@@ -91,9 +106,15 @@ impl Fetch {
 
     /// The id does not cover the leader's signature, so that is checked too: the shred will be served to others.
     fn take_shred(&mut self, index: u32, bytes: Bytes) -> Option<()> {
-        let shred = Shred::raw(bytes).parse().ok().filter(|shred| shred.kind() == Kind::Data)?;
+        let shred = Shred::raw(bytes)
+            .parse()
+            .ok()
+            .filter(|shred| shred.kind() == Kind::Data)?;
         let root = shred.merkle_root().ok()?;
-        let set = self.sets.get_mut(&(index / SET)).filter(|set| set.prefix == prefix(&root))?;
+        let set = self
+            .sets
+            .get_mut(&(index / SET))
+            .filter(|set| set.prefix == prefix(&root))?;
         let signed = Some((root, shred.signature()));
         (set.signed == signed || verify(&self.leader, root.as_ref(), &shred.signature())).then(|| {
             set.signed = signed;
@@ -103,14 +124,27 @@ impl Fetch {
 
     fn into_effect(self, block: BlockRef) -> Effect {
         let (parent, _) = self.head.expect("every request was answered");
-        let roots = self.sets.values().filter_map(|set| set.signed).map(|(root, _)| root).collect();
-        Effect::Fetched { block, outline: Outline { parent, roots }, shreds: self.shreds.into_values().collect() }
+        let roots = self
+            .sets
+            .values()
+            .filter_map(|set| set.signed)
+            .map(|(root, _)| root)
+            .collect();
+        Effect::Fetched {
+            block,
+            outline: Outline { parent, roots },
+            shreds: self.shreds.into_values().collect(),
+        }
     }
 }
 
 impl ById {
     pub(crate) fn new(signer: Arc<dyn Sign>, seed: [u8; 32]) -> Self {
-        Self { signer, rng: ChaCha8Rng::from_seed(seed), fetches: SmallMap::default() }
+        Self {
+            signer,
+            rng: ChaCha8Rng::from_seed(seed),
+            fetches: SmallMap::default(),
+        }
     }
 
     pub(crate) fn is_idle(&self) -> bool {
@@ -125,7 +159,11 @@ impl ById {
         if self.fetches.contains_key(&block) {
             return;
         }
-        let stalest = self.fetches.iter().min_by_key(|(_, fetch)| fetch.answered_at).map(|(block, _)| *block);
+        let stalest = self
+            .fetches
+            .iter()
+            .min_by_key(|(_, fetch)| fetch.answered_at)
+            .map(|(block, _)| *block);
         if let Some(stalest) = stalest.filter(|_| self.fetches.len() >= BLOCKS_MAX) {
             self.fetches.remove(&stalest);
         }
@@ -159,7 +197,13 @@ impl ById {
         let (answer, nonce) = response;
         let fetch = self.fetches.values_mut().find(|fetch| fetch.open.contains_key(&nonce));
         let fetch = fetch.ok_or(DropReason::UnknownNonce)?;
-        let Open { ask, server, address, sent, .. } = *fetch.open.get(&nonce).expect("the fetch was found by it");
+        let Open {
+            ask,
+            server,
+            address,
+            sent,
+            ..
+        } = *fetch.open.get(&nonce).expect("the fetch was found by it");
         if !same_host(address, from) {
             return Err(DropReason::OtherAddress);
         }
@@ -176,7 +220,9 @@ impl ById {
 
     /// Hands out finished blocks, and makes the requests that are due.
     pub(crate) fn advance(&mut self, now: Now, peers: &mut RepairPeers, out: &mut Vec<Effect>) {
-        let finished = self.fetches.remove_if(|_, fetch| fetch.waiting.is_empty() && fetch.open.is_empty());
+        let finished = self
+            .fetches
+            .remove_if(|_, fetch| fetch.waiting.is_empty() && fetch.open.is_empty());
         out.extend(finished.into_iter().map(|(block, fetch)| fetch.into_effect(block)));
         for (block, fetch) in self.fetches.iter_mut() {
             for (_, late) in fetch.open.remove_if(|_, open| now.reached(open.deadline)) {
@@ -184,18 +230,33 @@ impl ById {
                 fetch.waiting.push_front((late.ask, Some(late.server)));
             }
             while let Some(&(ask, last)) = fetch.waiting.front().filter(|_| fetch.open.len() < OPEN_MAX) {
-                let Some(peer) = peers.pick(now, &mut self.rng, block.slot, last) else { break };
+                let Some(peer) = peers.pick(now, &mut self.rng, block.slot, last) else {
+                    break;
+                };
                 let nonce = self.rng.r#gen();
                 if fetch.open.contains_key(&nonce) {
                     continue;
                 }
                 fetch.waiting.pop_front();
                 let deadline = now.after(peers.timeout(&peer.identity));
-                fetch
-                    .open
-                    .insert(nonce, Open { ask, server: peer.identity, address: peer.address, sent: now, deadline });
+                fetch.open.insert(
+                    nonce,
+                    Open {
+                        ask,
+                        server: peer.identity,
+                        address: peer.address,
+                        sent: now,
+                        deadline,
+                    },
+                );
                 let sender = self.signer.identity();
-                let request = Request { sender, recipient: peer.identity, timestamp_ms: now.unix_ms, nonce, ask };
+                let request = Request {
+                    sender,
+                    recipient: peer.identity,
+                    timestamp_ms: now.unix_ms,
+                    nonce,
+                    ask,
+                };
                 out.push(Effect::SendRepair {
                     to: peer.address,
                     bytes: request.sign(&*self.signer),
@@ -222,19 +283,39 @@ mod tests {
     /// A block of three FEC sets in slot 5.
     fn version(fill: u8, signer: u8) -> (Outline, Vec<Bytes>) {
         let mut shredder = Shredder::new(Slot::new(5), Slot::new(4), 1, Hash::default()).unwrap();
-        let sets = shredder.shred(&vec![fill; 70_000], 0, true, &*identity(signer)).unwrap();
-        let parent = BlockRef { slot: Slot::new(4), id: Hash::from([4; 32]) };
-        let outline = Outline { parent, roots: sets.iter().map(|set| set.root).collect() };
-        (outline, sets.iter().flat_map(|set| &set.data).map(|shred| shred.payload().clone()).collect())
+        let sets = shredder
+            .shred(&vec![fill; 70_000], 0, true, &*identity(signer))
+            .unwrap();
+        let parent = BlockRef {
+            slot: Slot::new(4),
+            id: Hash::from([4; 32]),
+        };
+        let outline = Outline {
+            parent,
+            roots: sets.iter().map(|set| set.root).collect(),
+        };
+        (
+            outline,
+            sets.iter()
+                .flat_map(|set| &set.data)
+                .map(|shred| shred.payload().clone())
+                .collect(),
+        )
     }
 
     #[test]
     fn a_block_is_fetched_whole_although_peers_serve_another_version_or_forge_its_signature() {
         let served = [version(1, 1), version(2, 1), version(1, 9)];
-        let block = BlockRef { slot: Slot::new(5), id: served[0].0.id() };
+        let block = BlockRef {
+            slot: Slot::new(5),
+            id: served[0].0.id(),
+        };
         let peer = |place: u8| Peer {
             identity: Pubkey::from([place; 32]),
-            addresses: Addresses { serve_repair: Some(([10, 0, 0, place], 1).into()), ..Addresses::default() },
+            addresses: Addresses {
+                serve_repair: Some(([10, 0, 0, place], 1).into()),
+                ..Addresses::default()
+            },
             stake: 1,
             last_seen: Now::default(),
             shred_version: 1,
@@ -248,7 +329,10 @@ mod tests {
         client.want(Now::default(), block, identity(1).identity());
         let mut refused = 0;
         for second in 0..100 {
-            let now = Now { mono_us: second * 1_000_000, unix_ms: 0 };
+            let now = Now {
+                mono_us: second * 1_000_000,
+                unix_ms: 0,
+            };
             let mut out = Vec::new();
             client.advance(now, &mut peers, &mut out);
             assert!(out.len() <= OPEN_MAX);
@@ -259,7 +343,13 @@ mod tests {
                     );
                     return assert!(refused > 0 && client.is_idle());
                 };
-                let Ok(Packet::Request(Request { recipient, nonce, ask, .. }, _)) = Packet::decode(&bytes) else {
+                let Ok(Packet::Request(
+                    Request {
+                        recipient, nonce, ask, ..
+                    },
+                    _,
+                )) = Packet::decode(&bytes)
+                else {
                     panic!()
                 };
                 let (outline, shreds) = &served[usize::from(recipient.to_bytes()[0])];
@@ -281,9 +371,22 @@ mod tests {
     fn the_fetch_that_has_waited_longest_makes_room() {
         let mut client = ById::new(identity(7), [0; 32]);
         for slot in 1..=BLOCKS_MAX as u64 + 1 {
-            let block = BlockRef { slot: Slot::new(slot), id: Hash::default() };
-            client.want(Now { mono_us: slot, unix_ms: 0 }, block, Pubkey::default());
+            let block = BlockRef {
+                slot: Slot::new(slot),
+                id: Hash::default(),
+            };
+            client.want(
+                Now {
+                    mono_us: slot,
+                    unix_ms: 0,
+                },
+                block,
+                Pubkey::default(),
+            );
         }
-        assert_eq!((client.fetches.len(), client.fetches.iter().next().unwrap().0.slot), (BLOCKS_MAX, Slot::new(2)));
+        assert_eq!(
+            (client.fetches.len(), client.fetches.iter().next().unwrap().0.slot),
+            (BLOCKS_MAX, Slot::new(2))
+        );
     }
 }

@@ -31,7 +31,8 @@ pub(super) struct Backoff {
 
 impl RepairService {
     pub(super) fn request_missing(&mut self, cx: &mut Context, window: &WindowService) {
-        self.backoffs.retain(|slot, _| window.block(*slot).is_some_and(Block::is_incomplete));
+        self.backoffs
+            .retain(|slot, _| window.block(*slot).is_some_and(Block::is_incomplete));
 
         let orphan_requests = self.orphan_requests(cx, window);
         let mut budget = self.config.repair_budget.saturating_sub(orphan_requests.len());
@@ -39,7 +40,12 @@ impl RepairService {
             self.send(cx.now, ask, &mut cx.effects);
         }
 
-        let mut slots: Vec<Slot> = self.wanted.iter().copied().filter(|slot| *slot >= self.first_slot).collect();
+        let mut slots: Vec<Slot> = self
+            .wanted
+            .iter()
+            .copied()
+            .filter(|slot| *slot >= self.first_slot)
+            .collect();
         slots.extend(window.incomplete_from(self.first_slot).take(SLOTS_SCANNED_MAX));
 
         // The first pass caps each slot, so that one huge block cannot starve the rest. The second spends what is left.
@@ -64,12 +70,18 @@ impl RepairService {
     /// The requests for slots that we have no shred of.
     fn orphan_requests(&mut self, cx: &Context, window: &WindowService) -> Vec<Ask> {
         let lowest = self.first_slot.max(window.root().next());
-        let wanted = self.wanted.iter().filter(|slot| **slot >= lowest && window.block(**slot).is_none());
+        let wanted = self
+            .wanted
+            .iter()
+            .filter(|slot| **slot >= lowest && window.block(**slot).is_none());
 
         // A recent parent may still be on its way through Turbine.
         let config = &self.config;
         let is_overdue = |slot, since| config.is_late(slot, cx.tip) || cx.now.since(since) >= config.patience;
-        let orphans = window.orphans().range(self.first_slot..).filter(|(slot, since)| is_overdue(**slot, **since));
+        let orphans = window
+            .orphans()
+            .range(self.first_slot..)
+            .filter(|(slot, since)| is_overdue(**slot, **since));
 
         let mut asks = Vec::new();
         for &slot in wanted.chain(orphans.map(|(slot, _)| slot).take(SLOTS_SCANNED_MAX)) {
@@ -88,7 +100,9 @@ impl RepairService {
 
     /// Returns up to `limit` requests for an incomplete slot, and schedules its next round.
     fn slot_requests(&mut self, cx: &Context, slot: Slot, window: &WindowService, limit: usize) -> Vec<Ask> {
-        let Some(block) = window.block(slot).filter(|block| block.is_incomplete()) else { return Vec::new() };
+        let Some(block) = window.block(slot).filter(|block| block.is_incomplete()) else {
+            return Vec::new();
+        };
         let mut backoff = self.backoff(slot, block);
 
         // Turbine will bring no more of a late slot, so we keep asking for as long as shreds come back.
@@ -98,7 +112,11 @@ impl RepairService {
             return Vec::new();
         }
 
-        let due = if is_late { Some(Due::All) } else { self.config.due(cx.now.since(block.first_shred_at())) };
+        let due = if is_late {
+            Some(Due::All)
+        } else {
+            self.config.due(cx.now.since(block.first_shred_at()))
+        };
         let overdue = due.map_or_else(Vec::new, |due| overdue_requests(slot, block, due, backoff.rounds));
         let mut allowed = overdue.into_iter().filter(|ask| self.may_ask(cx.now, ask));
         let asks: Vec<Ask> = allowed.by_ref().take(limit).collect();
@@ -120,7 +138,11 @@ impl RepairService {
     /// A slot that we have not repaired yet is left to Turbine for a while.
     fn backoff(&self, slot: Slot, block: &Block) -> Backoff {
         let retry_at = block.first_shred_at().after(self.config.patience);
-        self.backoffs.get(&slot).copied().unwrap_or(Backoff { retry_at, rounds: 0, fruitless_rounds: 0 })
+        self.backoffs.get(&slot).copied().unwrap_or(Backoff {
+            retry_at,
+            rounds: 0,
+            fruitless_rounds: 0,
+        })
     }
 
     /// A slot that was purged or evicted must not inherit its old backoff.
@@ -130,10 +152,14 @@ impl RepairService {
 
     /// A new shred shows that somebody has the slot, so we cut its pause short.
     pub(crate) fn on_shred_inserted(&mut self, now: Now, slot: Slot, window: &WindowService) {
-        let Some(backoff) = self.backoffs.get_mut(&slot) else { return };
+        let Some(backoff) = self.backoffs.get_mut(&slot) else {
+            return;
+        };
         let Some(block) = window.block(slot) else { return };
 
-        let soon = now.after(POLL_INTERVAL).max(block.first_shred_at().after(self.config.patience));
+        let soon = now
+            .after(POLL_INTERVAL)
+            .max(block.first_shred_at().after(self.config.patience));
         backoff.retry_at = backoff.retry_at.min(soon);
         backoff.fruitless_rounds = 0;
     }
@@ -162,7 +188,10 @@ fn overdue_requests(slot: Slot, block: &Block, due: Due, round: u32) -> Vec<Ask>
     let end = block.unconsumed().end;
     for first in block.unconsumed().step_by(SET_LEN as usize) {
         let index = FecSetIndex::new(first);
-        let is_due = due == Due::All || block.sent_by_tick(index).is_some_and(|tick| Due::Ticks(tick.into()) <= due);
+        let is_due = due == Due::All
+            || block
+                .sent_by_tick(index)
+                .is_some_and(|tick| Due::Ticks(tick.into()) <= due);
         if !is_due || asks.len() >= SHREDS_PER_SLOT_MAX {
             break;
         }
@@ -175,13 +204,22 @@ fn overdue_requests(slot: Slot, block: &Block, due: Due, round: u32) -> Vec<Ask>
         // Some shreds may have reached no peer at all, so each round asks for different ones.
         let already_tried = round as usize * needed % gaps.len().max(1);
         gaps.rotate_left(already_tried);
-        asks.extend(gaps.into_iter().take(needed).map(|index| Ask::Window { slot, index: index.into() }));
+        asks.extend(gaps.into_iter().take(needed).map(|index| Ask::Window {
+            slot,
+            index: index.into(),
+        }));
     }
     asks.truncate(SHREDS_PER_SLOT_MAX);
 
     // Without the last shred we do not know how much is missing, so that request goes first.
     if due == Due::All && block.bounds().num_data_shreds().is_none() {
-        asks.insert(0, Ask::Highest { slot, index: block.bounds().received().into() });
+        asks.insert(
+            0,
+            Ask::Highest {
+                slot,
+                index: block.bounds().received().into(),
+            },
+        );
     }
     asks
 }

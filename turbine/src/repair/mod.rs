@@ -125,7 +125,11 @@ impl RepairService {
             let ping = decode_ping(bytes).ok_or(DropReason::BadPing)?;
             let pong = self.pong(cx.now, from, &ping)?;
             cx.metrics.pongs_sent += 1;
-            cx.effects.push(Effect::SendRepair { to: from, bytes: pong, kind: RepairKind::Pong });
+            cx.effects.push(Effect::SendRepair {
+                to: from,
+                bytes: pong,
+                kind: RepairKind::Pong,
+            });
             self.ancestor_hashes.ponged(cx.now, &ping.from);
             return Ok(None);
         }
@@ -200,13 +204,19 @@ impl RepairService {
 
     pub(crate) fn check_invariants(&self, window: &WindowService) {
         let is_scheduled = self.next_tick.is_some();
-        assert!(is_scheduled || self.is_idle(window), "turbine: the timer must run while repair has work");
+        assert!(
+            is_scheduled || self.is_idle(window),
+            "turbine: the timer must run while repair has work"
+        );
     }
 
     fn is_idle(&self, window: &WindowService) -> bool {
         let lacks_shreds = window.incomplete_from(self.first_slot).next().is_some()
             || window.orphans().range(self.first_slot..).next().is_some()
-            || self.wanted.iter().any(|slot| *slot >= self.first_slot && window.block(*slot).is_none());
+            || self
+                .wanted
+                .iter()
+                .any(|slot| *slot >= self.first_slot && window.block(*slot).is_none());
 
         (self.peers.is_empty() || !lacks_shreds) && self.ancestor_hashes.is_idle() && self.blocks.is_idle()
     }
@@ -223,7 +233,14 @@ mod tests {
         let (mut cx, window) = (Context::default(), WindowService::new(config));
         let mut repair = RepairService::new(signer(), config, [[0; 32]; 3]);
 
-        repair.request_block(&mut cx, BlockRef { slot: Slot::new(5), id: Default::default() }, key(1));
+        repair.request_block(
+            &mut cx,
+            BlockRef {
+                slot: Slot::new(5),
+                id: Default::default(),
+            },
+            key(1),
+        );
         repair.update_timer(cx.now, &window);
         repair.update_timer(cx.now.after(TICK / 2), &window);
         assert_eq!(repair.next_tick(), Some(cx.now.after(TICK)));

@@ -27,7 +27,9 @@ impl TurbineConfig {
 
     /// How many slots behind the clock a slot must be for all of it to be overdue.
     pub(crate) fn late_slots(&self) -> u64 {
-        let slot_us = (self.tick.as_micros() as u64).saturating_mul(self.ticks_per_slot).max(1);
+        let slot_us = (self.tick.as_micros() as u64)
+            .saturating_mul(self.ticks_per_slot)
+            .max(1);
         2 + (self.patience.as_micros() as u64).div_ceil(slot_us)
     }
 
@@ -39,7 +41,11 @@ impl TurbineConfig {
     pub(crate) fn due(&self, elapsed: Duration) -> Option<Due> {
         let overdue = elapsed.checked_sub(self.patience)?;
         let ticks = overdue.as_micros() as u64 / (self.tick.as_micros() as u64).max(1);
-        Some(if ticks >= self.ticks_per_slot { Due::All } else { Due::Ticks(ticks) })
+        Some(if ticks >= self.ticks_per_slot {
+            Due::All
+        } else {
+            Due::Ticks(ticks)
+        })
     }
 
     /// How much of a tick's budget one slot may use before the other slots had their turn: an eighth. So a slot with

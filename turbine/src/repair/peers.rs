@@ -182,8 +182,11 @@ impl RepairPeers {
     pub(crate) fn set(&mut self, peers: &[Peer], me: Pubkey, shred_version: u16) {
         let mut before = std::mem::take(&mut self.servers);
         let fit = |peer: &&Peer| peer.identity != me && peer.shred_version == shred_version;
-        let mut fit: Vec<_> =
-            peers.iter().filter(fit).filter_map(|peer| Some((peer, peer.addresses.serve_repair?))).collect();
+        let mut fit: Vec<_> = peers
+            .iter()
+            .filter(fit)
+            .filter_map(|peer| Some((peer, peer.addresses.serve_repair?)))
+            .collect();
         if fit.len() > PEERS_MAX {
             fit.compact_sort_by_key(|(peer, _)| (std::cmp::Reverse(peer.stake), peer.identity));
             fit.truncate(PEERS_MAX);
@@ -191,7 +194,12 @@ impl RepairPeers {
         for (peer, address) in fit {
             let mut server = before.swap_remove(&peer.identity).unwrap_or_else(|| {
                 let peer = RepairPeer::unasked(peer.identity, address, peer.stake, peer.lowest_slot);
-                Server { peer, silent: 0, asked_at: None, ponged_at: None }
+                Server {
+                    peer,
+                    silent: 0,
+                    asked_at: None,
+                    ponged_at: None,
+                }
             });
             server.peer.address = address;
             server.peer.stake = peer.stake;
@@ -223,7 +231,9 @@ impl RepairPeers {
     }
 
     fn is_mismatched(&self, now: Now, slot: Slot, peer: &Pubkey) -> bool {
-        self.mismatched.get(&(slot, *peer)).is_some_and(|until| !now.reached(*until))
+        self.mismatched
+            .get(&(slot, *peer))
+            .is_some_and(|until| !now.reached(*until))
     }
 
     /// Forgets what is known about slots up to the root.
@@ -249,7 +259,11 @@ impl RepairPeers {
             self.classes = Classes::of(self.servers.values().enumerate());
         }
         let anybody = rng.gen_range(0..ANY_PEER) == 0;
-        let announcer = if anybody { None } else { self.draw_announcer(now, rng, slot, last) };
+        let announcer = if anybody {
+            None
+        } else {
+            self.draw_announcer(now, rng, slot, last)
+        };
         let place = announcer.or_else(|| self.draw_any(now, rng, slot, last))?;
         let server = &mut self.servers[place];
         server.peer.asked += 1;
@@ -259,7 +273,11 @@ impl RepairPeers {
 
     fn draw_announcer(&self, now: Now, rng: &mut ChaCha8Rng, slot: Slot, last: Option<Pubkey>) -> Option<usize> {
         let may_ask = |peer: &&Pubkey| Some(**peer) != last && !self.is_mismatched(now, slot, peer);
-        let known = self.announced.of(slot).filter(may_ask).filter_map(|peer| self.servers.get_full(peer));
+        let known = self
+            .announced
+            .of(slot)
+            .filter(may_ask)
+            .filter_map(|peer| self.servers.get_full(peer));
         let able = known.filter(|(_, _, server)| server.silent < SILENT && server.peer.lowest_slot <= slot);
         Classes::of(able.map(|(place, _, server)| (place, server))).draw(rng)
     }
@@ -275,7 +293,11 @@ impl RepairPeers {
             }
         }
         let (count, from) = (self.servers.len(), rng.gen_range(0..self.servers.len()));
-        let around = || (0..count).map(|step| (from + step) % count).filter(|place| has(&self.servers[*place]));
+        let around = || {
+            (0..count)
+                .map(|step| (from + step) % count)
+                .filter(|place| has(&self.servers[*place]))
+        };
         let is_last = |place: &usize| repeated(&self.servers[*place]);
         let other = around().find(|place| !is_last(place) && self.servers[*place].silent < SILENT);
         other.or_else(|| around().find(is_last)).or_else(|| around().next())
@@ -359,7 +381,10 @@ mod tests {
     use rand::SeedableRng as _;
     use sundog_types::peer::{Addresses, Version};
 
-    const NOW: Now = Now { mono_us: 1_000_000, unix_ms: 1_000_000 };
+    const NOW: Now = Now {
+        mono_us: 1_000_000,
+        unix_ms: 1_000_000,
+    };
     const SLOT: Slot = Slot::new(100);
 
     fn node(number: u32) -> Pubkey {
@@ -372,7 +397,10 @@ mod tests {
         let address = SocketAddr::from(([10, 0, (number >> 8) as u8, number as u8], 1));
         Peer {
             identity: node(number),
-            addresses: Addresses { serve_repair: Some(address), ..Addresses::default() },
+            addresses: Addresses {
+                serve_repair: Some(address),
+                ..Addresses::default()
+            },
             stake,
             last_seen: NOW,
             shred_version: 7,
@@ -424,13 +452,26 @@ mod tests {
     #[test]
     fn stake_decides_among_peers_alike_and_strangers_are_never_asked() {
         let myself = peer(0, 1_000_000);
-        let elsewhere = Peer { shred_version: 8, ..peer(3, 1_000_000) };
-        let deaf = Peer { addresses: Addresses::default(), ..peer(4, 1_000_000) };
+        let elsewhere = Peer {
+            shred_version: 8,
+            ..peer(3, 1_000_000)
+        };
+        let deaf = Peer {
+            addresses: Addresses::default(),
+            ..peer(4, 1_000_000)
+        };
         let (mut peers, mut rng) = peers(&[peer(1, 900), peer(2, 100), myself, elsewhere, deaf]);
         let [much, little, none @ ..] = drawn(&mut peers, &mut rng, [1, 2, 0, 3, 4]);
         assert_eq!(none, [0; 3]);
-        assert!((1_700..1_900).contains(&much) && much + little == 2_000, "{much} {little}");
-        assert!(peers.pick(NOW, &mut rng, SLOT, Some(node(1))).is_some_and(|peer| peer.identity == node(2)));
+        assert!(
+            (1_700..1_900).contains(&much) && much + little == 2_000,
+            "{much} {little}"
+        );
+        assert!(
+            peers
+                .pick(NOW, &mut rng, SLOT, Some(node(1)))
+                .is_some_and(|peer| peer.identity == node(2))
+        );
     }
 
     #[test]
@@ -493,7 +534,9 @@ mod tests {
     fn a_new_registry_keeps_what_is_known_and_holds_so_many_peers_at_most() {
         let (mut peers, mut rng) = peers(&[peer(1, 1)]);
         peers.answered(&node(1), ms(20));
-        let many: Vec<_> = (1..=PEERS_MAX as u32 + 5).map(|number| peer(number, (number % 7 + 1).into())).collect();
+        let many: Vec<_> = (1..=PEERS_MAX as u32 + 5)
+            .map(|number| peer(number, (number % 7 + 1).into()))
+            .collect();
         peers.set(&many, node(0), 7);
         assert_eq!(peers.iter().count(), PEERS_MAX);
         assert!(peers.iter().all(|peer| peer.stake > 1 || peer.answered == 0));
@@ -510,11 +553,17 @@ mod tests {
         peers.announce(node(3), &[SLOT]);
         peers.announce(node(9), &[SLOT]);
         let [small, other, large] = drawn(&mut peers, &mut rng, [1, 2, 3]);
-        assert!((150..350).contains(&other) && large > small && small > 200, "{small} {other} {large}");
+        assert!(
+            (150..350).contains(&other) && large > small && small > 200,
+            "{small} {other} {large}"
+        );
         (0..SILENT).for_each(|_| peers.unanswered(&node(1)));
         (0..SILENT).for_each(|_| peers.unanswered(&node(3)));
         let [small, other, large] = drawn(&mut peers, &mut rng, [1, 2, 3]);
-        assert!(small + large < 600 && other > 1_400, "who announces and stays silent loses: {small} {other} {large}");
+        assert!(
+            small + large < 600 && other > 1_400,
+            "who announces and stays silent loses: {small} {other} {large}"
+        );
         peers.set_root(SLOT);
         peers.announce(node(1), &[SLOT]);
         assert_eq!(peers.announced.of(SLOT).count(), 0);
@@ -522,11 +571,18 @@ mod tests {
 
     #[test]
     fn who_no_longer_has_a_slot_is_not_asked_for_it_even_if_nobody_else_is_there() {
-        let pruned = Peer { lowest_slot: SLOT.next(), ..peer(1, 1_000_000) };
+        let pruned = Peer {
+            lowest_slot: SLOT.next(),
+            ..peer(1, 1_000_000)
+        };
         let (mut peers, mut rng) = peers(&[pruned, peer(2, 1)]);
         peers.announce(node(1), &[SLOT]);
         assert_eq!(drawn(&mut peers, &mut rng, [1, 2]), [0, 2_000]);
-        assert!(peers.pick(NOW, &mut rng, SLOT, Some(node(2))).is_some_and(|peer| peer.identity == node(2)));
+        assert!(
+            peers
+                .pick(NOW, &mut rng, SLOT, Some(node(2)))
+                .is_some_and(|peer| peer.identity == node(2))
+        );
         peers.set(&[pruned], node(0), 7);
         assert!(peers.pick(NOW, &mut rng, SLOT, None).is_none());
         assert!(peers.pick(NOW, &mut rng, SLOT.next(), None).is_some());

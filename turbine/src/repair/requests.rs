@@ -45,7 +45,9 @@ pub(super) struct Attempt {
 impl RepairService {
     /// Whether our previous request for the same thing, if any, has had its time.
     pub(super) fn may_ask(&self, now: Now, ask: &Ask) -> bool {
-        self.attempts.get(ask).is_none_or(|(_, attempt)| now.reached(attempt.retry_at))
+        self.attempts
+            .get(ask)
+            .is_none_or(|(_, attempt)| now.reached(attempt.retry_at))
     }
 
     /// Sends a request, if possible to another peer than last time.
@@ -53,7 +55,9 @@ impl RepairService {
         let previous = self.attempts.get(&ask);
         let retries = previous.map_or(0, |(_, attempt)| attempt.retries + 1);
         let previous_server = previous.map(|(_, attempt)| attempt.server);
-        let Some(peer) = self.peers.pick(now, &mut self.rng, ask.slot(), previous_server) else { return };
+        let Some(peer) = self.peers.pick(now, &mut self.rng, ask.slot(), previous_server) else {
+            return;
+        };
         let server = peer.identity;
         let address = peer.address;
 
@@ -61,16 +65,35 @@ impl RepairService {
         while self.outstanding.get(&nonce).is_some() {
             nonce = self.rng.r#gen();
         }
-        let outstanding = Outstanding { ask, responses_left: ask.answers(), server, address };
+        let outstanding = Outstanding {
+            ask,
+            responses_left: ask.answers(),
+            server,
+            address,
+        };
         let evicted = self.outstanding.note(now, nonce, outstanding);
         self.metrics.repair_given_up += u64::from(evicted.is_some());
 
         let timeout = self.peers.timeout(&server);
         self.deadlines.insert((now.after(timeout), nonce), ());
-        self.attempts.note(now, ask, Attempt { retry_at: now.after(rest(retries, timeout)), retries, server });
+        self.attempts.note(
+            now,
+            ask,
+            Attempt {
+                retry_at: now.after(rest(retries, timeout)),
+                retries,
+                server,
+            },
+        );
 
         let sender = self.signer.identity();
-        let request = Request { sender, recipient: server, timestamp_ms: now.unix_ms, nonce, ask };
+        let request = Request {
+            sender,
+            recipient: server,
+            timestamp_ms: now.unix_ms,
+            nonce,
+            ask,
+        };
         let kind = match ask {
             Ask::Window { .. } => RepairKind::Window,
             Ask::Highest { .. } => RepairKind::Highest,
@@ -78,7 +101,11 @@ impl RepairService {
             Ask::AncestorHashes { .. } => RepairKind::Ancestors,
             Ask::Parent { .. } | Ask::SetRoot { .. } | Ask::WindowById { .. } => RepairKind::ById,
         };
-        out.push(Effect::SendRepair { to: address, bytes: request.sign(&*self.signer), kind });
+        out.push(Effect::SendRepair {
+            to: address,
+            bytes: request.sign(&*self.signer),
+            kind,
+        });
     }
 
     /// Counts a response against its request, and returns the server. The shred is read only if nonce and host match.
@@ -118,10 +145,20 @@ impl RepairService {
         // Any of these requests could have brought the shred.
         let highest = Ask::Highest { slot, index: 0 }..=Ask::Highest { slot, index: u64::MAX };
         let mut asks: Vec<Ask> = self.attempts.range(highest).map(|(ask, _)| *ask).collect();
-        asks.extend([Ask::Window { slot, index: shred.index.get().into() }, Ask::Orphan { slot }]);
+        asks.extend([
+            Ask::Window {
+                slot,
+                index: shred.index.get().into(),
+            },
+            Ask::Orphan { slot },
+        ]);
 
         for ask in asks {
-            if let Some((_, attempt)) = self.attempts.get_mut(&ask).filter(|(_, attempt)| attempt.server == server) {
+            if let Some((_, attempt)) = self
+                .attempts
+                .get_mut(&ask)
+                .filter(|(_, attempt)| attempt.server == server)
+            {
                 attempt.retry_at = now;
             }
         }
@@ -143,7 +180,12 @@ impl RepairService {
         // The server dropped our requests while our address was unverified, so there is no point in waiting for them.
         self.outstanding.retain(|_, request| {
             let was_dropped = request.server == ping.from && request.is_unanswered();
-            if was_dropped && self.attempts.get(&request.ask).is_some_and(|(_, attempt)| attempt.server == ping.from) {
+            if was_dropped
+                && self
+                    .attempts
+                    .get(&request.ask)
+                    .is_some_and(|(_, attempt)| attempt.server == ping.from)
+            {
                 self.attempts.remove(&request.ask);
             }
             !was_dropped
@@ -157,7 +199,11 @@ impl RepairService {
             && now.reached(deadline)
         {
             self.deadlines.pop_first();
-            if let Some((_, request)) = self.outstanding.get(&nonce).filter(|(_, request)| request.is_unanswered()) {
+            if let Some((_, request)) = self
+                .outstanding
+                .get(&nonce)
+                .filter(|(_, request)| request.is_unanswered())
+            {
                 self.on_timeout(request.server);
             }
         }
@@ -187,7 +233,10 @@ mod tests {
         sign::{Identity, Sign as _},
     };
 
-    const NOW: Now = Now { mono_us: 1_000_000, unix_ms: 1_000_000 };
+    const NOW: Now = Now {
+        mono_us: 1_000_000,
+        unix_ms: 1_000_000,
+    };
 
     fn address(host: u8) -> SocketAddr {
         SocketAddr::from(([127, 0, 0, host], 1_000))
@@ -196,7 +245,10 @@ mod tests {
     fn peer(number: u8, stake: u64) -> Peer {
         Peer {
             identity: Pubkey::from([number; 32]),
-            addresses: Addresses { serve_repair: Some(address(number)), ..Addresses::default() },
+            addresses: Addresses {
+                serve_repair: Some(address(number)),
+                ..Addresses::default()
+            },
             stake,
             last_seen: NOW,
             shred_version: 7,
@@ -214,7 +266,10 @@ mod tests {
     }
 
     fn window(index: u64) -> Ask {
-        Ask::Window { slot: Slot::new(1), index }
+        Ask::Window {
+            slot: Slot::new(1),
+            index,
+        }
     }
 
     fn ms(ms: u64) -> Duration {
@@ -267,7 +322,10 @@ mod tests {
     fn a_request_is_repeated_after_a_while_and_elsewhere() {
         let mut repair = repair(&[peer(1, 1_000), peer(2, 1)]);
         let first = send(&mut repair, NOW, window(1));
-        assert!(!repair.may_ask(NOW.after(ms(249)), &window(1)), "nothing is known of the peer's answer time");
+        assert!(
+            !repair.may_ask(NOW.after(ms(249)), &window(1)),
+            "nothing is known of the peer's answer time"
+        );
         let later = NOW.after(ms(250));
         assert!(repair.may_ask(later, &window(1)));
         assert_ne!(send(&mut repair, later, window(1)), first);
@@ -279,7 +337,11 @@ mod tests {
         let mut repair = repair(&[peer(1, 1)]);
         let answer_after = |repair: &mut RepairService, index: u32, took| {
             let (to, nonce) = send_all(repair, NOW, window(index.into())).unwrap();
-            assert!(repair.register_response(NOW.after(took), to, nonce, &shred(index)).is_ok());
+            assert!(
+                repair
+                    .register_response(NOW.after(took), to, nonce, &shred(index))
+                    .is_ok()
+            );
         };
         answer_after(&mut repair, 1, ms(10));
         send(&mut repair, NOW, window(2));
@@ -301,12 +363,26 @@ mod tests {
                 repair.register_response(now, to, nonce.wrapping_add(1), garbage),
                 Err(DropReason::UnknownNonce)
             );
-            assert_eq!(repair.register_response(now, address(2), nonce, garbage), Err(DropReason::OtherAddress));
+            assert_eq!(
+                repair.register_response(now, address(2), nonce, garbage),
+                Err(DropReason::OtherAddress)
+            );
         }
-        assert_eq!(repair.register_response(now, to, nonce, &shred(4)), Err(DropReason::WrongAnswer));
+        assert_eq!(
+            repair.register_response(now, to, nonce, &shred(4)),
+            Err(DropReason::WrongAnswer)
+        );
         let moved = SocketAddr::from(([127, 0, 0, 1], 9));
-        assert_eq!(repair.register_response(now, moved, nonce, &shred(3)), Ok(peer(1, 1).identity), "ports may change");
-        assert_eq!(repair.register_response(now, to, nonce, &shred(3)), Err(DropReason::UnknownNonce), "answered once");
+        assert_eq!(
+            repair.register_response(now, moved, nonce, &shred(3)),
+            Ok(peer(1, 1).identity),
+            "ports may change"
+        );
+        assert_eq!(
+            repair.register_response(now, to, nonce, &shred(3)),
+            Err(DropReason::UnknownNonce),
+            "answered once"
+        );
         let seen = *repair.peers.iter().next().unwrap();
         assert_eq!((seen.asked, seen.answered, seen.wrong), (1, 1, 1));
         assert_eq!(seen.answer_time, Some(ms(30)));
@@ -318,12 +394,21 @@ mod tests {
         let (to, nonce) = send_all(&mut repair, NOW, Ask::Orphan { slot: Slot::new(5) }).unwrap();
         for index in 0..11 {
             assert!(
-                repair.register_response(NOW.after(ms(10 + 40 * u64::from(index))), to, nonce, &shred(index)).is_ok()
+                repair
+                    .register_response(NOW.after(ms(10 + 40 * u64::from(index))), to, nonce, &shred(index))
+                    .is_ok()
             );
         }
-        assert_eq!(repair.register_response(NOW, to, nonce, &shred(11)), Err(DropReason::UnknownNonce));
+        assert_eq!(
+            repair.register_response(NOW, to, nonce, &shred(11)),
+            Err(DropReason::UnknownNonce)
+        );
         let seen = *repair.peers.iter().next().unwrap();
-        assert_eq!((seen.answered, seen.answer_time), (1, Some(ms(10))), "the first answer is the measure");
+        assert_eq!(
+            (seen.answered, seen.answer_time),
+            (1, Some(ms(10))),
+            "the first answer is the measure"
+        );
     }
 
     #[test]
@@ -337,7 +422,9 @@ mod tests {
             let host = to.ip().to_string().ends_with('2');
             asked[1 + usize::from(host)] += 1;
             if host {
-                repair.register_response(now.after(ms(5)), to, nonce, &shred(index as u32)).unwrap();
+                repair
+                    .register_response(now.after(ms(5)), to, nonce, &shred(index as u32))
+                    .unwrap();
             }
             now = now.after(ms(20));
         }
@@ -348,7 +435,10 @@ mod tests {
     #[test]
     fn a_ping_is_answered_only_for_a_peer_and_makes_its_requests_askable() {
         let server = Identity::new(Keypair::new_from_array([9; 32]));
-        let known = Peer { identity: server.identity(), ..peer(1, 1) };
+        let known = Peer {
+            identity: server.identity(),
+            ..peer(1, 1)
+        };
         let mut repair = repair(&[known]);
         let ask = window(1);
         assert!(send(&mut repair, NOW, ask).is_some());
@@ -359,12 +449,23 @@ mod tests {
         assert!(!repair.may_ask(NOW, &ask));
         while repair.pong(NOW, address(1), &forged) != Err(DropReason::PingBudget) {}
         let now = NOW.after(ms(2));
-        assert!(repair.pong(now, address(1), &forged) == Err(DropReason::BadPing), "the budget fills");
+        assert!(
+            repair.pong(now, address(1), &forged) == Err(DropReason::BadPing),
+            "the budget fills"
+        );
         let now = NOW.after(ms(4));
         assert!(repair.pong(now, address(1), &ping).is_ok());
         assert!(repair.may_ask(now, &ask));
-        assert_eq!(repair.pong(now, address(1), &ping), Err(DropReason::UnaskedPing), "too soon");
+        assert_eq!(
+            repair.pong(now, address(1), &ping),
+            Err(DropReason::UnaskedPing),
+            "too soon"
+        );
         let long_after = NOW.after(Duration::from_secs(10));
-        assert_eq!(repair.pong(long_after, address(1), &ping), Err(DropReason::UnaskedPing), "asked nothing since");
+        assert_eq!(
+            repair.pong(long_after, address(1), &ping),
+            Err(DropReason::UnaskedPing),
+            "asked nothing since"
+        );
     }
 }

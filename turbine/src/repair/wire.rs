@@ -74,8 +74,14 @@ impl Ask {
         let mut fields = Reader::new(shred.get(65..).unwrap_or_default());
         let (slot, index) = (fields.u64().ok().map(Slot::new), fields.u32().ok().map(u64::from));
         match *self {
-            Self::Window { slot: asked, index: wanted } => slot == Some(asked) && index == Some(wanted),
-            Self::Highest { slot: asked, index: least } => slot == Some(asked) && index >= Some(least),
+            Self::Window {
+                slot: asked,
+                index: wanted,
+            } => slot == Some(asked) && index == Some(wanted),
+            Self::Highest {
+                slot: asked,
+                index: least,
+            } => slot == Some(asked) && index >= Some(least),
             Self::Orphan { slot: asked } => slot.is_some_and(|slot| slot <= asked),
             Self::WindowById { block, index: wanted } => slot == Some(block.slot) && index == Some(wanted.into()),
             Self::AncestorHashes { .. } | Self::Parent { .. } | Self::SetRoot { .. } => false,
@@ -113,7 +119,13 @@ impl Request {
     /// Signs and encodes it. The signature covers the tag and everything after the signature.
     #[must_use]
     pub fn sign(&self, signer: &dyn Sign) -> Bytes {
-        let Self { sender, recipient, timestamp_ms, nonce, ask } = self;
+        let Self {
+            sender,
+            recipient,
+            timestamp_ms,
+            nonce,
+            ask,
+        } = self;
         let head = (ask.tag(), sender, recipient, timestamp_ms, nonce, ask.slot());
         let mut bytes = bincode::serialize(&head).expect("numbers and keys");
         match ask {
@@ -181,23 +193,59 @@ impl Packet {
         let tag = reader.u32()?;
         if tag == PONG_TAG {
             let (_, from, hash, signature) = read_triple(bytes)?;
-            return Ok(Self::Pong(Pong { from, hash: Hash::new_from_array(hash), signature }));
+            return Ok(Self::Pong(Pong {
+                from,
+                hash: Hash::new_from_array(hash),
+                signature,
+            }));
         }
         let signature = reader.signature()?;
         let (sender, recipient) = (reader.pubkey()?, reader.pubkey()?);
         let (timestamp_ms, nonce, slot) = (reader.u64()?, reader.u32()?, Slot::new(reader.u64()?));
         let ask = match tag {
-            8 => Ask::Window { slot, index: reader.u64()? },
-            9 => Ask::Highest { slot, index: reader.u64()? },
+            8 => Ask::Window {
+                slot,
+                index: reader.u64()?,
+            },
+            9 => Ask::Highest {
+                slot,
+                index: reader.u64()?,
+            },
             10 => Ask::Orphan { slot },
             11 => Ask::AncestorHashes { slot },
-            12 => Ask::Parent { block: BlockRef { slot, id: reader.hash()? } },
-            13 => Ask::SetRoot { block: BlockRef { slot, id: reader.hash()? }, index: reader.u32()? },
-            14 => Ask::WindowById { index: reader.u32()?, block: BlockRef { slot, id: reader.hash()? } },
+            12 => Ask::Parent {
+                block: BlockRef {
+                    slot,
+                    id: reader.hash()?,
+                },
+            },
+            13 => Ask::SetRoot {
+                block: BlockRef {
+                    slot,
+                    id: reader.hash()?,
+                },
+                index: reader.u32()?,
+            },
+            14 => Ask::WindowById {
+                index: reader.u32()?,
+                block: BlockRef {
+                    slot,
+                    id: reader.hash()?,
+                },
+            },
             _ => return Err(DropReason::RequestMalformed),
         };
         reader.finish()?;
-        Ok(Self::Request(Request { sender, recipient, timestamp_ms, nonce, ask }, signature))
+        Ok(Self::Request(
+            Request {
+                sender,
+                recipient,
+                timestamp_ms,
+                nonce,
+                ask,
+            },
+            signature,
+        ))
     }
 
     /// The node that claims to have sent it.
@@ -237,7 +285,11 @@ impl Packet {
                 me.signed(&request.sender, &message, signature)
             }
         };
-        if valid { Ok(()) } else { Err(DropReason::RequestBadSignature) }
+        if valid {
+            Ok(())
+        } else {
+            Err(DropReason::RequestBadSignature)
+        }
     }
 }
 
@@ -267,7 +319,9 @@ impl AncestorHashes {
     /// Encodes it as one datagram.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        bincode::serialize(&(0_u32, &self.hashes, self.nonce)).expect("a list has a length").into()
+        bincode::serialize(&(0_u32, &self.hashes, self.nonce))
+            .expect("a list has a length")
+            .into()
     }
 
     /// Decodes a datagram. `None`: malformed, or more than [`ANCESTORS_MAX`] slots.
@@ -289,7 +343,11 @@ impl AncestorHashes {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Proven {
     /// The answer to [`Ask::Parent`].
-    Parent { sets: u32, parent: BlockRef, proof: Vec<u8> },
+    Parent {
+        sets: u32,
+        parent: BlockRef,
+        proof: Vec<u8>,
+    },
     /// The answer to [`Ask::SetRoot`].
     SetRoot { root: RootPrefix, proof: Vec<u8> },
 }
@@ -316,17 +374,25 @@ impl Proven {
         match reader.u32().ok()? {
             0 => Some(Self::Parent {
                 sets: reader.u32().ok()?,
-                parent: BlockRef { slot: Slot::new(reader.u64().ok()?), id: reader.hash().ok()? },
+                parent: BlockRef {
+                    slot: Slot::new(reader.u64().ok()?),
+                    id: reader.hash().ok()?,
+                },
                 proof: proof(&mut reader)?,
             }),
-            1 => Some(Self::SetRoot { root: reader.array().ok()?, proof: proof(&mut reader)? }),
+            1 => Some(Self::SetRoot {
+                root: reader.array().ok()?,
+                proof: proof(&mut reader)?,
+            }),
             _ => None,
         }
     }
 }
 
 fn signed_triple(tag: u32, from: &Pubkey, body: &[u8; 32], signature: &Signature) -> Bytes {
-    [&tag.to_le_bytes(), from.as_ref(), body, signature.as_ref()].concat().into()
+    [&tag.to_le_bytes(), from.as_ref(), body, signature.as_ref()]
+        .concat()
+        .into()
 }
 
 fn read_triple(bytes: &[u8]) -> Result<(u32, Pubkey, [u8; 32], Signature), ReadError> {
@@ -357,7 +423,13 @@ mod tests {
 
     fn request(ask: Ask, sender: &Identity) -> Request {
         let recipient = Pubkey::from([9; 32]);
-        Request { sender: sender.identity(), recipient, timestamp_ms: 1_000, nonce: 7, ask }
+        Request {
+            sender: sender.identity(),
+            recipient,
+            timestamp_ms: 1_000,
+            nonce: 7,
+            ask,
+        }
     }
 
     proptest! {

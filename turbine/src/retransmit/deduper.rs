@@ -33,16 +33,24 @@ type SentSets = BTreeMap<FecSetIndex, Vec<(Hash, u64)>>;
 
 impl ShredDeduper {
     pub(super) fn new(sets_max: usize, slots_max: usize) -> Self {
-        Self { slots: BTreeMap::new(), num_sets: 0, sets_max, slots_max }
+        Self {
+            slots: BTreeMap::new(),
+            num_sets: 0,
+            sets_max,
+            slots_max,
+        }
     }
 
     /// Whether we have sent any version of the shred at this leaf of the set's Merkle tree, or its slot is closed.
     pub(super) fn contains(&self, set: SetId, leaf: usize) -> bool {
-        let Some(slot) = self.slots.get(&set.slot) else { return false };
+        let Some(slot) = self.slots.get(&set.slot) else {
+            return false;
+        };
         let Some(sets) = slot else { return true };
 
         let bit = 1_u64.checked_shl(leaf as u32).unwrap_or(0);
-        sets.get(&set.index).is_some_and(|versions| versions.iter().any(|(_, sent)| sent & bit != 0))
+        sets.get(&set.index)
+            .is_some_and(|versions| versions.iter().any(|(_, sent)| sent & bit != 0))
     }
 
     /// Records a shred as sent, or says why it must not be sent.
@@ -68,14 +76,22 @@ impl ShredDeduper {
 
     fn enforce_limits(&mut self, tip: Slot) {
         while self.num_sets > self.sets_max {
-            let open_slots = self.slots.iter().filter(|(_, sets)| sets.is_some()).map(|(slot, _)| slot);
-            let Some(slot) = farthest_from(tip, open_slots) else { return };
+            let open_slots = self
+                .slots
+                .iter()
+                .filter(|(_, sets)| sets.is_some())
+                .map(|(slot, _)| slot);
+            let Some(slot) = farthest_from(tip, open_slots) else {
+                return;
+            };
             let closed = self.slots.insert(slot, None).flatten();
             self.num_sets -= closed.map_or(0, |sets| sets.len());
         }
 
         while self.slots.len() > self.slots_max {
-            let Some(slot) = farthest_from(tip, self.slots.keys()) else { return };
+            let Some(slot) = farthest_from(tip, self.slots.keys()) else {
+                return;
+            };
             let evicted = self.slots.remove(&slot).flatten();
             self.num_sets -= evicted.map_or(0, |sets| sets.len());
         }
@@ -95,7 +111,10 @@ impl ShredDeduper {
 /// The slots are sorted, so the farthest is at one end.
 fn farthest_from<'a>(tip: Slot, mut slots: impl DoubleEndedIterator<Item = &'a Slot>) -> Option<Slot> {
     let ends = [slots.next(), slots.next_back()];
-    ends.into_iter().flatten().copied().max_by_key(|slot| slot.get().abs_diff(tip.get()))
+    ends.into_iter()
+        .flatten()
+        .copied()
+        .max_by_key(|slot| slot.get().abs_diff(tip.get()))
 }
 
 #[cfg(test)]
@@ -103,7 +122,10 @@ mod tests {
     use super::*;
 
     fn set(slot: u64, index: u32) -> SetId {
-        SetId { slot: Slot::new(slot), index: FecSetIndex::new(index) }
+        SetId {
+            slot: Slot::new(slot),
+            index: FecSetIndex::new(index),
+        }
     }
 
     fn root(number: u8) -> Hash {
@@ -124,7 +146,10 @@ mod tests {
         assert_eq!(deduper.insert(TIP, set(5, 0), root(1), 0), Ok(()));
         assert_eq!(deduper.insert(TIP, set(5, 0), root(2), 63), Ok(()));
         assert_eq!(deduper.insert(TIP, set(5, 0), root(2), 63), Err(DropReason::Seen));
-        assert_eq!(deduper.insert(TIP, set(5, 0), root(3), 63), Err(DropReason::TooManyVersions));
+        assert_eq!(
+            deduper.insert(TIP, set(5, 0), root(3), 63),
+            Err(DropReason::TooManyVersions)
+        );
         assert_eq!(deduper.insert(TIP, set(5, 32), root(3), 63), Ok(()));
         assert_eq!(deduper.insert(TIP, set(5, 0), root(1), 64), Err(DropReason::OddSet));
     }
@@ -133,16 +158,26 @@ mod tests {
     fn a_full_record_closes_the_slot_farthest_from_the_clock() {
         let mut deduper = ShredDeduper::new(8, 100);
         for index in 0..8 {
-            assert_eq!(deduper.insert(TIP, set(900, index), root(1), 0), Ok(()), "a flood far ahead");
+            assert_eq!(
+                deduper.insert(TIP, set(900, index), root(1), 0),
+                Ok(()),
+                "a flood far ahead"
+            );
         }
         assert_eq!(deduper.insert(TIP, set(100, 0), root(1), 0), Ok(()));
         assert_eq!(deduper.num_sets, 1, "the flood made room");
-        assert!(deduper.insert(TIP, set(900, 0), root(1), 0).is_err(), "and gets no second chance");
+        assert!(
+            deduper.insert(TIP, set(900, 0), root(1), 0).is_err(),
+            "and gets no second chance"
+        );
         for slot in 101..110 {
             assert_eq!(deduper.insert(Slot::new(slot), set(slot, 0), root(1), 0), Ok(()));
         }
         assert_eq!(deduper.num_sets, 8);
-        assert!(deduper.insert(Slot::new(110), set(100, 1), root(1), 0).is_err(), "the oldest is closed");
+        assert!(
+            deduper.insert(Slot::new(110), set(100, 1), root(1), 0).is_err(),
+            "the oldest is closed"
+        );
         assert!(deduper.insert(Slot::new(110), set(109, 1), root(1), 0).is_ok());
     }
 

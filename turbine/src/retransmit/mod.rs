@@ -25,7 +25,11 @@ pub(crate) struct RetransmitStage {
 
 impl RetransmitStage {
     pub(crate) fn new(signer: Arc<dyn Sign>) -> Self {
-        Self { signer, last_signature: None, deduper: ShredDeduper::new(SETS_MAX, SLOTS_MAX) }
+        Self {
+            signer,
+            last_signature: None,
+            deduper: ShredDeduper::new(SETS_MAX, SLOTS_MAX),
+        }
     }
 
     /// Replaces our parent's signature with ours, which is the one that our children check.
@@ -40,7 +44,9 @@ impl RetransmitStage {
             _ => self.signer.sign(SignRole::ShredRoot, root.as_ref()),
         };
         self.last_signature = Some((root, signature));
-        shred.set_retransmitter_signature(&signature).expect("the variant has the field")
+        shred
+            .set_retransmitter_signature(&signature)
+            .expect("the variant has the field")
     }
 
     /// Sends a shred to our children, unless it was sent before. Returns our distance from the root of its tree.
@@ -51,13 +57,18 @@ impl RetransmitStage {
         kind: SendKind,
         nodes: &mut ClusterNodesCache,
     ) -> u8 {
-        let Some((root_distance, children)) = nodes.retransmit_peers(cx.now, shred.id()) else { return 0 };
+        let Some((root_distance, children)) = nodes.retransmit_peers(cx.now, shred.id()) else {
+            return 0;
+        };
         if kind == SendKind::Retransmit {
             let layer = usize::from(root_distance).min(TreePlace::COUNT - 1);
             cx.metrics.received_by_place[TreePlace::ALL[layer]] += 1;
         }
 
-        match self.deduper.insert(cx.tip, SetId::of(shred.view()), shred.merkle_root(), shred.leaf_index()) {
+        match self
+            .deduper
+            .insert(cx.tip, SetId::of(shred.view()), shred.merkle_root(), shred.leaf_index())
+        {
             Ok(()) => cx.send(shred, kind, children),
             Err(_) => cx.metrics.unsent_again += 1,
         }
@@ -66,7 +77,9 @@ impl RetransmitStage {
 
     /// Whether a shred was already retransmitted. This reads only its headers.
     pub(crate) fn was_sent(&self, shred: View<'_>) -> bool {
-        shred.leaf_index().is_none_or(|leaf| self.deduper.contains(SetId::of(shred), leaf))
+        shred
+            .leaf_index()
+            .is_none_or(|leaf| self.deduper.contains(SetId::of(shred), leaf))
     }
 
     /// Forgets what was sent.

@@ -43,12 +43,18 @@ pub(crate) const STRANGERS_EACH: u32 = 20;
 pub(crate) const STAKED_MAX: usize = crate::repair::peers::PEERS_MAX;
 /// The most ledger reads for one request: each ancestor's metadata, and whether it is rooted.
 pub(crate) const READS_MAX: usize = 2 * (ANCESTORS_MAX + 2);
-const _: () = assert!(READS_MAX >= 2 * ORPHAN_ANSWERS as usize, "a shred and a parent for each slot of an ancestry");
+const _: () = assert!(
+    READS_MAX >= 2 * ORPHAN_ANSWERS as usize,
+    "a shred and a parent for each slot of an ancestry"
+);
 
 /// The most verified addresses: about four times the largest cluster. When full, the oldest is evicted.
 const VERIFIED_MAX: usize = 16_384;
 /// Time between two pings to the same identity and address.
-const PING_PAUSE: PingPause = PingPause { first: Duration::from_secs(2), longest: Duration::from_secs(2) };
+const PING_PAUSE: PingPause = PingPause {
+    first: Duration::from_secs(2),
+    longest: Duration::from_secs(2),
+};
 /// A data shred and its nonce.
 const SHRED_RESPONSE_BYTES: u32 = DATA_SHRED_SIZE as u32 + 4;
 
@@ -185,9 +191,15 @@ impl Serve {
         staked: bool,
         request: &Request,
     ) -> Result<Responses, DropReason> {
-        let AddressStatus { proven: is_verified, due: is_ping_due } = self.ping_cache.status(now, &peer);
-        let responses =
-            if is_verified { self.serve_within_quota(now, peer, staked, request) } else { Err(DropReason::Unproven) };
+        let AddressStatus {
+            proven: is_verified,
+            due: is_ping_due,
+        } = self.ping_cache.status(now, &peer);
+        let responses = if is_verified {
+            self.serve_within_quota(now, peer, staked, request)
+        } else {
+            Err(DropReason::Unproven)
+        };
         if !is_ping_due {
             return responses;
         }
@@ -216,34 +228,54 @@ impl Serve {
         let responses = self.read_responses(request);
         let size: usize = responses.iter().map(|(bytes, _)| bytes.len()).sum();
         let used = (size as u32).max(SHRED_RESPONSE_BYTES);
-        self.byte_quota.give_back(now, peer, staked, charged.saturating_sub(used));
-        if responses.is_empty() { Err(DropReason::NotHeld) } else { Ok(responses) }
+        self.byte_quota
+            .give_back(now, peer, staked, charged.saturating_sub(used));
+        if responses.is_empty() {
+            Err(DropReason::NotHeld)
+        } else {
+            Ok(responses)
+        }
     }
 
     fn read_responses(&self, request: &Request) -> Responses {
         let shreds: Vec<Bytes> = match request.ask {
             Ask::Window { slot, index } => {
                 let index = u32::try_from(index).ok().map(ShredIndex::new);
-                index.and_then(|index| self.source.data_shred(slot, index)).into_iter().collect()
+                index
+                    .and_then(|index| self.source.data_shred(slot, index))
+                    .into_iter()
+                    .collect()
             }
             Ask::Highest { slot, .. } => {
                 let highest = self.source.highest_data_shred(slot);
-                highest.filter(|shred| request.ask.answered_by(shred)).into_iter().collect()
+                highest
+                    .filter(|shred| request.ask.answered_by(shred))
+                    .into_iter()
+                    .collect()
             }
             Ask::Orphan { slot } => self.ancestry(slot),
             Ask::WindowById { block, index } => Vec::from_iter(self.source.shred_by_id(block, ShredIndex::new(index))),
             Ask::Parent { block } | Ask::SetRoot { block, .. } => {
-                let proof = self.source.outline(block).and_then(|outline| merkle_proof(&outline, request.ask));
+                let proof = self
+                    .source
+                    .outline(block)
+                    .and_then(|outline| merkle_proof(&outline, request.ask));
                 return Vec::from_iter(proof.map(|proof| (proof.encode(request.nonce), ServedKind::Proof)));
             }
             Ask::AncestorHashes { slot } => {
                 let mut hashes = self.source.ancestor_hashes(slot).unwrap_or_default();
                 hashes.truncate(ANCESTORS_MAX);
-                let answer = AncestorHashes { hashes, nonce: request.nonce };
+                let answer = AncestorHashes {
+                    hashes,
+                    nonce: request.nonce,
+                };
                 return vec![(answer.encode(), ServedKind::Ancestors)];
             }
         };
-        shreds.iter().map(|shred| (encode_shred_response(shred, request.nonce), ServedKind::Shred)).collect()
+        shreds
+            .iter()
+            .map(|shred| (encode_shred_response(shred, request.nonce), ServedKind::Shred))
+            .collect()
     }
 
     /// The response to an orphan request: the highest shred of a slot and of each ancestor, until one is missing.
@@ -265,11 +297,21 @@ impl Serve {
 pub(crate) fn merkle_proof(outline: &Outline, ask: Ask) -> Option<Proven> {
     let Ask::SetRoot { index, .. } = ask else {
         let sets = outline.roots.len();
-        return Some(Proven::Parent { sets: sets as u32, parent: outline.parent, proof: outline.proof(sets) });
+        return Some(Proven::Parent {
+            sets: sets as u32,
+            parent: outline.parent,
+            proof: outline.proof(sets),
+        });
     };
     let set = index as usize / SHREDS_PER_KIND;
-    let root = outline.roots.get(set).filter(|_| (index as usize).is_multiple_of(SHREDS_PER_KIND))?;
-    Some(Proven::SetRoot { root: prefix(root), proof: outline.proof(set) })
+    let root = outline
+        .roots
+        .get(set)
+        .filter(|_| (index as usize).is_multiple_of(SHREDS_PER_KIND))?;
+    Some(Proven::SetRoot {
+        root: prefix(root),
+        proof: outline.proof(set),
+    })
 }
 
 #[cfg(test)]
@@ -320,13 +362,23 @@ mod tests {
                 me,
                 asker: Identity::new(Keypair::new_from_array([2; 32])),
                 from: SocketAddr::from(([127, 0, 0, 1], 7)),
-                now: Now { mono_us: 5_000_000, unix_ms: 1_000_000 },
+                now: Now {
+                    mono_us: 5_000_000,
+                    unix_ms: 1_000_000,
+                },
             }
         }
 
         fn request(&self, ask: Ask) -> Bytes {
             let (sender, recipient) = (self.asker.identity(), self.me.identity());
-            Request { sender, recipient, timestamp_ms: self.now.unix_ms, nonce: 77, ask }.sign(&self.asker)
+            Request {
+                sender,
+                recipient,
+                timestamp_ms: self.now.unix_ms,
+                nonce: 77,
+                ask,
+            }
+            .sign(&self.asker)
         }
 
         fn ask(&mut self, ask: Ask) -> Result<Vec<(Bytes, ServedKind)>, DropReason> {
@@ -363,7 +415,9 @@ mod tests {
         ] {
             let mut pair = Pair::new();
             let answer = pair.ask(ask).unwrap();
-            let [(bytes, ServedKind::Ping)] = &answer[..] else { panic!("one ping, not {answer:?}") };
+            let [(bytes, ServedKind::Ping)] = &answer[..] else {
+                panic!("one ping, not {answer:?}")
+            };
             assert!(bytes.len() < pair.request(ask).len());
             assert_eq!(pair.ask(ask), Err(DropReason::Unproven), "not pinged again at once");
         }
@@ -374,11 +428,18 @@ mod tests {
         let mut pair = Pair::new();
         pair.server.staked.insert(pair.asker.identity());
         let ping = decode_ping(&pair.ask(Ask::Orphan { slot: Slot::new(1) }).unwrap()[0].0).unwrap();
-        while pair.server.verified_quota.take(pair.now, (pair.me.identity(), pair.from), false, 1) {}
+        while pair
+            .server
+            .verified_quota
+            .take(pair.now, (pair.me.identity(), pair.from), false, 1)
+        {}
 
         let mut forged = encode_pong(&Pong::answer(&ping.token, &pair.asker)).to_vec();
         *forged.last_mut().unwrap() ^= 1;
-        assert_eq!(pair.server.answer(pair.now, pair.from, &forged), Err(DropReason::RequestBudget));
+        assert_eq!(
+            pair.server.answer(pair.now, pair.from, &forged),
+            Err(DropReason::RequestBudget)
+        );
     }
 
     #[test]
@@ -388,14 +449,19 @@ mod tests {
         let slot = Slot::new(5);
         assert_eq!(pair.indexes(Ask::Window { slot, index: 3 }), [(5, 3)]);
         assert_eq!(pair.ask(Ask::Window { slot, index: 10 }), Err(DropReason::NotHeld));
-        assert_eq!(pair.ask(Ask::Window { slot, index: u64::MAX }), Err(DropReason::NotHeld));
+        assert_eq!(
+            pair.ask(Ask::Window { slot, index: u64::MAX }),
+            Err(DropReason::NotHeld)
+        );
         assert_eq!(pair.indexes(Ask::Highest { slot, index: 9 }), [(5, 9)]);
         assert_eq!(pair.ask(Ask::Highest { slot, index: 10 }), Err(DropReason::NotHeld));
         assert_eq!(pair.indexes(Ask::Orphan { slot: Slot::new(2) }), [(2, 9), (1, 9)]);
         assert_eq!(pair.indexes(Ask::Orphan { slot: Slot::new(20) }).len(), 11);
         for (slot, count) in [(5, 0), (3, ANCESTORS_MAX)] {
             let answers = pair.ask(Ask::AncestorHashes { slot: Slot::new(slot) }).unwrap();
-            let [(bytes, ServedKind::Ancestors)] = &answers[..] else { panic!("one list, not {answers:?}") };
+            let [(bytes, ServedKind::Ancestors)] = &answers[..] else {
+                panic!("one list, not {answers:?}")
+            };
             let list = AncestorHashes::decode(bytes).unwrap();
             assert_eq!((list.hashes.len(), list.nonce), (count, 77));
         }
@@ -407,7 +473,12 @@ mod tests {
         let start = pair.now;
         let kinds_at = |pair: &mut Pair, ms| {
             pair.now = start.after(Duration::from_millis(ms));
-            let answers = pair.ask(Ask::Window { slot: Slot::new(5), index: 3 }).unwrap_or_default();
+            let answers = pair
+                .ask(Ask::Window {
+                    slot: Slot::new(5),
+                    index: 3,
+                })
+                .unwrap_or_default();
             answers.into_iter().map(|(_, kind)| kind).collect::<Vec<_>>()
         };
         assert_eq!(kinds_at(&mut pair, 0), [ServedKind::Ping]);
@@ -423,11 +494,17 @@ mod tests {
     #[test]
     fn a_pong_counts_only_from_the_address_that_was_pinged() {
         let mut pair = Pair::new();
-        let ask = Ask::Window { slot: Slot::new(5), index: 0 };
+        let ask = Ask::Window {
+            slot: Slot::new(5),
+            index: 0,
+        };
         let answer = pair.ask(ask).unwrap();
         let pong = encode_pong(&Pong::answer(&decode_ping(&answer[0].0).unwrap().token, &pair.asker));
         let elsewhere = SocketAddr::from(([127, 0, 0, 1], 8));
-        assert_eq!(pair.server.answer(pair.now, elsewhere, &pong), Err(DropReason::UnaskedPong));
+        assert_eq!(
+            pair.server.answer(pair.now, elsewhere, &pong),
+            Err(DropReason::UnaskedPong)
+        );
         assert_eq!(pair.ask(ask), Err(DropReason::Unproven));
     }
 
@@ -467,8 +544,14 @@ mod tests {
         pair.server.set_peers(&(10..20).map(stake).collect::<Vec<_>>());
         let drained: Vec<_> = (10..16).map(|number| drain(&mut pair, number)).collect();
         let total: u32 = drained.iter().map(|(served, _)| served).sum();
-        assert!(drained.iter().all(|(_, why)| *why == DropReason::AnswerBudget), "{drained:?}");
-        assert!(total <= SERVED_BYTES_PER_SECOND / 10 && total > SERVED_BYTES_PER_SECOND / 11, "{total}");
+        assert!(
+            drained.iter().all(|(_, why)| *why == DropReason::AnswerBudget),
+            "{drained:?}"
+        );
+        assert!(
+            total <= SERVED_BYTES_PER_SECOND / 10 && total > SERVED_BYTES_PER_SECOND / 11,
+            "{total}"
+        );
         assert!(drained.iter().all(|(served, _)| *served <= SERVED_BYTES_EACH / 10));
         pair.now = pair.now.after(std::time::Duration::from_millis(100));
         assert!(pair.ask(Ask::Orphan { slot: Slot::new(20) }).is_ok());
@@ -479,7 +562,10 @@ mod tests {
         let mut pair = Pair::new();
         pair.server.set_peers(&[stake(40)]);
         let greedy: u32 = (10..30).map(|number| drain(&mut pair, number).0).sum();
-        assert!(greedy <= SERVED_BYTES_PER_SECOND / 20, "half of a tenth of a second: {greedy}");
+        assert!(
+            greedy <= SERVED_BYTES_PER_SECOND / 20,
+            "half of a tenth of a second: {greedy}"
+        );
         let (staked, _) = drain(&mut pair, 40);
         assert!(staked > SERVED_BYTES_EACH / 11, "its whole share: {staked}");
     }
@@ -489,7 +575,11 @@ mod tests {
         let mut pair = Pair::new();
         pair.prove();
         let mut asked = 0;
-        while pair.ask(Ask::Window { slot: Slot::new(90), index: 0 }) == Err(DropReason::NotHeld) {
+        while pair.ask(Ask::Window {
+            slot: Slot::new(90),
+            index: 0,
+        }) == Err(DropReason::NotHeld)
+        {
             asked += 1;
         }
         assert_eq!(asked, CHECKS_EACH / 10 - 1, "the signature checks run out first");
@@ -517,7 +607,10 @@ mod tests {
                 Err(why) => refused += u32::from(why == DropReason::RequestBudget),
             }
         }
-        assert_eq!((checked, refused), (STRANGERS_PER_SECOND / 10 - 1, 5_001 - STRANGERS_PER_SECOND / 10));
+        assert_eq!(
+            (checked, refused),
+            (STRANGERS_PER_SECOND / 10 - 1, 5_001 - STRANGERS_PER_SECOND / 10)
+        );
         assert_eq!(pair.indexes(Ask::Orphan { slot: Slot::new(2) }), [(2, 9), (1, 9)]);
     }
 
@@ -537,7 +630,10 @@ mod tests {
         let mut pair = Pair::new();
         pair.prove();
         let ask = Ask::Orphan { slot: Slot::new(2) };
-        let answer = |pair: &mut Pair| pair.ask(ask).map(|answers| answers.iter().map(|(_, kind)| *kind).collect());
+        let answer = |pair: &mut Pair| {
+            pair.ask(ask)
+                .map(|answers| answers.iter().map(|(_, kind)| *kind).collect())
+        };
         let ping: Result<Vec<_>, _> = Ok(vec![ServedKind::Ping]);
         pair.from = SocketAddr::from(([127, 0, 0, 1], 8));
         assert_eq!(answer(&mut pair), ping, "the same identity elsewhere");

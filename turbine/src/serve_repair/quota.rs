@@ -20,7 +20,12 @@ pub(crate) struct Quota<K> {
 
 impl<K: Ord + Copy> Quota<K> {
     pub(crate) const fn new(rates: [Rate; 3]) -> Self {
-        Self { rates, total: Bucket::new(), unstaked: Bucket::new(), peers: Buckets::new(PEERS_MAX) }
+        Self {
+            rates,
+            total: Bucket::new(),
+            unstaked: Bucket::new(),
+            peers: Buckets::new(PEERS_MAX),
+        }
     }
 
     /// Takes `amount` from every bucket that applies to the peer, or from none. Returns whether it did.
@@ -54,11 +59,16 @@ mod tests {
     const RATES: [Rate; 3] = [Rate::new(1_000, 100), Rate::new(500, 50), Rate::new(250, 25)];
 
     fn at(ms: u64) -> Now {
-        Now { mono_us: ms * 1_000, unix_ms: ms }
+        Now {
+            mono_us: ms * 1_000,
+            unix_ms: ms,
+        }
     }
 
     fn taken(quota: &mut Quota<u32>, now: Now, peer: u32, is_staked: bool) -> usize {
-        std::iter::repeat_with(|| quota.take(now, peer, is_staked, 1)).take_while(|taken| *taken).count()
+        std::iter::repeat_with(|| quota.take(now, peer, is_staked, 1))
+            .take_while(|taken| *taken)
+            .count()
     }
 
     #[test]

@@ -55,12 +55,20 @@ fn has_simd() -> bool {
 
 /// Computes the 32 coding shards from the 32 data shards. All have the same length.
 pub(super) fn encode(data: &[&[u8]], code: &mut [&mut [u8]]) {
-    if has_simd() { encode_in(&SIMD, data, code) } else { encode_in(&SCALAR, data, code) }
+    if has_simd() {
+        encode_in(&SIMD, data, code)
+    } else {
+        encode_in(&SCALAR, data, code)
+    }
 }
 
 /// Fills in `missing` from at least 32 `known` shards. All have the same length.
 pub(super) fn decode<'a>(known: impl Iterator<Item = Shard<'a>>, missing: &mut [OwnedShard]) {
-    if has_simd() { decode_in(&SIMD, known, missing) } else { decode_in(&SCALAR, known, missing) }
+    if has_simd() {
+        decode_in(&SIMD, known, missing)
+    } else {
+        decode_in(&SCALAR, known, missing)
+    }
 }
 
 fn encode_in<F: Field<Elem = u8>>(codec: &ReedSolomon<F>, data: &[&[u8]], code: &mut [&mut [u8]]) {
@@ -71,11 +79,15 @@ fn encode_in<F: Field<Elem = u8>>(codec: &ReedSolomon<F>, data: &[&[u8]], code: 
 
         // Trailing zeros add nothing to the parity, and the empty shreds of a small set have only a header.
         let (vectors, _) = padded.0.as_chunks::<VECTOR_BYTES>();
-        let Some(last) = vectors.iter().rposition(|vector| *vector != [0; VECTOR_BYTES]) else { continue };
+        let Some(last) = vectors.iter().rposition(|vector| *vector != [0; VECTOR_BYTES]) else {
+            continue;
+        };
         let length = (last + 1) * VECTOR_BYTES;
 
         let mut sums = parity.each_mut().map(|sum| &mut sum.0[..length]);
-        codec.encode_single_sep(leaf, &padded.0[..length], &mut sums).expect("a set has 32 data shards");
+        codec
+            .encode_single_sep(leaf, &padded.0[..length], &mut sums)
+            .expect("a set has 32 data shards");
     }
 
     for (shard, sum) in code.iter_mut().zip(&parity) {
@@ -88,11 +100,15 @@ fn decode_in<'a, F: Field<Elem = u8>>(
     known: impl Iterator<Item = Shard<'a>>,
     missing: &mut [OwnedShard],
 ) {
-    let Some(length) = missing.first().map(|(_, shard)| shard.len()) else { return };
+    let Some(length) = missing.first().map(|(_, shard)| shard.len()) else {
+        return;
+    };
 
     // The library takes a buffer for each leaf, and whether it holds a shard.
     let mut buffers = [Buffer::ZERO; SHREDS_PER_SET];
-    let mut set = buffers.each_mut().map(|buffer| (&mut buffer.0[..length.next_multiple_of(VECTOR_BYTES)], false));
+    let mut set = buffers
+        .each_mut()
+        .map(|buffer| (&mut buffer.0[..length.next_multiple_of(VECTOR_BYTES)], false));
     for (leaf, shard) in known {
         let (buffer, is_present) = &mut set[leaf];
         buffer[..length].copy_from_slice(shard);
@@ -100,7 +116,11 @@ fn decode_in<'a, F: Field<Elem = u8>>(
     }
 
     let needs_code = missing.iter().any(|(leaf, _)| *leaf >= SHREDS_PER_KIND);
-    let decoded = if needs_code { codec.reconstruct(&mut set) } else { codec.reconstruct_data(&mut set) };
+    let decoded = if needs_code {
+        codec.reconstruct(&mut set)
+    } else {
+        codec.reconstruct_data(&mut set)
+    };
     decoded.expect("any 32 shards determine the others");
 
     for (leaf, shard) in missing {
@@ -172,7 +192,11 @@ mod tests {
             let mut fastest = vec![vec![0xff; length]; SHREDS_PER_KIND];
             let mut scalar = fastest.clone();
             encode(&data, &mut Vec::from_iter(fastest.iter_mut().map(Vec::as_mut_slice)));
-            encode_in(&SCALAR, &data, &mut Vec::from_iter(scalar.iter_mut().map(Vec::as_mut_slice)));
+            encode_in(
+                &SCALAR,
+                &data,
+                &mut Vec::from_iter(scalar.iter_mut().map(Vec::as_mut_slice)),
+            );
 
             assert_eq!(fastest, set[SHREDS_PER_KIND..], "{length} bytes");
             assert_eq!(scalar, fastest, "{length} bytes");
@@ -196,7 +220,10 @@ mod tests {
             decode(known.clone(), &mut fastest);
             decode_in(&SCALAR, known, &mut scalar);
 
-            assert!(fastest.iter().all(|(leaf, shard)| *shard == set[*leaf]), "round {round}");
+            assert!(
+                fastest.iter().all(|(leaf, shard)| *shard == set[*leaf]),
+                "round {round}"
+            );
             assert_eq!(scalar, fastest, "round {round}");
         }
     }

@@ -66,10 +66,21 @@ impl Shredder {
     /// # Errors
     /// [`ShredderError::Parent`].
     pub fn new(slot: Slot, parent: Slot, version: u16, first_chained_root: Hash) -> Result<Self, ShredderError> {
-        let offset = slot.get().checked_sub(parent.get()).and_then(|by| u16::try_from(by).ok());
-        let parent_offset =
-            offset.filter(|by| *by > 0 || slot == Slot::ZERO).ok_or(ShredderError::Parent { slot, parent })?;
-        Ok(Self { slot, parent_offset, version, next_data: 0, next_code: 0, chained_root: first_chained_root })
+        let offset = slot
+            .get()
+            .checked_sub(parent.get())
+            .and_then(|by| u16::try_from(by).ok());
+        let parent_offset = offset
+            .filter(|by| *by > 0 || slot == Slot::ZERO)
+            .ok_or(ShredderError::Parent { slot, parent })?;
+        Ok(Self {
+            slot,
+            parent_offset,
+            version,
+            next_data: 0,
+            next_code: 0,
+            chained_root: first_chained_root,
+        })
     }
 
     /// Continues in the middle of a slot, at these indexes. Other nodes accept the coding shreds only if the two are
@@ -133,10 +144,18 @@ impl Shredder {
     ) -> Result<Vec<FecSet>, ShredderError> {
         let num_sets = Self::sets_for(batch.len(), last_in_slot);
         if num_sets > self.sets_left() {
-            return Err(ShredderError::SlotFull { slot: self.slot, sets: num_sets, left: self.sets_left() });
+            return Err(ShredderError::SlotFull {
+                slot: self.slot,
+                sets: num_sets,
+                left: self.sets_left(),
+            });
         }
 
-        let resigned_bytes = if last_in_slot { batch.len().min(set_capacity(true)) } else { 0 };
+        let resigned_bytes = if last_in_slot {
+            batch.len().min(set_capacity(true))
+        } else {
+            0
+        };
         let (plain, resigned) = batch.split_at(batch.len() - resigned_bytes);
         let mut chunks = plain.chunks(set_capacity(false));
         let tick = reference_tick.min(REFERENCE_TICK_MASK);
@@ -168,9 +187,18 @@ impl Shredder {
         for (position, payload) in (0..SET_LEN).zip(data.chunks_exact_mut(DATA_SHRED_SIZE)) {
             let chunk = chunks.next().unwrap_or_default();
             let end = DATA_HEADERS + chunk.len();
-            let flags = if position == SET_LEN - 1 { tick | end_flags } else { tick };
+            let flags = if position == SET_LEN - 1 {
+                tick | end_flags
+            } else {
+                tick
+            };
             self.write_common(payload, data_variant, self.next_data + position);
-            DataHeader { parent_offset: self.parent_offset, flags, end: end as u16 }.write(payload);
+            DataHeader {
+                parent_offset: self.parent_offset,
+                flags,
+                end: end as u16,
+            }
+            .write(payload);
             payload[DATA_HEADERS..end].copy_from_slice(chunk);
             data_shards.push(&payload[data_variant.shard_range()]);
         }
@@ -179,21 +207,34 @@ impl Shredder {
         let mut code_shards = Vec::with_capacity(SHREDS_PER_KIND);
         for (position, payload) in (0..count).zip(code.chunks_exact_mut(CODE_SHRED_SIZE)) {
             self.write_common(payload, code_variant, self.next_code + u32::from(position));
-            CodeHeader { num_data: count, num_code: count, position }.write(payload);
+            CodeHeader {
+                num_data: count,
+                num_code: count,
+                position,
+            }
+            .write(payload);
             code_shards.push(&mut payload[code_variant.shard_range()]);
         }
         erasure::encode(&data_shards, &mut code_shards);
 
         // The Merkle tree covers the coding shreds too, so signing comes last.
         let sizes = [[DATA_SHRED_SIZE; SHREDS_PER_KIND], [CODE_SHRED_SIZE; SHREDS_PER_KIND]];
-        let unsigned = sizes.into_iter().flatten().map(|size| payloads.split_to(size)).collect();
+        let unsigned = sizes
+            .into_iter()
+            .flatten()
+            .map(|size| payloads.split_to(size))
+            .collect();
         let mut data = seal::sign(unsigned, signer).expect("a shredder makes well-formed sets");
         let code = data.split_off(SHREDS_PER_KIND);
 
         self.chained_root = data[0].merkle_root();
         self.next_data += SET_LEN;
         self.next_code += SET_LEN;
-        FecSet { root: self.chained_root, data, code }
+        FecSet {
+            root: self.chained_root,
+            data,
+            code,
+        }
     }
 
     fn write_common(&self, payload: &mut [u8], variant: Variant, index: u32) {
@@ -232,9 +273,14 @@ mod tests {
 
     #[test]
     fn a_parent_that_does_not_fit_its_field_is_refused() {
-        for (slot, parent, fits) in
-            [(0, 0, true), (5, 4, true), (5, 5, false), (4, 5, false), (65_535, 0, true), (65_536, 0, false)]
-        {
+        for (slot, parent, fits) in [
+            (0, 0, true),
+            (5, 4, true),
+            (5, 5, false),
+            (4, 5, false),
+            (65_535, 0, true),
+            (65_536, 0, false),
+        ] {
             assert_eq!(shredder(slot, parent).is_ok(), fits, "slot {slot} on {parent}");
         }
     }
@@ -245,7 +291,11 @@ mod tests {
         let at = ShredIndex::new(1_022 * SET_LEN);
         let mut shredder = shredder(5, 4).expect("parent").continue_at(at, at);
         let too_long = vec![3; shredder.room(false) + 1];
-        let full = ShredderError::SlotFull { slot: Slot::new(5), sets: 3, left: 2 };
+        let full = ShredderError::SlotFull {
+            slot: Slot::new(5),
+            sets: 3,
+            left: 2,
+        };
         assert_eq!(shredder.shred(&too_long, 1, false, &signer).err(), Some(full));
         let fits = &too_long[1..];
         assert_eq!(shredder.shred(fits, 1, false, &signer).map(|sets| sets.len()), Ok(2));
@@ -262,7 +312,12 @@ mod tests {
         sets.extend(shredder.shred(&batch, 200, true, &signer).expect("room"));
         let mut root = Hash::default();
         for set in &sets {
-            assert!(set.data.iter().chain(&set.code).all(|s| s.chained_merkle_root() == root));
+            assert!(
+                set.data
+                    .iter()
+                    .chain(&set.code)
+                    .all(|s| s.chained_merkle_root() == root)
+            );
             root = set.root;
         }
         let bytes = sets.iter().flat_map(|s| &s.data).flat_map(Shred::data).copied();

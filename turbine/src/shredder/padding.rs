@@ -53,7 +53,10 @@ pub(crate) fn is_recoverable<'a>(shreds: impl Iterator<Item = &'a Shred<Signed>>
 
 /// Returns the missing data shreds of a padded set, from fewer than 32 shreds.
 pub(crate) fn restore(shreds: &[Shred<Signed>]) -> Result<Vec<Shred<Signed>>, RecoverError> {
-    let short = shreds.iter().filter(|shred| is_short(shred)).min_by_key(|shred| shred.leaf_index());
+    let short = shreds
+        .iter()
+        .filter(|shred| is_short(shred))
+        .min_by_key(|shred| shred.leaf_index());
     let short = short.ok_or(RecoverError::TooFew(shreds.len()))?;
 
     // The last data shred is padding too, so we have to work out its flags. Only the last set of a block is resigned.
@@ -77,7 +80,9 @@ fn restore_with(shreds: &[Shred<Signed>], short: &Shred<Signed>, end: u8) -> Res
         let flags = if leaf == LAST_DATA_LEAF { end } else { 0 };
         empty_shreds.push((leaf, empty_shred(short, leaf, flags)));
     }
-    let padding = empty_shreds.iter().map(|(leaf, shred)| (*leaf, &shred[shard_range.clone()]));
+    let padding = empty_shreds
+        .iter()
+        .map(|(leaf, shred)| (*leaf, &shred[shard_range.clone()]));
 
     // Gaps before the short shred held real data, so they need the erasure code.
     if padding.len() + received_shards(&known).count() < SHREDS_PER_KIND {
@@ -96,13 +101,24 @@ fn empty_shred(sibling: &Shred<Signed>, leaf: usize, flags: u8) -> Vec<u8> {
     let mut bytes = vec![0; DATA_SHRED_SIZE];
     let fec_set_index = sibling.fec_set_index();
     let index = ShredIndex::new(fec_set_index.get() + leaf as u32);
-    CommonHeader { variant: sibling.variant(), slot: sibling.slot(), index, version: sibling.version(), fec_set_index }
-        .write(&mut bytes);
+    CommonHeader {
+        variant: sibling.variant(),
+        slot: sibling.slot(),
+        index,
+        version: sibling.version(),
+        fec_set_index,
+    }
+    .write(&mut bytes);
 
     let flags = flags | sibling.reference_tick();
     let parent = sibling.parent().expect("parsing checks the parent of a data shred");
     let parent_offset = u16::try_from(sibling.slot().get() - parent.get()).expect("it comes from such a field");
-    DataHeader { parent_offset, flags, end: DATA_HEADERS as u16 }.write(&mut bytes);
+    DataHeader {
+        parent_offset,
+        flags,
+        end: DATA_HEADERS as u16,
+    }
+    .write(&mut bytes);
     bytes
 }
 
@@ -122,7 +138,10 @@ mod tests {
         let batch: Vec<u8> = (0..bytes).map(|at| (at % 251) as u8).collect();
         let shredder = Shredder::new(Slot::new(9), Slot::new(6), 7, Hash::new_from_array([5; 32])).unwrap();
         let at = ShredIndex::new(64);
-        shredder.continue_at(at, at).shred(&batch, 3, last_in_slot, &leader()).unwrap()
+        shredder
+            .continue_at(at, at)
+            .shred(&batch, 3, last_in_slot, &leader())
+            .unwrap()
     }
 
     #[track_caller]
@@ -138,8 +157,19 @@ mod tests {
     fn a_padded_set_is_restored_byte_for_byte_whichever_shred_is_lost() {
         for last_in_slot in [false, true] {
             let full = set_capacity(last_in_slot) / SHREDS_PER_KIND;
-            for bytes in [0, 1, full - 1, full, full + 1, 5 * full, set_capacity(last_in_slot) + 100] {
-                for set in sets(bytes, last_in_slot).iter().filter(|set| set.data.iter().any(is_short)) {
+            for bytes in [
+                0,
+                1,
+                full - 1,
+                full,
+                full + 1,
+                5 * full,
+                set_capacity(last_in_slot) + 100,
+            ] {
+                for set in sets(bytes, last_in_slot)
+                    .iter()
+                    .filter(|set| set.data.iter().any(is_short))
+                {
                     let sent: Vec<_> = shreds_to_send(&set.data, &set.code).cloned().collect();
                     assert!(sent.len() <= 11, "{bytes} bytes take {} shreds", sent.len());
                     assert_restores(set, &sent);
@@ -167,8 +197,12 @@ mod tests {
     #[test]
     fn data_that_a_leader_puts_after_a_short_shred_is_never_taken_for_padding() {
         let set = &sets(10, false)[0];
-        let mut shreds: Vec<_> =
-            set.data.iter().chain(&set.code).map(|each| BytesMut::from(&each.payload()[..])).collect();
+        let mut shreds: Vec<_> = set
+            .data
+            .iter()
+            .chain(&set.code)
+            .map(|each| BytesMut::from(&each.payload()[..]))
+            .collect();
         shreds[20][DATA_HEADERS] = 1;
         let signed = seal::sign(shreds, &leader()).unwrap();
         assert!(matches!(restore(&signed[..2]), Err(RecoverError::NotOfTree(_))));

@@ -64,7 +64,10 @@ pub fn recover(shreds: &[Shred<Signed>]) -> Result<Vec<Shred<Signed>>, RecoverEr
         return Err(RecoverError::TooFew(count));
     }
 
-    let code = shreds.iter().find(|shred| shred.kind() == Kind::Code).ok_or(RecoverError::NoCode)?;
+    let code = shreds
+        .iter()
+        .find(|shred| shred.kind() == Kind::Code)
+        .ok_or(RecoverError::NoCode)?;
     let set = SetHeader::new(shreds, code.index().get() - u32::from(code.position()))?;
     let shard_size = set.header.variant.shard_range().len();
 
@@ -85,12 +88,18 @@ pub(super) fn by_leaf(shreds: &[Shred<Signed>]) -> Result<[Leaf<'_>; SHREDS_PER_
 }
 
 pub(super) fn received_shards<'a>(known: &'a [Leaf<'a>]) -> impl Iterator<Item = Shard<'a>> {
-    known.iter().flatten().map(|shred| (shred.leaf_index(), shred.erasure_shard()))
+    known
+        .iter()
+        .flatten()
+        .map(|shred| (shred.leaf_index(), shred.erasure_shard()))
 }
 
 /// A zeroed shard for each of these leaves that has no shred.
 pub(super) fn missing_shards(known: &[Leaf<'_>], leaves: Range<usize>, shard_size: usize) -> Vec<OwnedShard> {
-    leaves.filter(|leaf| known[*leaf].is_none()).map(|leaf| (leaf, vec![0; shard_size])).collect()
+    leaves
+        .filter(|leaf| known[*leaf].is_none())
+        .map(|leaf| (leaf, vec![0; shard_size]))
+        .collect()
 }
 
 pub(super) fn borrowed(shards: &[OwnedShard]) -> impl Iterator<Item = Shard<'_>> {
@@ -134,7 +143,10 @@ impl SetHeader {
             },
             first_code,
             chained_root: first.chained_merkle_root().to_bytes(),
-            retransmitter: first.retransmitter_signature().map(|s| s.as_ref().to_vec()).unwrap_or_default(),
+            retransmitter: first
+                .retransmitter_signature()
+                .map(|s| s.as_ref().to_vec())
+                .unwrap_or_default(),
         })
     }
 
@@ -158,15 +170,29 @@ impl SetHeader {
     /// Builds a shred around its shard, without the signature and the Merkle proof.
     fn rebuild(&self, leaf: usize, shard: &[u8], buffer: &mut BytesMut) -> BytesMut {
         let data = self.header.variant;
-        let variant = if leaf < SHREDS_PER_KIND { data } else { data.other_kind() };
+        let variant = if leaf < SHREDS_PER_KIND {
+            data
+        } else {
+            data.other_kind()
+        };
         let mut payload = buffer.split_to(variant.size());
 
         // A data shard includes its shred's headers, but a coding shard does not.
         if let Some(position) = leaf.checked_sub(SHREDS_PER_KIND) {
             let index = ShredIndex::new(self.first_code + position as u32);
-            CommonHeader { variant, index, ..self.header }.write(&mut payload);
+            CommonHeader {
+                variant,
+                index,
+                ..self.header
+            }
+            .write(&mut payload);
             let count = SHREDS_PER_KIND as u16;
-            CodeHeader { num_data: count, num_code: count, position: position as u16 }.write(&mut payload);
+            CodeHeader {
+                num_data: count,
+                num_code: count,
+                position: position as u16,
+            }
+            .write(&mut payload);
         }
 
         payload[variant.shard_range()].copy_from_slice(shard);
@@ -242,7 +268,10 @@ mod tests {
         let mut given = set(9);
         given.splice(40.., set(8).split_off(40));
         let refused = recover(&given[10..50]).err();
-        assert!(matches!(refused, Some(RecoverError::Mixed(Kind::Code, _))), "{refused:?}");
+        assert!(
+            matches!(refused, Some(RecoverError::Mixed(Kind::Code, _))),
+            "{refused:?}"
+        );
     }
 
     #[test]

@@ -87,7 +87,11 @@ impl ShredSigVerifier {
 
         // A signature is valid for one root only, so the shred's Merkle proof must lead to that root.
         if let Some(root) = roots.iter().find(|root| root.signature() == signature) {
-            return unverified.shred.trust(root).map(Admission::Verified).map_err(|_| ShredDrop::BadProof.into());
+            return unverified
+                .shred
+                .trust(root)
+                .map(Admission::Verified)
+                .map_err(|_| ShredDrop::BadProof.into());
         }
 
         // Check the limits first, so that a flood costs no hashing.
@@ -99,7 +103,14 @@ impl ShredSigVerifier {
         }
 
         let root = unverified.shred.merkle_root().map_err(|_| ShredDrop::BadProof)?;
-        self.leader_queue.push(unverified, VerifyItem { leader, root, signature })
+        self.leader_queue.push(
+            unverified,
+            VerifyItem {
+                leader,
+                root,
+                signature,
+            },
+        )
     }
 
     /// Like [`Self::verify_leader`], for the signature of our parent in the shred's tree.
@@ -114,28 +125,48 @@ impl ShredSigVerifier {
         let slot = shred.slot();
         let is_required = matches!(source, ArrivalPath::Turbine { .. })
             && shred.resigned()
-            && nodes.gates(slot).is_some_and(|gates| gates.has(Gate::RetransmitterSignature))
+            && nodes
+                .gates(slot)
+                .is_some_and(|gates| gates.has(Gate::RetransmitterSignature))
             && nodes.is_staked(slot, &nodes.identity());
         if !is_required {
             return Some(shred);
         }
 
         // The root of the tree gets the shred from the leader.
-        let Some(parent) = nodes.retransmit_parent(cx.now, shred.id()) else { return Some(shred) };
+        let Some(parent) = nodes.retransmit_parent(cx.now, shred.id()) else {
+            return Some(shred);
+        };
 
         let share = nodes.share(slot, source);
-        let unverified = Unverified { set: SetId::of(shred.view()), id: shred.id(), shred, source, share };
+        let unverified = Unverified {
+            set: SetId::of(shred.view()),
+            id: shred.id(),
+            shred,
+            source,
+            share,
+        };
         pass_or_defer(cx, Signer::Retransmitter, self.admit_retransmitter(unverified, parent))
     }
 
     fn admit_retransmitter(&mut self, unverified: Unverified<Signed>, parent: Pubkey) -> Result<Admission, Refusal> {
-        let signature = unverified.shred.retransmitter_signature().ok_or(DropReason::BadRetransmitter)?;
+        let signature = unverified
+            .shred
+            .retransmitter_signature()
+            .ok_or(DropReason::BadRetransmitter)?;
         let root = unverified.shred.merkle_root();
         if self.verified_retransmitters.get(&(unverified.set, parent)) == Some(&(root, signature)) {
             return Ok(Admission::Verified(unverified.shred));
         }
 
-        self.retransmitter_queue.push(unverified, VerifyItem { leader: parent, root, signature })
+        self.retransmitter_queue.push(
+            unverified,
+            VerifyItem {
+                leader: parent,
+                root,
+                signature,
+            },
+        )
     }
 
     /// Releases the shreds that were waiting for a check.
@@ -148,12 +179,16 @@ impl ShredSigVerifier {
     }
 
     fn finish_leader(&mut self, id: u64, is_valid: bool) -> Released {
-        let Some(((.., leader), shreds)) = self.leader_queue.finish(id) else { return Vec::new() };
+        let Some(((.., leader), shreds)) = self.leader_queue.finish(id) else {
+            return Vec::new();
+        };
 
         let mut released: Released = Vec::with_capacity(shreds.len());
         for Unverified { shred, source, .. } in shreds {
             // The pool has done the work. This call only records its verdict in the shred's type.
-            let signed = shred.verify(&leader, |_, _, _| is_valid).map_err(|_| ShredDrop::BadSignature.into());
+            let signed = shred
+                .verify(&leader, |_, _, _| is_valid)
+                .map_err(|_| ShredDrop::BadSignature.into());
             released.push(signed.map(|shred| (shred, source)));
         }
 
@@ -164,27 +199,42 @@ impl ShredSigVerifier {
     }
 
     fn cache_root(&mut self, root: VerifiedRoot) {
-        let set = SetId { slot: root.slot(), index: root.fec_set_index() };
-        let Some(roots) = self.verified_roots.get_or_insert_with(set, Vec::new) else { return };
+        let set = SetId {
+            slot: root.slot(),
+            index: root.fec_set_index(),
+        };
+        let Some(roots) = self.verified_roots.get_or_insert_with(set, Vec::new) else {
+            return;
+        };
         if roots.len() < SIGNATURES_PER_SET_MAX && !roots.contains(&root) {
             roots.push(root);
         }
     }
 
     fn finish_retransmitter(&mut self, id: u64, is_valid: bool) -> Released {
-        let Some((key, shreds)) = self.retransmitter_queue.finish(id) else { return Vec::new() };
+        let Some((key, shreds)) = self.retransmitter_queue.finish(id) else {
+            return Vec::new();
+        };
         if !is_valid {
             return vec![Err(DropReason::BadRetransmitter.into()); shreds.len()];
         }
 
         let (set, signature, root, parent) = key;
         self.verified_retransmitters.insert((set, parent), (root, signature));
-        shreds.into_iter().map(|waiting| Ok((waiting.shred, waiting.source))).collect()
+        shreds
+            .into_iter()
+            .map(|waiting| Ok((waiting.shred, waiting.source)))
+            .collect()
     }
 
     /// Forgets a slot's roots, so that an equivocating leader's other blocks do not lock out the one that we want.
     pub(crate) fn purge_slot(&mut self, slot: Slot) {
-        while let Some(set) = self.verified_roots.range(SetId::all_of(slot)).next().map(|(set, _)| *set) {
+        while let Some(set) = self
+            .verified_roots
+            .range(SetId::all_of(slot))
+            .next()
+            .map(|(set, _)| *set)
+        {
             self.verified_roots.remove(&set);
         }
     }
@@ -198,7 +248,11 @@ impl ShredSigVerifier {
 
     pub(crate) fn add_metrics(&self, metrics: Metrics) -> Metrics {
         let waiting = (self.leader_queue.len() + self.retransmitter_queue.len()) as u64;
-        Metrics { waiting, checks_under_way: self.leader_queue.in_flight() as u64, ..metrics }
+        Metrics {
+            waiting,
+            checks_under_way: self.leader_queue.in_flight() as u64,
+            ..metrics
+        }
     }
 
     pub(crate) fn held_bytes(&self) -> usize {

@@ -54,13 +54,26 @@ impl<S> VerifyQueue<S> {
     pub(super) fn new(first_id: u64, shreds_max: usize, checks_max: usize) -> Self {
         let shred_shares = Shares::new(shreds_max);
         let check_shares = Shares::new(checks_max);
-        Self { next_id: first_id, checks: BTreeMap::new(), ids: BTreeMap::new(), shred_shares, check_shares }
+        Self {
+            next_id: first_id,
+            checks: BTreeMap::new(),
+            ids: BTreeMap::new(),
+            shred_shares,
+            check_shares,
+        }
     }
 
     /// Whether [`Self::push`] might succeed. This does not need the shred's Merkle root, which is costly to compute.
     pub(super) fn has_room(&self, share: Share, set: SetId, signature: Signature) -> bool {
         // A shred that joins a check needs no room for a new one. The range covers every root and signer.
-        let bound = |byte| (set, signature, Hash::new_from_array([byte; 32]), Pubkey::new_from_array([byte; 32]));
+        let bound = |byte| {
+            (
+                set,
+                signature,
+                Hash::new_from_array([byte; 32]),
+                Pubkey::new_from_array([byte; 32]),
+            )
+        };
         let may_join = || self.ids.range(bound(0)..=bound(0xff)).next().is_some();
 
         self.shred_shares.has_room(share) && (self.check_shares.has_room(share) || may_join())
@@ -92,7 +105,14 @@ impl<S> VerifyQueue<S> {
         let id = self.next_id;
         self.next_id += 1;
         self.ids.insert(key, id);
-        self.checks.insert(id, Check { key, share, shreds: vec![shred] });
+        self.checks.insert(
+            id,
+            Check {
+                key,
+                share,
+                shreds: vec![shred],
+            },
+        );
         Ok(Admission::Started(id, item))
     }
 
@@ -127,10 +147,24 @@ impl<S> VerifyQueue<S> {
         self.check_shares.check_invariants();
 
         let checks = self.checks.len();
-        assert_eq!(self.ids.len(), checks, "turbine: each signature check must be indexed by its key");
-        assert_eq!(self.in_flight(), checks, "turbine: each signature check must count against a share");
-        assert!(self.len() >= checks, "turbine: each signature check must have a shred that waits for it");
-        assert!(self.len() == 0 || checks > 0, "turbine: a shred may wait only for a check that is under way");
+        assert_eq!(
+            self.ids.len(),
+            checks,
+            "turbine: each signature check must be indexed by its key"
+        );
+        assert_eq!(
+            self.in_flight(),
+            checks,
+            "turbine: each signature check must count against a share"
+        );
+        assert!(
+            self.len() >= checks,
+            "turbine: each signature check must have a shred that waits for it"
+        );
+        assert!(
+            self.len() == 0 || checks > 0,
+            "turbine: a shred may wait only for a check that is under way"
+        );
     }
 }
 

@@ -26,7 +26,9 @@ impl Share {
         is_staked: impl Fn(&Pubkey) -> bool,
         is_staked_ip: impl Fn(&IpAddr) -> bool,
     ) -> Self {
-        let ArrivalPath::Turbine { from, .. } = source else { return Self::Repair };
+        let ArrivalPath::Turbine { from, .. } = source else {
+            return Self::Repair;
+        };
         match from {
             Sender::Peer(peer) if is_staked(&peer) => Self::Staked(peer),
             Sender::Peer(_) => Self::Unstaked,
@@ -46,7 +48,11 @@ pub(crate) struct Shares {
 
 impl Shares {
     pub(crate) fn new(capacity: usize) -> Self {
-        Self { capacity, used: 0, used_by: BTreeMap::new() }
+        Self {
+            capacity,
+            used: 0,
+            used_by: BTreeMap::new(),
+        }
     }
 
     pub(crate) fn used(&self) -> usize {
@@ -61,13 +67,27 @@ impl Shares {
     pub(crate) fn has_room(&self, share: Share) -> bool {
         let used = self.used_by.get(&share).copied().unwrap_or(0);
         let free = self.capacity.saturating_sub(self.used);
-        if used == 0 { free > 0 } else { used.saturating_mul(2) < free.saturating_sub(self.capacity / 8) }
+        if used == 0 {
+            free > 0
+        } else {
+            used.saturating_mul(2) < free.saturating_sub(self.capacity / 8)
+        }
     }
 
     pub(crate) fn check_invariants(&self) {
-        assert!(self.used <= self.capacity, "turbine: senders' shares must stay within their capacity");
-        assert!(self.used_by.len() <= self.used, "turbine: a share that holds nothing must be removed");
-        assert_eq!(self.used_by.is_empty(), self.used == 0, "turbine: each waiting item must count against a share");
+        assert!(
+            self.used <= self.capacity,
+            "turbine: senders' shares must stay within their capacity"
+        );
+        assert!(
+            self.used_by.len() <= self.used,
+            "turbine: a share that holds nothing must be removed"
+        );
+        assert_eq!(
+            self.used_by.is_empty(),
+            self.used == 0,
+            "turbine: each waiting item must count against a share"
+        );
     }
 
     pub(crate) fn take(&mut self, share: Share) {
@@ -76,7 +96,9 @@ impl Shares {
     }
 
     pub(crate) fn give_back(&mut self, share: Share) {
-        let Some(used) = self.used_by.get_mut(&share) else { return };
+        let Some(used) = self.used_by.get_mut(&share) else {
+            return;
+        };
         *used -= 1;
         self.used -= 1;
         if *used == 0 {
@@ -116,19 +138,28 @@ mod tests {
     fn over_udp_each_host_of_a_staked_node_has_its_own_share() {
         let home = IpAddr::from([10, 0, 0, 1]);
         let share = |ip: [u8; 4], port| {
-            let source = ArrivalPath::Turbine { layer: 0, from: Sender::Address((ip, port).into()) };
+            let source = ArrivalPath::Turbine {
+                layer: 0,
+                from: Sender::Address((ip, port).into()),
+            };
             Share::of(source, |_| false, |host| *host == home || host.is_loopback())
         };
         assert_eq!(share([10, 0, 0, 1], 1), share([10, 0, 0, 1], 2), "ports cost nothing");
         assert_ne!(share([10, 0, 0, 1], 1), Share::Udp);
         assert_eq!(share([10, 0, 0, 2], 1), Share::Udp);
-        assert_ne!(share([127, 0, 0, 1], 1), share([127, 0, 0, 1], 2), "two nodes of a localnet");
+        assert_ne!(
+            share([127, 0, 0, 1], 1),
+            share([127, 0, 0, 1], 2),
+            "two nodes of a localnet"
+        );
     }
 
     #[test]
     fn many_greedy_senders_leave_room_for_an_honest_one() {
         let mut shares = Shares::new(1_024);
-        let greedy: Vec<_> = (0..100).map(|number| Share::Staked(Pubkey::new_from_array([number; 32]))).collect();
+        let greedy: Vec<_> = (0..100)
+            .map(|number| Share::Staked(Pubkey::new_from_array([number; 32])))
+            .collect();
         let honest = Share::Staked(Pubkey::new_from_array([200; 32]));
         for round in 0..200 {
             for share in &greedy {

@@ -19,7 +19,11 @@ fn set(slot: u64, fill: u8) -> Vec<Shred<Parsed>> {
     let (slot, parent) = (Slot::new(slot), Slot::new(slot - 1));
     let mut shredder = Shredder::new(slot, parent, 7, Hash::default()).unwrap();
     let sets = shredder.shred(&[fill; 2_000], 0, true, &leader()).unwrap();
-    sets[0].data.iter().map(|shred| parse(shred.payload().to_vec())).collect()
+    sets[0]
+        .data
+        .iter()
+        .map(|shred| parse(shred.payload().to_vec()))
+        .collect()
 }
 
 fn parse(bytes: Vec<u8>) -> Shred<Parsed> {
@@ -38,26 +42,49 @@ fn peer(number: u8) -> Share {
 }
 
 fn offer(verifier: &mut ShredSigVerifier, shred: &Shred<Parsed>, share: Share) -> Result<Admission, Refusal> {
-    let source = ArrivalPath::Turbine { layer: 0, from: Sender::Peer(Pubkey::default()) };
+    let source = ArrivalPath::Turbine {
+        layer: 0,
+        from: Sender::Peer(Pubkey::default()),
+    };
     let (set, id) = (SetId::of(shred.view()), shred.id());
-    verifier.admit_leader(Unverified { set, id, shred: shred.clone(), source, share }, leader().identity())
+    verifier.admit_leader(
+        Unverified {
+            set,
+            id,
+            shred: shred.clone(),
+            source,
+            share,
+        },
+        leader().identity(),
+    )
 }
 
 #[test]
 fn verified_roots_are_bounded_and_the_farthest_is_forgotten() {
     let mut verifier = ShredSigVerifier::new(8);
     verifier.verified_roots = BoundedMap::new(100, Evict::Highest);
-    let signed = |slot| set(slot, 1).swap_remove(0).verify(&leader().identity(), signature_holds).unwrap();
+    let signed = |slot| {
+        set(slot, 1)
+            .swap_remove(0)
+            .verify(&leader().identity(), signature_holds)
+            .unwrap()
+    };
     let root = signed(5).verified_root();
     // These entries for other slots all hold the same root.
     for slot in 0..100 {
-        verifier.verified_roots.insert(SetId::first_of(Slot::new(10 + slot)), vec![root]);
+        verifier
+            .verified_roots
+            .insert(SetId::first_of(Slot::new(10 + slot)), vec![root]);
     }
     verifier.cache_root(root);
     assert_eq!(verifier.verified_roots.len(), 100);
     assert!(verifier.verified_roots.contains_key(&SetId::first_of(Slot::new(5))));
     verifier.cache_root(signed(1_000_000).verified_root());
-    assert!(!verifier.verified_roots.contains_key(&SetId::first_of(Slot::new(1_000_000))));
+    assert!(
+        !verifier
+            .verified_roots
+            .contains_key(&SetId::first_of(Slot::new(1_000_000)))
+    );
     verifier.set_root(Slot::new(110));
     assert!(verifier.verified_roots.is_empty());
 }
@@ -71,10 +98,19 @@ fn a_check_that_fails_releases_nothing_and_one_that_is_unknown_changes_nothing()
     };
     assert!(item.check(&Verifier::without_memory()));
     assert!(offer(&mut verifier, &shred, peer(1)).is_err(), "it waits already");
-    let refused = verifier.finish_leader(id, false).into_iter().map(|settled| settled.map(|_| ()));
+    let refused = verifier
+        .finish_leader(id, false)
+        .into_iter()
+        .map(|settled| settled.map(|_| ()));
     assert_eq!(refused.collect::<Vec<_>>(), [Err(ShredDrop::BadSignature.into())]);
-    assert_eq!((verifier.leader_queue.len(), verifier.finish_leader(id, true).len()), (0, 0));
-    assert!(matches!(offer(&mut verifier, &shred, peer(1)), Ok(Admission::Started(..))));
+    assert_eq!(
+        (verifier.leader_queue.len(), verifier.finish_leader(id, true).len()),
+        (0, 0)
+    );
+    assert!(matches!(
+        offer(&mut verifier, &shred, peer(1)),
+        Ok(Admission::Started(..))
+    ));
 }
 
 #[test]
@@ -82,7 +118,9 @@ fn a_flood_of_forged_signatures_leaves_honest_sets_their_place() {
     let mut verifier = ShredSigVerifier::new(WAITING_MAX);
     let near = set(5, 1);
     let honest = set(9, 2);
-    let Ok(Admission::Started(id, _)) = offer(&mut verifier, &honest[0], peer(1)) else { panic!("room") };
+    let Ok(Admission::Started(id, _)) = offer(&mut verifier, &honest[0], peer(1)) else {
+        panic!("room")
+    };
     let mut in_flight = 1;
     for number in 0..3_000 {
         for (sender, share) in [Share::Udp, Share::Unstaked, peer(66)].into_iter().enumerate() {
@@ -93,11 +131,17 @@ fn a_flood_of_forged_signatures_leaves_honest_sets_their_place() {
     assert_eq!(verifier.leader_queue.in_flight(), in_flight);
     assert!(in_flight < CHECKS_MAX, "{in_flight}");
     for shred in &honest[1..] {
-        assert!(matches!(offer(&mut verifier, shred, peer(1)), Ok(Admission::Joined)), "the set waits on");
+        assert!(
+            matches!(offer(&mut verifier, shred, peer(1)), Ok(Admission::Joined)),
+            "the set waits on"
+        );
     }
     for slot in 100..110 {
         let found = offer(&mut verifier, &set(slot, 3)[0], peer(2));
-        assert!(matches!(found, Ok(Admission::Started(..))), "other honest senders find room");
+        assert!(
+            matches!(found, Ok(Admission::Started(..))),
+            "other honest senders find room"
+        );
     }
     assert_eq!(verifier.finish_leader(id, true).iter().flatten().count(), honest.len());
     assert!(verifier.held_bytes() < 4 << 20);
@@ -107,9 +151,14 @@ fn a_flood_of_forged_signatures_leaves_honest_sets_their_place() {
 fn a_known_signature_under_another_body_costs_no_check() {
     let mut verifier = ShredSigVerifier::new(8);
     let shreds = set(5, 1);
-    let Ok(Admission::Started(id, _)) = offer(&mut verifier, &shreds[0], peer(1)) else { panic!("room") };
+    let Ok(Admission::Started(id, _)) = offer(&mut verifier, &shreds[0], peer(1)) else {
+        panic!("room")
+    };
     verifier.finish_leader(id, true);
-    assert!(matches!(offer(&mut verifier, &shreds[1], peer(1)), Ok(Admission::Verified(_))));
+    assert!(matches!(
+        offer(&mut verifier, &shreds[1], peer(1)),
+        Ok(Admission::Verified(_))
+    ));
     let mut bytes = shreds[2].payload().to_vec();
     bytes[200] ^= 1;
     let refused = offer(&mut verifier, &parse(bytes), peer(1)).map(|_| ());
@@ -128,9 +177,21 @@ fn last_set(slot: u64) -> Vec<Shred<Signed>> {
 }
 
 fn offer_resigned(verifier: &mut ShredSigVerifier, shred: Shred<Signed>, parent: Pubkey) -> Result<Admission, Refusal> {
-    let source = ArrivalPath::Turbine { layer: 0, from: Sender::Peer(Pubkey::new_from_array([2; 32])) };
+    let source = ArrivalPath::Turbine {
+        layer: 0,
+        from: Sender::Peer(Pubkey::new_from_array([2; 32])),
+    };
     let (set, id) = (SetId::of(shred.view()), shred.id());
-    verifier.admit_retransmitter(Unverified { set, id, shred, source, share: Share::Unstaked }, parent)
+    verifier.admit_retransmitter(
+        Unverified {
+            set,
+            id,
+            shred,
+            source,
+            share: Share::Unstaked,
+        },
+        parent,
+    )
 }
 
 #[test]
@@ -141,10 +202,19 @@ fn a_parents_signature_is_checked_once_for_a_set() {
         panic!("unknown yet")
     };
     assert!(id >= FIRST_RETRANSMITTER_CHECK && item.check(&Verifier::without_memory()));
-    assert!(matches!(offer_resigned(&mut verifier, shreds[1].clone(), parent), Ok(Admission::Joined)));
-    assert_eq!(offer_resigned(&mut verifier, shreds[1].clone(), parent).map(|_| ()), Err(DropReason::Seen.into()));
+    assert!(matches!(
+        offer_resigned(&mut verifier, shreds[1].clone(), parent),
+        Ok(Admission::Joined)
+    ));
+    assert_eq!(
+        offer_resigned(&mut verifier, shreds[1].clone(), parent).map(|_| ()),
+        Err(DropReason::Seen.into())
+    );
     assert_eq!(verifier.finish_retransmitter(id, true).len(), 2);
-    assert!(matches!(offer_resigned(&mut verifier, shreds[2].clone(), parent), Ok(Admission::Verified(_))));
+    assert!(matches!(
+        offer_resigned(&mut verifier, shreds[2].clone(), parent),
+        Ok(Admission::Verified(_))
+    ));
     let other = shreds[3].clone().resign(&node(3));
     assert!(
         matches!(offer_resigned(&mut verifier, other, parent), Ok(Admission::Started(..))),
@@ -160,10 +230,19 @@ fn what_is_remembered_and_what_waits_is_bounded() {
     verifier.verified_retransmitters = BoundedMap::new(2, Evict::Highest);
     for slot in 5..9 {
         let shred = last_set(slot).swap_remove(0).resign(&node(2));
-        let Ok(Admission::Started(id, _)) = offer_resigned(&mut verifier, shred, parent) else { panic!("unknown") };
+        let Ok(Admission::Started(id, _)) = offer_resigned(&mut verifier, shred, parent) else {
+            panic!("unknown")
+        };
         verifier.finish_retransmitter(id, true);
     }
-    assert_eq!(verifier.verified_retransmitters.keys().map(|key| key.0.slot.get()).collect::<Vec<_>>(), [5, 6]);
+    assert_eq!(
+        verifier
+            .verified_retransmitters
+            .keys()
+            .map(|key| key.0.slot.get())
+            .collect::<Vec<_>>(),
+        [5, 6]
+    );
     verifier.retransmitter_queue = VerifyQueue::new(FIRST_RETRANSMITTER_CHECK, 9, 9);
     let shred = last_set(50).swap_remove(0);
     let asked =
@@ -179,13 +258,21 @@ fn one_signature_check_covers_a_set_until_its_slot_is_purged() {
     let (slot, source) = (Slot::new(33), ArrivalPath::Repair { from: key(3) });
     let candidate = |index: usize| {
         let shred = Shred::raw(set.data[index].payload().clone()).parse().unwrap();
-        Unverified { set: SetId::first_of(slot), id: shred.id(), shred, source, share: nodes.share(slot, source) }
+        Unverified {
+            set: SetId::first_of(slot),
+            id: shred.id(),
+            shred,
+            source,
+            share: nodes.share(slot, source),
+        }
     };
 
     let mut verifier = ShredSigVerifier::new(1_024);
     assert!(verifier.verify_leader(&mut cx, candidate(0), key(1)).is_none());
     assert!(verifier.verify_leader(&mut cx, candidate(1), key(1)).is_none());
-    let [Effect::Verify { id, .. }] = cx.effects[..] else { panic!("{:?}", cx.effects) };
+    let [Effect::Verify { id, .. }] = cx.effects[..] else {
+        panic!("{:?}", cx.effects)
+    };
 
     let (signer, released) = verifier.finish(id, true);
     assert_eq!((signer, released.iter().flatten().count()), (Signer::Leader, 2));

@@ -36,7 +36,12 @@ pub(crate) struct Expect {
 
 impl Expect {
     pub(crate) const fn block(slot: Slot, id: Hash) -> Self {
-        Self { from: slot, end: slot.saturating_add(1), holds: Some(slot), block_id: Some(id) }
+        Self {
+            from: slot,
+            end: slot.saturating_add(1),
+            holds: Some(slot),
+            block_id: Some(id),
+        }
     }
 }
 
@@ -103,7 +108,10 @@ impl RangeCheck {
     #[must_use]
     pub fn run(self) -> RangeChecked {
         let id = self.id;
-        RangeChecked { id, result: self.check() }
+        RangeChecked {
+            id,
+            result: self.check(),
+        }
     }
 
     fn check(mut self) -> Result<Vec<CheckedBlock>, Fault> {
@@ -112,7 +120,11 @@ impl RangeCheck {
         let mut checked: Vec<CheckedBlock> = Vec::new();
         for block in blocks {
             let slot = block.slot;
-            let leader = self.epochs.iter().find_map(|epoch| epoch.leader(slot)).ok_or(Fault::Leader(slot))?;
+            let leader = self
+                .epochs
+                .iter()
+                .find_map(|epoch| epoch.leader(slot))
+                .ok_or(Fault::Leader(slot))?;
             let block = check_block(block, self.versions.of(slot), &leader)?;
             let follows = |last: &CheckedBlock| last.slot == block.parent && last.id == block.parent_id;
             if !checked.last().is_none_or(follows) {
@@ -128,7 +140,12 @@ impl RangeCheck {
 
     /// The check that costs nothing: whether the slots are those that were requested, in order.
     fn check_places(&self, blocks: &[StoredBlock]) -> Result<(), Fault> {
-        let Expect { from: mut next, end, holds, .. } = self.expect;
+        let Expect {
+            from: mut next,
+            end,
+            holds,
+            ..
+        } = self.expect;
         for block in blocks {
             if block.slot < next || block.slot >= end {
                 return Err(Fault::Place(block.slot));
@@ -145,8 +162,14 @@ impl RangeCheck {
 fn check_block(block: StoredBlock, version: u16, leader: &Pubkey) -> Result<CheckedBlock, Fault> {
     let slot = block.slot;
     let parsed = parse_whole(block.shreds, slot)?;
-    let parent = parsed.first().and_then(|shred| shred.parent()).ok_or(Fault::NotWhole(slot))?;
-    if parsed.iter().any(|shred| shred.slot() != slot || shred.version() != version || shred.parent() != Some(parent)) {
+    let parent = parsed
+        .first()
+        .and_then(|shred| shred.parent())
+        .ok_or(Fault::NotWhole(slot))?;
+    if parsed
+        .iter()
+        .any(|shred| shred.slot() != slot || shred.version() != version || shred.parent() != Some(parent))
+    {
         return Err(Fault::Stray(slot));
     }
     let parent_id = parsed[0].chained_merkle_root();
@@ -156,7 +179,13 @@ fn check_block(block: StoredBlock, version: u16, leader: &Pubkey) -> Result<Chec
     for signed in signed {
         check_set(rest.by_ref().take(SHREDS_PER_KIND), leader, signed, &mut shreds)?;
     }
-    Ok(CheckedBlock { slot, parent, parent_id, id, shreds })
+    Ok(CheckedBlock {
+        slot,
+        parent,
+        parent_id,
+        id,
+        shreds,
+    })
 }
 
 /// Checks that all shreds of each set name the root of the set before, and those of the first set `before`. Returns the
@@ -178,11 +207,22 @@ fn check_chain(shreds: &[Shred<Parsed>], mut before: Hash) -> Result<Hash, Fault
 fn first_signed(shreds: &[Shred<Parsed>], leader: &Pubkey) -> Vec<bool> {
     // The check of the chain has already computed the root of each set's first shred.
     hash_roots(shreds.chunks(SHREDS_PER_KIND).flat_map(|set| &set[1..]));
-    let firsts: Vec<_> =
-        shreds.iter().step_by(SHREDS_PER_KIND).map(|shred| (shred.merkle_root(), shred.signature())).collect();
-    let rooted = firsts.iter().map(|(root, signature)| (root.as_ref().map_or(&[][..], Hash::as_ref), signature));
+    let firsts: Vec<_> = shreds
+        .iter()
+        .step_by(SHREDS_PER_KIND)
+        .map(|shred| (shred.merkle_root(), shred.signature()))
+        .collect();
+    let rooted = firsts
+        .iter()
+        .map(|(root, signature)| (root.as_ref().map_or(&[][..], Hash::as_ref), signature));
     // A shred without a root gives an empty message, which no leader ever signs. `verify` also refuses such a shred.
-    let checks: Vec<_> = rooted.map(|(message, signature)| Check { signer: leader, message, signature }).collect();
+    let checks: Vec<_> = rooted
+        .map(|(message, signature)| Check {
+            signer: leader,
+            message,
+            signature,
+        })
+        .collect();
     Verifier::of_keys().holds_all(&checks)
 }
 
@@ -231,7 +271,10 @@ fn check_set(
     out.push(first);
     for shred in set {
         // A leader can sign one root twice, so signatures within a set may differ.
-        let signed = shred.trust(&root).or_else(|shred| shred.verify(leader, signature_holds)).map_err(wrong)?;
+        let signed = shred
+            .trust(&root)
+            .or_else(|shred| shred.verify(leader, signature_holds))
+            .map_err(wrong)?;
         if signed.merkle_root() != root.root() {
             return Err(Fault::Sets(slot));
         }
@@ -261,11 +304,24 @@ mod tests {
 
     fn epochs() -> Vec<EpochInfo> {
         let node = leader(1).identity();
-        let vote = VoteStake { node, authorized_voter: node, stake: 1 };
-        let stakes = Arc::new(EpochStakes { by_vote_account: [(node, vote)].into() });
+        let vote = VoteStake {
+            node,
+            authorized_voter: node,
+            stake: 1,
+        };
+        let stakes = Arc::new(EpochStakes {
+            by_vote_account: [(node, vote)].into(),
+        });
         let leaders = Arc::new(LeaderSchedule::new(Epoch::ZERO, 100, &stakes));
         let (epoch, first_slot, gates) = (Epoch::ZERO, Slot::ZERO, Gates::NONE);
-        vec![EpochInfo { epoch, first_slot, slots: 100, leaders, stakes, gates }]
+        vec![EpochInfo {
+            epoch,
+            first_slot,
+            slots: 100,
+            leaders,
+            stakes,
+            gates,
+        }]
     }
 
     /// A block of two sets, and its block id.
@@ -289,12 +345,28 @@ mod tests {
     }
 
     fn check(expect: Expect, blocks: Vec<StoredBlock>) -> Result<Vec<CheckedBlock>, Fault> {
-        RangeCheck { id: 3, versions: Versions::new(7, Vec::new()), expect, epochs: epochs(), blocks }.run().result
+        RangeCheck {
+            id: 3,
+            versions: Versions::new(7, Vec::new()),
+            expect,
+            epochs: epochs(),
+            blocks,
+        }
+        .run()
+        .result
     }
 
     fn range(blocks: Vec<StoredBlock>) -> Result<(), Fault> {
-        check(Expect { from: Slot::new(5), end: Slot::new(10), holds: Some(Slot::new(9)), block_id: None }, blocks)
-            .map(|_| ())
+        check(
+            Expect {
+                from: Slot::new(5),
+                end: Slot::new(10),
+                holds: Some(Slot::new(9)),
+                block_id: None,
+            },
+            blocks,
+        )
+        .map(|_| ())
     }
 
     #[track_caller]
@@ -306,9 +378,17 @@ mod tests {
 
     #[test]
     fn blocks_that_are_signed_whole_and_chained_pass() {
-        let expect = Expect { from: Slot::new(5), end: Slot::new(10), holds: None, block_id: None };
+        let expect = Expect {
+            from: Slot::new(5),
+            end: Slot::new(10),
+            holds: None,
+            block_id: None,
+        };
         let checked = check(expect, three()).unwrap();
-        assert_eq!(checked.iter().map(|block| block.slot.get()).collect::<Vec<_>>(), [5, 6, 9]);
+        assert_eq!(
+            checked.iter().map(|block| block.slot.get()).collect::<Vec<_>>(),
+            [5, 6, 9]
+        );
         assert_eq!(checked[2].parent_id, checked[1].id);
         assert_eq!(checked[0].shreds.len(), 64);
         assert_eq!(range(three()), Ok(()));
@@ -327,14 +407,25 @@ mod tests {
         refused(|blocks| blocks[1].shreds.truncate(32), Fault::NotWhole(slot(6)));
         refused(|blocks| blocks[1].shreds.truncate(63), Fault::OddSet(slot(6)));
         refused(|blocks| blocks[1].shreds.swap(3, 4), Fault::NotWhole(slot(6)));
-        refused(|blocks| blocks[1].shreds.extend(vec![Bytes::new(); 32]), Fault::NotWhole(slot(6)));
+        refused(
+            |blocks| blocks[1].shreds.extend(vec![Bytes::new(); 32]),
+            Fault::NotWhole(slot(6)),
+        );
     }
 
     #[test]
     fn signatures_and_chains_are_checked() {
         let foreign = block(5, 4, Hash::default(), &leader(2)).0;
-        let expect = Expect { from: Slot::new(5), end: Slot::new(6), holds: None, block_id: None };
-        assert!(matches!(check(expect, vec![foreign]), Err(Fault::Shred(_, DropReason::BadSignature))));
+        let expect = Expect {
+            from: Slot::new(5),
+            end: Slot::new(6),
+            holds: None,
+            block_id: None,
+        };
+        assert!(matches!(
+            check(expect, vec![foreign]),
+            Err(Fault::Shred(_, DropReason::BadSignature))
+        ));
         for (byte, set) in [(200, 0), (200, 1), (1_150, 0), (10, 1)] {
             let mut blocks = three();
             let shred = &mut blocks[0].shreds[set * 32 + 9];
@@ -371,13 +462,23 @@ mod tests {
         assert_eq!(check(other, vec![]).map(|_| ()), Err(Fault::NoRoot(slot)));
         let (unled, block_id) = block(500, 499, Hash::default(), &leader(1));
         let slot = Slot::new(500);
-        assert_eq!(check(Expect::block(slot, block_id), vec![unled]).map(|_| ()), Err(Fault::Leader(slot)));
+        assert_eq!(
+            check(Expect::block(slot, block_id), vec![unled]).map(|_| ()),
+            Err(Fault::Leader(slot))
+        );
     }
 
     #[test]
     fn bytes_that_are_no_shreds_are_refused() {
-        for bytes in [Bytes::new(), Bytes::from(vec![0; 1_203]), Bytes::from(vec![0xff; 1_203])] {
-            let blocks = vec![StoredBlock { slot: Slot::new(9), shreds: vec![bytes; 32] }];
+        for bytes in [
+            Bytes::new(),
+            Bytes::from(vec![0; 1_203]),
+            Bytes::from(vec![0xff; 1_203]),
+        ] {
+            let blocks = vec![StoredBlock {
+                slot: Slot::new(9),
+                shreds: vec![bytes; 32],
+            }];
             assert!(range(blocks).is_err());
         }
     }

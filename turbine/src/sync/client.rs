@@ -81,7 +81,12 @@ struct Catchup {
 
 impl Client {
     pub(super) fn new(config: SyncConfig) -> Self {
-        Self { config, phase: Phase::Idle, probes: Probes::default(), catchup: Catchup::default() }
+        Self {
+            config,
+            phase: Phase::Idle,
+            probes: Probes::default(),
+            catchup: Catchup::default(),
+        }
     }
 
     pub(super) fn is_syncing(&self) -> bool {
@@ -118,11 +123,18 @@ impl Client {
         let next_unban = net.peers().next_free(cx.now);
         match self.phase {
             Phase::Idle if !self.should_probe(&cx.chain) => None,
-            Phase::Idle => self.probes.not_before.filter(|time| !cx.now.reached(*time)).or(next_unban),
+            Phase::Idle => self
+                .probes
+                .not_before
+                .filter(|time| !cx.now.reached(*time))
+                .or(next_unban),
             Phase::Probing => next_unban,
             Phase::Syncing => {
                 let (report, stall) = (self.catchup.meter.due(), self.stall_deadline(&cx.chain, downloader));
-                [Some(report), Some(stall), self.catchup.next_release, next_unban].into_iter().flatten().min()
+                [Some(report), Some(stall), self.catchup.next_release, next_unban]
+                    .into_iter()
+                    .flatten()
+                    .min()
             }
         }
     }
@@ -236,12 +248,21 @@ impl Client {
 
         let is_replay_idle = cx.chain.applied >= downloader.ranges().tip.slot;
         let is_starved = is_replay_idle && cx.now.since(self.catchup.last_release) >= STARVED_AFTER;
-        let repair_from = if is_starved { Slot::ZERO } else { self.repair_from(target, &cx.chain) };
+        let repair_from = if is_starved {
+            Slot::ZERO
+        } else {
+            self.repair_from(target, &cx.chain)
+        };
         if self.catchup.repair_from != repair_from {
             self.catchup.repair_from = repair_from;
             cx.effects.push(Effect::RepairFrom(repair_from));
         }
-        cx.effects.extend(self.catchup.meter.report(cx.now, cx.chain.applied, target).map(Effect::Progress));
+        cx.effects.extend(
+            self.catchup
+                .meter
+                .report(cx.now, cx.chain.applied, target)
+                .map(Effect::Progress),
+        );
     }
 
     /// The first slot that is left to repair. It stays below the tip, or a peer could switch off repair by claiming a
@@ -256,7 +277,11 @@ impl Client {
     fn stall_deadline(&self, chain: &ChainState, downloader: &Downloader) -> Now {
         let ranges = downloader.ranges();
         let is_drained = ranges.is_empty() && chain.applied >= ranges.tip.slot;
-        let timeout = if is_drained { DRAINED_TIMEOUT.min(self.config.stall) } else { self.config.stall };
+        let timeout = if is_drained {
+            DRAINED_TIMEOUT.min(self.config.stall)
+        } else {
+            self.config.stall
+        };
         self.catchup.last_progress.after(timeout)
     }
 
@@ -301,11 +326,15 @@ mod tests {
 
     #[test]
     fn a_probe_starts_a_sync_or_hangs_up() {
-        for (root, phase, links) in
-            [(CONFIG.behind_slots, Phase::Idle, 0), (CONFIG.behind_slots + 1, Phase::Syncing, 2)]
-        {
+        for (root, phase, links) in [
+            (CONFIG.behind_slots, Phase::Idle, 0),
+            (CONFIG.behind_slots + 1, Phase::Syncing, 2),
+        ] {
             let (mut cx, mut net) = connected(&[0, root]);
-            let mut client = Client { phase: Phase::Probing, ..Client::new(CONFIG) };
+            let mut client = Client {
+                phase: Phase::Probing,
+                ..Client::new(CONFIG)
+            };
             client.advance(&mut cx, &mut net, &mut Downloader::new(CONFIG));
             assert_eq!((client.phase, net.outbound()), (phase, links));
         }
@@ -313,7 +342,10 @@ mod tests {
 
     #[test]
     fn a_huge_claimed_root_does_not_switch_off_repair() {
-        let chain = ChainState { tip: Slot::new(1_000), ..ChainState::default() };
+        let chain = ChainState {
+            tip: Slot::new(1_000),
+            ..ChainState::default()
+        };
         assert!(Client::new(CONFIG).repair_from(Slot::new(u64::MAX), &chain) < chain.tip);
     }
 }

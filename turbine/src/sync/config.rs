@@ -113,7 +113,14 @@ impl SyncConfig {
             self.answer_bytes,
             self.bytes_max,
         ];
-        let times = [self.handshake_timeout, self.answer_timeout, self.ping_every, self.silence, self.ban, self.stall];
+        let times = [
+            self.handshake_timeout,
+            self.answer_timeout,
+            self.ping_every,
+            self.silence,
+            self.ban,
+            self.stall,
+        ];
         let more = [self.window, self.served_bytes_per_second];
         if counts.contains(&0) || times.contains(&Duration::ZERO) || more.contains(&0) {
             return Err(SyncConfigError::Zero);
@@ -122,10 +129,16 @@ impl SyncConfig {
             return Err(SyncConfigError::Frame(self.frame_bytes_max));
         }
         if self.near_slots >= self.behind_slots {
-            return Err(SyncConfigError::Near { near: self.near_slots, behind: self.behind_slots });
+            return Err(SyncConfigError::Near {
+                near: self.near_slots,
+                behind: self.behind_slots,
+            });
         }
         if self.ping_every * 2 > self.silence {
-            return Err(SyncConfigError::Silence { ping: self.ping_every, silence: self.silence });
+            return Err(SyncConfigError::Silence {
+                ping: self.ping_every,
+                silence: self.silence,
+            });
         }
         Ok(self)
     }
@@ -163,13 +176,25 @@ mod tests {
 
     #[test]
     fn limits_that_cannot_work_are_refused_by_name() {
-        let zero = SyncConfig { peers_max: 0, ..config() };
+        let zero = SyncConfig {
+            peers_max: 0,
+            ..config()
+        };
         assert_eq!(zero.validate(), Err(SyncConfigError::Zero));
-        let short = SyncConfig { frame_bytes_max: 1_000, ..config() };
+        let short = SyncConfig {
+            frame_bytes_max: 1_000,
+            ..config()
+        };
         assert_eq!(short.validate(), Err(SyncConfigError::Frame(1_000)));
-        let near = SyncConfig { near_slots: 64, ..config() };
+        let near = SyncConfig {
+            near_slots: 64,
+            ..config()
+        };
         assert_eq!(near.validate(), Err(SyncConfigError::Near { near: 64, behind: 64 }));
-        let silence = SyncConfig { silence: Duration::from_secs(9), ..config() };
+        let silence = SyncConfig {
+            silence: Duration::from_secs(9),
+            ..config()
+        };
         assert!(matches!(silence.validate(), Err(SyncConfigError::Silence { .. })));
     }
 }

@@ -28,7 +28,11 @@ pub(super) struct Connections {
 
 impl Connections {
     pub(super) fn new(config: SyncConfig, me: Pubkey, seed: [u8; 32]) -> Self {
-        Self { config, links: Links::new(config), peers: SyncPeers::new(me, config.shred_version, config.ban, seed) }
+        Self {
+            config,
+            links: Links::new(config),
+            peers: SyncPeers::new(me, config.shred_version, config.ban, seed),
+        }
     }
 
     pub(super) const fn links(&self) -> &Links {
@@ -72,7 +76,8 @@ impl Connections {
             && self.outbound() < wanted
             && let Some((peer, address)) = self.sample_peer(cx.now)
         {
-            self.peers.dial(peer, address, cx.now.after(self.config.handshake_timeout));
+            self.peers
+                .dial(peer, address, cx.now.after(self.config.handshake_timeout));
             cx.metrics.dials += 1;
             cx.effects.push(Effect::Dial { peer, address });
             dials += 1;
@@ -104,7 +109,11 @@ impl Connections {
 
     /// The highest root that a connected server claims.
     pub(super) fn highest_root(&self) -> Slot {
-        self.links.sources().map(|source| source.held.root).max().unwrap_or_default()
+        self.links
+            .sources()
+            .map(|source| source.held.root)
+            .max()
+            .unwrap_or_default()
     }
 
     pub(super) fn link_mut(&mut self, id: LinkId) -> Result<&mut Link, Refusal> {
@@ -155,7 +164,11 @@ impl Connections {
         link.held = Some(hello.held);
         link.asked_peers = link.dialed;
 
-        let reply = if link.dialed { Message::GetPeers } else { self.hello(cx.held()) };
+        let reply = if link.dialed {
+            Message::GetPeers
+        } else {
+            self.hello(cx.held())
+        };
         cx.send(id, &reply);
         Ok(())
     }
@@ -163,9 +176,19 @@ impl Connections {
     /// A sample of servers to recommend to a client.
     pub(super) fn recommend_peers(&mut self) -> Vec<PeerEntry> {
         let entries = self.peers.known().into_iter().map(|(identity, address)| {
-            let held = self.links.open.values().find(|link| link.peer == identity).and_then(|link| link.held);
+            let held = self
+                .links
+                .open
+                .values()
+                .find(|link| link.peer == identity)
+                .and_then(|link| link.held);
             let Held { root, highest, .. } = held.unwrap_or_default();
-            PeerEntry { identity, address, root, highest }
+            PeerEntry {
+                identity,
+                address,
+                root,
+                highest,
+            }
         });
         entries.collect()
     }
@@ -173,9 +196,19 @@ impl Connections {
     /// Tells the peer why its link is closing, and closes it.
     pub(super) fn send_refusal(&self, cx: &mut Context, id: LinkId, link: &Link, why: Refusal) {
         cx.metrics.refused[why] += 1;
-        cx.send(id, &Message::Refuse { why, detail: self.detail(why) });
+        cx.send(
+            id,
+            &Message::Refuse {
+                why,
+                detail: self.detail(why),
+            },
+        );
         cx.effects.push(Effect::Close { link: id });
-        cx.effects.push(Effect::Refused { peer: link.peer, address: link.address, why });
+        cx.effects.push(Effect::Refused {
+            peer: link.peer,
+            address: link.address,
+            why,
+        });
     }
 
     /// Stops dialing a peer for a while after either side refused the link. Inbound links are only rate limited.
@@ -190,7 +223,8 @@ impl Connections {
     }
 
     fn sample_peer(&mut self, now: Now) -> Option<(Pubkey, SocketAddr)> {
-        self.peers.choose(now, |peer| self.links.dialed().any(|(_, link)| link.peer == *peer))
+        self.peers
+            .choose(now, |peer| self.links.dialed().any(|(_, link)| link.peer == *peer))
     }
 
     fn hello(&self, held: Held) -> Message {
@@ -205,7 +239,11 @@ impl Connections {
 
     /// What the other side needs to know to fix the problem.
     fn detail(&self, why: Refusal) -> String {
-        let SyncConfig { genesis_hash, shred_version, .. } = self.config;
+        let SyncConfig {
+            genesis_hash,
+            shred_version,
+            ..
+        } = self.config;
         match why {
             Refusal::OtherProtocol => format!("version {PROTOCOL} is spoken here"),
             Refusal::OtherGenesis => format!("the genesis hash here is {genesis_hash}"),
@@ -213,7 +251,10 @@ impl Connections {
             Refusal::FrameTooLarge => format!("frames may have {} bytes", self.config.frame_bytes_max),
             Refusal::TooManyMessages => format!("{} messages a second are taken", self.config.messages_per_second),
             Refusal::TooManyConnections => {
-                format!("{} links from an address are taken", self.config.connections_per_address)
+                format!(
+                    "{} links from an address are taken",
+                    self.config.connections_per_address
+                )
             }
             _ => String::new(),
         }
@@ -232,8 +273,16 @@ pub(super) mod tests {
     pub(in crate::sync) fn connected(roots: &[u64]) -> (Context, Connections) {
         let mut net = Connections::new(CONFIG, Pubkey::default(), [0; 32]);
         for (number, root) in (1..).zip(roots) {
-            let mut link = Link::new(Now::default(), [number; 32].into(), ([192, 0, 2, number], 1).into(), true);
-            link.held = Some(Held { root: Slot::new(*root), ..Held::default() });
+            let mut link = Link::new(
+                Now::default(),
+                [number; 32].into(),
+                ([192, 0, 2, number], 1).into(),
+                true,
+            );
+            link.held = Some(Held {
+                root: Slot::new(*root),
+                ..Held::default()
+            });
             net.links.open.insert(LinkId::new(number.into()), link);
         }
         (Context::default(), net)

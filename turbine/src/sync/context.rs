@@ -20,7 +20,11 @@ pub(super) struct Context {
 impl Context {
     /// The slots that we can serve.
     pub(super) fn held(&self) -> Held {
-        Held { root: self.chain.root, highest: self.chain.highest, lowest: self.chain.lowest }
+        Held {
+            root: self.chain.root,
+            highest: self.chain.highest,
+            lowest: self.chain.lowest,
+        }
     }
 
     pub(super) fn send(&mut self, link: LinkId, message: &Message) {
@@ -33,6 +37,10 @@ impl Context {
     /// Hands a verified block to the node.
     pub(super) fn release(&mut self, from: Pubkey, block: CheckedBlock) {
         self.metrics.blocks_released += 1;
-        self.effects.push(Effect::Block { from, slot: block.slot, shreds: block.shreds });
+        self.effects.push(Effect::Block {
+            from,
+            slot: block.slot,
+            shreds: block.shreds,
+        });
     }
 }

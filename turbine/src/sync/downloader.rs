@@ -105,7 +105,11 @@ impl Downloader {
 
     /// Plans ranges up to `target`, and requests each from the least busy peer that has all of it.
     pub(super) fn request_ranges(&mut self, cx: &mut Context, net: &Connections, target: Slot) {
-        self.ranges.plan(target, self.verifier.first_unknown_slot(self.ranges.next), self.config.ranges_max);
+        self.ranges.plan(
+            target,
+            self.verifier.first_unknown_slot(self.ranges.next),
+            self.config.ranges_max,
+        );
 
         for (from, end) in self.ranges.wanted() {
             // The first range is exempt from the memory limit, because nothing can be released without it.
@@ -116,10 +120,15 @@ impl Downloader {
             }
 
             let last = end.saturating_sub(1);
-            let holders = net.links().sources().filter(|source| source.held.lowest <= from && source.held.root >= last);
+            let holders = net
+                .links()
+                .sources()
+                .filter(|source| source.held.lowest <= from && source.held.root >= last);
             let loads = holders.map(|source| (self.requests.on(source.link), source));
             let available = loads.filter(|(load, _)| *load < self.config.requests_per_peer);
-            let Some((_, source)) = available.min_by_key(|(load, source)| (*load, source.link)) else { continue };
+            let Some((_, source)) = available.min_by_key(|(load, source)| (*load, source.link)) else {
+                continue;
+            };
 
             let id = self.requests.send(cx, source, Purpose::Range { from, end });
             self.ranges.requested(from, id);
@@ -139,9 +148,14 @@ impl Downloader {
         let has_more_peers = is_connecting || net.can_dial(cx.now);
 
         for block in self.wanted.idle() {
-            let untried: Vec<_> =
-                net.links().sources().filter(|peer| self.wanted.is_worth_asking(&block, peer)).collect();
-            let available = untried.iter().find(|source| self.requests.on(source.link) < self.config.requests_per_peer);
+            let untried: Vec<_> = net
+                .links()
+                .sources()
+                .filter(|peer| self.wanted.is_worth_asking(&block, peer))
+                .collect();
+            let available = untried
+                .iter()
+                .find(|source| self.requests.on(source.link) < self.config.requests_per_peer);
 
             if self.wanted.is_exhausted(&block) || (untried.is_empty() && !has_more_peers) {
                 self.wanted.remove(&block);
@@ -207,7 +221,12 @@ impl Downloader {
 
                 // A peer must show the block at its claimed root, or it could pass off any range as skipped.
                 let holds = (from..next).contains(&request.root).then_some(request.root);
-                Expect { from, end: next, holds, block_id: None }
+                Expect {
+                    from,
+                    end: next,
+                    holds,
+                    block_id: None,
+                }
             }
             Purpose::Want(block) | Purpose::Dispute(block) => Expect::block(block.slot, block.id),
         };
@@ -244,14 +263,19 @@ impl Downloader {
 
     pub(super) fn handle_verified(&mut self, cx: &mut Context, net: &mut Connections, checked: RangeChecked) {
         let RangeChecked { id, result } = checked;
-        let Some(Request { peer, purpose, .. }) = self.verifier.finish(id) else { return };
+        let Some(Request { peer, purpose, .. }) = self.verifier.finish(id) else {
+            return;
+        };
 
         let blocks = match result {
             Ok(blocks) => blocks,
             Err(fault) => {
                 self.requeue(cx, id, purpose);
                 // We may lack the leader schedule for a single block, and that is not the peer's fault.
-                if !matches!((fault, purpose), (Fault::Leader(_), Purpose::Want(..) | Purpose::Dispute(..))) {
+                if !matches!(
+                    (fault, purpose),
+                    (Fault::Leader(_), Purpose::Want(..) | Purpose::Dispute(..))
+                ) {
                     self.drop_peer(cx, net, peer);
                 }
                 return self.resolve_if_unanswered(cx, net);
@@ -278,7 +302,10 @@ impl Downloader {
     /// Releases a batch of verified blocks in order, staying within a window of replay.
     pub(super) fn release(&mut self, cx: &mut Context, net: &mut Connections) -> Released {
         let replayed = cx.chain.applied;
-        let mut released = Released { made_progress: false, may_have_more: false };
+        let mut released = Released {
+            made_progress: false,
+            may_have_more: false,
+        };
 
         for _ in 0..RELEASE_BATCH {
             if self.dispute.is_some() {
@@ -287,7 +314,11 @@ impl Downloader {
 
             // When replay is idle the window does not apply, or a long run of skipped slots would stop us for good.
             let is_replaying = self.ranges.tip.slot > replayed;
-            let last = if is_replaying { replayed.saturating_add(self.config.window) } else { Slot::new(u64::MAX) };
+            let last = if is_replaying {
+                replayed.saturating_add(self.config.window)
+            } else {
+                Slot::new(u64::MAX)
+            };
             match self.ranges.release(last) {
                 Release::Block(peer, block) => {
                     released.made_progress = true;
@@ -297,7 +328,10 @@ impl Downloader {
                 Release::Wait => return released,
             }
         }
-        Released { may_have_more: true, ..released }
+        Released {
+            may_have_more: true,
+            ..released
+        }
     }
 
     /// Makes a failed request's blocks available to other peers.
@@ -316,8 +350,14 @@ impl Downloader {
         self.wanted.check_invariants();
         for (id, request) in self.requests.open.iter() {
             let is_verifying = self.verifier.pending().contains_key(id);
-            assert!(net.links().open.contains_key(&request.link), "sync: request {id} must be on an open link");
-            assert!(!is_verifying, "sync: request {id} must end before its response is verified");
+            assert!(
+                net.links().open.contains_key(&request.link),
+                "sync: request {id} must be on an open link"
+            );
+            assert!(
+                !is_verifying,
+                "sync: request {id} must end before its response is verified"
+            );
         }
     }
 }
@@ -353,20 +393,30 @@ impl Downloader {
     /// Rejects the disputed block once no peer is left that could show its parent.
     fn resolve_if_unanswered(&mut self, cx: &mut Context, net: &mut Connections) {
         let is_for_dispute = |request: &Request| matches!(request.purpose, Purpose::Dispute(..));
-        if !self.requests.open.values().chain(self.verifier.pending().values()).any(is_for_dispute) {
+        if !self
+            .requests
+            .open
+            .values()
+            .chain(self.verifier.pending().values())
+            .any(is_for_dispute)
+        {
             self.reject_disputed_block(cx, net);
         }
     }
 
     fn reject_disputed_block(&mut self, cx: &mut Context, net: &mut Connections) {
-        let Some(Mismatch { from, peer, .. }) = self.dispute.take() else { return };
+        let Some(Mismatch { from, peer, .. }) = self.dispute.take() else {
+            return;
+        };
         self.ranges.refuse(from);
         cx.metrics.ranges_failed += 1;
         self.drop_peer(cx, net, peer);
     }
 
     fn reject_released_blocks(&mut self, cx: &mut Context, net: &mut Connections) {
-        let Some(Mismatch { parent, .. }) = self.dispute else { return };
+        let Some(Mismatch { parent, .. }) = self.dispute else {
+            return;
+        };
         self.rewind(cx, net, self.ranges.suspect(&parent));
     }
 
@@ -406,7 +456,11 @@ impl Downloader {
             self.refuse(cx, net, link, Refusal::Silent);
         } else {
             // The peers with the highest root cannot back it up. Without them, the target falls.
-            let claimants: Vec<_> = net.links().sources().filter(|source| source.held.root == target).collect();
+            let claimants: Vec<_> = net
+                .links()
+                .sources()
+                .filter(|source| source.held.root == target)
+                .collect();
             for source in claimants {
                 self.refuse(cx, net, source.link, Refusal::WrongBlock);
             }
@@ -437,7 +491,11 @@ impl Downloader {
 
     /// Bans a peer that served a wrong block. Hanging up before we notice does not save it.
     fn drop_peer(&mut self, cx: &mut Context, net: &mut Connections, peer: Pubkey) {
-        let link = net.links().dialed().find(|(_, link)| link.peer == peer).map(|(id, _)| id);
+        let link = net
+            .links()
+            .dialed()
+            .find(|(_, link)| link.peer == peer)
+            .map(|(id, _)| id);
         if let Some(link) = link {
             self.refuse(cx, net, link, Refusal::WrongBlock);
         } else {
@@ -448,7 +506,9 @@ impl Downloader {
 
     fn close_idle_link(&mut self, cx: &mut Context, net: &mut Connections) {
         let idle = net.links().dialed().find(|(id, _)| self.requests.on(*id) == 0);
-        let Some((id, peer)) = idle.map(|(id, link)| (id, link.peer)) else { return };
+        let Some((id, peer)) = idle.map(|(id, link)| (id, link.peer)) else {
+            return;
+        };
 
         self.disconnect(cx, net, id);
         net.penalize(cx.now, peer, Offense::Unhelpful);
@@ -473,8 +533,19 @@ mod tests {
     fn a_disputed_block_is_rejected_only_when_no_peer_can_show_its_parent() {
         let (mut cx, mut net) = connected(&[500, 500]);
         let mut downloader = Downloader::new(CONFIG);
-        let parent = BlockKey { slot: Slot::new(90), id: Default::default() };
-        downloader.open_dispute(&mut cx, &mut net, Mismatch { from: Slot::new(100), peer: [1; 32].into(), parent });
+        let parent = BlockKey {
+            slot: Slot::new(90),
+            id: Default::default(),
+        };
+        downloader.open_dispute(
+            &mut cx,
+            &mut net,
+            Mismatch {
+                from: Slot::new(100),
+                peer: [1; 32].into(),
+                parent,
+            },
+        );
 
         let mut deny = |id| {
             let response = Message::NotHeld { id, lowest: Slot::ZERO };

@@ -27,7 +27,16 @@ pub(crate) struct Link {
 impl Link {
     pub(crate) fn new(now: Now, peer: Pubkey, address: SocketAddr, dialed: bool) -> Self {
         let (received_at, pinged_at, messages) = (now, now, Bucket::new());
-        Self { peer, address, dialed, held: None, asked_peers: false, received_at, pinged_at, messages }
+        Self {
+            peer,
+            address,
+            dialed,
+            held: None,
+            asked_peers: false,
+            received_at,
+            pinged_at,
+            messages,
+        }
     }
 }
 
@@ -55,7 +64,10 @@ pub(crate) struct Links {
 
 impl Links {
     pub(crate) fn new(config: SyncConfig) -> Self {
-        Self { config, open: SmallMap::default() }
+        Self {
+            config,
+            open: SmallMap::default(),
+        }
     }
 
     /// Whether there is room for a link. Only those that other nodes open are limited here; this node's own are limited
@@ -63,7 +75,10 @@ impl Links {
     pub(crate) fn has_room(&self, link: &Link) -> Result<(), Refusal> {
         if !link.dialed {
             let others = self.open.values().filter(|link| !link.dialed);
-            let here = others.clone().filter(|other| other.address.ip() == link.address.ip()).count();
+            let here = others
+                .clone()
+                .filter(|other| other.address.ip() == link.address.ip())
+                .count();
             if here >= self.config.connections_per_address {
                 return Err(Refusal::TooManyConnections);
             }
@@ -76,25 +91,48 @@ impl Links {
 
     /// The peers from which this node may request blocks.
     pub(crate) fn sources(&self) -> impl Iterator<Item = Source> {
-        self.dialed().filter_map(|(id, link)| Some(Source { link: id, peer: link.peer, held: link.held? }))
+        self.dialed().filter_map(|(id, link)| {
+            Some(Source {
+                link: id,
+                peer: link.peer,
+                held: link.held?,
+            })
+        })
     }
 
     /// Links that this node dialed, whether greeted or not.
     pub(crate) fn dialed(&self) -> impl Iterator<Item = (LinkId, &Link)> {
-        self.open.iter().filter(|(_, link)| link.dialed).map(|(id, link)| (*id, link))
+        self.open
+            .iter()
+            .filter(|(_, link)| link.dialed)
+            .map(|(id, link)| (*id, link))
     }
 
     /// Counts a message against the limit. As many as are allowed in a second may arrive at once.
     pub(crate) fn note_message(&mut self, now: Now, id: LinkId) -> Result<(), Refusal> {
-        let Some(link) = self.open.get_mut(&id) else { return Ok(()) };
+        let Some(link) = self.open.get_mut(&id) else {
+            return Ok(());
+        };
         link.received_at = now;
         let rate = Rate::new(self.config.messages_per_second, self.config.messages_per_second);
-        if link.messages.take(now, rate) { Ok(()) } else { Err(Refusal::TooManyMessages) }
+        if link.messages.take(now, rate) {
+            Ok(())
+        } else {
+            Err(Refusal::TooManyMessages)
+        }
     }
 
     fn silent_at(&self, link: &Link) -> Now {
-        let SyncConfig { silence, handshake_timeout, .. } = self.config;
-        link.received_at.after(if link.held.is_some() { silence } else { handshake_timeout })
+        let SyncConfig {
+            silence,
+            handshake_timeout,
+            ..
+        } = self.config;
+        link.received_at.after(if link.held.is_some() {
+            silence
+        } else {
+            handshake_timeout
+        })
     }
 
     fn ping_at(&self, link: &Link) -> Option<Now> {

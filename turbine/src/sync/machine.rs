@@ -61,15 +61,25 @@ impl BulkSync {
     }
 
     fn dispatch(&mut self, input: Input) {
-        let Self { cx, net, server, client, downloader, .. } = self;
+        let Self {
+            cx,
+            net,
+            server,
+            client,
+            downloader,
+            ..
+        } = self;
         match input {
-            Input::Opened { link, peer, address, dialed } => {
-                net.open(cx, link, Link::new(cx.now, peer, address, dialed))
-            }
+            Input::Opened {
+                link,
+                peer,
+                address,
+                dialed,
+            } => net.open(cx, link, Link::new(cx.now, peer, address, dialed)),
             Input::DialFailed { peer, .. } => net.dial_failed(cx, peer),
-            Input::Frame { link, bytes } => {
-                self.handle_frame(link, &bytes).unwrap_or_else(|why| self.refuse(link, why))
-            }
+            Input::Frame { link, bytes } => self
+                .handle_frame(link, &bytes)
+                .unwrap_or_else(|why| self.refuse(link, why)),
             Input::Oversized { link, .. } => self.refuse(link, Refusal::FrameTooLarge),
             Input::Closed { link } => {
                 let Some(link) = self.disconnect(link) else { return };
@@ -103,7 +113,9 @@ impl BulkSync {
 
     fn handle_frame(&mut self, id: LinkId, frame: &Bytes) -> Result<(), Refusal> {
         let Self { cx, net, .. } = self;
-        let Some(link) = net.links().open.get(&id) else { return Ok(()) };
+        let Some(link) = net.links().open.get(&id) else {
+            return Ok(());
+        };
         let is_outbound = link.dialed;
         let is_established = link.held.is_some();
 
@@ -113,7 +125,12 @@ impl BulkSync {
                 self.net.ban(self.cx.now, &link, why);
                 self.cx.metrics.refused_by[why] += 1;
                 self.cx.effects.push(Effect::Close { link: id });
-                self.cx.effects.push(Effect::RefusedBy { peer: link.peer, address: link.address, why, detail });
+                self.cx.effects.push(Effect::RefusedBy {
+                    peer: link.peer,
+                    address: link.address,
+                    why,
+                    detail,
+                });
                 Ok(())
             }
             Message::Hello(hello) if !is_established => net.handle_hello(cx, id, &hello),
@@ -172,7 +189,11 @@ impl BulkSync {
             self.server.deadline(now),
             self.client.deadline(&self.cx, &self.net, &self.downloader),
         ];
-        self.deadline = deadlines.into_iter().flatten().min().map(|first| first.max(now.after(TIMEOUT_MIN)));
+        self.deadline = deadlines
+            .into_iter()
+            .flatten()
+            .min()
+            .map(|first| first.max(now.after(TIMEOUT_MIN)));
         std::mem::swap(&mut self.cx.effects, out);
     }
 }
@@ -196,7 +217,10 @@ impl Machine for BulkSync {
     fn check_invariants(&self) {
         self.downloader.check_invariants(&self.net);
         let is_idle = self.downloader.requests().open.is_empty();
-        assert!(self.deadline.is_some() || is_idle, "sync: an open request must be able to time out");
+        assert!(
+            self.deadline.is_some() || is_idle,
+            "sync: an open request must be able to time out"
+        );
     }
 }
 
@@ -222,7 +246,14 @@ mod tests {
             let (epoch, first_slot, gates) = (Epoch::new(number), Slot::new(number * 32), Gates::NONE);
             let leaders = Arc::new(LeaderSchedule::new(epoch, 32, &stakes));
             let stakes = Arc::clone(&stakes);
-            let epoch = EpochInfo { epoch, first_slot, slots: 32, leaders, stakes, gates };
+            let epoch = EpochInfo {
+                epoch,
+                first_slot,
+                slots: 32,
+                leaders,
+                stakes,
+                gates,
+            };
             sync.handle(now, Input::Epoch(epoch), &mut Vec::new());
         }
         assert_eq!(sync.poll_timeout(), None);

@@ -87,13 +87,20 @@ impl SyncPeers {
 
     /// A random place in the registry.
     fn start(&mut self) -> usize {
-        if self.registry.is_empty() { 0 } else { self.rng.gen_range(0..self.registry.len()) }
+        if self.registry.is_empty() {
+            0
+        } else {
+            self.rng.gen_range(0..self.registry.len())
+        }
     }
 
     /// The peers to name to others.
     pub(crate) fn known(&mut self) -> Vec<(Pubkey, SocketAddr)> {
         let start = self.start();
-        self.servers(start).map(|(peer, address)| (peer.identity, address)).take(PEERS_MAX).collect()
+        self.servers(start)
+            .map(|(peer, address)| (peer.identity, address))
+            .take(PEERS_MAX)
+            .collect()
     }
 
     /// Chooses a peer to dial: first staked ones, then others, and those that peers named last. Random among those in
@@ -109,7 +116,12 @@ impl SyncPeers {
             let server = servers.find(|(peer, _)| (peer.stake > 0) == staked && free(&peer.identity));
             server.map(|(peer, address)| (peer.identity, address))
         };
-        let named = || self.learned.iter().find(|(peer, _)| free(peer)).map(|(peer, address)| (*peer, *address));
+        let named = || {
+            self.learned
+                .iter()
+                .find(|(peer, _)| free(peer))
+                .map(|(peer, address)| (*peer, *address))
+        };
         usable(true).or_else(|| usable(false)).or_else(named)
     }
 
@@ -124,7 +136,11 @@ impl SyncPeers {
             self.dialing.remove(peer);
             return true;
         }
-        let meant = self.dialing.iter().find(|(_, dial)| dial.0 == address).map(|(meant, _)| *meant);
+        let meant = self
+            .dialing
+            .iter()
+            .find(|(_, dial)| dial.0 == address)
+            .map(|(meant, _)| *meant);
         if let Some(meant) = meant {
             self.dialing.remove(&meant);
             self.mark(now, meant, Offense::Bad);
@@ -143,7 +159,11 @@ impl SyncPeers {
 
     /// Peers whose dial took too long.
     pub(crate) fn overdue(&self, now: Now) -> Vec<Pubkey> {
-        self.dialing.iter().filter(|(_, dial)| now.reached(dial.1)).map(|(peer, _)| *peer).collect()
+        self.dialing
+            .iter()
+            .filter(|(_, dial)| now.reached(dial.1))
+            .map(|(peer, _)| *peer)
+            .collect()
     }
 
     pub(crate) fn deadline(&self) -> Option<Now> {
@@ -160,10 +180,20 @@ impl SyncPeers {
             Offense::Foreign => (BAN_MAX, offenses),
         };
         if self.marks.len() >= MARKS_MAX && !self.marks.contains_key(&peer) {
-            let first = self.marks.iter().min_by_key(|(_, mark)| mark.until).map(|(peer, _)| *peer);
+            let first = self
+                .marks
+                .iter()
+                .min_by_key(|(_, mark)| mark.until)
+                .map(|(peer, _)| *peer);
             first.and_then(|peer| self.marks.remove(&peer));
         }
-        self.marks.insert(peer, Mark { until: now.after(time), offenses });
+        self.marks.insert(
+            peer,
+            Mark {
+                until: now.after(time),
+                offenses,
+            },
+        );
     }
 
     /// Forgets a peer's offenses, because a range of its blocks was executed.
@@ -174,7 +204,10 @@ impl SyncPeers {
     /// When the next peer that is being avoided may be dialed again.
     pub(crate) fn next_free(&self, now: Now) -> Option<Now> {
         let listed = |peer: &Pubkey| self.learned.contains_key(peer) || self.listed.contains(peer);
-        let waiting = self.marks.iter().filter(|(peer, mark)| !now.reached(mark.until) && listed(peer));
+        let waiting = self
+            .marks
+            .iter()
+            .filter(|(peer, mark)| !now.reached(mark.until) && listed(peer));
         waiting.map(|(_, mark)| mark.until).min()
     }
 }
@@ -202,7 +235,10 @@ mod tests {
     fn peer(number: u16, stake: u64) -> Peer {
         Peer {
             identity: key(number),
-            addresses: Addresses { serve_repair: Some(address(number)), ..Addresses::default() },
+            addresses: Addresses {
+                serve_repair: Some(address(number)),
+                ..Addresses::default()
+            },
             stake,
             last_seen: now(0),
             shred_version: 7,
@@ -213,7 +249,10 @@ mod tests {
     }
 
     fn now(seconds: u64) -> Now {
-        Now { mono_us: seconds * 1_000_000, unix_ms: seconds * 1_000 }
+        Now {
+            mono_us: seconds * 1_000_000,
+            unix_ms: seconds * 1_000,
+        }
     }
 
     fn sync_peers(peers: Vec<Peer>) -> SyncPeers {
@@ -223,13 +262,24 @@ mod tests {
     }
 
     fn named(number: u16) -> PeerEntry {
-        PeerEntry { identity: key(number), address: address(number), root: Slot::ZERO, highest: Slot::ZERO }
+        PeerEntry {
+            identity: key(number),
+            address: address(number),
+            root: Slot::ZERO,
+            highest: Slot::ZERO,
+        }
     }
 
     #[test]
     fn staked_peers_of_this_chain_come_first_and_this_node_never() {
-        let other_chain = Peer { shred_version: 8, ..peer(4, 9) };
-        let silent = Peer { addresses: Addresses::default(), ..peer(5, 9) };
+        let other_chain = Peer {
+            shred_version: 8,
+            ..peer(4, 9)
+        };
+        let silent = Peer {
+            addresses: Addresses::default(),
+            ..peer(5, 9)
+        };
         let mut sync_peers = sync_peers(vec![peer(0, 9), peer(1, 0), peer(2, 5), other_chain, silent]);
         sync_peers.learn(vec![named(3)]);
         let mut order = Vec::new();
@@ -255,7 +305,11 @@ mod tests {
             assert!(sync_peers.choose(now(time), |_| false).is_some());
         }
         sync_peers.mark(now(time), key(1), Offense::Unhelpful);
-        assert_eq!(sync_peers.next_free(now(time)), Some(now(time + 10)), "want of room is no offense");
+        assert_eq!(
+            sync_peers.next_free(now(time)),
+            Some(now(time + 10)),
+            "want of room is no offense"
+        );
         sync_peers.forgive(&key(1));
         sync_peers.mark(now(time), key(1), Offense::Bad);
         assert_eq!(sync_peers.next_free(now(time)), Some(now(time + 10)));

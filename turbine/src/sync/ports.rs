@@ -94,7 +94,12 @@ pub struct Loaded {
 pub enum Input {
     /// A link to this peer is open, and the transport has authenticated the other end. `dialed`: whether this node
     /// opened it with [`Effect::Dial`]; then the address is the one that was dialed.
-    Opened { link: LinkId, peer: Pubkey, address: SocketAddr, dialed: bool },
+    Opened {
+        link: LinkId,
+        peer: Pubkey,
+        address: SocketAddr,
+        dialed: bool,
+    },
     /// A dial failed.
     DialFailed { peer: Pubkey, address: SocketAddr },
     /// A frame arrived, without its length field.
@@ -135,7 +140,11 @@ pub enum Effect {
     Check(Box<RangeCheck>),
     /// The data shreds of a complete block, by index, as a peer served them, signed by the block's leader. Blocks of the
     /// chain come in order, each on the one before. After a rewind, slots come again, perhaps with a different block.
-    Block { from: Pubkey, slot: Slot, shreds: Vec<Shred<Signed>> },
+    Block {
+        from: Pubkey,
+        slot: Slot,
+        shreds: Vec<Shred<Signed>>,
+    },
     /// Repair should leave slots below this one alone. With slot 0, it repairs all again.
     RepairFrom(Slot),
     /// How far the node has come. Sent at most once a second.
@@ -146,7 +155,16 @@ pub enum Effect {
     /// The operator must start from a snapshot or a newer ledger.
     Stranded { lowest: Slot, applied: Slot },
     /// This node refused a peer. Only for the log; the peer is told with a frame.
-    Refused { peer: Pubkey, address: SocketAddr, why: Refusal },
+    Refused {
+        peer: Pubkey,
+        address: SocketAddr,
+        why: Refusal,
+    },
     /// A peer refused this node, and explains it in words. Only for the log.
-    RefusedBy { peer: Pubkey, address: SocketAddr, why: Refusal, detail: String },
+    RefusedBy {
+        peer: Pubkey,
+        address: SocketAddr,
+        why: Refusal,
+        detail: String,
+    },
 }

@@ -50,7 +50,11 @@ pub(crate) struct Meter {
 
 impl Meter {
     pub(crate) fn new(now: Now, at: Slot) -> Self {
-        Self { last: now, at, rate: None }
+        Self {
+            last: now,
+            at,
+            rate: None,
+        }
     }
 
     pub(crate) fn due(&self) -> Now {
@@ -62,14 +66,23 @@ impl Meter {
         if !now.reached(self.due()) {
             return None;
         }
-        let micros = u64::try_from(now.since(self.last).as_micros()).unwrap_or(u64::MAX).max(1);
+        let micros = u64::try_from(now.since(self.last).as_micros())
+            .unwrap_or(u64::MAX)
+            .max(1);
         let slots = at.get().saturating_sub(self.at.get());
         let fresh = slots.saturating_mul(1_000_000_000) / micros;
-        let rate = self.rate.map_or(fresh, |old| (old * (1_000 - NEWEST) + fresh.saturating_mul(NEWEST)) / 1_000);
+        let rate = self.rate.map_or(fresh, |old| {
+            (old * (1_000 - NEWEST) + fresh.saturating_mul(NEWEST)) / 1_000
+        });
         (self.last, self.at, self.rate) = (now, at.max(self.at), Some(rate));
         let slots_left = target.get().saturating_sub(at.get());
         let left = (rate > 0).then(|| Duration::from_millis(slots_left.saturating_mul(1_000_000) / rate));
-        Some(Progress { at, target, milli_slots_per_second: rate, left })
+        Some(Progress {
+            at,
+            target,
+            milli_slots_per_second: rate,
+            left,
+        })
     }
 }
 
@@ -82,11 +95,24 @@ mod tests {
         let start = Now { mono_us: 5, unix_ms: 0 };
         let mut meter = Meter::new(start, Slot::new(100));
         let target = Slot::new(1_100);
-        assert_eq!(meter.report(start.after(Duration::from_millis(999)), Slot::new(150), target), None);
-        let first = meter.report(start.after(Duration::from_secs(1)), Slot::new(200), target).unwrap();
-        assert_eq!((first.milli_slots_per_second, first.left), (100_000, Some(Duration::from_secs(9))));
-        assert_eq!(first.to_string(), "slot 200 of 1100, 900 to go, 100.0 slots/s, 9 s left");
-        let second = meter.report(start.after(Duration::from_secs(2)), Slot::new(200), target).unwrap();
+        assert_eq!(
+            meter.report(start.after(Duration::from_millis(999)), Slot::new(150), target),
+            None
+        );
+        let first = meter
+            .report(start.after(Duration::from_secs(1)), Slot::new(200), target)
+            .unwrap();
+        assert_eq!(
+            (first.milli_slots_per_second, first.left),
+            (100_000, Some(Duration::from_secs(9)))
+        );
+        assert_eq!(
+            first.to_string(),
+            "slot 200 of 1100, 900 to go, 100.0 slots/s, 9 s left"
+        );
+        let second = meter
+            .report(start.after(Duration::from_secs(2)), Slot::new(200), target)
+            .unwrap();
         assert_eq!(second.milli_slots_per_second, 70_000);
     }
 
@@ -94,7 +120,9 @@ mod tests {
     fn a_rate_of_nothing_promises_no_end() {
         let start = Now { mono_us: 0, unix_ms: 0 };
         let mut meter = Meter::new(start, Slot::ZERO);
-        let report = meter.report(start.after(Duration::from_secs(3)), Slot::ZERO, Slot::new(9)).unwrap();
+        let report = meter
+            .report(start.after(Duration::from_secs(3)), Slot::ZERO, Slot::new(9))
+            .unwrap();
         assert_eq!(report.left, None);
         assert!(report.to_string().ends_with("waiting for blocks"));
     }
@@ -103,7 +131,11 @@ mod tests {
     fn a_target_beyond_all_measure_overflows_nothing() {
         let start = Now { mono_us: 0, unix_ms: 0 };
         let mut meter = Meter::new(start, Slot::ZERO);
-        let report = meter.report(start.after(Duration::from_secs(1)), Slot::new(u64::MAX / 2), Slot::new(u64::MAX));
+        let report = meter.report(
+            start.after(Duration::from_secs(1)),
+            Slot::new(u64::MAX / 2),
+            Slot::new(u64::MAX),
+        );
         assert!(report.unwrap().left.is_some());
     }
 }

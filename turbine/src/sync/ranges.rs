@@ -24,7 +24,10 @@ pub(crate) struct Tip {
 
 impl Tip {
     fn at(block: &BlockKey) -> Self {
-        Self { slot: block.slot, id: Some(block.id) }
+        Self {
+            slot: block.slot,
+            id: Some(block.id),
+        }
     }
 
     /// Whether a block builds on this one. After genesis the id is not compared: genesis has no shreds, and leaders
@@ -39,8 +42,15 @@ impl Tip {
 enum State {
     Wanted,
     Requested(u64),
-    Checking { id: u64, bytes: usize },
-    Ready { peer: Pubkey, bytes: usize, blocks: VecDeque<CheckedBlock> },
+    Checking {
+        id: u64,
+        bytes: usize,
+    },
+    Ready {
+        peer: Pubkey,
+        bytes: usize,
+        blocks: VecDeque<CheckedBlock>,
+    },
 }
 
 #[derive(Debug)]
@@ -92,7 +102,12 @@ impl Ranges {
     /// Restarts after this block.
     pub(crate) fn restart(&mut self, slot: Slot, id: Option<Hash>) {
         let tip = Tip { slot, id };
-        *self = Self { base: tip, tip, next: slot.saturating_add(1), ..Self::default() };
+        *self = Self {
+            base: tip,
+            tip,
+            next: slot.saturating_add(1),
+            ..Self::default()
+        };
     }
 
     /// The first slot that is neither released nor known to be skipped.
@@ -113,12 +128,22 @@ impl Ranges {
     /// nothing else is under way, since roots move.
     pub(crate) fn plan(&mut self, last: Slot, known_end: Slot, room: usize) {
         while self.spans.len() < room && self.next <= last && self.next < known_end {
-            let end = self.next.saturating_add(RANGE_SLOTS_MAX).min(last.saturating_add(1)).min(known_end);
+            let end = self
+                .next
+                .saturating_add(RANGE_SLOTS_MAX)
+                .min(last.saturating_add(1))
+                .min(known_end);
             let short = end < self.next.saturating_add(RANGE_SLOTS_MAX) && end < known_end;
             if short && !self.spans.is_empty() {
                 return;
             }
-            self.spans.insert(self.next, Span { end, state: State::Wanted });
+            self.spans.insert(
+                self.next,
+                Span {
+                    end,
+                    state: State::Wanted,
+                },
+            );
             self.next = end;
         }
     }
@@ -142,7 +167,10 @@ impl Ranges {
 
     /// The spans that are not requested from any peer, in order: first slot and end.
     pub(crate) fn wanted(&self) -> Vec<(Slot, Slot)> {
-        let wanted = self.spans.iter().filter(|(_, span)| matches!(span.state, State::Wanted));
+        let wanted = self
+            .spans
+            .iter()
+            .filter(|(_, span)| matches!(span.state, State::Wanted));
         wanted.map(|(from, span)| (*from, span.end)).collect()
     }
 
@@ -164,15 +192,23 @@ impl Ranges {
     /// Notes that the answer to request `id` is being checked. An answer may end early; the rest of the span is then
     /// wanted again. False: the span is not needed any more.
     pub(crate) fn checking(&mut self, from: Slot, id: u64, next: Slot, bytes: usize) -> bool {
-        let Some(span) =
-            self.spans.get_mut(&from).filter(|span| matches!(span.state, State::Requested(of) if of == id))
+        let Some(span) = self
+            .spans
+            .get_mut(&from)
+            .filter(|span| matches!(span.state, State::Requested(of) if of == id))
         else {
             return false;
         };
         let end = std::mem::replace(&mut span.end, next);
         span.state = State::Checking { id, bytes };
         if next < end {
-            self.spans.insert(next, Span { end, state: State::Wanted });
+            self.spans.insert(
+                next,
+                Span {
+                    end,
+                    state: State::Wanted,
+                },
+            );
         }
         true
     }
@@ -183,7 +219,11 @@ impl Ranges {
             && let State::Checking { id: of, bytes } = span.state
             && of == id
         {
-            span.state = State::Ready { peer, bytes, blocks: blocks.into() };
+            span.state = State::Ready {
+                peer,
+                bytes,
+                blocks: blocks.into(),
+            };
         }
     }
 
@@ -200,11 +240,16 @@ impl Ranges {
     pub(crate) fn release(&mut self, last: Slot) -> Release {
         while let Some(mut entry) = self.spans.first_entry() {
             let (from, end) = (*entry.key(), entry.get().end);
-            let State::Ready { peer, blocks, .. } = &mut entry.get_mut().state else { return Release::Wait };
+            let State::Ready { peer, blocks, .. } = &mut entry.get_mut().state else {
+                return Release::Wait;
+            };
             let peer = *peer;
             if let Some(block) = blocks.front() {
                 if !self.tip.carries(block) {
-                    let parent = BlockKey { slot: block.parent, id: block.parent_id };
+                    let parent = BlockKey {
+                        slot: block.parent,
+                        id: block.parent_id,
+                    };
                     return Release::Mismatch(Mismatch { from, peer, parent });
                 }
                 if block.slot > last {
@@ -212,7 +257,12 @@ impl Ranges {
                 }
             }
             if self.done.back().is_none_or(|done| done.from != from) {
-                self.done.push_back(Done { from, end, peer, blocks: Vec::new() });
+                self.done.push_back(Done {
+                    from,
+                    end,
+                    peer,
+                    blocks: Vec::new(),
+                });
             }
             match blocks.pop_front() {
                 None => {
@@ -220,7 +270,10 @@ impl Ranges {
                     self.forget(self.done.len().saturating_sub(DONE_MAX));
                 }
                 Some(block) => {
-                    let key = BlockKey { slot: block.slot, id: block.id };
+                    let key = BlockKey {
+                        slot: block.slot,
+                        id: block.id,
+                    };
                     self.tip = Tip::at(&key);
                     if let Some(done) = self.done.back_mut() {
                         done.blocks.push(key);
@@ -247,7 +300,11 @@ impl Ranges {
     /// Accepts everything below the new root as correct. Returns the peers that served blocks there.
     pub(crate) fn root(&mut self, root: Slot) -> Vec<Pubkey> {
         let front = self.front();
-        let certain = self.done.iter().take_while(|done| done.end <= root.saturating_add(1).min(front)).count();
+        let certain = self
+            .done
+            .iter()
+            .take_while(|done| done.end <= root.saturating_add(1).min(front))
+            .count();
         self.forget(certain)
     }
 
@@ -261,12 +318,20 @@ impl Ranges {
 
     /// The peer that served the released span to which a slot belongs.
     pub(crate) fn served_by(&self, slot: Slot) -> Option<Pubkey> {
-        self.done.iter().find(|done| done.from <= slot && slot < done.end).map(|done| done.peer)
+        self.done
+            .iter()
+            .find(|done| done.from <= slot && slot < done.end)
+            .map(|done| done.peer)
     }
 
     /// The peers that claimed that all slots since the last released block were skipped, and the first of these slots.
     pub(crate) fn skippers(&self) -> Option<(Slot, Vec<Pubkey>)> {
-        let empty: Vec<&Done> = self.done.iter().rev().take_while(|done| done.blocks.is_empty()).collect();
+        let empty: Vec<&Done> = self
+            .done
+            .iter()
+            .rev()
+            .take_while(|done| done.blocks.is_empty())
+            .collect();
         let first = empty.last()?;
         Some((first.from, empty.iter().map(|done| done.peer).collect()))
     }
@@ -290,7 +355,13 @@ impl Ranges {
         let place = self.done.iter().position(|done| done.from <= slot && slot < done.end)?;
         let guilty = self.done.get(place)?.peer;
         for done in self.done.drain(place..) {
-            self.spans.insert(done.from, Span { end: done.end, state: State::Wanted });
+            self.spans.insert(
+                done.from,
+                Span {
+                    end: done.end,
+                    state: State::Wanted,
+                },
+            );
         }
         let last = self.done.iter().rev().find_map(|done| done.blocks.last());
         self.tip = last.map_or(self.base, Tip::at);
@@ -330,13 +401,22 @@ mod tests {
         let mut ranges = Ranges::default();
         ranges.restart(slot(10), None);
         ranges.plan(slot(1_000), slot(250), 32);
-        assert_eq!(ranges.wanted(), [(slot(11), slot(111)), (slot(111), slot(211)), (slot(211), slot(250))]);
+        assert_eq!(
+            ranges.wanted(),
+            [(slot(11), slot(111)), (slot(111), slot(211)), (slot(211), slot(250))]
+        );
         ranges.plan(slot(1_000), slot(u64::MAX), 5);
         assert_eq!((ranges.wanted().len(), ranges.next), (5, slot(450)));
         ranges.cut(slot(300));
-        assert_eq!((ranges.wanted().last(), ranges.next), (Some(&(slot(250), slot(301))), slot(301)));
+        assert_eq!(
+            (ranges.wanted().last(), ranges.next),
+            (Some(&(slot(250), slot(301))), slot(301))
+        );
         ranges.cut(slot(0));
-        assert_eq!((ranges.wanted().len(), ranges.next, ranges.front()), (0, slot(11), slot(11)));
+        assert_eq!(
+            (ranges.wanted().len(), ranges.next, ranges.front()),
+            (0, slot(11), slot(11))
+        );
         ranges.plan(slot(20), slot(u64::MAX), 5);
         ranges.plan(slot(40), slot(u64::MAX), 5);
         assert_eq!(ranges.wanted(), [(slot(11), slot(21))], "what is short waits for more");
@@ -348,7 +428,10 @@ mod tests {
         ranges.restart(slot(0), None);
         ranges.plan(slot(100), slot(1_000), 8);
         ranges.requested(slot(1), 5);
-        assert!(!ranges.checking(slot(1), 4, slot(31), 7), "that request is of no interest");
+        assert!(
+            !ranges.checking(slot(1), 4, slot(31), 7),
+            "that request is of no interest"
+        );
         assert_eq!(ranges.awaited(), Some(5));
         assert!(ranges.checking(slot(1), 5, slot(31), 7));
         assert_eq!((ranges.wanted(), ranges.bytes()), (vec![(slot(31), slot(101))], 7));
@@ -371,7 +454,10 @@ mod tests {
         let (from, peers) = ranges.skippers().unwrap();
         assert_eq!((from, peers.len()), (first, DONE_MAX));
         assert_eq!(ranges.rewind(first.saturating_add(150)), Some(key(2)));
-        assert_eq!((ranges.front(), ranges.wanted().len()), (first.saturating_add(100), DONE_MAX - 1));
+        assert_eq!(
+            (ranges.front(), ranges.wanted().len()),
+            (first.saturating_add(100), DONE_MAX - 1)
+        );
         assert_eq!(ranges.rewind(slot(5)), None);
     }
 }

@@ -77,8 +77,20 @@ pub(crate) struct Requests {
 
 impl Requests {
     pub(crate) fn new(config: &SyncConfig) -> Self {
-        let SyncConfig { answer_timeout, answer_bytes, bytes_max, .. } = *config;
-        Self { patience: answer_timeout, answer_bytes, bytes_max, last_id: 0, elsewhere: 0, open: SmallMap::default() }
+        let SyncConfig {
+            answer_timeout,
+            answer_bytes,
+            bytes_max,
+            ..
+        } = *config;
+        Self {
+            patience: answer_timeout,
+            answer_bytes,
+            bytes_max,
+            last_id: 0,
+            elsewhere: 0,
+            open: SmallMap::default(),
+        }
     }
 
     /// Sends a request, and returns its id.
@@ -88,7 +100,11 @@ impl Requests {
         self.start(cx.now, id, source, purpose);
 
         let message = match purpose {
-            Purpose::Range { from, end } => Message::GetBlocks { id, from, count: end.get() - from.get() },
+            Purpose::Range { from, end } => Message::GetBlocks {
+                id,
+                from,
+                count: end.get() - from.get(),
+            },
             Purpose::Want(BlockKey { slot, id: block_id }) | Purpose::Dispute(BlockKey { slot, id: block_id }) => {
                 Message::GetBlock { id, slot, block_id }
             }
@@ -98,10 +114,26 @@ impl Requests {
     }
 
     fn start(&mut self, now: Now, id: u64, source: Source, purpose: Purpose) {
-        let Source { link, peer, held: Held { root, .. } } = source;
+        let Source {
+            link,
+            peer,
+            held: Held { root, .. },
+        } = source;
         let (next_part, last_part) = (now.after(self.patience), now.after(self.patience * PARTS_TIMES));
         let (blocks, bytes) = (Vec::new(), 0);
-        self.open.insert(id, Request { link, peer, purpose, root, blocks, bytes, next_part, last_part });
+        self.open.insert(
+            id,
+            Request {
+                link,
+                peer,
+                purpose,
+                root,
+                blocks,
+                bytes,
+                next_part,
+                last_part,
+            },
+        );
     }
 
     pub(crate) fn on(&self, link: LinkId) -> usize {
@@ -160,7 +192,11 @@ impl Requests {
 
     /// Links on which an answer is overdue.
     pub(crate) fn late(&self, now: Now) -> BTreeSet<LinkId> {
-        self.open.values().filter(|open| now.reached(open.deadline())).map(|open| open.link).collect_set()
+        self.open
+            .values()
+            .filter(|open| now.reached(open.deadline()))
+            .map(|open| open.link)
+            .collect_set()
     }
 
     pub(crate) fn deadline(&self) -> Option<Now> {
@@ -176,32 +212,70 @@ mod tests {
 
     fn requests(answer_bytes: usize) -> (Requests, Now) {
         let config = SyncConfig::new(Hash::default(), 7, Role::Voting);
-        let mut requests = Requests::new(&SyncConfig { answer_bytes, bytes_max: answer_bytes, ..config });
+        let mut requests = Requests::new(&SyncConfig {
+            answer_bytes,
+            bytes_max: answer_bytes,
+            ..config
+        });
         let now = Now { mono_us: 0, unix_ms: 0 };
-        let held = Held { root: Slot::new(900), ..Held::default() };
-        let source = Source { link: LinkId::new(3), peer: Pubkey::default(), held };
-        requests.start(now, 7, source, Purpose::Range { from: Slot::new(1), end: Slot::new(101) });
+        let held = Held {
+            root: Slot::new(900),
+            ..Held::default()
+        };
+        let source = Source {
+            link: LinkId::new(3),
+            peer: Pubkey::default(),
+            held,
+        };
+        requests.start(
+            now,
+            7,
+            source,
+            Purpose::Range {
+                from: Slot::new(1),
+                end: Slot::new(101),
+            },
+        );
         (requests, now)
     }
 
     fn block(slot: u64, shreds: usize) -> StoredBlock {
-        StoredBlock { slot: Slot::new(slot), shreds: vec![Bytes::new(); shreds] }
+        StoredBlock {
+            slot: Slot::new(slot),
+            shreds: vec![Bytes::new(); shreds],
+        }
     }
 
     #[test]
     fn parts_of_a_block_come_together() {
         let (mut requests, now) = requests(1_000_000);
-        assert!(matches!(requests.part(now, 7, vec![block(1, 32), block(4, 1_000)], true), Ok(None)));
-        let whole = requests.part(now, 7, vec![block(4, 24), block(5, 32)], false).unwrap().unwrap();
-        let sizes: Vec<_> = whole.blocks.iter().map(|block| (block.slot.get(), block.shreds.len())).collect();
+        assert!(matches!(
+            requests.part(now, 7, vec![block(1, 32), block(4, 1_000)], true),
+            Ok(None)
+        ));
+        let whole = requests
+            .part(now, 7, vec![block(4, 24), block(5, 32)], false)
+            .unwrap()
+            .unwrap();
+        let sizes: Vec<_> = whole
+            .blocks
+            .iter()
+            .map(|block| (block.slot.get(), block.shreds.len()))
+            .collect();
         assert_eq!(sizes, [(1, 32), (4, 1_024), (5, 32)]);
-        assert!(matches!(requests.part(now, 7, vec![], false), Err(Refusal::Unexpected)), "it is answered");
+        assert!(
+            matches!(requests.part(now, 7, vec![], false), Err(Refusal::Unexpected)),
+            "it is answered"
+        );
     }
 
     #[test]
     fn an_answer_cannot_drip_grow_without_bound_or_come_from_elsewhere() {
         let (mut few, now) = requests(1_000_000);
-        assert_eq!(few.part(now, 7, vec![block(1, 32)], true).err(), Some(Refusal::Malformed));
+        assert_eq!(
+            few.part(now, 7, vec![block(1, 32)], true).err(),
+            Some(Refusal::Malformed)
+        );
         assert_eq!(few.part(now, 8, vec![], false).err(), Some(Refusal::Unexpected));
         let many = (0..101).map(|slot| block(slot, 32)).collect();
         assert_eq!(few.part(now, 7, many, false).err(), Some(Refusal::Malformed));

@@ -91,7 +91,16 @@ impl Server {
                     return Ok(());
                 }
                 let count = count.min((root.get() - from.get()).saturating_add(1));
-                self.enqueue(cx.now, link, id, LoadWhat::Range { from, count, bytes_max: self.response_bytes_max })?;
+                self.enqueue(
+                    cx.now,
+                    link,
+                    id,
+                    LoadWhat::Range {
+                        from,
+                        count,
+                        bytes_max: self.response_bytes_max,
+                    },
+                )?;
             }
             Message::GetBlock { id, slot, block_id } => {
                 self.enqueue(cx.now, link, id, LoadWhat::Block { slot, block_id })?
@@ -106,7 +115,9 @@ impl Server {
     /// Sends what the ledger returned, unless the client has left.
     pub(super) fn respond(&mut self, cx: &mut Context, links: &Links, loaded: Loaded) {
         let blocks = loaded.blocks.len() as u64;
-        let Some((link, messages)) = self.finish_read(cx.now, loaded) else { return };
+        let Some((link, messages)) = self.finish_read(cx.now, loaded) else {
+            return;
+        };
 
         if links.open.contains_key(&link) {
             cx.metrics.served_blocks += blocks;
@@ -117,22 +128,45 @@ impl Server {
 
     /// Tells clients about a new root, so that their target moves with the cluster.
     pub(super) fn announce_root(&mut self, cx: &mut Context, links: &Links) {
-        if self.last_announcement.is_some_and(|last| !cx.now.reached(last.after(ANNOUNCE_INTERVAL))) {
+        if self
+            .last_announcement
+            .is_some_and(|last| !cx.now.reached(last.after(ANNOUNCE_INTERVAL)))
+        {
             return;
         }
         self.last_announcement = Some(cx.now);
 
-        for (id, _) in links.open.iter().filter(|(_, link)| !link.dialed && link.held.is_some()) {
-            cx.send(*id, &Message::Announce { slot: cx.chain.root, block_id: cx.chain.root_id });
+        for (id, _) in links
+            .open
+            .iter()
+            .filter(|(_, link)| !link.dialed && link.held.is_some())
+        {
+            cx.send(
+                *id,
+                &Message::Announce {
+                    slot: cx.chain.root,
+                    block_id: cx.chain.root_id,
+                },
+            );
         }
     }
 
     fn enqueue(&mut self, now: Now, link: LinkId, id: u64, what: LoadWhat) -> Result<(), Refusal> {
-        let open = self.waiting.iter().chain(self.loading.values()).filter(|request| request.link == link).count();
+        let open = self
+            .waiting
+            .iter()
+            .chain(self.loading.values())
+            .filter(|request| request.link == link)
+            .count();
         if open >= OPEN_PER_LINK {
             return Err(Refusal::TooManyMessages);
         }
-        self.waiting.push_back(Incoming { link, id, what, at: now });
+        self.waiting.push_back(Incoming {
+            link,
+            id,
+            what,
+            at: now,
+        });
         Ok(())
     }
 
@@ -151,11 +185,24 @@ impl Server {
 
     /// Takes the blocks that were read and cuts them into messages for the link that asked.
     fn finish_read(&mut self, now: Now, loaded: Loaded) -> Option<(LinkId, Vec<Message>)> {
-        let Loaded { id, blocks, next, lowest } = loaded;
+        let Loaded {
+            id,
+            blocks,
+            next,
+            lowest,
+        } = loaded;
         let Incoming { link, id, what, .. } = self.loading.remove(&id)?;
-        let bytes: u64 = blocks.iter().flat_map(|block| &block.shreds).map(|shred| shred.len() as u64).sum();
+        let bytes: u64 = blocks
+            .iter()
+            .flat_map(|block| &block.shreds)
+            .map(|shred| shred.len() as u64)
+            .sum();
         let micros = bytes.saturating_mul(1_000_000) / self.bytes_per_second;
-        self.spent = Some(self.spent.map_or(now, |spent| spent.max(now)).after(Duration::from_micros(micros)));
+        self.spent = Some(
+            self.spent
+                .map_or(now, |spent| spent.max(now))
+                .after(Duration::from_micros(micros)),
+        );
         let end = match what {
             LoadWhat::Range { from, count, .. } if next > from => next.min(from.saturating_add(count)),
             LoadWhat::Block { slot, .. } if !blocks.is_empty() => slot.saturating_add(1),
@@ -172,13 +219,19 @@ impl Server {
     /// Links with a request that has waited for the budget too long.
     pub(crate) fn late(&self, now: Now) -> BTreeSet<LinkId> {
         let late = |request: &&Incoming| now.reached(request.at.after(WAIT));
-        self.waiting.iter().filter(late).map(|request| request.link).collect_set()
+        self.waiting
+            .iter()
+            .filter(late)
+            .map(|request| request.link)
+            .collect_set()
     }
 
     pub(crate) fn deadline(&self, now: Now) -> Option<Now> {
         let first = self.waiting.front()?;
         let late = first.at.after(WAIT);
-        let budget = self.spent.filter(|spent| !now.reached(*spent) && self.loading.len() < LOADS_MAX);
+        let budget = self
+            .spent
+            .filter(|spent| !now.reached(*spent) && self.loading.len() < LOADS_MAX);
         Some(budget.map_or(late, |spent| spent.min(late)))
     }
 }
@@ -189,15 +242,28 @@ fn cut(id: u64, blocks: Vec<StoredBlock>, next: Slot) -> Vec<Message> {
     let shreds = |StoredBlock { slot, shreds }| shreds.into_iter().map(move |shred| (slot, shred));
     for (slot, shred) in blocks.into_iter().flat_map(shreds) {
         if bytes >= FRAME_BYTES_AIM {
-            messages.push(Message::Blocks { id, blocks: std::mem::take(&mut part), next: slot, more: true });
+            messages.push(Message::Blocks {
+                id,
+                blocks: std::mem::take(&mut part),
+                next: slot,
+                more: true,
+            });
             bytes = 0;
         }
         bytes += shred.len();
         match part.last_mut().filter(|block| block.slot == slot) {
             Some(block) => block.shreds.push(shred),
-            None => part.push(StoredBlock { slot, shreds: vec![shred] }),
+            None => part.push(StoredBlock {
+                slot,
+                shreds: vec![shred],
+            }),
         }
     }
-    messages.push(Message::Blocks { id, blocks: part, next, more: false });
+    messages.push(Message::Blocks {
+        id,
+        blocks: part,
+        next,
+        more: false,
+    });
     messages
 }

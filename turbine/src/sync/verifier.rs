@@ -27,7 +27,11 @@ pub(super) struct BlockVerifier {
 impl BlockVerifier {
     pub(super) fn new(shred_version: u16) -> Self {
         let epochs = BoundedMap::new(SCHEDULES_MAX, Evict::Lowest);
-        Self { versions: Versions::new(shred_version, Vec::new()), epochs, pending: SmallMap::default() }
+        Self {
+            versions: Versions::new(shred_version, Vec::new()),
+            epochs,
+            pending: SmallMap::default(),
+        }
     }
 
     pub(super) const fn pending(&self) -> &SmallMap<u64, Request> {
@@ -65,7 +69,13 @@ impl BlockVerifier {
         let (versions, blocks) = (self.versions.clone(), std::mem::take(&mut request.blocks));
 
         self.pending.insert(id, request);
-        cx.effects.push(Effect::Check(Box::new(RangeCheck { id, versions, expect, epochs, blocks })));
+        cx.effects.push(Effect::Check(Box::new(RangeCheck {
+            id,
+            versions,
+            expect,
+            epochs,
+            blocks,
+        })));
     }
 
     pub(super) fn finish(&mut self, id: u64) -> Option<Request> {
@@ -85,7 +95,10 @@ mod tests {
             verifier.set_epoch(epoch(number, Default::default()));
         }
         assert_eq!(verifier.epochs.len(), SCHEDULES_MAX);
-        assert_eq!(verifier.epochs.first_key_value().map(|(slot, _)| slot.get()), Some(5 * 32));
+        assert_eq!(
+            verifier.epochs.first_key_value().map(|(slot, _)| slot.get()),
+            Some(5 * 32)
+        );
     }
 
     #[test]

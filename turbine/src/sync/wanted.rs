@@ -44,16 +44,25 @@ impl WantedBlocks {
 
     /// The blocks without a request in flight.
     pub(super) fn idle(&self) -> Vec<BlockKey> {
-        self.blocks.iter().filter(|(_, attempts)| !attempts.is_in_flight).map(|(block, _)| *block).collect()
+        self.blocks
+            .iter()
+            .filter(|(_, attempts)| !attempts.is_in_flight)
+            .map(|(block, _)| *block)
+            .collect()
     }
 
     pub(super) fn is_worth_asking(&self, block: &BlockKey, source: &Source) -> bool {
-        let was_asked = self.blocks.get(block).is_some_and(|attempts| attempts.asked.contains(&source.peer));
+        let was_asked = self
+            .blocks
+            .get(block)
+            .is_some_and(|attempts| attempts.asked.contains(&source.peer));
         source.held.lowest <= block.slot && !was_asked
     }
 
     pub(super) fn is_exhausted(&self, block: &BlockKey) -> bool {
-        self.blocks.get(block).is_some_and(|attempts| attempts.asked.len() >= WANTED_TRIES)
+        self.blocks
+            .get(block)
+            .is_some_and(|attempts| attempts.asked.len() >= WANTED_TRIES)
     }
 
     pub(super) fn mark_requested(&mut self, block: &BlockKey, peer: Pubkey) {
@@ -70,7 +79,10 @@ impl WantedBlocks {
     }
 
     pub(super) fn check_invariants(&self) {
-        assert!(self.blocks.len() <= WANTED_MAX, "sync: too many single blocks are wanted");
+        assert!(
+            self.blocks.len() <= WANTED_MAX,
+            "sync: too many single blocks are wanted"
+        );
     }
 }
 
@@ -80,7 +92,10 @@ mod tests {
     use sundog_types::Slot;
 
     fn block(slot: usize) -> BlockKey {
-        BlockKey { slot: Slot::new(slot as u64), id: Default::default() }
+        BlockKey {
+            slot: Slot::new(slot as u64),
+            id: Default::default(),
+        }
     }
 
     #[test]

@@ -145,7 +145,9 @@ impl Message {
     /// Never: all that a message holds can be encoded.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        bincode::serialize(self).expect("a message has no maps and no unknown lengths").into()
+        bincode::serialize(self)
+            .expect("a message has no maps and no unknown lengths")
+            .into()
     }
 
     /// Decodes a frame. Shreds share its buffer.
@@ -158,12 +160,19 @@ impl Message {
         let input = &mut reader;
         let message = match input.u32()? {
             0 => Self::Hello(read_hello(input)?),
-            1 => Self::Refuse { why: read_refusal(input)?, detail: read_text(input)? },
+            1 => Self::Refuse {
+                why: read_refusal(input)?,
+                detail: read_text(input)?,
+            },
             2 => Self::Ping(read_held(input)?),
             3 => Self::Pong(read_held(input)?),
             4 => Self::GetPeers,
             5 => Self::Peers(read_list(input, PEERS_MAX as u64, read_peer)?),
-            6 => Self::GetBlocks { id: input.u64()?, from: read_slot(input)?, count: input.u64()? },
+            6 => Self::GetBlocks {
+                id: input.u64()?,
+                from: read_slot(input)?,
+                count: input.u64()?,
+            },
             7 => Self::Blocks {
                 id: input.u64()?,
                 blocks: read_list(input, RANGE_SLOTS_MAX, |input| read_block(input, frame))?,
@@ -174,8 +183,15 @@ impl Message {
                 slot: read_slot(input)?,
                 block_id: if input.flag()? { Some(input.hash()?) } else { None },
             },
-            9 => Self::GetBlock { id: input.u64()?, slot: read_slot(input)?, block_id: input.hash()? },
-            10 => Self::NotHeld { id: input.u64()?, lowest: read_slot(input)? },
+            9 => Self::GetBlock {
+                id: input.u64()?,
+                slot: read_slot(input)?,
+                block_id: input.hash()?,
+            },
+            10 => Self::NotHeld {
+                id: input.u64()?,
+                lowest: read_slot(input)?,
+            },
             tag => return Err(WireError::Tag(tag)),
         };
         reader.finish()?;
@@ -216,7 +232,11 @@ fn read_list<T>(
     item: impl Fn(&mut Reader<'_>) -> Result<T, WireError>,
 ) -> Result<Vec<T>, WireError> {
     let count = input.u64()?;
-    if count > most { Err(WireError::Count(count)) } else { input.items(count, item) }
+    if count > most {
+        Err(WireError::Count(count))
+    } else {
+        input.items(count, item)
+    }
 }
 
 fn read_refusal(input: &mut Reader<'_>) -> Result<Refusal, WireError> {
@@ -232,7 +252,11 @@ fn read_text(input: &mut Reader<'_>) -> Result<String, WireError> {
 }
 
 fn read_held(input: &mut Reader<'_>) -> Result<Held, ReadError> {
-    Ok(Held { root: read_slot(input)?, highest: read_slot(input)?, lowest: read_slot(input)? })
+    Ok(Held {
+        root: read_slot(input)?,
+        highest: read_slot(input)?,
+        lowest: read_slot(input)?,
+    })
 }
 
 fn read_hello(input: &mut Reader<'_>) -> Result<Hello, WireError> {
@@ -257,7 +281,12 @@ fn read_peer(input: &mut Reader<'_>) -> Result<PeerEntry, WireError> {
         tag => return Err(WireError::Tag(tag)),
     };
     let address = SocketAddr::new(ip, input.u16()?);
-    Ok(PeerEntry { identity, address, root: read_slot(input)?, highest: read_slot(input)? })
+    Ok(PeerEntry {
+        identity,
+        address,
+        root: read_slot(input)?,
+        highest: read_slot(input)?,
+    })
 }
 
 /// Reads a block whose shreds share the buffer of their frame.
@@ -266,7 +295,10 @@ fn read_block(input: &mut Reader<'_>, frame: &Bytes) -> Result<StoredBlock, Wire
         length if length != DATA_SHRED_SIZE as u64 => Err(WireError::Shred(length)),
         _ => Ok(frame.slice_ref(input.bytes(DATA_SHRED_SIZE)?)),
     };
-    Ok(StoredBlock { slot: read_slot(input)?, shreds: read_list(input, MAX_SHREDS_PER_SLOT.into(), shred)? })
+    Ok(StoredBlock {
+        slot: read_slot(input)?,
+        shreds: read_list(input, MAX_SHREDS_PER_SLOT.into(), shred)?,
+    })
 }
 
 #[cfg(test)]
@@ -280,17 +312,45 @@ mod tests {
     /// The messages with serde's derived encoding: bincode's output for them defines the layout.
     #[derive(Serialize)]
     enum Mirror {
-        Hello { protocol: u16, genesis: [u8; 32], version: u16, held: [u64; 3], role: MirrorRole },
-        Refuse { why: u32, detail: String },
+        Hello {
+            protocol: u16,
+            genesis: [u8; 32],
+            version: u16,
+            held: [u64; 3],
+            role: MirrorRole,
+        },
+        Refuse {
+            why: u32,
+            detail: String,
+        },
         Ping([u64; 3]),
         Pong([u64; 3]),
         GetPeers,
         Peers(Vec<([u8; 32], SocketAddr, u64, u64)>),
-        GetBlocks { id: u64, from: u64, count: u64 },
-        Blocks { id: u64, blocks: Vec<(u64, Vec<Vec<u8>>)>, next: u64, more: bool },
-        Announce { slot: u64, block_id: Option<[u8; 32]> },
-        GetBlock { id: u64, slot: u64, block_id: [u8; 32] },
-        NotHeld { id: u64, lowest: u64 },
+        GetBlocks {
+            id: u64,
+            from: u64,
+            count: u64,
+        },
+        Blocks {
+            id: u64,
+            blocks: Vec<(u64, Vec<Vec<u8>>)>,
+            next: u64,
+            more: bool,
+        },
+        Announce {
+            slot: u64,
+            block_id: Option<[u8; 32]>,
+        },
+        GetBlock {
+            id: u64,
+            slot: u64,
+            block_id: [u8; 32],
+        },
+        NotHeld {
+            id: u64,
+            lowest: u64,
+        },
     }
 
     #[derive(Serialize)]
@@ -307,31 +367,63 @@ mod tests {
                 genesis: hello.genesis_hash.to_bytes(),
                 version: hello.shred_version,
                 held: three(&hello.held),
-                role: if hello.role == Role::Voting { MirrorRole::Voting } else { MirrorRole::Following },
+                role: if hello.role == Role::Voting {
+                    MirrorRole::Voting
+                } else {
+                    MirrorRole::Following
+                },
             },
-            Message::Refuse { why, detail } => Mirror::Refuse { why: why.tag(), detail: detail.clone() },
+            Message::Refuse { why, detail } => Mirror::Refuse {
+                why: why.tag(),
+                detail: detail.clone(),
+            },
             Message::Ping(held) => Mirror::Ping(three(held)),
             Message::Pong(held) => Mirror::Pong(three(held)),
             Message::GetPeers => Mirror::GetPeers,
             Message::Peers(peers) => {
-                let four =
-                    |peer: &PeerEntry| (peer.identity.to_bytes(), peer.address, peer.root.get(), peer.highest.get());
+                let four = |peer: &PeerEntry| {
+                    (
+                        peer.identity.to_bytes(),
+                        peer.address,
+                        peer.root.get(),
+                        peer.highest.get(),
+                    )
+                };
                 Mirror::Peers(peers.iter().map(four).collect())
             }
-            Message::GetBlocks { id, from, count } => Mirror::GetBlocks { id: *id, from: from.get(), count: *count },
+            Message::GetBlocks { id, from, count } => Mirror::GetBlocks {
+                id: *id,
+                from: from.get(),
+                count: *count,
+            },
             Message::Blocks { id, blocks, next, more } => {
-                let plain =
-                    |block: &StoredBlock| (block.slot.get(), block.shreds.iter().map(|shred| shred.to_vec()).collect());
+                let plain = |block: &StoredBlock| {
+                    (
+                        block.slot.get(),
+                        block.shreds.iter().map(|shred| shred.to_vec()).collect(),
+                    )
+                };
                 let blocks = blocks.iter().map(plain).collect();
-                Mirror::Blocks { id: *id, blocks, next: next.get(), more: *more }
+                Mirror::Blocks {
+                    id: *id,
+                    blocks,
+                    next: next.get(),
+                    more: *more,
+                }
             }
-            Message::Announce { slot, block_id } => {
-                Mirror::Announce { slot: slot.get(), block_id: block_id.map(|id| id.to_bytes()) }
-            }
-            Message::GetBlock { id, slot, block_id } => {
-                Mirror::GetBlock { id: *id, slot: slot.get(), block_id: block_id.to_bytes() }
-            }
-            Message::NotHeld { id, lowest } => Mirror::NotHeld { id: *id, lowest: lowest.get() },
+            Message::Announce { slot, block_id } => Mirror::Announce {
+                slot: slot.get(),
+                block_id: block_id.map(|id| id.to_bytes()),
+            },
+            Message::GetBlock { id, slot, block_id } => Mirror::GetBlock {
+                id: *id,
+                slot: slot.get(),
+                block_id: block_id.to_bytes(),
+            },
+            Message::NotHeld { id, lowest } => Mirror::NotHeld {
+                id: *id,
+                lowest: lowest.get(),
+            },
         }
     }
 
@@ -348,10 +440,18 @@ mod tests {
     }
 
     fn peer() -> impl Strategy<Value = PeerEntry> {
-        let ip = prop_oneof![any::<[u8; 4]>().prop_map(IpAddr::from), any::<[u8; 16]>().prop_map(IpAddr::from)];
+        let ip = prop_oneof![
+            any::<[u8; 4]>().prop_map(IpAddr::from),
+            any::<[u8; 16]>().prop_map(IpAddr::from)
+        ];
         (any::<[u8; 32]>(), ip, any::<u16>(), slot(), slot()).prop_map(|(identity, ip, port, root, highest)| {
             let identity = Pubkey::new_from_array(identity);
-            PeerEntry { identity, address: SocketAddr::new(ip, port), root, highest }
+            PeerEntry {
+                identity,
+                address: SocketAddr::new(ip, port),
+                root,
+                highest,
+            }
         })
     }
 
@@ -364,10 +464,21 @@ mod tests {
         let greeting = (any::<u16>(), hash(), any::<u16>(), held(), any::<bool>());
         let greeting = greeting.prop_map(|(protocol, genesis_hash, shred_version, held, votes)| {
             let role = if votes { Role::Voting } else { Role::Following };
-            Message::Hello(Hello { protocol, genesis_hash, shred_version, held, role })
+            Message::Hello(Hello {
+                protocol,
+                genesis_hash,
+                shred_version,
+                held,
+                role,
+            })
         });
         let refuse = (prop::sample::select(&Refusal::ALL[..]), "[a-zä]{0,99}");
-        let blocks = (any::<u64>(), prop::collection::vec(block(), 0..5), slot(), any::<bool>());
+        let blocks = (
+            any::<u64>(),
+            prop::collection::vec(block(), 0..5),
+            slot(),
+            any::<bool>(),
+        );
         prop_oneof![
             greeting,
             refuse.prop_map(|(why, detail)| Message::Refuse { why, detail }),
@@ -417,11 +528,25 @@ mod tests {
     fn mutated_messages_are_read_or_refused_and_never_cost_more_than_they_are_long() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let shreds = vec![Bytes::from(vec![1; DATA_SHRED_SIZE]); 3];
-        let block = StoredBlock { slot: Slot::new(3), shreds };
+        let block = StoredBlock {
+            slot: Slot::new(3),
+            shreds,
+        };
         let seeds = [
-            Message::Blocks { id: 1, blocks: vec![block; 2], next: Slot::new(9), more: false },
-            Message::Refuse { why: Refusal::Busy, detail: "later".into() },
-            Message::Announce { slot: Slot::new(7), block_id: Some(Hash::default()) },
+            Message::Blocks {
+                id: 1,
+                blocks: vec![block; 2],
+                next: Slot::new(9),
+                more: false,
+            },
+            Message::Refuse {
+                why: Refusal::Busy,
+                detail: "later".into(),
+            },
+            Message::Announce {
+                slot: Slot::new(7),
+                block_id: Some(Hash::default()),
+            },
             Message::Ping(Held::default()),
         ];
         let seeds = seeds.map(|message| message.encode());
@@ -436,7 +561,11 @@ mod tests {
             }
             for _ in 0..rng.gen_range(0..4) {
                 // Mostly near the start, where the counts are.
-                let end = if rng.gen_ratio(3, 4) { bytes.len().min(40) } else { bytes.len() };
+                let end = if rng.gen_ratio(3, 4) {
+                    bytes.len().min(40)
+                } else {
+                    bytes.len()
+                };
                 if end > 0 {
                     bytes[rng.gen_range(0..end)] = rng.r#gen();
                 }
@@ -460,12 +589,18 @@ mod tests {
         assert_eq!(count(7, &[0; 8], 101), Err(WireError::Count(101)));
         assert_eq!(count(1, &[0; 4], 257), Err(WireError::Count(257)));
         assert_eq!(count(1, &[0; 4], u64::MAX), Err(WireError::Count(u64::MAX)));
-        assert_eq!(Message::decode(&Bytes::from_static(&[11, 0, 0, 0])), Err(WireError::Tag(11)));
+        assert_eq!(
+            Message::decode(&Bytes::from_static(&[11, 0, 0, 0])),
+            Err(WireError::Tag(11))
+        );
     }
 
     #[test]
     fn the_words_of_a_refusal_are_cut_between_characters() {
-        let message = Message::Refuse { why: Refusal::Malformed, detail: "ä".repeat(200) };
+        let message = Message::Refuse {
+            why: Refusal::Malformed,
+            detail: "ä".repeat(200),
+        };
         let back = Message::decode(&message.encode()).unwrap();
         assert!(matches!(back, Message::Refuse { detail, .. } if detail == "ä".repeat(128)));
     }
@@ -474,7 +609,11 @@ mod tests {
     fn refusals_have_distinct_names_and_tags_that_come_back() {
         let names: std::collections::BTreeSet<_> = Refusal::ALL.iter().map(|why| why.name()).collect();
         assert_eq!(names.len(), Refusal::COUNT);
-        assert!(Refusal::ALL.iter().all(|why| Refusal::from_tag(why.tag()) == Some(*why)));
+        assert!(
+            Refusal::ALL
+                .iter()
+                .all(|why| Refusal::from_tag(why.tag()) == Some(*why))
+        );
         assert_eq!(Refusal::from_tag(Refusal::COUNT as u32), None);
     }
 }

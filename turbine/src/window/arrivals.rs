@@ -47,7 +47,11 @@ pub(crate) struct Arrivals {
 
 impl Arrivals {
     pub(crate) fn new(bytes_max: usize) -> Self {
-        Self { slots: BTreeMap::new(), bytes: 0, bytes_max }
+        Self {
+            slots: BTreeMap::new(),
+            bytes: 0,
+            bytes_max,
+        }
     }
 
     /// Records a shred that the window accepted.
@@ -58,15 +62,30 @@ impl Arrivals {
                 return;
             }
             self.bytes += RECORD_BYTES;
-            self.slots.insert(slot, Record { first_shred_at: now, leader, ..Record::default() });
+            self.slots.insert(
+                slot,
+                Record {
+                    first_shred_at: now,
+                    leader,
+                    ..Record::default()
+                },
+            );
         }
 
         let record = &self.slots[&slot];
-        let is_new_sender = how.sender().is_some_and(|sender| !record.sender_indexes.contains_key(&sender));
-        let cost = if is_new_sender { ENTRY_BYTES + SENDER_BYTES } else { ENTRY_BYTES };
+        let is_new_sender = how
+            .sender()
+            .is_some_and(|sender| !record.sender_indexes.contains_key(&sender));
+        let cost = if is_new_sender {
+            ENTRY_BYTES + SENDER_BYTES
+        } else {
+            ENTRY_BYTES
+        };
         let has_room = record.count < ARRIVALS_MAX && self.make_room(slot, cost);
 
-        let Some(record) = self.slots.get_mut(&slot) else { return };
+        let Some(record) = self.slots.get_mut(&slot) else {
+            return;
+        };
         record.parent = record.parent.or(shred.parent());
         record.has_unreported |= how != ArrivalPath::Stored;
         if has_room {
@@ -81,7 +100,9 @@ impl Arrivals {
     fn make_room(&mut self, slot: Slot, bytes: usize) -> bool {
         while self.bytes + bytes > self.bytes_max {
             let farthest = self.slots.last_key_value().map(|(farthest, _)| *farthest);
-            let Some(later) = farthest.filter(|farthest| *farthest > slot) else { return false };
+            let Some(later) = farthest.filter(|farthest| *farthest > slot) else {
+                return false;
+            };
             self.remove(later);
         }
         true
@@ -89,7 +110,10 @@ impl Arrivals {
 
     /// Marks a slot as complete, and returns its timeline the first time.
     pub(crate) fn complete(&mut self, now: Now, slot: Slot) -> Option<Timeline> {
-        let record = self.slots.get_mut(&slot).filter(|record| record.complete_ms.is_none())?;
+        let record = self
+            .slots
+            .get_mut(&slot)
+            .filter(|record| record.complete_ms.is_none())?;
         record.complete_ms = Some(record.elapsed_ms(now));
         std::mem::take(&mut record.has_unreported).then(|| record.timeline(slot))
     }
@@ -125,7 +149,12 @@ impl Record {
     }
 
     fn push(&mut self, now: Now, shred: &Shred<Signed>, how: ArrivalPath) {
-        let arrival = Arrival { at_ms: self.elapsed_ms(now), kind: shred.kind(), index: shred.index().get(), how };
+        let arrival = Arrival {
+            at_ms: self.elapsed_ms(now),
+            kind: shred.kind(),
+            index: shred.index().get(),
+            how,
+        };
         write_arrival(&mut self.arrivals, &arrival, |sender| {
             *self.sender_indexes.entry(sender).or_insert_with(|| {
                 self.senders.push(sender);
@@ -164,7 +193,10 @@ mod tests {
     }
 
     fn at(ms: u64) -> Now {
-        Now { mono_us: ms * 1_000, unix_ms: 1_700_000_000_000 + ms }
+        Now {
+            mono_us: ms * 1_000,
+            unix_ms: 1_700_000_000_000 + ms,
+        }
     }
 
     const PEER: Pubkey = Pubkey::new_from_array([3; 32]);
@@ -173,14 +205,24 @@ mod tests {
     fn a_timeline_leaves_when_the_block_is_complete_and_again_if_more_came() {
         let mut arrivals = Arrivals::new(ARRIVALS_BYTES_MAX);
         let leader = Pubkey::new_from_array([9; 32]);
-        let how = ArrivalPath::Turbine { layer: 2, from: Sender::Peer(PEER) };
+        let how = ArrivalPath::Turbine {
+            layer: 2,
+            from: Sender::Peer(PEER),
+        };
         arrivals.record(at(10), leader, &shred(5), how);
         arrivals.record(at(25), leader, &shred(5), ArrivalPath::Recovered);
         let timeline = arrivals.complete(at(30), Slot::new(5)).expect("complete");
-        let came = timeline.arrivals.iter().map(|arrival| (arrival.at_ms, arrival.how)).collect::<Vec<_>>();
+        let came = timeline
+            .arrivals
+            .iter()
+            .map(|arrival| (arrival.at_ms, arrival.how))
+            .collect::<Vec<_>>();
         assert_eq!(came, [(0, how), (15, ArrivalPath::Recovered)]);
         assert_eq!((timeline.parent, timeline.leader), (Some(Slot::new(4)), leader));
-        assert_eq!((timeline.first_unix_ms, timeline.complete_ms), (1_700_000_000_010, Some(20)));
+        assert_eq!(
+            (timeline.first_unix_ms, timeline.complete_ms),
+            (1_700_000_000_010, Some(20))
+        );
         assert!(arrivals.complete(at(31), Slot::new(5)).is_none(), "once");
         arrivals.record(at(40), leader, &shred(5), ArrivalPath::Repair { from: PEER });
         arrivals.record(at(41), leader, &shred(6), ArrivalPath::Stored);
@@ -203,7 +245,10 @@ mod tests {
         arrivals.record(at(1), PEER, &shred(8), how);
         arrivals.record(at(1), PEER, &shred(9), how);
         let timelines = arrivals.set_root(Slot::new(9));
-        assert_eq!(timelines.iter().map(|timeline| timeline.left_out).collect::<Vec<_>>(), [0, 1]);
+        assert_eq!(
+            timelines.iter().map(|timeline| timeline.left_out).collect::<Vec<_>>(),
+            [0, 1]
+        );
         let mut arrivals = Arrivals::new(ARRIVALS_BYTES_MAX);
         let own = shred(5);
         for _ in 0..ARRIVALS_MAX + 3 {

@@ -51,7 +51,11 @@ pub(crate) struct Block {
 
 impl Block {
     pub(super) fn new(now: Now, choice: Option<Choice>) -> Self {
-        Self { first_shred_at: now, choice, ..Self::default() }
+        Self {
+            first_shred_at: now,
+            choice,
+            ..Self::default()
+        }
     }
 
     pub(crate) const fn status(&self) -> Status {
@@ -83,7 +87,9 @@ impl Block {
     /// Whether a shred would tell us nothing new. This reads only its headers.
     pub(crate) fn has_seen(&self, shred: View<'_>) -> bool {
         let index = shred.fec_set_index();
-        self.sets.get(&index).map_or_else(|| self.is_done_with(index), |set| set.has_seen(shred))
+        self.sets
+            .get(&index)
+            .map_or_else(|| self.is_done_with(index), |set| set.has_seen(shred))
     }
 
     /// Whether a set that we have no record of was released and then evicted, as opposed to never seen.
@@ -105,10 +111,16 @@ impl Block {
         let set = self.sets.get(&shred.fec_set_index());
         if !has_standard_layout(shred) {
             let conflict = set.and_then(|set| set.layout_conflict(shred));
-            return Verdict::reject(DropReason::OddSet, conflict.or_else(|| self.bounds.layout_conflict(shred)));
+            return Verdict::reject(
+                DropReason::OddSet,
+                conflict.or_else(|| self.bounds.layout_conflict(shred)),
+            );
         }
 
-        let membership = self.choice.as_ref().map_or(Membership::Chosen, |choice| choice.classify(shred));
+        let membership = self
+            .choice
+            .as_ref()
+            .map_or(Membership::Chosen, |choice| choice.classify(shred));
         if membership == Membership::Other {
             return Verdict::reject(DropReason::NotChosen, None);
         }
@@ -136,7 +148,10 @@ impl Block {
             verdict.conflicts.extend(chain_conflict(&self.sets, shred));
             verdict.conflicts.extend(self.bounds.layout_conflict(shred));
         }
-        Verdict { replaces_set, ..verdict }
+        Verdict {
+            replaces_set,
+            ..verdict
+        }
     }
 
     /// Records what a shred has shown us, even if it was rejected.
@@ -176,15 +191,24 @@ impl Block {
 
         // A complete or dead block only needs to recognize the shred if it comes again.
         if !self.is_incomplete() {
-            self.sets.entry(index).or_insert_with(|| FecSetState::new(shred.compact())).mark_seen(shred);
+            self.sets
+                .entry(index)
+                .or_insert_with(|| FecSetState::new(shred.compact()))
+                .mark_seen(shred);
             return false;
         }
 
-        let set = self.sets.entry(index).or_insert_with(|| FecSetState::new(shred.clone()));
+        let set = self
+            .sets
+            .entry(index)
+            .or_insert_with(|| FecSetState::new(shred.clone()));
         set.insert(shred);
 
         // Coding shreds are stored only in case we restart before their set is recovered.
-        let is_chosen = self.choice.as_ref().is_none_or(|choice| choice.classify(shred) == Membership::Chosen);
+        let is_chosen = self
+            .choice
+            .as_ref()
+            .is_none_or(|choice| choice.classify(shred) == Membership::Chosen);
         if shred.kind() == Kind::Code {
             return is_chosen && !set.has_all_data() && source != ArrivalPath::Recovered;
         }
@@ -199,13 +223,19 @@ impl Block {
 
     /// Sorts out the sets of a duplicate slot, as [`Choice::follow_chain`] does. Returns the strays, which it removes.
     pub(super) fn follow_chosen_chain(&mut self, to_store: &mut Vec<Shred<Signed>>) -> Vec<FecSetIndex> {
-        let (Some(choice), Status::Gathering) = (&mut self.choice, self.status) else { return Vec::new() };
+        let (Some(choice), Status::Gathering) = (&mut self.choice, self.status) else {
+            return Vec::new();
+        };
         let mut strays = Vec::from_iter(choice.follow_chain(&self.sets, to_store));
 
         // The other block may be longer than the chosen one.
         if let Some(last_set) = choice.last_set() {
             self.known_end = last_set.get() + SET_LEN;
-            strays.extend(self.sets.range(FecSetIndex::new(self.known_end)..).map(|(index, _)| *index));
+            strays.extend(
+                self.sets
+                    .range(FecSetIndex::new(self.known_end)..)
+                    .map(|(index, _)| *index),
+            );
         }
 
         for stray in &strays {
@@ -231,13 +261,31 @@ impl Block {
 
             if ends_batch {
                 let first_index = ShredIndex::new(self.batch_start);
-                out.push(Effect::Data { slot, parent, batch: self.take_batch(), first_index, last_in_slot });
+                out.push(Effect::Data {
+                    slot,
+                    parent,
+                    batch: self.take_batch(),
+                    first_index,
+                    last_in_slot,
+                });
             }
             if last_in_slot {
                 // Only a block that ends with a full set has an id (protocol/shreds.md#last-set).
                 let block_id = self.consumed.is_multiple_of(SET_LEN).then_some(merkle_root);
-                let Self { consumed: shreds, num_recovered: recovered, num_repaired: repaired, .. } = *self;
-                out.push(Effect::Complete { slot, parent, shreds, recovered, repaired, block_id });
+                let Self {
+                    consumed: shreds,
+                    num_recovered: recovered,
+                    num_repaired: repaired,
+                    ..
+                } = *self;
+                out.push(Effect::Complete {
+                    slot,
+                    parent,
+                    shreds,
+                    recovered,
+                    repaired,
+                    block_id,
+                });
                 return self.finish(Status::Complete(block_id));
             }
         }

@@ -75,7 +75,10 @@ impl Choice {
 
     /// Whether this is the first shred to arrive from the chosen block's last set.
     fn is_anchor(&self, shred: &Shred<Signed>) -> bool {
-        self.chain.is_empty() && self.block_id.map_or(ends_slot(shred), |block_id| block_id == shred.merkle_root())
+        self.chain.is_empty()
+            && self
+                .block_id
+                .map_or(ends_slot(shred), |block_id| block_id == shred.merkle_root())
     }
 
     /// Starts the chain if it can start at this shred, which must not be from a block that has lost.
@@ -157,7 +160,11 @@ mod tests {
             let sets = shredder.shred(&content, batch, batch + 1 == batches, &leader).unwrap();
             shreds.extend(sets.into_iter().flat_map(|set| set.data.into_iter().chain(set.code)));
         }
-        Version { bytes, shreds, id: shredder.chained_root() }
+        Version {
+            bytes,
+            shreds,
+            id: shredder.chained_root(),
+        }
     }
 
     fn new_window() -> WindowService {
@@ -183,9 +190,13 @@ mod tests {
 
     fn feed<'a>(window: &mut WindowService, shreds: impl IntoIterator<Item = &'a Shred<Signed>>, to: &mut Outcome) {
         for shred in shreds {
-            let mut cx = Context { now: NOW, ..Context::default() };
+            let mut cx = Context {
+                now: NOW,
+                ..Context::default()
+            };
             let _ = window.insert(&mut cx, shred, ArrivalPath::Own);
-            to.stored.extend(window.unstored.drain(..).map(|shred| shred.merkle_root()));
+            to.stored
+                .extend(window.unstored.drain(..).map(|shred| shred.merkle_root()));
             for effect in cx.effects {
                 match effect {
                     Effect::Data { batch, .. } => to.bytes.extend_from_slice(&batch),
@@ -212,11 +223,20 @@ mod tests {
             feed(&mut window, all, &mut outcome);
         }
         assert_eq!(outcome.complete, Some(Some(chosen.id)), "seed {seed}");
-        assert!(outcome.bytes == chosen.bytes && !outcome.dead, "seed {seed}: it is that version and no mix");
+        assert!(
+            outcome.bytes == chosen.bytes && !outcome.dead,
+            "seed {seed}: it is that version and no mix"
+        );
         let roots: Vec<Hash> = chosen.shreds.iter().map(Shred::<Signed>::merkle_root).collect();
-        assert!(outcome.stored.iter().all(|root| roots.contains(root)), "seed {seed}: nothing else is stored");
+        assert!(
+            outcome.stored.iter().all(|root| roots.contains(root)),
+            "seed {seed}: nothing else is stored"
+        );
         for shred in chosen.shreds.iter().filter(|shred| shred.kind() == Kind::Data) {
-            assert!(outcome.stored.contains(&shred.merkle_root()), "seed {seed}: all of it is stored");
+            assert!(
+                outcome.stored.contains(&shred.merkle_root()),
+                "seed {seed}: all of it is stored"
+            );
         }
     }
 
@@ -256,13 +276,21 @@ mod tests {
         assert_eq!(outcome.complete, Some(Some(wrong.id)));
         window.choose_block(SLOT, Some(right.id), Some(wrong.id));
         let mut outcome = Outcome::default();
-        feed(&mut window, wrong.shreds.iter().chain(&right.shreds).rev(), &mut outcome);
+        feed(
+            &mut window,
+            wrong.shreds.iter().chain(&right.shreds).rev(),
+            &mut outcome,
+        );
         feed(&mut window, &right.shreds, &mut outcome);
         assert_eq!(outcome.complete, Some(Some(right.id)), "what is chosen has not lost");
         window.choose_block(SLOT, None, None);
         let mut outcome = Outcome::default();
         feed(&mut window, &wrong.shreds, &mut outcome);
-        assert_eq!(outcome.complete, Some(Some(wrong.id)), "nothing is chosen, and nothing has lost");
+        assert_eq!(
+            outcome.complete,
+            Some(Some(wrong.id)),
+            "nothing is chosen, and nothing has lost"
+        );
     }
 
     #[test]
@@ -270,7 +298,9 @@ mod tests {
         let mut window = new_window();
         let chosen =
             |window: &mut WindowService, slot: u64| window.choose_block(Slot::new(slot), Some(Hash::default()), None);
-        (0..2 * CHOICES_MAX as u64).rev().for_each(|slot| chosen(&mut window, 10 + slot));
+        (0..2 * CHOICES_MAX as u64)
+            .rev()
+            .for_each(|slot| chosen(&mut window, 10 + slot));
         let held = window.held_bytes();
         chosen(&mut window, 1_000);
         assert_eq!((held / CHOICE_BYTES, window.held_bytes()), (CHOICES_MAX, held));

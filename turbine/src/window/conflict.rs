@@ -21,7 +21,11 @@ pub(super) struct Verdict {
 
 impl Verdict {
     pub(super) fn reject(why: DropReason, conflict: Option<Conflict>) -> Self {
-        Self { rejection: Some(why), conflicts: Vec::from_iter(conflict), replaces_set: false }
+        Self {
+            rejection: Some(why),
+            conflicts: Vec::from_iter(conflict),
+            replaces_set: false,
+        }
     }
 }
 
@@ -37,7 +41,12 @@ pub(super) struct Conflict {
 impl Conflict {
     pub(super) fn between(first: &Shred<Signed>, second: &Shred<Signed>, why: DuplicateReason) -> Self {
         let is_provable = is_provable(first, second);
-        Self { first: first.payload().clone(), second: second.payload().clone(), why, is_provable }
+        Self {
+            first: first.payload().clone(),
+            second: second.payload().clone(),
+            why,
+            is_provable,
+        }
     }
 
     /// Compares the Merkle roots and erasure configs of two shreds with the same FEC set index.
@@ -58,7 +67,12 @@ impl Conflict {
         copy[..first.as_ref().len()].copy_from_slice(first.as_ref());
 
         let why = DuplicateReason::SameIndex;
-        Self { first: copy.freeze(), second: second.payload().clone(), why, is_provable: true }
+        Self {
+            first: copy.freeze(),
+            second: second.payload().clone(),
+            why,
+            is_provable: true,
+        }
     }
 }
 
@@ -93,18 +107,32 @@ impl SlotBounds {
     pub(super) fn check_conflicts(&self, shred: &Shred<Signed>) -> Verdict {
         // Coding shreds name no parent, and are numbered separately.
         if shred.kind() == Kind::Code {
-            let is_beyond_last = self.num_data_shreds().is_some_and(|end| shred.fec_set_index().get() >= end);
-            return if is_beyond_last { Verdict::reject(DropReason::BeyondLast, None) } else { Verdict::default() };
+            let is_beyond_last = self
+                .num_data_shreds()
+                .is_some_and(|end| shred.fec_set_index().get() >= end);
+            return if is_beyond_last {
+                Verdict::reject(DropReason::BeyondLast, None)
+            } else {
+                Verdict::default()
+            };
         }
 
-        let Some(highest) = &self.highest else { return Verdict::default() };
+        let Some(highest) = &self.highest else {
+            return Verdict::default();
+        };
         let conflict_with = |witness, why| Some(Conflict::between(witness, shred, why));
         if highest.parent() != shred.parent() {
-            Verdict::reject(DropReason::ParentConflict, conflict_with(highest, DuplicateReason::Parent))
+            Verdict::reject(
+                DropReason::ParentConflict,
+                conflict_with(highest, DuplicateReason::Parent),
+            )
         } else if let Some(last) = self.last.as_ref().filter(|last| shred.index() > last.index()) {
             Verdict::reject(DropReason::BeyondLast, conflict_with(last, DuplicateReason::BeyondLast))
         } else if shred.last_in_slot() && highest.index() > shred.index() {
-            Verdict::reject(DropReason::LastTooEarly, conflict_with(highest, DuplicateReason::BeyondLast))
+            Verdict::reject(
+                DropReason::LastTooEarly,
+                conflict_with(highest, DuplicateReason::BeyondLast),
+            )
         } else {
             Verdict::default()
         }
@@ -112,7 +140,10 @@ impl SlotBounds {
 
     /// How a shred conflicts with the nonstandard one, if they claim the same FEC set.
     pub(super) fn layout_conflict(&self, shred: &Shred<Signed>) -> Option<Conflict> {
-        let witness = self.nonstandard.as_ref().filter(|witness| witness.fec_set_index() == shred.fec_set_index())?;
+        let witness = self
+            .nonstandard
+            .as_ref()
+            .filter(|witness| witness.fec_set_index() == shred.fec_set_index())?;
         Conflict::within_set(witness, shred)
     }
 
@@ -132,12 +163,18 @@ impl SlotBounds {
 
     /// Copies the witnesses, so that they do not keep their whole receive buffers alive.
     pub(super) fn compact(&mut self) {
-        for shred in [&mut self.last, &mut self.highest, &mut self.nonstandard].into_iter().flatten() {
+        for shred in [&mut self.last, &mut self.highest, &mut self.nonstandard]
+            .into_iter()
+            .flatten()
+        {
             *shred = shred.compact();
         }
     }
 
     pub(super) fn num_witnesses(&self) -> usize {
-        [&self.last, &self.highest, &self.nonstandard].into_iter().flatten().count()
+        [&self.last, &self.highest, &self.nonstandard]
+            .into_iter()
+            .flatten()
+            .count()
     }
 }

@@ -78,12 +78,19 @@ pub fn conflicts(
         return Err(NoProof::OtherVersion);
     }
 
-    let (Ok(root), Ok(other_root)) = (first.merkle_root(), second.merkle_root()) else { return Err(NoProof::Unsigned) };
+    let (Ok(root), Ok(other_root)) = (first.merkle_root(), second.merkle_root()) else {
+        return Err(NoProof::Unsigned);
+    };
     if !is_signed(first) || !is_signed(second) {
         return Err(NoProof::Unsigned);
     }
 
-    classify(first.view(), second.view(), root == other_root, first.differs_from(second))
+    classify(
+        first.view(),
+        second.view(),
+        root == other_root,
+        first.differs_from(second),
+    )
 }
 
 /// Whether two signed shreds of one slot and chain make a proof.
@@ -101,7 +108,11 @@ fn classify(first: View<'_>, second: View<'_>, same_root: bool, differ: bool) ->
         return Err(NoProof::OtherKind);
     }
     if first.index() == second.index() {
-        return if differ { Ok(ProofKind::SameIndex) } else { Err(NoProof::SameShred) };
+        return if differ {
+            Ok(ProofKind::SameIndex)
+        } else {
+            Err(NoProof::SameShred)
+        };
     }
 
     match first.kind() {
@@ -118,7 +129,11 @@ fn is_beyond_last(shred: View<'_>, last: View<'_>) -> bool {
 
 /// A set's numbers of data and coding shreds, and the index of its first coding shred.
 pub(crate) fn erasure_config(code: View<'_>) -> (u16, u16, u32) {
-    (code.num_data(), code.num_code(), code.index().get().wrapping_sub(code.position().into()))
+    (
+        code.num_data(),
+        code.num_code(),
+        code.index().get().wrapping_sub(code.position().into()),
+    )
 }
 
 /// Encodes two shreds as a proof: each after its length in 8 bytes.
@@ -139,7 +154,11 @@ pub fn decode(bytes: &Bytes) -> Result<[Bytes; 2], ProofError> {
 
     let (first, rest) = split_shred(bytes).ok_or(ProofError::Malformed)?;
     let (second, rest) = split_shred(rest).ok_or(ProofError::Malformed)?;
-    if rest.is_empty() { Ok([bytes.slice_ref(first), bytes.slice_ref(second)]) } else { Err(ProofError::Malformed) }
+    if rest.is_empty() {
+        Ok([bytes.slice_ref(first), bytes.slice_ref(second)])
+    } else {
+        Err(ProofError::Malformed)
+    }
 }
 
 /// Splits off a shred that is prefixed with its length.
@@ -158,7 +177,10 @@ mod tests {
         let shred = [7; 1_228];
         let proof = encode(&shred, &shred);
         assert!(proof.len() <= PROOF_BYTES_MAX);
-        assert_eq!(decode(&Bytes::from(vec![0; PROOF_BYTES_MAX + 1])), Err(ProofError::TooLong(PROOF_BYTES_MAX + 1)));
+        assert_eq!(
+            decode(&Bytes::from(vec![0; PROOF_BYTES_MAX + 1])),
+            Err(ProofError::TooLong(PROOF_BYTES_MAX + 1))
+        );
     }
 
     proptest! {

@@ -16,7 +16,12 @@ pub(crate) struct EvictionOrder(BTreeSet<(u64, SetId)>);
 
 /// A set's distance from replay, and then its id to break ties.
 fn sort_key(set: SetId) -> (u64, SetId) {
-    (set.slot.get().saturating_add(u64::from(set.index.get() / SET_LEN) / SETS_PER_SLOT), set)
+    (
+        set.slot
+            .get()
+            .saturating_add(u64::from(set.index.get() / SET_LEN) / SETS_PER_SLOT),
+        set,
+    )
 }
 
 impl EvictionOrder {
@@ -48,7 +53,9 @@ impl EvictionOrder {
     /// Removes the first of a slot's sets below `end`.
     pub(crate) fn pop_below(&mut self, slot: Slot, end: FecSetIndex) -> Option<SetId> {
         // Sets of other slots can have distances in the same range.
-        let mut candidates = self.0.range(sort_key(SetId::first_of(slot))..sort_key(SetId { slot, index: end }));
+        let mut candidates = self
+            .0
+            .range(sort_key(SetId::first_of(slot))..sort_key(SetId { slot, index: end }));
         let first = *candidates.find(|(_, set)| set.slot == slot)?;
         self.0.remove(&first);
         Some(first.1)
@@ -65,7 +72,10 @@ mod tests {
     use super::*;
 
     fn set(slot: u64, number: u32) -> SetId {
-        SetId { slot: Slot::new(slot), index: FecSetIndex::new(number * SET_LEN) }
+        SetId {
+            slot: Slot::new(slot),
+            index: FecSetIndex::new(number * SET_LEN),
+        }
     }
 
     #[test]

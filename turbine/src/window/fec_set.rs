@@ -82,10 +82,14 @@ impl FecSetState {
         }
 
         // A second signature counts as equivocation, but the contents are the same, so the shred is still usable.
-        let mut verdict =
-            Verdict { rejection: (self.seen & bit != 0).then_some(DropReason::Seen), ..Verdict::default() };
+        let mut verdict = Verdict {
+            rejection: (self.seen & bit != 0).then_some(DropReason::Seen),
+            ..Verdict::default()
+        };
         if shred.signature() != self.witness.signature() && self.second_signature.is_none() {
-            verdict.conflicts.push(Conflict::signed_twice(&self.witness.signature(), shred));
+            verdict
+                .conflicts
+                .push(Conflict::signed_twice(&self.witness.signature(), shred));
         }
         verdict
     }
@@ -94,7 +98,11 @@ impl FecSetState {
     pub(super) fn record_equivocation(&mut self, shred: &Shred<Signed>) {
         let merkle_root = shred.merkle_root();
         if merkle_root != self.merkle_root() {
-            let rival = self.rival.get_or_insert(Rival { merkle_root, signature: shred.signature(), seen: 0 });
+            let rival = self.rival.get_or_insert(Rival {
+                merkle_root,
+                signature: shred.signature(),
+                seen: 0,
+            });
             if rival.merkle_root == merkle_root {
                 rival.seen |= 1 << shred.leaf_index();
             }
@@ -107,13 +115,17 @@ impl FecSetState {
     pub(super) fn layout_conflict(&self, shred: &Shred<Signed>) -> Option<Conflict> {
         // Only a coding shred states the erasure config, so that is what to compare if the roots agree.
         let coding_shred = self.shreds().find(|ours| ours.kind() == Kind::Code);
-        let ours = coding_shred.filter(|_| self.merkle_root() == shred.merkle_root()).unwrap_or(&self.witness);
+        let ours = coding_shred
+            .filter(|_| self.merkle_root() == shred.merkle_root())
+            .unwrap_or(&self.witness);
         Conflict::within_set(ours, shred)
     }
 
     /// Whether we have seen this leaf of either version. It goes by the signature, because the root would cost hashing.
     pub(super) fn has_seen(&self, shred: View<'_>) -> bool {
-        let Some(leaf) = shred.leaf_index().filter(|leaf| *leaf < SHREDS_PER_SET) else { return false };
+        let Some(leaf) = shred.leaf_index().filter(|leaf| *leaf < SHREDS_PER_SET) else {
+            return false;
+        };
         let signature = shred.signature();
 
         let is_ours = signature == self.witness.signature() || self.second_signature == Some(signature);
@@ -154,7 +166,10 @@ impl FecSetState {
     }
 
     pub(super) fn data_shred(&self, leaf: u32) -> Option<&Shred<Signed>> {
-        self.shreds.get(leaf as usize)?.as_ref().filter(|shred| shred.kind() == Kind::Data)
+        self.shreds
+            .get(leaf as usize)?
+            .as_ref()
+            .filter(|shred| shred.kind() == Kind::Data)
     }
 
     /// The buffered shreds, in leaf order.
@@ -164,7 +179,11 @@ impl FecSetState {
 
     /// How many more shreds it takes to complete or recover the set.
     pub(crate) fn num_needed(&self) -> u32 {
-        let usable = if self.has_bad_coding_shreds { self.seen & DATA_LEAVES } else { self.seen };
+        let usable = if self.has_bad_coding_shreds {
+            self.seen & DATA_LEAVES
+        } else {
+            self.seen
+        };
         SET_LEN.saturating_sub(usable.count_ones())
     }
 
@@ -198,10 +217,18 @@ impl FecSetState {
 /// Checks that a shred chains to the previous set, and that the next set chains to it (protocol/shreds.md#merkle-tree).
 pub(super) fn chain_conflict(sets: &BTreeMap<FecSetIndex, FecSetState>, shred: &Shred<Signed>) -> Option<Conflict> {
     let index = shred.fec_set_index().get();
-    let previous = index.checked_sub(SET_LEN).and_then(|index| sets.get(&FecSetIndex::new(index)));
-    let next = index.checked_add(SET_LEN).and_then(|index| sets.get(&FecSetIndex::new(index)));
+    let previous = index
+        .checked_sub(SET_LEN)
+        .and_then(|index| sets.get(&FecSetIndex::new(index)));
+    let next = index
+        .checked_add(SET_LEN)
+        .and_then(|index| sets.get(&FecSetIndex::new(index)));
 
     let bad_previous = previous.filter(|set| set.merkle_root() != shred.chained_merkle_root());
     let bad_next = next.filter(|set| set.chained_root() != shred.merkle_root());
-    Some(Conflict::between(&bad_previous.or(bad_next)?.witness, shred, DuplicateReason::ChainedRoot))
+    Some(Conflict::between(
+        &bad_previous.or(bad_next)?.witness,
+        shred,
+        DuplicateReason::ChainedRoot,
+    ))
 }

@@ -127,7 +127,12 @@ impl WindowService {
     /// so it is safe to ask about an unverified shred.
     pub(crate) fn check_room(&self, set: SetId) -> Result<(), DropReason> {
         let is_full = self.blocks.len() >= self.config.slots_max;
-        if is_full && self.blocks.last_key_value().is_none_or(|(highest, _)| *highest < set.slot) {
+        if is_full
+            && self
+                .blocks
+                .last_key_value()
+                .is_none_or(|(highest, _)| *highest < set.slot)
+        {
             return Err(DropReason::SlotsFull);
         }
         if self.needs_eviction(set) && !self.buffered_sets.has_farther(set) {
@@ -170,7 +175,9 @@ impl WindowService {
     }
 
     fn block_mut(&mut self, slot: Slot) -> &mut Block {
-        self.blocks.get_mut(&slot).expect("the caller has found or created the block")
+        self.blocks
+            .get_mut(&slot)
+            .expect("the caller has found or created the block")
     }
 
     fn create_block(&mut self, cx: &mut Context, slot: Slot) {
@@ -179,7 +186,10 @@ impl WindowService {
         }
 
         self.incomplete.insert(slot);
-        if let Some((evicted, _)) = self.blocks.insert(slot, Block::new(cx.now, self.choices.get(&slot).cloned())) {
+        if let Some((evicted, _)) = self
+            .blocks
+            .insert(slot, Block::new(cx.now, self.choices.get(&slot).cloned()))
+        {
             self.remove_block(evicted);
             cx.metrics.slots_evicted += 1;
         }
@@ -197,7 +207,9 @@ impl WindowService {
             self.report_conflict(cx, slot, conflict);
         }
 
-        let Some(rejection) = verdict.rejection else { return Ok(()) };
+        let Some(rejection) = verdict.rejection else {
+            return Ok(());
+        };
         if let Some(why) = self.block_mut(slot).dead_reason(shred, rejection) {
             self.mark_dead(cx, slot, why);
         }
@@ -222,13 +234,21 @@ impl WindowService {
             let first = Bytes::copy_from_slice(&conflict.first);
             let second = Bytes::copy_from_slice(&conflict.second);
             let proof = sends_proof.then(|| duplicate_proof::encode(&first, &second));
-            cx.effects.push(Effect::Duplicate { slot, first, second, why: conflict.why, proof });
+            cx.effects.push(Effect::Duplicate {
+                slot,
+                first,
+                second,
+                why: conflict.why,
+                proof,
+            });
         }
         self.reported.insert(slot, reported);
     }
 
     fn evict_farthest_set(&mut self, cx: &mut Context) {
-        let Some(set) = self.buffered_sets.pop_farthest() else { return };
+        let Some(set) = self.buffered_sets.pop_farthest() else {
+            return;
+        };
         if let Some(block) = self.blocks.get_mut(&set.slot) {
             block.evict_buffered(set.index);
         }
@@ -238,7 +258,9 @@ impl WindowService {
     /// Adds a shred to its block, and brings the indexes of sets up to date.
     fn add_to_block(&mut self, cx: &mut Context, shred: &Shred<Signed>, source: ArrivalPath) {
         let set = SetId::of(shred.view());
-        let Some(block) = self.blocks.get_mut(&set.slot) else { return };
+        let Some(block) = self.blocks.get_mut(&set.slot) else {
+            return;
+        };
         let is_worth_storing = block.insert(shred, source);
         if is_worth_storing && source != ArrivalPath::Stored {
             self.unstored.push(shred.clone());
@@ -261,7 +283,9 @@ impl WindowService {
 
     /// Announces a slot once a data shred has named its parent, and has repair look for that parent if we lack it.
     fn link_to_parent(&mut self, cx: &mut Context, slot: Slot) {
-        let Some(parent) = self.block(slot).and_then(|block| block.bounds().parent()) else { return };
+        let Some(parent) = self.block(slot).and_then(|block| block.bounds().parent()) else {
+            return;
+        };
         cx.effects.push(Effect::SlotStarted { slot, parent });
         self.add_orphan(cx.now, parent);
     }
@@ -276,7 +300,11 @@ impl WindowService {
     /// Updates the indexes for the sets that a block has released. A complete or dead block has released them all.
     fn release_sets(&mut self, cx: &mut Context, slot: Slot) {
         let block = self.block_mut(slot);
-        let end = if block.is_incomplete() { block.first_unfinished_set() } else { END_OF_SLOT };
+        let end = if block.is_incomplete() {
+            block.first_unfinished_set()
+        } else {
+            END_OF_SLOT
+        };
         if !block.is_incomplete() {
             self.incomplete.remove(&slot);
         }
@@ -287,7 +315,9 @@ impl WindowService {
     }
 
     fn track_released(&mut self, cx: &mut Context, set: SetId) {
-        let Some((evicted, ())) = self.released_sets.insert(set, ()) else { return };
+        let Some((evicted, ())) = self.released_sets.insert(set, ()) else {
+            return;
+        };
         if let Some(block) = self.blocks.get_mut(&evicted.slot) {
             block.evict_released(evicted.index);
         }
@@ -296,7 +326,9 @@ impl WindowService {
 
     /// Abandons an incomplete slot. A complete one has already gone to replay, so it stays.
     fn mark_dead(&mut self, cx: &mut Context, slot: Slot, why: DeadReason) {
-        let Some(block) = self.blocks.get_mut(&slot).filter(|block| block.is_incomplete()) else { return };
+        let Some(block) = self.blocks.get_mut(&slot).filter(|block| block.is_incomplete()) else {
+            return;
+        };
         block.finish(Status::Dead(why));
         self.release_sets(cx, slot);
         cx.effects.push(Effect::Dead { slot, why });
@@ -319,9 +351,14 @@ impl WindowService {
         self.arrivals.record(cx.now, leader, shred, source);
 
         let slot = shred.slot();
-        let is_complete = self.block(slot).is_some_and(|block| matches!(block.status(), Status::Complete(_)));
+        let is_complete = self
+            .block(slot)
+            .is_some_and(|block| matches!(block.status(), Status::Complete(_)));
         if is_complete && let Some(timeline) = self.arrivals.complete(cx.now, slot) {
-            cx.effects.push(Effect::Timeline { slot, timeline: Box::new(timeline) });
+            cx.effects.push(Effect::Timeline {
+                slot,
+                timeline: Box::new(timeline),
+            });
         }
     }
 
@@ -329,7 +366,12 @@ impl WindowService {
     /// the ledger.
     pub(crate) fn flush(&mut self, cx: &mut Context, first_effect: usize) {
         if !self.unstored.is_empty() {
-            cx.effects.insert(first_effect, Effect::Store { shreds: std::mem::take(&mut self.unstored) });
+            cx.effects.insert(
+                first_effect,
+                Effect::Store {
+                    shreds: std::mem::take(&mut self.unstored),
+                },
+            );
         }
     }
 
@@ -349,7 +391,9 @@ impl WindowService {
 
     fn recoverable_set(&self, id: SetId) -> Option<&FecSetState> {
         let block = self.block(id.slot).filter(|block| block.is_incomplete())?;
-        block.fec_set(id.index).filter(|set| set.is_recoverable(self.restores_padding))
+        block
+            .fec_set(id.index)
+            .filter(|set| set.is_recoverable(self.restores_padding))
     }
 
     /// Ends a recovery job. Returns its set and the shreds to insert, or `None` if the job is unknown.
@@ -361,7 +405,9 @@ impl WindowService {
         are_valid: impl FnOnce(&mut Context, &[Shred<Signed>]) -> bool,
     ) -> Option<(SetId, Vec<Shred<Signed>>)> {
         let (id, merkle_root) = self.recovery.finish(job)?;
-        let is_still_needed = self.recoverable_set(id).is_some_and(|set| set.merkle_root() == merkle_root);
+        let is_still_needed = self
+            .recoverable_set(id)
+            .is_some_and(|set| set.merkle_root() == merkle_root);
 
         match outcome {
             _ if !is_still_needed => cx.metrics.decoded_too_late += 1,
@@ -411,7 +457,12 @@ impl WindowService {
         self.blocks.remove(&slot);
         self.incomplete.remove(&slot);
         while self.buffered_sets.pop_below(slot, END_OF_SLOT).is_some() {}
-        while let Some(set) = self.released_sets.range(SetId::all_of(slot)).next().map(|(set, ())| *set) {
+        while let Some(set) = self
+            .released_sets
+            .range(SetId::all_of(slot))
+            .next()
+            .map(|(set, ())| *set)
+        {
             self.released_sets.remove(&set);
         }
     }
@@ -419,7 +470,10 @@ impl WindowService {
     /// Drops every slot up to and including the root.
     pub(crate) fn set_root(&mut self, cx: &mut Context, root: Slot) {
         for timeline in self.arrivals.set_root(root) {
-            cx.effects.push(Effect::Timeline { slot: timeline.slot, timeline: Box::new(timeline) });
+            cx.effects.push(Effect::Timeline {
+                slot: timeline.slot,
+                timeline: Box::new(timeline),
+            });
         }
         self.recovery.set_root(root);
         if root <= self.root {
@@ -457,9 +511,18 @@ impl WindowService {
     /// Checks the limits, and the newest slot against the indexes.
     pub(crate) fn check_invariants(&self) {
         let buffered = self.buffered_sets.len();
-        assert!(buffered <= self.config.sets_max, "turbine: too many FEC sets are buffered");
-        assert!(buffered == 0 || !self.incomplete.is_empty(), "turbine: only incomplete slots may buffer FEC sets");
-        assert!(self.incomplete.len() <= self.blocks.len(), "turbine: each incomplete slot must have a block");
+        assert!(
+            buffered <= self.config.sets_max,
+            "turbine: too many FEC sets are buffered"
+        );
+        assert!(
+            buffered == 0 || !self.incomplete.is_empty(),
+            "turbine: only incomplete slots may buffer FEC sets"
+        );
+        assert!(
+            self.incomplete.len() <= self.blocks.len(),
+            "turbine: each incomplete slot must have a block"
+        );
 
         if let Some((orphan, _)) = self.orphans.first_key_value() {
             assert!(*orphan > self.root, "turbine: a missing parent must be above the root");
@@ -467,11 +530,17 @@ impl WindowService {
         if let Some((slot, block)) = self.blocks.last_key_value() {
             let is_incomplete = block.is_incomplete();
             let is_repaired = self.incomplete.last() == Some(slot);
-            assert_eq!(is_incomplete, is_repaired, "turbine: slot {slot} must be repaired exactly while incomplete");
+            assert_eq!(
+                is_incomplete, is_repaired,
+                "turbine: slot {slot} must be repaired exactly while incomplete"
+            );
         }
 
         self.recovery.check_invariants();
-        assert!(self.unstored.is_empty(), "turbine: accepted shreds must be stored by the input that brought them");
+        assert!(
+            self.unstored.is_empty(),
+            "turbine: accepted shreds must be stored by the input that brought them"
+        );
     }
 }
 
@@ -490,9 +559,17 @@ mod tests {
             window.try_recover(&mut cx, SetId::of(shred.view()));
         }
 
-        let Some(Effect::Recover(job)) = cx.effects.pop() else { panic!("no recovery started") };
-        let outcome = if decodes { Ok(set.data) } else { Err(RecoverError::Config) };
-        let (_, shreds) = window.finish_recovery(&mut cx, job.id, outcome, |_, _| are_valid).unwrap();
+        let Some(Effect::Recover(job)) = cx.effects.pop() else {
+            panic!("no recovery started")
+        };
+        let outcome = if decodes {
+            Ok(set.data)
+        } else {
+            Err(RecoverError::Config)
+        };
+        let (_, shreds) = window
+            .finish_recovery(&mut cx, job.id, outcome, |_, _| are_valid)
+            .unwrap();
         window.check_invariants();
         (shreds.len(), matches!(cx.effects[..], [Effect::Dead { .. }]))
     }
@@ -508,9 +585,15 @@ mod tests {
     fn corrupt_state_violates_an_invariant() {
         assert_caught("the tip must not trail the root", |window| window.root = Slot::new(1));
         assert_caught("must have a block", |window| window.blocks.clear());
-        assert_caught("a missing parent must be above the root", |window| window.root = Slot::new(4));
+        assert_caught("a missing parent must be above the root", |window| {
+            window.root = Slot::new(4)
+        });
         assert_caught("repaired exactly while incomplete", |window| {
-            window.blocks.get_mut(&Slot::new(5)).unwrap().finish(Status::Complete(None));
+            window
+                .blocks
+                .get_mut(&Slot::new(5))
+                .unwrap()
+                .finish(Status::Complete(None));
         });
     }
 }

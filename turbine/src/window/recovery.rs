@@ -45,7 +45,11 @@ pub(crate) struct RecoveryQueue {
 
 impl RecoveryQueue {
     pub(crate) fn new() -> Self {
-        Self { next_id: 0, jobs: SmallMap::default(), waiting: BoundedMap::new(SETS_MAX, Evict::Highest) }
+        Self {
+            next_id: 0,
+            jobs: SmallMap::default(),
+            waiting: BoundedMap::new(SETS_MAX, Evict::Highest),
+        }
     }
 
     /// Queues a set, unless it is already being recovered. When full, the highest set is dropped until its next shred.
@@ -57,7 +61,11 @@ impl RecoveryQueue {
 
     /// The next set to recover, if the pool has room.
     pub(crate) fn pop(&mut self) -> Option<SetId> {
-        if self.jobs.len() < DECODING_MAX { self.waiting.pop_first().map(|(set, ())| set) } else { None }
+        if self.jobs.len() < DECODING_MAX {
+            self.waiting.pop_first().map(|(set, ())| set)
+        } else {
+            None
+        }
     }
 
     /// Creates the job that recovers a set from these shreds.
@@ -85,9 +93,15 @@ impl RecoveryQueue {
     }
 
     pub(crate) fn check_invariants(&self) {
-        assert!(self.jobs.len() <= DECODING_MAX, "turbine: too many FEC sets are being recovered");
+        assert!(
+            self.jobs.len() <= DECODING_MAX,
+            "turbine: too many FEC sets are being recovered"
+        );
         let is_busy = self.jobs.len() == DECODING_MAX;
-        assert!(is_busy || self.waiting.is_empty(), "turbine: a recoverable FEC set may wait only for a busy pool");
+        assert!(
+            is_busy || self.waiting.is_empty(),
+            "turbine: a recoverable FEC set may wait only for a busy pool"
+        );
     }
 
     pub(crate) fn held_bytes(&self) -> usize {
@@ -117,7 +131,11 @@ mod tests {
         queue.push(set(1));
         assert_eq!(queue.finish(0).map(|(key, _)| key), Some(set(1)));
         assert_eq!(queue.finish(0), None, "once");
-        assert_eq!(queue.pop(), Some(set(DECODING_MAX as u64 + 1)), "what is on the pool does not wait, too");
+        assert_eq!(
+            queue.pop(),
+            Some(set(DECODING_MAX as u64 + 1)),
+            "what is on the pool does not wait, too"
+        );
         assert!(queue.held_bytes() <= BYTES_MAX);
         queue.set_root(Slot::new(1_000));
         assert_eq!(queue.pop(), None);

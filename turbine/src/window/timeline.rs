@@ -90,7 +90,9 @@ impl Timeline {
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let arrivals = &self.arrivals[..self.arrivals.len().min(ARRIVALS_MAX)];
-        let left_out = self.left_out.saturating_add((self.arrivals.len() - arrivals.len()) as u32);
+        let left_out = self
+            .left_out
+            .saturating_add((self.arrivals.len() - arrivals.len()) as u32);
 
         let mut senders: Vec<Sender> = arrivals.iter().filter_map(|arrival| arrival.how.sender()).collect();
         senders.compact_sort();
@@ -139,7 +141,15 @@ impl Timeline {
         let senders = read_list(input, read_sender)?;
         let arrivals = read_list(input, |input| read_arrival(input, &senders))?;
         reader.finish()?;
-        Ok(Self { slot, parent, leader, first_unix_ms, complete_ms, arrivals, left_out })
+        Ok(Self {
+            slot,
+            parent,
+            leader,
+            first_unix_ms,
+            complete_ms,
+            arrivals,
+            left_out,
+        })
     }
 }
 
@@ -162,7 +172,11 @@ impl ArrivalPath {
 
     /// Fills in our layer, which is known only once the shred's tree has been computed.
     pub(crate) const fn in_layer(self, layer: u8) -> Self {
-        if let Self::Turbine { from, .. } = self { Self::Turbine { layer, from } } else { self }
+        if let Self::Turbine { from, .. } = self {
+            Self::Turbine { layer, from }
+        } else {
+            self
+        }
     }
 
     /// Its tag in the encoding.
@@ -181,7 +195,10 @@ impl ArrivalPath {
 /// Writes an arrival. `index_of` finds its sender in the table. The lowest bit of the shred's index holds its kind.
 pub(crate) fn write_arrival(out: &mut Vec<u8>, arrival: &Arrival, index_of: impl FnOnce(Sender) -> usize) {
     write_varint(arrival.at_ms.into(), out);
-    write_varint(u64::from(arrival.index) << 1 | u64::from(arrival.kind == Kind::Code), out);
+    write_varint(
+        u64::from(arrival.index) << 1 | u64::from(arrival.kind == Kind::Code),
+        out,
+    );
     out.push(arrival.how.tag());
     if let ArrivalPath::Turbine { layer, .. } = arrival.how {
         out.push(layer);
@@ -228,26 +245,46 @@ fn read_list<T>(
     item: impl FnMut(&mut Reader<'_>) -> Result<T, TimelineError>,
 ) -> Result<Vec<T>, TimelineError> {
     let count = input.varint(64)?;
-    if count > ARRIVALS_MAX as u64 { Err(TimelineError::Malformed) } else { input.items(count, item) }
+    if count > ARRIVALS_MAX as u64 {
+        Err(TimelineError::Malformed)
+    } else {
+        input.items(count, item)
+    }
 }
 
 /// Reads what [`write_arrival`] wrote.
 pub(crate) fn read_arrival(input: &mut Reader<'_>, senders: &[Sender]) -> Result<Arrival, TimelineError> {
     let at_ms = to_u32(input.varint(64)?)?;
     let index_and_kind = input.varint(64)?;
-    let kind = if index_and_kind & 1 == 0 { Kind::Data } else { Kind::Code };
+    let kind = if index_and_kind & 1 == 0 {
+        Kind::Data
+    } else {
+        Kind::Code
+    };
     let index = to_u32(index_and_kind >> 1)?;
 
     let how = match input.u8()? {
         0 => ArrivalPath::Own,
-        1 => ArrivalPath::Turbine { layer: input.u8()?, from: look_up_sender(input, senders)? },
-        2 => ArrivalPath::Repair { from: look_up_peer(input, senders)? },
+        1 => ArrivalPath::Turbine {
+            layer: input.u8()?,
+            from: look_up_sender(input, senders)?,
+        },
+        2 => ArrivalPath::Repair {
+            from: look_up_peer(input, senders)?,
+        },
         3 => ArrivalPath::Recovered,
         4 => ArrivalPath::Stored,
-        5 => ArrivalPath::Synced { from: look_up_peer(input, senders)? },
+        5 => ArrivalPath::Synced {
+            from: look_up_peer(input, senders)?,
+        },
         _ => return Err(TimelineError::Malformed),
     };
-    Ok(Arrival { at_ms, kind, index, how })
+    Ok(Arrival {
+        at_ms,
+        kind,
+        index,
+        how,
+    })
 }
 
 /// Reads a reference to the table of senders.
@@ -257,7 +294,9 @@ fn look_up_sender(input: &mut Reader<'_>, senders: &[Sender]) -> Result<Sender, 
 }
 
 fn look_up_peer(input: &mut Reader<'_>, senders: &[Sender]) -> Result<Pubkey, TimelineError> {
-    let Sender::Peer(key) = look_up_sender(input, senders)? else { return Err(TimelineError::Malformed) };
+    let Sender::Peer(key) = look_up_sender(input, senders)? else {
+        return Err(TimelineError::Malformed);
+    };
     Ok(key)
 }
 
@@ -311,7 +350,12 @@ mod tests {
 
     #[test]
     fn what_does_not_fit_is_counted() {
-        let one = Arrival { at_ms: 5, kind: Kind::Data, index: 3, how: ArrivalPath::Own };
+        let one = Arrival {
+            at_ms: 5,
+            kind: Kind::Data,
+            index: 3,
+            how: ArrivalPath::Own,
+        };
         let full = Timeline {
             slot: Slot::new(9),
             parent: Some(Slot::new(8)),

@@ -24,7 +24,11 @@ fn pairs_are_judged_as_the_reference_judges_them() {
         let name = text(case, "name");
         let (first, second) = (base64(&case["shred1"]), base64(&case["shred2"]));
         let again = decode(&encode(&first, &second)).expect("its own bytes");
-        assert_eq!(again, [Bytes::from(first.clone()), Bytes::from(second.clone())], "{name}");
+        assert_eq!(
+            again,
+            [Bytes::from(first.clone()), Bytes::from(second.clone())],
+            "{name}"
+        );
         let verdict = match (parse(first), parse(second)) {
             (Some(first), Some(second)) => conflicts(&first, &second, version, signed),
             _ => Err(NoProof::Unsigned),

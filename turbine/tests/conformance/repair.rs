@@ -33,7 +33,11 @@ fn bytes(value: &Value) -> Vec<u8> {
 }
 
 fn array<const N: usize>(value: &Value) -> [u8; N] {
-    bs58::decode(value.as_str().expect("base58")).into_vec().expect("base58").try_into().expect("length")
+    bs58::decode(value.as_str().expect("base58"))
+        .into_vec()
+        .expect("base58")
+        .try_into()
+        .expect("length")
 }
 
 fn identity(value: &Value) -> Identity {
@@ -78,8 +82,14 @@ fn requests_have_the_reference_bytes_and_signatures() {
         let expected = bytes(&case["bytes"]);
         assert_eq!(request.sign(&sender), expected);
         let packet = Packet::decode(&expected).unwrap();
-        assert_eq!(packet, Packet::Request(request, Signature::from(array::<64>(&case["signature"]))));
-        assert_eq!(check(&packet, &expected, &request.recipient, request.timestamp_ms), Ok(()));
+        assert_eq!(
+            packet,
+            Packet::Request(request, Signature::from(array::<64>(&case["signature"])))
+        );
+        assert_eq!(
+            check(&packet, &expected, &request.recipient, request.timestamp_ms),
+            Ok(())
+        );
     }
 }
 
@@ -113,7 +123,12 @@ fn responses_have_the_reference_bytes() {
         assert_eq!(split_shred_response(&expected.into()), Some((shred.into(), nonce)));
     }
     for case in list(&vectors, "ancestor_hashes_responses") {
-        let hash = |pair: &Value| (Slot::new(pair[0].as_u64().unwrap()), Hash::new_from_array(array(&pair[1])));
+        let hash = |pair: &Value| {
+            (
+                Slot::new(pair[0].as_u64().unwrap()),
+                Hash::new_from_array(array(&pair[1])),
+            )
+        };
         let answer = AncestorHashes {
             hashes: list(case, "hashes").iter().map(hash).collect(),
             nonce: case["nonce"].as_u64().unwrap() as u32,
@@ -124,8 +139,14 @@ fn responses_have_the_reference_bytes() {
     }
     let over = &vectors["ancestor_hashes_over_the_limit"];
     let many = over["count"].as_u64().unwrap() as usize;
-    let answer = AncestorHashes { hashes: vec![(Slot::new(1), Hash::default()); many], nonce: 1 };
-    assert_eq!(AncestorHashes::decode(&answer.encode()).is_some(), over["accepted"].as_bool().unwrap());
+    let answer = AncestorHashes {
+        hashes: vec![(Slot::new(1), Hash::default()); many],
+        nonce: 1,
+    };
+    assert_eq!(
+        AncestorHashes::decode(&answer.encode()).is_some(),
+        over["accepted"].as_bool().unwrap()
+    );
 }
 
 /// The response that a case names, rebuilt from the shred responses: only the header's fields matter.
@@ -140,7 +161,11 @@ fn described(response: &str, shreds: &[Value]) -> Vec<u8> {
         cut.truncate(length);
         return cut;
     }
-    let number: u32 = response.split_whitespace().nth(2).and_then(|word| word.parse().ok()).expect(response);
+    let number: u32 = response
+        .split_whitespace()
+        .nth(2)
+        .and_then(|word| word.parse().ok())
+        .expect(response);
     let mut whole = shred(0);
     whole[73..77].copy_from_slice(&number.to_le_bytes());
     whole
@@ -153,11 +178,18 @@ fn a_response_matches_a_request_when_the_reference_says_so() {
     for case in list(&vectors, "response_matching") {
         let text = case["request"].as_str().unwrap();
         let (kind, rest) = text.split_once('(').unwrap();
-        let mut numbers = rest.trim_end_matches(')').split(", ").map(|number| number.parse().unwrap());
+        let mut numbers = rest
+            .trim_end_matches(')')
+            .split(", ")
+            .map(|number| number.parse().unwrap());
         let ask = ask(kind, numbers.next().unwrap(), numbers.next());
         let response = described(case["response"].as_str().unwrap(), shreds);
         assert_eq!(ask.answered_by(&response), case["matches"].as_bool().unwrap(), "{case}");
-        assert_eq!(u64::from(ask.answers()), case["expected_responses"].as_u64().unwrap(), "{case}");
+        assert_eq!(
+            u64::from(ask.answers()),
+            case["expected_responses"].as_u64().unwrap(),
+            "{case}"
+        );
     }
 }
 
@@ -206,7 +238,10 @@ impl ShredSource for Nothing {
 fn the_server_pings_whoever_asks_as_the_reference_allows_and_names_why_it_drops_others() {
     let vectors = vectors();
     let me: Arc<dyn Sign> = Arc::new(identity(&vectors["judged_by"]));
-    let now = Now { mono_us: 1, unix_ms: vectors["judged_at"].as_u64().unwrap() };
+    let now = Now {
+        mono_us: 1,
+        unix_ms: vectors["judged_at"].as_u64().unwrap(),
+    };
     for (number, case) in list(&vectors, "judged").iter().enumerate() {
         let mut server = Serve::new(Arc::clone(&me), Arc::new(Nothing), [number as u8; 32]);
         let request = bytes(&case["bytes"]);
@@ -214,7 +249,9 @@ fn the_server_pings_whoever_asks_as_the_reference_allows_and_names_why_it_drops_
         let dropped = match case["agave"].as_str().unwrap() {
             "accepted" => {
                 let answers = outcome.unwrap_or_else(|why| panic!("{}: {why}", case["what"]));
-                let [(ping, ServedKind::Ping)] = &answers[..] else { panic!("{}: {answers:?}", case["what"]) };
+                let [(ping, ServedKind::Ping)] = &answers[..] else {
+                    panic!("{}: {answers:?}", case["what"])
+                };
                 assert!(ping.len() <= request.len(), "{}", case["what"]);
                 continue;
             }

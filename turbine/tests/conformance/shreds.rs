@@ -24,14 +24,19 @@ fn shred_case(case: &Value) -> Vec<FecSet> {
     let last = case["is_last_in_slot"].as_bool().expect("bool");
     let batch = base64(&case["entries"]);
     assert_eq!(Shredder::sets_for(batch.len(), last), list(case, "fec_sets").len());
-    let sets = shredder.shred(&batch, tick, last, &signer(&case["leader"])).expect("room");
+    let sets = shredder
+        .shred(&batch, tick, last, &signer(&case["leader"]))
+        .expect("room");
     let next = Hash::new_from_array(array(&case["next_chained_merkle_root"]));
     assert_eq!(shredder.chained_root(), next, "{}", text(case, "name"));
     sets
 }
 
 fn case_named<'a>(vectors: &'a Value, name: &Value) -> &'a Value {
-    list(vectors, "cases").iter().find(|case| case["name"] == *name).expect("a case")
+    list(vectors, "cases")
+        .iter()
+        .find(|case| case["name"] == *name)
+        .expect("a case")
 }
 
 #[test]
@@ -43,12 +48,21 @@ fn entries_are_shredded_byte_for_byte() {
         let mut offset = 0;
         for shred in made {
             let size = shred.payload().len();
-            assert_eq!(shred.payload()[..], expected[offset..offset + size], "{name} {:?}", shred.id());
+            assert_eq!(
+                shred.payload()[..],
+                expected[offset..offset + size],
+                "{name} {:?}",
+                shred.id()
+            );
             offset += size;
         }
         assert_eq!(offset, expected.len(), "{name}");
         for (set, expected) in sets.iter().zip(list(case, "fec_sets")) {
-            assert_eq!(set.root, Hash::new_from_array(array(&expected["merkle_root"])), "{name}");
+            assert_eq!(
+                set.root,
+                Hash::new_from_array(array(&expected["merkle_root"])),
+                "{name}"
+            );
             assert_eq!(set.data.len() as u64, number(expected, "num_data"));
             assert_eq!(set.code.len() as u64, number(expected, "num_code"));
             let signature = Signature::from(array::<64>(&expected["leader_signature"]));
@@ -94,7 +108,10 @@ fn lost_shreds_come_back_byte_for_byte_or_not_at_all() {
         let what = text(attempt, "what");
         let sets = shred_case(case_named(&vectors, &attempt["case"]));
         let wanted = number(attempt, "fec_set_index");
-        let set = sets.iter().find(|set| u64::from(set.data[0].fec_set_index().get()) == wanted).expect("the set");
+        let set = sets
+            .iter()
+            .find(|set| u64::from(set.data[0].fec_set_index().get()) == wanted)
+            .expect("the set");
         let all = set.data.iter().chain(&set.code).collect::<Vec<_>>();
         let present = crate::conformance::vectors::indexes(&attempt["present_erasure_shards"]);
         let given = present.iter().map(|place| all[*place].clone()).collect::<Vec<_>>();
@@ -105,7 +122,9 @@ fn lost_shreds_come_back_byte_for_byte_or_not_at_all() {
             continue;
         };
         let recovered = result.unwrap_or_else(|error| panic!("{what}: {error}"));
-        let ids = recovered.iter().map(|shred| serde_json::json!([shred.kind().to_string(), shred.index().get()]));
+        let ids = recovered
+            .iter()
+            .map(|shred| serde_json::json!([shred.kind().to_string(), shred.index().get()]));
         assert_eq!(ids.collect::<Vec<_>>(), *expected, "{what}");
         for shred in &recovered {
             assert_eq!(shred.payload(), all[shred.leaf_index()].payload(), "{what}");
@@ -119,7 +138,11 @@ fn a_retransmitter_signs_where_the_variant_has_room() {
     for sample in list(&vectors, "retransmitter_signature") {
         let sets = shred_case(case_named(&vectors, &sample["case"]));
         let of_kind = |set: &FecSet| {
-            if sample["type"] == "data" { set.data.clone() } else { set.code.clone() }
+            if sample["type"] == "data" {
+                set.data.clone()
+            } else {
+                set.code.clone()
+            }
         };
         let shred = sets
             .iter()
@@ -181,7 +204,9 @@ fn class_in_reference(reason: DropReason) -> &'static [&'static str] {
 
 fn discard(datagram: &[u8], context: &FilterContext) -> Value {
     let verdict = View::read(datagram).and_then(|view| filter(view, context));
-    verdict.err().map_or(Value::Bool(false), |why| name_in_reference(why, datagram).into())
+    verdict
+        .err()
+        .map_or(Value::Bool(false), |why| name_in_reference(why, datagram).into())
 }
 
 /// Whether the signature holds, of bytes that need not parse.
@@ -206,7 +231,10 @@ fn datagrams_are_judged_as_the_reference_judges_them() {
             gates,
         };
         let verdict = &sample["verdict"];
-        let (gated, ungated) = (discard(&datagram, &context(fixed)), discard(&datagram, &context(Gates::NONE)));
+        let (gated, ungated) = (
+            discard(&datagram, &context(fixed)),
+            discard(&datagram, &context(Gates::NONE)),
+        );
         assert_eq!(gated, verdict["ingest_discard"], "{what}");
         assert_eq!(ungated, verdict["ingest_discard_without_fixed_fec_gates"], "{what}");
         assert_eq!(leader_signed(&datagram, &leader), verdict["leader_signature"], "{what}");
@@ -215,7 +243,10 @@ fn datagrams_are_judged_as_the_reference_judges_them() {
             (Ok(_), None) => {}
             (Err(error), Some(text)) => {
                 let class = class_in_reference(*error);
-                assert!(class.iter().any(|c| text.starts_with(c)), "{what}: {error} is not {text}");
+                assert!(
+                    class.iter().any(|c| text.starts_with(c)),
+                    "{what}: {error} is not {text}"
+                );
             }
             _ => panic!("{what}: {parsed:?} is not {}", verdict["parse"]),
         }
@@ -229,11 +260,18 @@ fn datagrams_are_judged_as_the_reference_judges_them() {
 fn a_range_without_data_bytes_is_a_batch_of_no_entries() {
     let vectors = family("shreds.json");
     let length = number(&vectors["empty_range_deshreds_to"], "length");
-    assert!(length > 8, "Agave reads zeros, of which the first eight count the entries");
+    assert!(
+        length > 8,
+        "Agave reads zeros, of which the first eight count the entries"
+    );
     let signer = signer(&list(&vectors, "cases")[0]["leader"]);
     let mut shredder = Shredder::new(Slot::new(9), Slot::new(8), 1, Hash::default()).expect("parent");
     let sets = shredder.shred(&[], 64, true, &signer).expect("room");
-    let batch = sets.iter().flat_map(|set| &set.data).flat_map(Shred::<Signed>::data).count();
+    let batch = sets
+        .iter()
+        .flat_map(|set| &set.data)
+        .flat_map(Shred::<Signed>::data)
+        .count();
     assert_eq!(batch, 0);
     let zeros = vec![0; length as usize];
     for bytes in [&[][..], &zeros] {

@@ -26,11 +26,19 @@ impl Cluster {
     fn of(case: &Value) -> Self {
         let key = |node: &Value| Pubkey::new_from_array(array(&node["pubkey"]));
         let nodes = list(case, "nodes");
-        let address_kept =
-            list(case, "address_kept").iter().map(|kept| kept.as_bool().expect("bool")).collect::<Vec<_>>();
+        let address_kept = list(case, "address_kept")
+            .iter()
+            .map(|kept| kept.as_bool().expect("bool"))
+            .collect::<Vec<_>>();
         let contact = |node: &Value| {
             let tvu = node["tvu"].as_str()?.parse().expect("an address");
-            Some((key(node), Some(Route { tvu: Some(tvu), tvu_quic: None })))
+            Some((
+                key(node),
+                Some(Route {
+                    tvu: Some(tvu),
+                    tvu_quic: None,
+                }),
+            ))
         };
         Self {
             keys: nodes.iter().map(key).collect(),
@@ -52,9 +60,17 @@ impl Cluster {
 }
 
 fn drawn(shred: &Value) -> (ShredId, TreeRng) {
-    let kind = if shred["type"] == "data" { Kind::Data } else { Kind::Code };
+    let kind = if shred["type"] == "data" {
+        Kind::Data
+    } else {
+        Kind::Code
+    };
     let index = ShredIndex::new(u32::try_from(number(shred, "index")).expect("u32"));
-    let id = ShredId { slot: Slot::new(number(shred, "slot")), index, kind };
+    let id = ShredId {
+        slot: Slot::new(number(shred, "slot")),
+        index,
+        kind,
+    };
     let rng = match text(shred, "rng") {
         "chacha8" => TreeRng::ChaCha8,
         "chacha20" => TreeRng::ChaCha20,
@@ -68,7 +84,11 @@ fn every_node_draws_the_trees_of_the_reference() {
     for case in list(&family("turbine.json"), "cases") {
         let cluster = Cluster::of(case);
         let (name, nodes) = (text(case, "name"), cluster.list());
-        let sorted = nodes.nodes().iter().map(|node| cluster.place_of(&node.key)).collect::<Vec<_>>();
+        let sorted = nodes
+            .nodes()
+            .iter()
+            .map(|node| cluster.place_of(&node.key))
+            .collect::<Vec<_>>();
         assert_eq!(sorted, indexes(&case["sorted"]), "{name}");
         for (place, key) in cluster.keys.iter().enumerate() {
             let sent_to = nodes.get(key).is_some_and(|node| node.route.is_some());
@@ -79,7 +99,9 @@ fn every_node_draws_the_trees_of_the_reference() {
             assert_eq!(seed(&cluster.leader, &id), array(&shred["seed"]));
             let mut order = nodes.draw(&cluster.leader, &id, rng);
             let root = nodes.root(&mut order).map(|key| cluster.place_of(&key));
-            let places = (0..).map_while(|position| order.at(position)).map(|place| sorted[place]);
+            let places = (0..)
+                .map_while(|position| order.at(position))
+                .map(|place| sorted[place]);
             let places = places.collect::<Vec<_>>();
             assert_eq!(places, indexes(&shred["order"]), "{name} {id:?}");
             assert_eq!(root, places.first().copied());
@@ -109,7 +131,9 @@ fn check_hops(cluster: &Cluster, nodes: &ClusterNodes, (id, rng): (ShredId, Tree
 #[test]
 fn weights_are_shuffled_as_the_reference_shuffles_them() {
     for sample in list(&family("turbine.json"), "weighted_shuffle") {
-        let weights = list(sample, "weights").iter().map(|weight| weight.as_u64().expect("u64"));
+        let weights = list(sample, "weights")
+            .iter()
+            .map(|weight| weight.as_u64().expect("u64"));
         let whole = WeightedShuffle::new(weights);
         let mut rest = whole.clone();
         for removed in indexes(&sample["removed"]) {

@@ -55,7 +55,11 @@ pub(crate) fn base64(value: &Value) -> Vec<u8> {
 #[track_caller]
 pub(crate) fn array<const N: usize>(value: &Value) -> [u8; N] {
     let text = value.as_str().expect("base58");
-    bs58::decode(text).into_vec().expect("base58").try_into().expect("length")
+    bs58::decode(text)
+        .into_vec()
+        .expect("base58")
+        .try_into()
+        .expect("length")
 }
 
 /// The signer of a key object.

@@ -17,7 +17,11 @@ use sundog_types::{
 pub(crate) fn block(world: &World, slot: Slot, parent: Slot, (sets, fill): (usize, u8)) -> Vec<FecSet> {
     let mut shredder = Shredder::new(slot, parent, crate::network::SHRED_VERSION, Hash::default()).unwrap();
     let signer = Arc::clone(&world.nodes[world.leader(slot)].identity);
-    let batch = |number| shredder.shred(&[fill; 500], number as u8, number + 1 == sets, &*signer).unwrap();
+    let batch = |number| {
+        shredder
+            .shred(&[fill; 500], number as u8, number + 1 == sets, &*signer)
+            .unwrap()
+    };
     (0..sets).flat_map(batch).collect()
 }
 
@@ -31,7 +35,11 @@ fn remake(world: &World, set: &FecSet, change: impl Fn(usize, &mut BytesMut)) ->
     let signer = &world.nodes[world.leader(set.data[0].slot())].identity;
     let mut data = seal::sign(shreds.collect(), &**signer).unwrap();
     let code = data.split_off(32);
-    FecSet { root: data[0].merkle_root(), data, code }
+    FecSet {
+        root: data[0].merkle_root(),
+        data,
+        code,
+    }
 }
 
 fn give(world: &mut World, shreds: &[Shred<Signed>]) {
@@ -89,14 +97,22 @@ fn a_set_in_two_versions_is_reported_once_with_a_proof_and_no_more_than_two_are_
     check_reports(
         &world,
         slot,
-        &[(DuplicateReason::ForkedSet, Some(ProofKind::ForkedSet)), (DuplicateReason::ChainedRoot, None)]
-            [..world.nodes[1].conflicts.len()],
+        &[
+            (DuplicateReason::ForkedSet, Some(ProofKind::ForkedSet)),
+            (DuplicateReason::ChainedRoot, None),
+        ][..world.nodes[1].conflicts.len()],
     );
     for node in &world.nodes[1..] {
-        let versions: BTreeSet<_> =
-            node.retransmitted.keys().map(|shred| Bytes::copy_from_slice(&shred[..64])).collect();
+        let versions: BTreeSet<_> = node
+            .retransmitted
+            .keys()
+            .map(|shred| Bytes::copy_from_slice(&shred[..64]))
+            .collect();
         assert!(versions.len() <= 4, "two sets in two versions");
-        assert!(node.retransmitted.values().all(|times| *times <= 2), "to each other node once");
+        assert!(
+            node.retransmitted.values().all(|times| *times <= 2),
+            "to each other node once"
+        );
     }
 }
 
@@ -110,15 +126,25 @@ fn a_block_that_goes_on_after_its_end_is_reported_in_both_orders() {
                 bytes[85] |= 0xc0;
             }
         });
-        let order = if late_end { [&sets[2], &ended] } else { [&ended, &sets[2]] };
+        let order = if late_end {
+            [&sets[2], &ended]
+        } else {
+            [&ended, &sets[2]]
+        };
         for set in order {
             give(&mut world, &set.data);
         }
-        let expected =
-            [(DuplicateReason::BeyondLast, Some(ProofKind::BeyondLast)), (DuplicateReason::ChainedRoot, None)];
+        let expected = [
+            (DuplicateReason::BeyondLast, Some(ProofKind::BeyondLast)),
+            (DuplicateReason::ChainedRoot, None),
+        ];
         // A shred beyond the end has no place, so its set's chain is not looked at.
         check_reports(&world, slot, &expected[..1 + usize::from(late_end)]);
-        let name = if late_end { DropReason::LastTooEarly } else { DropReason::BeyondLast };
+        let name = if late_end {
+            DropReason::LastTooEarly
+        } else {
+            DropReason::BeyondLast
+        };
         assert!(dropped(&world, 1, name) > 0);
         assert_eq!(world.nodes[1].dead.contains_key(&slot), late_end);
     }
@@ -152,12 +178,19 @@ fn a_broken_chain_between_neighbouring_sets_is_reported_in_both_orders() {
     for (number, backwards) in [false, true].into_iter().enumerate() {
         let (mut world, slot, parent) = stage(65 + number as u8);
         let (ours, other) = (block(&world, slot, parent, (2, 1)), block(&world, slot, parent, (2, 2)));
-        let order = if backwards { [&other[1], &ours[0]] } else { [&ours[0], &other[1]] };
+        let order = if backwards {
+            [&other[1], &ours[0]]
+        } else {
+            [&ours[0], &other[1]]
+        };
         for set in order {
             give(&mut world, &set.data);
         }
         check_reports(&world, slot, &[(DuplicateReason::ChainedRoot, None)]);
-        assert!(world.nodes[1].complete.contains_key(&slot), "it stays this node's own observation");
+        assert!(
+            world.nodes[1].complete.contains_key(&slot),
+            "it stays this node's own observation"
+        );
     }
 }
 
@@ -177,7 +210,11 @@ fn before_the_fixed_layout_two_erasure_codes_of_a_set_are_reported_in_both_order
         }
         give(&mut world, &code);
         give(&mut world, &code);
-        check_reports(&world, slot, &[(DuplicateReason::ErasureLayout, Some(ProofKind::ErasureLayout))]);
+        check_reports(
+            &world,
+            slot,
+            &[(DuplicateReason::ErasureLayout, Some(ProofKind::ErasureLayout))],
+        );
         assert!(dropped(&world, 1, DropReason::OddSet) > 0);
     }
 }
@@ -192,15 +229,32 @@ fn a_root_that_was_signed_twice_is_reported_with_a_proof() {
     receive(&mut world, 1, set.data[0].payload());
     let mut out = Vec::new();
     let turbine = &mut world.nodes[1].turbine;
-    turbine.handle(now, Input::Shred { bytes: twice.clone().into(), from: crate::network::world::SOMEBODY }, &mut out);
-    let Some(Effect::Verify { id, .. }) = out.pop() else { panic!("another signature is checked") };
+    turbine.handle(
+        now,
+        Input::Shred {
+            bytes: twice.clone().into(),
+            from: crate::network::world::SOMEBODY,
+        },
+        &mut out,
+    );
+    let Some(Effect::Verify { id, .. }) = out.pop() else {
+        panic!("another signature is checked")
+    };
     turbine.handle(now, Input::Verified { id, valid: vec![true] }, &mut out);
     let reports = out.iter().filter_map(|effect| match effect {
-        Effect::Duplicate { why, first, second, proof, .. } => Some((why, first, second, proof)),
+        Effect::Duplicate {
+            why,
+            first,
+            second,
+            proof,
+            ..
+        } => Some((why, first, second, proof)),
         _ => None,
     });
     let reports: Vec<_> = reports.collect();
-    let [(DuplicateReason::SameIndex, first, second, Some(proof))] = reports[..] else { panic!("{reports:?}") };
+    let [(DuplicateReason::SameIndex, first, second, Some(proof))] = reports[..] else {
+        panic!("{reports:?}")
+    };
     assert!(first[..1_139] == set.data[1].payload()[..1_139] && second[..1_139] == twice[..1_139]);
     assert_eq!(decode(proof), Ok([first.clone(), second.clone()]));
 }
@@ -234,9 +288,17 @@ fn a_recovered_shred_that_none_would_let_in_kills_its_slot() {
     let signer = Arc::clone(&world.nodes[0].identity);
     let honest = shredder.shred(&[1; 500], 0, false, &*signer).unwrap().swap_remove(0);
     // A batch that ends inside of the set, with the parity that belongs to it.
-    let mut data: Vec<_> = honest.data.iter().map(|shred| BytesMut::from(&shred.payload()[..])).collect();
+    let mut data: Vec<_> = honest
+        .data
+        .iter()
+        .map(|shred| BytesMut::from(&shred.payload()[..]))
+        .collect();
     data[3][85] |= 0x40;
-    let mut code: Vec<_> = honest.code.iter().map(|shred| BytesMut::from(&shred.payload()[..])).collect();
+    let mut code: Vec<_> = honest
+        .code
+        .iter()
+        .map(|shred| BytesMut::from(&shred.payload()[..]))
+        .collect();
     let codec = reed_solomon_erasure::galois_8::ReedSolomon::new(32, 32).unwrap();
     let mut shards: Vec<Vec<u8>> = data.iter().map(|bytes| bytes[64..1_051].to_vec()).collect();
     shards.extend(vec![vec![0; 987]; 32]);
@@ -247,7 +309,10 @@ fn a_recovered_shred_that_none_would_let_in_kills_its_slot() {
     let shreds = seal::sign(data.into_iter().chain(code).collect(), &*signer).unwrap();
     give(&mut world, &shreds[4..40]);
     assert_eq!(world.nodes[1].dead[&slot], DeadReason::CorruptSet);
-    assert_eq!(world.nodes[1].turbine.metrics().refused[sundog_types::shred::DropReason::BadFlags], 1);
+    assert_eq!(
+        world.nodes[1].turbine.metrics().refused[sundog_types::shred::DropReason::BadFlags],
+        1
+    );
 }
 
 #[test]
@@ -261,7 +326,10 @@ fn a_resigned_shred_without_its_parents_signature_is_dropped() {
         receive(&mut world, 1, shred.payload());
     }
     let refused = dropped(&world, 1, DropReason::BadRetransmitter);
-    assert!(refused > 0 && refused < 64, "where node 1 is the root, the leader sends: {refused}");
+    assert!(
+        refused > 0 && refused < 64,
+        "where node 1 is the root, the leader sends: {refused}"
+    );
     // Whoever is the parent of a shred, node 2 or 3: what it signed is taken, and checked once.
     for signer in [2, 3] {
         let signer = Arc::clone(&world.nodes[signer].identity);
@@ -295,10 +363,21 @@ fn forged_signatures_at_line_rate_do_not_keep_an_honest_block_away() {
                 1 => Sender::Peer(sundog_types::Pubkey::new_from_array([forged as u8; 32])),
                 _ => Sender::Peer(world.nodes[3].key()),
             };
-            let template = if forged.is_multiple_of(2) { &near[0].data } else { &sets[forged as usize % 6].data };
+            let template = if forged.is_multiple_of(2) {
+                &near[0].data
+            } else {
+                &sets[forged as usize % 6].data
+            };
             let mut bytes = template[forged as usize % 32].payload().to_vec();
             bytes[..4].copy_from_slice(&forged.to_le_bytes());
-            world.nodes[1].turbine.handle(now, Input::Shred { bytes: bytes.into(), from }, out);
+            world.nodes[1].turbine.handle(
+                now,
+                Input::Shred {
+                    bytes: bytes.into(),
+                    from,
+                },
+                out,
+            );
         }
     };
     let mut pool = Vec::new();
@@ -307,7 +386,9 @@ fn forged_signatures_at_line_rate_do_not_keep_an_honest_block_away() {
         for shred in set.data.iter().chain(&set.code).step_by(2) {
             flood(&mut world, 30, &mut pool);
             let bytes = shred.payload().clone();
-            world.nodes[1].turbine.handle(now, Input::Shred { bytes, from: honest }, &mut pool);
+            world.nodes[1]
+                .turbine
+                .handle(now, Input::Shred { bytes, from: honest }, &mut pool);
         }
         // The pool gets done with a part of what waits.
         let work: Vec<_> = pool.drain(..pool.len() / 2).collect();
@@ -320,7 +401,10 @@ fn forged_signatures_at_line_rate_do_not_keep_an_honest_block_away() {
     while !pool.is_empty() {
         answer(&mut world, std::mem::take(&mut pool));
     }
-    assert!(world.nodes[1].complete.contains_key(&slot), "every honest shred found a place");
+    assert!(
+        world.nodes[1].complete.contains_key(&slot),
+        "every honest shred found a place"
+    );
     assert!(world.nodes[1].duplicate.is_empty());
     assert_eq!(world.nodes[1].turbine.metrics().waiting, 0);
 }
@@ -329,7 +413,10 @@ fn forged_signatures_at_line_rate_do_not_keep_an_honest_block_away() {
 fn answer(world: &mut World, work: Vec<Effect>) {
     for effect in work {
         if let Effect::Verify { id, items } = effect {
-            let valid = items.iter().map(|item| item.check(&sundog_types::sign::Verifier::without_memory())).collect();
+            let valid = items
+                .iter()
+                .map(|item| item.check(&sundog_types::sign::Verifier::without_memory()))
+                .collect();
             world.input(1, Input::Verified { id, valid });
         }
     }
@@ -342,8 +429,13 @@ fn a_timeline_tells_how_each_shred_came() {
     for shred in set.data[..20].iter().chain(&set.code[..12]) {
         receive(&mut world, 1, shred.payload());
     }
-    let [timeline] = &world.nodes[1].timelines[..] else { panic!("one, when the block is complete") };
-    assert_eq!((timeline.slot, timeline.parent, timeline.left_out), (slot, Some(parent), 0));
+    let [timeline] = &world.nodes[1].timelines[..] else {
+        panic!("one, when the block is complete")
+    };
+    assert_eq!(
+        (timeline.slot, timeline.parent, timeline.left_out),
+        (slot, Some(parent), 0)
+    );
     assert_eq!(timeline.leader, world.nodes[0].key());
     let count =
         |wanted: fn(&ArrivalPath) -> bool| timeline.arrivals.iter().filter(|arrival| wanted(&arrival.how)).count();
@@ -381,8 +473,18 @@ fn a_resigned_shred_that_its_leader_has_sent_needs_no_parents_signature() {
     for (sender, is_complete) in [(2, false), (0, true)] {
         let from = sundog_turbine::Sender::Peer(world.nodes[sender].key());
         for shred in &set.data {
-            world.input(1, Input::Shred { bytes: shred.payload().clone(), from });
+            world.input(
+                1,
+                Input::Shred {
+                    bytes: shred.payload().clone(),
+                    from,
+                },
+            );
         }
-        assert_eq!(world.nodes[1].complete.contains_key(&slot), is_complete, "from node {sender}");
+        assert_eq!(
+            world.nodes[1].complete.contains_key(&slot),
+            is_complete,
+            "from node {sender}"
+        );
     }
 }

@@ -65,19 +65,30 @@ fn a_node_that_starts_from_a_late_root_takes_the_next_blocks_at_once() {
     assert_eq!(refused(&world, node, ShredDrop::SlotTooFar), 1);
     world.input(node, Input::Root(root));
     receive(&mut world, node, &next);
-    assert_eq!(refused(&world, node, ShredDrop::SlotTooFar), 1, "it is near now, whatever else is wrong with it");
+    assert_eq!(
+        refused(&world, node, ShredDrop::SlotTooFar),
+        1,
+        "it is near now, whatever else is wrong with it"
+    );
 }
 
 #[test]
 fn only_a_verified_shred_takes_the_place_of_another() {
-    let small = TurbineConfig { slots_max: 1, sets_max: 1, ..config() };
+    let small = TurbineConfig {
+        slots_max: 1,
+        sets_max: 1,
+        ..config()
+    };
     let (mut world, node, slot, shreds) = follower_of(World::new(81, &FOUR, small));
     receive(&mut world, node, &shreds[64]);
     let mut forged = shreds[0].to_vec();
     forged[0] ^= 1;
     receive(&mut world, node, &forged.into());
     let metrics = world.nodes[node].turbine.metrics();
-    assert_eq!((metrics.sets_evicted, metrics.slots_evicted, metrics.sets_held), (0, 0, 1));
+    assert_eq!(
+        (metrics.sets_evicted, metrics.slots_evicted, metrics.sets_held),
+        (0, 0, 1)
+    );
     receive(&mut world, node, &shreds[128]);
     assert_eq!(dropped(&world, node, DropReason::SetsFull), 1);
     let asked = world.nodes[node].turbine.metrics().verifications;
@@ -85,7 +96,9 @@ fn only_a_verified_shred_takes_the_place_of_another() {
     receive(&mut world, node, &shreds[0]);
     assert_eq!(world.nodes[node].turbine.metrics().sets_evicted, 1);
     let later = world.slot_of(0, slot.get() + 4);
-    let far = world.block(later, later.previous().unwrap(), 1)[0].data[0].payload().clone();
+    let far = world.block(later, later.previous().unwrap(), 1)[0].data[0]
+        .payload()
+        .clone();
     world.tip(later);
     receive(&mut world, node, &far);
     assert_eq!(dropped(&world, node, DropReason::SlotsFull), 1);
@@ -93,10 +106,16 @@ fn only_a_verified_shred_takes_the_place_of_another() {
 
 #[test]
 fn a_set_that_lost_its_place_and_came_again_is_not_passed_on_again() {
-    let small = TurbineConfig { sets_max: 1, ..config() };
+    let small = TurbineConfig {
+        sets_max: 1,
+        ..config()
+    };
     let (mut world, node, slot, _) = follower_of(World::new(82, &FOUR, small));
     let sets = crate::network::hostile::block(&world, slot, slot.previous().unwrap(), (3, 1));
-    let shreds = sets.iter().flat_map(|set| set.data.iter().chain(&set.code)).map(|shred| shred.payload().clone());
+    let shreds = sets
+        .iter()
+        .flat_map(|set| set.data.iter().chain(&set.code))
+        .map(|shred| shred.payload().clone());
     let shreds: Vec<Bytes> = shreds.collect();
     for shred in &shreds[96..112] {
         receive(&mut world, node, shred);
@@ -117,7 +136,10 @@ fn a_set_that_lost_its_place_and_came_again_is_not_passed_on_again() {
 
 #[test]
 fn marks_are_bounded_and_what_they_forget_is_not_taken_again() {
-    let small = TurbineConfig { marks_max: 2, ..config() };
+    let small = TurbineConfig {
+        marks_max: 2,
+        ..config()
+    };
     let (mut world, node, slot, shreds) = follower_of(World::new(83, &FOUR, small));
     for shred in &shreds {
         receive(&mut world, node, shred);
@@ -125,7 +147,10 @@ fn marks_are_bounded_and_what_they_forget_is_not_taken_again() {
     let metrics = world.nodes[node].turbine.metrics();
     assert!(metrics.marks_forgotten > 0);
     assert_eq!((metrics.marks_held, metrics.sets_held), (2, 0));
-    let (sent, seen) = (world.nodes[node].retransmitted.clone(), dropped(&world, node, DropReason::Seen));
+    let (sent, seen) = (
+        world.nodes[node].retransmitted.clone(),
+        dropped(&world, node, DropReason::Seen),
+    );
     for shred in &shreds {
         receive(&mut world, node, shred);
     }
@@ -136,7 +161,10 @@ fn marks_are_bounded_and_what_they_forget_is_not_taken_again() {
 
 #[test]
 fn shreds_that_wait_for_verification_are_bounded_and_none_pushes_another_out() {
-    let small = TurbineConfig { waiting_max: 12, ..config() };
+    let small = TurbineConfig {
+        waiting_max: 12,
+        ..config()
+    };
     let mut world = World::new(84, &FOUR, small);
     let (near, far) = (world.slot_of(0, 10), world.slot_of(0, 100));
     world.tip(far);
@@ -146,7 +174,9 @@ fn shreds_that_wait_for_verification_are_bounded_and_none_pushes_another_out() {
     let give = |world: &mut World, shred: &Shred<_>, from: Sender| {
         let mut out = Vec::new();
         let bytes = shred.payload().clone();
-        world.nodes[1].turbine.handle(now, Input::Shred { bytes, from }, &mut out);
+        world.nodes[1]
+            .turbine
+            .handle(now, Input::Shred { bytes, from }, &mut out);
         out
     };
     for shred in &far_sets[0].data[..6] {
@@ -155,10 +185,17 @@ fn shreds_that_wait_for_verification_are_bounded_and_none_pushes_another_out() {
     assert_eq!(world.nodes[1].turbine.metrics().waiting, 4, "a third");
     assert_eq!(dropped(&world, 1, DropReason::WaitingFull), 2);
     give(&mut world, &near_sets[0].data[0], SOMEBODY);
-    assert_eq!(dropped(&world, 1, DropReason::WaitingFull), 3, "a nearer one pushes nothing out");
+    assert_eq!(
+        dropped(&world, 1, DropReason::WaitingFull),
+        3,
+        "a nearer one pushes nothing out"
+    );
     let other = Sender::Peer(world.nodes[2].key());
     let asked = give(&mut world, &near_sets[0].data[0], other);
-    assert!(matches!(asked[..], [Effect::Verify { .. }]), "another sender has a share of its own");
+    assert!(
+        matches!(asked[..], [Effect::Verify { .. }]),
+        "another sender has a share of its own"
+    );
     assert_eq!(world.nodes[1].turbine.metrics().waiting, 5);
 }
 
@@ -170,12 +207,21 @@ fn what_was_decoded_for_a_slot_that_is_rooted_by_then_is_ignored() {
     for shred in &shreds[20..60] {
         let mut out = Vec::new();
         let turbine = &mut world.nodes[node].turbine;
-        turbine.handle(now, Input::Shred { bytes: shred.clone(), from: SOMEBODY }, &mut out);
+        turbine.handle(
+            now,
+            Input::Shred {
+                bytes: shred.clone(),
+                from: SOMEBODY,
+            },
+            &mut out,
+        );
         for effect in out {
             match effect {
                 Effect::Verify { id, items } => {
-                    let valid =
-                        items.iter().map(|item| item.check(&sundog_types::sign::Verifier::without_memory())).collect();
+                    let valid = items
+                        .iter()
+                        .map(|item| item.check(&sundog_types::sign::Verifier::without_memory()))
+                        .collect();
                     world.input(node, Input::Verified { id, valid });
                 }
                 Effect::Recover(job) => jobs.push(job),
@@ -189,10 +235,15 @@ fn what_was_decoded_for_a_slot_that_is_rooted_by_then_is_ignored() {
     let (id, outcome) = jobs.remove(0).run();
     assert!(outcome.is_ok());
     let mut out = Vec::new();
-    world.nodes[node].turbine.handle(now, Input::Recovered { id, outcome }, &mut out);
+    world.nodes[node]
+        .turbine
+        .handle(now, Input::Recovered { id, outcome }, &mut out);
     assert!(out.is_empty());
     let metrics = world.nodes[node].turbine.metrics();
-    assert_eq!((metrics.decoded_too_late, metrics.recovered, metrics.sets_decoding), (1, 0, 0));
+    assert_eq!(
+        (metrics.decoded_too_late, metrics.recovered, metrics.sets_decoding),
+        (1, 0, 0)
+    );
 }
 
 #[test]
@@ -226,6 +277,14 @@ fn what_another_way_brought_first_is_passed_on_once_when_turbine_brings_it() {
     let first = passed_on(&mut world);
     assert!(first > 0, "it is the root of some trees");
     assert_eq!((passed_on(&mut world), passed_on(&mut world)), (first, first));
-    assert_eq!(dropped(&world, node, DropReason::Seen), 3 * 32, "there was nothing to gather");
-    assert_eq!(world.nodes[node].turbine.metrics().unsent_again, 0, "the later ones cost no hashing");
+    assert_eq!(
+        dropped(&world, node, DropReason::Seen),
+        3 * 32,
+        "there was nothing to gather"
+    );
+    assert_eq!(
+        world.nodes[node].turbine.metrics().unsent_again,
+        0,
+        "the later ones cost no hashing"
+    );
 }

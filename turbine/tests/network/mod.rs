@@ -32,7 +32,10 @@ fn lead(world: &mut World, from: u64, to: u64) {
         world.tip(slot(number));
         if world.nodes[world.leader(slot(number))].alive {
             let parent = (0..number).rev().find(|parent| {
-                *parent == 0 || world.nodes[world.leader(slot(number))].complete.contains_key(&slot(*parent))
+                *parent == 0
+                    || world.nodes[world.leader(slot(number))]
+                        .complete
+                        .contains_key(&slot(*parent))
             });
             world.lead(slot(number), slot(parent.unwrap()), 3);
         }
@@ -60,7 +63,11 @@ fn check_agreement(world: &World, from: u64, to: u64) {
 fn every_block_arrives_over_a_network_that_loses_a_third() {
     for seed in 0..3 {
         let mut world = World::new(seed, &FOUR, config());
-        world.weather = Weather { shreds_lost: 35, repair_lost: 20, hidden: None };
+        world.weather = Weather {
+            shreds_lost: 35,
+            repair_lost: 20,
+            hidden: None,
+        };
         lead(&mut world, 1, 12);
         world.tip(slot(14));
         world.run(Duration::from_secs(6));
@@ -69,7 +76,10 @@ fn every_block_arrives_over_a_network_that_loses_a_third() {
         let repaired: u64 = world.nodes.iter().map(|node| node.turbine.metrics().repaired).sum();
         assert!(recovered > 0 && repaired > 0);
         for node in &world.nodes {
-            assert!(node.turbine.poll_timeout().is_none(), "nothing is missing, nothing to do");
+            assert!(
+                node.turbine.poll_timeout().is_none(),
+                "nothing is missing, nothing to do"
+            );
             assert!(node.duplicate.is_empty() && node.dead.is_empty());
         }
     }
@@ -82,7 +92,11 @@ fn without_loss_no_shred_is_asked_for_or_passed_on_twice() {
     check_agreement(&world, 1, 8);
     for node in &world.nodes {
         assert_eq!(node.turbine.metrics().repair_requests, 0);
-        assert!(node.retransmitted.values().all(|times| *times <= world.nodes.len() as u32));
+        assert!(
+            node.retransmitted
+                .values()
+                .all(|times| *times <= world.nodes.len() as u32)
+        );
     }
 }
 
@@ -117,7 +131,10 @@ fn a_wanted_slot_is_fetched_with_its_ancestors() {
     world.nodes[away].alive = false;
     lead(&mut world, 1, 5);
     world.nodes[away].alive = true;
-    let last = (1..=5).rev().find(|number| world.leader(slot(*number)) != away).unwrap();
+    let last = (1..=5)
+        .rev()
+        .find(|number| world.leader(slot(*number)) != away)
+        .unwrap();
     world.input(away, Input::Wanted(vec![slot(last)]));
     world.run(Duration::from_secs(4));
     check_agreement(&world, 1, 5);
@@ -130,7 +147,10 @@ fn a_node_that_slept_for_hundreds_of_slots_catches_up() {
     for number in 1..=300 {
         world.tip(slot(number));
         if world.leader(slot(number)) != 3 {
-            let parent = (1..number).rev().find(|parent| world.leader(slot(*parent)) != 3).unwrap_or(0);
+            let parent = (1..number)
+                .rev()
+                .find(|parent| world.leader(slot(*parent)) != 3)
+                .unwrap_or(0);
             world.lead(slot(number), slot(parent), 1);
         }
         world.run(Duration::from_millis(100));
@@ -138,7 +158,10 @@ fn a_node_that_slept_for_hundreds_of_slots_catches_up() {
     world.nodes[3].alive = true;
     lead(&mut world, 301, 302);
     let mut seconds = 0;
-    while (1..=300).map(slot).any(|slot| world.leader(slot) != 3 && !world.nodes[3].complete.contains_key(&slot)) {
+    while (1..=300)
+        .map(slot)
+        .any(|slot| world.leader(slot) != 3 && !world.nodes[3].complete.contains_key(&slot))
+    {
         world.run(Duration::from_secs(1));
         seconds += 1;
         assert!(seconds < 20, "{} slots in {seconds} s", world.nodes[3].complete.len());
@@ -151,7 +174,11 @@ fn the_same_seed_makes_the_same_history() {
     let run = |seed| {
         let mut world = World::new(seed, &FOUR, config());
         world.trace = Some(sha2::Sha256::default());
-        world.weather = Weather { shreds_lost: 30, repair_lost: 30, hidden: None };
+        world.weather = Weather {
+            shreds_lost: 30,
+            repair_lost: 30,
+            hidden: None,
+        };
         lead(&mut world, 1, 4);
         world.run(Duration::from_secs(2));
         world.trace()
@@ -183,7 +210,10 @@ fn a_restarted_node_gathers_from_its_ledger_without_sending_or_storing() {
             }
         }
         assert_eq!(Some(&batches), data.get(&slot(number)));
-        assert!(matches!(world.nodes[2].turbine.slot_status(slot(number)), Some(Status::Complete(Some(_)))));
+        assert!(matches!(
+            world.nodes[2].turbine.slot_status(slot(number)),
+            Some(Status::Complete(Some(_)))
+        ));
     }
 }
 
@@ -194,7 +224,9 @@ fn follower(seed: u8) -> (World, usize, Slot, Vec<Bytes>) {
 
 /// All rules but that on retransmitters' signatures: shreds may come straight from the leader.
 fn lax() -> Gates {
-    let rules = Gate::ALL.into_iter().filter(|gate| *gate != Gate::RetransmitterSignature);
+    let rules = Gate::ALL
+        .into_iter()
+        .filter(|gate| *gate != Gate::RetransmitterSignature);
     rules.fold(Gates::NONE, Gates::with)
 }
 
@@ -209,7 +241,13 @@ fn follower_of(mut world: World) -> (World, usize, Slot, Vec<Bytes>) {
 }
 
 fn receive(world: &mut World, node: usize, shred: &Bytes) {
-    world.input(node, Input::Shred { bytes: shred.clone(), from: world::SOMEBODY });
+    world.input(
+        node,
+        Input::Shred {
+            bytes: shred.clone(),
+            from: world::SOMEBODY,
+        },
+    );
 }
 
 fn dropped(world: &World, node: usize, why: DropReason) -> u64 {
@@ -280,7 +318,9 @@ fn a_resigned_shred_is_stored_and_passed_on_with_this_nodes_signature() {
     assert_eq!(last.retransmitter_signature(), Some(expected));
     let signed = |shred: &Bytes| {
         let shred = Shred::raw(shred.clone()).parse().unwrap();
-        shred.retransmitter_signature().is_none_or(|signature| signature == expected)
+        shred
+            .retransmitter_signature()
+            .is_none_or(|signature| signature == expected)
     };
     assert!(!world.nodes[node].retransmitted.is_empty());
     assert!(world.nodes[node].retransmitted.keys().all(signed));
@@ -338,13 +378,25 @@ fn unknown_epochs_own_slots_and_rooted_slots_are_dropped_by_name() {
     let stranger = world::keypair(77);
     let shelf = Arc::new(world::Shelf::default());
     let mut turbine = Turbine::new(config(), stranger, shelf, [0; 32]);
-    turbine.handle(world.now, Input::Shred { bytes: shreds[0].clone(), from: world::SOMEBODY }, &mut Vec::new());
+    turbine.handle(
+        world.now,
+        Input::Shred {
+            bytes: shreds[0].clone(),
+            from: world::SOMEBODY,
+        },
+        &mut Vec::new(),
+    );
     assert_eq!(turbine.metrics().dropped[DropReason::UnknownEpoch], 1);
 }
 
 #[test]
 fn a_full_memory_gives_up_what_is_farthest_from_the_root() {
-    let small = TurbineConfig { slots_max: 2, sets_max: 2, waiting_max: 4, ..config() };
+    let small = TurbineConfig {
+        slots_max: 2,
+        sets_max: 2,
+        waiting_max: 4,
+        ..config()
+    };
     let mut world = World::new(26, &FOUR, small);
     let slots: Vec<Slot> = std::iter::successors(Some(world.slot_of(0, 10)), |last| {
         Some(
@@ -404,15 +456,24 @@ fn a_response_counts_once_and_only_for_what_was_asked() {
     world.input(node, answer(&shreds[0], nonce.wrapping_add(1)));
     assert_eq!(dropped(&world, node, DropReason::UnknownNonce), 1);
     let later = world.slot_of(0, slot.get() + 4);
-    let wrong = world.block(later, later.previous().unwrap(), 1)[0].data[0].payload().clone();
+    let wrong = world.block(later, later.previous().unwrap(), 1)[0].data[0]
+        .payload()
+        .clone();
     world.input(node, answer(&wrong, nonce));
     assert_eq!(dropped(&world, node, DropReason::WrongAnswer), 1);
     for shred in &shreds[..12] {
         world.input(node, answer(shred, nonce));
     }
-    assert_eq!(dropped(&world, node, DropReason::UnknownNonce), 2, "eleven answers to an orphan request");
+    assert_eq!(
+        dropped(&world, node, DropReason::UnknownNonce),
+        2,
+        "eleven answers to an orphan request"
+    );
     assert_eq!(world.nodes[node].turbine.metrics().repaired, 11);
-    assert!(world.nodes[node].retransmitted.is_empty(), "repaired shreds are not passed on");
+    assert!(
+        world.nodes[node].retransmitted.is_empty(),
+        "repaired shreds are not passed on"
+    );
 }
 
 #[test]
@@ -438,7 +499,10 @@ fn no_bytes_make_the_machine_panic() {
         let input = match round % 3 {
             0 => Input::RepairResponse { from, bytes },
             1 => Input::RepairRequest { from, bytes },
-            _ => Input::Shred { bytes, from: world::SOMEBODY },
+            _ => Input::Shred {
+                bytes,
+                from: world::SOMEBODY,
+            },
         };
         world.input(node, input);
     }

@@ -19,9 +19,15 @@ fn block(world: &World, slot: Slot, ticks: &[u8]) -> Vec<Bytes> {
     let mut shreds = Vec::new();
     for (number, tick) in ticks.iter().enumerate() {
         let last = number + 1 == ticks.len();
-        let sets = shredder.shred(&vec![7; 20_000], *tick, last, &*world.nodes[0].identity).unwrap();
+        let sets = shredder
+            .shred(&vec![7; 20_000], *tick, last, &*world.nodes[0].identity)
+            .unwrap();
         assert_eq!(sets.len(), 1);
-        shreds.extend(sets.into_iter().flat_map(|set| set.data).map(|shred| shred.payload().clone()));
+        shreds.extend(
+            sets.into_iter()
+                .flat_map(|set| set.data)
+                .map(|shred| shred.payload().clone()),
+        );
     }
     shreds
 }
@@ -35,7 +41,13 @@ fn world(seed: u8) -> (World, Slot) {
 
 fn receive(world: &mut World, shreds: &[Bytes]) {
     for bytes in shreds {
-        world.input(NODE, Input::Shred { bytes: bytes.clone(), from: SOMEBODY });
+        world.input(
+            NODE,
+            Input::Shred {
+                bytes: bytes.clone(),
+                from: SOMEBODY,
+            },
+        );
     }
 }
 
@@ -43,7 +55,11 @@ fn receive(world: &mut World, shreds: &[Bytes]) {
 fn asked(world: &mut World, ms: u64) -> Vec<(u64, Ask)> {
     let (start, end) = (world.now, world.now.after(Duration::from_millis(ms)));
     let mut asked = Vec::new();
-    while let Some(due) = world.nodes[NODE].turbine.poll_timeout().filter(|due| due.mono_us < end.mono_us) {
+    while let Some(due) = world.nodes[NODE]
+        .turbine
+        .poll_timeout()
+        .filter(|due| due.mono_us < end.mono_us)
+    {
         let now = start.after(Duration::from_micros(due.mono_us.saturating_sub(start.mono_us)));
         for (_, ask) in tick(world, now) {
             asked.push((now.since(start).as_millis() as u64, ask));
@@ -88,7 +104,12 @@ fn sleeping_through_idle_ticks_sends_the_same_requests_at_the_same_times() {
     let (ticking, sleeping) = (run(Turbine::poll_timeout), run(Turbine::poll_wakeup));
     assert!(!ticking.1.is_empty());
     assert_eq!(sleeping.1, ticking.1);
-    assert!(4 * sleeping.0 <= ticking.0, "{} wake-ups against {}", sleeping.0, ticking.0);
+    assert!(
+        4 * sleeping.0 <= ticking.0,
+        "{} wake-ups against {}",
+        sleeping.0,
+        ticking.0
+    );
 }
 
 #[test]
@@ -99,16 +120,34 @@ fn a_hole_is_asked_for_when_its_set_can_no_longer_be_under_way() {
     receive(&mut world, &[&shreds[..20], &shreds[32..40]].concat());
     let asked = asked(&mut world, 2_000);
     let first = |wanted: &dyn Fn(&Ask) -> bool| {
-        asked.iter().filter(|(_, ask)| ask.slot() == slot && wanted(ask)).map(|(at, _)| *at).min()
+        asked
+            .iter()
+            .filter(|(_, ask)| ask.slot() == slot && wanted(ask))
+            .map(|(at, _)| *at)
+            .min()
     };
     let window = |from: u64, to: u64| {
         first(&|ask| matches!(ask, Ask::Window { index, .. } if (from..to).contains(index))).unwrap()
     };
-    assert!((250..270).contains(&window(20, 32)), "tick 0 and 250 ms: {}", window(20, 32));
-    assert!((450..510).contains(&window(40, 64)), "tick 32 and 250 ms: {}", window(40, 64));
+    assert!(
+        (250..270).contains(&window(20, 32)),
+        "tick 0 and 250 ms: {}",
+        window(20, 32)
+    );
+    assert!(
+        (450..510).contains(&window(40, 64)),
+        "tick 32 and 250 ms: {}",
+        window(40, 64)
+    );
     let end = first(&|ask| matches!(ask, Ask::Highest { index: 40, .. })).unwrap();
     assert!((650..710).contains(&end), "the slot's end and 250 ms: {end}");
-    let again = |ask: &Ask| asked.iter().filter(|(_, other)| other == ask).map(|(at, _)| *at).collect::<Vec<_>>();
+    let again = |ask: &Ask| {
+        asked
+            .iter()
+            .filter(|(_, other)| other == ask)
+            .map(|(at, _)| *at)
+            .collect::<Vec<_>>()
+    };
     let times = again(&Ask::Window { slot, index: 25 });
     assert!(times.windows(2).all(|pair| pair[1] - pair[0] >= 150), "{times:?}");
     assert!(times.len() > 2, "{times:?}");
@@ -121,8 +160,14 @@ fn of_a_set_only_so_much_is_asked_as_it_needs_to_be_decoded() {
     let shreds = block(&world, slot, &[0, 1]);
     receive(&mut world, &shreds[..31]);
     let asked = asked(&mut world, 400);
-    let windows: Vec<_> = asked.iter().filter(|(_, ask)| matches!(ask, Ask::Window { .. })).collect();
-    assert!(windows.iter().all(|(_, ask)| *ask == Ask::Window { slot, index: 31 }), "{windows:?}");
+    let windows: Vec<_> = asked
+        .iter()
+        .filter(|(_, ask)| matches!(ask, Ask::Window { .. }))
+        .collect();
+    assert!(
+        windows.iter().all(|(_, ask)| *ask == Ask::Window { slot, index: 31 }),
+        "{windows:?}"
+    );
 }
 
 #[test]
@@ -134,7 +179,10 @@ fn slots_below_the_one_told_are_left_alone_and_so_are_their_ancestors() {
     receive(&mut world, &[&first[..5], &second[..5]].concat());
     world.input(NODE, Input::RepairFrom(high));
     let later = asked(&mut world, 1_000);
-    assert!(!later.is_empty() && later.iter().all(|(_, ask)| ask.slot() == high), "{later:?}");
+    assert!(
+        !later.is_empty() && later.iter().all(|(_, ask)| ask.slot() == high),
+        "{later:?}"
+    );
     world.input(NODE, Input::RepairFrom(high.next()));
     world.input(NODE, Input::Wanted(vec![low, high]));
     assert_eq!(asked(&mut world, 1_000), [], "nothing to do");
@@ -142,14 +190,19 @@ fn slots_below_the_one_told_are_left_alone_and_so_are_their_ancestors() {
     let all = asked(&mut world, 1_000);
     let orphan = |slot: Slot| all.iter().any(|(_, ask)| *ask == Ask::Orphan { slot });
     assert!(orphan(low.previous().unwrap()) && orphan(high.previous().unwrap()));
-    assert!([low, high].iter().all(|slot| all.iter().any(|(_, ask)| ask.slot() == *slot)));
+    assert!(
+        [low, high]
+            .iter()
+            .all(|slot| all.iter().any(|(_, ask)| ask.slot() == *slot))
+    );
 }
 
 #[test]
 fn a_tick_keeps_to_its_budget_and_no_slot_gets_it_all() {
     let (mut world, far) = world(43);
-    let slots: Vec<Slot> =
-        std::iter::successors(Some(far), |slot| Some(world.slot_of(0, slot.get()))).take(5).collect();
+    let slots: Vec<Slot> = std::iter::successors(Some(far), |slot| Some(world.slot_of(0, slot.get())))
+        .take(5)
+        .collect();
     world.tip(slots[4].saturating_add(20));
     for slot in &slots {
         let shreds = block(&world, *slot, &[0; 20]);
@@ -157,11 +210,17 @@ fn a_tick_keeps_to_its_budget_and_no_slot_gets_it_all() {
     }
     let now = world.now.after(TICK);
     let asks = tick(&mut world, now);
-    let of =
-        |slot: &Slot| asks.iter().filter(|(_, ask)| ask.slot() == *slot && !matches!(ask, Ask::Orphan { .. })).count();
+    let of = |slot: &Slot| {
+        asks.iter()
+            .filter(|(_, ask)| ask.slot() == *slot && !matches!(ask, Ask::Orphan { .. }))
+            .count()
+    };
     assert_eq!(asks.len(), REPAIR_BUDGET);
     assert!(slots.iter().all(|slot| of(slot) >= REPAIR_BUDGET / 8), "each its share");
-    assert!(of(&slots[0]) > of(&slots[4]), "what is left goes to the slot nearest the root");
+    assert!(
+        of(&slots[0]) > of(&slots[4]),
+        "what is left goes to the slot nearest the root"
+    );
     assert!(asks.iter().filter(|(_, ask)| matches!(ask, Ask::Orphan { .. })).count() <= 8);
     assert_eq!(world.nodes[NODE].turbine.metrics().repair_over_budget, 1);
 }
@@ -170,7 +229,11 @@ fn a_tick_keeps_to_its_budget_and_no_slot_gets_it_all() {
 fn asked_of(world: &mut World, slot: Slot, ms: u64) -> [usize; 4] {
     let mut times = [0; 4];
     let (start, end) = (world.now, world.now.after(Duration::from_millis(ms)));
-    while let Some(due) = world.nodes[NODE].turbine.poll_timeout().filter(|due| due.mono_us < end.mono_us) {
+    while let Some(due) = world.nodes[NODE]
+        .turbine
+        .poll_timeout()
+        .filter(|due| due.mono_us < end.mono_us)
+    {
         let now = start.after(Duration::from_micros(due.mono_us.saturating_sub(start.mono_us)));
         let mut out = Vec::new();
         world.nodes[NODE].turbine.handle_timeout(now, &mut out);
@@ -195,14 +258,23 @@ fn who_announced_a_slot_is_asked_for_it_first() {
         world.tip(slot.saturating_add(9));
         let from = world.nodes[3].key();
         if announced {
-            world.input(NODE, Input::Announced { from, slots: vec![slot] });
+            world.input(
+                NODE,
+                Input::Announced {
+                    from,
+                    slots: vec![slot],
+                },
+            );
         }
         let shreds = block(&world, slot, &[0, 32, 63]);
         receive(&mut world, &shreds[95..]);
         asked_of(&mut world, slot, 100)
     };
     let (before, after) = (run(false), run(true));
-    assert!(before[3] < before.iter().sum::<usize>() / 2, "one of three alike: {before:?}");
+    assert!(
+        before[3] < before.iter().sum::<usize>() / 2,
+        "one of three alike: {before:?}"
+    );
     assert!(after[3] > 2 * (after[0] + after[2]), "{after:?}");
 }
 
@@ -231,13 +303,21 @@ fn a_response_with_a_wrong_nonce_or_from_elsewhere_is_never_parsed() {
     let now = world.now.after(TICK);
     let asks = tick(&mut world, now);
     let window = |(_, ask): &&(u32, Ask)| matches!(ask, Ask::Window { .. });
-    let (nonce, Ask::Window { index, .. }) = *asks.iter().find(window).unwrap() else { panic!() };
+    let (nonce, Ask::Window { index, .. }) = *asks.iter().find(window).unwrap() else {
+        panic!()
+    };
     let before = world.nodes[NODE].turbine.metrics();
     let mut forged = shreds[index as usize].to_vec();
     forged[64] = 0;
     let mut answer = |from: [u8; 4], nonce| {
         let from = std::net::SocketAddr::from((from, 3_000));
-        world.input(NODE, Input::RepairResponse { from, bytes: encode_shred_response(&forged, nonce) });
+        world.input(
+            NODE,
+            Input::RepairResponse {
+                from,
+                bytes: encode_shred_response(&forged, nonce),
+            },
+        );
     };
     for guess in 0..100 {
         answer([127, 0, 0, 1], nonce.wrapping_add(1 + guess * 0x0010_0000));
@@ -246,5 +326,8 @@ fn a_response_with_a_wrong_nonce_or_from_elsewhere_is_never_parsed() {
     let metrics = world.nodes[NODE].turbine.metrics();
     assert_eq!(metrics.dropped[DropReason::UnknownNonce], 100);
     assert_eq!(metrics.dropped[DropReason::OtherAddress], 1);
-    assert_eq!((metrics.refused, metrics.verifications), (before.refused, before.verifications));
+    assert_eq!(
+        (metrics.refused, metrics.verifications),
+        (before.refused, before.verifications)
+    );
 }

@@ -42,7 +42,10 @@ impl Shelf {
 
     pub(crate) fn of_slot(&self, slot: Slot) -> Vec<Bytes> {
         let shelf = self.0.lock().unwrap();
-        shelf.range((slot, ShredIndex::ZERO)..(slot.next(), ShredIndex::ZERO)).map(|(_, shred)| shred.clone()).collect()
+        shelf
+            .range((slot, ShredIndex::ZERO)..(slot.next(), ShredIndex::ZERO))
+            .map(|(_, shred)| shred.clone())
+            .collect()
     }
 }
 
@@ -60,7 +63,10 @@ impl ShredSource for Shelf {
     }
     fn ancestor_hashes(&self, slot: Slot) -> Option<Vec<(Slot, Hash)>> {
         let hashes = self.1.lock().unwrap();
-        hashes.first().filter(|(first, _)| *first == slot).map(|_| hashes.clone())
+        hashes
+            .first()
+            .filter(|(first, _)| *first == slot)
+            .map(|_| hashes.clone())
     }
 }
 
@@ -121,7 +127,11 @@ pub(crate) fn keypair(number: u8) -> Arc<Identity> {
 
 fn addresses(node: usize) -> Addresses {
     let port = |base: u16| Some(SocketAddr::from(([127, 0, 0, 1], base + node as u16)));
-    Addresses { tvu: port(1_000), serve_repair: port(3_000), ..Addresses::default() }
+    Addresses {
+        tvu: port(1_000),
+        serve_repair: port(3_000),
+        ..Addresses::default()
+    }
 }
 
 fn repair_socket(node: usize) -> SocketAddr {
@@ -138,14 +148,21 @@ impl World {
         let mut by_vote_account = BTreeMap::new();
         for (number, stake) in stakes.iter().enumerate() {
             let node = keypair(number as u8).identity();
-            let vote = VoteStake { node, authorized_voter: node, stake: *stake };
+            let vote = VoteStake {
+                node,
+                authorized_voter: node,
+                stake: *stake,
+            };
             by_vote_account.insert(Pubkey::from([100 + number as u8; 32]), vote);
         }
         let stakes_map = Arc::new(EpochStakes { by_vote_account });
         let schedule = Arc::new(LeaderSchedule::new(Epoch::ZERO, SLOTS_PER_EPOCH, &stakes_map));
         let mut world = Self {
             nodes: Vec::new(),
-            now: Now { mono_us: 1_000_000, unix_ms: 1_700_000_000_000 },
+            now: Now {
+                mono_us: 1_000_000,
+                unix_ms: 1_700_000_000_000,
+            },
             weather: Weather::default(),
             queue: BTreeMap::new(),
             sent: 0,
@@ -242,7 +259,10 @@ impl World {
 
     /// The first slot after `after` that the node leads.
     pub(crate) fn slot_of(&self, number: usize, after: u64) -> Slot {
-        (after + 1..).map(Slot::new).find(|slot| self.leader(*slot) == number).unwrap()
+        (after + 1..)
+            .map(Slot::new)
+            .find(|slot| self.leader(*slot) == number)
+            .unwrap()
     }
 
     /// A block of `batches` random batches, as FEC sets.
@@ -287,7 +307,8 @@ impl World {
         }
         self.sent += 1;
         let jitter = self.rng.gen_range(0..LATENCY_US);
-        self.queue.insert((self.now.mono_us + LATENCY_US + jitter, self.sent), (to, input));
+        self.queue
+            .insert((self.now.mono_us + LATENCY_US + jitter, self.sent), (to, input));
     }
 
     fn perform(&mut self, number: usize, effects: Vec<Effect>) {
@@ -299,8 +320,10 @@ impl World {
             match effect {
                 Effect::Fetched { .. } => unreachable!("no block is asked for by its id"),
                 Effect::Verify { id, items } => {
-                    let valid =
-                        items.iter().map(|item| item.check(&sundog_types::sign::Verifier::without_memory())).collect();
+                    let valid = items
+                        .iter()
+                        .map(|item| item.check(&sundog_types::sign::Verifier::without_memory()))
+                        .collect();
                     self.input(number, Input::Verified { id, valid });
                 }
                 Effect::Recover(job) => {
@@ -308,7 +331,9 @@ impl World {
                     self.input(number, Input::Recovered { id, outcome });
                 }
                 Effect::Timeline { timeline, .. } => node.timelines.push(*timeline),
-                Effect::Send { addresses, shred, kind, .. } => {
+                Effect::Send {
+                    addresses, shred, kind, ..
+                } => {
                     let from = Sender::Peer(node.key());
                     if !matches!(kind, SendKind::Broadcast | SendKind::NextLeader) {
                         *node.retransmitted.entry(shred.clone()).or_default() += 1;
@@ -321,7 +346,13 @@ impl World {
                 }
                 Effect::SendRepair { to, bytes, .. } => {
                     if self.rng.gen_range(0..100) >= self.weather.repair_lost {
-                        self.deliver(node_at(to), Input::RepairRequest { from: repair_socket(number), bytes });
+                        self.deliver(
+                            node_at(to),
+                            Input::RepairRequest {
+                                from: repair_socket(number),
+                                bytes,
+                            },
+                        );
                     }
                 }
                 Effect::SendServed { to, bytes, .. } => {
@@ -346,7 +377,13 @@ impl World {
                     assert!(node.complete.insert(slot, block_id).is_none(), "complete once");
                 }
                 Effect::Dead { slot, why } => assert!(node.dead.insert(slot, why).is_none(), "dead once"),
-                Effect::Duplicate { slot, why, proof, first, second } => {
+                Effect::Duplicate {
+                    slot,
+                    why,
+                    proof,
+                    first,
+                    second,
+                } => {
                     assert_ne!(first, second);
                     let before = node.conflicts.insert((slot, why), proof);
                     assert!(before.is_none(), "each kind is reported once");
@@ -364,12 +401,16 @@ impl World {
         loop {
             let arrival = self.queue.first_key_value().map(|((at, _), _)| *at);
             let alive = self.nodes.iter().enumerate().filter(|(_, node)| node.alive);
-            let timer = alive.filter_map(|(number, node)| Some((node.turbine.poll_timeout()?.mono_us, number))).min();
+            let timer = alive
+                .filter_map(|(number, node)| Some((node.turbine.poll_timeout()?.mono_us, number)))
+                .min();
             let next = [arrival, timer.map(|(at, _)| at)].into_iter().flatten().min();
             let Some(next) = next.filter(|next| *next <= end.mono_us) else {
                 break;
             };
-            self.now = self.now.after(Duration::from_micros(next.saturating_sub(self.now.mono_us)));
+            self.now = self
+                .now
+                .after(Duration::from_micros(next.saturating_sub(self.now.mono_us)));
             if arrival == Some(next) {
                 let (_, (to, input)) = self.queue.pop_first().unwrap();
                 if self.nodes[to].alive {

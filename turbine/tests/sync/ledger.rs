@@ -23,15 +23,28 @@ pub(crate) const SLOTS_PER_EPOCH: u64 = 128;
 /// The leaders of the chain.
 pub(crate) fn leaders() -> &'static [Identity] {
     static LEADERS: OnceLock<Vec<Identity>> = OnceLock::new();
-    LEADERS.get_or_init(|| (1..=3).map(|seed| Identity::new(Keypair::new_from_array([seed; 32]))).collect())
+    LEADERS.get_or_init(|| {
+        (1..=3)
+            .map(|seed| Identity::new(Keypair::new_from_array([seed; 32])))
+            .collect()
+    })
 }
 
 pub(crate) fn epoch(number: u64) -> EpochInfo {
     let vote = |identity: &Identity| {
         let node = identity.identity();
-        (node, VoteStake { node, authorized_voter: node, stake: 10 })
+        (
+            node,
+            VoteStake {
+                node,
+                authorized_voter: node,
+                stake: 10,
+            },
+        )
     };
-    let stakes = EpochStakes { by_vote_account: leaders().iter().map(vote).collect() };
+    let stakes = EpochStakes {
+        by_vote_account: leaders().iter().map(vote).collect(),
+    };
     let epoch = Epoch::new(number);
     EpochInfo {
         epoch,
@@ -63,9 +76,20 @@ pub(crate) struct Block {
 pub(crate) fn make(slot: u64, parent: (Slot, Hash), bytes: usize, signer: Option<&Identity>) -> Block {
     let mut shredder = Shredder::new(Slot::new(slot), parent.0, SHRED_VERSION, parent.1).unwrap();
     let batch = vec![slot as u8; bytes];
-    let sets = shredder.shred(&batch, 0, true, signer.unwrap_or_else(|| leader(slot))).unwrap();
-    let shreds = sets.into_iter().flat_map(|set| set.data).map(|shred| shred.into_payload()).collect();
-    Block { parent: parent.0, parent_id: parent.1, id: shredder.chained_root(), shreds }
+    let sets = shredder
+        .shred(&batch, 0, true, signer.unwrap_or_else(|| leader(slot)))
+        .unwrap();
+    let shreds = sets
+        .into_iter()
+        .flat_map(|set| set.data)
+        .map(|shred| shred.into_payload())
+        .collect();
+    Block {
+        parent: parent.0,
+        parent_id: parent.1,
+        id: shredder.chained_root(),
+        shreds,
+    }
 }
 
 /// A chain, finalised to its last block.
@@ -93,16 +117,26 @@ impl Ledger {
     }
 
     pub(crate) fn tip(&self) -> (Slot, Hash) {
-        self.0.last_key_value().map_or((Slot::ZERO, Hash::default()), |(slot, block)| (*slot, block.id))
+        self.0
+            .last_key_value()
+            .map_or((Slot::ZERO, Hash::default()), |(slot, block)| (*slot, block.id))
     }
 
     /// The chain up to a slot.
     pub(crate) fn until(&self, slot: u64) -> Self {
-        Self(self.0.range(..=Slot::new(slot)).map(|(slot, block)| (*slot, block.clone())).collect())
+        Self(
+            self.0
+                .range(..=Slot::new(slot))
+                .map(|(slot, block)| (*slot, block.clone()))
+                .collect(),
+        )
     }
 
     pub(crate) fn stored(&self, slot: Slot) -> Option<StoredBlock> {
-        self.0.get(&slot).map(|block| StoredBlock { slot, shreds: block.shreds.clone() })
+        self.0.get(&slot).map(|block| StoredBlock {
+            slot,
+            shreds: block.shreds.clone(),
+        })
     }
 
     /// What a node reads for [`sundog_turbine::sync::LoadWhat::Range`].
@@ -111,7 +145,10 @@ impl Ledger {
         let (mut blocks, mut bytes) = (Vec::new(), 0);
         for (slot, block) in self.0.range(from..end) {
             bytes += block.shreds.iter().map(Bytes::len).sum::<usize>();
-            blocks.push(StoredBlock { slot: *slot, shreds: block.shreds.clone() });
+            blocks.push(StoredBlock {
+                slot: *slot,
+                shreds: block.shreds.clone(),
+            });
             if bytes >= bytes_max {
                 return (blocks, slot.next());
             }

@@ -51,7 +51,12 @@ fn arrive(world: &mut World, truth: &Ledger) -> Duration {
     }
     let node = &world.nodes[0];
     let missing = wanted.iter().find(|block| !node.executed.contains_key(block));
-    panic!("it lacks {missing:?} at {:?}; {:?}; {:?}", node.chain, node.sync.metrics(), node.log);
+    panic!(
+        "it lacks {missing:?} at {:?}; {:?}; {:?}",
+        node.chain,
+        node.sync.metrics(),
+        node.log
+    );
 }
 
 fn logged(world: &World, what: &str) -> usize {
@@ -64,13 +69,19 @@ fn a_new_node_fetches_everything_in_order_and_hangs_up() {
     let time = arrive(&mut world, main_chain());
     assert!(time < Duration::from_secs(5), "{time:?}");
     let node = &world.nodes[0];
-    assert!(node.released.is_sorted_by_key(|block| block.0), "no block came twice or late");
+    assert!(
+        node.released.is_sorted_by_key(|block| block.0),
+        "no block came twice or late"
+    );
     assert!(node.refused.is_empty());
     let mut servers: Vec<_> = node.released.iter().map(|block| block.2).collect();
     servers.sort_unstable();
     servers.dedup();
     assert!(servers.len() > 1, "they served side by side");
-    assert_eq!((logged(&world, "CaughtUp"), logged(&world, "RepairFrom(Slot(0))")), (1, 1));
+    assert_eq!(
+        (logged(&world, "CaughtUp"), logged(&world, "RepairFrom(Slot(0))")),
+        (1, 1)
+    );
     world.run(Duration::from_secs(30), |_| false);
     assert!(world.nodes.iter().all(|node| node.sync.links() == (0, 0)));
 }
@@ -99,7 +110,10 @@ fn who_boasts_keeps_no_node_at_its_tip_from_repair() {
     world.introduce();
     world.run(Duration::from_millis(500), |_| false);
     let near = main_chain().tip().0.saturating_sub(64);
-    assert!(world.nodes[0].sync.is_syncing(), "it believes the boast until it is found out");
+    assert!(
+        world.nodes[0].sync.is_syncing(),
+        "it believes the boast until it is found out"
+    );
     assert_eq!(logged(&world, &format!("RepairFrom({near:?})")), 1);
     assert_eq!(logged(&world, "RepairFrom"), 1);
 }
@@ -108,7 +122,10 @@ fn who_boasts_keeps_no_node_at_its_tip_from_repair() {
 fn repair_takes_over_while_a_download_brings_nothing() {
     let mut world = world(6, &[Lie::Silent; 3]);
     world.run(Duration::from_secs(2), |_| false);
-    assert_eq!((logged(&world, "RepairFrom"), logged(&world, "RepairFrom(Slot(0))")), (1, 0));
+    assert_eq!(
+        (logged(&world, "RepairFrom"), logged(&world, "RepairFrom(Slot(0))")),
+        (1, 0)
+    );
     world.run(Duration::from_millis(2_500), |_| false);
     assert!(world.nodes[0].sync.is_syncing());
     assert_eq!(logged(&world, "RepairFrom(Slot(0))"), 1);
@@ -217,7 +234,12 @@ fn who_serves_a_block_that_execution_refuses_is_dropped() {
     }
     world.introduce();
     arrive(&mut world, truth);
-    assert!(world.nodes[0].refused.iter().any(|(_, why)| *why == Refusal::WrongBlock));
+    assert!(
+        world.nodes[0]
+            .refused
+            .iter()
+            .any(|(_, why)| *why == Refusal::WrongBlock)
+    );
 }
 
 #[test]
@@ -286,14 +308,27 @@ fn a_block_that_is_wanted_by_its_id_is_fetched_from_whoever_has_it() {
     world.introduce();
     world.run(Duration::from_secs(60), |_| false);
     let node = &mut world.nodes[0];
-    node.executed.extend(minority().0.iter().map(|(slot, block)| ((*slot, block.id), (block.parent, block.parent_id))));
+    node.executed.extend(
+        minority()
+            .0
+            .iter()
+            .map(|(slot, block)| ((*slot, block.id), (block.parent, block.parent_id))),
+    );
     for epoch in 0..6 {
         world.input(0, Input::Epoch(ledger::epoch(epoch)));
     }
     world.input(0, Input::Wanted { slot, block_id: id });
-    assert!(world.run(LONG, |world| world.nodes[0].released.iter().any(|block| (block.0, block.1) == (slot, id))));
+    assert!(world.run(LONG, |world| world.nodes[0].released.iter().any(|block| (
+        block.0, block.1
+    ) == (
+        slot, id
+    ))));
     world.run(Duration::from_secs(60), |_| false);
-    let fetched = world.nodes[0].released.iter().filter(|block| (block.0, block.1) == (slot, id)).count();
+    let fetched = world.nodes[0]
+        .released
+        .iter()
+        .filter(|block| (block.0, block.1) == (slot, id))
+        .count();
     assert_eq!((world.nodes[0].sync.links(), fetched), ((0, 0), 1));
 }
 

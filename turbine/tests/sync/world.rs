@@ -98,7 +98,9 @@ pub(crate) struct World {
 }
 
 pub(crate) fn config() -> SyncConfig {
-    SyncConfig::new(Hash::new_from_array([9; 32]), SHRED_VERSION, Role::Following).validate().unwrap()
+    SyncConfig::new(Hash::new_from_array([9; 32]), SHRED_VERSION, Role::Following)
+        .validate()
+        .unwrap()
 }
 
 fn key(place: usize) -> Pubkey {
@@ -107,9 +109,21 @@ fn key(place: usize) -> Pubkey {
 
 impl World {
     pub(crate) fn new(seed: u64) -> Self {
-        let now = Now { mono_us: 1_000_000, unix_ms: 1_000 };
+        let now = Now {
+            mono_us: 1_000_000,
+            unix_ms: 1_000,
+        };
         let rng = ChaCha8Rng::seed_from_u64(seed);
-        Self { now, nodes: Vec::new(), wakes: 0, events: BTreeMap::new(), sequence: 0, next_link: 0, seed, rng }
+        Self {
+            now,
+            nodes: Vec::new(),
+            wakes: 0,
+            events: BTreeMap::new(),
+            sequence: 0,
+            next_link: 0,
+            seed,
+            rng,
+        }
     }
 
     /// Adds a node that has this chain, all of it executed and finalised.
@@ -123,9 +137,19 @@ impl World {
             root = Slot::new(u64::MAX - 5);
         }
         let applied_id = (tip > Slot::ZERO).then_some(id);
-        let chain =
-            ChainState { root, root_id: applied_id, lowest: Slot::ZERO, highest: root, applied: root, applied_id, tip };
-        let executed = ledger.0.iter().map(|(slot, block)| ((*slot, block.id), (block.parent, block.parent_id)));
+        let chain = ChainState {
+            root,
+            root_id: applied_id,
+            lowest: Slot::ZERO,
+            highest: root,
+            applied: root,
+            applied_id,
+            tip,
+        };
+        let executed = ledger
+            .0
+            .iter()
+            .map(|(slot, block)| ((*slot, block.id), (block.parent, block.parent_id)));
         let node = Node {
             sync: BulkSync::new(config(), key(place), [place as u8 + self.seed as u8; 32]),
             key: key(place),
@@ -229,7 +253,10 @@ impl World {
     }
 
     fn connect(&mut self, place: usize, peer: Pubkey, address: SocketAddr) {
-        let other = self.nodes.iter().position(|node| node.address == address && node.lie != Lie::Absent);
+        let other = self
+            .nodes
+            .iter()
+            .position(|node| node.address == address && node.lie != Lie::Absent);
         let Some(other) = other else {
             return self.later(LATENCY, Event::Input(place, Input::DialFailed { peer, address }));
         };
@@ -238,22 +265,41 @@ impl World {
         self.nodes[place].links.insert(here, (other, there));
         self.nodes[other].links.insert(there, (place, here));
         let (ours, theirs) = (self.nodes[place].key, self.nodes[other].key);
-        let opened = Input::Opened { link: here, peer: theirs, address, dialed: true };
+        let opened = Input::Opened {
+            link: here,
+            peer: theirs,
+            address,
+            dialed: true,
+        };
         self.later(LATENCY, Event::Input(place, opened));
         let address = self.nodes[place].address;
-        let opened = Input::Opened { link: there, peer: ours, address, dialed: false };
+        let opened = Input::Opened {
+            link: there,
+            peer: ours,
+            address,
+            dialed: false,
+        };
         self.later(LATENCY, Event::Input(other, opened));
     }
 
     fn speak(&mut self, place: usize, link: LinkId, frame: Bytes) {
-        let Some((other, there)) = self.nodes[place].links.get(&link).copied() else { return };
+        let Some((other, there)) = self.nodes[place].links.get(&link).copied() else {
+            return;
+        };
         let mut random = [0; 60];
         self.rng.fill(&mut random[..]);
         match twist(self.nodes[place].lie, frame, &random) {
             Twisted::Frames(frames) => {
                 for (number, frame) in frames.into_iter().enumerate() {
-                    let later = if self.nodes[place].lie == Lie::Drips { number as u32 } else { 0 };
-                    self.later(LATENCY + Duration::from_secs(1) * later, Event::Frame(other, there, frame));
+                    let later = if self.nodes[place].lie == Lie::Drips {
+                        number as u32
+                    } else {
+                        0
+                    };
+                    self.later(
+                        LATENCY + Duration::from_secs(1) * later,
+                        Event::Frame(other, there, frame),
+                    );
                 }
             }
             Twisted::HangUp => self.hang_up(place, link),
@@ -280,7 +326,10 @@ impl World {
             self.later(Duration::from_millis(3), Event::Input(place, Input::Dead { slot }));
             return false;
         }
-        assert!(parent.0 == Slot::ZERO || node.executed.contains_key(&parent), "slot {slot} came before its parent");
+        assert!(
+            parent.0 == Slot::ZERO || node.executed.contains_key(&parent),
+            "slot {slot} came before its parent"
+        );
         node.executed.insert((slot, id), parent);
         if slot >= node.chain.applied {
             (node.chain.applied, node.chain.applied_id) = (slot, Some(id));
@@ -292,7 +341,10 @@ impl World {
     /// Consensus, from outside: the root is 32 slots behind the last executed block of the true chain.
     pub(crate) fn root(&mut self, place: usize, truth: &Ledger) {
         let node = &mut self.nodes[place];
-        let done = truth.0.iter().take_while(|(slot, block)| node.executed.contains_key(&(**slot, block.id)));
+        let done = truth
+            .0
+            .iter()
+            .take_while(|(slot, block)| node.executed.contains_key(&(**slot, block.id)));
         let Some((last, _)) = done.last() else { return };
         let below = truth.0.range(..=last.saturating_sub(32)).next_back();
         if let Some((slot, block)) = below.filter(|(slot, _)| **slot > node.chain.root) {
@@ -311,13 +363,21 @@ impl World {
             }
             let event = self.events.first_key_value().map(|(key, _)| *key);
             let wakes = self.nodes.iter().enumerate();
-            let wake = wakes.filter_map(|(place, node)| Some((node.sync.poll_timeout()?.mono_us, place))).min();
-            let at = event.map_or(u64::MAX, |key| key.0).min(wake.map_or(u64::MAX, |wake| wake.0));
+            let wake = wakes
+                .filter_map(|(place, node)| Some((node.sync.poll_timeout()?.mono_us, place)))
+                .min();
+            let at = event
+                .map_or(u64::MAX, |key| key.0)
+                .min(wake.map_or(u64::MAX, |wake| wake.0));
             if at > end {
-                self.now = self.now.after(Duration::from_micros(end.saturating_sub(self.now.mono_us)));
+                self.now = self
+                    .now
+                    .after(Duration::from_micros(end.saturating_sub(self.now.mono_us)));
                 return until(self);
             }
-            self.now = self.now.after(Duration::from_micros(at.saturating_sub(self.now.mono_us)));
+            self.now = self
+                .now
+                .after(Duration::from_micros(at.saturating_sub(self.now.mono_us)));
             match event.filter(|key| key.0 <= at) {
                 Some(key) => match self.events.remove(&key).unwrap() {
                     Event::Input(place, input) => self.input(place, input),
@@ -338,7 +398,10 @@ impl World {
 pub(crate) fn peer(node: &Node) -> Peer {
     Peer {
         identity: node.key,
-        addresses: Addresses { serve_repair: Some(node.address), ..Addresses::default() },
+        addresses: Addresses {
+            serve_repair: Some(node.address),
+            ..Addresses::default()
+        },
         stake: 1,
         last_seen: Now { mono_us: 0, unix_ms: 0 },
         shred_version: SHRED_VERSION,
@@ -355,7 +418,10 @@ impl Node {
             LoadWhat::Range { from, count, bytes_max } => self.ledger.range(from, count, bytes_max),
             LoadWhat::Block { slot, block_id } => {
                 let held = self.ledger.0.get(&slot).is_some_and(|block| block.id == block_id);
-                (self.ledger.stored(slot).filter(|_| held).into_iter().collect(), slot.next())
+                (
+                    self.ledger.stored(slot).filter(|_| held).into_iter().collect(),
+                    slot.next(),
+                )
             }
         };
         let is_range = matches!(what, LoadWhat::Range { .. });
@@ -378,7 +444,12 @@ impl Node {
             }
             _ => {}
         }
-        Input::Loaded(Loaded { id, blocks, next, lowest })
+        Input::Loaded(Loaded {
+            id,
+            blocks,
+            next,
+            lowest,
+        })
     }
 }
 
@@ -398,10 +469,26 @@ fn twist(lie: Lie, frame: Bytes, random: &[u8]) -> Twisted {
         (Lie::Garbage, _) if is_answer => vec![Bytes::copy_from_slice(random)],
         (Lie::NotHeld, Message::Blocks { id, .. }) => vec![Message::NotHeld { id, lowest: Slot::ZERO }.encode()],
         (Lie::Unasked, Message::Blocks { blocks, next, more, .. }) => {
-            vec![Message::Blocks { id: 999_999, blocks, next, more }.encode()]
+            vec![
+                Message::Blocks {
+                    id: 999_999,
+                    blocks,
+                    next,
+                    more,
+                }
+                .encode(),
+            ]
         }
         (Lie::Drips, Message::Blocks { id, blocks, next, .. }) => {
-            let part = |block: StoredBlock| Message::Blocks { id, blocks: vec![block], next, more: true }.encode();
+            let part = |block: StoredBlock| {
+                Message::Blocks {
+                    id,
+                    blocks: vec![block],
+                    next,
+                    more: true,
+                }
+                .encode()
+            };
             blocks.into_iter().map(part).collect()
         }
         (_, _) => vec![frame],
@@ -410,7 +497,22 @@ fn twist(lie: Lie, frame: Bytes, random: &[u8]) -> Twisted {
 }
 
 pub(crate) fn hello() -> Hello {
-    let held = Held { root: Slot::new(500), highest: Slot::new(540), lowest: Slot::ZERO };
-    let SyncConfig { genesis_hash, shred_version, role, .. } = config();
-    Hello { protocol: sundog_turbine::sync::PROTOCOL, genesis_hash, shred_version, held, role }
+    let held = Held {
+        root: Slot::new(500),
+        highest: Slot::new(540),
+        lowest: Slot::ZERO,
+    };
+    let SyncConfig {
+        genesis_hash,
+        shred_version,
+        role,
+        ..
+    } = config();
+    Hello {
+        protocol: sundog_turbine::sync::PROTOCOL,
+        genesis_hash,
+        shred_version,
+        held,
+        role,
+    }
 }

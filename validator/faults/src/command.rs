@@ -65,7 +65,9 @@ pub enum File {
 
 impl Act {
     /// A plain start.
-    pub const RESTART: Self = Self::Restart { vote_without_tower: false };
+    pub const RESTART: Self = Self::Restart {
+        vote_without_tower: false,
+    };
 
     /// What ends it, if it lasts.
     #[must_use]
@@ -102,7 +104,14 @@ impl FaultCommand {
     /// Whether only the simulator can do it.
     #[must_use]
     pub const fn is_simulated(&self) -> bool {
-        matches!(self, Self::Act(_, Act::PowerCut { .. }) | Self::Fault(NodeFault { fault: Fault::Pace { .. }, .. }))
+        matches!(
+            self,
+            Self::Act(_, Act::PowerCut { .. })
+                | Self::Fault(NodeFault {
+                    fault: Fault::Pace { .. },
+                    ..
+                })
+        )
     }
 
     /// The node that must be down for it.
@@ -110,7 +119,10 @@ impl FaultCommand {
     pub const fn needs_down(&self) -> Option<usize> {
         match self {
             Self::Act(node, Act::Lose { .. })
-            | Self::Fault(NodeFault { node, fault: Fault::Corrupt | Fault::Foreign }) => Some(*node),
+            | Self::Fault(NodeFault {
+                node,
+                fault: Fault::Corrupt | Fault::Foreign,
+            }) => Some(*node),
             _ => None,
         }
     }
@@ -137,7 +149,10 @@ impl FaultCommand {
                 !groups.is_empty()
             }
             Self::Link(LinkOrder { ends: (one, other), .. }) => one.0.iter_mut().chain(&mut other.0).all(stays),
-            Self::Fault(NodeFault { node, fault: Fault::Equivocate { to } }) => {
+            Self::Fault(NodeFault {
+                node,
+                fault: Fault::Equivocate { to },
+            }) => {
                 to.retain_mut(&mut stays);
                 stays(node)
             }
@@ -152,7 +167,11 @@ impl fmt::Display for FaultCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Partition(groups) => {
-                write!(f, "partition {}", groups.iter().map(listed).collect::<Vec<_>>().join(" "))
+                write!(
+                    f,
+                    "partition {}",
+                    groups.iter().map(listed).collect::<Vec<_>>().join(" ")
+                )
             }
             Self::Link(order) => order.fmt(f),
             Self::Fault(fault) => fault.fmt(f),
@@ -164,8 +183,12 @@ impl fmt::Display for FaultCommand {
             Self::Act(node, act) => match act {
                 Act::Kill => write!(f, "kill {node}"),
                 Act::Stop => write!(f, "stop {node}"),
-                Act::Restart { vote_without_tower: false } => write!(f, "restart {node}"),
-                Act::Restart { vote_without_tower: true } => write!(f, "restart {node} --vote-without-tower"),
+                Act::Restart {
+                    vote_without_tower: false,
+                } => write!(f, "restart {node}"),
+                Act::Restart {
+                    vote_without_tower: true,
+                } => write!(f, "restart {node} --vote-without-tower"),
                 Act::Pause => write!(f, "pause {node}"),
                 Act::Resume => write!(f, "resume {node}"),
                 Act::Lose { what } => write!(f, "lose {node} {}", word(what)),

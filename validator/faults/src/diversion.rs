@@ -43,7 +43,10 @@ mod tests {
 
     #[test]
     fn a_diversion_reads_back_and_is_never_taken_for_rules() {
-        let diversion = Diversion { signature: [7; 64].into(), step: DiversionStep::Delay };
+        let diversion = Diversion {
+            signature: [7; 64].into(),
+            step: DiversionStep::Delay,
+        };
         let line = serde_json::to_string(&diversion).expect("it serializes");
         assert_eq!(Diversion::read(&line), Some(diversion));
         assert!(Rules::read(&line).is_err());

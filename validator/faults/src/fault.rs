@@ -176,7 +176,10 @@ impl NodeFault {
     pub(crate) fn check(&self, nodes: usize) -> Result<(), Refusal> {
         match &self.fault {
             Fault::Equivocate { to } if to.contains(&self.node) => {
-                refuse!("node-{} keeps the first of its duplicate blocks; pass other nodes to --to", self.node)
+                refuse!(
+                    "node-{} keeps the first of its duplicate blocks; pass other nodes to --to",
+                    self.node
+                )
             }
             Fault::Equivocate { .. } | Fault::Flood { .. } | Fault::Lag { .. } if nodes < 2 => {
                 refuse!("`{self}` needs a second node; `add` one")
@@ -231,7 +234,11 @@ impl fmt::Display for NodeFault {
             Fault::Withhold { what } => write!(f, "withhold {node} {}", word(what)),
             Fault::Flood { with, rate, price } => {
                 write!(f, "flood {} --from={node} --rate={rate}", word(with))?;
-                if *price > 0 { write!(f, " --price={price}") } else { Ok(()) }
+                if *price > 0 {
+                    write!(f, " --price={price}")
+                } else {
+                    Ok(())
+                }
             }
             Fault::Skew { ms } => write!(f, "skew {node} {ms:+}"),
             Fault::SlowDisk { ms } => write!(f, "slow-disk {node} {ms}"),
@@ -278,28 +285,54 @@ impl NodeFaults {
     /// The error of the wall clock, in milliseconds.
     #[must_use]
     pub fn skew_ms(&self) -> i64 {
-        self.faults.iter().map(|fault| if let Fault::Skew { ms } = fault { i64::from(*ms) } else { 0 }).sum()
+        self.faults
+            .iter()
+            .map(|fault| {
+                if let Fault::Skew { ms } = fault {
+                    i64::from(*ms)
+                } else {
+                    0
+                }
+            })
+            .sum()
     }
 
     /// How much longer a durable write takes.
     #[must_use]
     pub fn disk_delay(&self) -> Duration {
-        let ms =
-            |fault: &Fault| if let Fault::SlowDisk { ms } = fault { (*ms).clamp(0, DISK_MS_MAX) as u64 } else { 0 };
+        let ms = |fault: &Fault| {
+            if let Fault::SlowDisk { ms } = fault {
+                (*ms).clamp(0, DISK_MS_MAX) as u64
+            } else {
+                0
+            }
+        };
         Duration::from_millis(self.faults.iter().map(ms).sum())
     }
 
     /// How many times as long the node's computing takes, if it is slowed.
     #[must_use]
     pub fn cpu_factor(&self) -> Option<u32> {
-        let factor = |fault: &Fault| if let Fault::SlowCpu { factor } = fault { Some(*factor) } else { None };
+        let factor = |fault: &Fault| {
+            if let Fault::SlowCpu { factor } = fault {
+                Some(*factor)
+            } else {
+                None
+            }
+        };
         Some(u32::from(self.faults.iter().find_map(factor)?).max(1))
     }
 
     /// How many slots the node is behind.
     #[must_use]
     pub fn lag(&self) -> Option<u32> {
-        self.faults.iter().find_map(|fault| if let Fault::Lag { slots } = fault { Some((*slots).into()) } else { None })
+        self.faults.iter().find_map(|fault| {
+            if let Fault::Lag { slots } = fault {
+                Some((*slots).into())
+            } else {
+                None
+            }
+        })
     }
 }
 
@@ -321,12 +354,21 @@ mod tests {
         let slowdowns = |lines| conduct_after(lines).map(|all| (all.cpu_factor(), all.disk_delay().as_millis()));
         assert_eq!(slowdowns(&["slow-cpu 1"]), Ok((Some(200), 0)));
         assert_eq!(slowdowns(&["slow-disk 1 5"]), Ok((None, 5)));
-        assert_eq!(slowdowns(&["slow-cpu 1 9", "slow-disk 1 5", "slow-cpu 1 30"]), Ok((Some(30), 5)));
+        assert_eq!(
+            slowdowns(&["slow-cpu 1 9", "slow-disk 1 5", "slow-cpu 1 30"]),
+            Ok((Some(30), 5))
+        );
     }
 
     #[test]
     fn a_cpu_factor_out_of_range_is_refused() {
-        for line in ["slow-cpu 1 0", "slow-cpu 1 1", "slow-cpu 1 1001", "slow-cpu 1 1.5", "slow-disk 1 -- -5"] {
+        for line in [
+            "slow-cpu 1 0",
+            "slow-cpu 1 1",
+            "slow-cpu 1 1001",
+            "slow-cpu 1 1.5",
+            "slow-disk 1 -- -5",
+        ] {
             assert!(conduct_after(&[line]).is_err(), "{line}");
         }
 
@@ -343,6 +385,11 @@ mod tests {
         assert_eq!(serde_json::from_str::<Vec<Fault>>(json).unwrap(), faults);
 
         let line = r#"{"order":1,"peers":[],"conduct":{"faults":[{"slow-cpu":{}}]}}"#;
-        assert!(Rules::read(line).unwrap_err().to_string().contains("missing field `factor`"));
+        assert!(
+            Rules::read(line)
+                .unwrap_err()
+                .to_string()
+                .contains("missing field `factor`")
+        );
     }
 }

@@ -32,7 +32,14 @@ impl Link {
 
 impl fmt::Display for Link {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let LinkFaults { block, loss_percent, delay_ms, jitter_ms, duplicate_percent, rate_kbit } = self.treatment;
+        let LinkFaults {
+            block,
+            loss_percent,
+            delay_ms,
+            jitter_ms,
+            duplicate_percent,
+            rate_kbit,
+        } = self.treatment;
         write!(f, "{} to {}:", self.from, self.to)?;
         let facts = [
             block.then(|| "blocked".to_owned()),
@@ -46,7 +53,11 @@ impl fmt::Display for Link {
             write!(f, "{} {fact}", if place > 0 { "," } else { "" })?;
         }
         if !self.protocols.is_empty() {
-            let names: Vec<String> = self.protocols.iter().map(|flow| format!("{flow:?}").to_lowercase()).collect();
+            let names: Vec<String> = self
+                .protocols
+                .iter()
+                .map(|flow| format!("{flow:?}").to_lowercase())
+                .collect();
             write!(f, " ({})", names.join(", "))?;
         }
         Ok(())
@@ -61,7 +72,10 @@ impl FromStr for End {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        (!text.eq_ignore_ascii_case("all")).then(|| notation::node(text)).transpose().map(Self)
+        (!text.eq_ignore_ascii_case("all"))
+            .then(|| notation::node(text))
+            .transpose()
+            .map(Self)
     }
 }
 
@@ -82,7 +96,12 @@ impl LinkOrder {
     /// A treatment of all that one end sends to the other.
     #[must_use]
     pub const fn one_way(from: Option<usize>, to: Option<usize>, treatment: LinkFaults) -> Self {
-        Self { ends: (End(from), End(to)), one_way: true, protocols: Vec::new(), treatment }
+        Self {
+            ends: (End(from), End(to)),
+            one_way: true,
+            protocols: Vec::new(),
+            treatment,
+        }
     }
 
     /// The links that it names among so many nodes.
@@ -92,13 +111,22 @@ impl LinkOrder {
         let pairs = (0..nodes).flat_map(move |from| (0..nodes).map(move |to| (from, to)));
         let named =
             pairs.filter(move |&(from, to)| from != to && (names(from, to) || !self.one_way && names(to, from)));
-        named.map(|(from, to)| Link { from, to, protocols: self.protocols.clone(), treatment: self.treatment })
+        named.map(|(from, to)| Link {
+            from,
+            to,
+            protocols: self.protocols.clone(),
+            treatment: self.treatment,
+        })
     }
 
     /// Whether it blocks or mends, and does nothing else.
     #[must_use]
     pub fn only_blocks(&self) -> bool {
-        self.treatment == LinkFaults { block: self.treatment.block, ..LinkFaults::default() }
+        self.treatment
+            == LinkFaults {
+                block: self.treatment.block,
+                ..LinkFaults::default()
+            }
     }
 
     pub(crate) fn check(&self) -> Result<(), Refusal> {
@@ -118,7 +146,14 @@ impl fmt::Display for LinkOrder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let end = |end: End| end.0.map_or_else(|| "all".to_owned(), |node| node.to_string());
         write!(f, "link {} {}", end(self.ends.0), end(self.ends.1))?;
-        let LinkFaults { block, loss_percent, delay_ms, jitter_ms, duplicate_percent, rate_kbit } = self.treatment;
+        let LinkFaults {
+            block,
+            loss_percent,
+            delay_ms,
+            jitter_ms,
+            duplicate_percent,
+            rate_kbit,
+        } = self.treatment;
         let number = |name, number: f64| (number != 0.0).then(|| format!("{name}={number}"));
         let flags = [
             self.one_way.then(|| "one-way".to_owned()),
@@ -188,6 +223,11 @@ impl LinkArgs {
             rate_kbit: self.rate,
         };
         let (ends, one_way) = ((self.from, self.to), self.one_way);
-        LinkOrder { ends, one_way, protocols: self.protocol.clone(), treatment }
+        LinkOrder {
+            ends,
+            one_way,
+            protocols: self.protocol.clone(),
+            treatment,
+        }
     }
 }

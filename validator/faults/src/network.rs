@@ -75,7 +75,10 @@ impl Network {
                     };
                     link.protocols = Flow::ALL.into_iter().filter(lasts).collect();
                     if !link.protocols.is_empty() {
-                        self.treat(Link { treatment: LinkFaults::default(), ..link });
+                        self.treat(Link {
+                            treatment: LinkFaults::default(),
+                            ..link
+                        });
                     }
                 }
             }
@@ -102,9 +105,16 @@ impl Network {
     /// What a node does wrong among the nodes with these identities.
     #[must_use]
     pub fn conduct(&self, node: usize, identities: impl Iterator<Item = String>) -> NodeFaults {
-        let faults: Vec<_> =
-            self.faults.iter().filter(|fault| fault.node == node).map(|own| own.fault.clone()).collect();
-        NodeFaults { identities: identities.filter(|_| !faults.is_empty()).collect(), faults }
+        let faults: Vec<_> = self
+            .faults
+            .iter()
+            .filter(|fault| fault.node == node)
+            .map(|own| own.fault.clone())
+            .collect();
+        NodeFaults {
+            identities: identities.filter(|_| !faults.is_empty()).collect(),
+            faults,
+        }
     }
 
     /// Splits `nodes` nodes into groups, which replace the previous ones.
@@ -128,12 +138,26 @@ impl Network {
     /// Sets the treatment of one direction of a link. It replaces everything set there before for the same protocols:
     /// only the newest treatment of a protocol counts. One that does nothing only removes the old ones.
     fn treat(&mut self, link: Link) {
-        let named = |link: &Link| if link.protocols.is_empty() { Flow::ALL.to_vec() } else { link.protocols.clone() };
+        let named = |link: &Link| {
+            if link.protocols.is_empty() {
+                Flow::ALL.to_vec()
+            } else {
+                link.protocols.clone()
+            }
+        };
         let new = named(&link);
-        for old in self.links.iter_mut().filter(|old| (old.from, old.to) == (link.from, link.to)) {
+        for old in self
+            .links
+            .iter_mut()
+            .filter(|old| (old.from, old.to) == (link.from, link.to))
+        {
             let rest: Vec<Flow> = named(old).into_iter().filter(|flow| !new.contains(flow)).collect();
             // An empty list means all protocols, so an old treatment with none left must be removed.
-            old.treatment = if rest.is_empty() { LinkFaults::default() } else { old.treatment };
+            old.treatment = if rest.is_empty() {
+                LinkFaults::default()
+            } else {
+                old.treatment
+            };
             old.protocols = rest;
         }
         self.links.retain(|old| old.treatment != LinkFaults::default());
@@ -166,9 +190,14 @@ impl Network {
                 ..PeerRules::default()
             };
             for link in &self.links {
-                let protocols = if link.protocols.is_empty() { &Flow::ALL[..] } else { &link.protocols };
+                let protocols = if link.protocols.is_empty() {
+                    &Flow::ALL[..]
+                } else {
+                    &link.protocols
+                };
                 if (link.from, link.to) == (node, other) {
-                    peer.outbound.extend(protocols.iter().map(|flow| (*flow, link.treatment)));
+                    peer.outbound
+                        .extend(protocols.iter().map(|flow| (*flow, link.treatment)));
                 } else if (link.from, link.to) == (other, node) {
                     for flow in protocols {
                         if link.treatment.block {
@@ -187,7 +216,10 @@ impl Network {
                 }
             }
             if self.group_of(node) != self.group_of(other) {
-                let block = LinkFaults { block: true, ..LinkFaults::default() };
+                let block = LinkFaults {
+                    block: true,
+                    ..LinkFaults::default()
+                };
                 peer.outbound.extend(Flow::ALL.map(|flow| (flow, block)));
                 peer.unheard.extend(Flow::ALL);
             }
@@ -195,7 +227,11 @@ impl Network {
                 peers.push(peer);
             }
         }
-        Rules { order, peers, conduct: self.conduct(node, endpoints.iter().map(|place| place.identity.clone())) }
+        Rules {
+            order,
+            peers,
+            conduct: self.conduct(node, endpoints.iter().map(|place| place.identity.clone())),
+        }
     }
 
     /// As the page shows it among this many nodes, of which some are down.
@@ -219,7 +255,9 @@ impl Network {
 
     /// The groups of this many nodes, as text for people; `None` without a partition.
     pub fn partitioned(&self, nodes: usize) -> Option<String> {
-        let rest: Vec<usize> = (0..nodes).filter(|node| self.group_of(*node) == Some(self.groups.len())).collect();
+        let rest: Vec<usize> = (0..nodes)
+            .filter(|node| self.group_of(*node) == Some(self.groups.len()))
+            .collect();
         let groups = self.groups.iter().chain([&rest]).filter(|group| !group.is_empty());
         let text = |group: &Vec<usize>| group.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
         (!self.groups.is_empty()).then(|| groups.map(text).collect::<Vec<_>>().join(" | "))
@@ -242,7 +280,11 @@ mod tests {
     fn endpoints(nodes: u16) -> Vec<Endpoint> {
         let address = |node| SocketAddr::from(([127, 0, 0, 1], 8_000 + node));
         (0..nodes)
-            .map(|node| Endpoint { identity: node.to_string(), addresses: vec![address(node)], region: None })
+            .map(|node| Endpoint {
+                identity: node.to_string(),
+                addresses: vec![address(node)],
+                region: None,
+            })
             .collect()
     }
 
@@ -253,12 +295,23 @@ mod tests {
         for from in 0..usize::from(nodes) {
             for to in (0..usize::from(nodes)).filter(|to| *to != from) {
                 let about = |rules: Rules, who: usize| {
-                    rules.peers.into_iter().find(|peer| peer.identity == who.to_string()).unwrap_or_default()
+                    rules
+                        .peers
+                        .into_iter()
+                        .find(|peer| peer.identity == who.to_string())
+                        .unwrap_or_default()
                 };
                 let sends = about(network.rules(from, 1, &endpoints), to);
                 let hears = about(network.rules(to, 1, &endpoints), from);
-                let blocked = sends.outbound.get(&Flow::Gossip).is_some_and(|treatment| treatment.block);
-                assert_eq!(blocked, hears.unheard.contains(&Flow::Gossip), "both sides enforce a block");
+                let blocked = sends
+                    .outbound
+                    .get(&Flow::Gossip)
+                    .is_some_and(|treatment| treatment.block);
+                assert_eq!(
+                    blocked,
+                    hears.unheard.contains(&Flow::Gossip),
+                    "both sides enforce a block"
+                );
                 if !blocked {
                     text.push(format!("{from}>{to}"));
                 }
@@ -275,8 +328,14 @@ mod tests {
 
     #[test]
     fn groups_hear_themselves_and_nobody_else() {
-        assert_eq!(heard(&partitioned(&[&[0, 1], &[2]], 3).expect("two groups"), 3), "0>1 1>0");
-        assert_eq!(heard(&partitioned(&[&[0], &[1], &[2]], 3).expect("three groups"), 3), "");
+        assert_eq!(
+            heard(&partitioned(&[&[0, 1], &[2]], 3).expect("two groups"), 3),
+            "0>1 1>0"
+        );
+        assert_eq!(
+            heard(&partitioned(&[&[0], &[1], &[2]], 3).expect("three groups"), 3),
+            ""
+        );
     }
 
     #[test]
@@ -302,10 +361,23 @@ mod tests {
     #[test]
     fn a_block_of_one_way_leaves_the_other_and_a_partition_beats_what_a_link_does() {
         let mut network = Network::default();
-        network.treat(Link { from: 0, to: 1, protocols: Vec::new(), treatment: BLOCK });
+        network.treat(Link {
+            from: 0,
+            to: 1,
+            protocols: Vec::new(),
+            treatment: BLOCK,
+        });
         assert_eq!(heard(&network, 2), "1>0");
-        let slow = LinkFaults { delay_ms: 9, ..LinkFaults::default() };
-        network.treat(Link { from: 0, to: 1, protocols: Vec::new(), treatment: slow });
+        let slow = LinkFaults {
+            delay_ms: 9,
+            ..LinkFaults::default()
+        };
+        network.treat(Link {
+            from: 0,
+            to: 1,
+            protocols: Vec::new(),
+            treatment: slow,
+        });
         assert_eq!((heard(&network, 2).as_str(), network.links.len()), ("0>1 1>0", 1));
         network.partition(&[vec![0], vec![1]], 2).expect("two groups");
         assert_eq!(heard(&network, 2), "");
@@ -316,13 +388,30 @@ mod tests {
     #[test]
     fn a_link_is_treated_in_the_named_protocols_until_it_is_treated_otherwise() {
         let mut network = Network::default();
-        let slow = LinkFaults { delay_ms: 9, loss_percent: 2.5, ..LinkFaults::default() };
-        network.treat(Link { from: 1, to: 0, protocols: vec![Flow::Turbine], treatment: slow });
+        let slow = LinkFaults {
+            delay_ms: 9,
+            loss_percent: 2.5,
+            ..LinkFaults::default()
+        };
+        network.treat(Link {
+            from: 1,
+            to: 0,
+            protocols: vec![Flow::Turbine],
+            treatment: slow,
+        });
         let rules = network.rules(1, 7, &endpoints(2));
-        assert_eq!((rules.order, rules.peers[0].outbound.get(&Flow::Turbine)), (7, Some(&slow)));
+        assert_eq!(
+            (rules.order, rules.peers[0].outbound.get(&Flow::Turbine)),
+            (7, Some(&slow))
+        );
         assert_eq!(rules.peers[0].outbound.len(), 1);
         assert_eq!(network.links[0].to_string(), "1 to 0: loses 2.5 %, 9 ms late (turbine)");
-        network.treat(Link { from: 1, to: 0, protocols: Vec::new(), treatment: LinkFaults::default() });
+        network.treat(Link {
+            from: 1,
+            to: 0,
+            protocols: Vec::new(),
+            treatment: LinkFaults::default(),
+        });
         assert!(network.is_whole());
     }
 
@@ -330,12 +419,26 @@ mod tests {
     fn of_two_treatments_the_newest_counts_in_each_protocol_and_the_other_in_the_rest() {
         let mut network = Network::default();
         let lay = |network: &mut Network, protocols: &[Flow], loss_percent: f64, delay_ms: u32| {
-            let treatment = LinkFaults { loss_percent, delay_ms, ..LinkFaults::default() };
-            network.treat(Link { from: 0, to: 1, protocols: protocols.to_vec(), treatment });
+            let treatment = LinkFaults {
+                loss_percent,
+                delay_ms,
+                ..LinkFaults::default()
+            };
+            network.treat(Link {
+                from: 0,
+                to: 1,
+                protocols: protocols.to_vec(),
+                treatment,
+            });
         };
         let does = |network: &Network, flow: Flow| {
             let rules = network.rules(0, 1, &endpoints(2));
-            let treatment = rules.peers.first().and_then(|peer| peer.outbound.get(&flow)).copied().unwrap_or_default();
+            let treatment = rules
+                .peers
+                .first()
+                .and_then(|peer| peer.outbound.get(&flow))
+                .copied()
+                .unwrap_or_default();
             (treatment.loss_percent, treatment.delay_ms)
         };
         lay(&mut network, &[], 10.0, 0);
@@ -367,10 +470,16 @@ mod tests {
         for lines in pairs {
             let [first, second] = [lines.0, lines.1].map(|line| line.parse::<crate::Order>().unwrap().verb);
             let [mut both, mut alone] = <[Network; 2]>::default();
-            both.apply(&first, 3).and(both.apply(&second, 3)).and(alone.apply(&second, 3)).unwrap();
+            both.apply(&first, 3)
+                .and(both.apply(&second, 3))
+                .and(alone.apply(&second, 3))
+                .unwrap();
             both.undo(&first, 3);
             assert_eq!(both, alone);
-            assert_eq!(serde_json::from_value::<Network>(serde_json::json!(both)).unwrap(), both);
+            assert_eq!(
+                serde_json::from_value::<Network>(serde_json::json!(both)).unwrap(),
+                both
+            );
             both.undo(&second, 3);
             assert!(both.is_whole(), "{both:?}");
         }
@@ -378,7 +487,11 @@ mod tests {
 
     #[test]
     fn faults_add_to_the_distance_between_regions_and_heal_leaves_it() {
-        let located = |region| Endpoint { identity: String::new(), addresses: Vec::new(), region: Some(region) };
+        let located = |region| Endpoint {
+            identity: String::new(),
+            addresses: Vec::new(),
+            region: Some(region),
+        };
         let endpoints = [located(Region::London), located(Region::Tokyo)];
         let delay = |network: &Network, flow| network.rules(0, 1, &endpoints).peers[0].outbound[&flow].delay_ms;
 

@@ -6,8 +6,12 @@ use std::{fmt, str::FromStr, time::Duration};
 /// A node: `2`, or `node-2` as `status` prints it.
 pub fn node(text: &str) -> Result<usize, String> {
     let name = text.trim().to_ascii_lowercase();
-    let number = name.strip_prefix("node").map_or(name.as_str(), |number| number.trim_start_matches(['-', '_', ' ']));
-    number.parse().map_err(|_| format!("`{text}` is not a node; use its number or name, such as 2 or node-2"))
+    let number = name
+        .strip_prefix("node")
+        .map_or(name.as_str(), |number| number.trim_start_matches(['-', '_', ' ']));
+    number
+        .parse()
+        .map_err(|_| format!("`{text}` is not a node; use its number or name, such as 2 or node-2"))
 }
 
 /// Groups of nodes: `0,1 2`, with or without spaces after the commas, or `0,1 | 2`, as `status` prints them.
@@ -15,19 +19,32 @@ pub fn groups(words: &[String]) -> Result<Vec<Vec<usize>>, String> {
     let text = words.join(" ");
     let closed = text.split(',').map(str::trim).collect::<Vec<_>>().join(",");
     let groups = closed.split(|c: char| c.is_whitespace() || "|/;".contains(c));
-    let group = |group: &str| group.split(',').filter(|part| !part.is_empty()).map(node).collect::<Result<Vec<_>, _>>();
+    let group = |group: &str| {
+        group
+            .split(',')
+            .filter(|part| !part.is_empty())
+            .map(node)
+            .collect::<Result<Vec<_>, _>>()
+    };
     let groups = groups.map(group).collect::<Result<Vec<_>, _>>()?;
     Ok(groups.into_iter().filter(|group| !group.is_empty()).collect())
 }
 
 /// Things with commas between them.
 pub fn listed(things: impl IntoIterator<Item = impl ToString>) -> String {
-    things.into_iter().map(|thing| thing.to_string()).collect::<Vec<_>>().join(",")
+    things
+        .into_iter()
+        .map(|thing| thing.to_string())
+        .collect::<Vec<_>>()
+        .join(",")
 }
 
 /// A choice as it is typed.
 pub fn word(choice: &impl clap::ValueEnum) -> String {
-    choice.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+    choice
+        .to_possible_value()
+        .map(|value| value.get_name().to_owned())
+        .unwrap_or_default()
 }
 
 /// Milliseconds, with or without a sign: `-300`, `+300ms` or `2s`.
@@ -37,7 +54,11 @@ pub fn millis(text: &str) -> Result<i32, String> {
     let Ok(Span::Millis(ms)) = digits.parse().or_else(|_| format!("{digits}ms").parse()) else {
         return Err("expected milliseconds, such as 300 or 2s".to_owned());
     };
-    Ok(if text.starts_with('-') { -ms.cast_signed() } else { ms.cast_signed() })
+    Ok(if text.starts_with('-') {
+        -ms.cast_signed()
+    } else {
+        ms.cast_signed()
+    })
 }
 
 /// A length of time.
@@ -151,11 +172,28 @@ mod tests {
 
     #[test]
     fn groups_are_parted_by_blanks_and_their_nodes_by_commas_however_they_are_spaced() {
-        for text in ["0,1 2", "0, 1 2", "0 ,1 2", "0,1, 2,", "node-0,node-1 node-2", "0,1 | 2", "0,1/2", "0,1;2"] {
-            let expected = if text == "0,1, 2," { vec![vec![0, 1, 2]] } else { vec![vec![0, 1], vec![2]] };
+        for text in [
+            "0,1 2",
+            "0, 1 2",
+            "0 ,1 2",
+            "0,1, 2,",
+            "node-0,node-1 node-2",
+            "0,1 | 2",
+            "0,1/2",
+            "0,1;2",
+        ] {
+            let expected = if text == "0,1, 2," {
+                vec![vec![0, 1, 2]]
+            } else {
+                vec![vec![0, 1], vec![2]]
+            };
             assert_eq!(groups(&words(text)), Ok(expected), "{text}");
         }
-        assert_eq!(groups(&["0, 1 2".to_owned()]), Ok(vec![vec![0, 1], vec![2]]), "in quotes");
+        assert_eq!(
+            groups(&["0, 1 2".to_owned()]),
+            Ok(vec![vec![0, 1], vec![2]]),
+            "in quotes"
+        );
         assert!(groups(&words("0,x 2")).is_err_and(|why| why.contains("`x` is not a node")));
     }
 
@@ -166,7 +204,10 @@ mod tests {
         }
         assert_eq!("20slots".parse(), Ok(Span::Slots(20)));
         for text in ["", "20", "slots", "1.5 slots", "-1s", "1,5s", "inf s", "9999h"] {
-            assert!(text.parse::<Span>().is_err_and(|why| why.0.contains("20 slots, 500ms")), "{text}");
+            assert!(
+                text.parse::<Span>().is_err_and(|why| why.0.contains("20 slots, 500ms")),
+                "{text}"
+            );
         }
         assert_eq!(["-300", "+2s", "−1ms"].map(millis), [Ok(-300), Ok(2_000), Ok(-1)]);
     }

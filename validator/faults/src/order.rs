@@ -51,7 +51,10 @@ enum Other {
 
 /// Adds the arguments that most verbs share.
 fn complete(verb: Command) -> Command {
-    let node = Arg::new("node").value_name("NODE").value_parser(notation::node).help("Which node: 2 or node-2");
+    let node = Arg::new("node")
+        .value_name("NODE")
+        .value_parser(notation::node)
+        .help("Which node: 2 or node-2");
     let verb = match verb.get_name() {
         "flood" => verb.arg(node.long("from").default_value("0")),
         name if Other::has_subcommand(name) => verb,
@@ -84,13 +87,17 @@ impl Subcommand for Order {
 impl FromArgMatches for Order {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
         let invalid = |why: String| Error::raw(ErrorKind::InvalidValue, why);
-        let (name, own) = matches.subcommand().ok_or_else(|| invalid("the command is missing".to_owned()))?;
+        let (name, own) = matches
+            .subcommand()
+            .ok_or_else(|| invalid("the command is missing".to_owned()))?;
         let node = || own.get_one("node").copied().unwrap_or_default();
         let verb = if Other::has_subcommand(name) {
             match Other::from_arg_matches(matches)? {
-                Other::Restart { node: Some(node), vote_without_tower, .. } => {
-                    FaultCommand::Act(node, Act::Restart { vote_without_tower })
-                }
+                Other::Restart {
+                    node: Some(node),
+                    vote_without_tower,
+                    ..
+                } => FaultCommand::Act(node, Act::Restart { vote_without_tower }),
                 Other::Restart { hard_fork, .. } => FaultCommand::HardFork(hard_fork.flatten()),
                 Other::Partition { groups } => FaultCommand::Partition(notation::groups(&groups).map_err(invalid)?),
                 Other::Heal => FaultCommand::Heal,
@@ -103,8 +110,13 @@ impl FromArgMatches for Order {
             FaultCommand::Act(node(), Act::from_arg_matches(matches)?)
         };
         let words = own.try_get_many::<String>("for").ok().flatten();
-        let span = words.map(|words| words.cloned().collect::<Vec<_>>().join(" ").parse()).transpose();
-        Ok(Self { verb, span: span.map_err(|Refusal(why)| invalid(why))? })
+        let span = words
+            .map(|words| words.cloned().collect::<Vec<_>>().join(" ").parse())
+            .transpose();
+        Ok(Self {
+            verb,
+            span: span.map_err(|Refusal(why)| invalid(why))?,
+        })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
@@ -118,17 +130,40 @@ impl Order {
     /// # Errors
     /// What the command line would say, in one line.
     pub fn read<T: Subcommand>(line: &str) -> Result<T, Refusal> {
-        let command = Command::new("").no_binary_name(true).disable_help_subcommand(true).disable_help_flag(true);
+        let command = Command::new("")
+            .no_binary_name(true)
+            .disable_help_subcommand(true)
+            .disable_help_flag(true);
         let command = T::augment_subcommands(command).subcommand_required(true);
-        let verbs = command.get_subcommands().map(Command::get_name).collect::<Vec<_>>().join(", ");
+        let verbs = command
+            .get_subcommands()
+            .map(Command::get_name)
+            .collect::<Vec<_>>()
+            .join(", ");
         let line = line.split(',').map(str::trim).collect::<Vec<_>>().join(",");
-        let read = command.try_get_matches_from(line.split_whitespace()).and_then(|words| T::from_arg_matches(&words));
+        let read = command
+            .try_get_matches_from(line.split_whitespace())
+            .and_then(|words| T::from_arg_matches(&words));
         read.map_err(|error| {
-            if matches!(error.kind(), ErrorKind::InvalidSubcommand | ErrorKind::MissingSubcommand) {
-                return Refusal(format!("`{line}` does not start with a command; the commands are {verbs}"));
+            if matches!(
+                error.kind(),
+                ErrorKind::InvalidSubcommand | ErrorKind::MissingSubcommand
+            ) {
+                return Refusal(format!(
+                    "`{line}` does not start with a command; the commands are {verbs}"
+                ));
             }
-            let text = error.to_string().trim().trim_start_matches("error: ").replace("\n\n", "; ");
-            Refusal(text.split_whitespace().collect::<Vec<_>>().join(" ").replace("Usage:", "write"))
+            let text = error
+                .to_string()
+                .trim()
+                .trim_start_matches("error: ")
+                .replace("\n\n", "; ");
+            Refusal(
+                text.split_whitespace()
+                    .collect::<Vec<_>>()
+                    .join(" ")
+                    .replace("Usage:", "write"),
+            )
         })
     }
 }
@@ -167,7 +202,10 @@ mod tests {
         for line in LINES.split(';') {
             let (order, timed) = (line.parse::<Order>().expect(line), format!("{line} --for 3 slots"));
             assert_eq!(order.to_string(), line);
-            assert_eq!(timed.parse::<Order>().ok().map(|order| order.to_string()), order.verb.lasts().then_some(timed));
+            assert_eq!(
+                timed.parse::<Order>().ok().map(|order| order.to_string()),
+                order.verb.lasts().then_some(timed)
+            );
         }
     }
 

@@ -68,7 +68,10 @@ impl Region {
     #[must_use]
     pub fn round_trip_ms(self, other: Self) -> u32 {
         let (one, other) = (self as usize, other as usize);
-        ROUND_TRIPS_MS[one.max(other)].get(one.min(other)).copied().unwrap_or(Self::LOCAL_ROUND_TRIP_MS)
+        ROUND_TRIPS_MS[one.max(other)]
+            .get(one.min(other))
+            .copied()
+            .unwrap_or(Self::LOCAL_ROUND_TRIP_MS)
     }
 
     /// The time that a packet takes to another region. One direction gets the extra millisecond of an odd round trip.
@@ -110,10 +113,16 @@ impl FromStr for Region {
 
     fn from_str(text: &str) -> Result<Self, Refusal> {
         let wanted = word(text);
-        Self::ALL.into_iter().find(|region| region.to_string() == wanted).ok_or_else(|| {
-            let known = Self::ALL.map(|region| region.to_string()).join(", ");
-            Refusal(format!("`{}` is not a region; use one of {known}", sundog_types::quote::quote(text)))
-        })
+        Self::ALL
+            .into_iter()
+            .find(|region| region.to_string() == wanted)
+            .ok_or_else(|| {
+                let known = Self::ALL.map(|region| region.to_string()).join(", ");
+                Refusal(format!(
+                    "`{}` is not a region; use one of {known}",
+                    sundog_types::quote::quote(text)
+                ))
+            })
     }
 }
 
@@ -137,16 +146,26 @@ mod tests {
     #[test]
     fn a_region_is_read_by_its_name_or_its_word() {
         for region in Region::ALL {
-            assert_eq!((region.name().parse(), region.to_string().parse()), (Ok(region), Ok(region)));
+            assert_eq!(
+                (region.name().parse(), region.to_string().parse()),
+                (Ok(region), Ok(region))
+            );
         }
         assert_eq!("SAO_PAULO".parse(), Ok(Region::SaoPaulo));
-        assert!("paris".parse::<Region>().is_err_and(|why| why.0.contains("use one of frankfurt, amsterdam")));
+        assert!(
+            "paris"
+                .parse::<Region>()
+                .is_err_and(|why| why.0.contains("use one of frankfurt, amsterdam"))
+        );
     }
 
     #[test]
     fn nodes_take_the_regions_in_turn() {
         let regions = [Region::London, Region::Tokyo];
-        assert_eq!([0, 1, 2].map(|node| Region::in_turn(&regions, node)), [0, 1, 0].map(|index| Some(regions[index])));
+        assert_eq!(
+            [0, 1, 2].map(|node| Region::in_turn(&regions, node)),
+            [0, 1, 0].map(|index| Some(regions[index]))
+        );
         assert_eq!(Region::in_turn(&[], 0), None);
     }
 }

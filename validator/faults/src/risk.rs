@@ -13,7 +13,10 @@ impl Network {
             return None;
         }
         let lies = |node: &usize| after.faults.iter().any(|one| one.node == *node && is_byzantine(one));
-        let byzantine: u128 = (0..stakes.len()).filter(lies).map(|node| u128::from(stakes[node])).sum();
+        let byzantine: u128 = (0..stakes.len())
+            .filter(lies)
+            .map(|node| u128::from(stakes[node]))
+            .sum();
         let total: u128 = stakes.iter().map(|stake| u128::from(*stake)).sum();
         let percent = byzantine * 100 / total.max(1);
         let limit = ConsensusKind::Alpenglow.byzantine_limit();
@@ -40,7 +43,9 @@ impl Network {
             }
         }
         let total: u128 = stakes.iter().map(|(stake, _)| u128::from(*stake)).sum();
-        !groups.values().any(|stake| ConsensusKind::Tower.quorum().is_met(*stake, total))
+        !groups
+            .values()
+            .any(|stake| ConsensusKind::Tower.quorum().is_met(*stake, total))
     }
 
     /// A warning if `verb`, on top of these faults, can halt a cluster with these stakes for good. `stakes` pairs each
@@ -51,14 +56,20 @@ impl Network {
         after.apply(verb, stakes.len()).ok()?;
         let total: u128 = stakes.iter().map(|(stake, _)| u128::from(*stake)).sum();
         let stake_of = |counts: &dyn Fn(usize) -> bool| -> u128 {
-            (0..stakes.len()).filter(|node| counts(*node)).map(|node| u128::from(stakes[node].0)).sum()
+            (0..stakes.len())
+                .filter(|node| counts(*node))
+                .map(|node| u128::from(stakes[node].0))
+                .sum()
         };
         let strays = |fault: &Fault| match fault {
             Fault::Spoil { how } => *how != Flaw::Erasure,
             fault => *fault == Fault::Diverge,
         };
         let why = match verb {
-            FaultCommand::Fault(NodeFault { node: leader, fault: Fault::Equivocate { to } }) => {
+            FaultCommand::Fault(NodeFault {
+                node: leader,
+                fault: Fault::Equivocate { to },
+            }) => {
                 let every_other = (0..stakes.len()).filter(|node| node != leader).step_by(2).collect();
                 let second = if to.is_empty() { &every_other } else { to };
                 let side = |gets_second| stake_of(&|node| stakes[node].1 && second.contains(&node) == gets_second);
@@ -75,9 +86,12 @@ impl Network {
                 (astray * 3 >= total)
                     .then_some("a third of the stake or more will vote for banks that the rest rejects")?
             }
-            FaultCommand::Act(node, Act::Lose { what: File::Tower | File::Votes })
-                if u128::from(stakes[*node].0) * 3 >= total =>
-            {
+            FaultCommand::Act(
+                node,
+                Act::Lose {
+                    what: File::Tower | File::Votes,
+                },
+            ) if u128::from(stakes[*node].0) * 3 >= total => {
                 "a third of the stake or more will refuse to vote without its tower"
             }
             _ => return None,
@@ -92,19 +106,37 @@ mod tests {
 
     /// Whether the last of these commands is warned about on the default localnet.
     fn warns(commands: &str) -> bool {
-        let mut verbs: Vec<_> = commands.split("; ").map(|line| line.parse::<Order>().unwrap().verb).collect();
+        let mut verbs: Vec<_> = commands
+            .split("; ")
+            .map(|line| line.parse::<Order>().unwrap().verb)
+            .collect();
         let last = verbs.pop().unwrap();
         let mut network = Network::default();
         verbs.iter().for_each(|verb| network.apply(verb, 3).unwrap());
-        network.halt_risk(&last, &[(1_000, true), (600, true), (400, true)]).is_some()
+        network
+            .halt_risk(&last, &[(1_000, true), (600, true), (400, true)])
+            .is_some()
     }
 
     #[test]
     fn only_faults_that_outlast_heal_get_a_warning() {
-        for risky in ["equivocate 0 --to 1,2", "equivocate 1", "spoil 0", "diverge 1; spoil 2", "lose 0 tower"] {
+        for risky in [
+            "equivocate 0 --to 1,2",
+            "equivocate 1",
+            "spoil 0",
+            "diverge 1; spoil 2",
+            "lose 0 tower",
+        ] {
             assert!(warns(risky), "{risky}");
         }
-        for safe in ["equivocate 2 --to 1", "spoil 0 erasure", "diverge 1", "lose 0 ledger", "kill 0", "diverge 9"] {
+        for safe in [
+            "equivocate 2 --to 1",
+            "spoil 0 erasure",
+            "diverge 1",
+            "lose 0 ledger",
+            "kill 0",
+            "diverge 9",
+        ] {
             assert!(!warns(safe), "{safe}");
         }
     }
@@ -113,7 +145,15 @@ mod tests {
     fn rooting_stops_when_a_third_of_the_stake_is_cut_off() {
         let stakes = [(1_000, true), (600, true), (400, false)];
         let stops = |line: &str| Network::default().stops_rooting(&line.parse::<Order>().unwrap().verb, &stakes);
-        assert!(["kill 1", "pause 0", "partition 1", "withhold 1 votes"].into_iter().all(stops));
-        assert!(!["partition 2", "restart 0", "skip 0", "heal", "kill 9"].into_iter().any(stops));
+        assert!(
+            ["kill 1", "pause 0", "partition 1", "withhold 1 votes"]
+                .into_iter()
+                .all(stops)
+        );
+        assert!(
+            !["partition 2", "restart 0", "skip 0", "heal", "kill 9"]
+                .into_iter()
+                .any(stops)
+        );
     }
 }

@@ -38,7 +38,14 @@ pub enum Flow {
 
 impl Flow {
     /// Every one.
-    pub const ALL: [Self; 6] = [Self::Gossip, Self::Turbine, Self::Repair, Self::Votes, Self::Transactions, Self::Sync];
+    pub const ALL: [Self; 6] = [
+        Self::Gossip,
+        Self::Turbine,
+        Self::Repair,
+        Self::Votes,
+        Self::Transactions,
+        Self::Sync,
+    ];
 }
 
 /// What is done to packets that are sent to a peer.
@@ -74,14 +81,23 @@ impl LinkFaults {
     pub fn validate(&self) -> Result<(), RulesError> {
         for (name, percent) in [("loss", self.loss_percent), ("duplicate", self.duplicate_percent)] {
             if !(0.0..=100.0).contains(&percent) {
-                return Err(RulesError::Range { name, range: "0 to 100 percent" });
+                return Err(RulesError::Range {
+                    name,
+                    range: "0 to 100 percent",
+                });
             }
         }
         if self.delay_ms.saturating_add(self.jitter_ms) > DELAY_MS_MAX {
-            return Err(RulesError::Range { name: "delay with jitter", range: "up to 60000 milliseconds" });
+            return Err(RulesError::Range {
+                name: "delay with jitter",
+                range: "up to 60000 milliseconds",
+            });
         }
         if self.rate_kbit.is_some_and(|rate| rate < RATE_KBIT_MIN) {
-            return Err(RulesError::Range { name: "rate", range: "at least 8 kilobits per second" });
+            return Err(RulesError::Range {
+                name: "rate",
+                range: "at least 8 kilobits per second",
+            });
         }
         Ok(())
     }
@@ -151,7 +167,10 @@ impl Rules {
     /// If they cannot be followed.
     pub fn read(line: &str) -> Result<Self, RulesError> {
         if line.len() > LINE_BYTES_MAX {
-            return Err(RulesError::TooMany { what: "bytes", most: LINE_BYTES_MAX });
+            return Err(RulesError::TooMany {
+                what: "bytes",
+                most: LINE_BYTES_MAX,
+            });
         }
         let rules: Self = serde_json::from_str(line).map_err(|error| RulesError::Form(error.to_string()))?;
         rules.validate()?;
@@ -164,12 +183,21 @@ impl Rules {
     /// If something exceeds them.
     pub fn validate(&self) -> Result<(), RulesError> {
         if self.peers.len() > PEERS_MAX {
-            return Err(RulesError::TooMany { what: "peers", most: PEERS_MAX });
+            return Err(RulesError::TooMany {
+                what: "peers",
+                most: PEERS_MAX,
+            });
         }
         if self.peers.iter().any(|peer| peer.addresses.len() > ADDRESSES_MAX) {
-            return Err(RulesError::TooMany { what: "addresses per peer", most: ADDRESSES_MAX });
+            return Err(RulesError::TooMany {
+                what: "addresses per peer",
+                most: ADDRESSES_MAX,
+            });
         }
-        self.peers.iter().flat_map(|peer| peer.outbound.values()).try_for_each(LinkFaults::validate)
+        self.peers
+            .iter()
+            .flat_map(|peer| peer.outbound.values())
+            .try_for_each(LinkFaults::validate)
     }
 }
 
@@ -179,14 +207,23 @@ mod tests {
 
     #[test]
     fn rules_are_read_as_they_were_written() {
-        let treatment = LinkFaults { loss_percent: 12.5, delay_ms: 50, rate_kbit: Some(100), ..LinkFaults::default() };
+        let treatment = LinkFaults {
+            loss_percent: 12.5,
+            delay_ms: 50,
+            rate_kbit: Some(100),
+            ..LinkFaults::default()
+        };
         let peer = PeerRules {
             identity: "x".into(),
             addresses: vec![([127, 0, 0, 1], 8_000).into()],
             unheard: [Flow::Gossip, Flow::Sync].into(),
             outbound: [(Flow::Turbine, treatment)].into(),
         };
-        let rules = Rules { order: u64::MAX, peers: vec![peer], ..Rules::default() };
+        let rules = Rules {
+            order: u64::MAX,
+            peers: vec![peer],
+            ..Rules::default()
+        };
         let line = serde_json::to_string(&rules).expect("rules serialise");
         assert_eq!(Rules::read(&line).expect("good rules"), rules, "{line}");
     }
@@ -201,18 +238,59 @@ mod tests {
         refused("{\"order\":1,\"peers\":[],\"more\":1}", "more");
         refused("", "invalid fault rules");
         let peers = |peer: &PeerRules, count| {
-            serde_json::to_string(&Rules { order: 1, peers: vec![peer.clone(); count], ..Rules::default() })
-                .expect("rules serialise")
+            serde_json::to_string(&Rules {
+                order: 1,
+                peers: vec![peer.clone(); count],
+                ..Rules::default()
+            })
+            .expect("rules serialise")
         };
         refused(&peers(&PeerRules::default(), PEERS_MAX + 1), "peers");
         let addresses = vec![([127, 0, 0, 1], 1).into(); ADDRESSES_MAX + 1];
-        refused(&peers(&PeerRules { addresses, ..PeerRules::default() }, 1), "addresses");
-        let with = |treatment| PeerRules { outbound: [(Flow::Votes, treatment)].into(), ..PeerRules::default() };
+        refused(
+            &peers(
+                &PeerRules {
+                    addresses,
+                    ..PeerRules::default()
+                },
+                1,
+            ),
+            "addresses",
+        );
+        let with = |treatment| PeerRules {
+            outbound: [(Flow::Votes, treatment)].into(),
+            ..PeerRules::default()
+        };
         let bad = [
-            (LinkFaults { loss_percent: 100.1, ..LinkFaults::default() }, "loss"),
-            (LinkFaults { duplicate_percent: -1.0, ..LinkFaults::default() }, "duplicate"),
-            (LinkFaults { delay_ms: 1, jitter_ms: DELAY_MS_MAX, ..LinkFaults::default() }, "delay"),
-            (LinkFaults { rate_kbit: Some(7), ..LinkFaults::default() }, "rate"),
+            (
+                LinkFaults {
+                    loss_percent: 100.1,
+                    ..LinkFaults::default()
+                },
+                "loss",
+            ),
+            (
+                LinkFaults {
+                    duplicate_percent: -1.0,
+                    ..LinkFaults::default()
+                },
+                "duplicate",
+            ),
+            (
+                LinkFaults {
+                    delay_ms: 1,
+                    jitter_ms: DELAY_MS_MAX,
+                    ..LinkFaults::default()
+                },
+                "delay",
+            ),
+            (
+                LinkFaults {
+                    rate_kbit: Some(7),
+                    ..LinkFaults::default()
+                },
+                "rate",
+            ),
         ];
         for (treatment, part) in bad {
             refused(&peers(&with(treatment), 1), part);

@@ -15,7 +15,10 @@ impl Target {
     /// A node on another host.
     #[must_use]
     pub fn on_host(identity: &str, host: IpAddr) -> Self {
-        Self { identity: identity.to_owned(), host: Some(host) }
+        Self {
+            identity: identity.to_owned(),
+            host: Some(host),
+        }
     }
 }
 
@@ -25,7 +28,10 @@ impl FromStr for Target {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         match text.split_once('@') {
             Some((identity, host)) => Ok(Self::on_host(identity, host.parse()?)),
-            None => Ok(Self { identity: text.to_owned(), host: None }),
+            None => Ok(Self {
+                identity: text.to_owned(),
+                host: None,
+            }),
         }
     }
 }

@@ -32,7 +32,10 @@ impl Timers {
 
     /// Takes the commands whose time is over.
     pub fn due(&mut self, now: u64) -> Vec<FaultCommand> {
-        self.0.extract_if(.., |(end, _)| *end <= now).map(|(_, verb)| verb).collect()
+        self.0
+            .extract_if(.., |(end, _)| *end <= now)
+            .map(|(_, verb)| verb)
+            .collect()
     }
 
     /// The commands that wait, with their ends.
@@ -58,16 +61,30 @@ mod tests {
             (FaultCommand::Heal, None),
             (skip(1), Some(5)),
         ];
-        for (verb, end) in verbs.into_iter().chain([(FaultCommand::Act(1, Act::RESTART), None), (skip(1), Some(9))]) {
+        for (verb, end) in verbs
+            .into_iter()
+            .chain([(FaultCommand::Act(1, Act::RESTART), None), (skip(1), Some(9))])
+        {
             timers.set(&verb, end).unwrap();
         }
-        assert_eq!([4, 8, 9, 99].map(|now| timers.due(now)), [vec![], vec![kill(0)], vec![skip(1)], vec![]]);
+        assert_eq!(
+            [4, 8, 9, 99].map(|now| timers.due(now)),
+            [vec![], vec![kill(0)], vec![skip(1)], vec![]]
+        );
     }
 
     #[test]
     fn when_they_are_full_a_timer_is_refused_and_heal_is_not() {
         let mut timers = Timers::default();
-        assert_eq!((0..2 * TIMERS_MAX).flat_map(|node| timers.set(&Fault::Skip.of(node), Some(1))).count(), TIMERS_MAX);
-        assert_eq!((timers.set(&FaultCommand::Heal, None), timers.waiting()), (Ok(()), &[][..]));
+        assert_eq!(
+            (0..2 * TIMERS_MAX)
+                .flat_map(|node| timers.set(&Fault::Skip.of(node), Some(1)))
+                .count(),
+            TIMERS_MAX
+        );
+        assert_eq!(
+            (timers.set(&FaultCommand::Heal, None), timers.waiting()),
+            (Ok(()), &[][..])
+        );
     }
 }

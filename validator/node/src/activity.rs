@@ -117,7 +117,10 @@ impl Activity {
 
     #[inline(never)]
     pub(crate) fn record_event(&mut self, at: u64, event: &Event) {
-        let reached = |slot: &Slot, milestone| Record::Reached { slot: slot.get(), milestone };
+        let reached = |slot: &Slot, milestone| Record::Reached {
+            slot: slot.get(),
+            milestone,
+        };
         let record = match event {
             Event::BlockComplete { block, .. } => return self.record_block(at, block),
             Event::Dead { slot, why } => return self.record_dead(*slot, why),
@@ -150,8 +153,18 @@ impl Activity {
         }
 
         let key = (block.slot, block.meta.bank_hash).into();
-        self.votes.push(at, Record::Block { key, parent: block.meta.parent.get() });
-        for executed in block.transactions.iter().filter(|executed| is_simple_vote(&executed.transaction)) {
+        self.votes.push(
+            at,
+            Record::Block {
+                key,
+                parent: block.meta.parent.get(),
+            },
+        );
+        for executed in block
+            .transactions
+            .iter()
+            .filter(|executed| is_simple_vote(&executed.transaction))
+        {
             if let Some(vote) = parse_vote(&executed.transaction).filter(|_| executed.meta.status.is_ok()) {
                 self.votes.push(at, tower_vote(&vote.voted, Route::Block));
             }
@@ -179,7 +192,12 @@ impl Activity {
         if rows.len() == FORWARDS_MAX {
             rows.pop_front();
         }
-        rows.push_back(Forwards { at: now.unix_ms, slot, to, transactions });
+        rows.push_back(Forwards {
+            at: now.unix_ms,
+            slot,
+            to,
+            transactions,
+        });
         self.open_rows += 1;
     }
 
@@ -202,7 +220,12 @@ fn is_gossip_vote(done: &Done) -> bool {
 
 fn tower_vote(vote: &VoteOnWire, route: Route) -> Record {
     let block = (Slot::new(vote.last_slot().unwrap_or_default()), vote.hash).into();
-    Record::Vote { voter: NodeId::of(&vote.vote_account), block, kind: VoteKind::Tower, route }
+    Record::Vote {
+        voter: NodeId::of(&vote.vote_account),
+        block,
+        kind: VoteKind::Tower,
+        route,
+    }
 }
 
 fn ballot(voter: &Pubkey, vote: alpenglow::Vote, route: Route) -> Record {
@@ -212,7 +235,12 @@ fn ballot(voter: &Pubkey, vote: alpenglow::Vote, route: Route) -> Record {
         alpenglow::Vote::Finalize(_) => VoteKind::Finalize,
         alpenglow::Vote::Skip(_) | alpenglow::Vote::SkipFallback(_) => VoteKind::Skip,
     };
-    Record::Vote { voter: NodeId::of(voter), block: BlockKey(vote.slot().get(), 0), kind, route }
+    Record::Vote {
+        voter: NodeId::of(voter),
+        block: BlockKey(vote.slot().get(), 0),
+        kind,
+        route,
+    }
 }
 
 #[cfg(test)]
@@ -227,16 +255,33 @@ mod tests {
                 activity.record_forward(Now::default(), slot, [leader; 32].into(), 3);
             }
         }
-        assert_eq!((activity.forwards.len(), activity.forwarded()), (FORWARDS_MAX, 12 * FORWARDS_MAX as u64));
-        assert!(activity.forwards.iter().all(|row| row.transactions == 6 && row.slot.get() >= FORWARDS_MAX as u64 / 2));
+        assert_eq!(
+            (activity.forwards.len(), activity.forwarded()),
+            (FORWARDS_MAX, 12 * FORWARDS_MAX as u64)
+        );
+        assert!(
+            activity
+                .forwards
+                .iter()
+                .all(|row| row.transactions == 6 && row.slot.get() >= FORWARDS_MAX as u64 / 2)
+        );
     }
 
     #[test]
     fn the_reasons_of_the_lowest_dead_slots_are_evicted() {
         let mut activity = Activity::default();
         for slot in (0..=DEAD_SLOTS_MAX as u64).map(Slot::new) {
-            activity.record_event(0, &Event::Dead { slot, why: "a bad tick".to_owned() });
+            activity.record_event(
+                0,
+                &Event::Dead {
+                    slot,
+                    why: "a bad tick".to_owned(),
+                },
+            );
         }
-        assert_eq!((activity.dead_slots.len(), activity.dead_slots.get(&Slot::ZERO)), (DEAD_SLOTS_MAX, None));
+        assert_eq!(
+            (activity.dead_slots.len(), activity.dead_slots.get(&Slot::ZERO)),
+            (DEAD_SLOTS_MAX, None)
+        );
     }
 }

@@ -26,9 +26,14 @@ impl Default for BegunBlocks {
 
 impl BegunBlocks {
     pub(crate) fn add(&mut self, leader: Pubkey, slot: Slot) {
-        let Some(latest) = self.0.get_or_insert_with(leader, LatestBlocks::default) else { return };
+        let Some(latest) = self.0.get_or_insert_with(leader, LatestBlocks::default) else {
+            return;
+        };
         if slot > latest.highest {
-            *latest = LatestBlocks { highest: slot, second: latest.highest };
+            *latest = LatestBlocks {
+                highest: slot,
+                second: latest.highest,
+            };
         } else if slot < latest.highest {
             latest.second = latest.second.max(slot);
         }

@@ -56,7 +56,12 @@ use sundog_types::{
 /// The version that nodes announce: the release whose behaviour they match, and which client they are (unlisted).
 #[must_use]
 pub const fn version(rules: Rules) -> Version {
-    Version { number: rules.version(), commit: 0, feature_set: rules.feature_set(), client: CLIENT_ID }
+    Version {
+        number: rules.version(),
+        commit: 0,
+        feature_set: rules.feature_set(),
+        client: CLIENT_ID,
+    }
 }
 
 /// What a node starts from.
@@ -138,7 +143,11 @@ pub struct SyncBounds {
 
 impl Default for SyncBounds {
     fn default() -> Self {
-        Self { frame_bytes_max: 10_000_000, messages_per_second: 100, connections_per_address: 3 }
+        Self {
+            frame_bytes_max: 10_000_000,
+            messages_per_second: 100,
+            connections_per_address: 3,
+        }
     }
 }
 
@@ -175,7 +184,12 @@ impl Boot {
         let (root, restarts, restarted) = self.restarted_root(&ledger, signer.scheme())?;
         let wait = self.wait(&ledger, &root)?;
         let config = self.config(signer, &root, restarts.forks.shred_version(&genesis_hash), now);
-        let Config { identity, shred_version: version, ref signer, .. } = config;
+        let Config {
+            identity,
+            shred_version: version,
+            ref signer,
+            ..
+        } = config;
         let ledger_replay = LedgerReplay::new(now, &ledger, root.slot())?;
         let saved = self.tower.as_deref();
         let origin = Origin {
@@ -195,9 +209,18 @@ impl Boot {
 
         let versions = Versions::new(version, earlier_versions(&restarts.forks, &genesis_hash));
         let served = Arc::new(Served(SingleShreds::new(ledger.clone())));
-        let mut turbine = Turbine::new(self.turbine(version), Arc::clone(signer), served, self.seed_for(b"turbine"));
+        let mut turbine = Turbine::new(
+            self.turbine(version),
+            Arc::clone(signer),
+            served,
+            self.seed_for(b"turbine"),
+        );
         turbine.set_versions(versions.clone());
-        let mut sync = BulkSync::new(self.sync(version, genesis_hash).validate()?, identity, self.seed_for(b"sync"));
+        let mut sync = BulkSync::new(
+            self.sync(version, genesis_hash).validate()?,
+            identity,
+            self.seed_for(b"sync"),
+        );
         sync.set_versions(versions);
         let gulfstream = GulfstreamConfig {
             slot: self.genesis.slot_duration(),
@@ -205,7 +228,12 @@ impl Boot {
             ..GulfstreamConfig::default()
         };
         let block_id = last_set_root(&ledger, &root)?;
-        let mut gossip = Gossip::new(self.gossip(version, now), Arc::clone(signer), self.seed_for(b"gossip"), now)?;
+        let mut gossip = Gossip::new(
+            self.gossip(version, now),
+            Arc::clone(signer),
+            self.seed_for(b"gossip"),
+            now,
+        )?;
         gossip.set_direct_votes(root.consensus().sends_votes_directly());
         Ok(Node {
             now,
@@ -220,12 +248,20 @@ impl Boot {
             gulfstream: Gulfstream::new(gulfstream, identity, self.seed_for(b"gulfstream")),
             consensus,
             producer: BlockProducer::new(led),
-            replayer: Replayer::new(Frozen { bank: Arc::clone(&root), mine: false, block_id, transactions: 0 }),
+            replayer: Replayer::new(Frozen {
+                bank: Arc::clone(&root),
+                mine: false,
+                block_id,
+                transactions: 0,
+            }),
             ledger_replay,
             duplicate_proofs: DuplicateProofs::new(root.slot()),
             roots: Roots::new(root.slot()),
             schedules: Schedules::new(&root),
-            cluster: Cluster { wait, ..Cluster::default() },
+            cluster: Cluster {
+                wait,
+                ..Cluster::default()
+            },
             storage: Storage::new(Kept::new(self.retention, &ledger, root.slot())?, ledger),
             checks: Checks::default(),
             publisher: Publisher::new(now),
@@ -250,8 +286,14 @@ impl Boot {
 
         let restarts = ledger.restarts()?;
         let root = self.root(&ledger, &restarts.forks)?;
-        let heir = Heir { identity: &self.identity, vote_account: voter.account, tower: self.tower.as_deref() };
-        let Some(inherited) = heir.inherit(others, &root, &restarts) else { return Ok(None) };
+        let heir = Heir {
+            identity: &self.identity,
+            vote_account: voter.account,
+            tower: self.tower.as_deref(),
+        };
+        let Some(inherited) = heir.inherit(others, &root, &restarts) else {
+            return Ok(None);
+        };
         self.tower = Some(inherited.bytes);
         Ok(Some(inherited.identity))
     }
@@ -291,7 +333,9 @@ impl Boot {
             ticks_per_slot: self.genesis.ticks_per_slot(),
             shred_version,
             first_slot: Slot::new(self.genesis.first_slot),
-            genesis_ms: u64::try_from(self.genesis.creation_time).unwrap_or_default().saturating_mul(1_000),
+            genesis_ms: u64::try_from(self.genesis.creation_time)
+                .unwrap_or_default()
+                .saturating_mul(1_000),
             started,
             policies: Policies::of(root),
             timing: Timing::default(),
@@ -310,7 +354,11 @@ impl Boot {
     }
 
     fn sync(&self, version: u16, genesis_hash: Hash) -> SyncConfig {
-        let role = if self.voter.is_some() { Role::Voting } else { Role::Following };
+        let role = if self.voter.is_some() {
+            Role::Voting
+        } else {
+            Role::Following
+        };
         SyncConfig {
             frame_bytes_max: self.sync.frame_bytes_max,
             messages_per_second: self.sync.messages_per_second,
@@ -320,9 +368,15 @@ impl Boot {
     }
 
     fn gossip(&self, version: u16, now: Now) -> GossipConfig {
-        let outset_us = self.gossip.outset_us.unwrap_or_else(|| now.unix_ms.saturating_mul(1_000));
-        let contact =
-            Contact { addresses: self.addresses, version: self::version(Rules::of(&self.genesis)), outset_us };
+        let outset_us = self
+            .gossip
+            .outset_us
+            .unwrap_or_else(|| now.unix_ms.saturating_mul(1_000));
+        let contact = Contact {
+            addresses: self.addresses,
+            version: self::version(Rules::of(&self.genesis)),
+            outset_us,
+        };
         let usual = GossipConfig::new(version, contact);
         // How long an epoch takes once the first, shorter ones are over.
         let slots = u32::try_from(self.genesis.epoch_schedule.slots_per_epoch).unwrap_or(u32::MAX);
@@ -331,7 +385,10 @@ impl Boot {
             entrypoints: self.entrypoints.clone(),
             known: self.gossip.known.clone(),
             allow_private: self.allow_private,
-            limits: Limits { staked_lasts: epoch, ..usual.limits },
+            limits: Limits {
+                staked_lasts: epoch,
+                ..usual.limits
+            },
             pull_items_min: self.gossip.pull_items_min.unwrap_or(usual.pull_items_min),
             packet_limits: self.gossip.packet_limits,
             ..usual
@@ -374,7 +431,11 @@ impl Boot {
     fn check_bank(&self, bank: &Bank) -> Result<(), RestartError> {
         match (self.restart.wait_at, self.restart.bank_hash) {
             (Some(slot), Some(expected)) if slot == bank.slot() && expected != bank.hash() => {
-                Err(RestartError::OtherBank { slot, ours: bank.hash(), expected })
+                Err(RestartError::OtherBank {
+                    slot,
+                    ours: bank.hash(),
+                    expected,
+                })
             }
             _ => Ok(()),
         }
@@ -384,7 +445,11 @@ impl Boot {
     /// there.
     fn wait(&self, ledger: &Ledger, root: &Bank) -> Result<Option<Wait>, BootError> {
         match self.restart.wait_at {
-            Some(slot) if slot > root.slot() => Err(RestartError::Early { slot, root: root.slot() }.into()),
+            Some(slot) if slot > root.slot() => Err(RestartError::Early {
+                slot,
+                root: root.slot(),
+            }
+            .into()),
             Some(slot) if slot == root.slot() && ledger.shred_slots(slot.next(), 1)?.is_empty() => {
                 Ok(Some(Wait::at(slot)))
             }
@@ -397,13 +462,18 @@ impl Boot {
         let accounts = Arc::new(RootedAccounts::new(Arc::clone(&self.store)));
         if ledger.root()?.is_some() {
             let mut bank = Bank::restore(accounts).map_err(|e| BootError::Bank(e.to_string()))?;
-            Arc::get_mut(&mut bank).expect("nobody else has it yet").set_hard_forks(forks.clone());
+            Arc::get_mut(&mut bank)
+                .expect("nobody else has it yet")
+                .set_hard_forks(forks.clone());
             return Ok(bank);
         }
         let bank = Bank::genesis_block(&self.genesis, accounts).map_err(|e| BootError::Bank(e.to_string()))?;
         let mut batch = bank.root_batch();
         sundog_ledger::set_root(&mut batch, bank.slot(), &[]);
-        let meta = SlotMeta { previous_blockhash: Hash::default(), ..meta_of(&bank, Tally::default()) };
+        let meta = SlotMeta {
+            previous_blockhash: Hash::default(),
+            ..meta_of(&bank, Tally::default())
+        };
         sundog_ledger::put_meta(&mut batch, bank.slot(), &meta);
         sundog_ledger::put_header(&mut batch, bank.slot(), &bank.header());
         self.store.commit(&batch, true)?;
@@ -416,7 +486,10 @@ impl Boot {
 /// The Merkle root of the root's last FEC set. Genesis has no shreds, nor has a block that came without them.
 fn last_set_root(ledger: &Ledger, root: &Bank) -> Result<Option<Hash>, LedgerError> {
     let stored = last_shred(ledger, root.slot())?.and_then(|shred| shred.merkle_root().ok());
-    Ok(stored.or_else(|| root.block_id().filter(|id| *id != Hash::default() && !root.consensus().has_block_markers())))
+    Ok(stored.or_else(|| {
+        root.block_id()
+            .filter(|id| *id != Hash::default() && !root.consensus().has_block_markers())
+    }))
 }
 
 /// The shred versions that a chain had before its hard forks, each with the last slot that has it.
@@ -445,7 +518,12 @@ struct Served(SingleShreds);
 
 impl Served {
     fn own_outline(&self, block: BlockRef) -> Option<Outline> {
-        self.0.ledger().outline(block.slot).ok().flatten().filter(|outline| outline.id() == block.id)
+        self.0
+            .ledger()
+            .outline(block.slot)
+            .ok()
+            .flatten()
+            .filter(|outline| outline.id() == block.id)
     }
 }
 
@@ -467,7 +545,8 @@ impl ShredSource for Served {
     }
 
     fn outline(&self, block: BlockRef) -> Option<Outline> {
-        self.own_outline(block).or_else(|| self.0.ledger().alternate_outline(block).ok().flatten())
+        self.own_outline(block)
+            .or_else(|| self.0.ledger().alternate_outline(block).ok().flatten())
     }
 
     fn shred_by_id(&self, block: BlockRef, index: ShredIndex) -> Option<Bytes> {

@@ -68,7 +68,10 @@ mod tests {
     }
 
     fn datagram(host: usize) -> Job {
-        Job::CheckGossip { from: home(host), bytes: Bytes::new() }
+        Job::CheckGossip {
+            from: home(host),
+            bytes: Bytes::new(),
+        }
     }
 
     fn vote() -> Job {
@@ -84,11 +87,17 @@ mod tests {
         }
         assert_eq!((0..CHECKS_MAX).filter(|_| checks.begin(&vote())).count(), RESERVED);
         (0..RESERVED).for_each(|_| checks.end(&Done::Vote(None)));
-        checks.end(&Done::Gossip { from: home(2), packet: Err(DropReason::Undecodable) });
+        checks.end(&Done::Gossip {
+            from: home(2),
+            packet: Err(DropReason::Undecodable),
+        });
         assert!(!checks.begin(&datagram(1)), "it still has its share");
         assert!(checks.begin(&datagram(2)) && !checks.begin(&datagram(2)));
         for host in (0..4).flat_map(|host| [host; OF_HOST_MAX]) {
-            checks.end(&Done::Gossip { from: home(host), packet: Err(DropReason::Undecodable) });
+            checks.end(&Done::Gossip {
+                from: home(host),
+                packet: Err(DropReason::Undecodable),
+            });
         }
         assert_eq!((checks.under_way, checks.of_host.len()), (0, 0));
     }

@@ -31,7 +31,10 @@ impl Cluster {
 
     /// Replaces the peers. Returns true the first time that they make a supermajority.
     pub(crate) fn set_peers(&mut self, peers: Arc<Vec<Peer>>, me: Pubkey, stakes: &EpochStakes) -> bool {
-        for peer in peers.iter().filter(|peer| peer.identity != me && !self.is_in_gossip(&peer.identity)) {
+        for peer in peers
+            .iter()
+            .filter(|peer| peer.identity != me && !self.is_in_gossip(&peer.identity))
+        {
             let address = peer.addresses.gossip.map(tracing::field::display);
             tracing::info!(peer = %peer.identity, address, stake = peer.stake, "gossip found a new peer");
         }
@@ -39,7 +42,10 @@ impl Cluster {
         if self.saw_supermajority {
             return false;
         }
-        let online = stakes.by_node().into_iter().filter(|(node, _)| *node == me || self.is_in_gossip(node));
+        let online = stakes
+            .by_node()
+            .into_iter()
+            .filter(|(node, _)| *node == me || self.is_in_gossip(node));
         let online: u128 = online.map(|(_, stake)| u128::from(stake)).sum();
         self.saw_supermajority = online * 3 > u128::from(stakes.total()) * 2;
         self.saw_supermajority

@@ -24,7 +24,9 @@ impl ClusterSlot {
         let quorum = chain.forks.root_bank().consensus().quorum();
         Self {
             voted: votes.reached_by(quorum, chain.forks),
-            unreplayed_slots: others_reached.get().saturating_sub(highest_shared_block(votes, chain).get()),
+            unreplayed_slots: others_reached
+                .get()
+                .saturating_sub(highest_shared_block(votes, chain).get()),
         }
     }
 
@@ -48,7 +50,10 @@ pub(crate) fn reached_by_others(votes: &ClusterVotes, chain: &ChainView<'_>) -> 
     for (account, validator) in &stakes.by_vote_account {
         if Some(*account) != ours && validator.node != chain.config.identity {
             let voted = votes.latest.get(account).copied().unwrap_or_default();
-            progress.push((voted.max(chain.cluster.begun_blocks.reached(&validator.node)), validator.stake));
+            progress.push((
+                voted.max(chain.cluster.begun_blocks.reached(&validator.node)),
+                validator.stake,
+            ));
         }
     }
     highest_slot_of(progress, root.consensus().byzantine_limit(), stakes.total()).unwrap_or_default()
@@ -79,7 +84,10 @@ mod tests {
     /// The fixture's node is the last validator.
     fn reached(fixture: &mut Fixture, blocks: &[(usize, u64)]) -> u64 {
         for (leader, slot) in blocks {
-            fixture.cluster.begun_blocks.add(fixture.keys[*leader].0.pubkey(), Slot::new(*slot));
+            fixture
+                .cluster
+                .begun_blocks
+                .add(fixture.keys[*leader].0.pubkey(), Slot::new(*slot));
         }
         reached_by_others(&ClusterVotes::default(), &fixture.chain()).get()
     }
@@ -94,7 +102,11 @@ mod tests {
     #[test]
     fn blocks_count_only_with_more_stake_than_the_protocol_lets_be_byzantine() {
         let blocks = [(1, 90), (1, 91), (2, 92), (2, 93)];
-        assert_eq!(reached(&mut Fixture::new(&[1_000, 600, 400]), &blocks), 0, "ours do not count");
+        assert_eq!(
+            reached(&mut Fixture::new(&[1_000, 600, 400]), &blocks),
+            0,
+            "ours do not count"
+        );
         assert_eq!(reached(&mut Fixture::alpenglow(&[1_000, 600, 400]), &blocks), 90);
     }
 }

@@ -38,12 +38,18 @@ impl Config {
 
     /// Whether this bank gives our vote account to another validator.
     pub(crate) fn is_hot_spare(&self, bank: &Bank) -> bool {
-        self.voter.as_ref().is_some_and(|voter| is_hot_spare(&self.identity, voter, bank))
+        self.voter
+            .as_ref()
+            .is_some_and(|voter| is_hot_spare(&self.identity, voter, bank))
     }
 
     /// The account that this node votes with on this bank.
     pub(crate) fn active_vote_account(&self, bank: &Bank) -> Option<Pubkey> {
-        if self.is_hot_spare(bank) { None } else { self.vote_account() }
+        if self.is_hot_spare(bank) {
+            None
+        } else {
+            self.vote_account()
+        }
     }
 }
 
@@ -59,7 +65,10 @@ impl Voter {
     /// The key of the authorized voter in this bank's epoch, or that voter's address if its key is missing.
     pub(crate) fn key(&self, bank: &Bank) -> Result<&Arc<Keypair>, Pubkey> {
         let authorized = bank.authorized_voter(&self.account).unwrap_or_default();
-        self.keys.iter().find(|key| key.pubkey() == authorized).ok_or(authorized)
+        self.keys
+            .iter()
+            .find(|key| key.pubkey() == authorized)
+            .ok_or(authorized)
     }
 }
 
@@ -67,6 +76,12 @@ impl Voter {
 pub(crate) fn is_hot_spare(identity: &Pubkey, voter: &Voter, bank: &Bank) -> bool {
     // After a vote account changes its validator, the old one keeps its duties for the epochs that are already fixed.
     let stakes = bank.current_epoch_stakes();
-    let is_on_duty = stakes.by_vote_account.get(&voter.account).is_some_and(|staked| staked.node == *identity);
-    !is_on_duty && bank.validator_identity(&voter.account).is_some_and(|named| named != *identity)
+    let is_on_duty = stakes
+        .by_vote_account
+        .get(&voter.account)
+        .is_some_and(|staked| staked.node == *identity);
+    !is_on_duty
+        && bank
+            .validator_identity(&voter.account)
+            .is_some_and(|named| named != *identity)
 }

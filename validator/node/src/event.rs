@@ -39,9 +39,16 @@ pub enum Event {
     /// A block can never become valid.
     Dead { slot: Slot, why: String },
     /// A vote for a slot left this node; `root` is the tower's.
-    Voted { slot: Slot, root: Slot, vote: Arc<VoteOnWire> },
+    Voted {
+        slot: Slot,
+        root: Slot,
+        vote: Arc<VoteOnWire>,
+    },
     /// A staked validator cast a newer vote than was known of it, in the transaction with this signature.
-    VoteSeen { vote: Arc<VoteOnWire>, signature: Signature },
+    VoteSeen {
+        vote: Arc<VoteOnWire>,
+        signature: Signature,
+    },
     /// The tower's root moved.
     Rooted { slot: Slot },
     /// Two thirds of the stake voted for this very block.
@@ -84,9 +91,25 @@ impl Event {
         match self {
             Self::SlotStarted { slot, leader, mine } => tracing::info!(%slot, %leader, mine, "slot started"),
             Self::BankCreated { slot, parent, .. } => tracing::debug!(%slot, %parent, "bank created"),
-            Self::BlockComplete { slot, parent, tally, transactions, bank_hash, block, .. } => {
+            Self::BlockComplete {
+                slot,
+                parent,
+                tally,
+                transactions,
+                bank_hash,
+                block,
+                ..
+            } => {
                 crate::block_work::log_production(block, tally.shreds);
-                let (Tally { shreds, recovered, repaired, ms }, txs) = (tally, transactions);
+                let (
+                    Tally {
+                        shreds,
+                        recovered,
+                        repaired,
+                        ms,
+                    },
+                    txs,
+                ) = (tally, transactions);
                 tracing::info!(%slot, %parent, shreds, recovered, repaired, txs, ms, %bank_hash, "block complete");
             }
             Self::Skipped { slot, leader } => tracing::info!(%slot, %leader, "skipped"),

@@ -15,7 +15,11 @@ pub fn fee_payer_problem(bank: &Bank, transaction: &VersionedTransaction, error:
             | TransactionError::InsufficientFundsForRent { account_index: 0 }
             | TransactionError::InvalidAccountForFee
     );
-    let payer = transaction.message.static_account_keys().first().filter(|_| is_about_payer)?;
+    let payer = transaction
+        .message
+        .static_account_keys()
+        .first()
+        .filter(|_| is_about_payer)?;
     let quote = bank.quote(&transaction.message).ok()?;
     let fee = quote.base_fee.saturating_add(quote.priority_fee);
     let detail = match error {
@@ -30,8 +34,14 @@ pub fn fee_payer_problem(bank: &Bank, transaction: &VersionedTransaction, error:
             let balance = bank.balance(payer);
             let minimum = bank.rent_minimum(0);
             let left = balance.checked_sub(fee).filter(|left| (1..minimum).contains(left))?;
-            format!("would keep {left} lamports after the fee, and needs {minimum} ({} missing)", minimum - left)
+            format!(
+                "would keep {left} lamports after the fee, and needs {minimum} ({} missing)",
+                minimum - left
+            )
         }
     };
-    Some(format!("{}: the fee payer {payer} {detail}", error.to_string().trim_end_matches('.')))
+    Some(format!(
+        "{}: the fee payer {payer} {detail}",
+        error.to_string().trim_end_matches('.')
+    ))
 }

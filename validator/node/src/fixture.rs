@@ -18,7 +18,10 @@ use sundog_turbine::{ShredSource, Turbine, TurbineConfig};
 use sundog_types::{Hash, Now, Pubkey, ShredIndex, Slot, peer::Addresses, sign::Identity};
 
 pub(crate) const HASHES_PER_TICK: u64 = 8;
-pub(crate) const START: Now = Now { mono_us: 1_000_000, unix_ms: 1_800_000_000_000 };
+pub(crate) const START: Now = Now {
+    mono_us: 1_000_000,
+    unix_ms: 1_800_000_000_000,
+};
 
 /// The identity and the vote account of each validator.
 pub(crate) type Keys = Vec<(Keypair, Keypair)>;
@@ -26,7 +29,9 @@ pub(crate) type Keys = Vec<(Keypair, Keypair)>;
 /// The last of the validators with these stakes, in SOL, on an empty disk.
 pub(crate) fn boot(rules: GenesisRules, stakes: &[u64], change: impl FnOnce(&mut LocalnetGenesis)) -> (Boot, Keys) {
     let key = |number: usize| Keypair::new_from_array([number as u8 + 1; 32]);
-    let keys: Vec<_> = (0..stakes.len()).map(|number| (key(2 * number), key(2 * number + 1))).collect();
+    let keys: Vec<_> = (0..stakes.len())
+        .map(|number| (key(2 * number), key(2 * number + 1)))
+        .collect();
     let validator = |((identity, vote), stake): (&(Keypair, Keypair), &u64)| GenesisValidator {
         identity: identity.pubkey(),
         identity_lamports: 500_000_000_000,
@@ -43,10 +48,15 @@ pub(crate) fn boot(rules: GenesisRules, stakes: &[u64], change: impl FnOnce(&mut
     let (identity, vote) = keys.last().expect("there is one");
     let boot = Boot {
         genesis: Arc::new(
-            genesis.build(&rules.with_voters(keys.iter().map(|(_, vote)| vote))).expect("it is consistent"),
+            genesis
+                .build(&rules.with_voters(keys.iter().map(|(_, vote)| vote)))
+                .expect("it is consistent"),
         ),
         identity: Arc::new(identity.insecure_clone()),
-        voter: Some(Voter { account: vote.pubkey(), keys: vec![Arc::new(vote.insecure_clone())] }),
+        voter: Some(Voter {
+            account: vote.pubkey(),
+            keys: vec![Arc::new(vote.insecure_clone())],
+        }),
         store: Arc::new(MemoryStore::new()),
         tower: None,
         tower_policy: TowerPolicy::default(),
@@ -108,7 +118,11 @@ impl Fixture {
     }
 
     pub(crate) fn alpenglow(stakes: &[u64]) -> Self {
-        Self::of(boot(GenesisRules::new(Rules::default()).with_alpenglow(), stakes, |_| ()))
+        Self::of(boot(
+            GenesisRules::new(Rules::default()).with_alpenglow(),
+            stakes,
+            |_| (),
+        ))
     }
 
     pub(crate) fn of((boot, keys): (Boot, Keys)) -> Self {
@@ -120,11 +134,24 @@ impl Fixture {
         Self {
             keys,
             now: START,
-            forks: Slots::new(Frozen { bank, mine: false, block_id: None, transactions: 0 }),
+            forks: Slots::new(Frozen {
+                bank,
+                mine: false,
+                block_id: None,
+                transactions: 0,
+            }),
             schedules,
-            turbine: Turbine::new(TurbineConfig::new(7), Arc::clone(&config.signer), Arc::new(NoShreds), [7; 32]),
+            turbine: Turbine::new(
+                TurbineConfig::new(7),
+                Arc::clone(&config.signer),
+                Arc::new(NoShreds),
+                [7; 32],
+            ),
             ledger: Ledger::new(Arc::clone(&boot.store)),
-            cluster: Cluster { saw_supermajority: true, ..Cluster::default() },
+            cluster: Cluster {
+                saw_supermajority: true,
+                ..Cluster::default()
+            },
             gossip: Table::new(config.identity, Limits::default()),
             producer: BlockProducer::new(None),
             config,

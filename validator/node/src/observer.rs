@@ -38,9 +38,17 @@ impl Observer {
     /// An observer of the node with this identity.
     #[must_use]
     pub fn new(identity: &Pubkey) -> Self {
-        let (vote_observer, hashes) =
-            (VoteObserver::new(NodeId::of(identity)), BoundedMap::new(HASHES_MAX, Evict::Lowest));
-        Self { vote_observer, view: None, hashes, leaders_end: 0, gossip_at: 0 }
+        let (vote_observer, hashes) = (
+            VoteObserver::new(NodeId::of(identity)),
+            BoundedMap::new(HASHES_MAX, Evict::Lowest),
+        );
+        Self {
+            vote_observer,
+            view: None,
+            hashes,
+            leaders_end: 0,
+            gossip_at: 0,
+        }
     }
 
     /// The notes about an effect. Most effects have none.
@@ -60,13 +68,31 @@ impl Observer {
         let mut failures: Vec<Failure> = match effect {
             Effect::Event(Event::BlockComplete { block, .. }) => {
                 let failed = |executed: &ExecutedTransaction| {
-                    let error =
-                        executed.meta.status.as_ref().err().filter(|_| !is_simple_vote(&executed.transaction))?;
+                    let error = executed
+                        .meta
+                        .status
+                        .as_ref()
+                        .err()
+                        .filter(|_| !is_simple_vote(&executed.transaction))?;
                     let (signature, slot) = (executed.transaction.signatures[0], Some(block.slot.get()));
                     let (kind, why) = (FailureKind::Failed, error_words(error));
-                    Some(Failure { at: unix_ms, signature, kind, slot, why, is_expiry: false, simulated: None })
+                    Some(Failure {
+                        at: unix_ms,
+                        signature,
+                        kind,
+                        slot,
+                        why,
+                        is_expiry: false,
+                        simulated: None,
+                    })
                 };
-                block.transactions.iter().rev().filter_map(failed).take(FAILURES_MAX).collect()
+                block
+                    .transactions
+                    .iter()
+                    .rev()
+                    .filter_map(failed)
+                    .take(FAILURES_MAX)
+                    .collect()
             }
             Effect::Publish(view) => {
                 let dropped = |mark: &Mark| {
@@ -76,7 +102,10 @@ impl Observer {
                         Step::Dropped(why) => why.words().to_owned(),
                         _ => return None,
                     };
-                    Some(Failure { is_expiry: mark.is_expiry(), ..Failure::dropped(unix_ms, signature, why) })
+                    Some(Failure {
+                        is_expiry: mark.is_expiry(),
+                        ..Failure::dropped(unix_ms, signature, why)
+                    })
                 };
                 view.marks.iter().rev().filter_map(dropped).take(FAILURES_MAX).collect()
             }
@@ -90,21 +119,51 @@ impl Observer {
         if view.confirmed.cheats().timeline().is_some() {
             self.vote_observer.timeline = view.timeline();
         }
-        let slots = [view.clock_slot, view.processed.slot(), view.confirmed.slot(), view.finalized.slot()];
+        let slots = [
+            view.clock_slot,
+            view.processed.slot(),
+            view.confirmed.slot(),
+            view.finalized.slot(),
+        ];
         let [clock, tip, confirmed, finalized] = slots.map(Slot::get);
         // The slot of a whole block is over, even if this node's clock is a moment behind its leader's.
         let clock = clock.max(tip + 1);
         self.note_leaders(view, clock);
         let holds = view.holds.clone();
-        let state = State { clock, tip, confirmed, finalized, holds, trouble: problem(view).map(str::to_owned) };
-        let totals = Totals { blocks: view.confirmed.block_height(), transactions: view.confirmed.transaction_count() };
-        self.vote_observer.reached(state, totals, view.vote_view.tower().and_then(|tower| tower.decision.as_ref()));
+        let state = State {
+            clock,
+            tip,
+            confirmed,
+            finalized,
+            holds,
+            trouble: problem(view).map(str::to_owned),
+        };
+        let totals = Totals {
+            blocks: view.confirmed.block_height(),
+            transactions: view.confirmed.transaction_count(),
+        };
+        self.vote_observer.reached(
+            state,
+            totals,
+            view.vote_view.tower().and_then(|tower| tower.decision.as_ref()),
+        );
         if self.vote_observer.at.abs_diff(self.gossip_at) >= GOSSIP_EVERY_MS {
             self.gossip_at = self.vote_observer.at;
-            let knows =
-                view.peers.iter().map(|peer| NodeId::of(&peer.identity)).filter(|peer| *peer != self.vote_observer.me);
-            let pushes = view.gossip_now.pushed_to.iter().map(|(_, peer, _)| NodeId::of(peer)).collect_set();
-            self.vote_observer.note(NoteKind::Gossip { knows: knows.collect(), pushes: pushes.into_iter().collect() });
+            let knows = view
+                .peers
+                .iter()
+                .map(|peer| NodeId::of(&peer.identity))
+                .filter(|peer| *peer != self.vote_observer.me);
+            let pushes = view
+                .gossip_now
+                .pushed_to
+                .iter()
+                .map(|(_, peer, _)| NodeId::of(peer))
+                .collect_set();
+            self.vote_observer.note(NoteKind::Gossip {
+                knows: knows.collect(),
+                pushes: pushes.into_iter().collect(),
+            });
         }
         let noted = self.view.as_ref().map_or(&[][..], |before| before.rounds());
         for round in view.rounds().iter().rev().filter(|round| !noted.contains(round)) {
@@ -118,7 +177,9 @@ impl Observer {
         while self.leaders_end < clock + 2 * LEADERS_AT_ONCE {
             let from = self.leaders_end;
             let leader = |slot| Some(NodeId::of(&view.leaders.leader(Slot::new(slot))?));
-            let Some(leaders) = (from..from + LEADERS_AT_ONCE).map(leader).collect() else { return };
+            let Some(leaders) = (from..from + LEADERS_AT_ONCE).map(leader).collect() else {
+                return;
+            };
             self.vote_observer.note(NoteKind::Leaders { from, leaders });
             self.leaders_end += LEADERS_AT_ONCE;
         }
@@ -128,18 +189,33 @@ impl Observer {
         match (event, &self.view) {
             (Event::BlockComplete { block, .. }, _) => self.block(block),
             (Event::Voted { vote, .. }, Some(view)) if let Some(tower) = view.vote_view.tower() => {
-                self.vote_observer.voted(vote, &tower.choice, view.finalized.current_epoch_stakes().total());
+                self.vote_observer
+                    .voted(vote, &tower.choice, view.finalized.current_epoch_stakes().total());
             }
             (Event::VoteSeen { vote, .. }, Some(view)) => {
                 let stakes = view.processed.current_epoch_stakes();
-                let voter = stakes.by_vote_account.get(&vote.vote_account).map(|stake| NodeId::of(&stake.node));
+                let voter = stakes
+                    .by_vote_account
+                    .get(&vote.vote_account)
+                    .map(|stake| NodeId::of(&stake.node));
                 if let Some(voter) = voter.filter(|voter| *voter != self.vote_observer.me) {
                     self.vote_observer.note(NoteKind::Vote(Vote::new(voter, vote)));
                 }
             }
-            (Event::Ballot { voter, vote: alpenglow::Vote::Notarize(block), .. }, Some(view)) => {
+            (
+                Event::Ballot {
+                    voter,
+                    vote: alpenglow::Vote::Notarize(block),
+                    ..
+                },
+                Some(view),
+            ) => {
                 // A vote may leave after its block has lost, and then says nothing about the root.
-                let root = if view.fork.contains(&block.slot) { view.finalized.slot().get() } else { 0 };
+                let root = if view.fork.contains(&block.slot) {
+                    view.finalized.slot().get()
+                } else {
+                    0
+                };
                 let block = (block.slot, self.hashes.get(&block.slot).copied().unwrap_or_default()).into();
                 self.vote_observer.note(NoteKind::Vote(Vote {
                     voter: NodeId::of(voter),
@@ -148,15 +224,27 @@ impl Observer {
                     tower: Vec::new(),
                 }));
             }
-            _ => {
-                describe(event, &self.vote_observer.timeline).into_iter().for_each(|what| self.vote_observer.note(what))
-            }
+            _ => describe(event, &self.vote_observer.timeline)
+                .into_iter()
+                .for_each(|what| self.vote_observer.note(what)),
         }
     }
 
-    fn block(&mut self, FrozenBlock { slot, meta, transactions, .. }: &FrozenBlock) {
+    fn block(
+        &mut self,
+        FrozenBlock {
+            slot,
+            meta,
+            transactions,
+            ..
+        }: &FrozenBlock,
+    ) {
         self.hashes.insert(*slot, meta.bank_hash);
-        let others = || transactions.iter().filter(|executed| !is_simple_vote(&executed.transaction));
+        let others = || {
+            transactions
+                .iter()
+                .filter(|executed| !is_simple_vote(&executed.transaction))
+        };
         self.vote_observer.note(NoteKind::Block {
             key: (*slot, meta.bank_hash).into(),
             parent: (meta.parent, self.hashes.get(&meta.parent).copied().unwrap_or_default()).into(),
@@ -200,27 +288,38 @@ fn problem(view: &View) -> Option<&'static str> {
 fn describe(event: &Event, timeline: &Timeline) -> Option<NoteKind> {
     let number = |slot: &Slot| timeline.rpc_slot(*slot);
     Some(match event {
-        Event::Lost { slot, .. } => Code::BlockDumped
-            .event(format!("dumped its block for slot {}: the cluster chose a different version", number(slot))),
+        Event::Lost { slot, .. } => Code::BlockDumped.event(format!(
+            "dumped its block for slot {}: the cluster chose a different version",
+            number(slot)
+        )),
         Event::Dead { slot, why } => Code::DeadSlot.event(format!("marked slot {} dead: {why}", number(slot))),
         Event::Duplicate { slot, why } => {
             Code::DuplicateDetected.event(format!("detected a duplicate block in slot {}: {why}", number(slot)))
         }
         // Once for a window.
-        Event::Ballot { vote: alpenglow::Vote::Skip(slot), mine: true, .. } if slot.next().get().is_multiple_of(4) => {
-            Code::SkipVote.event(format!("voted to skip the rest of the leader window up to slot {}", number(slot)))
-        }
+        Event::Ballot {
+            vote: alpenglow::Vote::Skip(slot),
+            mine: true,
+            ..
+        } if slot.next().get().is_multiple_of(4) => Code::SkipVote.event(format!(
+            "voted to skip the rest of the leader window up to slot {}",
+            number(slot)
+        )),
         Event::CaughtUp { slot } => Code::CaughtUp.event(format!("caught up at slot {}", number(slot))),
-        Event::Stranded { lowest, .. } => Code::Hold(Cause::Stranded)
-            .event(format!("cannot catch up: no peer has blocks before slot {}", number(lowest))),
+        Event::Stranded { lowest, .. } => Code::Hold(Cause::Stranded).event(format!(
+            "cannot catch up: no peer has blocks before slot {}",
+            number(lowest)
+        )),
         // Once for a turn of four.
         Event::Unpropagated { slot, last } if slot.get().is_multiple_of(4) => Code::LeaderSlotSkipped.event(format!(
             "skipped its leader slot {slot}: its block {last} has not propagated",
             slot = number(slot),
             last = number(last)
         )),
-        Event::Diverged(found) => Code::Hold(Cause::BankHashMismatch)
-            .event(format!("stopped voting: bank hash mismatch at slot {}", number(&found.slot))),
+        Event::Diverged(found) => Code::Hold(Cause::BankHashMismatch).event(format!(
+            "stopped voting: bank hash mismatch at slot {}",
+            number(&found.slot)
+        )),
         Event::Abandoned { slot, root, .. } => Code::ConfirmedSlotAbandoned.event(format!(
             "rooted {root}, which abandons the confirmed slot {slot}",
             slot = number(slot),
@@ -232,7 +331,10 @@ fn describe(event: &Event, timeline: &Timeline) -> Option<NoteKind> {
             who.percent()
         )),
         Event::Leaderless(Leaderless { from, root }) => {
-            let leaderless = Leaderless { from: timeline.number(*from), root: timeline.number(*root) };
+            let leaderless = Leaderless {
+                from: timeline.number(*from),
+                root: timeline.number(*root),
+            };
             Code::Hold(Cause::NoLeaderSchedule).event(format!("reports: {leaderless}"))
         }
         Event::Gossip(warning) => Code::GossipWarning.event(format!("reports: {warning}")),
@@ -248,7 +350,10 @@ impl View {
         for peer in self.peers.iter() {
             stakes.entry(peer.identity).or_default();
         }
-        let mut members: Vec<Member> = stakes.iter().map(|(identity, stake)| Member::new(identity, *stake)).collect();
+        let mut members: Vec<Member> = stakes
+            .iter()
+            .map(|(identity, stake)| Member::new(identity, *stake))
+            .collect();
         members.compact_sort_by_key(|member| std::cmp::Reverse(member.stake));
         members
     }

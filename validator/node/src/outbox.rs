@@ -28,7 +28,11 @@ pub(crate) struct Outbox<E> {
 impl<E> Outbox<E> {
     /// The effects of one call.
     pub(crate) fn of(call: impl FnOnce(&mut Self)) -> Self {
-        let mut out = Self { effects: Vec::new(), counted: None, is_view_stale: false };
+        let mut out = Self {
+            effects: Vec::new(),
+            counted: None,
+            is_view_stale: false,
+        };
         call(&mut out);
         out
     }

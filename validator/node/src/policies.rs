@@ -65,9 +65,19 @@ impl Policies {
             discards_saved_time: false,
             coalesces_batches: true,
         },
-        votes: VotePolicy { broadcasts: false, throttles_gossip: false, verifies_fast_path_first: false },
-        network: NetworkPolicy { forwarding: ForwardingPolicy::NEXT_LEADERS, broadcasts_shreds_directly: false },
-        startup: StartupPolicy { gossips_eagerly: false, skips_interrupted_slots: false },
+        votes: VotePolicy {
+            broadcasts: false,
+            throttles_gossip: false,
+            verifies_fast_path_first: false,
+        },
+        network: NetworkPolicy {
+            forwarding: ForwardingPolicy::NEXT_LEADERS,
+            broadcasts_shreds_directly: false,
+        },
+        startup: StartupPolicy {
+            gossips_eagerly: false,
+            skips_interrupted_slots: false,
+        },
     };
 
     /// A few nodes on one machine, with a test that waits for each transaction.
@@ -78,12 +88,26 @@ impl Policies {
             discards_saved_time: true,
             coalesces_batches: false,
         },
-        votes: VotePolicy { broadcasts: true, throttles_gossip: true, verifies_fast_path_first: true },
-        network: NetworkPolicy { forwarding: ForwardingPolicy::ALL_LEADERS, broadcasts_shreds_directly: true },
-        startup: StartupPolicy { gossips_eagerly: true, skips_interrupted_slots: true },
+        votes: VotePolicy {
+            broadcasts: true,
+            throttles_gossip: true,
+            verifies_fast_path_first: true,
+        },
+        network: NetworkPolicy {
+            forwarding: ForwardingPolicy::ALL_LEADERS,
+            broadcasts_shreds_directly: true,
+        },
+        startup: StartupPolicy {
+            gossips_eagerly: true,
+            skips_interrupted_slots: true,
+        },
     };
 
     pub(crate) fn of(root: &Bank) -> Self {
-        if root.is_instant() { Self::INSTANT } else { Self::STANDARD }
+        if root.is_instant() {
+            Self::INSTANT
+        } else {
+            Self::STANDARD
+        }
     }
 }

@@ -28,7 +28,11 @@ pub enum Input {
     Transactions { source: Source, packets: Vec<Bytes> },
     /// A transaction submitted by RPC. It cannot land after the last valid block height, and is sent again at most
     /// `retries_max` times.
-    Submit { packet: Bytes, last_valid_block_height: Option<u64>, retries_max: Option<u64> },
+    Submit {
+        packet: Bytes,
+        last_valid_block_height: Option<u64>,
+        retries_max: Option<u64>,
+    },
     /// The result of a job.
     Done(Done),
     /// Output of the Proof of History recorder.
@@ -51,7 +55,11 @@ pub enum Input {
 #[derive(Debug)]
 pub enum Effect {
     /// Send a datagram.
-    SendUdp { socket: Socket, to: SocketAddr, bytes: Bytes },
+    SendUdp {
+        socket: Socket,
+        to: SocketAddr,
+        bytes: Bytes,
+    },
     /// Send a shred to a peer: a QUIC datagram if it takes that, else UDP.
     SendShred {
         to: Pubkey,
@@ -60,7 +68,11 @@ pub enum Effect {
         priority: sundog_turbine::backlog::Priority,
     },
     /// Send transactions to a peer, each on a QUIC stream of its own.
-    SendTransactions { to: Pubkey, address: SocketAddr, transactions: Vec<Bytes> },
+    SendTransactions {
+        to: Pubkey,
+        address: SocketAddr,
+        transactions: Vec<Bytes>,
+    },
     /// Dial, send or close a link of bulk sync.
     Sync(sundog_turbine::sync::Effect),
     /// Do heavy work somewhere else; its [`Done`] comes back as an input.
@@ -81,7 +93,11 @@ pub enum Effect {
     /// End this node, and tell the operator why: another instance runs with the same identity.
     Stop { why: String },
     /// Send an Alpenglow vote or certificate to a peer, as a QUIC datagram.
-    SendVote { to: Pubkey, address: SocketAddr, bytes: Bytes },
+    SendVote {
+        to: Pubkey,
+        address: SocketAddr,
+        bytes: Bytes,
+    },
 }
 
 impl Effect {

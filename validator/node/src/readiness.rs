@@ -30,7 +30,9 @@ impl Reach {
     pub(crate) fn new(now: Now, identity: Pubkey, peers: &[Peer], forks: &Slots) -> Self {
         let is_online = |peer: &Peer| peer.identity != identity && now.since(peer.last_seen) <= HEARD_WITHIN;
         let is_heard = |node: &Pubkey| {
-            peers.binary_search_by_key(node, |peer| peer.identity).is_ok_and(|index| is_online(&peers[index]))
+            peers
+                .binary_search_by_key(node, |peer| peer.identity)
+                .is_ok_and(|index| is_online(&peers[index]))
         };
 
         let stakes = forks.root_bank().current_epoch_stakes();
@@ -43,7 +45,10 @@ impl Reach {
         let newest = forks.newest_bank();
         for (account, validator) in &stakes.by_vote_account {
             // After a key rotation, the votes come from the old identity or from the new one.
-            let nodes = [validator.node, newest.validator_identity(account).unwrap_or(validator.node)];
+            let nodes = [
+                validator.node,
+                newest.validator_identity(account).unwrap_or(validator.node),
+            ];
             if nodes.contains(&identity) {
                 reach.own_stake += u128::from(validator.stake);
             } else if nodes.iter().any(is_heard) {
@@ -170,7 +175,11 @@ impl ReadinessTracker {
         if slots > seen.distance_slots {
             return Readiness::Behind { slots };
         }
-        if self.confirmed_at.is_none() { Readiness::Starting } else { Readiness::Following }
+        if self.confirmed_at.is_none() {
+            Readiness::Starting
+        } else {
+            Readiness::Following
+        }
     }
 }
 
@@ -179,11 +188,20 @@ mod tests {
     use super::*;
 
     const fn reach(own_stake: u128, peer_stake: u128) -> Reach {
-        Reach { peers: 1, own_stake, peer_stake, total_stake: 100, consensus: ConsensusKind::Tower }
+        Reach {
+            peers: 1,
+            own_stake,
+            peer_stake,
+            total_stake: 100,
+            consensus: ConsensusKind::Tower,
+        }
     }
 
     const fn voted(slot: u64) -> ClusterSlot {
-        ClusterSlot { voted: Some(Slot::new(slot)), unreplayed_slots: 0 }
+        ClusterSlot {
+            voted: Some(Slot::new(slot)),
+            unreplayed_slots: 0,
+        }
     }
 
     /// A node with a quarter of the stake that hears everyone, and has confirmed the cluster's newest slot.
@@ -216,9 +234,14 @@ mod tests {
 
     #[test]
     fn a_node_is_isolated_below_a_third_of_the_stake_or_without_another_validator() {
-        for (own, peers, is_isolated) in
-            [(25, 8, true), (25, 9, false), (0, 33, true), (0, 34, false), (66, 0, true), (67, 0, false)]
-        {
+        for (own, peers, is_isolated) in [
+            (25, 8, true),
+            (25, 9, false),
+            (0, 33, true),
+            (0, 34, false),
+            (66, 0, true),
+            (67, 0, false),
+        ] {
             assert_eq!(reach(own, peers).is_isolated(), is_isolated, "{own} and {peers}");
         }
     }
@@ -226,7 +249,10 @@ mod tests {
     #[test]
     fn under_alpenglow_a_node_is_isolated_once_it_misses_sixty_percent() {
         for (own, peers, is_isolated) in [(20, 20, true), (20, 21, false), (59, 0, true), (60, 0, false)] {
-            let reach = Reach { consensus: ConsensusKind::Alpenglow, ..reach(own, peers) };
+            let reach = Reach {
+                consensus: ConsensusKind::Alpenglow,
+                ..reach(own, peers)
+            };
             assert_eq!(reach.is_isolated(), is_isolated, "{own} and {peers}");
         }
     }
@@ -234,7 +260,10 @@ mod tests {
     #[test]
     fn a_node_that_hears_no_votes_is_behind_and_not_halted_while_blocks_pile_up() {
         let at = |second: u64| Observation {
-            cluster_slot: ClusterSlot { unreplayed_slots: 2 * second.saturating_sub(5), ..voted(second.min(5)) },
+            cluster_slot: ClusterSlot {
+                unreplayed_slots: 2 * second.saturating_sub(5),
+                ..voted(second.min(5))
+            },
             ..level_at(second.min(5))
         };
         assert_eq!(changes(at), "0 starting, 1 following, 22 behind");
@@ -245,27 +274,53 @@ mod tests {
         let at = |second| match second {
             0..10 => level_at(second),
             10..25 => level_at(9),
-            25..50 => Observation { reach: reach(25, 0), ..level_at(9) },
+            25..50 => Observation {
+                reach: reach(25, 0),
+                ..level_at(9)
+            },
             50..53 => level_at(9),
-            53..55 => Observation { cluster_slot: voted(99), ..level_at(9) },
+            53..55 => Observation {
+                cluster_slot: voted(99),
+                ..level_at(9)
+            },
             _ => level_at(99),
         };
-        assert_eq!(changes(at), "0 starting, 1 following, 25 cut-off, 50 starting, 53 behind, 55 following");
+        assert_eq!(
+            changes(at),
+            "0 starting, 1 following, 25 cut-off, 50 starting, 53 behind, 55 following"
+        );
     }
 
     #[test]
     fn a_node_that_hears_a_third_of_the_stake_reports_a_halt_also_after_a_restart() {
-        let half = |slot| Observation { reach: reach(25, 25), ..level_at(slot) };
-        assert_eq!(changes(|second| half(second.min(10))), "0 starting, 1 following, 30 halted");
+        let half = |slot| Observation {
+            reach: reach(25, 25),
+            ..level_at(slot)
+        };
+        assert_eq!(
+            changes(|second| half(second.min(10))),
+            "0 starting, 1 following, 30 halted"
+        );
 
-        let restarted = |replayed| Observation { confirmed: Slot::new(1), replayed: Slot::new(replayed), ..half(99) };
+        let restarted = |replayed| Observation {
+            confirmed: Slot::new(1),
+            replayed: Slot::new(replayed),
+            ..half(99)
+        };
         assert_eq!(changes(|_| restarted(99)), "0 behind, 20 halted");
-        assert_eq!(changes(|_| restarted(1)), "0 behind", "it lacks the cluster's last blocks");
+        assert_eq!(
+            changes(|_| restarted(1)),
+            "0 behind",
+            "it lacks the cluster's last blocks"
+        );
     }
 
     #[test]
     fn a_node_that_is_stuck_while_the_cluster_votes_on_is_behind() {
-        let diverged = |second: u64| Observation { confirmed: Slot::new(second.min(5)), ..level_at(second) };
+        let diverged = |second: u64| Observation {
+            confirmed: Slot::new(second.min(5)),
+            ..level_at(second)
+        };
         assert_eq!(changes(diverged), "0 starting, 1 following, 38 behind");
     }
 
@@ -281,14 +336,27 @@ mod tests {
 
     #[test]
     fn a_node_that_confirms_blocks_without_gossip_still_follows() {
-        let at = |second| Observation { reach: reach(25, if second < 5 { 75 } else { 0 }), ..level_at(second) };
+        let at = |second| Observation {
+            reach: reach(25, if second < 5 { 75 } else { 0 }),
+            ..level_at(second)
+        };
         assert_eq!(changes(at), "0 starting, 1 following");
     }
 
     #[test]
     fn a_lone_node_that_awaits_a_restart_is_ready_and_a_stranded_one_is_not() {
-        let waiting = Observation { reach: reach(25, 0), awaits_supermajority: true, ..level_at(7) };
+        let waiting = Observation {
+            reach: reach(25, 0),
+            awaits_supermajority: true,
+            ..level_at(7)
+        };
         assert_eq!(changes(|_| waiting), "0 awaiting-supermajority");
-        assert_eq!(changes(|_| Observation { is_stranded: true, ..level_at(7) }), "0 stranded");
+        assert_eq!(
+            changes(|_| Observation {
+                is_stranded: true,
+                ..level_at(7)
+            }),
+            "0 stranded"
+        );
     }
 }

@@ -55,7 +55,11 @@ pub fn heaviest_tip(nodes: &[StoppedNode]) -> Option<(usize, Slot)> {
     let mut weights = BTreeMap::new();
     for (index, node) in nodes.iter().enumerate() {
         // A node may have lost a block that it voted for, so the other ledgers fill in.
-        let known_fork = |vote: &u64| std::iter::once(node).chain(nodes).find_map(|holder| fork_in(holder, *vote));
+        let known_fork = |vote: &u64| {
+            std::iter::once(node)
+                .chain(nodes)
+                .find_map(|holder| fork_in(holder, *vote))
+        };
         let voted = node.votes.iter().flatten().rev().find_map(known_fork);
         for block in voted.unwrap_or_default() {
             *weights.entry(block).or_insert(0) += u128::from(newest.stakes.get(&index).copied().unwrap_or(0));
@@ -65,7 +69,12 @@ pub fn heaviest_tip(nodes: &[StoppedNode]) -> Option<(usize, Slot)> {
     let mut best = None;
     for (index, node) in nodes.iter().enumerate() {
         let parents = node.parents.values().collect_set();
-        for tip in node.parents.keys().chain(&node.root).filter(|slot| !parents.contains(slot)) {
+        for tip in node
+            .parents
+            .keys()
+            .chain(&node.root)
+            .filter(|slot| !parents.contains(slot))
+        {
             let Some(fork) = fork_in(node, *tip) else { continue };
             let weight = Vec::from_iter(fork.iter().map(|block| weights.get(block).copied().unwrap_or(0)));
             best = best.max(Some((weight, *tip, std::cmp::Reverse(index))));
@@ -84,7 +93,11 @@ pub struct StoppedLedger {
 impl StoppedLedger {
     /// Wraps a store that no node is using.
     pub fn new(store: Arc<dyn Store>) -> Self {
-        Self { ledger: Ledger::new(Arc::clone(&store)), store, verifier: Verifier::of_keys() }
+        Self {
+            ledger: Ledger::new(Arc::clone(&store)),
+            store,
+            verifier: Verifier::of_keys(),
+        }
     }
 
     /// Roots the fork that ends at `tip`, up to its first invalid block.
@@ -92,7 +105,9 @@ impl StoppedLedger {
     /// # Errors
     /// If the storage fails, or the fork is not in this ledger.
     pub fn root_fork(&self, tip: Slot) -> Result<(), BootError> {
-        let chain = self.chain_to(tip, &self.ledger)?.ok_or_else(|| invalid(tip, "an ancestor is missing"))?;
+        let chain = self
+            .chain_to(tip, &self.ledger)?
+            .ok_or_else(|| invalid(tip, "an ancestor is missing"))?;
         self.root_chain(&chain)
     }
 
@@ -104,7 +119,9 @@ impl StoppedLedger {
     pub fn catch_up(&self, source: &Self) -> Result<bool, BootError> {
         let source = &source.ledger;
         let tip = source.root()?.unwrap_or_default();
-        let Some(chain) = self.chain_to(tip, source)? else { return Ok(false) };
+        let Some(chain) = self.chain_to(tip, source)? else {
+            return Ok(false);
+        };
         for slot in &chain {
             if self.ledger.data_shreds(*slot)? != source.data_shreds(*slot)? {
                 let mut batch = self.ledger.forget(*slot, 0)?;
@@ -131,14 +148,19 @@ impl StoppedLedger {
         discard_unrooted(&self.store)?;
 
         let mut batch = Batch::default();
-        let restarts = Restarts { void_tower: tower.map(fingerprint), ..self.ledger.restarts()? };
+        let restarts = Restarts {
+            void_tower: tower.map(fingerprint),
+            ..self.ledger.restarts()?
+        };
         sundog_ledger::put_restarts(&mut batch, &restarts);
         Ok(self.store.commit(&batch, true)?)
     }
 
     /// The slots after our root up to `tip`, if `source` links the two.
     fn chain_to(&self, tip: Slot, source: &Ledger) -> Result<Option<Vec<Slot>>, BootError> {
-        let Some(root) = self.ledger.root()? else { return Ok(None) };
+        let Some(root) = self.ledger.root()? else {
+            return Ok(None);
+        };
         let (mut chain, mut slot) = (Vec::new(), tip);
         while slot > root && chain.len() < BLOCKS_MAX {
             let Some(meta) = source.slot_meta(slot)? else { break };
@@ -151,7 +173,9 @@ impl StoppedLedger {
     fn root_chain(&self, chain: &[Slot]) -> Result<(), BootError> {
         let accounts = Arc::new(RootedAccounts::new(Arc::clone(&self.store)));
         let mut bank = Bank::restore(accounts).map_err(|error| BootError::Bank(error.to_string()))?;
-        Arc::get_mut(&mut bank).expect("nobody else has it yet").set_hard_forks(self.ledger.restarts()?.forks);
+        Arc::get_mut(&mut bank)
+            .expect("nobody else has it yet")
+            .set_hard_forks(self.ledger.restarts()?.forks);
         // The root of a hard fork is stored without its block id.
         if let Some(outline) = self.ledger.outline(bank.slot())? {
             bank.set_block_id(outline.id());
@@ -167,7 +191,11 @@ impl StoppedLedger {
         }
 
         let mut batch = bank.root_batch();
-        sundog_ledger::set_root(&mut batch, bank.slot(), &chain[..chain.partition_point(|slot| *slot < bank.slot())]);
+        sundog_ledger::set_root(
+            &mut batch,
+            bank.slot(),
+            &chain[..chain.partition_point(|slot| *slot < bank.slot())],
+        );
         Ok(self.store.commit(&batch, true)?)
     }
 
@@ -176,17 +204,40 @@ impl StoppedLedger {
         let last = last_shred(&self.ledger, slot)?.ok_or_else(|| invalid(slot, "its last shred is missing"))?;
         let leader = leader_of(leaders, parent, slot).ok_or_else(|| invalid(slot, "its leader is unknown"))?;
 
-        let start = Start::Child { parent: Arc::clone(parent), leader };
-        let replay = Replay { slot, attempt: 0, start, batches: self.ledger.batches(slot)?, last: true };
+        let start = Start::Child {
+            parent: Arc::clone(parent),
+            leader,
+        };
+        let replay = Replay {
+            slot,
+            attempt: 0,
+            start,
+            batches: self.ledger.batches(slot)?,
+            last: true,
+        };
         let replayed = replay.run(&self.verifier);
         let (bank, _) = replayed.outcome.map_err(|why| invalid(slot, why))?;
 
-        let outline = parent.consensus().has_block_markers().then(|| self.outline(parent, slot)).transpose()?;
+        let outline = parent
+            .consensus()
+            .has_block_markers()
+            .then(|| self.outline(parent, slot))
+            .transpose()?;
         let block_id = outline.as_ref().map(Outline::id).or_else(|| last.merkle_root().ok());
         bank.set_block_id(block_id.ok_or_else(|| invalid(slot, "it has no block id"))?);
 
-        let meta = meta_of(&bank, Tally { shreds: last.index().get() + 1, ..Tally::default() });
-        let block = Block { slot, meta, transactions: replayed.committed };
+        let meta = meta_of(
+            &bank,
+            Tally {
+                shreds: last.index().get() + 1,
+                ..Tally::default()
+            },
+        );
+        let block = Block {
+            slot,
+            meta,
+            transactions: replayed.committed,
+        };
         let block = FrozenBlock::new(block, bank.details(replayed.entries));
         let mut batch = self.ledger.block_batch(&block)?;
         sundog_ledger::put_meta(&mut batch, slot, &block.meta);
@@ -199,10 +250,20 @@ impl StoppedLedger {
 
     /// The parent and the FEC set roots that an Alpenglow block id commits to.
     fn outline(&self, parent: &Bank, slot: Slot) -> Result<Outline, BootError> {
-        let shreds = self.ledger.data_shreds(slot)?.into_iter().filter_map(|bytes| Shred::raw(bytes).parse().ok());
+        let shreds = self
+            .ledger
+            .data_shreds(slot)?
+            .into_iter()
+            .filter_map(|bytes| Shred::raw(bytes).parse().ok());
         let mut roots = Vec::from_iter(shreds.filter_map(|shred| shred.merkle_root().ok()));
         roots.dedup();
-        Ok(Outline { parent: BlockRef { slot: parent.slot(), id: parent.block_id().unwrap_or_default() }, roots })
+        Ok(Outline {
+            parent: BlockRef {
+                slot: parent.slot(),
+                id: parent.block_id().unwrap_or_default(),
+            },
+            roots,
+        })
     }
 }
 
@@ -231,14 +292,20 @@ mod tests {
 
     #[test]
     fn the_longest_ledger_wins_whatever_the_towers_have_lost_or_kept() {
-        assert_eq!(tip(&[node(&[1, 2], &[2, 9]), node(&[0, 1, 2, 3], &[]), node(&[], &[3])]), Some((1, 3)));
+        assert_eq!(
+            tip(&[node(&[1, 2], &[2, 9]), node(&[0, 1, 2, 3], &[]), node(&[], &[3])]),
+            Some((1, 3))
+        );
         assert_eq!(tip(&[node(&[], &[3])]), None);
     }
 
     #[test]
     fn a_longer_fork_loses_to_more_stake_and_to_a_root() {
         let alone = || node(&[0, 4, 5, 6, 7], &[7]);
-        assert_eq!(tip(&[alone(), node(&[0, 1, 2], &[2]), node(&[0, 1, 3], &[3])]), Some((1, 2)));
+        assert_eq!(
+            tip(&[alone(), node(&[0, 1, 2], &[2]), node(&[0, 1, 3], &[3])]),
+            Some((1, 2))
+        );
         assert_eq!(tip(&[alone(), node(&[1], &[])]), Some((1, 1)));
     }
 
@@ -268,19 +335,28 @@ mod tests {
             assert!(other.catch_up(&source).unwrap());
             other.void_unrooted(Some(b"torn")).unwrap();
         }
-        assert_eq!(other.ledger.shred_slots(Slot::ZERO, 9).unwrap(), [1, 2, 3].map(Slot::new));
+        assert_eq!(
+            other.ledger.shred_slots(Slot::ZERO, 9).unwrap(),
+            [1, 2, 3].map(Slot::new)
+        );
 
         let (mut boot, _) = fixture::boot(GenesisRules::new(Rules::default()), &STAKES, |_| ());
         (boot.store, boot.tower) = (other.store, Some(b"torn".to_vec()));
         let signer = boot.signer();
-        assert_eq!(boot.start(signer, fixture::START).unwrap().0.slots().root(), Slot::new(3));
+        assert_eq!(
+            boot.start(signer, fixture::START).unwrap().0.slots().root(),
+            Slot::new(3)
+        );
     }
 
     #[test]
     fn a_ledger_cannot_catch_up_across_purged_blocks() {
         let source = ledger_with(&[0, 1, 2, 3]);
         source.root_fork(Slot::new(3)).unwrap();
-        source.store.commit(&source.ledger.purge(Slot::new(3), 999).unwrap(), true).unwrap();
+        source
+            .store
+            .commit(&source.ledger.purge(Slot::new(3), 999).unwrap(), true)
+            .unwrap();
         assert!(!ledger_with(&[0, 1]).catch_up(&source).unwrap());
     }
 }

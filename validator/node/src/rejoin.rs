@@ -66,7 +66,10 @@ pub fn stored_root(store: Arc<dyn Store>) -> Result<Arc<Bank>, BootError> {
 /// If the state does not descend from the root.
 pub fn check_descent(root: &Bank, fetched: &Bank) -> Result<Descent, DescentError> {
     if fetched.slot() <= root.slot() {
-        return Err(DescentError::NotNewer { root: root.slot(), fetched: fetched.slot() });
+        return Err(DescentError::NotNewer {
+            root: root.slot(),
+            fetched: fetched.slot(),
+        });
     }
 
     // Both histories run backward. The fetched state is newer, so it is the first to run out.
@@ -79,7 +82,11 @@ pub fn check_descent(root: &Bank, fetched: &Bank) -> Result<Descent, DescentErro
         descent = Descent::SameSlots;
     }
 
-    match fetched.slot_hashes().into_iter().find(|(slot, _)| *slot == root.slot().get()) {
+    match fetched
+        .slot_hashes()
+        .into_iter()
+        .find(|(slot, _)| *slot == root.slot().get())
+    {
         Some((_, hash)) if hash == root.hash() => Ok(Descent::Proven),
         Some(_) => Err(DescentError::OtherBankHash(root.slot())),
         None => Ok(descent),
@@ -93,7 +100,13 @@ pub fn check_descent(root: &Bank, fetched: &Bank) -> Result<Descent, DescentErro
 pub fn begin_ledger(store: Arc<dyn Store>, Imported { bank, hard_forks }: Imported) -> Result<(), BootError> {
     Ledger::new(Arc::clone(&store)).claim(&bank.genesis_hash())?;
     let mut batch = Batch::default();
-    put_restarts(&mut batch, &Restarts { forks: hard_forks, void_tower: None });
+    put_restarts(
+        &mut batch,
+        &Restarts {
+            forks: hard_forks,
+            void_tower: None,
+        },
+    );
     put_header(&mut batch, bank.slot(), &bank.header());
     set_root(&mut batch, bank.slot(), &[]);
     Ok(store.commit(&batch, true)?)
@@ -107,7 +120,13 @@ pub fn begin_ledger(store: Arc<dyn Store>, Imported { bank, hard_forks }: Import
 pub fn carry_over(old: &Ledger, new: Arc<dyn Store>) -> Result<(), BootError> {
     let forks = Ledger::new(Arc::clone(&new)).restarts()?.forks;
     let mut batch = Batch::default();
-    put_restarts(&mut batch, &Restarts { forks, void_tower: old.restarts()?.void_tower });
+    put_restarts(
+        &mut batch,
+        &Restarts {
+            forks,
+            void_tower: old.restarts()?.void_tower,
+        },
+    );
     if let Some(slot) = old.last_led()? {
         put_led(&mut batch, slot);
     }
@@ -146,8 +165,14 @@ mod tests {
         let (genesis, root) = genesis_and_root();
         let check = |fetched: Arc<Bank>| check_descent(&root, &fetched);
         assert_eq!(check(extend(&root, [6, 7], 1)), Ok(Descent::Proven));
-        assert_eq!(check(extend(&genesis, [1, 2, 4, 6], 2)), Err(DescentError::OtherBankHash(root.slot())));
-        assert_eq!(check(extend(&genesis, [1, 2, 6], 1)), Err(DescentError::OtherFork(root.slot())));
+        assert_eq!(
+            check(extend(&genesis, [1, 2, 4, 6], 2)),
+            Err(DescentError::OtherBankHash(root.slot()))
+        );
+        assert_eq!(
+            check(extend(&genesis, [1, 2, 6], 1)),
+            Err(DescentError::OtherFork(root.slot()))
+        );
         assert!(matches!(check(Arc::clone(&root)), Err(DescentError::NotNewer { .. })));
     }
 
@@ -159,7 +184,10 @@ mod tests {
 
         for (slots, differing) in [(&[1, 3][..], 3), (&[1, 2, 3, 4], 3), (&[2, 4], 1)] {
             let other_root = extend(&genesis, slots.iter().copied(), 1);
-            assert_eq!(check_descent(&other_root, &fetched), Err(DescentError::OtherFork(Slot::new(differing))));
+            assert_eq!(
+                check_descent(&other_root, &fetched),
+                Err(DescentError::OtherFork(Slot::new(differing)))
+            );
         }
     }
 }

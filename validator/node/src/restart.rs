@@ -68,7 +68,11 @@ pub fn agree(kept: &HardForks, told: &[Slot], root: Slot) -> Result<(HardForks, 
     for (slot, count) in HardForks::new(told).iter() {
         for _ in kept.count(slot)..count {
             if slot < root || kept.last().is_some_and(|last| slot < last) {
-                return Err(RestartError::Conflict { slot, root, kept: kept.clone() });
+                return Err(RestartError::Conflict {
+                    slot,
+                    root,
+                    kept: kept.clone(),
+                });
             }
             all.add(slot);
             back_to = back_to.or(Some(slot));
@@ -99,10 +103,16 @@ pub struct WayBack {
 pub fn blocks_above(ledger: &Ledger, root: Slot) -> Result<BTreeMap<Slot, Slot>, BootError> {
     let mut blocks = BTreeMap::new();
     for slot in ledger.shred_slots(root.next(), BLOCKS_MAX)? {
-        let first = ledger.data_shred(slot, ShredIndex::ZERO)?.and_then(|bytes| Shred::raw(bytes).parse().ok());
-        let (Some(first), Some(last)) = (first, last_shred(ledger, slot)?) else { continue };
+        let first = ledger
+            .data_shred(slot, ShredIndex::ZERO)?
+            .and_then(|bytes| Shred::raw(bytes).parse().ok());
+        let (Some(first), Some(last)) = (first, last_shred(ledger, slot)?) else {
+            continue;
+        };
         let whole = ledger.data_shreds(slot)?.len() == last.index().get() as usize + 1;
-        let parent = first.parent().filter(|parent| *parent == root || blocks.contains_key(parent));
+        let parent = first
+            .parent()
+            .filter(|parent| *parent == root || blocks.contains_key(parent));
         if let Some(parent) = parent.filter(|_| whole) {
             blocks.insert(slot, parent);
         }
@@ -128,12 +138,20 @@ pub fn way_back(
     slot: Slot,
 ) -> Result<WayBack, BootError> {
     let mut way = WayBack::none(root, forks.clone());
-    let blocks = if slot == way.bank.slot() { BTreeMap::new() } else { blocks_above(ledger, way.bank.slot())? };
+    let blocks = if slot == way.bank.slot() {
+        BTreeMap::new()
+    } else {
+        blocks_above(ledger, way.bank.slot())?
+    };
     let from = way.bank.slot();
     let mut at = slot;
     while at > from {
         let Some(parent) = blocks.get(&at) else {
-            return Err(RestartError::NotHere { slot, possible: named(from, &blocks) }.into());
+            return Err(RestartError::NotHere {
+                slot,
+                possible: named(from, &blocks),
+            }
+            .into());
         };
         way.chain.push(at);
         at = *parent;
@@ -146,11 +164,20 @@ pub fn way_back(
         way.execute(ledger, slot, leader, &verifier)?;
     }
     if way.chain.is_empty() {
-        Arc::get_mut(&mut way.bank).expect("nobody else has it yet").restart_here();
+        Arc::get_mut(&mut way.bank)
+            .expect("nobody else has it yet")
+            .restart_here();
         sundog_ledger::put_header(&mut way.batch, from, &way.bank.header());
         let hash = way.bank.hash();
         if let Some(meta) = ledger.slot_meta(from)? {
-            sundog_ledger::put_meta(&mut way.batch, from, &SlotMeta { bank_hash: hash, ..meta });
+            sundog_ledger::put_meta(
+                &mut way.batch,
+                from,
+                &SlotMeta {
+                    bank_hash: hash,
+                    ..meta
+                },
+            );
         }
     }
     Ok(way)
@@ -159,19 +186,44 @@ pub fn way_back(
 impl WayBack {
     /// Keeps the present root, for a node that lacks the block of the restart and fetches it.
     pub fn none(mut root: Arc<Bank>, forks: HardForks) -> Self {
-        Arc::get_mut(&mut root).expect("nobody else has it yet").set_hard_forks(forks.clone());
-        Self { bank: root, chain: Vec::new(), forks, batch: Batch::default() }
+        Arc::get_mut(&mut root)
+            .expect("nobody else has it yet")
+            .set_hard_forks(forks.clone());
+        Self {
+            bank: root,
+            chain: Vec::new(),
+            forks,
+            batch: Batch::default(),
+        }
     }
 
     /// Executes the next block, and keeps its results.
     fn execute(&mut self, ledger: &Ledger, slot: Slot, leader: Pubkey, verifier: &Verifier) -> Result<(), BootError> {
         let batches = ledger.batches(slot)?;
-        let start = Start::Child { parent: Arc::clone(&self.bank), leader };
-        let replayed = Replay { slot, attempt: 0, start, batches, last: true }.run(verifier);
+        let start = Start::Child {
+            parent: Arc::clone(&self.bank),
+            leader,
+        };
+        let replayed = Replay {
+            slot,
+            attempt: 0,
+            start,
+            batches,
+            last: true,
+        }
+        .run(verifier);
         let (bank, _) = replayed.outcome.map_err(|why| invalid(slot, why))?;
-        sundog_ledger::put_block(&mut self.batch, slot, &replayed.committed, &bank.details(replayed.entries));
+        sundog_ledger::put_block(
+            &mut self.batch,
+            slot,
+            &replayed.committed,
+            &bank.details(replayed.entries),
+        );
         let known = ledger.slot_meta(slot)?.unwrap_or_default();
-        let meta = SlotMeta { last_index: known.last_index, ..meta_of(&bank, super::Tally::default()) };
+        let meta = SlotMeta {
+            last_index: known.last_index,
+            ..meta_of(&bank, super::Tally::default())
+        };
         sundog_ledger::put_meta(&mut self.batch, slot, &meta);
         self.bank = Arc::from(bank);
         Ok(())
@@ -200,7 +252,13 @@ impl WayBack {
             sundog_ledger::put_led(&mut batch, restarted_at);
         }
         let void_tower = tower.map(fingerprint);
-        sundog_ledger::put_restarts(&mut batch, &Restarts { forks: self.forks, void_tower });
+        sundog_ledger::put_restarts(
+            &mut batch,
+            &Restarts {
+                forks: self.forks,
+                void_tower,
+            },
+        );
         store.commit(&batch, true)?;
         self.bank.squash();
         self.bank.written();
@@ -215,7 +273,11 @@ pub(super) fn invalid(slot: Slot, why: impl Into<String>) -> BootError {
 /// The newest slots at which a ledger could be restarted.
 fn named(root: Slot, blocks: &BTreeMap<Slot, Slot>) -> String {
     let newest: Vec<String> = blocks.keys().rev().take(NAMED_MAX).map(ToString::to_string).collect();
-    let more = if blocks.len() > NAMED_MAX { ", and earlier blocks," } else { "" };
+    let more = if blocks.len() > NAMED_MAX {
+        ", and earlier blocks,"
+    } else {
+        ""
+    };
     match newest.as_slice() {
         [] => format!("{root}, its root"),
         newest => format!("{}{more} down to {root}, its root", newest.join(", ")),
@@ -244,7 +306,10 @@ mod tests {
     fn check(kept: &[u64], root: u64, told: &[u64], expect: &str) {
         let kept = HardForks::new(&slots(kept));
         let outcome = match agree(&kept, &slots(told), Slot::new(root)) {
-            Ok((all, back_to)) => format!("{all}; {}", back_to.map_or("stay".into(), |slot| format!("back to {slot}"))),
+            Ok((all, back_to)) => format!(
+                "{all}; {}",
+                back_to.map_or("stay".into(), |slot| format!("back to {slot}"))
+            ),
             Err(RestartError::Conflict { slot, .. }) => format!("{slot} contradicts"),
             Err(error) => error.to_string(),
         };

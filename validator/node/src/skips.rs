@@ -32,7 +32,11 @@ impl Skips {
         if self.blocks.back().is_none_or(|(last, _)| slot > *last) {
             self.blocks.push_back((slot, height));
         }
-        while self.blocks.get(1).is_some_and(|(next, _)| next.saturating_add(SKIP_WINDOW_SLOTS) <= slot) {
+        while self
+            .blocks
+            .get(1)
+            .is_some_and(|(next, _)| next.saturating_add(SKIP_WINDOW_SLOTS) <= slot)
+        {
             self.blocks.pop_front();
         }
     }
@@ -53,7 +57,10 @@ mod tests {
 
     #[test]
     fn skips_in_over_a_third_of_the_window_are_reported_until_they_age_out() {
-        assert_eq!(report((0..200).step_by(2)).as_deref(), Some("sees no block in 24 of the last 48 slots"));
+        assert_eq!(
+            report((0..200).step_by(2)).as_deref(),
+            Some("sees no block in 24 of the last 48 slots")
+        );
         assert_eq!(report((0..200).filter(|slot| slot % 3 > 0)), None);
         assert_eq!(report((0..40).step_by(4)), None, "the node has just started");
         assert!(report((0..100).chain(900..931)).is_some());

@@ -20,7 +20,13 @@ impl Passed {
     pub(crate) fn between(last: Now, now: Now, due: impl FnOnce() -> Option<Now>) -> Self {
         let elapsed = now.since(last);
         let due = if elapsed < STALL_MIN { None } else { due() };
-        let stalled = due.map(|due| now.since(due.max(last))).filter(|late| *late >= STALL_MIN).unwrap_or_default();
-        Self { running: elapsed - stalled, stalled }
+        let stalled = due
+            .map(|due| now.since(due.max(last)))
+            .filter(|late| *late >= STALL_MIN)
+            .unwrap_or_default();
+        Self {
+            running: elapsed - stalled,
+            stalled,
+        }
     }
 }

@@ -29,25 +29,37 @@ pub fn survey(
     let mut found = StoppedNode::default();
     if let Some(tower) = tower {
         let is_void = ledger.restarts()?.void_tower == Some(fingerprint(tower));
-        found.votes = if is_void { Some(Vec::new()) } else { voted_slots(tower, &identities[node]) };
+        found.votes = if is_void {
+            Some(Vec::new())
+        } else {
+            voted_slots(tower, &identities[node])
+        };
     }
     let Some(root) = ledger.root()? else { return Ok(found) };
     found.root = Some(root.get());
     for (slot, parent) in blocks_above(&ledger, root)? {
-        let is_valid = ledger.slot_meta(slot)?.is_some_and(|meta| meta.executed() && !meta.dead);
+        let is_valid = ledger
+            .slot_meta(slot)?
+            .is_some_and(|meta| meta.executed() && !meta.dead);
         if is_valid && (parent == root || found.parents.contains_key(&parent.get())) {
             found.parents.insert(slot.get(), parent.get());
         }
     }
     for slot in found.parents.keys().copied().chain([root.get()]) {
-        let last = ledger.highest_data_shred(Slot::new(slot))?.and_then(|bytes| Shred::raw(bytes).parse().ok());
+        let last = ledger
+            .highest_data_shred(Slot::new(slot))?
+            .and_then(|bytes| Shred::raw(bytes).parse().ok());
         if let Some(id) = last.and_then(|shred| shred.merkle_root().ok()) {
             found.ids.insert(slot, id.to_bytes());
         }
     }
     let bank = Bank::restore(Arc::new(RootedAccounts::new(store))).map_err(|e| BootError::Bank(e.to_string()))?;
     if let Some(stakes) = bank.epoch_stakes(bank.epoch()) {
-        found.stakes = identities.iter().map(|identity| stakes.of_node(identity)).enumerate().collect_map();
+        found.stakes = identities
+            .iter()
+            .map(|identity| stakes.of_node(identity))
+            .enumerate()
+            .collect_map();
     }
     Ok(found)
 }
@@ -55,9 +67,11 @@ pub fn survey(
 /// The blocks that a tower or an Alpenglow vote history voted for, ascending.
 fn voted_slots(saved: &[u8], identity: &Pubkey) -> Option<Vec<u64>> {
     let slots = match History::decode(saved, identity) {
-        Ok(history) => {
-            history.votes().filter(|vote| matches!(vote, Vote::Notarize(_))).map(|vote| vote.slot()).collect()
-        }
+        Ok(history) => history
+            .votes()
+            .filter(|vote| matches!(vote, Vote::Notarize(_)))
+            .map(|vote| vote.slot())
+            .collect(),
         Err(_) => saved_votes(saved, identity)?,
     };
     Some(slots.iter().map(|slot| slot.get()).collect())

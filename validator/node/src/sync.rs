@@ -68,7 +68,11 @@ pub(crate) struct Standing {
 
 pub(crate) enum Effect {
     /// Let consensus decide whether this block replaces what the node has of its slot.
-    Offer { from: Pubkey, slot: Slot, shreds: Vec<Shred<Signed>> },
+    Offer {
+        from: Pubkey,
+        slot: Slot,
+        shreds: Vec<Shred<Signed>>,
+    },
     /// The node has caught up further, so report its standing.
     Applied,
 }
@@ -114,14 +118,22 @@ impl CatchUp {
         match effect {
             E::Dial { .. } | E::Send { .. } | E::Close { .. } => out.external(ports::Effect::Sync(effect)),
             E::Load(load) => {
-                out.run(Job::Load { load, ledger: view.ledger.clone(), unwritten: Arc::clone(view.unwritten_roots) });
+                out.run(Job::Load {
+                    load,
+                    ledger: view.ledger.clone(),
+                    unwritten: Arc::clone(view.unwritten_roots),
+                });
             }
             E::Check(check) => out.run(Job::CheckRange(check)),
             E::Block { slot, .. } if slot <= view.forks.root() => {}
             E::Block { from, slot, shreds } => {
                 self.fetched.insert(slot, ());
                 // The replayed block comes first: Turbine may have assembled another version since.
-                let assembled = if view.forks.is_dead(slot) { None } else { view.turbine.block_id(slot) };
+                let assembled = if view.forks.is_dead(slot) {
+                    None
+                } else {
+                    view.turbine.block_id(slot)
+                };
                 let ours = view.forks.block_id(slot).or(assembled);
                 if ours.is_some() && ours == shreds.last().map(Shred::<Signed>::merkle_root) {
                     self.block_frozen(slot, view.forks, out);
@@ -151,7 +163,12 @@ impl CatchUp {
                     tracing::warn!(%peer, %address, %why, left_out, "refused a bulk sync peer");
                 }
             }
-            E::RefusedBy { peer, address, why, detail } => {
+            E::RefusedBy {
+                peer,
+                address,
+                why,
+                detail,
+            } => {
                 if let Some(left_out) = self.refused_by.line(view.now) {
                     tracing::warn!(%peer, %address, %why, ?detail, left_out, "a peer refused bulk sync with this node");
                 }
@@ -177,7 +194,12 @@ impl CatchUp {
         forks: &Slots,
         out: &mut Vec<ports::Effect>,
     ) -> Option<ChainState> {
-        let Standing { tip, voted, lag, retained } = *standing;
+        let Standing {
+            tip,
+            voted,
+            lag,
+            retained,
+        } = *standing;
         let root = forks.root();
         let is_syncing = self.machine.is_syncing();
         self.applied = self.applied.max(root);
@@ -211,8 +233,13 @@ mod tests {
     #[test]
     fn a_flood_of_refusals_is_one_line_a_second_that_says_how_many_there_were() {
         let mut lines = RefusalLines::default();
-        let start = Now { mono_us: 5_000_000, unix_ms: 0 };
-        let told: Vec<_> = (0..2_500).filter_map(|ms| lines.line(start.after(Duration::from_millis(ms)))).collect();
+        let start = Now {
+            mono_us: 5_000_000,
+            unix_ms: 0,
+        };
+        let told: Vec<_> = (0..2_500)
+            .filter_map(|ms| lines.line(start.after(Duration::from_millis(ms))))
+            .collect();
         assert_eq!(told, [0, 999, 999]);
     }
 }

@@ -110,9 +110,10 @@ impl TestHarness {
                         self.store.commit(&batch, durable.is_some()).expect("memory");
                         answers.extend(durable.map(|id| Input::Durable { id }));
                     }
-                    Effect::WriteTransactions(block) => {
-                        self.store.commit(&super::transactions_batch(&block), false).expect("memory")
-                    }
+                    Effect::WriteTransactions(block) => self
+                        .store
+                        .commit(&super::transactions_batch(&block), false)
+                        .expect("memory"),
                     Effect::SaveTower { id, .. } => answers.push(Input::Durable { id }),
                     Effect::Poh(input) => {
                         let mut ticks = Vec::new();
@@ -137,7 +138,9 @@ impl TestHarness {
             if self.recorder.poll_timeout().is_some_and(|due| self.now.reached(due)) {
                 let mut ticks = Vec::new();
                 self.recorder.handle_timeout(self.now, &mut ticks);
-                ticks.into_iter().for_each(|tick| self.handle(Input::Poh(tick), &mut out));
+                ticks
+                    .into_iter()
+                    .for_each(|tick| self.handle(Input::Poh(tick), &mut out));
             }
             self.node.handle_timeout(self.now, &mut out);
             self.obey(out);
@@ -146,11 +149,19 @@ impl TestHarness {
 
     /// A block without transactions, as its leader makes it.
     pub(super) fn block(&self, slot: u64, parent: u64) -> Vec<Shred<Signed>> {
-        let bank = &self.node.slots().get(Slot::new(parent)).expect("the parent is executed").bank;
+        let bank = &self
+            .node
+            .slots()
+            .get(Slot::new(parent))
+            .expect("the parent is executed")
+            .bank;
         let ticks = (slot - parent) * self.node.config.ticks_per_slot;
         let mut hash = bank.last_blockhash();
         let tick = |_| {
-            let entry = Entry { num_hashes: HASHES_PER_TICK, ..Entry::default() };
+            let entry = Entry {
+                num_hashes: HASHES_PER_TICK,
+                ..Entry::default()
+            };
             hash = sundog_poh::next_hash(hash, &entry);
             Entry { hash, ..entry }
         };
@@ -160,12 +171,32 @@ impl TestHarness {
 
     /// A block with this content, valid or not, signed by the slot's leader.
     pub(super) fn version(&self, slot: u64, parent: u64, content: &[u8]) -> Vec<Shred<Signed>> {
-        let leader = self.node.schedules.leaders.leader(Slot::new(slot)).expect("the schedule is known");
-        let (key, _) = self.keys.iter().find(|(identity, _)| identity.pubkey() == leader).expect("one of them leads");
-        let parent_id = self.node.slots().get(Slot::new(parent)).and_then(|parent| parent.block_id);
+        let leader = self
+            .node
+            .schedules
+            .leaders
+            .leader(Slot::new(slot))
+            .expect("the schedule is known");
+        let (key, _) = self
+            .keys
+            .iter()
+            .find(|(identity, _)| identity.pubkey() == leader)
+            .expect("one of them leads");
+        let parent_id = self
+            .node
+            .slots()
+            .get(Slot::new(parent))
+            .and_then(|parent| parent.block_id);
         let version = self.node.config.shred_version;
-        let shredder = Shredder::new(Slot::new(slot), Slot::new(parent), version, parent_id.unwrap_or_default());
-        let sets = shredder.expect("near").shred(content, 1, true, &Identity::new(key.insecure_clone()));
+        let shredder = Shredder::new(
+            Slot::new(slot),
+            Slot::new(parent),
+            version,
+            parent_id.unwrap_or_default(),
+        );
+        let sets = shredder
+            .expect("near")
+            .shred(content, 1, true, &Identity::new(key.insecure_clone()));
         sets.expect("short").into_iter().flat_map(|set| set.data).collect()
     }
 
@@ -173,9 +204,16 @@ impl TestHarness {
     pub(super) fn execute(&mut self, parent: u64, slots: impl IntoIterator<Item = u64>) {
         let mut parent = parent;
         for slot in slots {
-            let shreds = self.block(slot, parent).iter().map(|shred| shred.payload().clone()).collect();
+            let shreds = self
+                .block(slot, parent)
+                .iter()
+                .map(|shred| shred.payload().clone())
+                .collect();
             self.give(Input::Stored { shreds });
-            assert!(self.node.slots().get(Slot::new(slot)).is_some(), "slot {slot} is executed");
+            assert!(
+                self.node.slots().get(Slot::new(slot)).is_some(),
+                "slot {slot} is executed"
+            );
             parent = slot;
         }
     }
@@ -184,8 +222,14 @@ impl TestHarness {
     pub(super) fn vote(&mut self, slot: u64, hash: Hash, block_id: Hash) {
         for (_, vote) in &self.keys[..self.keys.len() - 1] {
             let (vote_account, slot) = (vote.pubkey(), Slot::new(slot));
-            let seen = sundog_tower::Input::VoteSeen { vote_account, slot, hash, block_id };
-            self.node.consensus(consensus::Input::Step(Step::Tower(TowerStep::Input(seen))));
+            let seen = sundog_tower::Input::VoteSeen {
+                vote_account,
+                slot,
+                hash,
+                block_id,
+            };
+            self.node
+                .consensus(consensus::Input::Step(Step::Tower(TowerStep::Input(seen))));
         }
         self.finish();
     }

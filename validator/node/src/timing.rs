@@ -17,7 +17,10 @@ pub struct Timing {
 
 impl Default for Timing {
     fn default() -> Self {
-        Self { shares_machine: true, hashes_per_second: None }
+        Self {
+            shares_machine: true,
+            hashes_per_second: None,
+        }
     }
 }
 

@@ -188,7 +188,9 @@ impl View {
     pub fn leader_queue(&self) -> LeaderQueue {
         let mut queue = self.queue;
         let next = self.leaders.next_slot_of(&self.identity, self.clock_slot, VALID_BLOCKS);
-        queue.leads_in_slots = queue.leads_in_slots.or(next.map(|slot| slot.get() - self.clock_slot.get()));
+        queue.leads_in_slots = queue
+            .leads_in_slots
+            .or(next.map(|slot| slot.get() - self.clock_slot.get()));
         queue
     }
 
@@ -208,7 +210,11 @@ impl View {
     /// How apps number the blocks after time travel. It comes from the winning fork, because a losing one may lack a jump.
     #[must_use]
     pub fn timeline(&self) -> Arc<Timeline> {
-        let bank = if self.builds_on_confirmed() { &self.processed } else { &self.confirmed };
+        let bank = if self.builds_on_confirmed() {
+            &self.processed
+        } else {
+            &self.confirmed
+        };
         bank.cheats().timeline().cloned().unwrap_or_default()
     }
 
@@ -233,7 +239,13 @@ impl View {
     /// The node's forks.
     #[must_use]
     pub fn forks(&self) -> ForksFacts {
-        let Self { processed, confirmed, finalized, leaders, .. } = self;
+        let Self {
+            processed,
+            confirmed,
+            finalized,
+            leaders,
+            ..
+        } = self;
         match &self.vote_view.report {
             Report::Tower(report) => report.forks(finalized, leaders),
             Report::Alpenglow(report) => report.forks(processed.slot(), confirmed.slot(), finalized, leaders),
@@ -243,7 +255,11 @@ impl View {
     /// Under Alpenglow, how far the votes on recent slots have come, the newest first.
     #[must_use]
     pub fn rounds(&self) -> &[Round] {
-        if let Report::Alpenglow(report) = &self.vote_view.report { &report.rounds } else { &[] }
+        if let Report::Alpenglow(report) = &self.vote_view.report {
+            &report.rounds
+        } else {
+            &[]
+        }
     }
 
     /// What the node and its machines have counted.
@@ -265,7 +281,10 @@ impl View {
     #[must_use]
     pub fn health(&self) -> Health {
         if let Some(who) = &self.waiting {
-            return Health::Waiting { slot: who.slot.get(), percent: who.percent() };
+            return Health::Waiting {
+                slot: who.slot.get(),
+                percent: who.percent(),
+            };
         }
         if let Some(leaderless) = self.leaderless {
             return Health::Leaderless(leaderless);
@@ -279,7 +298,11 @@ impl View {
         if behind > self.health_distance_slots {
             return Health::Behind(behind);
         }
-        if self.is_reconfirming { Health::Unknown } else { Health::Ok }
+        if self.is_reconfirming {
+            Health::Unknown
+        } else {
+            Health::Ok
+        }
     }
 }
 
@@ -358,17 +381,28 @@ struct Samples {
 impl Samples {
     fn count(&mut self, slot: Slot, now: Now, block: &[ExecutedTransaction]) {
         self.next.transactions += block.len() as u64;
-        self.next.votes += block.iter().filter(|executed| is_simple_vote(&executed.transaction)).count() as u64;
+        self.next.votes += block
+            .iter()
+            .filter(|executed| is_simple_vote(&executed.transaction))
+            .count() as u64;
         if let Some(since) = self.since {
             if now.since(since).as_secs() < u64::from(SAMPLE_SECONDS) {
                 return;
             }
             let slots = slot.since(self.next.slot).map_or(0, sundog_types::Delta::get);
-            self.complete.push_front(Sample { slot, slots, seconds: SAMPLE_SECONDS, ..self.next });
+            self.complete.push_front(Sample {
+                slot,
+                slots,
+                seconds: SAMPLE_SECONDS,
+                ..self.next
+            });
             self.complete.truncate(SAMPLES_MAX);
         }
         self.since = Some(now);
-        self.next = Sample { slot, ..Sample::default() };
+        self.next = Sample {
+            slot,
+            ..Sample::default()
+        };
     }
 }
 
@@ -397,7 +431,11 @@ pub(crate) struct Publisher {
 
 impl Publisher {
     pub(crate) fn new(now: Now) -> Self {
-        Self { last: now, is_stale: true, ..Self::default() }
+        Self {
+            last: now,
+            is_stale: true,
+            ..Self::default()
+        }
     }
 
     /// When the next view is due if nothing changes before.
@@ -437,7 +475,11 @@ impl Publisher {
         counters.blocks += 1;
         counters.transactions += block.transactions.len() as u64;
         self.samples.count(block.slot, now, &block.transactions);
-        if block.transactions.iter().any(|executed| !is_simple_vote(&executed.transaction)) {
+        if block
+            .transactions
+            .iter()
+            .any(|executed| !is_simple_vote(&executed.transaction))
+        {
             self.last_busy_slot = self.last_busy_slot.max(block.slot);
         }
         if let Some(ms) = replay_ms {
@@ -464,7 +506,10 @@ impl Publisher {
 
     /// Logs each obstacle once, when it appears.
     pub(crate) fn log_new(&mut self, obstacles: &[Obstacle]) {
-        for obstacle in obstacles.iter().filter(|obstacle| !self.logged.iter().any(|logged| obstacle.repeats(logged))) {
+        for obstacle in obstacles
+            .iter()
+            .filter(|obstacle| !self.logged.iter().any(|logged| obstacle.repeats(logged)))
+        {
             obstacle.log();
         }
         self.logged = obstacles.to_vec();

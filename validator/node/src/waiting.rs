@@ -45,7 +45,13 @@ pub struct OnlineStake {
 impl Wait {
     /// A wait at the slot of a restart.
     pub(super) fn at(slot: Slot) -> Self {
-        Self { reported: None, online_stake: OnlineStake { slot, ..OnlineStake::default() } }
+        Self {
+            reported: None,
+            online_stake: OnlineStake {
+                slot,
+                ..OnlineStake::default()
+            },
+        }
     }
 
     /// Notes a node that is on another shred version.
@@ -59,9 +65,15 @@ impl Wait {
     /// Checks who is online: `stakes` by node as of the slot, `peers` with this node's shred version. Returns whether it
     /// is time to say so.
     pub(super) fn look(&mut self, now: Now, me: Pubkey, stakes: &BTreeMap<Pubkey, u64>, peers: &[Peer]) -> bool {
-        let seen = peers.iter().filter(|peer| now.since(peer.last_seen) <= SEEN_WITHIN).map(|peer| peer.identity);
+        let seen = peers
+            .iter()
+            .filter(|peer| now.since(peer.last_seen) <= SEEN_WITHIN)
+            .map(|peer| peer.identity);
         let here = seen.chain([me]).collect_set();
-        let staked = stakes.iter().filter(|(_, stake)| **stake > 0).map(|(node, stake)| (*node, *stake));
+        let staked = stakes
+            .iter()
+            .filter(|(_, stake)| **stake > 0)
+            .map(|(node, stake)| (*node, *stake));
         let (present, mut missing): (Vec<_>, Vec<_>) = staked.partition(|(node, _)| here.contains(node));
         missing.compact_sort_by_key(|(node, stake)| (std::cmp::Reverse(*stake), *node));
         let sum = |nodes: &[(Pubkey, u64)]| nodes.iter().map(|(_, stake)| u128::from(*stake)).sum::<u128>();
@@ -93,7 +105,10 @@ impl OnlineStake {
 impl fmt::Display for OnlineStake {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (percent, slot) = (self.percent(), self.slot);
-        write!(f, "{percent}% of the stake is in gossip at slot {slot}, {SUPERMAJORITY_PERCENT}% is needed")?;
+        write!(
+            f,
+            "{percent}% of the stake is in gossip at slot {slot}, {SUPERMAJORITY_PERCENT}% is needed"
+        )?;
         for (index, (node, stake)) in self.missing.iter().take(NAMED_MAX).enumerate() {
             let lead = if index == 0 { "; missing: " } else { ", " };
             let tenths = u128::from(*stake) * 1_000 / self.total.max(1);
@@ -103,7 +118,11 @@ impl fmt::Display for OnlineStake {
             write!(f, " and {} more", self.missing.len() - NAMED_MAX)?;
         }
         for (index, (address, version)) in self.elsewhere.iter().take(NAMED_MAX).enumerate() {
-            let lead = if index == 0 { "; on a different shred version: " } else { ", " };
+            let lead = if index == 0 {
+                "; on a different shred version: "
+            } else {
+                ", "
+            };
             write!(f, "{lead}{address} ({version})")?;
         }
         Ok(())
@@ -115,7 +134,10 @@ mod tests {
     use super::*;
     use sundog_types::peer::{Addresses, Version};
 
-    const START: Now = Now { mono_us: 60_000_000, unix_ms: 0 };
+    const START: Now = Now {
+        mono_us: 60_000_000,
+        unix_ms: 0,
+    };
 
     fn node(number: u8) -> Pubkey {
         Pubkey::new_from_array([number; 32])
@@ -159,19 +181,37 @@ mod tests {
         let mut wait = Wait::at(Slot::new(40));
         wait.note_elsewhere(([127, 0, 0, 1], 8_010).into(), 99);
         assert_eq!(look(&mut wait, START, &[2]), (false, true));
-        assert_eq!(look(&mut wait, START.after(Duration::from_secs(9)), &[2]), (false, false));
-        assert_eq!(look(&mut wait, START.after(Duration::from_secs(10)), &[2]), (false, true));
+        assert_eq!(
+            look(&mut wait, START.after(Duration::from_secs(9)), &[2]),
+            (false, false)
+        );
+        assert_eq!(
+            look(&mut wait, START.after(Duration::from_secs(10)), &[2]),
+            (false, true)
+        );
         let said = wait.online_stake.to_string();
         let (three, five) = (node(3), node(5));
-        assert!(said.starts_with("40% of the stake is in gossip at slot 40, 80% is needed"), "{said}");
-        assert!(said.contains(&format!("missing: {three} (20.0%)")) && said.contains(&five.to_string()), "{said}");
-        assert!(said.ends_with("on a different shred version: 127.0.0.1:8010 (99)"), "{said}");
+        assert!(
+            said.starts_with("40% of the stake is in gossip at slot 40, 80% is needed"),
+            "{said}"
+        );
+        assert!(
+            said.contains(&format!("missing: {three} (20.0%)")) && said.contains(&five.to_string()),
+            "{said}"
+        );
+        assert!(
+            said.ends_with("on a different shred version: 127.0.0.1:8010 (99)"),
+            "{said}"
+        );
     }
 
     #[test]
     fn a_silent_peer_counts_as_offline() {
         let mut wait = Wait::at(Slot::new(40));
-        assert_eq!(look(&mut wait, START.after(Duration::from_secs(16)), &[2, 3, 4, 5]), (false, true));
+        assert_eq!(
+            look(&mut wait, START.after(Duration::from_secs(16)), &[2, 3, 4, 5]),
+            (false, true)
+        );
         assert_eq!(wait.online_stake.percent(), 20, "only itself");
     }
 

@@ -26,12 +26,22 @@ impl<'a> Budget<'a> {
     pub(crate) fn new(model: &'a TimeModel, slot: Duration, left: Duration, may_overrun: bool) -> Self {
         let target = BATCH_TIME_MAX.min(slot / BATCHES_PER_SLOT);
         if may_overrun {
-            return Self { model, first_max: Duration::MAX, total_max: target, taken: None };
+            return Self {
+                model,
+                first_max: Duration::MAX,
+                total_max: target,
+                taken: None,
+            };
         }
 
         // The followers start on a batch when the leader has finished it, and need as long again.
         let total_max = (left / 2).max(BATCH_TIME_MIN).min(left).min(target);
-        Self { model, first_max: left, total_max, taken: None }
+        Self {
+            model,
+            first_max: left,
+            total_max,
+            taken: None,
+        }
     }
 
     /// Adds a transaction, or all transactions of a bundle, if the batch has time for that. Returns whether it has.
@@ -39,7 +49,10 @@ impl<'a> Budget<'a> {
         let mut total = self.taken.unwrap_or_default();
         for work in item {
             let Estimate { expected, worst } = self.model.estimate(work);
-            total = Estimate { expected: total.expected + expected, worst: total.worst + worst };
+            total = Estimate {
+                expected: total.expected + expected,
+                worst: total.worst + worst,
+            };
         }
 
         let fits = match self.taken {

@@ -23,7 +23,9 @@ pub(crate) struct ReplayDebt {
 
 impl Default for ReplayDebt {
     fn default() -> Self {
-        Self { blocks: BoundedMap::new(BLOCKS_MAX, Evict::Lowest) }
+        Self {
+            blocks: BoundedMap::new(BLOCKS_MAX, Evict::Lowest),
+        }
     }
 }
 

@@ -75,7 +75,12 @@ impl Scheduler {
     /// The queues to try for the next batch, in order. Votes alternate with other work, and bundles with single
     /// transactions, so that none can starve another.
     pub fn queues(&self) -> impl Iterator<Item = Queue> + use<> {
-        let Turns { is_owed, follows_votes, follows_bundle, is_time_up } = self.turns;
+        let Turns {
+            is_owed,
+            follows_votes,
+            follows_bundle,
+            is_time_up,
+        } = self.turns;
         let mut order = [Queue::Votes, Queue::Bundles, Queue::Transactions];
         if follows_bundle {
             order.swap(1, 2);
@@ -83,7 +88,9 @@ impl Scheduler {
         if follows_votes {
             order.rotate_left(1);
         }
-        order.into_iter().filter(move |queue| !is_time_up || is_owed[*queue as usize])
+        order
+            .into_iter()
+            .filter(move |queue| !is_time_up || is_owed[*queue as usize])
     }
 
     /// The time for a batch of bundles or transactions. Votes are cheap and need none.

@@ -5,8 +5,14 @@ use solana_message::{Message, VersionedMessage, compiled_instruction::CompiledIn
 use std::time::Duration;
 use sundog_types::{Now, Pubkey, Slot};
 
-const HEAVY: Work = Work { kind: 1, requested_units: 1_400_000 };
-const DEFAULT_LIMIT: Work = Work { kind: 2, requested_units: 200_000 };
+const HEAVY: Work = Work {
+    kind: 1,
+    requested_units: 1_400_000,
+};
+const DEFAULT_LIMIT: Work = Work {
+    kind: 2,
+    requested_units: 200_000,
+};
 const PARENT: Slot = Slot::new(1_000);
 
 const fn ms(count: u64) -> Duration {
@@ -20,13 +26,22 @@ fn at(count: u64) -> Now {
 /// A scheduler at time 0 of a 400 ms slot.
 fn begun(waiting: &[Queue]) -> Scheduler {
     let mut scheduler = Scheduler::default();
-    scheduler.begin_block(SlotPlan { parent: PARENT, ends: at(400), length: ms(400) }, waiting.iter().copied());
+    scheduler.begin_block(
+        SlotPlan {
+            parent: PARENT,
+            ends: at(400),
+            length: ms(400),
+        },
+        waiting.iter().copied(),
+    );
     scheduler
 }
 
 /// How many of 64 equal transactions go into a batch at this time.
 fn batch_size(scheduler: &Scheduler, now_ms: u64, work: Work) -> usize {
-    let Ok(mut budget) = scheduler.budget(at(now_ms), Transactions, PARENT) else { return 0 };
+    let Ok(mut budget) = scheduler.budget(at(now_ms), Transactions, PARENT) else {
+        return 0;
+    };
     (0..64).take_while(|_| budget.admit([work])).count()
 }
 
@@ -45,7 +60,11 @@ fn batches_grow_to_a_quarter_of_a_slot_on_a_fast_machine_and_shrink_at_once_on_a
 
     run(&mut scheduler, HEAVY, 1_400_000, ms(45));
     assert_eq!(batch_size(&scheduler, 0, HEAVY), 2);
-    assert_eq!(batch_size(&scheduler, 0, Work { kind: 9, ..HEAVY }), 2, "an unknown program is as slow");
+    assert_eq!(
+        batch_size(&scheduler, 0, Work { kind: 9, ..HEAVY }),
+        2,
+        "an unknown program is as slow"
+    );
 }
 
 #[test]
@@ -53,7 +72,11 @@ fn transactions_that_use_little_of_their_request_fill_whole_batches() {
     let mut scheduler = begun(&[]);
     let sizes = [(); 2].map(|()| run(&mut scheduler, DEFAULT_LIMIT, 5_000, Duration::from_micros(150)));
     assert_eq!(sizes, [24, 64]);
-    assert_eq!(batch_size(&scheduler, 0, HEAVY), 3, "that says nothing about another program");
+    assert_eq!(
+        batch_size(&scheduler, 0, HEAVY),
+        3,
+        "that says nothing about another program"
+    );
 }
 
 #[test]
@@ -82,7 +105,12 @@ fn work_that_is_longer_than_a_slot_runs_alone_and_early() {
     let mut scheduler = begun(&[]);
     run(&mut scheduler, HEAVY, 1_400_000, ms(3_000));
     assert_eq!([0, 200, 201].map(|now| batch_size(&scheduler, now, HEAVY)), [1, 1, 0]);
-    assert!(scheduler.budget(at(0), Bundles, PARENT).expect("there is time").admit([HEAVY; 5]));
+    assert!(
+        scheduler
+            .budget(at(0), Bundles, PARENT)
+            .expect("there is time")
+            .admit([HEAVY; 5])
+    );
 }
 
 #[test]
@@ -95,7 +123,10 @@ fn a_late_block_takes_one_batch_from_each_queue_that_was_waiting() {
     scheduler.started(Votes);
     scheduler.started(Transactions);
     assert_eq!(scheduler.queues().next(), None);
-    assert_eq!(scheduler.budget(at(5_000), Transactions, PARENT).err(), Some(Wait::NextSlot));
+    assert_eq!(
+        scheduler.budget(at(5_000), Transactions, PARENT).err(),
+        Some(Wait::NextSlot)
+    );
 }
 
 #[test]
@@ -117,7 +148,10 @@ fn a_leader_waits_until_older_work_is_confirmed_but_not_through_a_partition() {
     assert_eq!(wait(999, 999, 0), None);
     assert_eq!(wait(1_000, 998, 0), None, "the parent's votes are on their way");
     assert_eq!(wait(999, 2_000, 0), None, "another fork is confirmed");
-    assert_eq!([12_799, 12_800].map(|now| wait(999, 998, now)), [Some(Wait::Followers), None]);
+    assert_eq!(
+        [12_799, 12_800].map(|now| wait(999, 998, now)),
+        [Some(Wait::Followers), None]
+    );
 }
 
 #[test]
@@ -141,11 +175,26 @@ fn the_oldest_block_and_the_oldest_kind_are_forgotten_when_the_tables_are_full()
 #[test]
 fn the_kind_follows_the_program_the_instruction_and_the_size_of_the_request() {
     let kind = |program: u8, data: &[u8], units| {
-        let instructions = vec![CompiledInstruction { program_id_index: 0, accounts: Vec::new(), data: data.into() }];
-        let message = Message { account_keys: vec![Pubkey::from([program; 32])], instructions, ..Message::default() };
+        let instructions = vec![CompiledInstruction {
+            program_id_index: 0,
+            accounts: Vec::new(),
+            data: data.into(),
+        }];
+        let message = Message {
+            account_keys: vec![Pubkey::from([program; 32])],
+            instructions,
+            ..Message::default()
+        };
         Work::of(&VersionedMessage::Legacy(message), units).kind
     };
     let usual = kind(1, &[3, 1], 200_000);
     assert_eq!(usual, kind(1, &[3, 2], 210_000));
-    assert!(![kind(2, &[3, 1], 200_000), kind(1, &[4, 1], 200_000), kind(1, &[3, 1], 900_000)].contains(&usual));
+    assert!(
+        ![
+            kind(2, &[3, 1], 200_000),
+            kind(1, &[4, 1], 200_000),
+            kind(1, &[3, 1], 900_000)
+        ]
+        .contains(&usual)
+    );
 }

@@ -31,8 +31,18 @@ impl Work {
         let mix = |kind: u64, word: u64| (kind.rotate_left(5) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let mut kind = u64::from(requested_units.leading_zeros());
         for instruction in message.instructions() {
-            if let Some(program) = message.static_account_keys().get(usize::from(instruction.program_id_index)) {
-                kind = program.as_array().as_chunks().0.iter().copied().map(u64::from_le_bytes).fold(kind, mix);
+            if let Some(program) = message
+                .static_account_keys()
+                .get(usize::from(instruction.program_id_index))
+            {
+                kind = program
+                    .as_array()
+                    .as_chunks()
+                    .0
+                    .iter()
+                    .copied()
+                    .map(u64::from_le_bytes)
+                    .fold(kind, mix);
             }
             kind = mix(kind, instruction.data.first().copied().unwrap_or_default().into());
         }
@@ -69,7 +79,10 @@ pub(crate) struct TimeModel {
 
 impl Default for TimeModel {
     fn default() -> Self {
-        Self { kinds: Recent::new(KINDS_MAX), machine_unit_ps: DEFAULT_UNIT_PS }
+        Self {
+            kinds: Recent::new(KINDS_MAX),
+            machine_unit_ps: DEFAULT_UNIT_PS,
+        }
     }
 }
 
@@ -77,7 +90,10 @@ impl TimeModel {
     pub(crate) fn estimate(&self, work: Work) -> Estimate {
         let profile = self.profile(work.kind, work.requested_units);
         let used_units = profile.used_units.min(work.requested_units);
-        Estimate { expected: profile.time(used_units), worst: profile.time(work.requested_units) }
+        Estimate {
+            expected: profile.time(used_units),
+            worst: profile.time(work.requested_units),
+        }
     }
 
     /// Learns from a batch, given the units that each of its transactions used. The time includes the wait for a thread,
@@ -87,7 +103,10 @@ impl TimeModel {
 
         // Only the whole batch is timed, so all its kinds are corrected by the same factor. Their rates separate as
         // they appear in different mixes.
-        let predicted: Duration = batch.iter().map(|(work, used)| self.profile(work.kind, *used).time(*used)).sum();
+        let predicted: Duration = batch
+            .iter()
+            .map(|(work, used)| self.profile(work.kind, *used).time(*used))
+            .sum();
         batch.sort_unstable_by_key(|(work, _)| work.kind);
         for same in batch.chunk_by(|(one, _), (next, _)| one.kind == next.kind) {
             let kind = same[0].0.kind;
@@ -108,7 +127,10 @@ impl TimeModel {
     fn profile(&self, kind: u64, default_units: u64) -> Profile {
         match self.kinds.get(&kind) {
             Some((_, profile)) => *profile,
-            None => Profile { used_units: default_units, unit_ps: self.machine_unit_ps.max(DEFAULT_UNIT_PS) },
+            None => Profile {
+                used_units: default_units,
+                unit_ps: self.machine_unit_ps.max(DEFAULT_UNIT_PS),
+            },
         }
     }
 }

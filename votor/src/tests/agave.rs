@@ -4,9 +4,18 @@ use super::*;
 
 impl Rig {
     fn on(scheme: Scheme, genesis: BlockRef) -> Self {
-        let config = Config { identity: ME, scheme, first_slot: genesis.slot };
+        let config = Config {
+            identity: ME,
+            scheme,
+            first_slot: genesis.slot,
+        };
         let (votor, effects) = Votor::new(config, Now::default(), genesis, History::default());
-        let mut rig = Self { votor, now: Now::default(), file: Vec::new(), effects };
+        let mut rig = Self {
+            votor,
+            now: Now::default(),
+            file: Vec::new(),
+            effects,
+        };
         rig.give(epoch(0..100_000));
         rig.give(Input::Start);
         rig
@@ -53,7 +62,10 @@ fn a_late_certificate_for_a_missed_window_does_not_bring_that_window_back() {
 fn a_node_joins_in_the_middle_of_a_window_whether_finality_or_replay_comes_first() {
     let mut rig = Rig::new();
     assert_eq!(rig.replay(block(5, 1), block(4, 1)), []);
-    assert_eq!(rig.certify(Claim::FastFinalize(block(5, 1))), [Vote::Notarize(block(5, 1))]);
+    assert_eq!(
+        rig.certify(Claim::FastFinalize(block(5, 1))),
+        [Vote::Notarize(block(5, 1))]
+    );
     assert_eq!(rig.replay(block(6, 1), block(5, 1)), [Vote::Notarize(block(6, 1))]);
 
     assert_eq!(rig.certify(Claim::FastFinalize(block(9, 1))), []);
@@ -77,7 +89,13 @@ fn a_genesis_inside_a_window_is_the_parent_of_the_next_slot_and_is_never_skipped
 #[test]
 fn a_postponed_window_times_out_that_much_later() {
     let mut rig = Rig::new();
-    let due_ms = rig.votor.slot_end(Slot::new(1)).expect("its timer runs").after(TIMEOUT_MARGIN).mono_us / 1_000;
+    let due_ms = rig
+        .votor
+        .slot_end(Slot::new(1))
+        .expect("its timer runs")
+        .after(TIMEOUT_MARGIN)
+        .mono_us
+        / 1_000;
     rig.votor.postpone(Duration::from_secs(3));
     assert_eq!((rig.wait(due_ms + 2_999), rig.wait(1)), (vec![], skips(1..4)));
 }
@@ -86,17 +104,35 @@ fn a_postponed_window_times_out_that_much_later() {
 /// them may complete a certificate. Returns the rig and the certificate's signers.
 fn certify_beside_a_zero_sum(canceled: Vote, honest: Vote) -> (Rig, Signers) {
     const SIGN_BIT: u8 = 0x20;
-    let signature = Scheme::Bls.sign(&Keypair::derive(&solana_keypair::Keypair::new_from_array([1; 32])), b"vote");
+    let signature = Scheme::Bls.sign(
+        &Keypair::derive(&solana_keypair::Keypair::new_from_array([1; 32])),
+        b"vote",
+    );
     let mut negated = Scheme::Bls.compress(&signature);
     negated[0] ^= SIGN_BIT;
     let negated = Scheme::Bls.decompress(&negated).expect("it is on the curve");
 
     let mut rig = Rig::on(Scheme::Bls, block(0, 0));
-    rig.give(Input::Vote { rank: 0, vote: canceled, signature });
-    rig.give(Input::Vote { rank: 1, vote: canceled, signature: negated });
+    rig.give(Input::Vote {
+        rank: 0,
+        vote: canceled,
+        signature,
+    });
+    rig.give(Input::Vote {
+        rank: 1,
+        vote: canceled,
+        signature: negated,
+    });
     for rank in 2..8 {
-        assert!(!rig.votor.has_certificate(skip(1)), "the stake of ranks 0 and 1 does not count");
-        rig.give(Input::Vote { rank, vote: honest, signature });
+        assert!(
+            !rig.votor.has_certificate(skip(1)),
+            "the stake of ranks 0 and 1 does not count"
+        );
+        rig.give(Input::Vote {
+            rank,
+            vote: honest,
+            signature,
+        });
     }
 
     let certificate = rig.votor.recent_certificates().next().expect("60 % have voted").clone();
@@ -107,11 +143,17 @@ fn certify_beside_a_zero_sum(canceled: Vote, honest: Vote) -> (Rig, Signers) {
 #[test]
 fn a_group_whose_signatures_sum_to_zero_is_left_out_of_certificates_and_footers() {
     let [plain, fallback] = [Vote::Skip, Vote::SkipFallback].map(|vote| vote(Slot::new(1)));
-    assert_eq!(certify_beside_a_zero_sum(fallback, plain).1, Signers::new((2..8).collect(), vec![]));
+    assert_eq!(
+        certify_beside_a_zero_sum(fallback, plain).1,
+        Signers::new((2..8).collect(), vec![])
+    );
 
     let (rig, signers) = certify_beside_a_zero_sum(plain, fallback);
     assert_eq!(signers, Signers::new(vec![], (2..8).collect()));
     let mut footer = Footer::default();
     rig.votor.prove_votes(Slot::new(1), &mut footer);
-    assert!(footer.skip_reward.is_none(), "that proof would make the leader's block invalid");
+    assert!(
+        footer.skip_reward.is_none(),
+        "that proof would make the leader's block invalid"
+    );
 }

@@ -21,7 +21,10 @@ struct Rig {
 }
 
 fn block(slot: u64, version: u8) -> BlockRef {
-    BlockRef { slot: Slot::new(slot), id: Hash::new_from_array([version; 32]) }
+    BlockRef {
+        slot: Slot::new(slot),
+        id: Hash::new_from_array([version; 32]),
+    }
 }
 
 fn skips(slots: std::ops::Range<u64>) -> Vec<Vote> {
@@ -31,18 +34,37 @@ fn skips(slots: std::ops::Range<u64>) -> Vec<Vote> {
 fn epoch(slots: std::ops::Range<u64>) -> Input {
     let member = |seed| {
         let key = *Keypair::derive(&solana_keypair::Keypair::new_from_array([seed; 32])).key();
-        Member { vote_account: Pubkey::from([seed; 32]), node: Pubkey::from([seed; 32]), stake: 10, key }
+        Member {
+            vote_account: Pubkey::from([seed; 32]),
+            node: Pubkey::from([seed; 32]),
+            stake: 10,
+            key,
+        }
     };
     let ranks = Arc::new(Ranks::new((0..10).map(member).collect()));
     let slots = Slot::new(slots.start)..Slot::new(slots.end);
-    Input::Epoch(EpochRanks { slots, ranks, own: Some(9), slot_time: Duration::from_millis(400) })
+    Input::Epoch(EpochRanks {
+        slots,
+        ranks,
+        own: Some(9),
+        slot_time: Duration::from_millis(400),
+    })
 }
 
 impl Rig {
     fn restored(history: History) -> Self {
-        let config = Config { identity: ME, scheme: Scheme::StandIn, first_slot: Slot::ZERO };
+        let config = Config {
+            identity: ME,
+            scheme: Scheme::StandIn,
+            first_slot: Slot::ZERO,
+        };
         let (votor, effects) = Votor::new(config, Now::default(), block(0, 0), history);
-        let mut rig = Self { votor, now: Now::default(), file: Vec::new(), effects };
+        let mut rig = Self {
+            votor,
+            now: Now::default(),
+            file: Vec::new(),
+            effects,
+        };
         rig.give(epoch(0..100_000));
         rig.give(Input::Start);
         rig
@@ -65,7 +87,10 @@ impl Rig {
         for effect in out {
             self.effects.push(effect.clone());
             match effect {
-                Effect::Sign(vote) => cast.extend(self.give(Input::Signed { vote, signature: SIGNATURE })),
+                Effect::Sign(vote) => cast.extend(self.give(Input::Signed {
+                    vote,
+                    signature: SIGNATURE,
+                })),
                 Effect::Save { id, bytes } => {
                     self.file = bytes;
                     cast.extend(self.give(Input::Saved { id }));
@@ -87,12 +112,27 @@ impl Rig {
     }
 
     fn hear(&mut self, ranks: std::ops::Range<Rank>, vote: Vote) -> Vec<Vote> {
-        ranks.flat_map(|rank| self.give(Input::Vote { rank, vote, signature: SIGNATURE })).collect()
+        ranks
+            .flat_map(|rank| {
+                self.give(Input::Vote {
+                    rank,
+                    vote,
+                    signature: SIGNATURE,
+                })
+            })
+            .collect()
     }
 
     fn certify(&mut self, claim: Claim) -> Vec<Vote> {
-        let certificate = Certificate { claim, signature: SIGNATURE, signers: Signers::new((0..8).collect(), vec![]) };
-        self.give(Input::Certificate { certificate, relay: true })
+        let certificate = Certificate {
+            claim,
+            signature: SIGNATURE,
+            signers: Signers::new((0..8).collect(), vec![]),
+        };
+        self.give(Input::Certificate {
+            certificate,
+            relay: true,
+        })
     }
 
     fn wait(&mut self, ms: u64) -> Vec<Vote> {
@@ -115,15 +155,28 @@ fn eighty_percent_finalize_in_one_round_and_sixty_in_two() {
     let mut rig = Rig::new();
     assert_eq!(rig.replay(block(1, 1), block(0, 0)), [Vote::Notarize(block(1, 1))]);
     assert_eq!(rig.hear(0..4, Vote::Notarize(block(1, 1))), []);
-    assert_eq!(rig.hear(4..6, Vote::Notarize(block(1, 1))), [Vote::Finalize(Slot::new(1))]);
+    assert_eq!(
+        rig.hear(4..6, Vote::Notarize(block(1, 1))),
+        [Vote::Finalize(Slot::new(1))]
+    );
     rig.hear(0..4, Vote::Finalize(Slot::new(1)));
     assert_eq!(rig.votor.finalized(), block(0, 0));
     rig.hear(4..5, Vote::Finalize(Slot::new(1)));
-    assert!(rig.effects.contains(&Effect::Finalized { block: block(1, 1), fast: false }));
+    assert!(rig.effects.contains(&Effect::Finalized {
+        block: block(1, 1),
+        fast: false
+    }));
     assert!(rig.votor.finality().unwrap().notarize.is_some());
     rig.hear(0..8, Vote::Notarize(block(2, 1)));
-    assert!(rig.effects.contains(&Effect::Finalized { block: block(2, 1), fast: true }));
-    let rounds: Vec<_> = rig.votor.rounds().map(|round| (round.notarize, round.finalize, round.outcome)).collect();
+    assert!(rig.effects.contains(&Effect::Finalized {
+        block: block(2, 1),
+        fast: true
+    }));
+    let rounds: Vec<_> = rig
+        .votor
+        .rounds()
+        .map(|round| (round.notarize, round.finalize, round.outcome))
+        .collect();
     assert_eq!(rounds, [(800, 0, Outcome::Fast), (700, 600, Outcome::Slow)]);
 }
 
@@ -134,10 +187,16 @@ fn a_block_waits_for_its_parent_to_be_ready_or_notarized_here() {
     assert_eq!(rig.replay(block(4, 1), block(2, 1)), []);
     assert_eq!(rig.replay(block(7, 1), block(5, 1)), []);
     assert_eq!(rig.certify(Claim::NotarizeFallback(block(2, 1))), []);
-    assert_eq!(rig.certify(Claim::Skip(Slot::new(3))), [block(4, 1), block(5, 1)].map(Vote::Notarize));
+    assert_eq!(
+        rig.certify(Claim::Skip(Slot::new(3))),
+        [block(4, 1), block(5, 1)].map(Vote::Notarize)
+    );
     assert_eq!(rig.replay(block(6, 1), block(5, 2)), []);
     rig.certify(Claim::NotarizeFallback(block(3, 1)));
-    assert_eq!(rig.votor.ready_parents(Slot::new(4)).collect::<Vec<_>>(), [block(2, 1), block(3, 1)]);
+    assert_eq!(
+        rig.votor.ready_parents(Slot::new(4)).collect::<Vec<_>>(),
+        [block(2, 1), block(3, 1)]
+    );
 }
 
 #[test]
@@ -158,7 +217,10 @@ fn a_split_vote_brings_both_fallbacks_and_then_no_finalize_vote() {
     expected.extend(skips(2..4));
     assert_eq!(rig.hear(3..4, Vote::Notarize(block(1, 2))), expected);
     assert_eq!(rig.hear(4..6, Vote::Skip(Slot::new(1))), []);
-    assert_eq!(rig.hear(6..7, Vote::Notarize(block(1, 3))), [Vote::SkipFallback(Slot::new(1))]);
+    assert_eq!(
+        rig.hear(6..7, Vote::Notarize(block(1, 3))),
+        [Vote::SkipFallback(Slot::new(1))]
+    );
     assert_eq!(rig.certify(Claim::Notarize(block(1, 1))), []);
 }
 
@@ -166,7 +228,10 @@ fn a_split_vote_brings_both_fallbacks_and_then_no_finalize_vote() {
 fn no_fallback_follows_a_finalize_vote() {
     let mut rig = Rig::new();
     rig.replay(block(1, 1), block(0, 0));
-    assert_eq!(rig.certify(Claim::Notarize(block(1, 1))), [Vote::Finalize(Slot::new(1))]);
+    assert_eq!(
+        rig.certify(Claim::Notarize(block(1, 1))),
+        [Vote::Finalize(Slot::new(1))]
+    );
     assert_eq!(rig.hear(0..5, Vote::Skip(Slot::new(1))), skips(2..4));
 }
 
@@ -177,17 +242,35 @@ fn a_fallback_inside_a_window_needs_the_block_and_a_certified_parent() {
     rig.hear(0..3, Vote::Skip(Slot::new(2)));
     assert_eq!(rig.hear(3..5, Vote::Notarize(block(2, 1))), []);
     assert!(rig.effects.contains(&Effect::Fetch(block(2, 1))));
-    assert_eq!(rig.give(Input::Parent { block: block(2, 1), parent: block(1, 1) }), []);
-    assert_eq!(rig.certify(Claim::NotarizeFallback(block(1, 1))), [Vote::NotarizeFallback(block(2, 1))]);
+    assert_eq!(
+        rig.give(Input::Parent {
+            block: block(2, 1),
+            parent: block(1, 1)
+        }),
+        []
+    );
+    assert_eq!(
+        rig.certify(Claim::NotarizeFallback(block(1, 1))),
+        [Vote::NotarizeFallback(block(2, 1))]
+    );
 }
 
 #[test]
 fn a_vote_leaves_only_when_it_is_both_signed_and_durable() {
     let mut rig = Rig::new();
     let vote = Vote::Notarize(block(1, 1));
-    let asked = rig.raw(Input::Block { block: block(1, 1), parent: block(0, 0) });
+    let asked = rig.raw(Input::Block {
+        block: block(1, 1),
+        parent: block(0, 0),
+    });
     assert!(matches!(asked[..], [Effect::Sign(_), Effect::Save { id: 1, .. }]));
-    assert_eq!(rig.raw(Input::Signed { vote, signature: SIGNATURE }), []);
+    assert_eq!(
+        rig.raw(Input::Signed {
+            vote,
+            signature: SIGNATURE
+        }),
+        []
+    );
     assert_eq!(rig.votor.recent().count(), 0);
     assert_eq!(
         rig.raw(Input::Saved { id: 1 }),
@@ -199,8 +282,14 @@ fn a_vote_leaves_only_when_it_is_both_signed_and_durable() {
 fn a_late_vote_is_not_sent_if_the_vote_for_its_parent_never_was() {
     let mut rig = Rig::new();
     // The disk takes so long for the first two votes that slot 1 is forgotten.
-    let mut slow = rig.raw(Input::Block { block: block(1, 1), parent: block(0, 0) });
-    slow.extend(rig.raw(Input::Block { block: block(2, 1), parent: block(1, 1) }));
+    let mut slow = rig.raw(Input::Block {
+        block: block(1, 1),
+        parent: block(0, 0),
+    });
+    slow.extend(rig.raw(Input::Block {
+        block: block(2, 1),
+        parent: block(1, 1),
+    }));
     rig.certify(Claim::FastFinalize(block(9, 1)));
     assert_eq!(rig.serve(slow), []);
     assert_eq!(rig.replay(block(3, 1), block(2, 1)), []);
@@ -212,7 +301,10 @@ fn a_restarted_node_keeps_its_votes_and_certificates_and_repeats_them() {
     let mut rig = Rig::new();
     rig.certify(Claim::FastFinalize(block(23, 1)));
     rig.replay(block(24, 1), block(23, 1));
-    assert_eq!(History::decode(&rig.file, &Pubkey::default()), Err(HistoryError::OtherIdentity(ME)));
+    assert_eq!(
+        History::decode(&rig.file, &Pubkey::default()),
+        Err(HistoryError::OtherIdentity(ME))
+    );
     let mut rig = Rig::restored(History::decode(&rig.file, &ME).unwrap());
     assert_eq!(rig.votor.finalized(), block(23, 1));
     assert_eq!(rig.replay(block(24, 2), block(23, 1)), []);
@@ -273,8 +365,15 @@ fn every_pool_is_bounded() {
         assert_eq!(rig.votor.wants_vote(0, vote), Err(Refusal::Conflict));
     }
     assert_eq!(rig.votor.wants_vote(0, Vote::Skip(slot)), Err(Refusal::Duplicate));
-    assert_eq!(rig.votor.wants_vote(0, Vote::Skip(Slot::new(VOTES_AHEAD_SLOTS + 2))), Err(Refusal::Early));
-    assert_eq!(rig.votor.wants_certificate(Claim::Skip(Slot::new(CERTIFICATES_AHEAD_SLOTS + 1))), Err(Refusal::Early));
+    assert_eq!(
+        rig.votor.wants_vote(0, Vote::Skip(Slot::new(VOTES_AHEAD_SLOTS + 2))),
+        Err(Refusal::Early)
+    );
+    assert_eq!(
+        rig.votor
+            .wants_certificate(Claim::Skip(Slot::new(CERTIFICATES_AHEAD_SLOTS + 1))),
+        Err(Refusal::Early)
+    );
     (0..100).for_each(|version| drop(rig.certify(Claim::NotarizeFallback(block(2, version)))));
     assert_eq!(rig.votor.pools[&Slot::new(2)].certificates.len(), CERTIFICATES_MAX);
 
@@ -284,7 +383,10 @@ fn every_pool_is_bounded() {
     (100..2_000).for_each(|slot| drop(rig.replay(block(slot, 1), block(0, 1))));
     assert_eq!(rig.votor.blocks.len(), BLOCKS_MAX);
     rig.certify(Claim::FastFinalize(block(3_000, 1)));
-    assert_eq!((rig.votor.pools.len(), rig.votor.blocks.len(), rig.votor.ready.len()), (1, 0, 0));
+    assert_eq!(
+        (rig.votor.pools.len(), rig.votor.blocks.len(), rig.votor.ready.len()),
+        (1, 0, 0)
+    );
     (1..=EPOCHS_MAX as u64).for_each(|number| drop(rig.give(epoch(number * 100_000..(number + 1) * 100_000))));
     assert!(rig.votor.epoch(slot).is_none() && rig.votor.epoch(Slot::new(100_000)).is_some());
 }
@@ -308,10 +410,19 @@ proptest! {
 fn a_vote_still_waits_for_its_save_after_a_pause() {
     let mut rig = Rig::new();
     let vote = Vote::Notarize(block(1, 1));
-    rig.raw(Input::Block { block: block(1, 1), parent: block(0, 0) });
+    rig.raw(Input::Block {
+        block: block(1, 1),
+        parent: block(0, 0),
+    });
     rig.raw(Input::Pause);
     rig.raw(Input::Start);
-    assert_eq!(rig.raw(Input::Signed { vote, signature: SIGNATURE }), []);
+    assert_eq!(
+        rig.raw(Input::Signed {
+            vote,
+            signature: SIGNATURE
+        }),
+        []
+    );
     assert!(rig.raw(Input::Saved { id: 1 }).contains(&Effect::Voted(vote)));
 }
 
@@ -322,18 +433,31 @@ fn corrupt_state_violates_an_invariant() {
         rig.replay(block(1, 1), block(0, 0));
         corrupt(&mut rig.votor);
         let panic = catch_unwind(AssertUnwindSafe(|| rig.votor.check_invariants())).expect_err(invariant);
-        let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
+        let message = panic
+            .downcast_ref::<String>()
+            .map(String::as_str)
+            .or(panic.downcast_ref::<&str>().copied());
         assert!(message.unwrap().contains(invariant), "{message:?}");
     };
-    assert_caught("only one initial vote", |votor| votor.history.add(Vote::Skip(Slot::new(1))));
-    assert_caught("must notarize or skip", |votor| votor.history.add(Vote::Finalize(Slot::new(2))));
+    assert_caught("only one initial vote", |votor| {
+        votor.history.add(Vote::Skip(Slot::new(1)))
+    });
+    assert_caught("must notarize or skip", |votor| {
+        votor.history.add(Vote::Finalize(Slot::new(2)))
+    });
     assert_caught("a finalize vote excludes", |votor| {
         votor.history.add(Vote::Finalize(Slot::new(1)));
         votor.history.add(Vote::SkipFallback(Slot::new(1)));
     });
     assert_caught("must count once", |votor| {
-        votor.pools.get_mut(&Slot::new(1)).unwrap().count(9, 100, Vote::Skip(Slot::new(1)), SIGNATURE);
+        votor
+            .pools
+            .get_mut(&Slot::new(1))
+            .unwrap()
+            .count(9, 100, Vote::Skip(Slot::new(1)), SIGNATURE);
     });
-    assert_caught("must have a save under way", |votor| votor.queue(Vote::Finalize(Slot::new(1)), &mut Vec::new()));
+    assert_caught("must have a save under way", |votor| {
+        votor.queue(Vote::Finalize(Slot::new(1)), &mut Vec::new())
+    });
     assert_caught("above the finalized one", |votor| votor.finalized = block(1, 1));
 }

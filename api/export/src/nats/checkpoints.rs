@@ -33,14 +33,25 @@ impl Checkpoint {
         if sequence == self.end_sequence {
             return Some(Position::after(self.end.clone()));
         }
-        let sent = sequence.checked_sub(self.start_sequence).filter(|_| sequence < self.end_sequence)?;
-        Some(Position { sent: self.start.sent + sent as usize, ..self.start.clone() })
+        let sent = sequence
+            .checked_sub(self.start_sequence)
+            .filter(|_| sequence < self.end_sequence)?;
+        Some(Position {
+            sent: self.start.sent + sent as usize,
+            ..self.start.clone()
+        })
     }
 
     pub(super) async fn write(&self, context: &Context) -> Result<(), ExportError> {
         let body = serde_json::to_vec(self).expect("numbers and strings always encode");
         let failed = |error| from_publish(error, &Config::default());
-        context.publish(SUBJECT, body.into()).await.map_err(failed)?.await.map(drop).map_err(failed)
+        context
+            .publish(SUBJECT, body.into())
+            .await
+            .map_err(failed)?
+            .await
+            .map(drop)
+            .map_err(failed)
     }
 }
 

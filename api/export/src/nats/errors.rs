@@ -14,7 +14,10 @@ use std::error::Error;
 const WHAT: &str = "NATS JetStream";
 
 pub(super) fn unavailable(error: impl Error + 'static) -> ExportError {
-    ExportError::Unavailable { what: WHAT, why: explained(&error) }
+    ExportError::Unavailable {
+        what: WHAT,
+        why: explained(&error),
+    }
 }
 
 pub(super) const fn refused(why: String) -> ExportError {
@@ -23,15 +26,19 @@ pub(super) const fn refused(why: String) -> ExportError {
 
 pub(super) fn from_connect(error: ConnectError) -> ExportError {
     match error.kind() {
-        ConnectErrorKind::Authentication | ConnectErrorKind::AuthorizationViolation => {
-            refused(format!("{}; check the credentials in the URL, and write a literal % as %25", error.kind()))
-        }
+        ConnectErrorKind::Authentication | ConnectErrorKind::AuthorizationViolation => refused(format!(
+            "{}; check the credentials in the URL, and write a literal % as %25",
+            error.kind()
+        )),
         _ => unavailable(error),
     }
 }
 
 pub(super) fn from_publish(error: PublishError, stream: &Config) -> ExportError {
-    let code = error.source().and_then(|source| source.downcast_ref()).map(jetstream::Error::error_code);
+    let code = error
+        .source()
+        .and_then(|source| source.downcast_ref())
+        .map(jetstream::Error::error_code);
     let why = explained(&error);
     // A full stream that consumers or time will drain is only backpressure.
     let drains = stream.retention != RetentionPolicy::Limits || !stream.max_age.is_zero();

@@ -28,7 +28,11 @@ pub(super) struct Position {
 
 impl Position {
     pub(super) const fn after(cursor: Cursor) -> Self {
-        Self { cursor, sent: 0, legacy: false }
+        Self {
+            cursor,
+            sent: 0,
+            legacy: false,
+        }
     }
 
     pub(super) fn read(headers: &HeaderMap) -> Option<Self> {
@@ -36,9 +40,17 @@ impl Position {
             return None;
         };
         let genesis_hash = headers.get(GENESIS).map(ToString::to_string);
-        let cursor = Cursor { slot: slot.parse().ok()?, blockhash: blockhash.to_owned(), genesis_hash };
+        let cursor = Cursor {
+            slot: slot.parse().ok()?,
+            blockhash: blockhash.to_owned(),
+            genesis_hash,
+        };
         let sent = sent.parse().ok()?;
-        Some(Self { cursor, sent, legacy: sent > 0 && headers.get(FORMAT).is_none() })
+        Some(Self {
+            cursor,
+            sent,
+            legacy: sent > 0 && headers.get(FORMAT).is_none(),
+        })
     }
 }
 
@@ -49,8 +61,15 @@ pub(super) fn messages(block: &Rows, legacy: bool) -> Vec<(String, HeaderMap, By
             let pieces = body.len().div_ceil(PIECE_BYTES);
             for (number, piece) in (1..).zip(body.chunks(PIECE_BYTES)) {
                 let mut headers = HeaderMap::new();
-                headers
-                    .insert(CURSOR, format!("{} {} {}", block.parent.slot, block.parent.blockhash, messages.len() + 1));
+                headers.insert(
+                    CURSOR,
+                    format!(
+                        "{} {} {}",
+                        block.parent.slot,
+                        block.parent.blockhash,
+                        messages.len() + 1
+                    ),
+                );
                 if let Some(genesis_hash) = &block.block.genesis_hash {
                     headers.insert(GENESIS, genesis_hash.as_str());
                 }
@@ -84,7 +103,13 @@ fn json(table: &Table, row: &Row, legacy: bool) -> String {
         };
     }
     if !legacy {
-        text.extend(table.columns.iter().zip(row).filter_map(|((name, kind), cell)| text_field(name, *kind, cell)));
+        text.extend(
+            table
+                .columns
+                .iter()
+                .zip(row)
+                .filter_map(|((name, kind), cell)| text_field(name, *kind, cell)),
+        );
     }
     text + "}"
 }
@@ -106,17 +131,29 @@ mod tests {
 
     #[test]
     fn a_long_row_goes_in_pieces_and_each_message_says_where_to_go_on() {
-        let accounts = vec![SubscribeUpdateAccountInfo { data: vec![1; 600_000].into(), ..Default::default() }];
+        let accounts = vec![SubscribeUpdateAccountInfo {
+            data: vec![1; 600_000].into(),
+            ..Default::default()
+        }];
         let all = messages(
-            &Rows::new(SubscribeUpdateBlock { slot: 9, parent_slot: 7, accounts, ..Default::default() }),
+            &Rows::new(SubscribeUpdateBlock {
+                slot: 9,
+                parent_slot: 7,
+                accounts,
+                ..Default::default()
+            }),
             false,
         );
         let header = |name: &str| {
-            all.iter().map(|(_, headers, _)| headers.get(name).map_or("", |text| text.as_str())).collect::<Vec<_>>()
+            all.iter()
+                .map(|(_, headers, _)| headers.get(name).map_or("", |text| text.as_str()))
+                .collect::<Vec<_>>()
         };
         assert_eq!(header(PIECE), ["1/2", "2/2", ""]);
-        let places =
-            all.iter().filter_map(|(_, headers, _)| Position::read(headers)).map(|at| (at.cursor.slot, at.sent));
+        let places = all
+            .iter()
+            .filter_map(|(_, headers, _)| Position::read(headers))
+            .map(|at| (at.cursor.slot, at.sent));
         assert_eq!(places.collect::<Vec<_>>(), [(7, 1), (7, 2), (9, 0)]);
         let row: serde_json::Value = serde_json::from_slice(&[&all[0].2[..], &all[1].2].concat()).expect("JSON");
         assert_eq!(row["data"].as_str().map(str::len), Some(800_000));

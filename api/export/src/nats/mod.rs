@@ -41,7 +41,11 @@ struct Connection {
 impl Connection {
     async fn new(url: &str) -> Result<Self, ExportError> {
         let address: ServerAddr = url.parse().map_err(unavailable)?;
-        let decode = |text: &str| percent_decode_str(text).decode_utf8().map_or_else(|_| text.to_owned(), String::from);
+        let decode = |text: &str| {
+            percent_decode_str(text)
+                .decode_utf8()
+                .map_or_else(|_| text.to_owned(), String::from)
+        };
         let options = match (address.username().map(decode), address.password().map(decode)) {
             (Some(user), Some(password)) => ConnectOptions::with_user_and_password(user, password),
             (Some(token), None) => ConnectOptions::with_token(token),
@@ -57,8 +61,15 @@ impl Connection {
             std::future::ready(())
         });
         // After a break the cursor must be read again, so the client need not keep trying.
-        let client = options.max_reconnects(1).connect(address).await.map_err(errors::from_connect)?;
-        Ok(Self { context: jetstream::new(client), denied })
+        let client = options
+            .max_reconnects(1)
+            .connect(address)
+            .await
+            .map_err(errors::from_connect)?;
+        Ok(Self {
+            context: jetstream::new(client),
+            denied,
+        })
     }
 
     async fn unless_denied<T>(&self, work: impl Future<Output = Result<T, ExportError>>) -> Result<T, ExportError> {
@@ -72,10 +83,13 @@ impl Connection {
 
     async fn stream(&self, config: Config) -> Result<Stream, ExportError> {
         let opened = async {
-            self.context.get_or_create_stream(config).await.map_err(|error| match error.kind() {
-                CreateStreamErrorKind::JetStream(cause) if cause.code() != 503 => refused(cause.to_string()),
-                _ => unavailable(error),
-            })
+            self.context
+                .get_or_create_stream(config)
+                .await
+                .map_err(|error| match error.kind() {
+                    CreateStreamErrorKind::JetStream(cause) if cause.code() != 503 => refused(cause.to_string()),
+                    _ => unavailable(error),
+                })
         };
         self.unless_denied(opened).await
     }
@@ -84,7 +98,11 @@ impl Connection {
 /// An account that is limited to the stream of the rows exports without checkpoints.
 fn optional<T>(result: Result<T, ExportError>) -> Result<Option<T>, ExportError> {
     if let Err(ExportError::Refused { why, .. }) = &result {
-        tracing::warn!(why, "cannot publish to {}, so a purge will lose the cursor", checkpoints::SUBJECT);
+        tracing::warn!(
+            why,
+            "cannot publish to {}, so a purge will lose the cursor",
+            checkpoints::SUBJECT
+        );
         return Ok(None);
     }
     result.map(Some)
@@ -101,14 +119,25 @@ struct Nats {
 
 pub(crate) async fn open(url: &str) -> Result<Opened, ExportError> {
     let connection = Connection::new(url).await?;
-    let config = Config { name: STREAM.to_owned(), subjects: vec!["sundog.>".to_owned()], ..Config::default() };
+    let config = Config {
+        name: STREAM.to_owned(),
+        subjects: vec!["sundog.>".to_owned()],
+        ..Config::default()
+    };
     let stream = connection.stream(config).await?;
     let config = stream.cached_info().config.clone();
-    if !TABLES.iter().all(|table| config.subjects.iter().any(|subject| covers(subject, table.name))) {
-        return Err(refused(format!("the stream {STREAM} does not cover every table; give it the subject sundog.>")));
+    if !TABLES
+        .iter()
+        .all(|table| config.subjects.iter().any(|subject| covers(subject, table.name)))
+    {
+        return Err(refused(format!(
+            "the stream {STREAM} does not cover every table; give it the subject sundog.>"
+        )));
     }
     let checkpoints = optional(connection.stream(checkpoints::config(&config)).await)?;
-    let position = connection.unless_denied(position(&stream, checkpoints.as_ref())).await?;
+    let position = connection
+        .unless_denied(position(&stream, checkpoints.as_ref()))
+        .await?;
     let cursor = position.as_ref().map(|position| position.cursor.clone());
     let nats = Nats {
         connection,
@@ -164,18 +193,32 @@ impl Sink for Nats {
     }
 
     async fn write(&mut self, blocks: Vec<Rows>) -> Result<(), ExportError> {
-        let Some((first, last)) = blocks.first().zip(blocks.last()) else { return Ok(()) };
-        let start = Position { cursor: first.parent.clone(), ..self.position };
+        let Some((first, last)) = blocks.first().zip(blocks.last()) else {
+            return Ok(());
+        };
+        let start = Position {
+            cursor: first.parent.clone(),
+            ..self.position
+        };
         let end = last.block.clone();
         let numbered = blocks.into_iter().enumerate();
-        let mut batch: Vec<_> =
-            numbered.flat_map(|(index, block)| messages(&block, start.legacy && index == 0)).collect();
+        let mut batch: Vec<_> = numbered
+            .flat_map(|(index, block)| messages(&block, start.legacy && index == 0))
+            .collect();
         let skipped = batch.drain(..start.sent.min(batch.len())).len();
-        self.position = Position { sent: start.sent - skipped, ..Position::after(end.clone()) };
+        self.position = Position {
+            sent: start.sent - skipped,
+            ..Position::after(end.clone())
+        };
         let end_sequence = self.sequence + batch.len() as u64;
         let context = &self.connection.context;
         if self.has_checkpoints && !batch.is_empty() {
-            let checkpoint = Checkpoint { start, start_sequence: self.sequence, end, end_sequence };
+            let checkpoint = Checkpoint {
+                start,
+                start_sequence: self.sequence,
+                end,
+                end_sequence,
+            };
             self.has_checkpoints = optional(self.connection.unless_denied(checkpoint.write(context)).await)?.is_some();
         }
         let failed = |error| errors::from_publish(error, &self.config);
@@ -186,7 +229,12 @@ impl Sink for Nats {
                     waiting.pop_front().expect("it is full").await.map_err(failed)?;
                 }
                 headers.insert(NATS_EXPECTED_LAST_SEQUENCE, sequence.to_string());
-                waiting.push_back(context.publish_with_headers(subject, headers, body).await.map_err(failed)?);
+                waiting.push_back(
+                    context
+                        .publish_with_headers(subject, headers, body)
+                        .await
+                        .map_err(failed)?,
+                );
             }
             for acknowledgement in waiting {
                 acknowledgement.await.map_err(failed)?;

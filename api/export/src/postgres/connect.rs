@@ -26,7 +26,10 @@ const FORWARDED: [&str; 12] = [
 ];
 
 fn invalid(why: String) -> ExportError {
-    ExportError::Refused { what: "the PostgreSQL client", why }
+    ExportError::Refused {
+        what: "the PostgreSQL client",
+        why,
+    }
 }
 
 pub(super) async fn connect(text: &str) -> Result<Client, ExportError> {
@@ -81,18 +84,27 @@ fn shared(settings: &Settings) -> Result<Config, String> {
             ("target_session_attrs", "primary") => (keyword, "read-write"),
             same => same,
         };
-        Some(format!("{keyword}='{}' ", value.replace('\\', r"\\").replace('\'', r"\'")))
+        Some(format!(
+            "{keyword}='{}' ",
+            value.replace('\\', r"\\").replace('\'', r"\'")
+        ))
     };
     let pairs: String = FORWARDED.into_iter().filter_map(pair).collect();
     let mut config = pairs.parse::<Config>().map_err(|error| explained(&error))?;
-    let name = settings.get("application_name").or(settings.get("fallback_application_name"));
+    let name = settings
+        .get("application_name")
+        .or(settings.get("fallback_application_name"));
     config.application_name(name.unwrap_or("sundog export"));
     Ok(config)
 }
 
 /// One configuration for each host, because each may have its own line in the password file.
 fn servers(settings: &Settings) -> Result<Vec<Config>, String> {
-    let list = |keyword| settings.get(keyword).map_or_else(Vec::new, |list| list.split(',').collect());
+    let list = |keyword| {
+        settings
+            .get(keyword)
+            .map_or_else(Vec::new, |list| list.split(',').collect())
+    };
     let hosts = list("host");
     let addresses = list("hostaddr");
     let ports = list("port");
@@ -101,20 +113,32 @@ fn servers(settings: &Settings) -> Result<Vec<Config>, String> {
     if !(fits(&hosts) && fits(&addresses) && (fits(&ports) || ports.len() == 1)) {
         return Err("host, hostaddr and port differ in length; give one of each for every server".to_owned());
     }
-    let user = settings.get("user").map(str::to_owned).or_else(|| whoami::username().ok());
+    let user = settings
+        .get("user")
+        .map(str::to_owned)
+        .or_else(|| whoami::username().ok());
     let user = user.ok_or("this process has no user name; set PGUSER")?;
     let dbname = settings.get("dbname").unwrap_or(&user);
     // Linux distributions build libpq with the first directory; the second is upstream's default.
-    let sockets = Some("/var/run/postgresql").filter(|path| Path::new(path).is_dir()).unwrap_or("/tmp");
+    let sockets = Some("/var/run/postgresql")
+        .filter(|path| Path::new(path).is_dir())
+        .unwrap_or("/tmp");
     let mut servers = vec![shared(settings)?; count];
     for (index, server) in servers.iter_mut().enumerate() {
         let address = nth(&addresses, index);
         let host = nth(&hosts, index).or(address).unwrap_or(sockets);
         let port = nth(&ports, index).unwrap_or("5432");
         server.host(host).user(&user).dbname(dbname);
-        server.port(port.parse().map_err(|_| "the port is not a number up to 65535; check PGPORT")?);
+        server.port(
+            port.parse()
+                .map_err(|_| "the port is not a number up to 65535; check PGPORT")?,
+        );
         if let Some(address) = address {
-            server.hostaddr(address.parse().map_err(|_| "hostaddr is not an IP address; give a name as host")?);
+            server.hostaddr(
+                address
+                    .parse()
+                    .map_err(|_| "hostaddr is not an IP address; give a name as host")?,
+            );
         }
         if let Some(password) =
             settings.password([if host == sockets { "localhost" } else { host }, port, dbname, &user])
@@ -130,5 +154,8 @@ fn servers(settings: &Settings) -> Result<Vec<Config>, String> {
 
 /// A single entry applies to every server, and an empty one selects the default.
 fn nth<'a>(list: &[&'a str], index: usize) -> Option<&'a str> {
-    list.get(index).or(list.first()).copied().filter(|entry| !entry.is_empty())
+    list.get(index)
+        .or(list.first())
+        .copied()
+        .filter(|entry| !entry.is_empty())
 }

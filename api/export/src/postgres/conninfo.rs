@@ -51,11 +51,17 @@ pub(super) const KEYWORDS: &[(&str, &str)] = &[
 ];
 
 pub(crate) fn keyword(name: &str) -> Option<&'static str> {
-    KEYWORDS.iter().map(|(keyword, _)| *keyword).find(|keyword| *keyword == name)
+    KEYWORDS
+        .iter()
+        .map(|(keyword, _)| *keyword)
+        .find(|keyword| *keyword == name)
 }
 
 pub(crate) fn parse(text: &str) -> Result<Conninfo, String> {
-    match text.strip_prefix("postgres://").or_else(|| text.strip_prefix("postgresql://")) {
+    match text
+        .strip_prefix("postgres://")
+        .or_else(|| text.strip_prefix("postgresql://"))
+    {
         Some(rest) => parse_url(rest),
         None => parse_pairs(text),
     }
@@ -65,10 +71,20 @@ fn insert(settings: &mut Conninfo, name: &str, value: String) -> Result<(), Stri
     let Some(keyword) = keyword(name) else {
         let may_be_secret = settings.keys().any(|keyword| keyword.ends_with("password"))
             || !name.chars().all(|letter| letter.is_ascii_alphabetic() || letter == '_');
-        let shown = if may_be_secret { "one of its keywords".to_owned() } else { format!("`{name}`") };
-        return Err(format!("{shown} is not a supported PostgreSQL setting (check spelling and quoting)"));
+        let shown = if may_be_secret {
+            "one of its keywords".to_owned()
+        } else {
+            format!("`{name}`")
+        };
+        return Err(format!(
+            "{shown} is not a supported PostgreSQL setting (check spelling and quoting)"
+        ));
     };
-    if keyword == "port" && !value.split(',').all(|port| port.is_empty() || port.parse::<u16>().is_ok()) {
+    if keyword == "port"
+        && !value
+            .split(',')
+            .all(|port| port.is_empty() || port.parse::<u16>().is_ok())
+    {
         return Err("the port is not a number up to 65535".to_owned());
     }
     settings.insert(keyword, value);
@@ -78,7 +94,9 @@ fn insert(settings: &mut Conninfo, name: &str, value: String) -> Result<(), Stri
 fn parse_pairs(mut text: &str) -> Result<Conninfo, String> {
     let mut settings = Conninfo::new();
     while !text.trim().is_empty() {
-        let (name, rest) = text.split_once('=').ok_or("a setting has no `=` (put a value with spaces in 'quotes')")?;
+        let (name, rest) = text
+            .split_once('=')
+            .ok_or("a setting has no `=` (put a value with spaces in 'quotes')")?;
         let rest = rest.trim_start();
         let quoted = rest.strip_prefix('\'');
         let mut letters = quoted.unwrap_or(rest).chars();
@@ -101,14 +119,26 @@ fn parse_pairs(mut text: &str) -> Result<Conninfo, String> {
 
 fn decode(text: &str) -> Result<String, String> {
     let decoded = percent_decode_str(text).decode_utf8();
-    decoded.map(Into::into).map_err(|_| "the URL does not decode to UTF-8 (write a literal % as %25)".to_owned())
+    decoded
+        .map(Into::into)
+        .map_err(|_| "the URL does not decode to UTF-8 (write a literal % as %25)".to_owned())
 }
 
 /// Splits at the last `@` before the query, so a password may hold an unescaped `@`, `/` or `?`.
 fn split_credentials(url: &str) -> (&str, &str) {
-    let starts_query = |at: &usize| url[at + 1..].split_once('=').is_some_and(|(name, _)| keyword(name).is_some());
-    let query = url.match_indices('?').map(|(at, _)| at).find(starts_query).unwrap_or(url.len());
-    url[..query].rfind('@').map_or(("", url), |at| (&url[..at], &url[at + 1..]))
+    let starts_query = |at: &usize| {
+        url[at + 1..]
+            .split_once('=')
+            .is_some_and(|(name, _)| keyword(name).is_some())
+    };
+    let query = url
+        .match_indices('?')
+        .map(|(at, _)| at)
+        .find(starts_query)
+        .unwrap_or(url.len());
+    url[..query]
+        .rfind('@')
+        .map_or(("", url), |at| (&url[..at], &url[at + 1..]))
 }
 
 fn parse_url(url: &str) -> Result<Conninfo, String> {
@@ -119,7 +149,10 @@ fn parse_url(url: &str) -> Result<Conninfo, String> {
     let mut hosts = Vec::new();
     let mut ports = Vec::new();
     for server in servers.split(',') {
-        let (host, port) = server.rsplit_once(':').filter(|_| !server.ends_with(']')).unwrap_or((server, ""));
+        let (host, port) = server
+            .rsplit_once(':')
+            .filter(|_| !server.ends_with(']'))
+            .unwrap_or((server, ""));
         hosts.push(host.trim_matches(['[', ']']));
         ports.push(port);
     }
@@ -131,9 +164,13 @@ fn parse_url(url: &str) -> Result<Conninfo, String> {
     }
     let hosts = hosts.join(",");
     let ports = ports.join(",");
-    for (name, value) in
-        [("user", user), ("password", password), ("host", &hosts), ("port", &ports), ("dbname", dbname)]
-    {
+    for (name, value) in [
+        ("user", user),
+        ("password", password),
+        ("host", &hosts),
+        ("port", &ports),
+        ("dbname", dbname),
+    ] {
         if !value.is_empty() && !settings.contains_key(name) {
             insert(&mut settings, name, decode(value)?)?;
         }
@@ -150,11 +187,24 @@ mod tests {
         for (text, expected) in [
             ("postgres://", ""),
             ("postgres://db", "host=db"),
-            ("postgres://ann:a%20@/?b@db:7/chain", "dbname=chain|host=db|password=a @/?b|port=7|user=ann"),
-            ("postgresql://[::1],%2Ftmp:7?user=a@b&ssl=true", "host=::1,/tmp|port=,7|sslmode=require|user=a@b"),
-            (r"host = db password='a \'b' user=c\ d", "host=db|password=a 'b|user=c d"),
+            (
+                "postgres://ann:a%20@/?b@db:7/chain",
+                "dbname=chain|host=db|password=a @/?b|port=7|user=ann",
+            ),
+            (
+                "postgresql://[::1],%2Ftmp:7?user=a@b&ssl=true",
+                "host=::1,/tmp|port=,7|sslmode=require|user=a@b",
+            ),
+            (
+                r"host = db password='a \'b' user=c\ d",
+                "host=db|password=a 'b|user=c d",
+            ),
         ] {
-            let found: Vec<_> = parse(text).expect(text).iter().map(|(key, value)| format!("{key}={value}")).collect();
+            let found: Vec<_> = parse(text)
+                .expect(text)
+                .iter()
+                .map(|(key, value)| format!("{key}={value}"))
+                .collect();
             assert_eq!(found.join("|"), expected);
         }
     }

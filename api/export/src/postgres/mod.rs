@@ -42,8 +42,14 @@ impl From<tokio_postgres::Error> for ExportError {
                 why: "a password is required; set PGPASSWORD, or add it to ~/.pgpass".to_owned(),
             };
         }
-        let lasts = error.code().is_some_and(|code| LASTING.iter().any(|class| code.code().starts_with(class)));
-        if lasts { Self::Refused { what, why } } else { Self::Unavailable { what, why } }
+        let lasts = error
+            .code()
+            .is_some_and(|code| LASTING.iter().any(|class| code.code().starts_with(class)));
+        if lasts {
+            Self::Refused { what, why }
+        } else {
+            Self::Unavailable { what, why }
+        }
     }
 }
 
@@ -60,14 +66,25 @@ pub(crate) async fn open(url: &str) -> Result<Opened, ExportError> {
     let stores_genesis = schema::prepare(&client).await?;
     let row = within(WHAT, client.query_one("SELECT * FROM sundog.cursor", &[])).await??;
     let slot: Option<i64> = row.try_get("slot")?;
-    let genesis_hash = if stores_genesis { row.try_get("genesis_hash")? } else { None };
+    let genesis_hash = if stores_genesis {
+        row.try_get("genesis_hash")?
+    } else {
+        None
+    };
     let lacks_genesis = stores_genesis && (genesis_hash.is_none() || slot.is_none());
     let cursor = slot.zip(row.try_get("blockhash")?).map(|(slot, blockhash)| Cursor {
         slot: slot as u64,
         blockhash,
         genesis_hash,
     });
-    Ok((Box::new(Postgres { client, slot, lacks_genesis }), cursor))
+    Ok((
+        Box::new(Postgres {
+            client,
+            slot,
+            lacks_genesis,
+        }),
+        cursor,
+    ))
 }
 
 #[yellowstone_grpc_proto::tonic::async_trait]
@@ -80,18 +97,26 @@ impl Sink for Postgres {
     }
 
     async fn write(&mut self, blocks: Vec<Rows>) -> Result<(), ExportError> {
-        let Some(Rows { block: last, .. }) = blocks.last() else { return Ok(()) };
+        let Some(Rows { block: last, .. }) = blocks.last() else {
+            return Ok(());
+        };
         let (transaction, slot) = (self.client.transaction().await?, last.slot as i64);
         // First, so that of two exporters one waits here, and then finds that the cursor has moved.
         let advance = "UPDATE sundog.cursor SET slot = $1, blockhash = $2 WHERE slot IS NOT DISTINCT FROM $3";
-        if transaction.execute(advance, &[&slot, &last.blockhash, &self.slot]).await? != 1 {
+        if transaction
+            .execute(advance, &[&slot, &last.blockhash, &self.slot])
+            .await?
+            != 1
+        {
             return Err(ExportError::Unavailable {
                 what: WHAT,
                 why: "another exporter has moved the cursor".to_owned(),
             });
         }
         if self.lacks_genesis {
-            transaction.execute("UPDATE sundog.cursor SET genesis_hash = $1", &[&last.genesis_hash]).await?;
+            transaction
+                .execute("UPDATE sundog.cursor SET genesis_hash = $1", &[&last.genesis_hash])
+                .await?;
         }
         for (number, table) in TABLES.iter().enumerate() {
             let columns: Vec<&str> = table.columns.iter().map(|(name, _)| *name).collect();
@@ -130,7 +155,10 @@ fn csv(rows: &[Row]) -> String {
 /// Spells NUL as the four characters `\x00`, which every database encoding has. A `json` column accepts `\u0000`, but
 /// then every query that looks inside the value fails.
 fn without_nul(json: &str) -> String {
-    json.split(r"\\").map(|part| part.replace(r"\u0000", r"\\x00")).collect::<Vec<_>>().join(r"\\")
+    json.split(r"\\")
+        .map(|part| part.replace(r"\u0000", r"\\x00"))
+        .collect::<Vec<_>>()
+        .join(r"\\")
 }
 
 #[cfg(test)]

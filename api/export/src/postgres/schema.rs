@@ -29,7 +29,9 @@ const MIGRATION: &str = r"
 /// Returns whether the cursor has a column for the genesis hash.
 pub(super) async fn prepare(client: &Client) -> Result<bool, Error> {
     // Of two exporters that start together, one makes the tables.
-    client.batch_execute("BEGIN; SELECT pg_advisory_xact_lock(hashtext('sundog'))").await?;
+    client
+        .batch_execute("BEGIN; SELECT pg_advisory_xact_lock(hashtext('sundog'))")
+        .await?;
     let state = client.query_one(STATE, &[]).await?;
     let flag = |name: &str| state.try_get::<_, bool>(name);
     // Even with IF NOT EXISTS, this needs the CREATE privilege on the database.
@@ -68,7 +70,10 @@ fn tables() -> String {
     };
     let tables = TABLES.map(|table| {
         let columns: String = table.columns.iter().map(column).collect();
-        format!("CREATE TABLE sundog.{} ({columns}PRIMARY KEY ({}));", table.name, table.key)
+        format!(
+            "CREATE TABLE sundog.{} ({columns}PRIMARY KEY ({}));",
+            table.name, table.key
+        )
     });
     tables.concat() + EXTRAS
 }

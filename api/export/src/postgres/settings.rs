@@ -19,15 +19,22 @@ impl Settings {
     pub(super) fn load(text: &str) -> Result<Self, String> {
         let given = conninfo::parse(text)?;
         let variables = KEYWORDS.iter().filter(|(_, variable)| !variable.is_empty());
-        let mut all: Conninfo =
-            variables.filter_map(|(keyword, name)| Some((*keyword, env::var(name).ok()?))).collect_map();
-        if let Some(name) = given.get("service").or(all.get("service")).filter(|name| !name.is_empty()) {
+        let mut all: Conninfo = variables
+            .filter_map(|(keyword, name)| Some((*keyword, env::var(name).ok()?)))
+            .collect_map();
+        if let Some(name) = given
+            .get("service")
+            .or(all.get("service"))
+            .filter(|name| !name.is_empty())
+        {
             all.extend(service(name)?);
         }
         all.extend(given);
         all.retain(|_, value| !value.is_empty());
         if let Some(keyword) = UNSUPPORTED.iter().find(|keyword| all.contains_key(*keyword)) {
-            return Err(format!("`{keyword}` is not supported; remove it, or unset its PG variable"));
+            return Err(format!(
+                "`{keyword}` is not supported; remove it, or unset its PG variable"
+            ));
         }
         if all.get("gssencmode").is_some_and(|mode| mode == "require") {
             return Err("gssencmode=require is not supported; use sslmode=verify-full".to_owned());
@@ -73,7 +80,10 @@ pub(super) fn read_text(path: &Path) -> io::Result<String> {
         return Err(io::Error::other("it is not a regular file"));
     }
     if metadata.len() > FILE_BYTES_MAX {
-        return Err(io::Error::other(format!("it is larger than {} MiB", FILE_BYTES_MAX >> 20)));
+        return Err(io::Error::other(format!(
+            "it is larger than {} MiB",
+            FILE_BYTES_MAX >> 20
+        )));
     }
     Ok(encoding_rs::UTF_8.decode(&fs::read(path)?).0.into_owned())
 }
@@ -85,7 +95,11 @@ fn password_in(line: &str, login: [&str; 4]) -> Option<String> {
         let is_wildcard = letters.as_str().starts_with("*:");
         let mut field = String::new();
         while let Some(letter) = letters.next().filter(|letter| *letter != ':') {
-            field.push(if letter == '\\' { letters.next().unwrap_or(letter) } else { letter });
+            field.push(if letter == '\\' {
+                letters.next().unwrap_or(letter)
+            } else {
+                letter
+            });
         }
         (is_wildcard, field)
     };
@@ -97,7 +111,9 @@ fn password_in(line: &str, login: [&str; 4]) -> Option<String> {
 }
 
 fn service(name: &str) -> Result<Conninfo, String> {
-    let user = env::var_os("PGSERVICEFILE").map(PathBuf::from).or_else(|| in_home(".pg_service.conf"));
+    let user = env::var_os("PGSERVICEFILE")
+        .map(PathBuf::from)
+        .or_else(|| in_home(".pg_service.conf"));
     let system = env::var_os("PGSYSCONFDIR").map(|directory| Path::new(&directory).join("pg_service.conf"));
     let header = format!("[{name}]");
     for path in user.into_iter().chain(system) {
@@ -112,9 +128,14 @@ fn service(name: &str) -> Result<Conninfo, String> {
                 .ok_or_else(|| format!("line {number} of {} is not a supported keyword=value", path.display()))
         };
         let section = lines.take_while(|(_, line)| !line.starts_with('['));
-        return section.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')).map(setting).collect();
+        return section
+            .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
+            .map(setting)
+            .collect();
     }
-    Err(format!("the service {header} is not defined; add it to ~/.pg_service.conf, or set PGSERVICEFILE"))
+    Err(format!(
+        "the service {header} is not defined; add it to ~/.pg_service.conf, or set PGSERVICEFILE"
+    ))
 }
 
 #[cfg(test)]

@@ -20,7 +20,11 @@ fn uses_system_roots(settings: &Settings) -> bool {
 }
 
 fn sslmode(settings: &Settings) -> &str {
-    settings.get("sslmode").unwrap_or(if uses_system_roots(settings) { "verify-full" } else { "prefer" })
+    settings.get("sslmode").unwrap_or(if uses_system_roots(settings) {
+        "verify-full"
+    } else {
+        "prefer"
+    })
 }
 
 /// The ways to try a host, in order.
@@ -37,16 +41,26 @@ pub(super) fn attempts(settings: &Settings) -> Result<&'static [SslMode], String
 }
 
 pub(super) fn connector(settings: &Settings) -> Result<MakeRustlsConnect, String> {
-    let revoked = settings.file("sslcrl", ".postgresql/root.crl").map(|path| read_pem(&path, "CRL")).transpose()?;
-    let verifier = Verifier::new(roots(settings)?, revoked.unwrap_or_default(), sslmode(settings) == "verify-full")?;
+    let revoked = settings
+        .file("sslcrl", ".postgresql/root.crl")
+        .map(|path| read_pem(&path, "CRL"))
+        .transpose()?;
+    let verifier = Verifier::new(
+        roots(settings)?,
+        revoked.unwrap_or_default(),
+        sslmode(settings) == "verify-full",
+    )?;
     let minor = |keyword, default| {
         let name = settings.get(keyword).unwrap_or(default);
-        let minor =
-            ["TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"].iter().position(|known| known.eq_ignore_ascii_case(name));
+        let minor = ["TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"]
+            .iter()
+            .position(|known| known.eq_ignore_ascii_case(name));
         minor.ok_or_else(|| format!("{keyword} must be TLSv1.2 or TLSv1.3"))
     };
     let allowed = minor("ssl_min_protocol_version", "TLSv1.2")?..=minor("ssl_max_protocol_version", "TLSv1.3")?;
-    let versions = [(2, &TLS12), (3, &TLS13)].into_iter().filter(|(minor, _)| allowed.contains(minor));
+    let versions = [(2, &TLS12), (3, &TLS13)]
+        .into_iter()
+        .filter(|(minor, _)| allowed.contains(minor));
     #[expect(deprecated, reason = "the other provider needs a C build of AWS-LC")]
     let builder = ClientConfig::builder_with_provider(ring::default_provider().into())
         .with_protocol_versions(&versions.map(|(_, version)| version).collect::<Vec<_>>())
@@ -78,7 +92,9 @@ fn roots(settings: &Settings) -> Result<Option<Vec<CertificateDer<'static>>>, St
 }
 
 fn identity(certificate: &Path, settings: &Settings) -> Result<SingleCertAndKey, String> {
-    let path = settings.file("sslkey", ".postgresql/postgresql.key").ok_or("sslcert has no key; give sslkey=FILE")?;
+    let path = settings
+        .file("sslkey", ".postgresql/postgresql.key")
+        .ok_or("sslcert has no key; give sslkey=FILE")?;
     let keys: Vec<PrivateKeyDer<'static>> = read_pem(&path, "unencrypted private key")?;
     let key = ring::sign::any_supported_type(&keys[0]).map_err(|error| format!("{}: {error}", path.display()))?;
     Ok(CertifiedKey::new(read_pem(certificate, "certificate")?, key).into())

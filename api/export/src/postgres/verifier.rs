@@ -34,22 +34,37 @@ impl Verifier {
         revoked: Vec<CertificateRevocationListDer<'static>>,
         checks_name: bool,
     ) -> Result<Self, String> {
-        assert!(roots.is_some() || !checks_name, "a name means nothing without a trusted chain");
+        assert!(
+            roots.is_some() || !checks_name,
+            "a name means nothing without a trusted chain"
+        );
         #[expect(deprecated, reason = "the other provider needs a C build of AWS-LC")]
         let provider = ring::default_provider();
         let algorithms = provider.signature_verification_algorithms;
         let chains = roots.clone().map(|roots| {
             let mut store = RootCertStore::empty();
             store.add_parsable_certificates(roots);
-            WebPkiServerVerifier::builder_with_provider(store.into(), provider.into()).with_crls(revoked).build()
+            WebPkiServerVerifier::builder_with_provider(store.into(), provider.into())
+                .with_crls(revoked)
+                .build()
         });
-        let chains = chains.transpose().map_err(|error| format!("{error}; check sslrootcert and sslcrl"))?;
-        Ok(Self { roots: roots.unwrap_or_default(), chains, checks_name, algorithms })
+        let chains = chains
+            .transpose()
+            .map_err(|error| format!("{error}; check sslrootcert and sslcrl"))?;
+        Ok(Self {
+            roots: roots.unwrap_or_default(),
+            chains,
+            checks_name,
+            algorithms,
+        })
     }
 }
 
 fn parse(certificate: &CertificateDer<'_>) -> Result<TbsCertificate, Error> {
-    Ok(Certificate::from_der(certificate).map_err(|_| CertificateError::BadEncoding)?.tbs_certificate().clone())
+    Ok(Certificate::from_der(certificate)
+        .map_err(|_| CertificateError::BadEncoding)?
+        .tbs_certificate()
+        .clone())
 }
 
 fn verify_name(certificate: &CertificateDer<'_>, name: &ServerName<'_>) -> Result<(), Error> {
@@ -59,7 +74,11 @@ fn verify_name(certificate: &CertificateDer<'_>, name: &ServerName<'_>) -> Resul
     }
     let common_name = fields.subject().iter().find(|attribute| attribute.oid == CN);
     let matches = common_name.is_some_and(|found| found.value.value().eq_ignore_ascii_case(name.to_str().as_bytes()));
-    if matches { Ok(()) } else { Err(CertificateError::NotValidForName.into()) }
+    if matches {
+        Ok(())
+    } else {
+        Err(CertificateError::NotValidForName.into())
+    }
 }
 
 impl ServerCertVerifier for Verifier {
@@ -108,7 +127,10 @@ impl ServerCertVerifier for Verifier {
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
         // rustls cannot parse the X.509 v1 certificates that `openssl x509 -req` makes.
-        let key = parse(certificate)?.subject_public_key_info().to_der().map_err(|_| CertificateError::BadEncoding)?;
+        let key = parse(certificate)?
+            .subject_public_key_info()
+            .to_der()
+            .map_err(|_| CertificateError::BadEncoding)?;
         crypto::verify_tls13_signature_with_raw_key(message, &key.into(), signature, &self.algorithms)
     }
 

@@ -52,11 +52,16 @@ impl Source for Node {
     }
 
     fn stored(&self, slot: Slot) -> Option<FrozenBlock> {
-        self.ledger.lock().expect("no panic").get(&slot).map(|(block, _)| block.clone())
+        self.ledger
+            .lock()
+            .expect("no panic")
+            .get(&slot)
+            .map(|(block, _)| block.clone())
     }
 
     fn first_kept(&self) -> Slot {
-        self.next_block(Slot::ZERO, Commitment::Processed).map_or(Slot::ZERO, |found| found.0)
+        self.next_block(Slot::ZERO, Commitment::Processed)
+            .map_or(Slot::ZERO, |found| found.0)
     }
 
     fn newest_bank(&self, _: Commitment) -> Arc<dyn BankView> {
@@ -69,10 +74,26 @@ impl Source for Node {
 }
 
 fn block(slot: u64, parent: u64) -> FrozenBlock {
-    let bank_hash =
-        Hash::new_from_array([slot, parent, 0, 0].map(u64::to_le_bytes).concat().try_into().expect("32 bytes"));
-    let meta = SlotMeta { parent: Slot::new(parent), bank_hash, ..SlotMeta::default() };
-    FrozenBlock::new(Block { slot: Slot::new(slot), meta, transactions: Vec::new() }, BlockDetails::default())
+    let bank_hash = Hash::new_from_array(
+        [slot, parent, 0, 0]
+            .map(u64::to_le_bytes)
+            .concat()
+            .try_into()
+            .expect("32 bytes"),
+    );
+    let meta = SlotMeta {
+        parent: Slot::new(parent),
+        bank_hash,
+        ..SlotMeta::default()
+    };
+    FrozenBlock::new(
+        Block {
+            slot: Slot::new(slot),
+            meta,
+            transactions: Vec::new(),
+        },
+        BlockDetails::default(),
+    )
 }
 
 fn key(byte: u8) -> Pubkey {
@@ -80,8 +101,18 @@ fn key(byte: u8) -> Pubkey {
 }
 
 fn write(byte: u8, data: Vec<u8>, writer: Option<u32>) -> AccountWrite {
-    let account = Account { lamports: byte.into(), data, owner: key(10 + byte), ..Account::default() }.into();
-    AccountWrite { address: key(byte), account, writer }
+    let account = Account {
+        lamports: byte.into(),
+        data,
+        owner: key(10 + byte),
+        ..Account::default()
+    }
+    .into();
+    AccountWrite {
+        address: key(byte),
+        account,
+        writer,
+    }
 }
 
 impl Node {
@@ -94,14 +125,19 @@ impl Node {
     }
 
     fn freeze(&self, block: FrozenBlock) {
-        self.ledger.lock().expect("no panic").insert(block.slot, (block.clone(), Commitment::Processed));
-        self.journal.send_if_modified(|journal| journal.note(&ChainEvent::Frozen(Arc::new(block))));
+        self.ledger
+            .lock()
+            .expect("no panic")
+            .insert(block.slot, (block.clone(), Commitment::Processed));
+        self.journal
+            .send_if_modified(|journal| journal.note(&ChainEvent::Frozen(Arc::new(block))));
     }
 
     fn finalize(&self, slot: u64) {
         if let Some((block, level)) = self.ledger.lock().expect("no panic").get_mut(&Slot::new(slot)) {
             *level = Commitment::Finalized;
-            self.journal.send_if_modified(|journal| journal.finalize(block.slot, block.meta.bank_hash));
+            self.journal
+                .send_if_modified(|journal| journal.finalize(block.slot, block.meta.bank_hash));
         }
     }
 
@@ -122,7 +158,12 @@ impl Node {
 
 fn slots_and_blocks(level: Commitment) -> Filters {
     let (slots, blocks_meta) = ([Default::default()].into(), [Default::default()].into());
-    let request = SubscribeRequest { slots, blocks_meta, commitment: Some(level as i32), ..Default::default() };
+    let request = SubscribeRequest {
+        slots,
+        blocks_meta,
+        commitment: Some(level as i32),
+        ..Default::default()
+    };
     Filters::new(request).expect("it is valid")
 }
 
@@ -140,7 +181,10 @@ fn read(reader: &mut Reader) -> Result<Vec<(char, u64)>, Status> {
 }
 
 fn slots(all: &[(char, u64)], kind: char) -> Vec<u64> {
-    all.iter().filter(|update| update.0 == kind).map(|update| update.1 / 1_000).collect()
+    all.iter()
+        .filter(|update| update.0 == kind)
+        .map(|update| update.1 / 1_000)
+        .collect()
 }
 
 #[test]
@@ -148,11 +192,22 @@ fn levels_are_filled_in_for_ancestors_and_neither_a_fork_nor_a_lost_version_reac
     let node = Node::new();
     let [mut processed, mut confirmed] =
         [Commitment::Processed, Commitment::Confirmed].map(|level| node.subscribe(level, None));
-    [block(1, 0), block(2, 1), block(3, 2), block(3, 1)].into_iter().for_each(|block| node.freeze(block));
+    [block(1, 0), block(2, 1), block(3, 2), block(3, 1)]
+        .into_iter()
+        .for_each(|block| node.freeze(block));
     node.finalize(3);
-    let later = [('b', 1_000), ('c', 1_000), ('b', 3_001), ('c', 3_001), ('f', 1_000), ('f', 3_001)];
+    let later = [
+        ('b', 1_000),
+        ('c', 1_000),
+        ('b', 3_001),
+        ('c', 3_001),
+        ('f', 1_000),
+        ('f', 3_001),
+    ];
     assert_eq!(read(&mut confirmed).expect("no gap")[4..], later);
-    let each = [1_000, 2_000, 3_000, 3_001].map(|bank| [('b', bank), ('p', bank)]).concat();
+    let each = [1_000, 2_000, 3_000, 3_001]
+        .map(|bank| [('b', bank), ('p', bank)])
+        .concat();
     assert_eq!(read(&mut processed).expect("no gap")[..8], each);
 }
 
@@ -174,7 +229,11 @@ fn after_time_travel_streams_use_the_traveled_slots_even_before_the_node_builds_
     let node = Node::new();
     let mut live = node.subscribe(Commitment::Processed, None);
     let mut jump = block(2, 1);
-    let write = AccountWrite { address: sundog_cheats::TIMELINE, account: timeline.to_account().into(), writer: None };
+    let write = AccountWrite {
+        address: sundog_cheats::TIMELINE,
+        account: timeline.to_account().into(),
+        writer: None,
+    };
     Arc::make_mut(&mut jump.details).writes.push(write);
     node.freeze(block(1, 0));
     node.freeze(jump);
@@ -194,7 +253,9 @@ fn a_stream_resumes_across_a_reset_only_if_no_slot_number_is_used_twice() {
         let node = Node::new();
         node.grow(1..=8);
         *node.timeline.lock().expect("no panic") = Arc::new(serde_json::from_value(timeline).expect("a timeline"));
-        read(&mut node.subscribe(Commitment::Processed, Some(from))).err().map(|status| status.code())
+        read(&mut node.subscribe(Commitment::Processed, Some(from)))
+            .err()
+            .map(|status| status.code())
     };
     assert_eq!([resume(0, 2), resume(50, 6)], [None; 2]);
     assert_eq!([resume(50, 2), resume(50, 4)], [Some(Code::OutOfRange); 2]);
@@ -202,8 +263,9 @@ fn a_stream_resumes_across_a_reset_only_if_no_slot_number_is_used_twice() {
 
 #[test]
 fn from_any_slot_each_block_and_each_status_comes_once_and_in_order() {
-    for (level, from) in
-        Commitment::ALL.into_iter().flat_map(|level| [1, 700, 1_468, 1_469, 1_490, 1_510].map(|from| (level, from)))
+    for (level, from) in Commitment::ALL
+        .into_iter()
+        .flat_map(|level| [1, 700, 1_468, 1_469, 1_490, 1_510].map(|from| (level, from)))
     {
         let node = Node::new();
         node.grow(1..=1_500);
@@ -213,7 +275,11 @@ fn from_any_slot_each_block_and_each_status_comes_once_and_in_order() {
         all.extend(read(&mut reader).expect("the ledger has what memory has not"));
         let last = if level == Commitment::Processed { 1_700 } else { 1_668 };
         for (kind, last) in [('b', last), ('p', 1_700), ('c', 1_668), ('f', 1_668)] {
-            assert_eq!(slots(&all, kind), Vec::from_iter(from..=last), "{kind} at {level:?} from {from}");
+            assert_eq!(
+                slots(&all, kind),
+                Vec::from_iter(from..=last),
+                "{kind} at {level:?} from {from}"
+            );
         }
     }
 }
@@ -223,7 +289,10 @@ fn a_request_that_is_sent_again_with_its_from_slot_repeats_nothing() {
     let node = Node::new();
     node.grow(1..=50);
     let mut reader = node.subscribe(Commitment::Processed, Some(40));
-    assert_eq!(slots(&read(&mut reader).expect("it is kept"), 'b'), Vec::from_iter(40..=50));
+    assert_eq!(
+        slots(&read(&mut reader).expect("it is kept"), 'b'),
+        Vec::from_iter(40..=50)
+    );
     reader.ask(slots_and_blocks(Commitment::Processed), Some(Slot::new(40)));
     node.grow(51..=52);
     assert_eq!(slots(&read(&mut reader).expect("no gap"), 'b'), [51, 52]);
@@ -237,9 +306,15 @@ fn a_slow_reader_is_told_from_which_slot_to_go_on_and_that_works_while_the_ledge
     assert_eq!(slots(&read(&mut reader).expect("no gap"), 'b').last(), Some(&8));
     node.grow(41..=EVENTS_MAX as u64);
     let lagged = read(&mut reader).expect_err("its events are gone");
-    assert!(lagged.code() == Code::Internal && lagged.message().ends_with("from_slot 9"), "{lagged}");
+    assert!(
+        lagged.code() == Code::Internal && lagged.message().ends_with("from_slot 9"),
+        "{lagged}"
+    );
     let again = || read(&mut node.subscribe(Commitment::Finalized, Some(9))).map_err(|status| status.code());
-    assert_eq!(again().map(|all| slots(&all, 'b')), Ok((9..=EVENTS_MAX as u64 - 32).collect()));
+    assert_eq!(
+        again().map(|all| slots(&all, 'b')),
+        Ok((9..=EVENTS_MAX as u64 - 32).collect())
+    );
     node.ledger.lock().expect("no panic").retain(|slot, _| slot.get() > 9);
     assert_eq!(again(), Err(Code::OutOfRange));
 }
@@ -264,12 +339,27 @@ fn events_that_the_journal_missed_end_streams_and_leave_no_gap() {
 fn memory_holds_only_so_many_blocks_and_bytes() {
     let node = Node::new();
     let held = || {
-        (1..=200).filter(|slot| node.journal.borrow().block(&block(*slot, slot - 1).meta.bank_hash).is_some()).count()
+        (1..=200)
+            .filter(|slot| {
+                node.journal
+                    .borrow()
+                    .block(&block(*slot, slot - 1).meta.bank_hash)
+                    .is_some()
+            })
+            .count()
     };
     node.grow(1..=100);
     assert_eq!(held(), BLOCKS_MAX);
-    let details = Arc::new(BlockDetails { writes: vec![write(1, vec![0; 10 << 20], None)], ..BlockDetails::default() });
-    (101..=110).for_each(|slot| node.freeze(FrozenBlock { details: Arc::clone(&details), ..block(slot, slot - 1) }));
+    let details = Arc::new(BlockDetails {
+        writes: vec![write(1, vec![0; 10 << 20], None)],
+        ..BlockDetails::default()
+    });
+    (101..=110).for_each(|slot| {
+        node.freeze(FrozenBlock {
+            details: Arc::clone(&details),
+            ..block(slot, slot - 1)
+        })
+    });
     assert_eq!(held(), 6);
 }
 
@@ -278,18 +368,36 @@ fn busy_blocks_stay_in_memory_only_once_a_stream_has_opened() {
     let node = Node::new();
     let payer = solana_keypair::Keypair::new_from_array([1; 32]);
     let transaction = sundog_types::payments::transfer(&payer, &key(2), 1, Hash::default());
-    let transactions =
-        vec![ExecutedTransaction { transaction, meta: StatusMeta::default() }; UNREAD_TRANSACTIONS_MAX / 2];
+    let transactions = vec![
+        ExecutedTransaction {
+            transaction,
+            meta: StatusMeta::default()
+        };
+        UNREAD_TRANSACTIONS_MAX / 2
+    ];
     let held_after = |slots: std::ops::RangeInclusive<u64>| {
         for slot in slots {
-            node.freeze(FrozenBlock { transactions: transactions.clone(), ..block(slot, slot - 1) });
+            node.freeze(FrozenBlock {
+                transactions: transactions.clone(),
+                ..block(slot, slot - 1)
+            });
         }
-        (1..=10).filter(|slot| node.journal.borrow().block(&block(*slot, slot - 1).meta.bank_hash).is_some()).count()
+        (1..=10)
+            .filter(|slot| {
+                node.journal
+                    .borrow()
+                    .block(&block(*slot, slot - 1).meta.bank_hash)
+                    .is_some()
+            })
+            .count()
     };
     assert_eq!(held_after(1..=5), 2);
     let mut reader = node.subscribe(Commitment::Processed, Some(1));
     assert_eq!(held_after(6..=10), 7);
-    assert_eq!(slots(&read(&mut reader).expect("the ledger has the older ones"), 'b'), Vec::from_iter(1..=10));
+    assert_eq!(
+        slots(&read(&mut reader).expect("the ledger has the older ones"), 'b'),
+        Vec::from_iter(1..=10)
+    );
 }
 
 #[tokio::test]
@@ -298,7 +406,10 @@ async fn a_stream_too_many_is_refused_until_one_ends() {
     let calls = Calls::new(node.journal.subscribe(), node.clone(), String::new());
     let open = || calls.open(stream::empty().boxed()).map_err(|status| status.code());
     let mut streams: Vec<_> = (0..STREAMS_MAX).flat_map(|_| open()).collect();
-    assert_eq!((streams.len(), open().err()), (STREAMS_MAX, Some(Code::ResourceExhausted)));
+    assert_eq!(
+        (streams.len(), open().err()),
+        (STREAMS_MAX, Some(Code::ResourceExhausted))
+    );
     streams.pop();
     assert!(open().is_ok());
 }
@@ -312,13 +423,20 @@ fn passing(request: SubscribeRequest, block: FrozenBlock) -> Vec<String> {
 }
 
 fn with(conditions: Vec<Filter>) -> proto::SubscribeRequestFilterAccounts {
-    let filters =
-        conditions.into_iter().map(|filter| proto::SubscribeRequestFilterAccountsFilter { filter: Some(filter) });
-    proto::SubscribeRequestFilterAccounts { filters: filters.collect(), ..Default::default() }
+    let filters = conditions
+        .into_iter()
+        .map(|filter| proto::SubscribeRequestFilterAccountsFilter { filter: Some(filter) });
+    proto::SubscribeRequestFilterAccounts {
+        filters: filters.collect(),
+        ..Default::default()
+    }
 }
 
 fn holds(offset: u64, data: Data) -> Filter {
-    Filter::Memcmp(proto::SubscribeRequestFilterAccountsFilterMemcmp { offset, data: Some(data) })
+    Filter::Memcmp(proto::SubscribeRequestFilterAccountsFilterMemcmp {
+        offset,
+        data: Some(data),
+    })
 }
 
 #[test]
@@ -326,25 +444,72 @@ fn an_account_passes_a_filter_if_all_its_parts_match() {
     type Asked = proto::SubscribeRequestFilterAccounts;
     let lamports = |cmp| Filter::Lamports(proto::SubscribeRequestFilterAccountsFilterLamports { cmp: Some(cmp) });
     let accounts = [
-        ("address", Asked { account: vec![key(1).to_string()], ..Asked::default() }),
-        ("both", Asked { account: vec![key(1).to_string()], owner: vec![key(12).to_string()], ..Asked::default() }),
-        ("owner", Asked { owner: vec![key(12).to_string()], ..Asked::default() }),
-        ("unsigned", Asked { nonempty_txn_signature: Some(false), ..Asked::default() }),
+        (
+            "address",
+            Asked {
+                account: vec![key(1).to_string()],
+                ..Asked::default()
+            },
+        ),
+        (
+            "both",
+            Asked {
+                account: vec![key(1).to_string()],
+                owner: vec![key(12).to_string()],
+                ..Asked::default()
+            },
+        ),
+        (
+            "owner",
+            Asked {
+                owner: vec![key(12).to_string()],
+                ..Asked::default()
+            },
+        ),
+        (
+            "unsigned",
+            Asked {
+                nonempty_txn_signature: Some(false),
+                ..Asked::default()
+            },
+        ),
         (
             "data",
-            with(vec![Filter::Datasize(3), holds(1, Data::Base64("AgM=".into())), holds(0, Data::Base58("2".into()))]),
+            with(vec![
+                Filter::Datasize(3),
+                holds(1, Data::Base64("AgM=".into())),
+                holds(0, Data::Base58("2".into())),
+            ]),
         ),
         ("far", with(vec![holds(u64::MAX, Data::Bytes(vec![1]))])),
-        ("rich", with(vec![lamports(Cmp::Gt(1)), lamports(Cmp::Lt(3)), lamports(Cmp::Ne(0)), lamports(Cmp::Eq(2))])),
+        (
+            "rich",
+            with(vec![
+                lamports(Cmp::Gt(1)),
+                lamports(Cmp::Lt(3)),
+                lamports(Cmp::Ne(0)),
+                lamports(Cmp::Eq(2)),
+            ]),
+        ),
         ("token", with(vec![Filter::TokenAccountState(true)])),
     ];
     let request = SubscribeRequest {
         accounts: accounts.map(|(name, filter)| (name.to_owned(), filter)).into(),
         ..Default::default()
     };
-    let writes = vec![write(1, vec![1, 2, 3], Some(0)), write(2, vec![1; 165], None), write(3, Vec::new(), Some(0))];
-    let details = Arc::new(BlockDetails { writes, ..BlockDetails::default() });
-    assert_eq!(passing(request, FrozenBlock { details, ..block(1, 0) }), ["address data", "owner rich token unsigned"]);
+    let writes = vec![
+        write(1, vec![1, 2, 3], Some(0)),
+        write(2, vec![1; 165], None),
+        write(3, Vec::new(), Some(0)),
+    ];
+    let details = Arc::new(BlockDetails {
+        writes,
+        ..BlockDetails::default()
+    });
+    assert_eq!(
+        passing(request, FrozenBlock { details, ..block(1, 0) }),
+        ["address data", "owner rich token unsigned"]
+    );
 }
 
 #[test]
@@ -352,7 +517,14 @@ fn a_transaction_passes_by_its_outcome_its_accounts_and_the_owners_of_its_tokens
     type Asked = proto::SubscribeRequestFilterTransactions;
     let payer = solana_keypair::Keypair::new_from_array([1; 32]);
     let tokens = |amount| {
-        vec![TokenBalance { account_index: 1, mint: key(0), owner: key(7), program_id: key(0), amount, decimals: 0 }]
+        vec![TokenBalance {
+            account_index: 1,
+            mint: key(0),
+            owner: key(7),
+            program_id: key(0),
+            amount,
+            decimals: 0,
+        }]
     };
     let paid = |to: u8, status| ExecutedTransaction {
         transaction: sundog_types::payments::transfer(&payer, &key(to), 1, Hash::default()),
@@ -363,38 +535,86 @@ fn a_transaction_passes_by_its_outcome_its_accounts_and_the_owners_of_its_tokens
             ..StatusMeta::default()
         },
     };
-    let transactions = vec![paid(1, Ok(())), paid(2, Err(solana_transaction_error::TransactionError::AccountInUse))];
-    let owner =
-        |token_accounts| Asked { account_include: vec![key(7).to_string()], token_accounts, ..Asked::default() };
+    let transactions = vec![
+        paid(1, Ok(())),
+        paid(2, Err(solana_transaction_error::TransactionError::AccountInUse)),
+    ];
+    let owner = |token_accounts| Asked {
+        account_include: vec![key(7).to_string()],
+        token_accounts,
+        ..Asked::default()
+    };
     let filters = [
-        ("excluded", Asked { account_exclude: vec![key(2).to_string()], ..Asked::default() }),
-        ("failed", Asked { failed: Some(true), ..Asked::default() }),
+        (
+            "excluded",
+            Asked {
+                account_exclude: vec![key(2).to_string()],
+                ..Asked::default()
+            },
+        ),
+        (
+            "failed",
+            Asked {
+                failed: Some(true),
+                ..Asked::default()
+            },
+        ),
         ("holder", owner(Some(0))),
         ("moved", owner(Some(1))),
         ("named", owner(None)),
         (
             "required",
-            Asked { account_required: vec![key(2).to_string(), payer.pubkey().to_string()], ..Asked::default() },
+            Asked {
+                account_required: vec![key(2).to_string(), payer.pubkey().to_string()],
+                ..Asked::default()
+            },
         ),
-        ("signature", Asked { signature: Some(transactions[0].signature().to_string()), ..Asked::default() }),
-        ("vote", Asked { vote: Some(true), ..Asked::default() }),
+        (
+            "signature",
+            Asked {
+                signature: Some(transactions[0].signature().to_string()),
+                ..Asked::default()
+            },
+        ),
+        (
+            "vote",
+            Asked {
+                vote: Some(true),
+                ..Asked::default()
+            },
+        ),
     ];
     let request = SubscribeRequest {
         transactions: filters.map(|(name, filter)| (name.to_owned(), filter)).into(),
         ..Default::default()
     };
     assert_eq!(
-        passing(request, FrozenBlock { transactions, ..block(1, 0) }),
+        passing(
+            request,
+            FrozenBlock {
+                transactions,
+                ..block(1, 0)
+            }
+        ),
         ["excluded holder moved signature", "failed holder required"]
     );
 }
 
 #[test]
 fn a_wrong_request_is_refused_with_its_cause() {
-    let of = |filter| SubscribeRequest { accounts: [("mine".to_owned(), filter)].into(), ..Default::default() };
-    let slice = proto::SubscribeRequestAccountsDataSlice { offset: 1, length: u64::MAX };
+    let of = |filter| SubscribeRequest {
+        accounts: [("mine".to_owned(), filter)].into(),
+        ..Default::default()
+    };
+    let slice = proto::SubscribeRequestAccountsDataSlice {
+        offset: 1,
+        length: u64::MAX,
+    };
     for (request, cause) in [
-        (of(with(vec![Filter::Datasize(1); 5])), r#"filter "mine": use at most 4"#),
+        (
+            of(with(vec![Filter::Datasize(1); 5])),
+            r#"filter "mine": use at most 4"#,
+        ),
         (of(with(vec![holds(0, Data::Bytes(vec![0; 129]))])), "128 bytes"),
         (
             of(proto::SubscribeRequestFilterAccounts {
@@ -403,11 +623,25 @@ fn a_wrong_request_is_refused_with_its_cause() {
             }),
             "cuckoo",
         ),
-        (SubscribeRequest { commitment: Some(-1), ..Default::default() }, "commitment"),
-        (SubscribeRequest { accounts_data_slice: vec![slice; 2], ..Default::default() }, "overlap"),
         (
             SubscribeRequest {
-                slots: (0..=FILTERS_MAX).map(|name| (name.to_string(), Default::default())).collect(),
+                commitment: Some(-1),
+                ..Default::default()
+            },
+            "commitment",
+        ),
+        (
+            SubscribeRequest {
+                accounts_data_slice: vec![slice; 2],
+                ..Default::default()
+            },
+            "overlap",
+        ),
+        (
+            SubscribeRequest {
+                slots: (0..=FILTERS_MAX)
+                    .map(|name| (name.to_string(), Default::default()))
+                    .collect(),
                 ..Default::default()
             },
             "1024 filters",
@@ -425,11 +659,22 @@ fn only_the_first_block_of_an_epoch_states_its_reward_partitions() {
         sysvar.address = Pubkey::from_str_const("SysvarEpochRewards1111111111111111111111111");
         let mut block = block(32, 31);
         block.meta.block_height = block_height;
-        block.details = Arc::new(BlockDetails { writes: vec![sysvar], ..BlockDetails::default() });
+        block.details = Arc::new(BlockDetails {
+            writes: vec![sysvar],
+            ..BlockDetails::default()
+        });
         let update = updates::of_block(&*Node::new(), &filters, Arc::new(block), 0, &Timeline::default())
             .next()
             .expect("an update");
-        let Some(Kind::BlockMeta(meta)) = update.update_oneof else { panic!("not the block's metadata") };
-        assert_eq!(meta.rewards.expect("rewards").num_partitions.map(|count| count.num_partitions), expected);
+        let Some(Kind::BlockMeta(meta)) = update.update_oneof else {
+            panic!("not the block's metadata")
+        };
+        assert_eq!(
+            meta.rewards
+                .expect("rewards")
+                .num_partitions
+                .map(|count| count.num_partitions),
+            expected
+        );
     }
 }

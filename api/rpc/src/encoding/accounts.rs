@@ -112,8 +112,12 @@ pub(crate) fn show_account<'a>(
 /// What the account holds, if it belongs to a program that Agave's decoder knows or that has a registered IDL.
 fn parsed(bank: &dyn BankView, address: &Pubkey, account: &AccountSharedData) -> Option<ParsedAccount> {
     let owner = account.owner();
-    let token = is_known_spl_token_id(owner).then(|| Token::held(bank, account.data())).flatten();
-    let additional = AccountAdditionalDataV3 { spl_token_additional_data: token.map(|token| token.shown) };
+    let token = is_known_spl_token_id(owner)
+        .then(|| Token::held(bank, account.data()))
+        .flatten();
+    let additional = AccountAdditionalDataV3 {
+        spl_token_additional_data: token.map(|token| token.shown),
+    };
     let Ok(mut parsed) = parse_account_data_v3(address, owner, account.data(), Some(additional)) else {
         return idls::parse_account(bank, account);
     };

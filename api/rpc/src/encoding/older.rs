@@ -12,7 +12,9 @@ pub(super) fn complete(parsed: &mut ParsedAccount, data: &[u8]) {
     if let Some(rent) = is_rent.then(|| rent(data)).flatten() {
         parsed.parsed["info"] = rent;
     }
-    let delegation = (parsed.program == "stake").then(|| parsed.parsed.pointer_mut("/info/stake/delegation")).flatten();
+    let delegation = (parsed.program == "stake")
+        .then(|| parsed.parsed.pointer_mut("/info/stake/delegation"))
+        .flatten();
     if let Some(Value::Object(delegation)) = delegation {
         delegation.insert("warmupCooldownRate".to_owned(), json!(WARMUP_RATE));
     }

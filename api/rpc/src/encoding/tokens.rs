@@ -19,7 +19,9 @@ use sundog_types::Pubkey;
 
 /// Reads an initialised token account, with or without extensions.
 pub(crate) fn token_account(data: &[u8]) -> Option<Account> {
-    StateWithExtensions::<Account>::unpack(data).ok().map(|account| account.base)
+    StateWithExtensions::<Account>::unpack(data)
+        .ok()
+        .map(|account| account.base)
 }
 
 /// A kind of token.
@@ -36,13 +38,20 @@ impl Token {
         let mint = StateWithExtensions::<Mint>::unpack(data).ok()?;
         let interest = mint.get_extension::<InterestBearingConfig>().ok();
         let scale = mint.get_extension::<ScaledUiAmountConfig>().ok();
-        let now = if interest.is_some() || scale.is_some() { time_of(bank) } else { 0 };
+        let now = if interest.is_some() || scale.is_some() {
+            time_of(bank)
+        } else {
+            0
+        };
         let shown = SplTokenAdditionalDataV2 {
             decimals: mint.base.decimals,
             interest_bearing_config: interest.map(|config| (*config, now)),
             scaled_ui_amount_config: scale.map(|config| (*config, now)),
         };
-        Some(Self { supply: mint.base.supply, shown })
+        Some(Self {
+            supply: mint.base.supply,
+            shown,
+        })
     }
 
     /// The token that the token account with this data holds.

@@ -27,7 +27,10 @@ pub(crate) struct Shape {
 impl Shape {
     /// Refuses base58 for a caller that accepts version 1, as Agave 4 does: encoding 4,096 bytes in it is too slow.
     pub(crate) fn check(self, chain: &dyn Chain) -> Result<Self, RpcError> {
-        let is_base58 = matches!(self.encoding, UiTransactionEncoding::Binary | UiTransactionEncoding::Base58);
+        let is_base58 = matches!(
+            self.encoding,
+            UiTransactionEncoding::Binary | UiTransactionEncoding::Base58
+        );
         if is_base58 && self.max_version >= Some(1) && !chain.node().follows_3_1() {
             return Err(RpcError::invalid_params(
                 "base58 encoding is not supported with maxSupportedTransactionVersion >= 1",
@@ -72,7 +75,9 @@ pub(crate) fn encode_transaction(
         .encode_with_options(shape.encoding, options)
         .map_err(|EncodeError::UnsupportedTransactionVersion(version)| RpcError::unsupported_version(version))?;
     let mut transactions = encoded.transactions.unwrap_or_default();
-    let mut shown = transactions.pop().ok_or_else(|| RpcError::internal("these details show no transactions"))?;
+    let mut shown = transactions
+        .pop()
+        .ok_or_else(|| RpcError::internal("these details show no transactions"))?;
     if let Some(source) = source {
         revise_transaction(&mut shown, &source);
     }
@@ -95,7 +100,10 @@ pub(crate) fn recorded(meta: &StatusMeta) -> TransactionStatusMeta {
         post_token_balances: balances(&meta.post_token_balances),
         rewards: Some(Vec::new()),
         loaded_addresses: meta.loaded_addresses.clone(),
-        return_data: returned.map(|it| TransactionReturnData { program_id: it.program_id, data: it.data }),
+        return_data: returned.map(|it| TransactionReturnData {
+            program_id: it.program_id,
+            data: it.data,
+        }),
         compute_units_consumed: meta.compute_units,
         cost_units: meta.cost_units,
     }
@@ -103,7 +111,11 @@ pub(crate) fn recorded(meta: &StatusMeta) -> TransactionStatusMeta {
 
 /// The outcome as Agave reads it from its ledger, which cannot tell an amount of zero from none.
 fn stored(mut meta: TransactionStatusMeta) -> TransactionStatusMeta {
-    let balances = meta.pre_token_balances.iter_mut().chain(&mut meta.post_token_balances).flatten();
+    let balances = meta
+        .pre_token_balances
+        .iter_mut()
+        .chain(&mut meta.post_token_balances)
+        .flatten();
     for amount in balances.map(|balance| &mut balance.ui_token_amount) {
         amount.ui_amount = amount.ui_amount.filter(|amount| *amount != 0.0);
     }
@@ -119,7 +131,10 @@ fn invoked(group: &executed::InnerInstructions) -> InnerInstructions {
         },
         stack_height: called.stack_height,
     });
-    InnerInstructions { index: group.index, instructions: instructions.collect() }
+    InnerInstructions {
+        index: group.index,
+        instructions: instructions.collect(),
+    }
 }
 
 fn token_balance(balance: &TokenBalance) -> TransactionTokenBalance {

@@ -34,7 +34,9 @@ pub(crate) fn decode_transaction(
     encoding: UiTransactionEncoding,
 ) -> Result<DecodedTransaction, RpcError> {
     let binary = encoding.into_binary_encoding().ok_or_else(|| {
-        RpcError::invalid_params(format!("unsupported encoding: {encoding}. Supported encodings: base58, base64"))
+        RpcError::invalid_params(format!(
+            "unsupported encoding: {encoding}. Supported encodings: base58, base64"
+        ))
     })?;
     let name = "solana_transaction::versioned::VersionedTransaction";
     let mut bytes = decode_text(node, text, binary, name)?;
@@ -59,7 +61,9 @@ pub(crate) fn decode_message(node: &NodeFacts, text: &str) -> Result<VersionedMe
     };
     let bytes = decode_text(node, text, TransactionBinaryEncoding::Base64, name)?;
     let message: VersionedMessage = decode_bytes(node, &bytes, name)?;
-    message.sanitize().map_err(|e| RpcError::invalid_params(format!("invalid transaction message: {e}")))?;
+    message
+        .sanitize()
+        .map_err(|e| RpcError::invalid_params(format!("invalid transaction message: {e}")))?;
     Ok(message)
 }
 
@@ -70,7 +74,10 @@ fn decode_text(
     what: &str,
 ) -> Result<Vec<u8>, RpcError> {
     // The version is read before the length is checked, because version 1 may be longer than a packet.
-    let head = text.as_bytes().first_chunk::<4>().filter(|_| encoding == TransactionBinaryEncoding::Base64);
+    let head = text
+        .as_bytes()
+        .first_chunk::<4>()
+        .filter(|_| encoding == TransactionBinaryEncoding::Base64);
     let is_v1 = |bytes: &[u8]| bytes.first() == Some(&V1_PREFIX);
     let is_long = head.is_some_and(|head| BASE64_STANDARD.decode(head).is_ok_and(|bytes| is_v1(&bytes)));
     if is_long && node.follows_3_1() {
@@ -89,9 +96,13 @@ fn decode_text(
     }
     let bytes = match encoding {
         TransactionBinaryEncoding::Base58 => bs58::decode(text).into_vec().map_err(|e| format!("{e:?}")),
-        TransactionBinaryEncoding::Base64 => {
-            BASE64_STANDARD.decode(text).map_err(|e| if node.follows_3_1() { format!("{e:?}") } else { e.to_string() })
-        }
+        TransactionBinaryEncoding::Base64 => BASE64_STANDARD.decode(text).map_err(|e| {
+            if node.follows_3_1() {
+                format!("{e:?}")
+            } else {
+                e.to_string()
+            }
+        }),
     };
     let bytes = bytes.map_err(|e| RpcError::invalid_params(format!("invalid {name} encoding: {e}")))?;
     if is_v1(&bytes) && node.follows_3_1() {
@@ -112,8 +123,13 @@ where
     T: DeserializeOwned + for<'a> SchemaRead<'a, DefaultConfig, Dst = T>,
 {
     let decoded = if node.follows_3_1() {
-        let options = bincode::options().with_fixint_encoding().with_limit(PACKET_BYTES_MAX as u64);
-        options.allow_trailing_bytes().deserialize_from(bytes).map_err(|error| error.to_string())
+        let options = bincode::options()
+            .with_fixint_encoding()
+            .with_limit(PACKET_BYTES_MAX as u64);
+        options
+            .allow_trailing_bytes()
+            .deserialize_from(bytes)
+            .map_err(|error| error.to_string())
     } else {
         wincode::deserialize(bytes).map_err(|error| error.to_string())
     };

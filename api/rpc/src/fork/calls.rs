@@ -28,14 +28,20 @@ fn parse(text: &Value) -> Option<Pubkey> {
 }
 
 fn parse_list(list: &Value) -> impl Iterator<Item = Pubkey> {
-    list.as_array().into_iter().flatten().take(ADDRESSES_MAX).filter_map(parse)
+    list.as_array()
+        .into_iter()
+        .flatten()
+        .take(ADDRESSES_MAX)
+        .filter_map(parse)
 }
 
 /// The commitment at which a call must see its imports.
 fn commitment_of(method: &str, params: &Value) -> Commitment {
     let level = match method {
         "requestAirdrop" | "sendBundle" => Some("confirmed"),
-        "simulateBundle" => params[1]["simulationBank"]["commitment"]["commitment"].as_str().or(Some("confirmed")),
+        "simulateBundle" => params[1]["simulationBank"]["commitment"]["commitment"]
+            .as_str()
+            .or(Some("confirmed")),
         "sendTransaction" if params[1]["skipPreflight"] == true => Some("confirmed"),
         "sendTransaction" => params[1]["preflightCommitment"].as_str(),
         "getTokenAccountsByOwner" | "getTokenAccountsByDelegate" => params[2]["commitment"].as_str(),
@@ -87,7 +93,11 @@ pub fn of_subscriptions(chain: &dyn Chain, text: &str) -> Option<Footprint> {
 
     let mut footprint = Footprint::at(Commitment::Confirmed);
     for call in calls {
-        if let Call::Method { method, params: Some(params), .. } = call
+        if let Call::Method {
+            method,
+            params: Some(params),
+            ..
+        } = call
             && method == "accountSubscribe"
         {
             footprint = footprint.funding(parse(&params[0]));
@@ -97,8 +107,14 @@ pub fn of_subscriptions(chain: &dyn Chain, text: &str) -> Option<Footprint> {
 }
 
 fn decode(chain: &dyn Chain, text: &Value, is_base64: bool) -> Option<VersionedMessage> {
-    let encoding = if is_base64 { UiTransactionEncoding::Base64 } else { UiTransactionEncoding::Base58 };
-    let transaction = decode_transaction(chain.node(), text.as_str()?, encoding).ok()?.transaction;
+    let encoding = if is_base64 {
+        UiTransactionEncoding::Base64
+    } else {
+        UiTransactionEncoding::Base58
+    };
+    let transaction = decode_transaction(chain.node(), text.as_str()?, encoding)
+        .ok()?
+        .transaction;
     transaction.sanitize().ok()?;
     Some(transaction.message)
 }
@@ -132,16 +148,25 @@ fn scan_of(method: &str, params: &Value) -> Option<Scan> {
     };
     match method {
         "getProgramAccounts" => {
-            let filters = Option::<Vec<RpcFilterType>>::deserialize(&params[1]["filters"]).ok()?.unwrap_or_default();
+            let filters = Option::<Vec<RpcFilterType>>::deserialize(&params[1]["filters"])
+                .ok()?
+                .unwrap_or_default();
             check_filters(&filters).ok()?;
             let is_by_content = filters.iter().any(|filter| matches!(filter, RpcFilterType::Memcmp(_)));
             let is_local = CONSENSUS_PROGRAMS.contains(&address) && !is_by_content;
-            (!is_local).then_some(Scan::ProgramAccounts { program: address, filters })
+            (!is_local).then_some(Scan::ProgramAccounts {
+                program: address,
+                filters,
+            })
         }
-        "getTokenAccountsByOwner" => Some(Scan::TokenAccountsByOwner { owner: address, filter: token_filter()? }),
-        "getTokenAccountsByDelegate" => {
-            Some(Scan::TokenAccountsByDelegate { delegate: address, filter: token_filter()? })
-        }
+        "getTokenAccountsByOwner" => Some(Scan::TokenAccountsByOwner {
+            owner: address,
+            filter: token_filter()?,
+        }),
+        "getTokenAccountsByDelegate" => Some(Scan::TokenAccountsByDelegate {
+            delegate: address,
+            filter: token_filter()?,
+        }),
         "getTokenLargestAccounts" => Some(Scan::TokenLargestAccounts { mint: address }),
         _ => None,
     }
@@ -159,8 +184,17 @@ mod tests {
         let sent = |method, params| scan_of(method, &params).map(|scan| scan.to_call(Default::default()).1);
         let sliced = json!({"filters": [{"dataSize": 8}], "encoding": "jsonParsed", "dataSlice": {"length": 0}});
         let whole = json!({"filters": [{"dataSize": 8}], "withContext": true});
-        assert_eq!(sent("getProgramAccounts", json!([TOKEN, sliced])), Some(json!([TOKEN, whole])));
-        assert_eq!(sent("getProgramAccounts", json!([TOKEN, {"filters": vec![json!({"dataSize": 8}); 5]}])), None);
+        assert_eq!(
+            sent("getProgramAccounts", json!([TOKEN, sliced])),
+            Some(json!([TOKEN, whole]))
+        );
+        assert_eq!(
+            sent(
+                "getProgramAccounts",
+                json!([TOKEN, {"filters": vec![json!({"dataSize": 8}); 5]}])
+            ),
+            None
+        );
 
         let stake = stake::ID.to_string();
         let by_staker = json!({"filters": [{"memcmp": {"offset": 12, "bytes": TOKEN}}]});
@@ -169,7 +203,13 @@ mod tests {
 
         let owned = json!([stake, {"programId": TOKEN}, {"commitment": "processed"}]);
         assert_eq!(commitment_of("getTokenAccountsByOwner", &owned), Commitment::Confirmed);
-        assert_eq!(sent("getTokenAccountsByOwner", owned), Some(json!([stake, {"programId": TOKEN}, {}])));
-        assert_eq!(sent("getTokenAccountsByOwner", json!([stake, {"programId": stake}])), None);
+        assert_eq!(
+            sent("getTokenAccountsByOwner", owned),
+            Some(json!([stake, {"programId": TOKEN}, {}]))
+        );
+        assert_eq!(
+            sent("getTokenAccountsByOwner", json!([stake, {"programId": stake}])),
+            None
+        );
     }
 }

@@ -23,7 +23,12 @@ impl Footprint {
     /// A request that touches nothing yet.
     #[must_use]
     pub fn at(commitment: Commitment) -> Self {
-        Self { commitment, needs: Needs::default(), messages: Vec::new(), scan: None }
+        Self {
+            commitment,
+            needs: Needs::default(),
+            messages: Vec::new(),
+            scan: None,
+        }
     }
 
     /// Adds addresses whose state decides the result.
@@ -81,7 +86,10 @@ impl Footprint {
             if origin == Origin::Website {
                 return Err(RpcError::invalid_request(WEBSITE_REFUSAL));
             }
-            import(Needs { read: source.scan(scan)?.into_iter().collect(), ..Needs::default() })?;
+            import(Needs {
+                read: source.scan(scan)?.into_iter().collect(),
+                ..Needs::default()
+            })?;
         }
         Ok(())
     }
@@ -117,7 +125,9 @@ fn import_unknown(
         Presence::Provisional | Presence::NotFetched => true,
     };
     needs.read.retain(is_unknown);
-    needs.funded.retain(|address| !needs.read.contains(address) && is_unknown(address));
+    needs
+        .funded
+        .retain(|address| !needs.read.contains(address) && is_unknown(address));
 
     if needs.all().next().is_none() {
         return Ok(());

@@ -39,10 +39,21 @@ impl Needs {
 /// A search for accounts, named after its JSON-RPC method.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Scan {
-    ProgramAccounts { program: Pubkey, filters: Vec<RpcFilterType> },
-    TokenAccountsByOwner { owner: Pubkey, filter: RpcTokenAccountsFilter },
-    TokenAccountsByDelegate { delegate: Pubkey, filter: RpcTokenAccountsFilter },
-    TokenLargestAccounts { mint: Pubkey },
+    ProgramAccounts {
+        program: Pubkey,
+        filters: Vec<RpcFilterType>,
+    },
+    TokenAccountsByOwner {
+        owner: Pubkey,
+        filter: RpcTokenAccountsFilter,
+    },
+    TokenAccountsByDelegate {
+        delegate: Pubkey,
+        filter: RpcTokenAccountsFilter,
+    },
+    TokenLargestAccounts {
+        mint: Pubkey,
+    },
 }
 
 impl Scan {
@@ -58,9 +69,10 @@ impl Scan {
             Self::TokenAccountsByOwner { owner, filter } => {
                 ("getTokenAccountsByOwner", json!([owner.to_string(), filter, config]))
             }
-            Self::TokenAccountsByDelegate { delegate, filter } => {
-                ("getTokenAccountsByDelegate", json!([delegate.to_string(), filter, config]))
-            }
+            Self::TokenAccountsByDelegate { delegate, filter } => (
+                "getTokenAccountsByDelegate",
+                json!([delegate.to_string(), filter, config]),
+            ),
             Self::TokenLargestAccounts { mint } => {
                 config.remove("encoding");
                 ("getTokenLargestAccounts", json!([mint.to_string(), config]))
@@ -80,7 +92,10 @@ impl Selection {
     /// Selects `address`, and with `includes_owned` the accounts that it owns.
     #[must_use]
     pub const fn new(address: Pubkey, includes_owned: bool) -> Self {
-        Self { address, includes_owned }
+        Self {
+            address,
+            includes_owned,
+        }
     }
 }
 

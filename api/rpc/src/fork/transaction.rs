@@ -53,8 +53,10 @@ fn look_up(chain: &dyn Chain, lookups: &[MessageAddressTableLookup]) -> Result<V
         let table = AddressLookupTable::deserialize(account.data());
         let table = table.or(Err(TransactionError::InvalidAddressLookupTableData))?;
 
-        for (indexes, loaded) in [(&lookup.writable_indexes, &mut writable), (&lookup.readonly_indexes, &mut readonly)]
-        {
+        for (indexes, loaded) in [
+            (&lookup.writable_indexes, &mut writable),
+            (&lookup.readonly_indexes, &mut readonly),
+        ] {
             for index in indexes {
                 let address = table.addresses.get(usize::from(*index));
                 loaded.push(*address.ok_or(TransactionError::InvalidAddressLookupTableIndex)?);
@@ -73,7 +75,9 @@ fn funded_indexes(message: &VersionedMessage) -> BTreeSet<usize> {
     let mut created = BTreeSet::new();
 
     for instruction in message.instructions() {
-        let program = message.static_account_keys().get(usize::from(instruction.program_id_index));
+        let program = message
+            .static_account_keys()
+            .get(usize::from(instruction.program_id_index));
         let mut decoded = None;
         if program == Some(&system_program::ID) {
             decoded = bincode::deserialize::<SystemInstruction>(&instruction.data).ok();
@@ -107,12 +111,18 @@ mod tests {
 
     fn funded(instructions: &[Instruction]) -> Vec<Pubkey> {
         let message = VersionedMessage::Legacy(Message::new(instructions, Some(&PAYER)));
-        funded_indexes(&message).into_iter().map(|index| message.static_account_keys()[index]).collect()
+        funded_indexes(&message)
+            .into_iter()
+            .map(|index| message.static_account_keys()[index])
+            .collect()
     }
 
     #[test]
     fn only_an_account_whose_earlier_state_does_not_matter_counts_as_funded() {
-        let (pay, create) = (transfer(&PAYER, &OTHER, 1), create_account(&PAYER, &OTHER, 1, 0, &PAYER));
+        let (pay, create) = (
+            transfer(&PAYER, &OTHER, 1),
+            create_account(&PAYER, &OTHER, 1, 0, &PAYER),
+        );
         let read = assign(&OTHER, &PAYER);
         assert_eq!(funded(&[pay.clone(), pay.clone()]), [OTHER]);
         assert_eq!(funded(&[create.clone(), read.clone()]), [OTHER]);

@@ -40,7 +40,11 @@ pub(super) fn get_balance(chain: &dyn Chain, mut params: Params) -> Result<Value
     let address = params.address(0)?;
     let config: RpcContextConfig = params.config(1)?;
     let bank = bank_of(chain, config.commitment, config.min_context_slot)?;
-    with_context(chain, bank.slot().get(), bank.account(&address).map_or(0, |account| account.lamports()))
+    with_context(
+        chain,
+        bank.slot().get(),
+        bank.account(&address).map_or(0, |account| account.lamports()),
+    )
 }
 
 /// `getAccountInfo`
@@ -50,7 +54,9 @@ pub(super) fn get_account_info(chain: &dyn Chain, mut params: Params, text: &mut
     let config: RpcAccountInfoConfig = params.config(1)?;
     let bank = bank_of(chain, config.commitment, config.min_context_slot)?;
     let view = View::new(&config, UiAccountEncoding::Binary);
-    write_with_context(chain, bank.slot().get(), text, |text| view.write_at(text, &*bank, &address))
+    write_with_context(chain, bank.slot().get(), text, |text| {
+        view.write_at(text, &*bank, &address)
+    })
 }
 
 /// `getMultipleAccounts`
@@ -73,15 +79,24 @@ pub(super) fn get_largest_accounts(chain: &dyn Chain, mut params: Params) -> Res
     let bank = chain.bank(Commitment::of(config.commitment));
     let mut largest = Vec::new();
     let clock = clock(&*bank).unwrap_or_default();
-    let wants_locked = config.filter.map(|filter| filter == RpcLargestAccountsFilter::NonCirculating);
+    let wants_locked = config
+        .filter
+        .map(|filter| filter == RpcLargestAccountsFilter::NonCirculating);
     bank.accounts(&mut |key, account| {
         if wants_locked.is_none_or(|locked| locked == is_locked(account, &clock)) {
             keep_largest(&mut largest, LARGEST_ACCOUNTS, (account.lamports(), *key));
         }
         true
     });
-    let shown = |(lamports, key): (u64, Pubkey)| RpcAccountBalance { address: key.to_string(), lamports };
-    with_context(chain, bank.slot().get(), largest.into_iter().map(shown).collect::<Vec<_>>())
+    let shown = |(lamports, key): (u64, Pubkey)| RpcAccountBalance {
+        address: key.to_string(),
+        lamports,
+    };
+    with_context(
+        chain,
+        bank.slot().get(),
+        largest.into_iter().map(shown).collect::<Vec<_>>(),
+    )
 }
 
 /// Adds an amount to the `max` largest, which are in descending order.
@@ -100,7 +115,11 @@ pub(super) fn get_program_accounts(chain: &dyn Chain, mut params: Params, text: 
     let config: RpcProgramAccountsConfig = params.config(1)?;
     let filters = config.filters.unwrap_or_default();
     check_filters(&filters)?;
-    let bank = bank_of(chain, config.account_config.commitment, config.account_config.min_context_slot)?;
+    let bank = bank_of(
+        chain,
+        config.account_config.commitment,
+        config.account_config.min_context_slot,
+    )?;
     let mut found = scan(&*bank, &program, text, &mut |account| passes(&filters, account))?;
     if config.sort_results.unwrap_or(true) {
         found.accounts.sort_by_key(|(address, _)| *address);
@@ -123,17 +142,26 @@ pub(crate) struct View {
 impl View {
     /// The view that the configuration asks for; `otherwise` is the encoding if it names none.
     pub(crate) fn new(config: &RpcAccountInfoConfig, otherwise: UiAccountEncoding) -> Self {
-        Self { encoding: config.encoding.unwrap_or(otherwise), slice: config.data_slice }
+        Self {
+            encoding: config.encoding.unwrap_or(otherwise),
+            slice: config.data_slice,
+        }
     }
 
     /// A key that is equal for views that show an account alike, so that they can share the text.
     pub(crate) fn key(&self) -> (u8, Option<(usize, usize)>) {
-        (self.encoding as u8, self.slice.map(|slice| (slice.offset, slice.length)))
+        (
+            self.encoding as u8,
+            self.slice.map(|slice| (slice.offset, slice.length)),
+        )
     }
 
     /// The same view in base64, for accounts that may be too long for its own encoding.
     pub(crate) fn in_base64(self) -> Self {
-        Self { encoding: UiAccountEncoding::Base64, ..self }
+        Self {
+            encoding: UiAccountEncoding::Base64,
+            ..self
+        }
     }
 
     /// Writes an account.
@@ -147,7 +175,11 @@ impl View {
         account: (&Pubkey, &AccountSharedData),
     ) -> Result<(), RpcError> {
         // The account, and its data compressed by zstd, stay in memory while they are written.
-        let copies = if self.encoding == UiAccountEncoding::Base64Zstd { 2 } else { 1 };
+        let copies = if self.encoding == UiAccountEncoding::Base64Zstd {
+            2
+        } else {
+            1
+        };
         let _held = text.borrow(copies * account.1.data().len())?;
         text.json(&show_account(bank, account, self.encoding, self.slice)?)
     }
@@ -192,10 +224,14 @@ fn cost(account: &AccountSharedData) -> usize {
 /// If there are too many, or one is too long or not in its encoding.
 pub(crate) fn check_filters(filters: &[RpcFilterType]) -> Result<(), RpcError> {
     if filters.len() > FILTERS_MAX {
-        return Err(RpcError::invalid_params(format!("Too many filters provided; max {FILTERS_MAX}")));
+        return Err(RpcError::invalid_params(format!(
+            "Too many filters provided; max {FILTERS_MAX}"
+        )));
     }
     for filter in filters {
-        filter.verify().map_err(|e| RpcError::invalid_params(format!("Invalid param: {e:?}")))?;
+        filter
+            .verify()
+            .map_err(|e| RpcError::invalid_params(format!("Invalid param: {e:?}")))?;
     }
     Ok(())
 }
@@ -219,7 +255,10 @@ pub(super) fn scan(
     text: &Writer,
     want: &mut dyn FnMut(&AccountSharedData) -> bool,
 ) -> Result<Found, RpcError> {
-    let mut found = Found { accounts: Vec::new(), held: text.borrow(0)? };
+    let mut found = Found {
+        accounts: Vec::new(),
+        held: text.borrow(0)?,
+    };
     let (mut bytes, mut room) = (0usize, true);
     bank.accounts_of(owner, &mut |address, account| {
         if want(account) {

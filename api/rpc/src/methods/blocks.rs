@@ -41,8 +41,21 @@ pub(super) fn get_block(chain: &dyn Chain, mut params: Params, text: &mut Writer
     let commitment = at_least_confirmed(config.commitment)?;
     let block = block_at(chain, slot, chain.served(commitment))?;
     let _held = text.borrow(TRANSACTION_BYTES * block.transactions.len())?;
-    let transactions = block.transactions.iter().filter(|executed| is_listed(executed, &shape)).collect();
-    write_block(chain, text, ShownBlock { slot, meta: &block.meta, transactions }, &shape)
+    let transactions = block
+        .transactions
+        .iter()
+        .filter(|executed| is_listed(executed, &shape))
+        .collect();
+    write_block(
+        chain,
+        text,
+        ShownBlock {
+            slot,
+            meta: &block.meta,
+            transactions,
+        },
+        &shape,
+    )
 }
 
 /// Whether a block lists this transaction. Cheats have version 1, and must not make a block unreadable for a client
@@ -67,7 +80,11 @@ pub(crate) fn write_block(
     block: ShownBlock<'_>,
     shape: &Shape,
 ) -> Result<(), RpcError> {
-    let ShownBlock { slot, meta, transactions } = block;
+    let ShownBlock {
+        slot,
+        meta,
+        transactions,
+    } = block;
     text.raw("{")?;
     match shape.details {
         TransactionDetails::None => {}
@@ -79,7 +96,9 @@ pub(crate) fn write_block(
         }
         TransactionDetails::Full | TransactionDetails::Accounts => {
             text.raw(r#""transactions":"#)?;
-            text.list(transactions, |text, record| text.json(&encode_transaction(chain, record, shape)?))?;
+            text.list(transactions, |text, record| {
+                text.json(&encode_transaction(chain, record, shape)?)
+            })?;
             text.raw(",")?;
         }
     }
@@ -95,7 +114,12 @@ pub(crate) fn write_block(
         block_time: Some(meta.block_time),
         block_height: Some(meta.block_height),
     };
-    if fields.rewards.iter().flatten().all(|reward| reward.reward_type.is_some()) {
+    if fields
+        .rewards
+        .iter()
+        .flatten()
+        .all(|reward| reward.reward_type.is_some())
+    {
         text.fields(&fields)?;
     } else {
         let mut fields = serde_json::json!(fields);
@@ -137,7 +161,10 @@ pub(super) fn missing(chain: &dyn Chain, slot: Slot, finalized: Slot) -> RpcErro
 
 /// There is no block in a slot yet.
 pub(super) fn not_available(slot: u64) -> RpcError {
-    RpcError::new(error::BLOCK_NOT_AVAILABLE, format!("Block not available for slot {slot}"))
+    RpcError::new(
+        error::BLOCK_NOT_AVAILABLE,
+        format!("Block not available for slot {slot}"),
+    )
 }
 
 /// `getBlockTime`
@@ -164,9 +191,14 @@ pub(super) fn get_block_time(chain: &dyn Chain, mut params: Params) -> Result<Va
 pub(super) fn get_blocks(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
     params.arity(1, 3)?;
     let first: u64 = params.take(0)?;
-    let (last, config) =
-        params.take::<Option<RpcBlocksConfigWrapper>>(1)?.map(|given| given.unzip()).unwrap_or_default();
-    let config = params.take::<Option<RpcContextConfig>>(2)?.or(config).unwrap_or_default();
+    let (last, config) = params
+        .take::<Option<RpcBlocksConfigWrapper>>(1)?
+        .map(|given| given.unzip())
+        .unwrap_or_default();
+    let config = params
+        .take::<Option<RpcContextConfig>>(2)?
+        .or(config)
+        .unwrap_or_default();
     let commitment = at_least_confirmed(config.commitment)?;
     let tip = bank_at(chain, commitment, config.min_context_slot)?.slot().get();
     let last = last.unwrap_or_else(|| first.saturating_add(BLOCKS_RANGE_MAX)).min(tip);
@@ -174,9 +206,13 @@ pub(super) fn get_blocks(chain: &dyn Chain, mut params: Params, text: &mut Write
         return text.raw("[]");
     }
     if last - first > BLOCKS_RANGE_MAX {
-        return Err(RpcError::invalid_params(format!("Slot range too large; max {BLOCKS_RANGE_MAX}")));
+        return Err(RpcError::invalid_params(format!(
+            "Slot range too large; max {BLOCKS_RANGE_MAX}"
+        )));
     }
-    let slots = chain.history().slots(first..=last, commitment, BLOCKS_RANGE_MAX as usize + 1);
+    let slots = chain
+        .history()
+        .slots(first..=last, commitment, BLOCKS_RANGE_MAX as usize + 1);
     text.list(slots, |text, slot| text.json(&slot.get()))
 }
 
@@ -188,7 +224,9 @@ pub(super) fn get_blocks_with_limit(chain: &dyn Chain, mut params: Params, text:
     let commitment = at_least_confirmed(config.commitment)?;
     let tip = bank_at(chain, commitment, config.min_context_slot)?.slot().get();
     if limit > BLOCKS_RANGE_MAX {
-        return Err(RpcError::invalid_params(format!("Limit too large; max {BLOCKS_RANGE_MAX}")));
+        return Err(RpcError::invalid_params(format!(
+            "Limit too large; max {BLOCKS_RANGE_MAX}"
+        )));
     }
     if tip < first || limit == 0 {
         return text.raw("[]");
@@ -212,6 +250,8 @@ pub(super) fn minimum_ledger_slot(chain: &dyn Chain, mut params: Params) -> Resu
 /// `getHighestSnapshotSlot`. This node takes full snapshots only.
 pub(super) fn get_highest_snapshot_slot(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 0)?;
-    let newest = chain.newest_snapshot().ok_or_else(|| RpcError::new(error::NO_SNAPSHOT, "No snapshot"))?;
+    let newest = chain
+        .newest_snapshot()
+        .ok_or_else(|| RpcError::new(error::NO_SNAPSHOT, "No snapshot"))?;
     Ok(json!({ "full": newest.get(), "incremental": null }))
 }

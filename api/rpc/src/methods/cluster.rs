@@ -52,8 +52,10 @@ pub(super) fn healthy(chain: &dyn Chain) -> Result<(), RpcError> {
 pub(crate) fn get_version(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 0)?;
     let node = chain.node();
-    let mut version =
-        to_json(RpcVersionInfo { solana_core: node.version.clone(), feature_set: Some(node.feature_set) })?;
+    let mut version = to_json(RpcVersionInfo {
+        solana_core: node.version.clone(),
+        feature_set: Some(node.feature_set),
+    })?;
     if chain.cheater().is_some() {
         // Test suites look for this key before they use cheatcodes.
         version["surfnet-version"] = crate::SURFNET_VERSION.into();
@@ -65,8 +67,12 @@ pub(crate) fn get_version(chain: &dyn Chain, mut params: Params) -> Result<Value
 pub(super) fn get_ag_genesis_cert(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 0)?;
     let address = alpenglow::address_of(alpenglow::GENESIS_CERTIFICATE_SEED);
-    let account =
-        solana_account::Account::from(chain.bank(crate::Commitment::Finalized).account(&address).unwrap_or_default());
+    let account = solana_account::Account::from(
+        chain
+            .bank(crate::Commitment::Finalized)
+            .account(&address)
+            .unwrap_or_default(),
+    );
     Ok(genesis_certificate(&mut Reader::new(&account.data)).unwrap_or_default())
 }
 
@@ -101,13 +107,18 @@ pub(super) fn get_cluster_nodes(chain: &dyn Chain, mut params: Params) -> Result
     params.arity(0, 0)?;
     let ours = chain.node().shred_version;
     let peers = chain.peers();
-    let nodes = peers.iter().filter(|peer| peer.shred_version == ours).map(|peer| contact_info(peer, chain));
+    let nodes = peers
+        .iter()
+        .filter(|peer| peer.shred_version == ours)
+        .map(|peer| contact_info(peer, chain));
     to_json(nodes.collect::<Vec<_>>())
 }
 
 /// The name that Agave 4 gives a client id.
 fn client_name(id: u16) -> String {
-    CLIENTS.get(usize::from(id)).map_or_else(|| format!("Unknown({id})"), |name| (*name).to_owned())
+    CLIENTS
+        .get(usize::from(id))
+        .map_or_else(|| format!("Unknown({id})"), |name| (*name).to_owned())
 }
 
 fn contact_info(peer: &Peer, chain: &dyn Chain) -> RpcContactInfo {
@@ -128,7 +139,11 @@ fn contact_info(peer: &Peer, chain: &dyn Chain) -> RpcContactInfo {
         rpc: at.rpc,
         pubsub: at.rpc_pubsub,
         version: Some(format!("{major}.{minor}.{patch}")),
-        client_id: Some(if is_3_1 { peer.version.client.to_string() } else { client_name(peer.version.client) }),
+        client_id: Some(if is_3_1 {
+            peer.version.client.to_string()
+        } else {
+            client_name(peer.version.client)
+        }),
         feature_set: Some(peer.version.feature_set),
         shred_version: Some(peer.shred_version),
     }
@@ -139,7 +154,9 @@ pub(super) fn get_recent_performance_samples(chain: &dyn Chain, mut params: Para
     params.arity(0, 1)?;
     let limit = params.take::<Option<usize>>(0)?.unwrap_or(PERFORMANCE_SAMPLES_MAX);
     if limit > PERFORMANCE_SAMPLES_MAX {
-        return Err(RpcError::invalid_params(format!("Invalid limit; max {PERFORMANCE_SAMPLES_MAX}")));
+        return Err(RpcError::invalid_params(format!(
+            "Invalid limit; max {PERFORMANCE_SAMPLES_MAX}"
+        )));
     }
     let samples = chain.performance_samples(limit);
     let samples = samples.iter().take(limit).map(|sample| RpcPerfSample {

@@ -80,7 +80,9 @@ pub(super) fn get_slot_leaders(chain: &dyn Chain, mut params: Params) -> Result<
     params.arity(2, 2)?;
     let (start, limit) = (params.take::<u64>(0)?, params.take::<u64>(1)?);
     if limit > SLOT_LEADERS_MAX as u64 {
-        return Err(RpcError::invalid_params(format!("Invalid limit; max {SLOT_LEADERS_MAX}")));
+        return Err(RpcError::invalid_params(format!(
+            "Invalid limit; max {SLOT_LEADERS_MAX}"
+        )));
     }
     let leaders = chain.leaders();
     let timeline = chain.timeline();
@@ -88,7 +90,9 @@ pub(super) fn get_slot_leaders(chain: &dyn Chain, mut params: Params) -> Result<
     let named = slots.map(|slot| {
         let leader = leaders.leader(timeline.ledger_slot_from(slot)).ok_or_else(|| {
             let epoch = leaders.epoch(slot);
-            RpcError::invalid_params(format!("Invalid slot range: leader schedule for epoch {epoch} is unavailable"))
+            RpcError::invalid_params(format!(
+                "Invalid slot range: leader schedule for epoch {epoch} is unavailable"
+            ))
         })?;
         Ok(leader.to_string())
     });
@@ -98,8 +102,11 @@ pub(super) fn get_slot_leaders(chain: &dyn Chain, mut params: Params) -> Result<
 /// `getLeaderSchedule`
 pub(super) fn get_leader_schedule(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
     params.arity(0, 2)?;
-    let (slot, config): (Option<u64>, ScheduleConfig) =
-        if params.is_object(0) { (None, params.config(0)?) } else { (params.take(0)?, params.config(1)?) };
+    let (slot, config): (Option<u64>, ScheduleConfig) = if params.is_object(0) {
+        (None, params.config(0)?)
+    } else {
+        (params.take(0)?, params.config(1)?)
+    };
     let only = config.identity.as_deref().map(parse_address).transpose()?;
     let slot = slot.map_or_else(|| chain.bank(Commitment::of(config.commitment)).slot(), Slot::new);
     let leaders = chain.leaders();
@@ -114,7 +121,9 @@ pub(super) fn get_leader_schedule(chain: &dyn Chain, mut params: Params, text: &
         let slot = timeline.ledger_slot_from(first.saturating_add(index));
         let (epoch, at) = epochs.get_epoch_and_slot_index(slot.get());
         let by_vote_account = config.key_by_vote_account == Some(true);
-        let known = schedules.entry(epoch).or_insert_with(|| keyed_schedule(chain, Epoch::new(epoch), by_vote_account));
+        let known = schedules
+            .entry(epoch)
+            .or_insert_with(|| keyed_schedule(chain, Epoch::new(epoch), by_vote_account));
         let Some([identities, keys]) = known else { continue };
         if let Some(key) = keys.get(at).filter(|_| only.is_none() || only == identities.get(at)) {
             by_key.entry(key.to_string()).or_default().push(index);
@@ -136,7 +145,9 @@ fn keyed_schedule(chain: &dyn Chain, epoch: Epoch, by_vote_account: bool) -> Opt
     if !by_vote_account {
         return Some([Arc::clone(&schedule), schedule]);
     }
-    let stakes = Commitment::ALL.into_iter().find_map(|level| chain.bank(level).epoch_stakes(epoch))?;
+    let stakes = Commitment::ALL
+        .into_iter()
+        .find_map(|level| chain.bank(level).epoch_stakes(epoch))?;
     let keys = Arc::new(LeaderSchedule::of_vote_accounts(epoch, schedule.len(), &stakes));
     Some([schedule, keys])
 }
@@ -155,13 +166,19 @@ pub(super) fn get_block_production(chain: &dyn Chain, mut params: Params) -> Res
         None => (schedule.get_first_slot_in_epoch(schedule.get_epoch(tip)), tip),
     };
     if last > tip {
-        return Err(RpcError::invalid_params(format!("lastSlot, {last}, is too large; max {tip}")));
+        return Err(RpcError::invalid_params(format!(
+            "lastSlot, {last}, is too large; max {tip}"
+        )));
     }
     if first > last {
-        return Err(RpcError::invalid_params(format!("lastSlot, {last}, cannot be less than firstSlot, {first}")));
+        return Err(RpcError::invalid_params(format!(
+            "lastSlot, {last}, cannot be less than firstSlot, {first}"
+        )));
     }
     if last - first >= PRODUCTION_SLOTS_MAX {
-        return Err(RpcError::invalid_params(format!("Slot range too large; max {PRODUCTION_SLOTS_MAX}")));
+        return Err(RpcError::invalid_params(format!(
+            "Slot range too large; max {PRODUCTION_SLOTS_MAX}"
+        )));
     }
     let mut by_identity = BTreeMap::<String, (u64, u64)>::new();
     let made = produced(chain, first..=last, commitment)?;
@@ -170,7 +187,9 @@ pub(super) fn get_block_production(chain: &dyn Chain, mut params: Params) -> Res
     for slot in first..=last {
         let (number, index) = schedule.get_epoch_and_slot_index(timeline.ledger_slot_from(Slot::new(slot)).get());
         if epoch.is_none_or(|(known, _)| known.get() != number) {
-            epoch = leaders.schedule(Epoch::new(number)).map(|s| (Epoch::new(number), s.as_ref()));
+            epoch = leaders
+                .schedule(Epoch::new(number))
+                .map(|s| (Epoch::new(number), s.as_ref()));
         }
         let leader = epoch.and_then(|(_, schedule)| schedule.get(index));
         if let Some(leader) = leader.filter(|leader| only.is_none_or(|only| only == *leader)) {
@@ -198,7 +217,9 @@ fn produced(chain: &dyn Chain, range: RangeInclusive<u64>, commitment: Commitmen
         match history.check(slot.get()) {
             Check::TooOld => {
                 let oldest = timeline.number(Slot::new(history.oldest()));
-                return Err(RpcError::invalid_params(format!("firstSlot, {number}, is too small; min {oldest}")));
+                return Err(RpcError::invalid_params(format!(
+                    "firstSlot, {number}, is too small; min {oldest}"
+                )));
             }
             Check::Found if !was_jumped_over => slots.push(number),
             _ => {}

@@ -45,7 +45,12 @@ pub(super) fn get_inflation_rate(chain: &dyn Chain, mut params: Params) -> Resul
     let bank = chain.bank(Commitment::default());
     let now = bank.inflation().now;
     let epoch = chain.leaders().epoch(bank.slot()).get();
-    to_json(RpcInflationRate { total: now.total, validator: now.validator, foundation: now.foundation, epoch })
+    to_json(RpcInflationRate {
+        total: now.total,
+        validator: now.validator,
+        foundation: now.foundation,
+        epoch,
+    })
 }
 
 /// `getInflationReward`: what an epoch earned these accounts. The first blocks of the next epoch paid it.
@@ -96,24 +101,38 @@ fn paid_for(
     let leaders = chain.leaders();
     let schedule = leaders.epoch_schedule();
     let next = epoch.saturating_add(1);
-    let (first, last) = (schedule.get_first_slot_in_epoch(next), schedule.get_last_slot_in_epoch(next));
+    let (first, last) = (
+        schedule.get_first_slot_in_epoch(next),
+        schedule.get_last_slot_in_epoch(next),
+    );
     if first < chain.history().first_available().get() {
-        return Err(missing(chain, Slot::new(first), chain.bank(Commitment::Finalized).slot()));
+        return Err(missing(
+            chain,
+            Slot::new(first),
+            chain.bank(Commitment::Finalized).slot(),
+        ));
     }
     // Stake accounts are paid in a tenth of an epoch's blocks at most, after the vote accounts.
-    let blocks = usize::try_from(schedule.get_slots_in_epoch(next) / 10).unwrap_or(usize::MAX).saturating_add(2);
+    let blocks = usize::try_from(schedule.get_slots_in_epoch(next) / 10)
+        .unwrap_or(usize::MAX)
+        .saturating_add(2);
     let slots = chain.history().slots(first..=last, commitment, blocks);
     if slots.is_empty() {
         return Err(not_available(first));
     }
     let mut paid = BTreeMap::new();
     for (place, slot) in slots.into_iter().enumerate() {
-        let Some(block) = chain.history().block(slot) else { break };
+        let Some(block) = chain.history().block(slot) else {
+            break;
+        };
         let rewards = block.meta.rewards.iter();
         let unit = CommissionUnit::of_block(slot, &block.meta.rewards, || chain.bank(Commitment::Processed));
         let before = paid.len();
         for reward in rewards.filter(|reward| {
-            matches!(reward.kind, RewardKind::Staking | RewardKind::Voting | RewardKind::DeactivatedStake)
+            matches!(
+                reward.kind,
+                RewardKind::Staking | RewardKind::Voting | RewardKind::DeactivatedStake
+            )
         }) {
             paid.entry(reward.pubkey).or_insert_with(|| RpcInflationReward {
                 epoch,

@@ -25,7 +25,10 @@ fn encoded(proof: &impl Serialize) -> String {
 }
 
 fn no_block(slot: Slot) -> RpcError {
-    RpcError::new(BLOCK_NOT_AVAILABLE, format!("This node has no provable block for slot {slot}"))
+    RpcError::new(
+        BLOCK_NOT_AVAILABLE,
+        format!("This node has no provable block for slot {slot}"),
+    )
 }
 
 /// `sundog_getCheckpoint`
@@ -52,7 +55,12 @@ pub(super) fn get_headers(chain: &dyn Chain, mut params: Params, text: &mut Writ
     // A page with a gap at its start would look like another chain.
     let is_kept = evidence.header(after).is_some() || chain.history().first_available() <= after.saturating_add(1);
     let page = is_kept.then(|| prove::headers(evidence, after, last)).flatten();
-    let gone = || RpcError::new(BLOCK_CLEANED_UP, format!("This node does not have all headers after slot {after}"));
+    let gone = || {
+        RpcError::new(
+            BLOCK_CLEANED_UP,
+            format!("This node does not have all headers after slot {after}"),
+        )
+    };
     text.json(&encoded(&page.ok_or_else(gone)?))
 }
 
@@ -69,12 +77,18 @@ pub(super) fn get_certificate(chain: &dyn Chain, mut params: Params, text: &mut 
     params.arity(1, 2)?;
     let (slot, wanted): (Slot, Wanted) = (params.take(0)?, params.config(1)?);
     if wanted.depth > HEADERS_MAX / 2 {
-        return Err(RpcError::invalid_params(format!("Invalid depth; max {}", HEADERS_MAX / 2)));
+        return Err(RpcError::invalid_params(format!(
+            "Invalid depth; max {}",
+            HEADERS_MAX / 2
+        )));
     }
     let evidence = evidence(chain)?;
     evidence.header(slot).ok_or_else(|| no_block(slot))?;
     let depth = prove::depth_of_known_stakes(evidence, slot).ok_or_else(|| no_block(slot))?;
-    let wanted = Wanted { depth: wanted.depth.max(depth), ..wanted };
+    let wanted = Wanted {
+        depth: wanted.depth.max(depth),
+        ..wanted
+    };
     text.json(&prove::certificate(evidence, slot, wanted).as_ref().map(encoded))
 }
 
@@ -84,10 +98,17 @@ pub(super) fn get_inclusion(chain: &dyn Chain, mut params: Params, text: &mut Wr
     let signature = parse_signature(&params.take::<String>(0)?)?;
     let (evidence, history) = (evidence(chain)?, chain.history());
     let is_confirmed = |slot: &Slot| history.commitment(*slot) >= Some(crate::Commitment::Confirmed);
-    let Some(slot) = history.transaction(&signature).map(|found| found.slot).filter(is_confirmed) else {
+    let Some(slot) = history
+        .transaction(&signature)
+        .map(|found| found.slot)
+        .filter(is_confirmed)
+    else {
         return text.raw("null");
     };
-    let (parent, own) = evidence.parent_header(slot).zip(evidence.header(slot)).ok_or_else(|| no_block(slot))?;
+    let (parent, own) = evidence
+        .parent_header(slot)
+        .zip(evidence.header(slot))
+        .ok_or_else(|| no_block(slot))?;
     // The last shreds may not be written yet.
     let entries = Some(evidence.entries(slot)).filter(|all| all.last().is_some_and(|last| last.hash == own.blockhash));
     let proof = entries.and_then(|entries| Inclusion::new(parent, &entries, &signature));
@@ -101,7 +122,10 @@ pub(super) fn get_write_set(chain: &dyn Chain, mut params: Params, text: &mut Wr
     let parent = evidence.parent_header(slot).ok_or_else(|| no_block(slot))?;
     let block = evidence.recent(slot);
     if block.is_none() && chain.history().commitment(slot) == Some(crate::Commitment::Finalized) {
-        return Err(RpcError::new(BLOCK_CLEANED_UP, format!("The write set of slot {slot} is no longer kept")));
+        return Err(RpcError::new(
+            BLOCK_CLEANED_UP,
+            format!("The write set of slot {slot} is no longer kept"),
+        ));
     }
     text.json(&block.map(|block| encoded(&WriteSet::new(parent, &block))))
 }

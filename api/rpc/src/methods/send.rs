@@ -36,13 +36,19 @@ use sundog_types::{Signature, executed::StatusMeta};
 
 /// What lands transactions, on a chain whose clients read the latest state.
 pub(super) fn landing(chain: &dyn Chain) -> Option<&dyn Landing> {
-    if chain.reads_latest() { chain.cheater()?.landing() } else { None }
+    if chain.reads_latest() {
+        chain.cheater()?.landing()
+    } else {
+        None
+    }
 }
 
 /// Whether a method may wait for the cluster on this chain.
 pub(crate) fn may_wait(chain: &dyn Chain, method: &str) -> bool {
-    matches!(method, "sendTransaction" | "simulateTransaction" | "sendBundle" | "simulateBundle" | "requestAirdrop")
-        && landing(chain).is_some()
+    matches!(
+        method,
+        "sendTransaction" | "simulateTransaction" | "sendBundle" | "simulateBundle" | "requestAirdrop"
+    ) && landing(chain).is_some()
 }
 
 /// The bank that a transaction is simulated on.
@@ -52,20 +58,33 @@ pub(super) fn preflight_bank(
     requested: Commitment,
     min_context_slot: Option<u64>,
 ) -> Result<Arc<dyn BankView>, RpcError> {
-    let Some(landing) = landing(chain) else { return bank_at(chain, requested, min_context_slot) };
+    let Some(landing) = landing(chain) else {
+        return bank_at(chain, requested, min_context_slot);
+    };
     landing.prepare_preflight(transaction);
     bank_at(chain, newest(chain), min_context_slot)
 }
 
 /// The commitment of the newest bank that includes every confirmed block.
 pub(super) fn newest(chain: &dyn Chain) -> Commitment {
-    if chain.builds_on_confirmed() { Commitment::Processed } else { Commitment::Confirmed }
+    if chain.builds_on_confirmed() {
+        Commitment::Processed
+    } else {
+        Commitment::Confirmed
+    }
 }
 
 /// Turns `skipSigVerify` on in a call that does not name it, if that is the chain's default.
 pub(crate) fn apply_default_signing(chain: &dyn Chain, method: &str, params: &mut Option<Value>) {
-    let ("sendTransaction" | "sendBundle", Some(Value::Array(params))) = (method, params) else { return };
-    if params.is_empty() || !chain.cheater().and_then(Cheater::landing).is_some_and(Landing::skips_signatures) {
+    let ("sendTransaction" | "sendBundle", Some(Value::Array(params))) = (method, params) else {
+        return;
+    };
+    if params.is_empty()
+        || !chain
+            .cheater()
+            .and_then(Cheater::landing)
+            .is_some_and(Landing::skips_signatures)
+    {
         return;
     }
     params.resize(params.len().max(2), Value::Null);
@@ -110,8 +129,11 @@ impl SendRequest {
         let text: String = params.take(0)?;
         let skips_signatures = params.field::<Value>(1, "skipSigVerify")? == Some(Value::Bool(true));
         let config: RpcSendTransactionConfig = params.config(1)?;
-        let mut decoded =
-            decode_transaction(chain.node(), &text, config.encoding.unwrap_or(UiTransactionEncoding::Base58))?;
+        let mut decoded = decode_transaction(
+            chain.node(),
+            &text,
+            config.encoding.unwrap_or(UiTransactionEncoding::Base58),
+        )?;
         if skips_signatures {
             impersonate(chain, &mut decoded)?;
         }
@@ -123,13 +145,31 @@ impl SendRequest {
         };
         let bank = preflight_bank(chain, &decoded.transaction, commitment, config.min_context_slot)?;
         let (signature, loaded) = sanitize(&*bank, &decoded.transaction)?;
-        Ok(Self { decoded, config, bank, would_succeed: None, signature, loaded })
+        Ok(Self {
+            decoded,
+            config,
+            bank,
+            would_succeed: None,
+            signature,
+            loaded,
+        })
     }
 
     /// Runs what is left of preflight, submits the transaction, and writes its signature.
     pub(crate) fn finish(self, chain: &dyn Chain, profiles: &Profiles, answer: &mut Writer) -> Result<(), RpcError> {
-        let simulated = if self.config.skip_preflight { None } else { self.preflight(chain)? };
-        let Self { decoded, config, bank, signature, loaded, .. } = self;
+        let simulated = if self.config.skip_preflight {
+            None
+        } else {
+            self.preflight(chain)?
+        };
+        let Self {
+            decoded,
+            config,
+            bank,
+            signature,
+            loaded,
+            ..
+        } = self;
         // A transaction that no block can hold is not waited for.
         let can_land =
             || chain.is_signed(&decoded.transaction) && bank.simulate_internally(&decoded.transaction).outcome.is_ok();
@@ -142,12 +182,18 @@ impl SendRequest {
             signature,
             retries_max: config.max_retries,
         };
-        chain.submit(submission).map_err(|refusal| RpcError::busy(refusal.to_string()))?;
+        chain
+            .submit(submission)
+            .map_err(|refusal| RpcError::busy(refusal.to_string()))?;
 
         if let Some(cheater) = chain.cheater() {
             let has_instructions = cheater.landing().is_none_or(Landing::profiles_instructions);
-            let subject =
-                Subject { bank: &*bank, transaction: &decoded.transaction, loaded: &loaded, has_instructions };
+            let subject = Subject {
+                bank: &*bank,
+                transaction: &decoded.transaction,
+                loaded: &loaded,
+                has_instructions,
+            };
             profiles.keep_sent(subject, simulated);
         }
         if let Some(landing) = confirms {
@@ -183,8 +229,15 @@ pub(super) fn sanitize(
 ) -> Result<(Signature, LoadedAddresses), RpcError> {
     let invalid = |why: &dyn Display| RpcError::invalid_params(format!("invalid transaction: {why}"));
     transaction.sanitize().map_err(|error| invalid(&error))?;
-    let signature = transaction.signatures.first().copied().ok_or_else(|| invalid(&"it has no signature"))?;
-    let lookups = transaction.message.address_table_lookups().filter(|lookups| !lookups.is_empty());
+    let signature = transaction
+        .signatures
+        .first()
+        .copied()
+        .ok_or_else(|| invalid(&"it has no signature"))?;
+    let lookups = transaction
+        .message
+        .address_table_lookups()
+        .filter(|lookups| !lookups.is_empty());
     let loaded = lookups.map(|lookups| bank.load_addresses(lookups)).transpose();
     let loaded = loaded.map_err(|error| invalid(&TransactionError::from(error)))?;
     Ok((signature, loaded.unwrap_or_default()))
@@ -196,7 +249,12 @@ fn require_success(chain: &dyn Chain, simulation: &Simulation, decoded: &Decoded
         return Ok(());
     };
     let mut message = format!("Transaction simulation failed: {err}");
-    let logs = simulation.outcome.as_ref().ok().and_then(|meta| meta.logs.as_deref()).unwrap_or_default();
+    let logs = simulation
+        .outcome
+        .as_ref()
+        .ok()
+        .and_then(|meta| meta.logs.as_deref())
+        .unwrap_or_default();
     // Tests written for Surfpool look for a program's error in the message, where it puts the logs.
     if !logs.is_empty() && landing(chain).is_some_and(Landing::confirms_sends) {
         message = format!("{message}: {} log messages:\n{}", logs.len(), logs.join("\n"));
@@ -222,9 +280,15 @@ pub(super) fn simulation_result(
     inner: bool,
 ) -> RpcSimulateTransactionResult {
     let ran = simulation.outcome.is_ok();
-    let refused = |error: &TransactionError| StatusMeta { status: Err(error.clone()), ..StatusMeta::default() };
+    let refused = |error: &TransactionError| StatusMeta {
+        status: Err(error.clone()),
+        ..StatusMeta::default()
+    };
     let meta = recorded(&simulation.outcome.clone().unwrap_or_else(|error| refused(&error)));
-    let keys = AccountKeys::new(decoded.transaction.message.static_account_keys(), Some(&meta.loaded_addresses));
+    let keys = AccountKeys::new(
+        decoded.transaction.message.static_account_keys(),
+        Some(&meta.loaded_addresses),
+    );
     let groups = inner.then(|| meta.inner_instructions.unwrap_or_default());
     let parse = |group: InnerInstructions| {
         let mut shown = parse_ui_inner_instructions(group.clone(), &keys);
@@ -259,11 +323,21 @@ pub(super) fn simulate_transaction(chain: &dyn Chain, mut params: Params, answer
     let text: String = params.take(0)?;
     let config: RpcSimulateTransactionConfig = params.config(1)?;
     if config.sig_verify && config.replace_recent_blockhash {
-        return Err(RpcError::invalid_params("sigVerify may not be used with replaceRecentBlockhash"));
+        return Err(RpcError::invalid_params(
+            "sigVerify may not be used with replaceRecentBlockhash",
+        ));
     }
-    let mut decoded =
-        decode_transaction(chain.node(), &text, config.encoding.unwrap_or(UiTransactionEncoding::Base58))?;
-    let bank = preflight_bank(chain, &decoded.transaction, Commitment::of(config.commitment), config.min_context_slot)?;
+    let mut decoded = decode_transaction(
+        chain.node(),
+        &text,
+        config.encoding.unwrap_or(UiTransactionEncoding::Base58),
+    )?;
+    let bank = preflight_bank(
+        chain,
+        &decoded.transaction,
+        Commitment::of(config.commitment),
+        config.min_context_slot,
+    )?;
     let mut replacement = None;
     if config.replace_recent_blockhash {
         let latest = bank.latest_blockhash();
@@ -282,14 +356,20 @@ pub(super) fn simulate_transaction(chain: &dyn Chain, mut params: Params, answer
     let mut held = answer.borrow(0)?;
     let mut result = simulation_result(chain, &simulation, &decoded, config.inner_instructions);
     result.replacement_blockhash = replacement;
-    if simulation.outcome.as_ref().is_err_and(|error| *error != TransactionError::SignatureFailure) {
+    if simulation
+        .outcome
+        .as_ref()
+        .is_err_and(|error| *error != TransactionError::SignatureFailure)
+    {
         let keys = AccountKeys::new(decoded.transaction.message.static_account_keys(), Some(&loaded));
         show_balances(&*bank, &keys, &mut result);
     }
     if let Some(wanted) = config.accounts {
         let message = &decoded.transaction.message;
         let lookups = message.address_table_lookups().unwrap_or_default().iter();
-        let loaded: usize = lookups.map(|table| table.writable_indexes.len() + table.readonly_indexes.len()).sum();
+        let loaded: usize = lookups
+            .map(|table| table.writable_indexes.len() + table.readonly_indexes.len())
+            .sum();
         let keys = message.static_account_keys().len() + loaded;
         result.accounts = Some(accounts_after(&*bank, &simulation, &wanted, keys, &mut held)?);
     }
@@ -300,7 +380,10 @@ pub(super) fn simulate_transaction(chain: &dyn Chain, mut params: Params, answer
 fn show_balances(bank: &dyn BankView, keys: &AccountKeys<'_>, result: &mut RpcSimulateTransactionResult) {
     let accounts: Vec<_> = keys.iter().map(|key| bank.account(key).unwrap_or_default()).collect();
     let lamports: Vec<u64> = accounts.iter().map(ReadableAccount::lamports).collect();
-    let tokens = accounts.iter().enumerate().filter_map(|(place, account)| token_balance(bank, place, account));
+    let tokens = accounts
+        .iter()
+        .enumerate()
+        .filter_map(|(place, account)| token_balance(bank, place, account));
     let tokens: Vec<_> = tokens.collect();
     (result.pre_balances, result.post_balances) = (Some(lamports.clone()), Some(lamports));
     (result.pre_token_balances, result.post_token_balances) = (Some(tokens.clone()), Some(tokens));
@@ -319,7 +402,9 @@ fn accounts_after(
         return Err(RpcError::invalid_params("base58 encoding not supported"));
     }
     if wanted.addresses.len() > max {
-        return Err(RpcError::invalid_params(format!("Too many accounts provided; max {max}")));
+        return Err(RpcError::invalid_params(format!(
+            "Too many accounts provided; max {max}"
+        )));
     }
     let addresses = parse_addresses(&wanted.addresses, max)?;
     if simulation.error().is_some() {
@@ -327,7 +412,10 @@ fn accounts_after(
     }
     let shown = addresses.iter().map(|address| {
         let after = simulation.accounts.iter().find(|(key, _)| key == address);
-        let Some(account) = after.map(|(_, account)| account.clone()).or_else(|| bank.account(address)) else {
+        let Some(account) = after
+            .map(|(_, account)| account.clone())
+            .or_else(|| bank.account(address))
+        else {
             return Ok(None);
         };
         // In base64 it is a third longer.
@@ -345,11 +433,13 @@ pub(super) fn request_airdrop(chain: &dyn Chain, mut params: Params) -> Result<V
     let (to, lamports) = (params.address(0)?, params.take::<u64>(1)?);
     let config: RpcRequestAirdropConfig = params.config(2)?;
     let blockhash = config.recent_blockhash.as_deref().map(parse_hash).transpose()?;
-    let signature = chain.airdrop(&to, lamports, blockhash).map_err(|refusal| match refusal {
-        AirdropRefusal::NoFaucet => RpcError::invalid_request(refusal.to_string()),
-        AirdropRefusal::Refused(why) => RpcError::internal(why),
-        AirdropRefusal::Busy(refusal) => RpcError::busy(refusal.to_string()),
-    })?;
+    let signature = chain
+        .airdrop(&to, lamports, blockhash)
+        .map_err(|refusal| match refusal {
+            AirdropRefusal::NoFaucet => RpcError::invalid_request(refusal.to_string()),
+            AirdropRefusal::Refused(why) => RpcError::internal(why),
+            AirdropRefusal::Busy(refusal) => RpcError::busy(refusal.to_string()),
+        })?;
     if let Some(landing) = landing(chain) {
         landing.await_confirmation(&signature);
     }

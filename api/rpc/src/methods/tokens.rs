@@ -31,7 +31,9 @@ pub(super) fn get_token_account_balance(chain: &dyn Chain, mut params: Params) -
     let address = params.address(0)?;
     let config = params.take::<Option<CommitmentConfig>>(1)?;
     let bank = chain.bank(Commitment::of(config));
-    let account = bank.account(&address).ok_or_else(|| invalid("could not find account"))?;
+    let account = bank
+        .account(&address)
+        .ok_or_else(|| invalid("could not find account"))?;
     let token = Some(&account).filter(|account| is_token_program(account.owner()));
     let token = token.and_then(|account| token_account(account.data()));
     let token = token.ok_or_else(|| invalid("not a Token account"))?;
@@ -45,7 +47,9 @@ pub(super) fn get_token_supply(chain: &dyn Chain, mut params: Params) -> Result<
     let address = params.address(0)?;
     let config = params.take::<Option<CommitmentConfig>>(1)?;
     let bank = chain.bank(Commitment::of(config));
-    let account = bank.account(&address).ok_or_else(|| invalid("could not find account"))?;
+    let account = bank
+        .account(&address)
+        .ok_or_else(|| invalid("could not find account"))?;
     if !is_token_program(account.owner()) {
         return Err(invalid("not a Token mint"));
     }
@@ -69,9 +73,10 @@ pub(super) fn get_token_largest_accounts(chain: &dyn Chain, mut params: Params) 
             true
         });
     }
-    let named = largest
-        .iter()
-        .map(|(amount, key)| RpcTokenAccountBalance { address: key.to_string(), amount: token.amount(*amount) });
+    let named = largest.iter().map(|(amount, key)| RpcTokenAccountBalance {
+        address: key.to_string(),
+        amount: token.amount(*amount),
+    });
     with_context(chain, bank.slot().get(), named.collect::<Vec<_>>())
 }
 
@@ -90,7 +95,9 @@ pub(super) fn get_token_accounts_by_delegate(
     params: Params,
     text: &mut Writer,
 ) -> Result<(), RpcError> {
-    token_accounts(chain, params, text, |token, who| Option::from(token.delegate) == Some(*who))
+    token_accounts(chain, params, text, |token, who| {
+        Option::from(token.delegate) == Some(*who)
+    })
 }
 
 fn token_accounts(

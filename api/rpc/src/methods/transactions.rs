@@ -43,9 +43,16 @@ pub(super) fn get_signature_statuses(chain: &dyn Chain, mut params: Params, text
     if texts.len() > SIGNATURE_STATUSES_MAX {
         return Err(RpcError::too_many(SIGNATURE_STATUSES_MAX));
     }
-    let signatures = texts.iter().map(|text| parse_signature(text)).collect::<Result<Vec<_>, _>>()?;
+    let signatures = texts
+        .iter()
+        .map(|text| parse_signature(text))
+        .collect::<Result<Vec<_>, _>>()?;
     let is_asked = config.commitment.is_some() && !chain.node().follows_3_1();
-    let at_least = if is_asked { Commitment::of(config.commitment) } else { Commitment::Processed };
+    let at_least = if is_asked {
+        Commitment::of(config.commitment)
+    } else {
+        Commitment::Processed
+    };
     let searched = bank_at(chain, at_least, config.min_context_slot)?.slot().get();
     let landing = chain.cheater().and_then(Cheater::landing);
     let statuses = signatures.iter().map(|signature| {
@@ -65,7 +72,11 @@ pub(super) fn get_signature_statuses(chain: &dyn Chain, mut params: Params, text
     let statuses: Vec<_> = statuses.collect();
 
     // The slot of a later bank would claim that a transaction which has just landed is not in that bank.
-    let context = statuses.iter().flatten().map(|status| status.slot).fold(searched, u64::max);
+    let context = statuses
+        .iter()
+        .flatten()
+        .map(|status| status.slot)
+        .fold(searched, u64::max);
     write_with_context(chain, context, text, |text| text.json(&statuses))
 }
 
@@ -90,7 +101,10 @@ pub(super) fn get_transaction(chain: &dyn Chain, mut params: Params, text: &mut 
     let Some(found) = history.transaction(&signature) else {
         return text.raw("null");
     };
-    if history.commitment(found.slot).is_none_or(|reached| reached < commitment) {
+    if history
+        .commitment(found.slot)
+        .is_none_or(|reached| reached < commitment)
+    {
         return text.raw("null");
     }
     text.json(&EncodedConfirmedTransactionWithStatusMeta {
@@ -112,7 +126,9 @@ pub(super) fn get_signatures_for_address(
     let config: RpcSignaturesForAddressConfig = params.config(1)?;
     let limit = config.limit.unwrap_or(SIGNATURES_FOR_ADDRESS_MAX);
     if limit == 0 || limit > SIGNATURES_FOR_ADDRESS_MAX {
-        return Err(RpcError::invalid_params(format!("Invalid limit; max {SIGNATURES_FOR_ADDRESS_MAX}")));
+        return Err(RpcError::invalid_params(format!(
+            "Invalid limit; max {SIGNATURES_FOR_ADDRESS_MAX}"
+        )));
     }
     let at_least = chain.served(at_least_confirmed(config.commitment)?);
     bank_at(chain, at_least, config.min_context_slot)?;
@@ -126,12 +142,19 @@ pub(super) fn get_signatures_for_address(
     let is_3_1 = chain.node().follows_3_1();
     let lines = history.signatures_of(&address, &window);
     let is_unknown = |signature: &_| {
-        history.transaction(signature).is_none_or(|found| history.commitment(found.slot) < Some(at_least))
+        history
+            .transaction(signature)
+            .is_none_or(|found| history.commitment(found.slot) < Some(at_least))
     };
-    if let Some(signature) =
-        [window.before, window.until].into_iter().flatten().find(|bound| !is_3_1 && is_unknown(bound))
+    if let Some(signature) = [window.before, window.until]
+        .into_iter()
+        .flatten()
+        .find(|bound| !is_3_1 && is_unknown(bound))
     {
-        return Err(RpcError::new(FILTER_TRANSACTION_NOT_FOUND, format!("Transaction {signature} not found")));
+        return Err(RpcError::new(
+            FILTER_TRANSACTION_NOT_FOUND,
+            format!("Transaction {signature} not found"),
+        ));
     }
     text.list(lines.into_iter().take(limit), |text, line| {
         text.json(&RpcConfirmedTransactionStatusWithSignature {

@@ -29,10 +29,14 @@ pub(super) fn get_vote_accounts(chain: &dyn Chain, mut params: Params) -> Result
     let bank = chain.bank(Commitment::of(config.commitment));
     // Before slot `distance` no vote can be too old, so any vote will do.
     let oldest = bank.ledger_slot().get().saturating_sub(distance);
-    let wanted = bank.vote_accounts().into_iter().filter(|vote| only.is_none_or(|only| vote.vote_account == only));
+    let wanted = bank
+        .vote_accounts()
+        .into_iter()
+        .filter(|vote| only.is_none_or(|only| vote.vote_account == only));
     let bps = |vote: &VoteAccountFacts| bank.commission_bps(&vote.vote_account).filter(|_| !bank.follows_3_1());
-    let (mut current, mut delinquent): (Vec<_>, Vec<_>) =
-        wanted.map(|vote| vote_account_info(&vote, bps(&vote))).partition(|vote| vote.last_vote > oldest);
+    let (mut current, mut delinquent): (Vec<_>, Vec<_>) = wanted
+        .map(|vote| vote_account_info(&vote, bps(&vote)))
+        .partition(|vote| vote.last_vote > oldest);
     delinquent.retain(|vote| keep_unstaked || vote.activated_stake > 0);
     let timeline = chain.timeline();
     for vote in current.iter_mut().chain(&mut delinquent) {
@@ -67,7 +71,11 @@ pub(super) fn get_tower(chain: &dyn Chain, mut params: Params) -> Result<Value, 
 
     params.arity(0, 1)?;
     let config: Config = params.config(0)?;
-    to_json(if config.rpc_slots { chain.numbered_tower() } else { chain.tower() })
+    to_json(if config.rpc_slots {
+        chain.numbered_tower()
+    } else {
+        chain.tower()
+    })
 }
 
 /// `sundog_getForks`

@@ -42,7 +42,13 @@ impl BlockFilter {
             max_version: config.max_supported_transaction_version,
             rewards: config.show_rewards.unwrap_or(false),
         };
-        Ok((Self { mentions, shape: shape.check(chain)? }, commitment))
+        Ok((
+            Self {
+                mentions,
+                shape: shape.check(chain)?,
+            },
+            commitment,
+        ))
     }
 
     /// Whether the subscriber hears of this block.
@@ -52,26 +58,41 @@ impl BlockFilter {
 
     fn shows(&self, executed: &ExecutedTransaction) -> bool {
         is_listed(executed, &self.shape)
-            && self.mentions.is_none_or(|key| executed.addresses().any(|address| *address == key))
+            && self
+                .mentions
+                .is_none_or(|key| executed.addresses().any(|address| *address == key))
     }
 
     /// Writes the value of the notification: the block, or that it has a transaction which the subscriber cannot read.
     pub(super) fn write(&self, chain: &dyn Chain, text: &mut Writer, block: &FrozenBlock) -> Result<(), RpcError> {
         let slot = block.slot.get();
-        let shown: Vec<_> = block.transactions.iter().filter(|executed| self.shows(executed)).collect();
+        let shown: Vec<_> = block
+            .transactions
+            .iter()
+            .filter(|executed| self.shows(executed))
+            .collect();
         if let Some(version) = shown.iter().find_map(|executed| self.unknown_version(executed)) {
             let err = Some(RpcBlockUpdateError::UnsupportedTransactionVersion(version));
             return text.json(&RpcBlockUpdate { slot, block: None, err });
         }
         text.raw(&format!(r#"{{"slot":{slot},"block":"#))?;
-        let shown = ShownBlock { slot: block.slot, meta: &block.meta, transactions: shown };
+        let shown = ShownBlock {
+            slot: block.slot,
+            meta: &block.meta,
+            transactions: shown,
+        };
         write_block(chain, text, shown, &self.shape)?;
         text.raw(r#","err":null}"#)
     }
 
     fn unknown_version(&self, executed: &ExecutedTransaction) -> Option<u8> {
-        let TransactionVersion::Number(version) = executed.transaction.version() else { return None };
-        let is_read = matches!(self.shape.details, TransactionDetails::Full | TransactionDetails::Accounts);
+        let TransactionVersion::Number(version) = executed.transaction.version() else {
+            return None;
+        };
+        let is_read = matches!(
+            self.shape.details,
+            TransactionDetails::Full | TransactionDetails::Accounts
+        );
         (is_read && Some(version) > self.shape.max_version).then_some(version)
     }
 }

@@ -41,7 +41,10 @@ pub struct SubscriptionLimits {
 
 impl Default for SubscriptionLimits {
     fn default() -> Self {
-        Self { connections: 1_000, total: 1_000_000 }
+        Self {
+            connections: 1_000,
+            total: 1_000_000,
+        }
     }
 }
 
@@ -107,7 +110,9 @@ impl Subscriptions {
     /// How many subscriptions a WebSocket has.
     #[must_use]
     pub fn of_connection(&self, connection: u64) -> usize {
-        self.connections.get(&connection).map_or(0, |listener| listener.topics.len())
+        self.connections
+            .get(&connection)
+            .map_or(0, |listener| listener.topics.len())
     }
 
     fn open(&mut self, connection: u64, out: &mut Effects<SubscriptionEffect>) {
@@ -115,18 +120,30 @@ impl Subscriptions {
             self.metrics.refused_connections += 1;
             out.push(SubscriptionEffect::Close { connection });
         } else {
-            let listener = Listener { topics: BTreeMap::new(), purse: Purse::new(&self.budget) };
+            let listener = Listener {
+                topics: BTreeMap::new(),
+                purse: Purse::new(&self.budget),
+            };
             self.connections.entry(connection).or_insert(listener);
         }
     }
 
     fn close(&mut self, connection: u64) {
-        let topics = self.connections.remove(&connection).map_or(0, |listener| listener.topics.len());
+        let topics = self
+            .connections
+            .remove(&connection)
+            .map_or(0, |listener| listener.topics.len());
         self.metrics.subscriptions -= topics as u64;
     }
 
     fn text(&mut self, connection: u64, text: &str, refusal: Option<&RpcError>, out: &mut Effects<SubscriptionEffect>) {
-        let Some(purse) = self.connections.get(&connection).map(|listener| Arc::clone(&listener.purse)) else { return };
+        let Some(purse) = self
+            .connections
+            .get(&connection)
+            .map(|listener| Arc::clone(&listener.purse))
+        else {
+            return;
+        };
         let mut answer = |call: Call| match refusal {
             Some(error) => call.answer(|_, _| Err(error.clone())),
             None => self.answer(connection, call),
@@ -142,7 +159,10 @@ impl Subscriptions {
         out.extend(reply.map(|reply| {
             let mut text = Writer::new(&purse, Arc::downgrade(&self.alive));
             text.must(&reply.to_string());
-            SubscriptionEffect::Send { connection, text: text.finish() }
+            SubscriptionEffect::Send {
+                connection,
+                text: text.finish(),
+            }
         }));
     }
 
@@ -151,10 +171,16 @@ impl Subscriptions {
             if method == "getVersion" {
                 return get_version(&*self.chain, params);
             }
-            if let Some(name) = method.strip_suffix("Unsubscribe").filter(|name| topic::NAMES.contains(name)) {
+            if let Some(name) = method
+                .strip_suffix("Unsubscribe")
+                .filter(|name| topic::NAMES.contains(name))
+            {
                 return self.unsubscribe(connection, name, params);
             }
-            let Some(name) = method.strip_suffix("Subscribe").filter(|name| topic::NAMES.contains(name)) else {
+            let Some(name) = method
+                .strip_suffix("Subscribe")
+                .filter(|name| topic::NAMES.contains(name))
+            else {
                 return Err(RpcError::method_not_found());
             };
             let topic = Topic::parse(name, &mut params, &*self.chain)?;
@@ -164,10 +190,15 @@ impl Subscriptions {
 
     fn subscribe(&mut self, connection: u64, topic: Topic) -> Result<Value, RpcError> {
         let full = self.metrics.subscriptions >= self.limits.total as u64;
-        let topics = self.connections.get_mut(&connection).map(|listener| &mut listener.topics);
+        let topics = self
+            .connections
+            .get_mut(&connection)
+            .map(|listener| &mut listener.topics);
         let Some(topics) = topics.filter(|_| !full) else {
             self.metrics.refused_subscriptions += 1;
-            return Err(RpcError::internal("Internal Error: Subscription refused. Node subscription limit reached"));
+            return Err(RpcError::internal(
+                "Internal Error: Subscription refused. Node subscription limit reached",
+            ));
         };
         let id = self.next_id;
         self.next_id += 1;
@@ -179,9 +210,16 @@ impl Subscriptions {
     fn unsubscribe(&mut self, connection: u64, name: &str, mut params: Params) -> Result<Value, RpcError> {
         params.arity(1, 1)?;
         let id: u64 = params.take(0)?;
-        let topics = self.connections.get_mut(&connection).map(|listener| &mut listener.topics);
-        let removed = topics
-            .and_then(|topics| topics.get(&id).is_some_and(|topic| topic.name() == name).then(|| topics.remove(&id)));
+        let topics = self
+            .connections
+            .get_mut(&connection)
+            .map(|listener| &mut listener.topics);
+        let removed = topics.and_then(|topics| {
+            topics
+                .get(&id)
+                .is_some_and(|topic| topic.name() == name)
+                .then(|| topics.remove(&id))
+        });
         if removed.is_none() {
             return Err(RpcError::invalid_params("Invalid subscription id."));
         }
@@ -204,8 +242,11 @@ impl Subscriptions {
             return self.follow(event);
         }
         // A block that travels in time is announced before the node builds on it.
-        let written =
-            if let ChainEvent::Frozen(block) = event { Timeline::written_by(&block.details.writes) } else { None };
+        let written = if let ChainEvent::Frozen(block) = event {
+            Timeline::written_by(&block.details.writes)
+        } else {
+            None
+        };
         let timeline = written.map_or_else(|| self.chain.timeline(), Arc::new);
         let number = |slot: &Slot| timeline.number(*slot).get();
         if let Some(update) = slot_update(now, event, &timeline) {
@@ -220,7 +261,11 @@ impl Subscriptions {
             ChainEvent::Frozen(block) => {
                 self.received(block, number(&block.slot), out);
                 // Until it is final, its transactions would be most of a busy node's memory.
-                self.news.keep(if self.reads_transactions() { Arc::clone(block) } else { block.with(Vec::new()) });
+                self.news.keep(if self.reads_transactions() {
+                    Arc::clone(block)
+                } else {
+                    block.with(Vec::new())
+                });
             }
             ChainEvent::Vote { vote, signature } => {
                 let vote = RpcVote {
@@ -289,34 +334,58 @@ impl Subscriptions {
                         return;
                     };
                     metrics.notifications += 1;
-                    out.push(SubscriptionEffect::Send { connection: *connection, text });
+                    out.push(SubscriptionEffect::Send {
+                        connection: *connection,
+                        text,
+                    });
                 });
                 missed |= next == Next::Missed;
                 metrics.subscriptions -= u64::from(next == Next::Over);
                 next != Next::Over
             });
             if missed {
-                out.push(SubscriptionEffect::Close { connection: *connection });
+                out.push(SubscriptionEffect::Close {
+                    connection: *connection,
+                });
             }
         }
     }
 
     /// Checks the three banks, and notifies subscribers of what is new in them.
     fn moved(&mut self, out: &mut Effects<SubscriptionEffect>) {
-        let (chain, shared, alive) = (Arc::clone(&self.chain), Arc::clone(&self.shared), Arc::clone(&self.alive));
+        let (chain, shared, alive) = (
+            Arc::clone(&self.chain),
+            Arc::clone(&self.shared),
+            Arc::clone(&self.alive),
+        );
         for commitment in Commitment::ALL {
             let bank = chain.bank(commitment);
             let mut fresh = self.news.advance(commitment, bank.ledger_slot());
             renumber(&mut fresh.blocks, &chain.timeline());
-            for block in fresh.blocks.iter_mut().filter(|block| block.entries > 0 && block.transactions.is_empty()) {
-                if let Some(stored) = self.reads_transactions().then(|| chain.history().block(block.slot)).flatten() {
+            for block in fresh
+                .blocks
+                .iter_mut()
+                .filter(|block| block.entries > 0 && block.transactions.is_empty())
+            {
+                if let Some(stored) = self
+                    .reads_transactions()
+                    .then(|| chain.history().block(block.slot))
+                    .flatten()
+                {
                     *block = block.with(stored.transactions);
                 }
             }
-            let changed = fresh.whole.then(|| fresh.blocks.iter().flat_map(|block| &block.changed).copied().collect());
+            let changed = fresh
+                .whole
+                .then(|| fresh.blocks.iter().flat_map(|block| &block.changed).copied().collect());
             let changed: Option<BTreeSet<Pubkey>> = changed;
-            let moment =
-                Moment { chain: &*chain, bank: &*bank, commitment, blocks: &fresh.blocks, changed: changed.as_ref() };
+            let moment = Moment {
+                chain: &*chain,
+                bank: &*bank,
+                commitment,
+                blocks: &fresh.blocks,
+                changed: changed.as_ref(),
+            };
             let mut written = Written::new(&shared, &alive);
             self.each(out, |topic, notice| {
                 let notifications = topic.notifications(&moment, &mut written);
@@ -356,7 +425,11 @@ impl Machine for Subscriptions {
         match input {
             SubscriptionInput::Opened(connection) => self.open(connection, out),
             SubscriptionInput::Text { connection, text } => self.text(connection, &text, None, out),
-            SubscriptionInput::Refused { connection, text, error } => self.text(connection, &text, Some(&error), out),
+            SubscriptionInput::Refused {
+                connection,
+                text,
+                error,
+            } => self.text(connection, &text, Some(&error), out),
             SubscriptionInput::Closed(connection) => self.close(connection),
             SubscriptionInput::Event(event) => self.event(now, &event, out),
         }

@@ -72,13 +72,19 @@ impl News {
         while let Some(block) = at.filter(|block| reported.insert(block.slot)) {
             fresh.push(Arc::clone(block));
             // A parent must be older, or this loop might not end.
-            at = self.blocks.get(&block.meta.parent).filter(|parent| parent.slot < block.slot);
+            at = self
+                .blocks
+                .get(&block.meta.parent)
+                .filter(|parent| parent.slot < block.slot);
         }
         fresh.reverse();
         if commitment == Commitment::Finalized {
             // The ancestors of the next root are still needed. So are unreported blocks: a bank can be ahead of the
             // events, and its ancestors are unknown until its own block arrives.
-            let reported = self.reported.iter().map(|slots| slots.last().copied().unwrap_or_default());
+            let reported = self
+                .reported
+                .iter()
+                .map(|slots| slots.last().copied().unwrap_or_default());
             self.forget_below(reported.chain(self.root).fold(tip, Slot::min));
         }
         let whole = before == Some(fresh.first().map_or(tip, |block| block.meta.parent));
@@ -108,7 +114,10 @@ mod tests {
     fn block(slot: u64, parent: u64) -> FrozenBlock {
         FrozenBlock {
             slot: Slot::new(slot),
-            meta: sundog_ledger::SlotMeta { parent: Slot::new(parent), ..Default::default() },
+            meta: sundog_ledger::SlotMeta {
+                parent: Slot::new(parent),
+                ..Default::default()
+            },
             entries: 0,
             entry_transactions_max: 0,
             transactions: Vec::new(),
@@ -154,7 +163,12 @@ mod tests {
     #[test]
     fn every_slot_between_two_roots_is_rooted() {
         let mut news = news(&[(1, 0), (2, 1), (3, 1), (5, 3), (6, 5), (9, 8)]);
-        let mut root = |slot| news.root(Slot::new(slot)).iter().map(|slot| slot.get()).collect::<Vec<_>>();
+        let mut root = |slot| {
+            news.root(Slot::new(slot))
+                .iter()
+                .map(|slot| slot.get())
+                .collect::<Vec<_>>()
+        };
         assert_eq!(root(1), [1], "what was rooted before is not known");
         assert_eq!(root(6), [3, 5, 6]);
         assert_eq!(root(6), [6]);
@@ -166,7 +180,9 @@ mod tests {
         let blocks: Vec<_> = (1..=BLOCKS_MAX as u64 + 2).map(|slot| (slot, slot - 1)).collect();
         let mut news = news(&blocks);
         assert_eq!(news.blocks.len(), BLOCKS_MAX);
-        let fresh = news.advance(Commitment::Processed, Slot::new(BLOCKS_MAX as u64 + 2)).blocks;
+        let fresh = news
+            .advance(Commitment::Processed, Slot::new(BLOCKS_MAX as u64 + 2))
+            .blocks;
         assert_eq!(fresh.first().map(|block| block.slot.get()), Some(3));
     }
 

@@ -30,7 +30,10 @@ pub enum ChainEvent {
         why: String,
     },
     /// A validator with stake cast a new vote, in the transaction with this signature.
-    Vote { vote: Arc<VoteOnWire>, signature: Signature },
+    Vote {
+        vote: Arc<VoteOnWire>,
+        signature: Signature,
+    },
     /// A block was optimistically confirmed.
     Confirmed(Slot),
     /// The node's root moved to this slot.
@@ -52,7 +55,11 @@ pub enum SubscriptionInput {
         text: String,
     },
     /// A text message arrived that cannot be served. Each of its calls gets this error.
-    Refused { connection: u64, text: String, error: RpcError },
+    Refused {
+        connection: u64,
+        text: String,
+        error: RpcError,
+    },
     /// A WebSocket was closed.
     Closed(u64),
     /// Something happened on the chain.

@@ -30,8 +30,17 @@ use sundog_ledger::FrozenBlock;
 use sundog_types::{Now, Pubkey, Signature, Slot, executed::ExecutedTransaction, vote::is_simple_vote};
 
 /// The names of all topics: the prefixes of their methods' names.
-pub(super) const NAMES: [&str; 9] =
-    ["account", "block", "logs", "program", "root", "signature", "slot", "slotsUpdates", "vote"];
+pub(super) const NAMES: [&str; 9] = [
+    "account",
+    "block",
+    "logs",
+    "program",
+    "root",
+    "signature",
+    "slot",
+    "slotsUpdates",
+    "vote",
+];
 
 /// Which transactions' logs a subscriber wants.
 pub(super) enum LogFilter {
@@ -42,12 +51,32 @@ pub(super) enum LogFilter {
 
 /// What a subscriber subscribed to.
 pub(super) enum Topic {
-    Account { address: Pubkey, view: View, commitment: Commitment, seen: Seen },
-    Block { filter: BlockFilter, commitment: Commitment },
-    Logs { filter: LogFilter, commitment: Commitment },
-    Program { program: Pubkey, filters: Vec<RpcFilterType>, view: View, commitment: Commitment },
+    Account {
+        address: Pubkey,
+        view: View,
+        commitment: Commitment,
+        seen: Seen,
+    },
+    Block {
+        filter: BlockFilter,
+        commitment: Commitment,
+    },
+    Logs {
+        filter: LogFilter,
+        commitment: Commitment,
+    },
+    Program {
+        program: Pubkey,
+        filters: Vec<RpcFilterType>,
+        view: View,
+        commitment: Commitment,
+    },
     Root,
-    Signature { signature: Signature, commitment: Commitment, received: bool },
+    Signature {
+        signature: Signature,
+        commitment: Commitment,
+        received: bool,
+    },
     Slot,
     SlotsUpdates,
     Vote,
@@ -129,8 +158,17 @@ impl Topic {
         let config: RpcAccountInfoConfig = params.config(1)?;
         let commitment = Commitment::of(config.commitment);
         let bank = chain.bank(commitment);
-        let seen = Seen { slot: bank.slot(), state: state(bank.account(&address).as_ref()), late: false };
-        Ok(Self::Account { address, view: view(config, chain), commitment, seen })
+        let seen = Seen {
+            slot: bank.slot(),
+            state: state(bank.account(&address).as_ref()),
+            late: false,
+        };
+        Ok(Self::Account {
+            address,
+            view: view(config, chain),
+            commitment,
+            seen,
+        })
     }
 
     fn parse_logs(params: &mut Params) -> Result<Self, RpcError> {
@@ -147,7 +185,10 @@ impl Topic {
                 }
             },
         };
-        Ok(Self::Logs { filter, commitment: Commitment::of(config.and_then(|config| config.commitment)) })
+        Ok(Self::Logs {
+            filter,
+            commitment: Commitment::of(config.and_then(|config| config.commitment)),
+        })
     }
 
     fn parse_program(params: &mut Params, chain: &dyn Chain) -> Result<Self, RpcError> {
@@ -156,8 +197,16 @@ impl Topic {
         let config: RpcProgramAccountsConfig = params.config(1)?;
         let filters = config.filters.unwrap_or_default();
         check_filters(&filters).map_err(|e| RpcError::invalid_params(format!("Invalid params: {}", e.message)))?;
-        let (program, commitment) = (named(&program, "pubkey")?, Commitment::of(config.account_config.commitment));
-        Ok(Self::Program { program, filters, view: view(config.account_config, chain), commitment })
+        let (program, commitment) = (
+            named(&program, "pubkey")?,
+            Commitment::of(config.account_config.commitment),
+        );
+        Ok(Self::Program {
+            program,
+            filters,
+            view: view(config.account_config, chain),
+            commitment,
+        })
     }
 
     fn parse_signature(params: &mut Params) -> Result<Self, RpcError> {
@@ -165,7 +214,11 @@ impl Topic {
         let signature = named(&params.take::<String>(0)?, "signature")?;
         let config: RpcSignatureSubscribeConfig = params.config(1)?;
         let received = config.enable_received_notification.unwrap_or(false);
-        Ok(Self::Signature { signature, commitment: Commitment::of(config.commitment), received })
+        Ok(Self::Signature {
+            signature,
+            commitment: Commitment::of(config.commitment),
+            received,
+        })
     }
 
     /// The topic's name: the prefix of the names of its methods and its notification.
@@ -188,7 +241,9 @@ impl Topic {
     pub(super) fn receives(&mut self, block: &FrozenBlock) -> bool {
         let holds = |signature| block.transactions.iter().any(|each| each.signature() == signature);
         match self {
-            Self::Signature { signature, received, .. } if *received && holds(*signature) => {
+            Self::Signature {
+                signature, received, ..
+            } if *received && holds(*signature) => {
                 *received = false;
                 true
             }
@@ -199,23 +254,33 @@ impl Topic {
     /// The notifications that are due at this moment.
     pub(super) fn notifications(&mut self, moment: &Moment<'_>, written: &mut Written<'_>) -> Notifications {
         match self {
-            Self::Account { address, view, commitment, seen } if *commitment == moment.commitment => {
-                seen.notification(moment, written, (address, *view))
-            }
+            Self::Account {
+                address,
+                view,
+                commitment,
+                seen,
+            } if *commitment == moment.commitment => seen.notification(moment, written, (address, *view)),
             Self::Block { filter, commitment } if *commitment == moment.commitment => {
                 let wanted = moment.blocks.iter().filter(|block| filter.wants(block));
                 Notifications::all(wanted.map(|block| (block.slot, written.block(moment.chain, block, filter))))
             }
             Self::Logs { filter, commitment } if *commitment == moment.commitment => {
-                let transactions =
-                    moment.blocks.iter().flat_map(|block| block.transactions.iter().map(|each| (block.slot, each)));
+                let transactions = moment
+                    .blocks
+                    .iter()
+                    .flat_map(|block| block.transactions.iter().map(|each| (block.slot, each)));
                 let wanted = transactions.filter(|(_, each)| filter.wants(each));
                 Notifications::all(wanted.map(|(slot, each)| (slot, written.logs(each))))
             }
-            Self::Program { program, filters, view, commitment } if *commitment == moment.commitment => {
-                changed_accounts(moment, written, program, filters, *view)
-            }
-            Self::Signature { signature, commitment, .. } if *commitment == moment.commitment => {
+            Self::Program {
+                program,
+                filters,
+                view,
+                commitment,
+            } if *commitment == moment.commitment => changed_accounts(moment, written, program, filters, *view),
+            Self::Signature {
+                signature, commitment, ..
+            } if *commitment == moment.commitment => {
                 let Some(status) = moment.chain.signature_status(signature, false) else {
                     return Notifications::default();
                 };
@@ -231,7 +296,10 @@ impl Topic {
                     // The next moment tries again.
                     return Notifications::default();
                 };
-                Notifications { values: vec![(moment.bank.slot(), text)], next: Next::Over }
+                Notifications {
+                    values: vec![(moment.bank.slot(), text)],
+                    next: Next::Over,
+                }
             }
             _ => Notifications::default(),
         }
@@ -241,7 +309,10 @@ impl Topic {
 /// How an account is shown. Agave 3.1 sends subscribers all of its data, whatever part they ask for.
 fn view(config: RpcAccountInfoConfig, chain: &dyn Chain) -> View {
     let data_slice = config.data_slice.filter(|_| !chain.node().follows_3_1());
-    View::new(&RpcAccountInfoConfig { data_slice, ..config }, UiAccountEncoding::Binary)
+    View::new(
+        &RpcAccountInfoConfig { data_slice, ..config },
+        UiAccountEncoding::Binary,
+    )
 }
 
 impl Seen {
@@ -262,9 +333,14 @@ impl Seen {
         let text = is_due.then(|| written.account(moment.bank, address, view));
         // If there is no memory, the next moment tries again: only the newest state counts.
         self.late = matches!(text, Some(None));
-        let Some(text) = text.flatten() else { return Notifications::default() };
+        let Some(text) = text.flatten() else {
+            return Notifications::default();
+        };
         (self.slot, self.state) = (slot, state);
-        Notifications { values: vec![(slot, text)], ..Notifications::default() }
+        Notifications {
+            values: vec![(slot, text)],
+            ..Notifications::default()
+        }
     }
 }
 
@@ -309,15 +385,37 @@ pub(super) fn slot_update(now: Now, event: &ChainEvent, timeline: &Timeline) -> 
     let timestamp = now.unix_ms;
     let number = |slot: &Slot| timeline.number(*slot).get();
     let update = match event {
-        ChainEvent::FirstShred(slot) => SlotUpdate::FirstShredReceived { slot: number(slot), timestamp },
-        ChainEvent::Completed(slot) => SlotUpdate::Completed { slot: number(slot), timestamp },
-        ChainEvent::Created { slot, parent, .. } => {
-            SlotUpdate::CreatedBank { slot: number(slot), parent: number(parent), timestamp }
-        }
-        ChainEvent::Frozen(block) => SlotUpdate::Frozen { slot: number(&block.slot), timestamp, stats: stats(block) },
-        ChainEvent::Dead { slot, why } => SlotUpdate::Dead { slot: number(slot), timestamp, err: why.clone() },
-        ChainEvent::Confirmed(slot) => SlotUpdate::OptimisticConfirmation { slot: number(slot), timestamp },
-        ChainEvent::Rooted(slot) => SlotUpdate::Root { slot: number(slot), timestamp },
+        ChainEvent::FirstShred(slot) => SlotUpdate::FirstShredReceived {
+            slot: number(slot),
+            timestamp,
+        },
+        ChainEvent::Completed(slot) => SlotUpdate::Completed {
+            slot: number(slot),
+            timestamp,
+        },
+        ChainEvent::Created { slot, parent, .. } => SlotUpdate::CreatedBank {
+            slot: number(slot),
+            parent: number(parent),
+            timestamp,
+        },
+        ChainEvent::Frozen(block) => SlotUpdate::Frozen {
+            slot: number(&block.slot),
+            timestamp,
+            stats: stats(block),
+        },
+        ChainEvent::Dead { slot, why } => SlotUpdate::Dead {
+            slot: number(slot),
+            timestamp,
+            err: why.clone(),
+        },
+        ChainEvent::Confirmed(slot) => SlotUpdate::OptimisticConfirmation {
+            slot: number(slot),
+            timestamp,
+        },
+        ChainEvent::Rooted(slot) => SlotUpdate::Root {
+            slot: number(slot),
+            timestamp,
+        },
         ChainEvent::Moved | ChainEvent::Vote { .. } => return None,
     };
     serde_json::to_value(update).ok()
@@ -325,7 +423,11 @@ pub(super) fn slot_update(now: Now, event: &ChainEvent, timeline: &Timeline) -> 
 
 fn stats(block: &FrozenBlock) -> SlotTransactionStats {
     let total = block.transactions.len() as u64;
-    let failed = block.transactions.iter().filter(|executed| executed.meta.status.is_err()).count() as u64;
+    let failed = block
+        .transactions
+        .iter()
+        .filter(|executed| executed.meta.status.is_err())
+        .count() as u64;
     SlotTransactionStats {
         num_transaction_entries: block.entries,
         num_successful_transactions: total - failed,

@@ -38,12 +38,23 @@ impl<'a> Written<'a> {
     /// No texts yet. What is written is charged to the purse.
     pub(super) fn new(purse: &'a Arc<Purse>, alive: &'a Arc<()>) -> Self {
         let (states, accounts, logs, blocks) = Default::default();
-        Self { purse, alive, states, accounts, logs, blocks, refused: 0 }
+        Self {
+            purse,
+            alive,
+            states,
+            accounts,
+            logs,
+            blocks,
+            refused: 0,
+        }
     }
 
     /// The state that an account is in.
     pub(super) fn state(&mut self, bank: &dyn BankView, address: &Pubkey) -> State {
-        *self.states.entry(*address).or_insert_with(|| state(bank.account(address).as_ref()))
+        *self
+            .states
+            .entry(*address)
+            .or_insert_with(|| state(bank.account(address).as_ref()))
     }
 
     /// The account as a subscriber wants it; in base64 if it has become too long for base58. `None` if there is no

@@ -78,7 +78,14 @@ pub(crate) fn base64(transaction: &VersionedTransaction) -> String {
 }
 
 pub(crate) fn account(lamports: u64, data: Vec<u8>, owner: Pubkey) -> AccountSharedData {
-    Account { lamports, data, owner, executable: false, rent_epoch: u64::MAX }.into()
+    Account {
+        lamports,
+        data,
+        owner,
+        executable: false,
+        rent_epoch: u64::MAX,
+    }
+    .into()
 }
 
 pub(crate) struct FakeBank {
@@ -96,7 +103,11 @@ impl FakeBank {
             (key(20), account(3_000, mint_data(1_234_500, 3), token)),
             (key(21), account(4_000, token_data(key(20), key(30), 1_500), token)),
         ]);
-        Self { slot, accounts, outcome: Ok(()) }
+        Self {
+            slot,
+            accounts,
+            outcome: Ok(()),
+        }
     }
 }
 
@@ -144,7 +155,10 @@ impl BankView for FakeBank {
         }
     }
     fn latest_blockhash(&self) -> LatestBlockhash {
-        LatestBlockhash { hash: hash(8), last_valid_block_height: self.slot - 1 + 150 }
+        LatestBlockhash {
+            hash: hash(8),
+            last_valid_block_height: self.slot - 1 + 150,
+        }
     }
     fn last_valid_block_height(&self, blockhash: &Hash) -> Option<u64> {
         (*blockhash == hash(8)).then_some(self.slot - 1 + 150)
@@ -181,12 +195,20 @@ impl BankView for FakeBank {
         Err(AddressLoaderError::LookupTableAccountNotFound)
     }
     fn simulate(&self, transaction: &VersionedTransaction) -> Simulation {
-        if self.last_valid_block_height(transaction.message.recent_blockhash()).is_none() {
+        if self
+            .last_valid_block_height(transaction.message.recent_blockhash())
+            .is_none()
+        {
             return Simulation::refused(TransactionError::BlockhashNotFound);
         }
         let status = self.outcome.clone();
-        let meta =
-            StatusMeta { logs: Some(vec!["a log".to_owned()]), compute_units: Some(150), fee: 5_000, status, ..meta() };
+        let meta = StatusMeta {
+            logs: Some(vec!["a log".to_owned()]),
+            compute_units: Some(150),
+            fee: 5_000,
+            status,
+            ..meta()
+        };
         Simulation {
             outcome: Ok(meta),
             loaded_accounts_data_size: 14,
@@ -196,12 +218,20 @@ impl BankView for FakeBank {
 }
 
 pub(crate) fn meta() -> StatusMeta {
-    let inner = InnerInstruction { program_id_index: 2, accounts: vec![0, 1], data: vec![9], stack_height: Some(2) };
+    let inner = InnerInstruction {
+        program_id_index: 2,
+        accounts: vec![0, 1],
+        data: vec![9],
+        stack_height: Some(2),
+    };
     StatusMeta {
         fee: 5_000,
         pre_balances: vec![10_000, 0, 1],
         post_balances: vec![4_995, 5, 1],
-        inner_instructions: Some(vec![InnerInstructions { index: 0, instructions: vec![inner] }]),
+        inner_instructions: Some(vec![InnerInstructions {
+            index: 0,
+            instructions: vec![inner],
+        }]),
         logs: Some(vec!["Program 11111111111111111111111111111111 success".to_owned()]),
         post_token_balances: vec![TokenBalance {
             account_index: 1,
@@ -211,7 +241,10 @@ pub(crate) fn meta() -> StatusMeta {
             amount: 1_500,
             decimals: 3,
         }],
-        return_data: Some(ReturnData { program_id: key(9), data: vec![1, 2, 3] }),
+        return_data: Some(ReturnData {
+            program_id: key(9),
+            data: vec![1, 2, 3],
+        }),
         compute_units: Some(150),
         cost_units: Some(1_481),
         ..StatusMeta::default()
@@ -234,8 +267,14 @@ pub(crate) struct Fake {
 impl Default for Fake {
     fn default() -> Self {
         let schedule = EpochSchedule::custom(32, 32, false);
-        let vote = VoteStake { node: key(1), authorized_voter: key(50), stake: 1 };
-        let stakes = EpochStakes { by_vote_account: BTreeMap::from([(key(50), vote)]) };
+        let vote = VoteStake {
+            node: key(1),
+            authorized_voter: key(50),
+            stake: 1,
+        };
+        let stakes = EpochStakes {
+            by_vote_account: BTreeMap::from([(key(50), vote)]),
+        };
         let mut leaders = Leaders::new(schedule);
         leaders.insert(Arc::new(LeaderSchedule::new(Epoch::new(4), 32, &stakes)));
         leaders.insert(Arc::new(LeaderSchedule::new(Epoch::new(5), 32, &stakes)));
@@ -266,7 +305,10 @@ impl Default for Fake {
 }
 
 fn block(slot: u64) -> Block {
-    let record = |transaction| ExecutedTransaction { transaction, meta: meta() };
+    let record = |transaction| ExecutedTransaction {
+        transaction,
+        meta: meta(),
+    };
     let transactions = match slot {
         158 => vec![record(transfer(hash(8)))],
         160 => vec![record(transfer_v0(hash(8)))],
@@ -280,7 +322,11 @@ fn block(slot: u64) -> Block {
         block_time: 1_700_000_000,
         ..SlotMeta::default()
     };
-    Block { slot: Slot::new(slot), meta, transactions }
+    Block {
+        slot: Slot::new(slot),
+        meta,
+        transactions,
+    }
 }
 
 impl Fake {
@@ -333,11 +379,20 @@ impl Chain for Fake {
         let at: SocketAddr = "127.0.0.1:8003".parse().expect("an address");
         let peer = |n, shred_version| Peer {
             identity: key(n),
-            addresses: Addresses { gossip: Some(at), tpu_quic: Some(at), ..Addresses::default() },
+            addresses: Addresses {
+                gossip: Some(at),
+                tpu_quic: Some(at),
+                ..Addresses::default()
+            },
             stake: 0,
             last_seen: Now { mono_us: 0, unix_ms: 0 },
             shred_version,
-            version: Version { number: [3, 1, 12], commit: 0, feature_set: 77, client: 3 },
+            version: Version {
+                number: [3, 1, 12],
+                commit: 0,
+                feature_set: 77,
+                client: 3,
+            },
             outset_us: 0,
             lowest_slot: Slot::ZERO,
         };
@@ -376,7 +431,11 @@ impl Chain for Fake {
             identity: key(1).to_string(),
             vote_account: Some(key(2).to_string()),
             root: Some(133),
-            votes: vec![TowerVote { slot: 164, confirmation_count: 1, expires: 166 }],
+            votes: vec![TowerVote {
+                slot: 164,
+                confirmation_count: 1,
+                expires: 166,
+            }],
             voted_hash: Some(hash(3).to_string()),
             voted_at: 1_700_000_000,
             landed: Some(163),
@@ -387,7 +446,11 @@ impl Chain for Fake {
                 builds_on: 164,
                 builds_because: "own_fork".into(),
             }),
-            abstained: Some(Abstention { slot: 165, reason: "switch".into(), why: "it is on another fork".into() }),
+            abstained: Some(Abstention {
+                slot: 165,
+                reason: "switch".into(),
+                why: "it is on another fork".into(),
+            }),
         }
     }
     fn forks(&self) -> ForksFacts {
@@ -415,7 +478,10 @@ impl Chain for Fake {
         }
     }
     fn heights(&self) -> Heights {
-        Heights { retransmitted: Slot::new(164), stored: Slot::new(165) }
+        Heights {
+            retransmitted: Slot::new(164),
+            stored: Slot::new(165),
+        }
     }
     fn submit(&self, submission: Submission) -> Result<(), SubmitRefusal> {
         let mut submitted = self.submitted.lock().expect("no panic");
@@ -429,7 +495,9 @@ impl Chain for Fake {
         match lamports {
             0 => Err(AirdropRefusal::NoFaucet),
             1..=100 => Ok(Signature::from([5; 64])),
-            _ => Err(AirdropRefusal::Refused("the faucet pays at most 100 lamports".to_owned())),
+            _ => Err(AirdropRefusal::Refused(
+                "the faucet pays at most 100 lamports".to_owned(),
+            )),
         }
     }
 }
@@ -442,21 +510,33 @@ impl History for Fake {
         self.blocks.get(&slot).map(|(_, block)| block.clone())
     }
     fn block_time(&self, slot: Slot) -> Option<i64> {
-        if slot == Slot::ZERO { Some(1_600_000_000) } else { Some(self.block(slot)?.meta.block_time) }
+        if slot == Slot::ZERO {
+            Some(1_600_000_000)
+        } else {
+            Some(self.block(slot)?.meta.block_time)
+        }
     }
     fn slots(&self, range: RangeInclusive<u64>, at_least: Commitment, limit: usize) -> Vec<Slot> {
-        let sure =
-            self.blocks.iter().filter(|(slot, (standing, _))| range.contains(&slot.get()) && *standing >= at_least);
+        let sure = self
+            .blocks
+            .iter()
+            .filter(|(slot, (standing, _))| range.contains(&slot.get()) && *standing >= at_least);
         sure.map(|(slot, _)| *slot).take(limit).collect()
     }
     fn first_available(&self) -> Slot {
         Slot::new(156)
     }
     fn transaction(&self, signature: &Signature) -> Option<Located> {
-        let mut all =
-            self.blocks.values().flat_map(|(_, block)| block.transactions.iter().map(|record| (block.slot, record)));
+        let mut all = self
+            .blocks
+            .values()
+            .flat_map(|(_, block)| block.transactions.iter().map(|record| (block.slot, record)));
         let (slot, record) = all.find(|(_, record)| record.signature() == *signature)?;
-        Some(Located { slot, index: 0, record: record.clone() })
+        Some(Located {
+            slot,
+            index: 0,
+            record: record.clone(),
+        })
     }
     fn signatures_of(&self, _: &Pubkey, window: &AddressWindow) -> Vec<AddressRecord> {
         let line = AddressRecord {

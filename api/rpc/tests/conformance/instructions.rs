@@ -28,15 +28,41 @@ fn accounts(count: u8) -> Vec<Pubkey> {
 fn info(version: &str, program: Pubkey, data: &[u8], accounts: &[Pubkey]) -> Value {
     let keys = [&[payer().pubkey(), program], accounts].concat();
     let indexes: Vec<u8> = (2..).take(accounts.len()).collect();
-    let call = CompiledInstruction { program_id_index: 1, accounts: indexes.clone(), data: data.to_vec() };
-    let inner = InnerInstruction { program_id_index: 1, accounts: indexes, data: data.to_vec(), stack_height: Some(2) };
-    let inner_instructions = Some(vec![InnerInstructions { index: 0, instructions: vec![inner] }]);
-    let message = VersionedMessage::Legacy(Message::new_with_compiled_instructions(1, 0, 0, keys, hash(8), vec![call]));
+    let call = CompiledInstruction {
+        program_id_index: 1,
+        accounts: indexes.clone(),
+        data: data.to_vec(),
+    };
+    let inner = InnerInstruction {
+        program_id_index: 1,
+        accounts: indexes,
+        data: data.to_vec(),
+        stack_height: Some(2),
+    };
+    let inner_instructions = Some(vec![InnerInstructions {
+        index: 0,
+        instructions: vec![inner],
+    }]);
+    let message = VersionedMessage::Legacy(Message::new_with_compiled_instructions(
+        1,
+        0,
+        0,
+        keys,
+        hash(8),
+        vec![call],
+    ));
     let transaction = VersionedTransaction::try_new(message, &[&payer()]).expect("one signer");
     let signature = transaction.signatures[0].to_string();
-    let meta = StatusMeta { inner_instructions, ..StatusMeta::default() };
+    let meta = StatusMeta {
+        inner_instructions,
+        ..StatusMeta::default()
+    };
     let transactions = vec![ExecutedTransaction { transaction, meta }];
-    let block = Block { slot: Slot::new(158), meta: SlotMeta::default(), transactions };
+    let block = Block {
+        slot: Slot::new(158),
+        meta: SlotMeta::default(),
+        transactions,
+    };
     let mut fake = Fake::default();
     fake.node.version = version.to_owned();
     fake.blocks.insert(block.slot, (Commitment::Finalized, block));
@@ -68,8 +94,11 @@ fn stake_labels(version: &str, instruction: &Stake, accounts: &[Pubkey]) -> Stri
 
 #[test]
 fn stake_instructions_without_sysvars_name_their_authorities() {
-    let checked_seed =
-        AuthorizeCheckedWithSeedArgs { stake_authorize: Staker, authority_seed: "s".into(), authority_owner: key(1) };
+    let checked_seed = AuthorizeCheckedWithSeedArgs {
+        stake_authorize: Staker,
+        authority_seed: "s".into(),
+        authority_owner: key(1),
+    };
     let seed = AuthorizeWithSeedArgs {
         new_authorized_pubkey: key(2),
         stake_authorize: Staker,
@@ -77,15 +106,27 @@ fn stake_instructions_without_sysvars_name_their_authorities() {
         authority_owner: key(1),
     };
     let cases = [
-        (Stake::Initialize(Authorized::auto(&key(1)), Lockup::default()), "stakeAccount"),
+        (
+            Stake::Initialize(Authorized::auto(&key(1)), Lockup::default()),
+            "stakeAccount",
+        ),
         (Stake::InitializeChecked, "stakeAccount staker withdrawer"),
         (Stake::Authorize(key(1), Staker), "stakeAccount authority"),
         (Stake::Authorize(key(1), Staker), "stakeAccount authority custodian"),
-        (Stake::AuthorizeChecked(Staker), "stakeAccount authority newAuthority custodian"),
+        (
+            Stake::AuthorizeChecked(Staker),
+            "stakeAccount authority newAuthority custodian",
+        ),
         (Stake::AuthorizeWithSeed(seed), "stakeAccount authorityBase custodian"),
-        (Stake::AuthorizeCheckedWithSeed(checked_seed), "stakeAccount authorityBase newAuthorized custodian"),
+        (
+            Stake::AuthorizeCheckedWithSeed(checked_seed),
+            "stakeAccount authorityBase newAuthorized custodian",
+        ),
         (Stake::DelegateStake, "stakeAccount voteAccount stakeAuthority"),
-        (Stake::Withdraw(1), "stakeAccount destination withdrawAuthority custodian"),
+        (
+            Stake::Withdraw(1),
+            "stakeAccount destination withdrawAuthority custodian",
+        ),
         (Stake::Deactivate, "stakeAccount stakeAuthority"),
         (Stake::Merge, "destination source stakeAuthority"),
     ];
@@ -99,8 +140,14 @@ fn stake_instructions_without_sysvars_name_their_authorities() {
 fn stake_instructions_with_sysvars_too_few_accounts_or_the_old_rules_are_shown_as_before() {
     let authorize = Stake::Authorize(key(1), Staker);
     let legacy = [key(60), sysvar::clock::ID, key(61)];
-    assert_eq!(stake_labels("4.4.0", &authorize, &legacy), "stakeAccount clockSysvar authority");
-    assert_eq!(stake_labels("3.1.12", &authorize, &accounts(3)), "stakeAccount clockSysvar authority");
+    assert_eq!(
+        stake_labels("4.4.0", &authorize, &legacy),
+        "stakeAccount clockSysvar authority"
+    );
+    assert_eq!(
+        stake_labels("3.1.12", &authorize, &accounts(3)),
+        "stakeAccount clockSysvar authority"
+    );
     for too_few in [&legacy[..2], &legacy[..1], &[]] {
         assert_eq!(stake_labels("4.4.0", &authorize, too_few), "");
     }
@@ -109,7 +156,10 @@ fn stake_instructions_with_sysvars_too_few_accounts_or_the_old_rules_are_shown_a
 /// The labels for a confidential transfer instruction whose data ends with these proof offsets.
 fn confidential_labels<Data>(tag: u8, offsets: &[u8], count: u8) -> String {
     let data = [&[27, tag], &vec![0; size_of::<Data>() - offsets.len()][..], offsets].concat();
-    labels(&info("4.4.0", spl_token_2022_interface::ID, &data, &accounts(count)), &accounts(count))
+    labels(
+        &info("4.4.0", spl_token_2022_interface::ID, &data, &accounts(count)),
+        &accounts(count),
+    )
 }
 
 #[test]
@@ -127,5 +177,8 @@ fn only_a_proof_without_an_instruction_offset_has_an_account() {
         "source mint destination instructionsSysvar feeSigmaProofContextStateAccount \
          feeCiphertextValidityProofContextStateAccount owner"
     );
-    assert_eq!(confidential_labels::<TransferInstructionData>(7, &[0, 0, 0], 4), "source mint destination owner");
+    assert_eq!(
+        confidential_labels::<TransferInstructionData>(7, &[0, 0, 0], 4),
+        "source mint destination owner"
+    );
 }

@@ -21,7 +21,10 @@ fn failure(id: Value, code: i64, message: &str) -> Value {
 
 #[test]
 fn calls_come_one_by_one_or_in_batches() {
-    check(r#"{"jsonrpc":"2.0","id":1,"method":"getSlot"}"#, json!({ "jsonrpc": "2.0", "result": 160, "id": 1 }));
+    check(
+        r#"{"jsonrpc":"2.0","id":1,"method":"getSlot"}"#,
+        json!({ "jsonrpc": "2.0", "result": 160, "id": 1 }),
+    );
     check(
         r#"{"jsonrpc":"2.0","id":"a","method":"getSlot","params":null}"#,
         json!({ "jsonrpc": "2.0", "result": 160, "id": "a" }),
@@ -46,10 +49,22 @@ fn what_is_no_call_is_refused() {
     check("{", failure(Value::Null, -32700, "Parse error"));
     check("", failure(Value::Null, -32700, "Parse error"));
     check("7", failure(Value::Null, -32700, "Parse error"));
-    check(r#"[{"jsonrpc":"2.0","id":1,"method":"getSlot"},7]"#, failure(Value::Null, -32700, "Parse error"));
-    check(r#"{"id":1,"method":"getSlot"}"#, failure(json!(1), -32600, "Unsupported JSON-RPC protocol version"));
-    check(r#"{"jsonrpc":"2.0","id":{},"method":"getSlot"}"#, failure(Value::Null, -32700, "Parse error"));
-    check(r#"{"jsonrpc":"2.0","id":1}"#, failure(json!(1), -32600, "Invalid request"));
+    check(
+        r#"[{"jsonrpc":"2.0","id":1,"method":"getSlot"},7]"#,
+        failure(Value::Null, -32700, "Parse error"),
+    );
+    check(
+        r#"{"id":1,"method":"getSlot"}"#,
+        failure(json!(1), -32600, "Unsupported JSON-RPC protocol version"),
+    );
+    check(
+        r#"{"jsonrpc":"2.0","id":{},"method":"getSlot"}"#,
+        failure(Value::Null, -32700, "Parse error"),
+    );
+    check(
+        r#"{"jsonrpc":"2.0","id":1}"#,
+        failure(json!(1), -32600, "Invalid request"),
+    );
     check(
         r#"{"jsonrpc":"2.0","id":1,"method":"getSlot","params":{}}"#,
         failure(json!(1), -32602, "`params` should be an array"),
@@ -65,16 +80,28 @@ fn a_notification_gets_no_answer() {
 #[test]
 fn a_body_that_is_too_long_is_not_read() {
     let rpc = Rpc::new();
-    assert_eq!(rpc.call(&Fake::default(), &vec![b' '; BODY_BYTES_MAX + 1], &purse()).status, 413);
-    assert_eq!(rpc.call(&Fake::default(), &vec![b' '; BODY_BYTES_MAX], &purse()).status, 200);
+    assert_eq!(
+        rpc.call(&Fake::default(), &vec![b' '; BODY_BYTES_MAX + 1], &purse())
+            .status,
+        413
+    );
+    assert_eq!(
+        rpc.call(&Fake::default(), &vec![b' '; BODY_BYTES_MAX], &purse()).status,
+        200
+    );
 }
 
 #[test]
 fn only_an_idl_may_be_a_large_body_that_is_not_hexadecimal() {
     let is_read = |method: &str, bytes: usize| {
         let body = json!({ "jsonrpc": "2.0", "id": 1, "method": method, "params": ["z".repeat(bytes)] }).to_string();
-        let caller = sundog_rpc::Caller { origin: sundog_rpc::Origin::Local, may_send_large: true };
-        Rpc::new().begin_for(caller, body.as_bytes(), &purse(), std::sync::Weak::new()).is_ok()
+        let caller = sundog_rpc::Caller {
+            origin: sundog_rpc::Origin::Local,
+            may_send_large: true,
+        };
+        Rpc::new()
+            .begin_for(caller, body.as_bytes(), &purse(), std::sync::Weak::new())
+            .is_ok()
     };
     assert!(is_read("surfnet_registerIdl", 2 << 20));
     assert!(!is_read("surfnet_registerIdl", 3 << 20));
@@ -98,7 +125,15 @@ fn calls_are_counted() {
         let _ = rpc.call(&fake, body.as_bytes(), &purse());
     }
     let metrics = rpc.metrics();
-    assert_eq!((metrics.bodies, metrics.errors, metrics.unknown, metrics.calls["getSlot"]), (3, 1, 1, 2));
+    assert_eq!(
+        (
+            metrics.bodies,
+            metrics.errors,
+            metrics.unknown,
+            metrics.calls["getSlot"]
+        ),
+        (3, 1, 1, 2)
+    );
 }
 
 #[test]
@@ -109,12 +144,28 @@ fn every_list_has_a_limit() {
     };
     let keys = |n: usize| vec![key(2).to_string(); n];
     let signatures = vec![solana_signature::Signature::default().to_string(); 257];
-    refused("getMultipleAccounts", json!([keys(101)]), "Too many inputs provided; max 100");
-    refused("getSignatureStatuses", json!([signatures]), "Too many inputs provided; max 256");
-    refused("getRecentPrioritizationFees", json!([keys(129)]), "Too many inputs provided; max 128");
+    refused(
+        "getMultipleAccounts",
+        json!([keys(101)]),
+        "Too many inputs provided; max 100",
+    );
+    refused(
+        "getSignatureStatuses",
+        json!([signatures]),
+        "Too many inputs provided; max 256",
+    );
+    refused(
+        "getRecentPrioritizationFees",
+        json!([keys(129)]),
+        "Too many inputs provided; max 128",
+    );
     refused("getSlotLeaders", json!([0, 5001]), "Invalid limit; max 5000");
     refused("getRecentPerformanceSamples", json!([721]), "Invalid limit; max 720");
-    refused("getSignaturesForAddress", json!([key(2).to_string(), { "limit": 1001 }]), "Invalid limit; max 1000");
+    refused(
+        "getSignaturesForAddress",
+        json!([key(2).to_string(), { "limit": 1001 }]),
+        "Invalid limit; max 1000",
+    );
     refused("getBlocksWithLimit", json!([0, 500001]), "Limit too large; max 500000");
     let filters = vec![json!({ "dataSize": 1 }); 5];
     refused(
@@ -130,20 +181,28 @@ fn a_scan_that_finds_too_much_is_refused() {
     let fake = Fake::default();
     let mut bank = FakeBank::new(160);
     for n in 100..108 {
-        bank.accounts.insert(key(n), account(1, vec![0; 10 * 1024 * 1024], key(99)));
+        bank.accounts
+            .insert(key(n), account(1, vec![0; 10 * 1024 * 1024], key(99)));
     }
     fake.set_bank(Commitment::Finalized, bank);
     let config = json!({ "encoding": "base64", "dataSlice": { "offset": 0, "length": 0 } });
-    assert_eq!(fake.error("getProgramAccounts", json!([key(99).to_string(), config]))["code"], json!(-32012));
+    assert_eq!(
+        fake.error("getProgramAccounts", json!([key(99).to_string(), config]))["code"],
+        json!(-32012)
+    );
 }
 
 /// A node with an account of 10 MiB, and the parameters that ask for it `times` times.
 fn large(times: usize) -> (Fake, Value) {
     let fake = Fake::default();
     let mut bank = FakeBank::new(160);
-    bank.accounts.insert(key(99), account(1, vec![7; 10 * 1024 * 1024], key(9)));
+    bank.accounts
+        .insert(key(99), account(1, vec![7; 10 * 1024 * 1024], key(9)));
     fake.set_bank(Commitment::Finalized, bank);
-    (fake, json!([vec![key(99).to_string(); times], { "encoding": "base64" }]))
+    (
+        fake,
+        json!([vec![key(99).to_string(); times], { "encoding": "base64" }]),
+    )
 }
 
 #[test]
@@ -151,12 +210,25 @@ fn a_batch_whose_replies_grow_too_long_is_answered_with_refusals_from_there_on()
     let (fake, params) = large(1);
     let call = json!({ "jsonrpc": "2.0", "id": 1, "method": "getMultipleAccounts", "params": params });
     let (budget, rpc) = (Budget::new(BUDGET_BYTES), Rpc::new());
-    let reply = rpc.call(&fake, json!(vec![call; 12]).to_string().as_bytes(), &Purse::new(&budget));
+    let reply = rpc.call(
+        &fake,
+        json!(vec![call; 12]).to_string().as_bytes(),
+        &Purse::new(&budget),
+    );
     assert!((50 << 20..BUDGET_BYTES).contains(&budget.taken()), "{}", budget.taken());
     let replies: Vec<Value> = serde_json::from_slice(&reply.body.to_vec()).expect("JSON");
-    let answered = replies.iter().position(|reply| reply.get("error").is_some()).expect("not all fit");
+    let answered = replies
+        .iter()
+        .position(|reply| reply.get("error").is_some())
+        .expect("not all fit");
     assert!(replies.len() == 12 && answered >= 5);
-    assert!(replies[answered..].iter().all(|reply| reply["error"]["code"] == json!(-32603)), "{}", replies[11]);
+    assert!(
+        replies[answered..]
+            .iter()
+            .all(|reply| reply["error"]["code"] == json!(-32603)),
+        "{}",
+        replies[11]
+    );
     drop(reply);
     assert_eq!(budget.taken(), 0);
 }
@@ -165,7 +237,12 @@ fn a_batch_whose_replies_grow_too_long_is_answered_with_refusals_from_there_on()
 fn an_answer_takes_no_more_memory_than_there_is_for_answers() {
     let (fake, params) = large(40);
     let error = fake.error("getMultipleAccounts", params);
-    assert!(error["message"].as_str().is_some_and(|why| why.contains("request less data")), "{error}");
+    assert!(
+        error["message"]
+            .as_str()
+            .is_some_and(|why| why.contains("request less data")),
+        "{error}"
+    );
     let (fake, params) = large(5);
     let answer = fake.result("getMultipleAccounts", params);
     assert_eq!(answer["value"].as_array().map(Vec::len), Some(5));
@@ -174,7 +251,10 @@ fn an_answer_takes_no_more_memory_than_there_is_for_answers() {
     let accounts = (100..106).map(|n| (key(n), account(1, vec![1; 10 * 1024 * 1024], key(99))));
     bank.accounts.extend(accounts);
     fake.set_bank(Commitment::Finalized, bank);
-    let found = fake.result("getProgramAccounts", json!([key(99).to_string(), { "encoding": "base64" }]));
+    let found = fake.result(
+        "getProgramAccounts",
+        json!([key(99).to_string(), { "encoding": "base64" }]),
+    );
     assert_eq!(found.as_array().map(Vec::len), Some(6));
 }
 
@@ -183,7 +263,9 @@ fn nothing_is_answered_for_a_caller_who_has_left() {
     let (rpc, fake) = (Rpc::new(), Fake::default());
     let batch = json!(vec![json!({ "jsonrpc": "2.0", "id": 1, "method": "getSlot" }); 100]).to_string();
     let waits = Arc::new(());
-    let mut work = rpc.begin(batch.as_bytes(), &purse(), Arc::downgrade(&waits)).expect("it is short");
+    let mut work = rpc
+        .begin(batch.as_bytes(), &purse(), Arc::downgrade(&waits))
+        .expect("it is short");
     assert!((0..3).all(|_| rpc.step(&fake, &mut work)));
     drop(waits);
     assert!(!rpc.step(&fake, &mut work));

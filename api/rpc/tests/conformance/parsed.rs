@@ -37,9 +37,15 @@ fn at_second(unix_time: i64) -> Fake {
     let clock = [160u64, 0, 5, 6].map(u64::to_le_bytes).concat();
     let clock = [&clock[..], &unix_time.to_le_bytes()].concat();
     bank.accounts.extend([
-        (address(CLOCK), account(1, clock, address("Sysvar1111111111111111111111111111111111111"))),
+        (
+            address(CLOCK),
+            account(1, clock, address("Sysvar1111111111111111111111111111111111111")),
+        ),
         (key(40), account(1, scaled_mint(), address(TOKEN_2022_PROGRAM))),
-        (key(41), account(1, token_data(key(40), key(30), 1_500), address(TOKEN_2022_PROGRAM))),
+        (
+            key(41),
+            account(1, token_data(key(40), key(30), 1_500), address(TOKEN_2022_PROGRAM)),
+        ),
     ]);
     let fake = Fake::default();
     fake.set_bank(Commitment::Finalized, bank);
@@ -52,10 +58,16 @@ fn parsed(fake: &Fake, address: &str) -> Value {
 
 #[test]
 fn rent_and_stake_have_the_fields_of_the_reference() {
-    let (rent, stake) = ("SysvarRent111111111111111111111111111111111", "Stake11111111111111111111111111111111111111");
+    let (rent, stake) = (
+        "SysvarRent111111111111111111111111111111111",
+        "Stake11111111111111111111111111111111111111",
+    );
     let mut bank = FakeBank::new(160);
     let data = [&6_960u64.to_le_bytes()[..], &1f64.to_le_bytes(), &[50]].concat();
-    bank.accounts.insert(address(rent), account(1, data, address("Sysvar1111111111111111111111111111111111111")));
+    bank.accounts.insert(
+        address(rent),
+        account(1, data, address("Sysvar1111111111111111111111111111111111111")),
+    );
     let delegated = [&[2, 0, 0, 0][..], &[0; 196]].concat();
     bank.accounts.insert(key(42), account(1, delegated, address(stake)));
     let fake = Fake::default();
@@ -71,9 +83,18 @@ fn a_scaled_token_is_worth_what_its_mint_says_at_the_time() {
     for (unix_time, shown) in [(999, "3"), (1_000, "4.5")] {
         let fake = at_second(unix_time);
         let text = |n| json!([key(n).to_string()]);
-        assert_eq!(fake.result("getTokenSupply", text(40))["value"]["uiAmountString"], json!(shown));
-        assert_eq!(fake.result("getTokenAccountBalance", text(41))["value"]["uiAmountString"], json!(shown));
-        assert_eq!(fake.result("getTokenLargestAccounts", text(40))["value"][0]["uiAmountString"], json!(shown));
+        assert_eq!(
+            fake.result("getTokenSupply", text(40))["value"]["uiAmountString"],
+            json!(shown)
+        );
+        assert_eq!(
+            fake.result("getTokenAccountBalance", text(41))["value"]["uiAmountString"],
+            json!(shown)
+        );
+        assert_eq!(
+            fake.result("getTokenLargestAccounts", text(40))["value"][0]["uiAmountString"],
+            json!(shown)
+        );
         let held = parsed(&fake, &key(41).to_string());
         assert_eq!(held["program"], json!("spl-token-2022"));
         assert_eq!(held["parsed"]["info"]["tokenAmount"]["uiAmountString"], json!(shown));
@@ -84,13 +105,20 @@ fn a_scaled_token_is_worth_what_its_mint_says_at_the_time() {
 fn a_transaction_shows_a_scaled_token_without_its_scale() {
     let payer = payer();
     let keys = vec![solana_signer::Signer::pubkey(&payer), key(41), key(50)];
-    let call = CompiledInstruction { program_id_index: 2, accounts: vec![1], data: Vec::new() };
+    let call = CompiledInstruction {
+        program_id_index: 2,
+        accounts: vec![1],
+        data: Vec::new(),
+    };
     let message = Message::new_with_compiled_instructions(1, 0, 1, keys, hash(99), vec![call]);
     let transaction = VersionedTransaction::try_new(VersionedMessage::Legacy(message), &[&payer]).expect("one signer");
     let config = json!({ "encoding": "base64", "commitment": "finalized" });
     let result = at_second(7).result("simulateTransaction", json!([base64(&transaction), config]));
     let balance = &result["value"]["preTokenBalances"][0];
-    assert_eq!((&balance["accountIndex"], &balance["uiTokenAmount"]["uiAmountString"]), (&json!(1), &json!("1.5")));
+    assert_eq!(
+        (&balance["accountIndex"], &balance["uiTokenAmount"]["uiAmountString"]),
+        (&json!(1), &json!("1.5"))
+    );
 }
 
 #[test]
@@ -100,7 +128,10 @@ fn extensions_and_sysvars_are_parsed() {
     let state = json!({
         "authority": null, "multiplier": "2", "newMultiplier": "3", "newMultiplierEffectiveTimestamp": 1000,
     });
-    assert_eq!(*extension, json!({ "extension": "scaledUiAmountConfig", "state": state }));
+    assert_eq!(
+        *extension,
+        json!({ "extension": "scaledUiAmountConfig", "state": state })
+    );
     let clock =
         json!({ "slot": 160, "epochStartTimestamp": 0, "epoch": 5, "leaderScheduleEpoch": 6, "unixTimestamp": 7 });
     assert_eq!(
@@ -111,16 +142,41 @@ fn extensions_and_sysvars_are_parsed() {
 
 /// How an instruction with six accounts is shown; the first account pays and signs.
 fn shown(program: &str, data: &[u8]) -> Value {
-    let keys = [solana_signer::Signer::pubkey(&payer()), key(61), key(62), key(63), key(64), key(65), address(program)];
-    let call = CompiledInstruction { program_id_index: 6, accounts: (0..6).collect(), data: data.to_vec() };
+    let keys = [
+        solana_signer::Signer::pubkey(&payer()),
+        key(61),
+        key(62),
+        key(63),
+        key(64),
+        key(65),
+        address(program),
+    ];
+    let call = CompiledInstruction {
+        program_id_index: 6,
+        accounts: (0..6).collect(),
+        data: data.to_vec(),
+    };
     let message = Message::new_with_compiled_instructions(1, 0, 1, keys.to_vec(), hash(8), vec![call]);
     let transaction =
         VersionedTransaction::try_new(VersionedMessage::Legacy(message), &[&payer()]).expect("one signer");
     let signature = transaction.signatures[0].to_string();
-    let transactions = vec![ExecutedTransaction { transaction, meta: meta() }];
+    let transactions = vec![ExecutedTransaction {
+        transaction,
+        meta: meta(),
+    }];
     let slot = Slot::new(158);
     let mut fake = Fake::default();
-    fake.blocks.insert(slot, (Commitment::Finalized, Block { slot, meta: SlotMeta::default(), transactions }));
+    fake.blocks.insert(
+        slot,
+        (
+            Commitment::Finalized,
+            Block {
+                slot,
+                meta: SlotMeta::default(),
+                transactions,
+            },
+        ),
+    );
     let answer = fake.result("getTransaction", json!([signature, { "encoding": "jsonParsed" }]));
     answer["transaction"]["message"]["instructions"][0].clone()
 }
@@ -130,19 +186,59 @@ fn instructions_of_well_known_programs_are_parsed() {
     let transfer_checked = [&[12][..], &1_500u64.to_le_bytes(), &[3]].concat();
     let known: [(&str, &[u8], &str, &str); 7] = [
         (TOKEN_2022_PROGRAM, &transfer_checked, "spl-token", "transferChecked"),
-        ("TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA", &transfer_checked, "spl-token", "transferChecked"),
-        ("ATokenGPvbdGVxr1b2hvZbsiqW5xWH25efTNsLJA8knL", &[1], "spl-associated-token-account", "createIdempotent"),
-        ("Stake11111111111111111111111111111111111111", &[5, 0, 0, 0], "stake", "deactivate"),
-        ("Vote111111111111111111111111111111111111111", &[4, 0, 0, 0], "vote", "updateValidatorIdentity"),
-        ("AddressLookupTab1e1111111111111111111111111", &[1, 0, 0, 0], "address-lookup-table", "freezeLookupTable"),
-        ("BPFLoaderUpgradeab1e11111111111111111111111", &[4, 0, 0, 0], "bpf-upgradeable-loader", "setAuthority"),
+        (
+            "TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA",
+            &transfer_checked,
+            "spl-token",
+            "transferChecked",
+        ),
+        (
+            "ATokenGPvbdGVxr1b2hvZbsiqW5xWH25efTNsLJA8knL",
+            &[1],
+            "spl-associated-token-account",
+            "createIdempotent",
+        ),
+        (
+            "Stake11111111111111111111111111111111111111",
+            &[5, 0, 0, 0],
+            "stake",
+            "deactivate",
+        ),
+        (
+            "Vote111111111111111111111111111111111111111",
+            &[4, 0, 0, 0],
+            "vote",
+            "updateValidatorIdentity",
+        ),
+        (
+            "AddressLookupTab1e1111111111111111111111111",
+            &[1, 0, 0, 0],
+            "address-lookup-table",
+            "freezeLookupTable",
+        ),
+        (
+            "BPFLoaderUpgradeab1e11111111111111111111111",
+            &[4, 0, 0, 0],
+            "bpf-upgradeable-loader",
+            "setAuthority",
+        ),
     ];
     for (program, data, name, kind) in known {
         let shown = shown(program, data);
-        assert_eq!((&shown["program"], &shown["parsed"]["type"]), (&json!(name), &json!(kind)), "{shown}");
+        assert_eq!(
+            (&shown["program"], &shown["parsed"]["type"]),
+            (&json!(name), &json!(kind)),
+            "{shown}"
+        );
     }
     let memo = shown("Memo1UhkJRfHyvLMcVucJwxXeuD728EqVDDwQDxFMNo", "Grüße".as_bytes());
-    assert_eq!((&memo["program"], &memo["parsed"]), (&json!("spl-memo"), &json!("Grüße")));
+    assert_eq!(
+        (&memo["program"], &memo["parsed"]),
+        (&json!("spl-memo"), &json!("Grüße"))
+    );
     let unknown = shown("Stake11111111111111111111111111111111111111", &[99]);
-    assert_eq!((unknown.get("parsed"), unknown["accounts"].as_array().map(Vec::len)), (None, Some(6)));
+    assert_eq!(
+        (unknown.get("parsed"), unknown["accounts"].as_array().map(Vec::len)),
+        (None, Some(6))
+    );
 }

@@ -25,7 +25,10 @@ fn answer(rpc: &Rpc, fake: &Fake, mut work: Work) -> Reply {
 }
 
 fn failing_bank(slot: u64) -> FakeBank {
-    FakeBank { outcome: Err(TransactionError::AccountNotFound), ..FakeBank::new(slot) }
+    FakeBank {
+        outcome: Err(TransactionError::AccountNotFound),
+        ..FakeBank::new(slot)
+    }
 }
 
 #[test]
@@ -47,20 +50,40 @@ fn a_call_gets_the_same_reply_in_any_batch_as_alone() {
     for (health, accepted) in [(Fake::default().health, 3), (Health::Behind(9), 1)] {
         for _ in 0..bodies.len() {
             bodies.rotate_left(1);
-            let (rpc, client, fake) = (Rpc::new(), Arc::new(()), Fake { room: 99, health, ..Fake::default() });
+            let (rpc, client, fake) = (
+                Rpc::new(),
+                Arc::new(()),
+                Fake {
+                    room: 99,
+                    health,
+                    ..Fake::default()
+                },
+            );
             fake.set_bank(Commitment::Confirmed, failing_bank(161));
             let queued = bodies.each_ref().map(|body| queue(&rpc, &fake, body, &client));
             let replies = queued.map(|work| answer(&rpc, &fake, work).body.to_vec());
             assert_eq!(fake.submitted.lock().unwrap().len(), accepted);
             assert_eq!(rpc.metrics().calls["sendTransaction"], 9);
-            assert_eq!(replies, bodies.each_ref().map(|body| rpc.call(&fake, body, &purse()).body.to_vec()));
+            assert_eq!(
+                replies,
+                bodies
+                    .each_ref()
+                    .map(|body| rpc.call(&fake, body, &purse()).body.to_vec())
+            );
         }
     }
 }
 
 #[test]
 fn one_turn_runs_eight_preflights_and_submits_only_its_own_transaction() {
-    let (rpc, client, fake) = (Rpc::new(), Arc::new(()), Fake { room: 99, ..Fake::default() });
+    let (rpc, client, fake) = (
+        Rpc::new(),
+        Arc::new(()),
+        Fake {
+            room: 99,
+            ..Fake::default()
+        },
+    );
     let body = body(&base64(&transfer(hash(8))), json!({}));
     let [first, rest @ ..] = [(); 12].map(|()| queue(&rpc, &fake, &body, &client));
     answer(&rpc, &fake, first);

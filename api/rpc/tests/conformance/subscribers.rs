@@ -36,14 +36,25 @@ impl World {
 
     fn with(limits: SubscriptionLimits) -> Self {
         let (fake, budget) = (Arc::new(Fake::default()), Budget::new(BUDGET_BYTES));
-        let mut world = Self { machine: Subscriptions::new(limits, Arc::clone(&fake) as _, &budget), fake, budget };
+        let mut world = Self {
+            machine: Subscriptions::new(limits, Arc::clone(&fake) as _, &budget),
+            fake,
+            budget,
+        };
         assert_eq!(world.give(SubscriptionInput::Opened(1)), Vec::<(u64, Value)>::new());
         world
     }
 
     fn effects(&mut self, input: SubscriptionInput) -> Vec<SubscriptionEffect> {
         let mut out = Vec::new();
-        self.machine.handle(Now { mono_us: 0, unix_ms: 1_234 }, input, &mut out);
+        self.machine.handle(
+            Now {
+                mono_us: 0,
+                unix_ms: 1_234,
+            },
+            input,
+            &mut out,
+        );
         out
     }
 
@@ -60,7 +71,10 @@ impl World {
     }
 
     fn say(&mut self, text: &str) -> Vec<(u64, Value)> {
-        self.give(SubscriptionInput::Text { connection: 1, text: text.to_owned() })
+        self.give(SubscriptionInput::Text {
+            connection: 1,
+            text: text.to_owned(),
+        })
     }
 
     fn call(&mut self, method: &str, params: Value) -> Value {
@@ -92,7 +106,10 @@ impl World {
 
     /// The values told because the banks moved.
     fn moved(&mut self) -> Vec<Value> {
-        self.event(ChainEvent::Moved).into_iter().map(|(_, _, mut result)| result["value"].take()).collect()
+        self.event(ChainEvent::Moved)
+            .into_iter()
+            .map(|(_, _, mut result)| result["value"].take())
+            .collect()
     }
 
     fn bank(&self, commitment: Commitment, slot: u64, change: impl FnOnce(&mut FakeBank)) {
@@ -102,8 +119,15 @@ impl World {
     }
 
     fn land(&self, commitment: Commitment, status: Result<(), TransactionError>) {
-        self.fake
-            .set_status(signature(5), SignatureStatus { slot: Slot::new(160), status, commitment, confirmations: 1 });
+        self.fake.set_status(
+            signature(5),
+            SignatureStatus {
+                slot: Slot::new(160),
+                status,
+                commitment,
+                confirmations: 1,
+            },
+        );
     }
 }
 
@@ -113,7 +137,11 @@ fn frozen(slot: u64, parent: u64) -> FrozenBlock {
     let transaction = |n: u8, program| {
         let message = Message {
             account_keys: vec![key(n), program],
-            instructions: vec![CompiledInstruction { program_id_index: 1, accounts: vec![], data: data.clone() }],
+            instructions: vec![CompiledInstruction {
+                program_id_index: 1,
+                accounts: vec![],
+                data: data.clone(),
+            }],
             ..Message::default()
         };
         ExecutedTransaction {
@@ -121,13 +149,21 @@ fn frozen(slot: u64, parent: u64) -> FrozenBlock {
                 signatures: vec![signature(n)],
                 message: VersionedMessage::Legacy(message),
             },
-            meta: StatusMeta { logs: Some(vec![format!("log {n}")]), ..StatusMeta::default() },
+            meta: StatusMeta {
+                logs: Some(vec![format!("log {n}")]),
+                ..StatusMeta::default()
+            },
         }
     };
-    let vote_program = "Vote111111111111111111111111111111111111111".parse().expect("an address");
+    let vote_program = "Vote111111111111111111111111111111111111111"
+        .parse()
+        .expect("an address");
     FrozenBlock {
         slot: Slot::new(slot),
-        meta: sundog_ledger::SlotMeta { parent: Slot::new(parent), ..Default::default() },
+        meta: sundog_ledger::SlotMeta {
+            parent: Slot::new(parent),
+            ..Default::default()
+        },
         entries: 2,
         entry_transactions_max: 1,
         transactions: vec![transaction(1, key(9)), transaction(2, vote_program)],
@@ -139,16 +175,25 @@ fn frozen(slot: u64, parent: u64) -> FrozenBlock {
 #[test]
 fn a_signature_is_told_once_when_it_is_sure_enough() {
     let mut world = World::new();
-    let id = world.subscribe("signatureSubscribe", json!([signature(5).to_string(), { "commitment": "confirmed" }]));
+    let id = world.subscribe(
+        "signatureSubscribe",
+        json!([signature(5).to_string(), { "commitment": "confirmed" }]),
+    );
     assert!(world.moved().is_empty());
     world.land(Commitment::Processed, Ok(()));
     assert!(world.moved().is_empty());
     world.land(Commitment::Confirmed, Ok(()));
     let expect = json!({ "context": { "slot": 161 }, "value": { "err": null } });
-    assert_eq!(world.event(ChainEvent::Moved), [("signatureNotification".to_owned(), id, expect)]);
+    assert_eq!(
+        world.event(ChainEvent::Moved),
+        [("signatureNotification".to_owned(), id, expect)]
+    );
     assert!(world.moved().is_empty());
     assert_eq!(world.machine.metrics().subscriptions, 0);
-    assert_eq!(world.call("signatureUnsubscribe", json!([id]))["error"]["code"], json!(-32602));
+    assert_eq!(
+        world.call("signatureUnsubscribe", json!([id]))["error"]["code"],
+        json!(-32602)
+    );
 }
 
 #[test]
@@ -162,11 +207,17 @@ fn a_signature_that_landed_before_is_told_at_the_next_event() {
 #[test]
 fn receipt_is_told_once_to_those_who_asked() {
     let mut world = World::new();
-    world.subscribe("signatureSubscribe", json!([signature(2).to_string(), { "enableReceivedNotification": true }]));
+    world.subscribe(
+        "signatureSubscribe",
+        json!([signature(2).to_string(), { "enableReceivedNotification": true }]),
+    );
     world.subscribe("signatureSubscribe", json!([signature(2).to_string()]));
     let told = world.event(ChainEvent::Frozen(Arc::new(frozen(164, 163))));
     assert_eq!(told.len(), 1);
-    assert_eq!(told[0].2, json!({ "context": { "slot": 164 }, "value": "receivedSignature" }));
+    assert_eq!(
+        told[0].2,
+        json!({ "context": { "slot": 164 }, "value": "receivedSignature" })
+    );
     assert!(world.event(ChainEvent::Frozen(Arc::new(frozen(165, 164)))).is_empty());
 }
 
@@ -176,13 +227,21 @@ fn slots_roots_and_updates_are_told_as_they_happen() {
     let slot = world.subscribe("slotSubscribe", Value::Null);
     let root = world.subscribe("rootSubscribe", json!([]));
     let updates = world.subscribe("slotsUpdatesSubscribe", json!([]));
-    let created = ChainEvent::Created { slot: Slot::new(164), parent: Slot::new(163), root: Slot::new(150) };
+    let created = ChainEvent::Created {
+        slot: Slot::new(164),
+        parent: Slot::new(163),
+        root: Slot::new(150),
+    };
     let update = |body: Value| ("slotsUpdatesNotification".to_owned(), updates, body);
     assert_eq!(
         world.event(created),
         [
             update(json!({ "type": "createdBank", "slot": 164, "parent": 163, "timestamp": 1234 })),
-            ("slotNotification".to_owned(), slot, json!({ "slot": 164, "parent": 163, "root": 150 })),
+            (
+                "slotNotification".to_owned(),
+                slot,
+                json!({ "slot": 164, "parent": 163, "root": 150 })
+            ),
         ]
     );
     assert_eq!(
@@ -195,7 +254,9 @@ fn slots_roots_and_updates_are_told_as_they_happen() {
     let stats = json!({ "numTransactionEntries": 2, "numSuccessfulTransactions": 2, "numFailedTransactions": 0, "maxTransactionsPerEntry": 1 });
     assert_eq!(
         world.event(ChainEvent::Frozen(Arc::new(frozen(164, 163)))),
-        [update(json!({ "type": "frozen", "slot": 164, "timestamp": 1234, "stats": stats }))]
+        [update(
+            json!({ "type": "frozen", "slot": 164, "timestamp": 1234, "stats": stats })
+        )]
     );
     assert_eq!(world.call("slotUnsubscribe", json!([slot]))["result"], json!(true));
     assert_eq!(world.event(ChainEvent::FirstShred(Slot::new(165))).len(), 1);
@@ -214,7 +275,10 @@ fn an_account_is_told_when_it_changed_and_when_it_is_gone() {
     assert!(world.moved().is_empty(), "another commitment");
     world.bank(Commitment::Confirmed, 164, changed);
     let told = world.moved();
-    assert_eq!((&told[0]["lamports"], &told[0]["data"]), (&json!(7), &json!(["CQ==", "base64"])));
+    assert_eq!(
+        (&told[0]["lamports"], &told[0]["data"]),
+        (&json!(7), &json!(["CQ==", "base64"]))
+    );
     assert!(world.moved().is_empty());
     world.bank(Commitment::Confirmed, 165, |bank| drop(bank.accounts.remove(&key(2))));
     assert_eq!(world.moved()[0]["lamports"], json!(0));
@@ -264,10 +328,18 @@ fn logs_are_told_once_per_block_and_without_votes_unless_wanted() {
         .collect();
     assert_eq!(
         told,
-        [(all, json!("log 1")), (votes, json!("log 1")), (votes, json!("log 2")), (mentions, json!("log 2"))]
+        [
+            (all, json!("log 1")),
+            (votes, json!("log 1")),
+            (votes, json!("log 2")),
+            (mentions, json!("log 2"))
+        ]
     );
     assert!(world.moved().is_empty());
-    assert_eq!(world.call("logsSubscribe", json!([{ "mentions": [] }]))["error"]["code"], json!(-32602));
+    assert_eq!(
+        world.call("logsSubscribe", json!([{ "mentions": [] }]))["error"]["code"],
+        json!(-32602)
+    );
 }
 
 #[test]
@@ -279,7 +351,10 @@ fn logs_have_the_slot_of_their_own_block_when_a_descendant_confirms_it() {
     }
     world.bank(Commitment::Confirmed, 165, |_| {});
     let sent = world.event(ChainEvent::Moved);
-    let slots: Vec<_> = sent.iter().map(|(_, _, result)| result["context"]["slot"].clone()).collect();
+    let slots: Vec<_> = sent
+        .iter()
+        .map(|(_, _, result)| result["context"]["slot"].clone())
+        .collect();
     assert_eq!(slots, [164, 165]);
 }
 
@@ -289,23 +364,35 @@ fn a_ping_is_ignored_and_what_is_unknown_is_refused() {
     assert!(world.say(r#"{"jsonrpc":"2.0","method":"ping"}"#).is_empty());
     assert!(world.say(r#"{"method":"ping","params":null}"#).is_empty());
     for method in ["getSlot", "Subscribe"] {
-        assert_eq!(world.call(method, json!([]))["error"], json!({ "code": -32601, "message": "Method not found" }));
+        assert_eq!(
+            world.call(method, json!([]))["error"],
+            json!({ "code": -32601, "message": "Method not found" })
+        );
     }
     assert_eq!(
         world.call("slotUnsubscribe", json!([99]))["error"],
         json!({ "code": -32602, "message": "Invalid subscription id." })
     );
-    assert_eq!(world.call("accountSubscribe", json!(["x"]))["error"]["code"], json!(-32602));
+    assert_eq!(
+        world.call("accountSubscribe", json!(["x"]))["error"]["code"],
+        json!(-32602)
+    );
 }
 
 #[test]
 fn all_connections_together_have_a_limit_and_what_closes_makes_room() {
-    let mut world = World::with(SubscriptionLimits { connections: 2, total: 3 });
+    let mut world = World::with(SubscriptionLimits {
+        connections: 2,
+        total: 3,
+    });
     world.give(SubscriptionInput::Opened(2));
     assert_eq!(world.give(SubscriptionInput::Opened(3)), [(3, json!("close"))]);
     let text = json!({ "jsonrpc": "2.0", "id": 1, "method": "rootSubscribe" }).to_string();
     for _ in 0..2 {
-        world.give(SubscriptionInput::Text { connection: 2, text: text.clone() });
+        world.give(SubscriptionInput::Text {
+            connection: 2,
+            text: text.clone(),
+        });
     }
     let last = world.subscribe("slotSubscribe", json!([]));
     let refused =
@@ -317,7 +404,10 @@ fn all_connections_together_have_a_limit_and_what_closes_makes_room() {
     world.give(SubscriptionInput::Closed(2));
     assert_eq!(world.machine.metrics().subscriptions, 1);
     world.subscribe("slotSubscribe", json!([]));
-    assert!(world.event(ChainEvent::Rooted(Slot::new(1))).is_empty(), "a closed connection hears nothing");
+    assert!(
+        world.event(ChainEvent::Rooted(Slot::new(1))).is_empty(),
+        "a closed connection hears nothing"
+    );
 }
 
 #[test]
@@ -328,21 +418,31 @@ fn a_subscription_belongs_to_its_connection_and_its_kind() {
     let text = json!({ "jsonrpc": "2.0", "id": 1, "method": "slotUnsubscribe", "params": [id] }).to_string();
     let sent = world.give(SubscriptionInput::Text { connection: 2, text });
     assert_eq!(sent[0].1["error"]["code"], json!(-32602));
-    assert_eq!(world.call("rootUnsubscribe", json!([id]))["error"]["code"], json!(-32602));
+    assert_eq!(
+        world.call("rootUnsubscribe", json!([id]))["error"]["code"],
+        json!(-32602)
+    );
     assert_eq!(world.call("slotUnsubscribe", json!([id]))["result"], json!(true));
 }
 
 /// The texts of an event, and how many other effects it had.
 fn texts(effects: Vec<SubscriptionEffect>) -> (Vec<Text>, usize) {
     let all = effects.len();
-    let send = |effect| if let SubscriptionEffect::Send { text, .. } = effect { Some(text) } else { None };
+    let send = |effect| {
+        if let SubscriptionEffect::Send { text, .. } = effect {
+            Some(text)
+        } else {
+            None
+        }
+    };
     let texts: Vec<Text> = effects.into_iter().filter_map(send).collect();
     let others = all - texts.len();
     (texts, others)
 }
 
 fn grow(bank: &mut FakeBank, byte: u8) {
-    bank.accounts.insert(key(2), account(7, vec![byte; 10 * 1024 * 1024], key(9)));
+    bank.accounts
+        .insert(key(2), account(7, vec![byte; 10 * 1024 * 1024], key(9)));
 }
 
 #[test]
@@ -356,7 +456,11 @@ fn a_hundred_subscribers_share_the_text_of_a_large_account() {
     let (texts, others) = texts(world.effects(SubscriptionInput::Event(ChainEvent::Moved)));
     assert_eq!((texts.len(), others), (100, 0));
     assert!(texts.iter().all(|text| text.len() > 13 << 20));
-    assert!(world.budget.taken() < 15 << 20, "{} bytes for all of them", world.budget.taken());
+    assert!(
+        world.budget.taken() < 15 << 20,
+        "{} bytes for all of them",
+        world.budget.taken()
+    );
     let last: Value = serde_json::from_slice(&texts[99].to_vec()).expect("JSON");
     assert_eq!(last["params"]["result"]["value"]["space"], json!(10 * 1024 * 1024));
     drop(texts);
@@ -383,7 +487,11 @@ fn an_account_that_there_is_no_memory_for_is_told_later_and_the_slowest_is_named
     assert_eq!(world.machine.metrics().refused_notifications, 1);
     drop(unread);
     let (texts, others) = texts(world.effects(moved()));
-    assert_eq!((texts.len(), others), (1, 0), "the newest state comes, although nothing changed since");
+    assert_eq!(
+        (texts.len(), others),
+        (1, 0),
+        "the newest state comes, although nothing changed since"
+    );
 }
 
 #[test]
@@ -394,7 +502,10 @@ fn whoever_cannot_be_told_all_logs_is_closed() {
     block.transactions[0].meta.logs = Some(vec!["x".repeat(BUDGET_BYTES)]);
     world.event(ChainEvent::Frozen(Arc::new(block)));
     world.bank(Commitment::Processed, 164, |_| {});
-    assert_eq!(world.give(SubscriptionInput::Event(ChainEvent::Moved)), [(1, json!("close")), (0, json!("full"))]);
+    assert_eq!(
+        world.give(SubscriptionInput::Event(ChainEvent::Moved)),
+        [(1, json!("close")), (0, json!("full"))]
+    );
 }
 
 #[test]
@@ -405,7 +516,11 @@ fn every_block_is_told_in_its_own_slot_with_the_transactions_that_were_asked_for
     let [all, some, _none] = [json!("all"), mentions(9), mentions(77)]
         .map(|filter| world.subscribe("blockSubscribe", json!([filter, options])));
     for slot in [200, 201] {
-        assert!(world.event(ChainEvent::Frozen(Arc::new(frozen(slot, slot - 1)))).is_empty());
+        assert!(
+            world
+                .event(ChainEvent::Frozen(Arc::new(frozen(slot, slot - 1))))
+                .is_empty()
+        );
     }
     world.bank(Commitment::Confirmed, 201, |_| {});
     let heard = world.event(ChainEvent::Moved).into_iter().map(|(_, id, result)| {
@@ -413,7 +528,10 @@ fn every_block_is_told_in_its_own_slot_with_the_transactions_that_were_asked_for
         let signatures = result["value"]["block"]["signatures"].as_array().expect("a list").len();
         (id, result["value"]["slot"].as_u64().expect("a slot"), signatures)
     });
-    assert_eq!(heard.collect::<Vec<_>>(), [(all, 200, 2), (all, 201, 2), (some, 200, 1), (some, 201, 1)]);
+    assert_eq!(
+        heard.collect::<Vec<_>>(),
+        [(all, 200, 2), (all, 201, 2), (some, 200, 1), (some, 201, 1)]
+    );
     assert!(world.moved().is_empty());
 }
 
@@ -421,14 +539,25 @@ fn every_block_is_told_in_its_own_slot_with_the_transactions_that_were_asked_for
 fn a_block_with_a_version_that_the_subscriber_does_not_know_is_told_as_an_error() {
     let mut world = World::new();
     world.subscribe("blockSubscribe", json!(["all"]));
-    world.subscribe("blockSubscribe", json!(["all", { "maxSupportedTransactionVersion": 0 }]));
+    world.subscribe(
+        "blockSubscribe",
+        json!(["all", { "maxSupportedTransactionVersion": 0 }]),
+    );
     let mut block = frozen(200, 199);
     block.transactions[0].transaction.message = VersionedMessage::V0(solana_message::v0::Message::default());
     world.event(ChainEvent::Frozen(Arc::new(block)));
     world.bank(Commitment::Finalized, 200, |_| {});
-    let [old, new] = &world.moved()[..] else { panic!("one for each") };
-    assert_eq!(*old, json!({ "slot": 200, "block": null, "err": { "UnsupportedTransactionVersion": 0 } }));
-    assert_eq!((&new["err"], &new["block"]["transactions"][0]["transaction"][1]), (&Value::Null, &json!("base64")));
+    let [old, new] = &world.moved()[..] else {
+        panic!("one for each")
+    };
+    assert_eq!(
+        *old,
+        json!({ "slot": 200, "block": null, "err": { "UnsupportedTransactionVersion": 0 } })
+    );
+    assert_eq!(
+        (&new["err"], &new["block"]["transactions"][0]["transaction"][1]),
+        (&Value::Null, &json!("base64"))
+    );
 }
 
 #[test]
@@ -437,6 +566,15 @@ fn a_block_that_was_executed_before_anybody_subscribed_is_told_from_the_ledger()
     world.event(ChainEvent::Frozen(Arc::new(frozen(158, 157))));
     world.subscribe("logsSubscribe", json!(["all"]));
     world.bank(Commitment::Finalized, 158, |_| {});
-    let stored = world.fake.blocks[&Slot::new(158)].1.transactions[0].signature().to_string();
-    assert_eq!(world.moved().iter().map(|logs| logs["signature"].clone()).collect::<Vec<_>>(), [stored]);
+    let stored = world.fake.blocks[&Slot::new(158)].1.transactions[0]
+        .signature()
+        .to_string();
+    assert_eq!(
+        world
+            .moved()
+            .iter()
+            .map(|logs| logs["signature"].clone())
+            .collect::<Vec<_>>(),
+        [stored]
+    );
 }

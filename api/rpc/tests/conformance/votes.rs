@@ -46,7 +46,10 @@ fn forks_are_told_in_these_names_and_no_others() {
 fn a_node_that_follows_has_nulls_and_nobody_may_give_parameters() {
     let following = serde_json::to_value(TowerFacts::default()).expect("JSON");
     for absent in ["voteAccount", "root", "votedHash", "landed", "decision", "abstained"] {
-        assert!(following.get(absent).is_some_and(serde_json::Value::is_null), "{absent} is there, and null");
+        assert!(
+            following.get(absent).is_some_and(serde_json::Value::is_null),
+            "{absent} is there, and null"
+        );
     }
     for method in ["sundog_getTower", "sundog_getForks", "sundog_getMetricsPort"] {
         assert_eq!(Fake::default().error(method, json!([1]))["code"], -32602);

@@ -25,13 +25,26 @@ impl Draft<'_> {
         if !is_requested {
             let lamports = self.state.minimum_balance(PENDING.len()).max(before.lamports).max(1);
             let data = PENDING.to_vec();
-            self.put(gate, Account { lamports, data, owner: feature::ID, executable: false, rent_epoch: u64::MAX });
+            self.put(
+                gate,
+                Account {
+                    lamports,
+                    data,
+                    owner: feature::ID,
+                    executable: false,
+                    rent_epoch: u64::MAX,
+                },
+            );
             self.fund_vote_accounts(&gate);
         }
 
         let is_pending = !is_requested || before.data[0] == 0;
         if is_pending && timing == GateTiming::LedgerEpoch {
-            return if travels { Err(Refusal::NeedsLedgerEpoch) } else { Ok(()) };
+            return if travels {
+                Err(Refusal::NeedsLedgerEpoch)
+            } else {
+                Ok(())
+            };
         }
         let mut schedule = self.gate_schedule();
         if is_pending && schedule.get(&gate).is_none() {
@@ -61,7 +74,11 @@ impl Draft<'_> {
         let epochs = self.state.pace().schedule;
         let start_after = |count: u64| epochs.get_first_slot_in_epoch(epochs.get_epoch(slot + offset) + count) - offset;
         let slot_time_from = (timing == GateTiming::SlotTime).then(|| start_after(2));
-        ScheduledGate { gate, activates_at: start_after(1), slot_time_from }
+        ScheduledGate {
+            gate,
+            activates_at: start_after(1),
+            slot_time_from,
+        }
     }
 
     pub(super) fn gate_schedule(&self) -> GateSchedule {

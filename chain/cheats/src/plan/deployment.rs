@@ -29,10 +29,16 @@ impl Draft<'_> {
         let deployment_slot = [0; 8];
         let has_authority = [1];
         let header = [&DATA_TAG[..], &deployment_slot, &has_authority, &[0; 32]].concat();
-        let empty = || Account { data: header, owner: LOADER, ..Account::default() };
+        let empty = || Account {
+            data: header,
+            owner: LOADER,
+            ..Account::default()
+        };
         let mut data = self.get(&address).filter(is_program_data).unwrap_or_else(empty);
 
-        let start = usize::try_from(offset).unwrap_or(usize::MAX).saturating_add(AUTHORITY.end);
+        let start = usize::try_from(offset)
+            .unwrap_or(usize::MAX)
+            .saturating_add(AUTHORITY.end);
         let end = start.saturating_add(bytes.len());
         if end > ACCOUNT_BYTES_MAX {
             return Err(Refusal::AccountTooLarge(address));
@@ -52,13 +58,29 @@ impl Draft<'_> {
         let (address, _) = Pubkey::find_program_address(&[program.as_ref()], &LOADER);
         let data = [&PROGRAM_TAG[..], address.as_ref()].concat();
         let lamports = lamports.max(self.state.minimum_balance(data.len()));
-        self.set(program, Account { lamports, data, owner: LOADER, executable: true, rent_epoch: 0 })?;
+        self.set(
+            program,
+            Account {
+                lamports,
+                data,
+                owner: LOADER,
+                executable: true,
+                rent_epoch: 0,
+            },
+        )?;
         Ok(address)
     }
 
     pub(super) fn set_program_authority(&mut self, program: Pubkey, authority: Option<Pubkey>) -> Result<(), Refusal> {
-        let address = self.get(&program).as_ref().and_then(data_address).ok_or(Refusal::NotUpgradeable(program))?;
-        let mut data = self.get(&address).filter(is_program_data).ok_or(Refusal::NotUpgradeable(program))?;
+        let address = self
+            .get(&program)
+            .as_ref()
+            .and_then(data_address)
+            .ok_or(Refusal::NotUpgradeable(program))?;
+        let mut data = self
+            .get(&address)
+            .filter(is_program_data)
+            .ok_or(Refusal::NotUpgradeable(program))?;
         set_authority(&mut data, authority);
         self.set(address, data)
     }

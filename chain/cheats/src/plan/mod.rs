@@ -46,7 +46,10 @@ pub fn check(state: &dyn State, payload: &Payload) -> Result<(), Refusal> {
 /// # Errors
 /// If any of its cheats cannot be applied.
 pub fn plan(state: &dyn State, payload: &Payload) -> Result<Writes, Refusal> {
-    let mut draft = Draft { state, writes: Writes::new() };
+    let mut draft = Draft {
+        state,
+        writes: Writes::new(),
+    };
     match payload {
         Payload::Apply(cheats) => draft.apply_all(cheats)?,
         Payload::Stage { index, bytes, .. } if usize::from(*index) * PART_BYTES + bytes.len() > CHEATS_BYTES_MAX => {
@@ -82,7 +85,11 @@ pub(crate) struct Draft<'a> {
 
 impl Draft<'_> {
     pub(crate) fn get(&self, address: &Pubkey) -> Option<Account> {
-        let account = self.writes.get(address).cloned().or_else(|| self.state.account(address).map(Account::from));
+        let account = self
+            .writes
+            .get(address)
+            .cloned()
+            .or_else(|| self.state.account(address).map(Account::from));
         account.filter(|account| account.lamports > 0)
     }
 
@@ -94,7 +101,10 @@ impl Draft<'_> {
     /// Writes an account that a cheat names.
     pub(crate) fn set(&mut self, address: Pubkey, mut account: Account) -> Result<(), Refusal> {
         let before = self.get(&address).map(|before| before.owner);
-        if [before, Some(account.owner)].iter().any(|owner| is_protected(self.state, &address, owner.as_ref())) {
+        if [before, Some(account.owner)]
+            .iter()
+            .any(|owner| is_protected(self.state, &address, owner.as_ref()))
+        {
             return Err(Refusal::Protected(address));
         }
         if account.data.len() > ACCOUNT_BYTES_MAX {
@@ -120,7 +130,9 @@ impl Draft<'_> {
             _ if program::is_program_data(account) => program::DEPLOYED,
             _ => return,
         };
-        let Some(field) = account.data.get_mut(field).and_then(|field| field.first_chunk_mut()) else { return };
+        let Some(field) = account.data.get_mut(field).and_then(|field| field.first_chunk_mut()) else {
+            return;
+        };
         if u64::from_le_bytes(*field) >= self.shown_clock().slot {
             field.fill(0);
         }
@@ -129,7 +141,12 @@ impl Draft<'_> {
     fn take_parts(&mut self, sender: u64, parts: u16, digest: &[u8; 32]) -> Result<Vec<u8>, Refusal> {
         let mut bytes = Vec::new();
         for address in (0..parts).map(|index| part_address(sender, index)) {
-            bytes.extend(self.get(&address).filter(|part| part.owner == PROGRAM).ok_or(Refusal::Incomplete)?.data);
+            bytes.extend(
+                self.get(&address)
+                    .filter(|part| part.owner == PROGRAM)
+                    .ok_or(Refusal::Incomplete)?
+                    .data,
+            );
             self.put(address, Account::default());
         }
         let is_whole = Sha256::digest(&bytes)[..] == digest[..];
@@ -143,19 +160,28 @@ impl Draft<'_> {
     fn apply(&mut self, cheat: &Cheat) -> Result<(), Refusal> {
         match cheat {
             Cheat::SetAccount { address, change } => self.set_account(*address, change),
-            Cheat::SetTokenAccount { owner, mint, program, change } => {
-                self.set_token_account(owner, mint, program, change)
-            }
+            Cheat::SetTokenAccount {
+                owner,
+                mint,
+                program,
+                change,
+            } => self.set_token_account(owner, mint, program, change),
             Cheat::TimeTravel(destination) => self.travel(*destination),
             Cheat::PauseClock => self.pause(true),
             Cheat::ResumeClock => self.pause(false),
             Cheat::ResetAccount(address) => {
                 let data = self.get(address).and_then(|account| program::data_address(&account));
-                [*address].into_iter().chain(data).try_for_each(|address| self.reset(address))
+                [*address]
+                    .into_iter()
+                    .chain(data)
+                    .try_for_each(|address| self.reset(address))
             }
-            Cheat::WriteProgram { program, offset, bytes, authority } => {
-                self.write_program(*program, *offset, bytes, *authority)
-            }
+            Cheat::WriteProgram {
+                program,
+                offset,
+                bytes,
+                authority,
+            } => self.write_program(*program, *offset, bytes, *authority),
             Cheat::SetProgramAuthority { program, authority } => self.set_program_authority(*program, *authority),
             Cheat::Import { address, account } => self.import(*address, account),
             Cheat::PutAccount { address, change } => self.put_account(*address, change),
@@ -178,7 +204,10 @@ impl Draft<'_> {
     fn import(&mut self, address: Pubkey, account: &AccountChange) -> Result<(), Refusal> {
         let local = self.get(&address);
         if let Some(marker) = markers::unmark(self, &address) {
-            return self.set_account(address, &provisional::merge(&marker, &local.unwrap_or_default(), account));
+            return self.set_account(
+                address,
+                &provisional::merge(&marker, &local.unwrap_or_default(), account),
+            );
         }
         if local.is_some() || was_closed(self.state, &address) {
             return Ok(());
@@ -190,13 +219,24 @@ impl Draft<'_> {
         if change.lamports.is_some() || *change == AccountChange::default() || self.get(&address).is_some() {
             return self.set_account(address, change);
         }
-        let lamports = self.state.minimum_balance(change.data.as_ref().map_or(0, Vec::len)).max(1);
-        self.set_account(address, &AccountChange { lamports: Some(lamports), ..change.clone() })
+        let lamports = self
+            .state
+            .minimum_balance(change.data.as_ref().map_or(0, Vec::len))
+            .max(1);
+        self.set_account(
+            address,
+            &AccountChange {
+                lamports: Some(lamports),
+                ..change.clone()
+            },
+        )
     }
 
     fn reset_network(&mut self, remove: &[Pubkey]) -> Result<(), Refusal> {
         for address in remove {
-            let Some(account) = self.state.account(address) else { continue };
+            let Some(account) = self.state.account(address) else {
+                continue;
+            };
             let is_marker = is_tombstone(&account) || provisional::is_marker(&account);
             if is_marker || !is_protected(self.state, address, Some(account.owner())) {
                 self.put(*address, Account::default());
@@ -216,7 +256,8 @@ impl Draft<'_> {
         };
         self.set(address, account)?;
         markers::note_change(self, &address, change);
-        self.writes.extend((change.lamports == Some(0)).then(|| tombstone(&address)));
+        self.writes
+            .extend((change.lamports == Some(0)).then(|| tombstone(&address)));
         Ok(())
     }
 

@@ -40,7 +40,9 @@ impl Travel {
         self.offset.slots += distance;
         self.gates.follow_travel(self.offset.ledger.slot, distance);
 
-        let Some(timeline) = &mut self.timeline else { return Ok(()) };
+        let Some(timeline) = &mut self.timeline else {
+            return Ok(());
+        };
         if distance > 0 {
             timeline.jump(self.offset.ledger.slot, self.offset.slots);
         }
@@ -51,7 +53,10 @@ impl Travel {
     fn add_seconds(&mut self, seconds: i64) {
         if self.offset.paused_at.is_none() && seconds > 0 {
             // During a hold, the offset is lower than the time that is shown.
-            self.offset.seconds = self.shown.unix_timestamp.saturating_sub(self.offset.ledger.unix_timestamp);
+            self.offset.seconds = self
+                .shown
+                .unix_timestamp
+                .saturating_sub(self.offset.ledger.unix_timestamp);
         }
         self.offset.seconds = self.offset.seconds.saturating_add(seconds);
         self.offset.paused_at = self.offset.paused_at.map(|timestamp| timestamp.saturating_add(seconds));
@@ -68,15 +73,25 @@ impl Travel {
 impl Draft<'_> {
     /// The Clock sysvar as programs see it.
     pub(super) fn shown_clock(&self) -> Clock {
-        self.get(&sysvar::clock::ID).and_then(|clock| bincode::deserialize(&clock.data).ok()).unwrap_or_default()
+        self.get(&sysvar::clock::ID)
+            .and_then(|clock| bincode::deserialize(&clock.data).ok())
+            .unwrap_or_default()
     }
 
     fn read_clock(&self) -> Travel {
         let shown = self.shown_clock();
         let stored = self.get(&LEDGER_CLOCK).as_ref().and_then(Offset::read);
-        let offset = stored.unwrap_or_else(|| Offset { ledger: shown.clone(), ..Offset::default() });
+        let offset = stored.unwrap_or_else(|| Offset {
+            ledger: shown.clone(),
+            ..Offset::default()
+        });
         let timeline = self.get(&TIMELINE).as_ref().and_then(Timeline::read);
-        Travel { shown, offset, timeline, gates: self.gate_schedule() }
+        Travel {
+            shown,
+            offset,
+            timeline,
+            gates: self.gate_schedule(),
+        }
     }
 
     /// The block's ledger slot, and how far its number is ahead of that.
@@ -86,13 +101,21 @@ impl Draft<'_> {
     }
 
     fn write_clock(&mut self, travel: &Travel) -> Result<(), Refusal> {
-        let clock = travel.offset.show_on(travel.timeline.as_ref(), &travel.shown, &self.state.pace());
+        let clock = travel
+            .offset
+            .show_on(travel.timeline.as_ref(), &travel.shown, &self.state.pace());
         if clock.unix_timestamp > TIMESTAMP_MAX {
             return Err(Refusal::TooFar);
         }
 
         let data = bincode::serialize(&clock).expect("plain numbers always encode");
-        self.put(sysvar::clock::ID, Account { data, ..self.get(&sysvar::clock::ID).unwrap_or_default() });
+        self.put(
+            sysvar::clock::ID,
+            Account {
+                data,
+                ..self.get(&sysvar::clock::ID).unwrap_or_default()
+            },
+        );
         self.put(LEDGER_CLOCK, travel.offset.to_account());
         if let Some(timeline) = &travel.timeline {
             self.put(TIMELINE, timeline.to_account());
@@ -163,7 +186,11 @@ impl Draft<'_> {
     pub(super) fn catch_up(&mut self, slot: u64, timestamp: i64) -> Result<(), Refusal> {
         let mut travel = self.read_clock();
         let keeps_time = travel.offset.paused_at.is_some() || travel.offset.seconds < 0;
-        let seconds = if keeps_time { 0 } else { timestamp.saturating_sub(travel.shown.unix_timestamp).max(0) };
+        let seconds = if keeps_time {
+            0
+        } else {
+            timestamp.saturating_sub(travel.shown.unix_timestamp).max(0)
+        };
         if slot <= travel.shown.slot && seconds == 0 {
             return Ok(());
         }
@@ -185,7 +212,10 @@ impl Draft<'_> {
         }
 
         travel.shown = ledger.clone();
-        travel.offset = Offset { ledger, ..Offset::default() };
+        travel.offset = Offset {
+            ledger,
+            ..Offset::default()
+        };
         self.write_clock(&travel)
     }
 }

@@ -37,7 +37,10 @@ impl BlsCache {
     /// An empty cache, which allocates nothing.
     #[must_use]
     pub const fn new(scheme: Scheme) -> Self {
-        Self { scheme, messages: Mutex::new(VecDeque::new()) }
+        Self {
+            scheme,
+            messages: Mutex::new(VecDeque::new()),
+        }
     }
 
     /// How votes are signed.
@@ -80,12 +83,15 @@ impl BlsCache {
 
     fn is_known_sum(&self, groups: &[(&[u8], Vec<&Key>)], signature: &Signature) -> bool {
         let mut signed = groups.iter().filter(|(_, keys)| !keys.is_empty());
-        let (Some((message, keys)), None) = (signed.next(), signed.next()) else { return false };
+        let (Some((message, keys)), None) = (signed.next(), signed.next()) else {
+            return false;
+        };
         // Verification refuses keys that cancel out, although their signatures add up.
         if signature.0[0] & INFINITY != 0 {
             return false;
         }
-        self.signatures_of(message, keys).is_some_and(|parts| self.scheme.aggregate(parts.iter()) == *signature)
+        self.signatures_of(message, keys)
+            .is_some_and(|parts| self.scheme.aggregate(parts.iter()) == *signature)
     }
 
     fn signatures_of(&self, message: &[u8], keys: &[&Key]) -> Option<Vec<Signature>> {
@@ -114,7 +120,11 @@ fn entry<'a>(messages: &'a mut VecDeque<Message>, bytes: &[u8]) -> &'a mut Messa
     if messages.len() == MESSAGES_MAX {
         messages.pop_front();
     }
-    messages.push_back(Message { bytes: bytes.to_vec(), prepared: Arc::default(), valid: BTreeMap::new() });
+    messages.push_back(Message {
+        bytes: bytes.to_vec(),
+        prepared: Arc::default(),
+        valid: BTreeMap::new(),
+    });
     messages.back_mut().expect("it was just added")
 }
 
@@ -133,10 +143,16 @@ mod tests {
         let ours = cache.sign(&us, b"x");
         let theirs = Scheme::Bls.sign(&peer, b"x");
         let forged = Scheme::Bls.sign(&liar, b"y");
-        assert_eq!(cache.holds_each(b"x", &[(peer.key(), &theirs), (liar.key(), &forged)]), [true, false]);
+        assert_eq!(
+            cache.holds_each(b"x", &[(peer.key(), &theirs), (liar.key(), &forged)]),
+            [true, false]
+        );
 
         let check = |message: &[u8], keys: &[&Keypair], parts: &[Signature]| {
-            let groups = [(message, keys.iter().map(|each| each.key()).collect()), (&b"z"[..], Vec::new())];
+            let groups = [
+                (message, keys.iter().map(|each| each.key()).collect()),
+                (&b"z"[..], Vec::new()),
+            ];
             let sum = Scheme::Bls.aggregate(parts.iter());
             assert_eq!(cache.holds(&groups, &sum), Scheme::Bls.holds(&groups, &sum));
             (cache.is_known_sum(&groups, &sum), cache.holds(&groups, &sum))
@@ -146,7 +162,10 @@ mod tests {
         assert_eq!(check(b"x", &[&us, &peer], &[ours]), (false, false));
         assert_eq!(check(b"x", &[&us, &liar], &[ours, forged]), (false, false));
         assert_eq!(check(b"x", &[], &[]), (false, false));
-        assert_eq!(check(b"x", &[&us, &liar], &[ours, Scheme::Bls.sign(&liar, b"x")]), (false, true));
+        assert_eq!(
+            check(b"x", &[&us, &liar], &[ours, Scheme::Bls.sign(&liar, b"x")]),
+            (false, true)
+        );
     }
 
     #[test]
@@ -161,6 +180,9 @@ mod tests {
         for message in 1..=MESSAGES_MAX as u8 {
             cache.remember(&[message], first.key(), &signature);
         }
-        assert_eq!([0, 1].map(|message| cache.signatures_of(&[message], &[first.key()]).is_some()), [false, true]);
+        assert_eq!(
+            [0, 1].map(|message| cache.signatures_of(&[message], &[first.key()]).is_some()),
+            [false, true]
+        );
     }
 }

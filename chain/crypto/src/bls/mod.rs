@@ -68,7 +68,10 @@ impl Key {
         let point = PubkeyAffine::try_from(bls::PubkeyCompressed(bytes)).ok()?;
         // SAFETY: the wrapper asserts a proof of possession, and has no bearing on memory. The vote program checks that
         // proof before it stores a key, and a genesis is trusted.
-        Some(Self { bytes, point: unsafe { PopVerified::new_unchecked(point) } })
+        Some(Self {
+            bytes,
+            point: unsafe { PopVerified::new_unchecked(point) },
+        })
     }
 
     /// The compressed key.
@@ -152,11 +155,15 @@ impl Scheme {
     pub fn holds(self, groups: &[(&[u8], Vec<&Key>)], signature: &Signature) -> bool {
         let groups: Vec<&(&[u8], Vec<&Key>)> = groups.iter().filter(|(_, keys)| !keys.is_empty()).collect();
         if self == Self::StandIn {
-            let each = groups.iter().flat_map(|(message, keys)| keys.iter().map(|key| checksum(key, message)));
+            let each = groups
+                .iter()
+                .flat_map(|(message, keys)| keys.iter().map(|key| checksum(key, message)));
             return !groups.is_empty() && Signature::of_checksum(each.fold(0, u64::wrapping_add)) == *signature;
         }
         let sums: Option<Vec<_>> = groups.iter().map(|(_, keys)| sum_of(keys)).collect();
-        let Some((sums, point)) = sums.zip(signature.point()) else { return false };
+        let Some((sums, point)) = sums.zip(signature.point()) else {
+            return false;
+        };
         let messages = groups.iter().map(|(message, _)| *message);
         SignatureProjective::verify_distinct_aggregated(sums.iter(), &point, messages).is_ok()
     }
@@ -194,7 +201,9 @@ impl Scheme {
             return Some(Signature::of_checksum(first_word(compressed)));
         }
         let point = SignatureAffineUnchecked::try_from(bls::SignatureCompressed(*compressed)).ok()?;
-        SignatureProjective::aggregate([point].iter()).ok().map(Signature::of_point)
+        SignatureProjective::aggregate([point].iter())
+            .ok()
+            .map(Signature::of_point)
     }
 }
 
@@ -205,7 +214,11 @@ fn holds_each_prepared(prepared: &PreparedHashedMessage, signed: &[(&Key, &Signa
         return vec![true; signed.len()];
     }
     let holds = |key: &Key, point| key.point.verify_signature_prepared(&point, prepared).is_ok();
-    signed.iter().zip(points).map(|((key, _), point)| point.is_some_and(|point| holds(key, point))).collect()
+    signed
+        .iter()
+        .zip(points)
+        .map(|((key, _), point)| point.is_some_and(|point| holds(key, point)))
+        .collect()
 }
 
 fn sum_of(keys: &[&Key]) -> Option<PopVerified<PubkeyProjective>> {
@@ -226,7 +239,8 @@ fn batch_holds(message: &PreparedHashedMessage, signed: &[(&Key, &Signature)], p
     let weights: Vec<_> = (0..signed.len() as u64).map(|place| weight(&digest(place))).collect();
     let signature = SignatureProjective::aggregate_with_scalars(points.iter(), weights.iter());
     let key = PubkeyProjective::aggregate_with_scalars(signed.iter().map(|(key, _)| &key.point), weights.iter());
-    key.and_then(|key| key.verify_signature_prepared(&signature?, message)).is_ok()
+    key.and_then(|key| key.verify_signature_prepared(&signature?, message))
+        .is_ok()
 }
 
 /// A scalar with 127 bits of a digest.
@@ -235,7 +249,12 @@ fn weight<S: From<u64> + Add<Output = S> + Mul<Output = S>>(digest: &[u8]) -> S 
 }
 
 fn checksum(key: &Key, message: &[u8]) -> u64 {
-    first_word(&Sha256::new().chain_update(&key.bytes[..12]).chain_update(message).finalize())
+    first_word(
+        &Sha256::new()
+            .chain_update(&key.bytes[..12])
+            .chain_update(message)
+            .finalize(),
+    )
 }
 
 fn first_word(bytes: &[u8]) -> u64 {
@@ -247,7 +266,9 @@ mod tests {
     use super::*;
 
     fn voters() -> Vec<Keypair> {
-        (1..=4).map(|seed| Keypair::derive(&solana_keypair::Keypair::new_from_array([seed; 32]))).collect()
+        (1..=4)
+            .map(|seed| Keypair::derive(&solana_keypair::Keypair::new_from_array([seed; 32])))
+            .collect()
     }
 
     #[test]
@@ -270,7 +291,10 @@ mod tests {
         let voters = voters();
         for scheme in [Scheme::Bls, Scheme::StandIn] {
             let check = |signatures: &[Signature]| {
-                scheme.holds_each(b"x", &voters.iter().map(Keypair::key).zip(signatures).collect::<Vec<_>>())
+                scheme.holds_each(
+                    b"x",
+                    &voters.iter().map(Keypair::key).zip(signatures).collect::<Vec<_>>(),
+                )
             };
             let mut signatures: Vec<_> = voters.iter().map(|voter| scheme.sign(voter, b"x")).collect();
             assert_eq!(check(&signatures), [true; 4]);

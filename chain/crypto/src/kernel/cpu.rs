@@ -37,7 +37,11 @@ impl Cpu {
     /// [`CpuError::Settled`] if another limit was set, or if a kernel was chosen without one.
     pub fn set_limit(self) -> Result<(), CpuError> {
         let limit = *LIMIT.get_or_init(|| self);
-        if limit == self { Ok(()) } else { Err(CpuError::Settled(limit)) }
+        if limit == self {
+            Ok(())
+        } else {
+            Err(CpuError::Settled(limit))
+        }
     }
 
     /// Whether the limit allows this class. A kernel must still ask the processor for each feature that it needs.
@@ -78,7 +82,8 @@ impl FromStr for Cpu {
 
     fn from_str(text: &str) -> Result<Self, CpuError> {
         let mut all = [Self::Portable, Self::Avx2, Self::Avx512].into_iter();
-        all.find(|cpu| cpu.name().eq_ignore_ascii_case(text)).ok_or_else(|| CpuError::Unknown(text.to_owned()))
+        all.find(|cpu| cpu.name().eq_ignore_ascii_case(text))
+            .ok_or_else(|| CpuError::Unknown(text.to_owned()))
     }
 }
 

@@ -19,7 +19,11 @@ fn statement(signer: &Address, message: &[u8]) -> Vec<u8> {
 pub fn sign(authority: &Keypair, transaction: &mut VersionedTransaction, verifier: &Verifier) -> Vec<Address> {
     let message = transaction.message.serialize();
     let mut impersonated = Vec::new();
-    for (signature, signer) in transaction.signatures.iter_mut().zip(transaction.message.static_account_keys()) {
+    for (signature, signer) in transaction
+        .signatures
+        .iter_mut()
+        .zip(transaction.message.static_account_keys())
+    {
         if !verifier.holds(signer, &message, signature) {
             *signature = authority.sign_message(&statement(signer, &message));
             impersonated.push(*signer);
@@ -47,6 +51,7 @@ impl Verifier {
     /// Whether the chain's cheat authority has signed for those signers of a transaction who did not.
     #[must_use]
     pub fn is_impersonation(&self, transaction: &VersionedTransaction) -> bool {
-        self.cheat_authority.is_some_and(|authority| is_authorized(&authority, transaction, self))
+        self.cheat_authority
+            .is_some_and(|authority| is_authorized(&authority, transaction, self))
     }
 }

@@ -35,7 +35,13 @@ impl KeyCache {
         // Another thread may have added it in the meantime.
         if set.iter().all(|entry| entry.key != *key) {
             set.truncate(WAYS - 1);
-            set.insert(0, Entry { key: *key, precomputed: None });
+            set.insert(
+                0,
+                Entry {
+                    key: *key,
+                    precomputed: None,
+                },
+            );
         }
     }
 
@@ -63,7 +69,10 @@ impl KeyCache {
 
     #[cfg(test)]
     pub(super) fn count(&self) -> usize {
-        self.0.iter().map(|set| set.lock().expect("no test panicked").len()).sum()
+        self.0
+            .iter()
+            .map(|set| set.lock().expect("no test panicked").len())
+            .sum()
     }
 }
 
@@ -83,7 +92,9 @@ mod tests {
             bytes[..2].fill(0);
             Pubkey::new_from_array(bytes)
         });
-        keys.filter(|key| PrecomputedKey::new(key).is_some()).take(count).collect()
+        keys.filter(|key| PrecomputedKey::new(key).is_some())
+            .take(count)
+            .collect()
     }
 
     #[test]

@@ -111,7 +111,11 @@ impl Sign for Identity {
     }
 
     fn sign(&self, role: SignRole, message: &[u8]) -> Signature {
-        assert!(fits_role(role, message), "a message of {} bytes is not a {role:?}", message.len());
+        assert!(
+            fits_role(role, message),
+            "a message of {} bytes is not a {role:?}",
+            message.len()
+        );
         self.0.sign_message(message)
     }
 }

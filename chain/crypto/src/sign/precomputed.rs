@@ -49,7 +49,11 @@ impl PrecomputedKey {
         let [r, s] = halves(check.signature.as_array());
         let s = Scalar::from_canonical_bytes(s).into_option()?;
 
-        let hash = Sha512::new().chain_update(r).chain_update(check.signer).chain_update(check.message).finalize();
+        let hash = Sha512::new()
+            .chain_update(r)
+            .chain_update(check.signer)
+            .chain_update(check.message)
+            .finalize();
         let k = Scalar::from_bytes_mod_order_wide(&hash.into());
         let [k_low, k_high] = halves(k.as_bytes()).map(HalfWidthScalar::from_bytes);
 
@@ -85,10 +89,16 @@ impl Batch {
 
         let expected = EdwardsPoint::compress_batch_alloc(&self.expected);
         let pairs = self.claimed.into_iter().zip(expected);
-        pairs.filter_map(|((index, claimed), expected)| (claimed == expected).then_some(index)).collect()
+        pairs
+            .filter_map(|((index, claimed), expected)| (claimed == expected).then_some(index))
+            .collect()
     }
 }
 
 fn halves<const HALF: usize>(bytes: &[u8]) -> [[u8; HALF]; 2] {
-    bytes.as_chunks().0.try_into().expect("the bytes are twice as long as a half")
+    bytes
+        .as_chunks()
+        .0
+        .try_into()
+        .expect("the bytes are twice as long as a half")
 }

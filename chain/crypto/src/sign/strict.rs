@@ -36,9 +36,14 @@ mod tests {
 
     /// The answers of the library's strict and plain checks.
     fn oracle(key: &[u8; 32], message: &[u8], signature: &[u8; 64]) -> (bool, bool) {
-        let Ok(key) = VerifyingKey::from_bytes(key) else { return (false, false) };
+        let Ok(key) = VerifyingKey::from_bytes(key) else {
+            return (false, false);
+        };
         let signature = ed25519_dalek::Signature::from_bytes(signature);
-        (key.verify_strict(message, &signature).is_ok(), key.verify(message, &signature).is_ok())
+        (
+            key.verify_strict(message, &signature).is_ok(),
+            key.verify(message, &signature).is_ok(),
+        )
     }
 
     /// Asserts that a precomputed key agrees with the library's strict check, and returns the answers of the strict and
@@ -52,14 +57,30 @@ mod tests {
 
         // The case shares its batch with two valid signatures, and must not affect them.
         let (neighbor, neighbor_key, neighbor_signature) = &*NEIGHBOR;
-        let valid = Check { signer: neighbor, message: b"valid", signature: neighbor_signature };
+        let valid = Check {
+            signer: neighbor,
+            message: b"valid",
+            signature: neighbor_signature,
+        };
         let mut batch = Batch::default();
         batch.push(0, &valid, neighbor_key);
         if let Some(key) = PrecomputedKey::new(&signer) {
-            batch.push(1, &Check { signer: &signer, message, signature: &signature }, &key);
+            batch.push(
+                1,
+                &Check {
+                    signer: &signer,
+                    message,
+                    signature: &signature,
+                },
+                &key,
+            );
         }
         batch.push(2, &valid, neighbor_key);
-        assert_eq!(batch.valid(), if strict { vec![0, 1, 2] } else { vec![0, 2] }, "{signer} {signature}");
+        assert_eq!(
+            batch.valid(),
+            if strict { vec![0, 1, 2] } else { vec![0, 2] },
+            "{signer} {signature}"
+        );
 
         (strict, plain)
     }
@@ -67,7 +88,11 @@ mod tests {
     static NEIGHBOR: LazyLock<(Pubkey, PrecomputedKey, Signature)> = LazyLock::new(|| {
         let signer = SigningKey::from_bytes(&[1; 32]);
         let key = Pubkey::new_from_array(signer.verifying_key().to_bytes());
-        (key, PrecomputedKey::new(&key).expect("an honest key"), Signature::from(signer.sign(b"valid").to_bytes()))
+        (
+            key,
+            PrecomputedKey::new(&key).expect("an honest key"),
+            Signature::from(signer.sign(b"valid").to_bytes()),
+        )
     });
 
     fn joined(r: &[u8; 32], s: &[u8; 32]) -> [u8; 64] {
@@ -79,7 +104,12 @@ mod tests {
 
     fn challenge(r: &[u8; 32], key: &[u8; 32], message: &[u8]) -> Scalar {
         Scalar::from_bytes_mod_order_wide(
-            &Sha512::new().chain_update(r).chain_update(key).chain_update(message).finalize().into(),
+            &Sha512::new()
+                .chain_update(r)
+                .chain_update(key)
+                .chain_update(message)
+                .finalize()
+                .into(),
         )
     }
 
@@ -180,7 +210,10 @@ mod tests {
                 }
             }
         }
-        assert!(plainly > 20, "{plainly}: what only the strict check refuses was among them");
+        assert!(
+            plainly > 20,
+            "{plainly}: what only the strict check refuses was among them"
+        );
     }
 
     /// A key and a point R, each with a small-order part or nothing else, and a scalar that solves the equation when
@@ -189,8 +222,10 @@ mod tests {
     fn parts_of_small_order_get_the_librarys_answer() {
         let mut rng = ChaCha8Rng::seed_from_u64(3);
         let mut counts = [[0; 2]; 2];
-        for (number, (in_key, in_r)) in
-            EIGHT_TORSION.iter().flat_map(|a| EIGHT_TORSION.iter().map(move |r| (a, r))).enumerate()
+        for (number, (in_key, in_r)) in EIGHT_TORSION
+            .iter()
+            .flat_map(|a| EIGHT_TORSION.iter().map(move |r| (a, r)))
+            .enumerate()
         {
             for r in [Scalar::ZERO, scalar(&mut rng)] {
                 for a in [Scalar::ZERO, scalar(&mut rng)] {
@@ -207,6 +242,9 @@ mod tests {
             }
         }
         let [[neither, plain_only], [none, both]] = counts;
-        assert!(neither > 500 && plain_only > 300 && none == 0 && both > 100, "{counts:?}");
+        assert!(
+            neither > 500 && plain_only > 300 && none == 0 && both > 100,
+            "{counts:?}"
+        );
     }
 }

@@ -42,8 +42,13 @@ pub struct Verifier {
 
 impl Default for Verifier {
     fn default() -> Self {
-        let shards = (0..SHARDS).map(|_| Mutex::new(vec![[[0; 32]; WAYS]; HELD_SETS])).collect();
-        Self { shards, ..Self::of_keys() }
+        let shards = (0..SHARDS)
+            .map(|_| Mutex::new(vec![[[0; 32]; WAYS]; HELD_SETS]))
+            .collect();
+        Self {
+            shards,
+            ..Self::of_keys()
+        }
     }
 }
 
@@ -51,13 +56,19 @@ impl Verifier {
     /// This verifier, for a cluster that signs Alpenglow's votes in another way.
     #[must_use]
     pub fn with_scheme(self, scheme: Scheme) -> Self {
-        Self { bls: BlsCache::new(scheme), ..self }
+        Self {
+            bls: BlsCache::new(scheme),
+            ..self
+        }
     }
 
     /// This verifier, for a chain whose genesis names this key as its cheat authority.
     #[must_use]
     pub fn with_cheat_authority(self, cheat_authority: Option<Pubkey>) -> Self {
-        Self { cheat_authority, ..self }
+        Self {
+            cheat_authority,
+            ..self
+        }
     }
 
     /// How Alpenglow's votes are signed.
@@ -75,20 +86,32 @@ impl Verifier {
     /// A verifier without a cache: for signatures that are seldom checked, and as a baseline for measurements.
     #[must_use]
     pub fn without_memory() -> Self {
-        Self { keys: None, shards: Box::default(), bls: BlsCache::new(Scheme::Bls), cheat_authority: None }
+        Self {
+            keys: None,
+            shards: Box::default(),
+            bls: BlsCache::new(Scheme::Bls),
+            cheat_authority: None,
+        }
     }
 
     /// A verifier that caches keys only.
     #[must_use]
     pub fn of_keys() -> Self {
-        Self { keys: Some(KeyCache::new()), ..Self::without_memory() }
+        Self {
+            keys: Some(KeyCache::new()),
+            ..Self::without_memory()
+        }
     }
 
     /// Whether `signer` signed the message, by the strict check; remembered if so. For messages that may arrive again:
     /// transactions, votes, gossip values.
     #[must_use]
     pub fn holds(&self, signer: &Pubkey, message: &[u8], signature: &Signature) -> bool {
-        self.holds_all(&[Check { signer, message, signature }]) == [true]
+        self.holds_all(&[Check {
+            signer,
+            message,
+            signature,
+        }]) == [true]
     }
 
     /// Like [`Self::holds`] for many signatures, which then share some of the work.
@@ -132,8 +155,15 @@ impl Verifier {
         let mut places = Vec::with_capacity(transactions.len());
         for (place, (transaction, message)) in transactions.iter().zip(messages).enumerate() {
             let message = message.as_ref();
-            let signed = transaction.signatures.iter().zip(transaction.message.static_account_keys());
-            checks.extend(signed.map(|(signature, signer)| Check { signer, message, signature }));
+            let signed = transaction
+                .signatures
+                .iter()
+                .zip(transaction.message.static_account_keys());
+            checks.extend(signed.map(|(signature, signer)| Check {
+                signer,
+                message,
+                signature,
+            }));
             places.resize(checks.len(), place);
         }
         let bad = self.holds_all(&checks).into_iter().position(|holds| !holds);
@@ -142,7 +172,10 @@ impl Verifier {
 
     fn verify_all(&self, checks: &[Check<'_>]) -> Vec<bool> {
         let Some(keys) = &self.keys else {
-            return checks.iter().map(|check| verify(check.signer, check.message, check.signature)).collect();
+            return checks
+                .iter()
+                .map(|check| verify(check.signer, check.message, check.signature))
+                .collect();
         };
 
         let mut answers = vec![false; checks.len()];
@@ -181,7 +214,11 @@ impl Verifier {
     /// pings.
     #[must_use]
     pub fn holds_once(&self, signer: &Pubkey, message: &[u8], signature: &Signature) -> bool {
-        self.verify_all(&[Check { signer, message, signature }]) == [true]
+        self.verify_all(&[Check {
+            signer,
+            message,
+            signature,
+        }]) == [true]
     }
 
     /// Poisoning can be ignored: no step between two consistent states of a cache panics.
@@ -231,7 +268,11 @@ mod tests {
 
     fn held(verifier: &Verifier) -> usize {
         let of = |shard: &Shard| shard.iter().flatten().filter(|proof| **proof != [0; 32]).count();
-        verifier.shards.iter().map(|shard| of(&shard.lock().expect("alive"))).sum()
+        verifier
+            .shards
+            .iter()
+            .map(|shard| of(&shard.lock().expect("alive")))
+            .sum()
     }
 
     #[test]
@@ -292,11 +333,17 @@ mod tests {
                 .iter()
                 .map(|(other, signer, message, signature, by_other)| {
                     let signer = if *by_other { other } else { signer };
-                    Check { signer, message, signature }
+                    Check {
+                        signer,
+                        message,
+                        signature,
+                    }
                 })
                 .collect();
-            let expected: Vec<_> =
-                checks.iter().map(|check| verify(check.signer, check.message, check.signature)).collect();
+            let expected: Vec<_> = checks
+                .iter()
+                .map(|check| verify(check.signer, check.message, check.signature))
+                .collect();
             for verifier in verifiers.iter().chain([&verifiers[0]]) {
                 assert_eq!(verifier.holds_all(&checks), expected);
             }
@@ -322,7 +369,10 @@ mod tests {
                     );
                     let message = VersionedMessage::Legacy(message);
                     let bytes = message.serialize();
-                    let signatures = signers[..count.into()].iter().map(|signer| signed(signer, &bytes)).collect();
+                    let signatures = signers[..count.into()]
+                        .iter()
+                        .map(|signer| signed(signer, &bytes))
+                        .collect();
                     VersionedTransaction { signatures, message }
                 })
                 .collect();
@@ -346,10 +396,16 @@ mod tests {
             let unsigned = |transaction: &VersionedTransaction| {
                 let (message, held) = (transaction.message.serialize(), &transaction.signatures);
                 held.len() != usize::from(transaction.message.header().num_required_signatures)
-                    || !held.iter().zip(&keys).all(|(signature, key)| verify(key, &message, signature))
+                    || !held
+                        .iter()
+                        .zip(&keys)
+                        .all(|(signature, key)| verify(key, &message, signature))
             };
             let messages: Vec<_> = made.iter().map(|transaction| transaction.message.serialize()).collect();
-            assert_eq!(verifier.first_unsigned(&made, &messages), made.iter().position(unsigned));
+            assert_eq!(
+                verifier.first_unsigned(&made, &messages),
+                made.iter().position(unsigned)
+            );
         }
     }
 

@@ -39,8 +39,13 @@ impl Indexes<'_> {
     /// See [`crate::Ledger::merge_indexes`].
     pub(crate) fn merge(&self) -> Result<Batch, LedgerError> {
         let mut batch = Batch::default();
-        let Some((first, last)) = self.next_run()? else { return Ok(batch) };
-        let mut run = Run { first, buckets: Default::default() };
+        let Some((first, last)) = self.next_run()? else {
+            return Ok(batch);
+        };
+        let mut run = Run {
+            first,
+            buckets: Default::default(),
+        };
         let mut merged = Vec::new();
         for (index, buckets) in Index::ALL.into_iter().zip(&mut run.buckets) {
             let mut postings = Vec::new();
@@ -66,7 +71,9 @@ impl Indexes<'_> {
 
     /// The first and the last slot of the next run, if it is full.
     fn next_run(&self) -> Result<Option<(Slot, Slot)>, LedgerError> {
-        let Some(root) = self.ledger.root()? else { return Ok(None) };
+        let Some(root) = self.ledger.root()? else {
+            return Ok(None);
+        };
         let (mut run, mut transactions) = (None, 0);
         for (blocks, (key, row)) in (1..).zip(self.recent_tables(Index::Signatures, self.first_recent()?, root)?) {
             let slot = keys::slot_at_end(&key, 9)?;
@@ -103,7 +110,8 @@ impl Sweep<'_> {
                 for (index, buckets) in Index::ALL.into_iter().zip(run.buckets) {
                     self.room = self.room.saturating_sub(buckets.len());
                     for bucket in buckets {
-                        self.batch.delete(index.space(), keys::bucket(bucket, run.first).to_vec());
+                        self.batch
+                            .delete(index.space(), keys::bucket(bucket, run.first).to_vec());
                     }
                 }
             }

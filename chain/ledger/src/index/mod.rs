@@ -65,7 +65,11 @@ const fn bucket(fingerprint: u64) -> u16 {
 
 /// Eight bytes of the scalar, because a signer can repeat the other half at will.
 pub(crate) fn signature_fingerprint(signature: &Signature) -> u64 {
-    u64::from_le_bytes(*signature.as_ref()[32..].first_chunk().expect("a signature has 64 bytes"))
+    u64::from_le_bytes(
+        *signature.as_ref()[32..]
+            .first_chunk()
+            .expect("a signature has 64 bytes"),
+    )
 }
 
 /// A transaction may name any 32 bytes, so only a cryptographic hash keeps it out of another address's history.
@@ -85,9 +89,16 @@ pub(crate) fn put_tables(batch: &mut Batch, slot: Slot, transactions: &[Executed
     for (position, executed) in (0..).zip(transactions) {
         signatures.push(Posting::new(signature_fingerprint(&executed.signature()), position));
     }
-    for (index, mut postings) in [(Index::Signatures, signatures), (Index::Addresses, address_postings(transactions))] {
+    for (index, mut postings) in [
+        (Index::Signatures, signatures),
+        (Index::Addresses, address_postings(transactions)),
+    ] {
         postings.sort_unstable();
-        batch.put(Space::Slots, index.recent().key(slot).to_vec(), table::encode(&postings));
+        batch.put(
+            Space::Slots,
+            index.recent().key(slot).to_vec(),
+            table::encode(&postings),
+        );
     }
 }
 
@@ -127,8 +138,14 @@ impl Indexes<'_> {
     /// Visits the places that may hold a signature, newest first.
     pub(crate) fn visit_signature(&self, signature: &Signature, visit: &mut Visit<'_>) -> Result<(), LedgerError> {
         let slots = Slot::ZERO..=Slot::new(u64::MAX);
-        Lookup { indexes: *self, fingerprint: signature_fingerprint(signature), slots, last: None, visit }
-            .run(Index::Signatures)
+        Lookup {
+            indexes: *self,
+            fingerprint: signature_fingerprint(signature),
+            slots,
+            last: None,
+            visit,
+        }
+        .run(Index::Signatures)
     }
 
     /// Visits the places in these slots that may name an address, newest first.
@@ -139,14 +156,26 @@ impl Indexes<'_> {
         visit: &mut Visit<'_>,
     ) -> Result<(), LedgerError> {
         let fingerprint = address_fingerprints(&[address.as_ref()])[0];
-        Lookup { indexes: *self, fingerprint, slots, last: None, visit }.run(Index::Addresses)
+        Lookup {
+            indexes: *self,
+            fingerprint,
+            slots,
+            last: None,
+            visit,
+        }
+        .run(Index::Addresses)
     }
 
     /// The lowest slot that can have a table of its own. Starting there spares a scan over removed rows.
     fn first_recent(&self) -> Result<Slot, LedgerError> {
         // Unlike a point read, a range never sees a batch before the ranges that follow it do.
-        let rows = self.ledger.store.range(Space::Singles, keys::MERGED, &[keys::MERGED, &[0]].concat(), 1)?;
-        let merged = rows.first().map_or(Ok(0), |(_, mark)| keys::number(mark, "an index mark"))?;
+        let rows = self
+            .ledger
+            .store
+            .range(Space::Singles, keys::MERGED, &[keys::MERGED, &[0]].concat(), 1)?;
+        let merged = rows
+            .first()
+            .map_or(Ok(0), |(_, mark)| keys::number(mark, "an index mark"))?;
         Ok(Slot::new(merged).max(self.ledger.purged_below()))
     }
 }
@@ -167,7 +196,11 @@ impl Lookup<'_, '_> {
         let (first, end) = (self.indexes.first_recent()?, self.slots.end().saturating_add(1));
         if self.search(Space::Slots, &index.recent().key(first), &index.recent().key(end))? {
             let bucket = bucket(self.fingerprint);
-            self.search(index.space(), &keys::bucket(bucket, Slot::ZERO), &keys::bucket(bucket, end))?;
+            self.search(
+                index.space(),
+                &keys::bucket(bucket, Slot::ZERO),
+                &keys::bucket(bucket, end),
+            )?;
         }
         Ok(())
     }

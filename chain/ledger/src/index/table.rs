@@ -46,7 +46,11 @@ pub(super) fn encode(postings: &[Posting]) -> Vec<u8> {
             previous = posting.place();
         }
         row.extend(same[0].fingerprint().to_le_bytes());
-        row.extend(u32::try_from(places.len()).expect("a run has a few million places").to_le_bytes());
+        row.extend(
+            u32::try_from(places.len())
+                .expect("a run has a few million places")
+                .to_le_bytes(),
+        );
         count += 1;
     }
     row[..4].copy_from_slice(&count.to_le_bytes());
@@ -71,7 +75,9 @@ fn end_of(head: &[u8; HEAD_BYTES]) -> usize {
 impl<'a> Table<'a> {
     pub(super) fn parse(row: &'a [u8]) -> Result<Self, LedgerError> {
         let (count, rest) = row.split_first_chunk().ok_or(CORRUPT)?;
-        let (heads, places) = rest.split_at_checked(u32::from_le_bytes(*count) as usize * HEAD_BYTES).ok_or(CORRUPT)?;
+        let (heads, places) = rest
+            .split_at_checked(u32::from_le_bytes(*count) as usize * HEAD_BYTES)
+            .ok_or(CORRUPT)?;
         let heads = heads.as_chunks().0;
         if heads.last().map_or(0, end_of) != places.len() {
             return Err(CORRUPT);

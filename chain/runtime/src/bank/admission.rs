@@ -25,12 +25,18 @@ pub(super) const ADMITTED_MAX: usize = 2_000;
 /// Fixes the stakes of the epoch that is due, if any, and burns the tickets of its vote accounts.
 pub(super) fn admit_validators(state: &mut BankState) {
     let ticket = state.limits.ticket_lamports;
-    let Some(epoch) = fix_epoch_stakes(state).filter(|_| ticket > 0) else { return };
+    let Some(epoch) = fix_epoch_stakes(state).filter(|_| ticket > 0) else {
+        return;
+    };
     let mut burnt = state.account(&incinerator::ID).unwrap_or_default();
     for voter in Arc::clone(&state.epoch_stakes[&epoch]).by_vote_account.keys() {
         let mut account = state.account(voter).expect("an admitted account exists");
-        account.checked_sub_lamports(ticket).expect("an admitted account can pay");
-        burnt.checked_add_lamports(ticket).expect("the supply fits into 64 bits");
+        account
+            .checked_sub_lamports(ticket)
+            .expect("an admitted account can pay");
+        burnt
+            .checked_add_lamports(ticket)
+            .expect("the supply fits into 64 bits");
         let post_balance = account.lamports();
         let lamports = -ticket.cast_signed();
         state.paid.push(Reward {
@@ -54,11 +60,17 @@ pub(super) fn fix_first_stakes(state: &mut BankState) {
     }
     let stakes = &state.epoch_stakes[&0];
     let leader = match state.features.rules {
-        Rules::V3_1 => stakes.by_node().iter().max_by_key(|(node, stake)| (**stake, **node)).map(|(node, _)| *node),
+        Rules::V3_1 => stakes
+            .by_node()
+            .iter()
+            .max_by_key(|(node, stake)| (**stake, **node))
+            .map(|(node, _)| *node),
         // Agave 4 refuses a snapshot that names another leader, and breaks ties by vote account.
-        Rules::V4_4 => {
-            stakes.by_vote_account.iter().max_by_key(|(key, vote)| (vote.stake, **key)).map(|(_, vote)| vote.node)
-        }
+        Rules::V4_4 => stakes
+            .by_vote_account
+            .iter()
+            .max_by_key(|(key, vote)| (vote.stake, **key))
+            .map(|(_, vote)| vote.node),
     };
     state.position.collector = leader.unwrap_or_default();
 }
@@ -66,7 +78,10 @@ pub(super) fn fix_first_stakes(state: &mut BankState) {
 /// Fixes the stakes of the epoch whose leader schedule is due, unless they are fixed already. Returns that epoch if
 /// they were not.
 pub(super) fn fix_epoch_stakes(state: &mut BankState) -> Option<u64> {
-    let epoch = state.parameters.epoch_schedule.get_leader_schedule_epoch(state.position.slot);
+    let epoch = state
+        .parameters
+        .epoch_schedule
+        .get_leader_schedule_epoch(state.position.slot);
     if state.epoch_stakes.contains_key(&epoch) {
         return None;
     }
@@ -109,9 +124,18 @@ pub(super) fn admitted(state: &BankState) -> BTreeSet<Pubkey> {
         return state.stakes.votes.keys().copied().collect_set();
     }
     let minimum = minimum_balance(state);
-    let with_key = state.stakes.votes.iter().filter(|(_, vote)| vote.bls_pubkey_compressed.is_some());
+    let with_key = state
+        .stakes
+        .votes
+        .iter()
+        .filter(|(_, vote)| vote.bls_pubkey_compressed.is_some());
     let staked = with_key.map(|(key, _)| (state.stakes.of(key), *key));
-    largest(staked.filter(|(stake, key)| *stake > 0 && state.balance(key) >= minimum).collect(), ADMITTED_MAX)
+    largest(
+        staked
+            .filter(|(stake, key)| *stake > 0 && state.balance(key) >= minimum)
+            .collect(),
+        ADMITTED_MAX,
+    )
 }
 
 pub(super) fn minimum_balance(state: &BankState) -> u64 {
@@ -151,7 +175,11 @@ pub(super) fn exclusion(state: &BankState, key: &Pubkey) -> Option<Exclusion> {
     let (_, newest) = state.epoch_stakes.last_key_value()?;
     let stake = state.stakes.of(key);
     let was_left_out = stake > 0 && !newest.by_vote_account.contains_key(key);
-    let as_large = state.stakes.votes.keys().filter(|other| state.stakes.of(other) >= stake);
+    let as_large = state
+        .stakes
+        .votes
+        .keys()
+        .filter(|other| state.stakes.of(other) >= stake);
     (was_left_out && as_large.count() > ADMITTED_MAX).then_some(Exclusion::Outranked)
 }
 
@@ -170,7 +198,9 @@ pub(super) fn has_present_terms(state: &BankState) -> bool {
 /// Gives a rebuilt bank the terms that its vote accounts have now.
 pub(super) fn assume_present_terms(state: &mut BankState) {
     let stakes = state.epoch_stakes.iter().filter(|_| has_admission(state));
-    state.epoch_terms = stakes.map(|(epoch, stakes)| (*epoch, Arc::new(present_terms(state, stakes)))).collect_map();
+    state.epoch_terms = stakes
+        .map(|(epoch, stakes)| (*epoch, Arc::new(present_terms(state, stakes))))
+        .collect_map();
 }
 
 /// At most `limit` accounts with the most stake. Accounts that tie across the limit are all left out, so that no address
@@ -178,7 +208,11 @@ pub(super) fn assume_present_terms(state: &mut BankState) {
 fn largest(mut stakes: Vec<(u64, Pubkey)>, limit: usize) -> BTreeSet<Pubkey> {
     stakes.compact_sort_by_key(|(stake, _)| std::cmp::Reverse(*stake));
     let floor = stakes.get(limit).map_or(0, |(stake, _)| *stake);
-    stakes.into_iter().filter(|(stake, _)| *stake > floor).map(|(_, key)| key).collect_set()
+    stakes
+        .into_iter()
+        .filter(|(stake, _)| *stake > floor)
+        .map(|(_, key)| key)
+        .collect_set()
 }
 
 #[cfg(test)]
@@ -188,8 +222,14 @@ mod tests {
     #[test]
     fn admission_is_limited_and_a_tie_at_the_limit_admits_neither() {
         let admitted = |stakes: &[u64]| {
-            let keyed = stakes.iter().zip(0..).map(|(stake, index)| (*stake, Pubkey::new_from_array([index; 32])));
-            largest(keyed.collect(), 3).iter().map(|key| key.as_array()[0]).collect::<Vec<u8>>()
+            let keyed = stakes
+                .iter()
+                .zip(0..)
+                .map(|(stake, index)| (*stake, Pubkey::new_from_array([index; 32])));
+            largest(keyed.collect(), 3)
+                .iter()
+                .map(|key| key.as_array()[0])
+                .collect::<Vec<u8>>()
         };
         assert_eq!(admitted(&[5, 5, 5]), [0, 1, 2]);
         assert_eq!(admitted(&[1, 9, 7, 8]), [1, 2, 3]);

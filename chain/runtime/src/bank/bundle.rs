@@ -45,13 +45,20 @@ pub struct Failure {
 /// A tip account for a genesis. It is rent-exempt, so that it can receive the smallest tip.
 #[must_use]
 pub fn tip_account() -> Account {
-    Account { rent_epoch: u64::MAX, ..Account::new(minimum_lamports(0), 0, &TIP_PAYMENT_PROGRAM) }
+    Account {
+        rent_epoch: u64::MAX,
+        ..Account::new(minimum_lamports(0), 0, &TIP_PAYMENT_PROGRAM)
+    }
 }
 
 /// The lamports that a transaction added to the tip accounts, directly or by CPI.
 #[must_use]
 pub fn tip_of(transaction: &VersionedTransaction, meta: &StatusMeta) -> u64 {
-    let keys = transaction.message.static_account_keys().iter().chain(&meta.loaded_addresses.writable);
+    let keys = transaction
+        .message
+        .static_account_keys()
+        .iter()
+        .chain(&meta.loaded_addresses.writable);
     let balances = keys.zip(meta.pre_balances.iter().zip(&meta.post_balances));
     let tips = balances.filter(|(key, _)| TIP_ACCOUNTS.contains(key));
     tips.map(|(_, (before, after))| after.saturating_sub(*before)).sum()
@@ -67,16 +74,34 @@ pub fn outcome(executed: &Executed) -> Result<Success, Failure> {
         let keys = item.transaction.message.static_account_keys();
         let outcome = match &item.result {
             Ok(outcome) => outcome,
-            Err(error) => return Err(Failure { index, error: error.clone(), accounts: keys.to_vec() }),
+            Err(error) => {
+                return Err(Failure {
+                    index,
+                    error: error.clone(),
+                    accounts: keys.to_vec(),
+                });
+            }
         };
         if let Err(error) = &outcome.meta.status {
             let loaded = &outcome.meta.loaded_addresses;
             let accounts = [keys, &loaded.writable, &loaded.readonly].concat();
-            return Err(Failure { index, error: error.clone(), accounts });
+            return Err(Failure {
+                index,
+                error: error.clone(),
+                accounts,
+            });
         }
 
-        success.tip_lamports = success.tip_lamports.saturating_add(tip_of(&item.transaction, &outcome.meta));
-        success.written.extend(outcome.writes.iter().map(|(key, _)| *key).filter(|key| !TIP_ACCOUNTS.contains(key)));
+        success.tip_lamports = success
+            .tip_lamports
+            .saturating_add(tip_of(&item.transaction, &outcome.meta));
+        success.written.extend(
+            outcome
+                .writes
+                .iter()
+                .map(|(key, _)| *key)
+                .filter(|key| !TIP_ACCOUNTS.contains(key)),
+        );
     }
     Ok(success)
 }
@@ -84,9 +109,16 @@ pub fn outcome(executed: &Executed) -> Result<Success, Failure> {
 /// Executes transactions in order, each on the writes of those before it, and discards the result.
 #[must_use]
 pub fn simulate(bank: &Bank, transactions: Vec<VersionedTransaction>) -> Vec<Simulation> {
-    let options = ExecuteOptions { retains: Some(Kind::Simulation), ..ExecuteOptions::SIMULATION };
+    let options = ExecuteOptions {
+        retains: Some(Kind::Simulation),
+        ..ExecuteOptions::SIMULATION
+    };
     let mut executed = bank.execute_with(transactions, &[], options);
-    for execution in executed.items.iter_mut().filter_map(|item| item.result.as_mut().ok()?.retained.take()) {
+    for execution in executed
+        .items
+        .iter_mut()
+        .filter_map(|item| item.result.as_mut().ok()?.retained.take())
+    {
         capture::retained(bank).push(execution);
     }
     executed.items.into_iter().map(Item::into_simulation).collect()

@@ -23,9 +23,14 @@ pub(super) fn is_active(bank: &Bank) -> bool {
 
 /// Whether an execution has anything to trace: it ran a deployed program, and not only builtins.
 pub(super) fn is_traceable(tx: &TransactionView<'_>, outcome: &Outcome, source: &impl Source) -> bool {
-    let is_deployed =
-        |program| source.account(program).is_some_and(|(account, _)| *account.owner() != native_loader::ID);
-    let mut programs = tx.programs().filter(|program| ![vote::ID, compute_budget::ID].contains(program));
+    let is_deployed = |program| {
+        source
+            .account(program)
+            .is_some_and(|(account, _)| *account.owner() != native_loader::ID)
+    };
+    let mut programs = tx
+        .programs()
+        .filter(|program| ![vote::ID, compute_budget::ID].contains(program));
     outcome.executed && programs.any(is_deployed)
 }
 
@@ -42,6 +47,9 @@ pub(super) fn setting(bank: &Bank, svm: &Svm, environment: &Environment<'_>) -> 
         rent: environment.rent.clone(),
         settings: environment.settings,
         stakes: Arc::clone(state.effective_stakes()),
-        sysvars: sysvars.iter().map(|(address, account)| retained(bank).keyframes.pack(*address, account)).collect(),
+        sysvars: sysvars
+            .iter()
+            .map(|(address, account)| retained(bank).keyframes.pack(*address, account))
+            .collect(),
     })
 }

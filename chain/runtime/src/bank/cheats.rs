@@ -51,8 +51,14 @@ pub(super) struct CheatView<'a> {
 
 impl State for CheatView<'_> {
     fn account(&self, address: &Pubkey) -> Option<AccountSharedData> {
-        let stored = if self.before { self.state.lookup_before(address) } else { self.state.lookup(address) };
-        stored.map(|(account, _)| account).filter(|account| account.lamports() > 0)
+        let stored = if self.before {
+            self.state.lookup_before(address)
+        } else {
+            self.state.lookup(address)
+        };
+        stored
+            .map(|(account, _)| account)
+            .filter(|account| account.lamports() > 0)
     }
 
     fn minimum_balance(&self, bytes: usize) -> u64 {
@@ -64,7 +70,9 @@ impl State for CheatView<'_> {
     }
 
     fn is_reserved(&self, address: &Pubkey) -> bool {
-        let BankState { features, epoch_stakes, .. } = self.state;
+        let BankState {
+            features, epoch_stakes, ..
+        } = self.state;
         let mut validators = epoch_stakes.values().flat_map(|stakes| stakes.by_vote_account.values());
         [self.authority, Some(ChainSettings::ADDRESS)].contains(&Some(*address))
             || features.locks.is_reserved(address)
@@ -82,14 +90,19 @@ impl State for CheatView<'_> {
     }
 
     fn underfunded_by(&self, gate: &Pubkey) -> Vec<(Pubkey, u64)> {
-        let Some(rent) = gates::rent_after(self.state, gate) else { return Vec::new() };
+        let Some(rent) = gates::rent_after(self.state, gate) else {
+            return Vec::new();
+        };
         let present = admission::minimum_balance(self.state);
         let needed = admission::minimum_balance_under(self.state, &rent);
 
         let mut underfunded = Vec::new();
         for address in self.state.stakes.votes.keys() {
             // One that is too poor already is not this gate's doing.
-            if self.account(address).is_some_and(|account| (present..needed).contains(&account.lamports())) {
+            if self
+                .account(address)
+                .is_some_and(|account| (present..needed).contains(&account.lamports()))
+            {
                 underfunded.push((*address, needed));
             }
         }
@@ -98,16 +111,27 @@ impl State for CheatView<'_> {
 
     /// It does not ask `stakes` for the account, since those change with every transaction of the block.
     fn is_staked(&self, address: &Pubkey) -> bool {
-        let BankState { stakes, epoch_stakes, position, .. } = self.state;
-        if epoch_stakes.values().any(|stakes| stakes.by_vote_account.contains_key(address)) {
+        let BankState {
+            stakes,
+            epoch_stakes,
+            position,
+            ..
+        } = self.state;
+        if epoch_stakes
+            .values()
+            .any(|stakes| stakes.by_vote_account.contains_key(address))
+        {
             return true;
         }
-        let Some(account) = self.account(address) else { return false };
+        let Some(account) = self.account(address) else {
+            return false;
+        };
         if !detached::is_staking_program(account.owner()) || detached::is_detached(&|key| self.account(key), address) {
             return false;
         }
-        let state =
-            bincode::deserialize::<StakeStateV2>(account.data()).ok().filter(|_| stake::check_id(account.owner()));
+        let state = bincode::deserialize::<StakeStateV2>(account.data())
+            .ok()
+            .filter(|_| stake::check_id(account.owner()));
         let delegation = state.and_then(|state| state.delegation());
         // Rewards that are still to be paid expect their accounts as they were.
         self.protected.has_pending_rewards
@@ -136,7 +160,12 @@ impl CheatState {
             return Self::default();
         }
         state.detached = Some(BTreeSet::new());
-        Self { authority, settings: state.parameters.settings, clock: ClockOffset::read(state), ..Self::default() }
+        Self {
+            authority,
+            settings: state.parameters.settings,
+            clock: ClockOffset::read(state),
+            ..Self::default()
+        }
     }
 
     /// How this fork numbers its blocks, if its genesis lets time travel renumber them.
@@ -166,16 +195,27 @@ impl CheatState {
     /// Why a cheat that recently landed on this fork had no effect, if it had none.
     #[must_use]
     pub fn refusal(&self, signature: &Signature) -> Option<&Refusal> {
-        self.refusals.iter().find(|(refused, _)| refused == signature).map(|(_, refusal)| refusal)
+        self.refusals
+            .iter()
+            .find(|(refused, _)| refused == signature)
+            .map(|(_, refusal)| refusal)
     }
 
     pub(super) fn for_child(&self) -> Self {
         assert!(self.landed.is_empty(), "a frozen bank has applied its cheats");
-        Self { asks_for_finality: false, ..self.clone() }
+        Self {
+            asks_for_finality: false,
+            ..self.clone()
+        }
     }
 
     pub(super) fn view<'a>(&self, state: &'a BankState, protected: Protected) -> CheatView<'a> {
-        CheatView { state, authority: self.authority, protected, before: false }
+        CheatView {
+            state,
+            authority: self.authority,
+            protected,
+            before: false,
+        }
     }
 
     /// Whether a transaction calls the cheat program to no effect. An unfrozen bank checks against its parent's
@@ -189,7 +229,13 @@ impl CheatState {
         let Some(payload) = payload(authority, message.static_account_keys(), message.instructions()) else {
             return true;
         };
-        let checked = sundog_cheats::check(&CheatView { before: !is_frozen, ..view }, &payload);
+        let checked = sundog_cheats::check(
+            &CheatView {
+                before: !is_frozen,
+                ..view
+            },
+            &payload,
+        );
         // Another cheat may cause these after the sender's own check. If the leader dropped the transaction, it would
         // be sent again until it expires, and could take effect long after its sender gave up.
         !matches!(checked, Ok(()) | Err(Refusal::Supply | Refusal::NotUpgradeable(_)))
@@ -228,8 +274,14 @@ impl CheatState {
 
     /// Applies the cheats that landed in this block, and gives `svm` the programs and the clock that they set.
     pub(super) fn freeze(&mut self, state: &mut BankState, protected: Protected, svm: &mut Svm) {
-        let Some(detached) = state.detached.as_mut().map(std::mem::take) else { return };
-        let closed = state.changed.accounts.iter().filter(|(_, account)| account.lamports() == 0);
+        let Some(detached) = state.detached.as_mut().map(std::mem::take) else {
+            return;
+        };
+        let closed = state
+            .changed
+            .accounts
+            .iter()
+            .filter(|(_, account)| account.lamports() == 0);
         let mut markers: Vec<_> = closed.map(|(address, _)| sundog_cheats::tombstone(address)).collect();
         markers.extend(detached.iter().map(detached::marker));
         for (address, account) in markers {
@@ -278,7 +330,10 @@ fn store_writes(state: &mut BankState, writes: Writes) -> bool {
     // Markers go first, so that a stake account is detached before the stakes see it.
     let (markers, others): (Vec<_>, Vec<_>) = writes.into_iter().partition(|(_, account)| account.owner == PROGRAM);
     for (address, account) in markers.into_iter().chain(others) {
-        let owners = [state.account(&address).map(|before| *before.owner()), Some(account.owner)];
+        let owners = [
+            state.account(&address).map(|before| *before.owner()),
+            Some(account.owner),
+        ];
         changes_program |= owners.iter().flatten().any(|owner| LOADERS.contains(owner));
         state.store_minted(address, account);
     }

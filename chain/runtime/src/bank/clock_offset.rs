@@ -31,7 +31,11 @@ struct WithSysvars<'a> {
 impl Source for WithSysvars<'_> {
     fn account(&self, key: &Pubkey) -> Option<(AccountSharedData, u64)> {
         let (mut account, slot) = Source::account(self.state, key)?;
-        if let Some((_, data)) = self.data.iter().find(|(address, data)| address == key && account.data() != data) {
+        if let Some((_, data)) = self
+            .data
+            .iter()
+            .find(|(address, data)| address == key && account.data() != data)
+        {
             account.set_data_from_slice(data);
         }
         Some((account, slot))
@@ -58,7 +62,9 @@ impl ClockView {
     pub(super) fn of(tx: &TransactionView<'_>, is_paused: bool) -> Self {
         let records_slot = |key: &Pubkey| [bpf_loader_upgradeable::ID, address_lookup_table::ID].contains(key);
         if tx.programs().any(vote::check_id)
-            && tx.programs().all(|id| [vote::ID, system_program::ID, compute_budget::ID].contains(id))
+            && tx
+                .programs()
+                .all(|id| [vote::ID, system_program::ID, compute_budget::ID].contains(id))
         {
             Self::Ledger
         } else if is_paused && tx.keys().any(records_slot) {
@@ -74,13 +80,23 @@ impl ClockView {
 fn instant_history(epoch: u64) -> StakeHistory {
     let mut history = StakeHistory::default();
     for past in epoch.saturating_sub(MAX_ENTRIES as u64)..epoch {
-        history.add(past, StakeHistoryEntry { effective: 1 << 40, activating: 1, deactivating: 1 });
+        history.add(
+            past,
+            StakeHistoryEntry {
+                effective: 1 << 40,
+                activating: 1,
+                deactivating: 1,
+            },
+        );
     }
     history
 }
 
 pub(super) fn pace(state: &BankState) -> Pace {
-    Pace { slot: state.slot_times.at(state.position.slot).duration, schedule: state.parameters.epoch_schedule.clone() }
+    Pace {
+        slot: state.slot_times.at(state.position.slot).duration,
+        schedule: state.parameters.epoch_schedule.clone(),
+    }
 }
 
 /// How far the clock that programs see is from the ledger's. The default is that of a chain without cheatcodes.
@@ -106,7 +122,9 @@ impl ClockOffset {
 
     /// Whether the Clock sysvar's slot stands still.
     pub(super) fn is_paused(&self) -> bool {
-        self.timeline.as_ref().is_some_and(|timeline| timeline.paused_at().is_some())
+        self.timeline
+            .as_ref()
+            .is_some_and(|timeline| timeline.paused_at().is_some())
     }
 
     /// The block's number, which is the slot that programs see unless the clock is paused.
@@ -116,11 +134,18 @@ impl ClockOffset {
 
     /// The number of an earlier block.
     pub(super) fn number(&self, slot: Slot) -> u64 {
-        self.timeline.as_ref().map_or(slot, |timeline| timeline.number(slot)).get()
+        self.timeline
+            .as_ref()
+            .map_or(slot, |timeline| timeline.number(slot))
+            .get()
     }
 
     fn stored(&self, state: &BankState) -> Option<Offset> {
-        if self.can_travel { Offset::read(&state.account(&LEDGER_CLOCK)?) } else { None }
+        if self.can_travel {
+            Offset::read(&state.account(&LEDGER_CLOCK)?)
+        } else {
+            None
+        }
     }
 
     /// What the Clock sysvar would be without time travel.
@@ -130,7 +155,9 @@ impl ClockOffset {
 
     /// Sets the ledger's clock, and the Clock sysvar with it.
     pub(super) fn set_clock(&self, state: &mut BankState, ledger: Clock) {
-        let Some(offset) = self.stored(state) else { return ledger.store(state) };
+        let Some(offset) = self.stored(state) else {
+            return ledger.store(state);
+        };
         let offset = Offset { ledger, ..offset };
         let shown = offset.show_on(self.timeline.as_deref(), &state.clock(), &pace(state));
         shown.store(state);
@@ -139,7 +166,11 @@ impl ClockOffset {
 
     /// The data of the SlotHashes sysvar, with ledger slots.
     pub(super) fn ledger_slot_hashes(&self, state: &BankState) -> Vec<u8> {
-        let mut data = state.account(&sysvar::slot_hashes::ID).unwrap_or_default().data().to_vec();
+        let mut data = state
+            .account(&sysvar::slot_hashes::ID)
+            .unwrap_or_default()
+            .data()
+            .to_vec();
         if let Some(timeline) = &self.timeline {
             timeline.slot_hashes_to_ledger(&mut data);
         }

@@ -30,7 +30,11 @@ impl Consensus {
     }
 
     pub(super) const fn kind(&self) -> ConsensusKind {
-        if let Self::Tower(_) = self { ConsensusKind::Tower } else { ConsensusKind::Alpenglow }
+        if let Self::Tower(_) = self {
+            ConsensusKind::Tower
+        } else {
+            ConsensusKind::Alpenglow
+        }
     }
 
     pub(super) const fn begin(&self, state: &mut BankState) {
@@ -55,21 +59,37 @@ impl Consensus {
     }
 
     pub(super) const fn time_source(&self) -> TimeSource {
-        if let Self::Tower(source) = self { *source } else { TimeSource::Footer }
+        if let Self::Tower(source) = self {
+            *source
+        } else {
+            TimeSource::Footer
+        }
     }
 
     /// The markers of the block, if the protocol has any.
     pub(super) const fn markers(&self) -> Option<&Markers> {
-        if let Self::Alpenglow(markers) = self { Some(markers) } else { None }
+        if let Self::Alpenglow(markers) = self {
+            Some(markers)
+        } else {
+            None
+        }
     }
 
     pub(super) const fn markers_mut(&mut self) -> Option<&mut Markers> {
-        if let Self::Alpenglow(markers) = self { Some(markers) } else { None }
+        if let Self::Alpenglow(markers) = self {
+            Some(markers)
+        } else {
+            None
+        }
     }
 
     /// The accounts that only the protocol may write.
     pub(super) fn reserved_accounts(&self) -> &'static [Pubkey] {
-        if let Self::Alpenglow(_) = self { &*ALPENGLOW_ACCOUNTS } else { &[] }
+        if let Self::Alpenglow(_) = self {
+            &*ALPENGLOW_ACCOUNTS
+        } else {
+            &[]
+        }
     }
 
     /// The name of an active gate that Sundog cannot follow on this chain.
@@ -84,9 +104,14 @@ impl Consensus {
         let Self::Alpenglow(_) = self else { return };
         for (epoch, stakes) in &mut state.epoch_stakes {
             for (account, vote) in &mut Arc::make_mut(stakes).by_vote_account {
-                let voters = state.stakes.votes.get(account).map(|present| &present.authorized_voters);
-                vote.authorized_voter =
-                    voters.and_then(|voters| voters.get_authorized_voter(*epoch)).unwrap_or_default();
+                let voters = state
+                    .stakes
+                    .votes
+                    .get(account)
+                    .map(|present| &present.authorized_voters);
+                vote.authorized_voter = voters
+                    .and_then(|voters| voters.get_authorized_voter(*epoch))
+                    .unwrap_or_default();
             }
         }
     }

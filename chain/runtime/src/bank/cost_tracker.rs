@@ -28,7 +28,12 @@ pub(super) struct CostTracker {
 impl CostTracker {
     /// A copy without the costs by account.
     pub(super) const fn totals(&self) -> Self {
-        Self { booked: Vec::new(), by_account: BTreeMap::new(), exceeded: None, ..*self }
+        Self {
+            booked: Vec::new(),
+            by_account: BTreeMap::new(),
+            exceeded: None,
+            ..*self
+        }
     }
 
     /// Counts a committed transaction.
@@ -67,7 +72,11 @@ impl CostTracker {
             for (account, units) in self.booked.drain(..) {
                 *self.by_account.entry(account).or_default() += units;
             }
-            let would_exceed = |account| self.by_account.get(account).is_some_and(|used| used + units > limits.account);
+            let would_exceed = |account| {
+                self.by_account
+                    .get(account)
+                    .is_some_and(|used| used + units > limits.account)
+            };
             if accounts.clone().any(would_exceed) {
                 return Err(TransactionError::WouldExceedMaxAccountCostLimit);
             }
@@ -94,7 +103,10 @@ mod tests {
     };
 
     fn cost(units: u64) -> Cost {
-        Cost { programs: units, ..Cost::default() }
+        Cost {
+            programs: units,
+            ..Cost::default()
+        }
     }
 
     fn key(number: u8) -> Pubkey {
@@ -105,15 +117,27 @@ mod tests {
     fn a_block_is_filled_up_to_each_limit_and_not_beyond() {
         let mut tracker = CostTracker::default();
         let mut add = |cost: Cost, account: u8| tracker.add(&cost, &LIMITS, [key(account)].iter());
-        assert_eq!(add(cost(40_000_001), 1), Err(TransactionError::WouldExceedMaxAccountCostLimit));
+        assert_eq!(
+            add(cost(40_000_001), 1),
+            Err(TransactionError::WouldExceedMaxAccountCostLimit)
+        );
         for account in [1, 2] {
             assert_eq!(add(cost(39_000_000), account), Ok(()));
             assert_eq!(add(cost(1_000_000), account), Ok(()));
-            assert_eq!(add(cost(1), account), Err(TransactionError::WouldExceedMaxAccountCostLimit));
+            assert_eq!(
+                add(cost(1), account),
+                Err(TransactionError::WouldExceedMaxAccountCostLimit)
+            );
         }
-        let large = Cost { allocated_bytes: LIMITS.allocated_bytes, ..cost(19_000_000) };
+        let large = Cost {
+            allocated_bytes: LIMITS.allocated_bytes,
+            ..cost(19_000_000)
+        };
         assert_eq!(add(large, 3), Ok(()));
-        let one = Cost { allocated_bytes: 1, ..cost(1) };
+        let one = Cost {
+            allocated_bytes: 1,
+            ..cost(1)
+        };
         assert_eq!(add(one, 3), Err(TransactionError::WouldExceedAccountDataBlockLimit));
         assert_eq!(add(cost(1_000_000), 3), Ok(()));
         assert_eq!(add(cost(1), 4), Err(TransactionError::WouldExceedMaxBlockCostLimit));
@@ -125,7 +149,9 @@ mod tests {
         let added = (0..20_000_u32).take_while(|number| {
             let mut account = [0; 32];
             account[..4].copy_from_slice(&number.to_le_bytes());
-            tracker.add(&vote, &LIMITS, [Pubkey::new_from_array(account)].iter()).is_ok()
+            tracker
+                .add(&vote, &LIMITS, [Pubkey::new_from_array(account)].iter())
+                .is_ok()
         });
         assert_eq!(added.count() as u64, VOTE_UNITS_MAX / vote.units());
         assert_eq!(tracker.add(&cost(1), &LIMITS, [key(1)].iter()), Ok(()));

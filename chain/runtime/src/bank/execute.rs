@@ -54,10 +54,16 @@ pub(super) struct Item {
 impl Item {
     pub(super) fn into_simulation(self) -> Simulation {
         match self.result {
-            Ok(outcome) => {
-                Simulation { outcome: Ok(outcome.meta), loaded_bytes: outcome.loaded_bytes, accounts: outcome.after }
-            }
-            Err(error) => Simulation { outcome: Err(error), loaded_bytes: 0, accounts: Vec::new() },
+            Ok(outcome) => Simulation {
+                outcome: Ok(outcome.meta),
+                loaded_bytes: outcome.loaded_bytes,
+                accounts: outcome.after,
+            },
+            Err(error) => Simulation {
+                outcome: Err(error),
+                loaded_bytes: 0,
+                accounts: Vec::new(),
+            },
         }
     }
 }
@@ -81,7 +87,10 @@ impl Executed {
     /// For each transaction, why it cannot be part of a block. `None` for those that can, even if they failed.
     #[must_use]
     pub fn rejections(&self) -> Vec<Option<TransactionError>> {
-        self.items.iter().map(|item| item.result.as_ref().err().cloned()).collect()
+        self.items
+            .iter()
+            .map(|item| item.result.as_ref().err().cloned())
+            .collect()
     }
 
     /// The number of transactions.
@@ -99,13 +108,19 @@ impl Executed {
     /// What each transaction costs of the block. `None` for those that cannot be part of it.
     #[must_use]
     pub fn costs(&self) -> Vec<Option<Cost>> {
-        self.items.iter().map(|item| item.result.as_ref().ok().map(|outcome| outcome.cost)).collect()
+        self.items
+            .iter()
+            .map(|item| item.result.as_ref().ok().map(|outcome| outcome.cost))
+            .collect()
     }
 
     /// Compute units used by all transactions together.
     #[must_use]
     pub fn units(&self) -> u64 {
-        self.items.iter().filter_map(|item| item.result.as_ref().ok()?.meta.compute_units).sum()
+        self.items
+            .iter()
+            .filter_map(|item| item.result.as_ref().ok()?.meta.compute_units)
+            .sum()
     }
 }
 
@@ -138,7 +153,11 @@ impl Bank {
     /// If there is not one hash for each transaction.
     #[must_use]
     pub fn execute_hashed(&self, transactions: Vec<VersionedTransaction>, message_hashes: &[Hash]) -> Executed {
-        assert_eq!(transactions.len(), message_hashes.len(), "every transaction has a message hash");
+        assert_eq!(
+            transactions.len(),
+            message_hashes.len(),
+            "every transaction has a message hash"
+        );
         self.execute_with(transactions, message_hashes, ExecuteOptions::BLOCK)
     }
 
@@ -154,7 +173,11 @@ impl Bank {
         let prepared: Vec<Prepared<'_>> = if count < 2 * LIGHT_CHUNK_MIN || rayon::current_num_threads() == 1 {
             (0..count).map(prepare).collect()
         } else {
-            (0..count).into_par_iter().with_min_len(LIGHT_CHUNK_MIN).map(prepare).collect()
+            (0..count)
+                .into_par_iter()
+                .with_min_len(LIGHT_CHUNK_MIN)
+                .map(prepare)
+                .collect()
         };
         let mut seen = IndexSet::with_capacity_and_hasher(count, Seeded::new(&self.state.position.parent_hash));
         let (mut ready, mut hashes) = (Vec::with_capacity(count), Vec::with_capacity(count));
@@ -162,7 +185,11 @@ impl Bank {
         for (index, (message_hash, checked)) in prepared.into_iter().enumerate() {
             // A transaction that failed before it was hashed is refused each time, with its own error.
             let is_new = message_hash == Hash::default() || seen.insert(message_hash);
-            match if is_new { checked } else { Err(TransactionError::AlreadyProcessed) } {
+            match if is_new {
+                checked
+            } else {
+                Err(TransactionError::AlreadyProcessed)
+            } {
                 Ok(checked) => ready.push((index, checked)),
                 Err(error) => refused.push((index, Err(error))),
             }
@@ -171,12 +198,20 @@ impl Bank {
         let results = groups::run(self, &transactions, &hashes, ready, options);
         let mut items = Vec::with_capacity(count);
         for (transaction, message_hash) in transactions.into_iter().zip(hashes) {
-            items.push(Item { transaction, message_hash, result: Err(TransactionError::CommitCancelled) });
+            items.push(Item {
+                transaction,
+                message_hash,
+                result: Err(TransactionError::CommitCancelled),
+            });
         }
         for (index, result) in results.into_iter().chain([refused]).flatten() {
             items[index].result = result;
         }
-        Executed { slot: self.state.position.slot, generation: self.generation, items }
+        Executed {
+            slot: self.state.position.slot,
+            generation: self.generation,
+            items,
+        }
     }
 
     fn make_ready<'a>(
@@ -187,17 +222,25 @@ impl Bank {
     ) -> Prepared<'a> {
         let hash = || known_hash.copied().unwrap_or_else(|| transaction.message.hash());
         let may_bypass = options.fast && self.state.parameters.settings.allows_fast_transfers();
-        let fast = may_bypass.then(|| FastTransfer::read(transaction, &self.state.features)).flatten();
+        let fast = may_bypass
+            .then(|| FastTransfer::read(transaction, &self.state.features))
+            .flatten();
         if let Some(fast) = fast {
             let message_hash = hash();
-            if let Some(price) = self.recent.price_if_new(transaction.message.recent_blockhash(), &message_hash) {
+            if let Some(price) = self
+                .recent
+                .price_if_new(transaction.message.recent_blockhash(), &message_hash)
+            {
                 return (message_hash, Ok(Ready::Fast(fast, self.state.features.is_free(price))));
             }
         }
         match self.sanitize(transaction) {
             Ok(tx) => {
                 let message_hash = hash();
-                (message_hash, self.check(&tx, &message_hash).map(|checked| Ready::Svm(tx, checked)))
+                (
+                    message_hash,
+                    self.check(&tx, &message_hash).map(|checked| Ready::Svm(tx, checked)),
+                )
             }
             Err(error) => (Hash::default(), Err(error)),
         }
@@ -228,13 +271,21 @@ impl Bank {
     /// Checks its budget and age, and that it has not landed yet.
     pub(super) fn check(&self, tx: &TransactionView<'_>, message_hash: &Hash) -> Result<Checked, TransactionError> {
         let price = || self.price(tx).ok_or(TransactionError::BlockhashNotFound);
-        let checked = svm::check(tx, &self.state.features, self.state.parameters.settings.compute_unit_limit, price)?;
+        let checked = svm::check(
+            tx,
+            &self.state.features,
+            self.state.parameters.settings.compute_unit_limit,
+            price,
+        )?;
         let blockhash = tx.message().recent_blockhash();
         let is_new = !self.recent.has_landed(blockhash, message_hash);
         if !is_new {
             return Err(TransactionError::AlreadyProcessed);
         }
-        if self.cheats.rejects(tx, self.cheats.view(&self.state, self.protected()), self.is_frozen()) {
+        if self
+            .cheats
+            .rejects(tx, self.cheats.view(&self.state, self.protected()), self.is_frozen())
+        {
             return Err(TransactionError::InvalidProgramForExecution);
         }
         Ok(checked)
@@ -262,9 +313,16 @@ impl Bank {
         if *blockhash == *DurableNonce::from_blockhash(&self.recent.queue().last()).as_hash() {
             return None;
         }
-        let account = self.account(&address).filter(|account| system_program::check_id(account.owner()))?;
+        let account = self
+            .account(&address)
+            .filter(|account| system_program::check_id(account.owner()))?;
         let versions: NonceVersions = bincode::deserialize(account.data()).ok()?;
-        Some((address, versions.verify_recent_blockhash(blockhash)?.get_lamports_per_signature()))
+        Some((
+            address,
+            versions
+                .verify_recent_blockhash(blockhash)?
+                .get_lamports_per_signature(),
+        ))
     }
 
     /// Commits executed transactions to this bank, leaving out those that were rejected.
@@ -278,11 +336,19 @@ impl Bank {
             "committed (slot, batch, frozen) on another state than it was executed on",
         );
         self.generation += 1;
-        executed.items.into_iter().filter_map(|item| self.commit_one(item)).collect()
+        executed
+            .items
+            .into_iter()
+            .filter_map(|item| self.commit_one(item))
+            .collect()
     }
 
     fn commit_one(&mut self, item: Item) -> Option<ExecutedTransaction> {
-        let Item { transaction, message_hash, result } = item;
+        let Item {
+            transaction,
+            message_hash,
+            result,
+        } = item;
         let outcome = result.ok()?;
         let meta = outcome.meta;
         self.state.position.transaction_count += 1;
@@ -290,20 +356,36 @@ impl Bank {
         self.fees.accumulate(meta.fee, outcome.priority_fee);
 
         let blockhash = transaction.message.recent_blockhash();
-        let position = self.recent.insert(blockhash, message_hash, transaction.signatures[0], meta.status.clone());
+        let position = self
+            .recent
+            .insert(blockhash, message_hash, transaction.signatures[0], meta.status.clone());
         self.state.committing = Some(position);
-        assert_eq!(outcome.writes.len(), outcome.before.len(), "every write has a previous state");
+        assert_eq!(
+            outcome.writes.len(),
+            outcome.before.len(),
+            "every write has a previous state"
+        );
         if outcome.fast {
-            self.cost_tracker.commit(&outcome.cost, &self.state.limits, outcome.writes.iter().map(|(key, _)| key));
+            self.cost_tracker.commit(
+                &outcome.cost,
+                &self.state.limits,
+                outcome.writes.iter().map(|(key, _)| key),
+            );
             for ((key, account), before) in outcome.writes.into_iter().zip(outcome.before) {
                 self.state.put(key, account, before.into());
             }
         } else {
-            let keys = transaction.message.static_account_keys().iter().chain(&meta.loaded_addresses.writable);
+            let keys = transaction
+                .message
+                .static_account_keys()
+                .iter()
+                .chain(&meta.loaded_addresses.writable);
             let locked = keys.enumerate().filter(|(index, _)| outcome.locked >> index & 1 == 1);
-            self.cost_tracker.commit(&outcome.cost, &self.state.limits, locked.map(|(_, key)| key));
+            self.cost_tracker
+                .commit(&outcome.cost, &self.state.limits, locked.map(|(_, key)| key));
             let protected = self.protected();
-            self.cheats.spread_detachment(&mut self.state, protected, &outcome.writes);
+            self.cheats
+                .spread_detachment(&mut self.state, protected, &outcome.writes);
             for ((key, account), before) in outcome.writes.into_iter().zip(outcome.before) {
                 self.state.largest_write.bytes = self.state.largest_write.bytes.max(account.data().len());
                 self.state.replace(key, account, before.into());
@@ -326,7 +408,11 @@ impl Bank {
     pub fn fits(&self, transactions: &[VersionedTransaction]) -> Vec<bool> {
         let fill = |mut tracker: CostTracker| {
             let mut fits = Vec::with_capacity(transactions.len());
-            fits.extend(transactions.iter().map(|transaction| self.reserve(&mut tracker, transaction).is_ok()));
+            fits.extend(
+                transactions
+                    .iter()
+                    .map(|transaction| self.reserve(&mut tracker, transaction).is_ok()),
+            );
             (fits, tracker.units)
         };
         // While all transactions together stay below the limit of one account, no account can exceed it.
@@ -349,7 +435,9 @@ impl Bank {
             return tracker.add(&fast.cost_max(transaction), limits, keys[..fast.written].iter());
         }
         // One that cannot be prepared is refused when it is executed, and costs nothing.
-        let Ok(tx) = self.sanitize(transaction) else { return Ok(()) };
+        let Ok(tx) = self.sanitize(transaction) else {
+            return Ok(());
+        };
         tracker.add(&cost::before(&tx, &self.state.features), limits, tx.written())
     }
 
@@ -384,7 +472,10 @@ impl Bank {
         }
 
         groups::retain_independent(transactions, &mut ready, Seeded::new(&self.state.position.parent_hash));
-        for (index, result) in groups::run(self, transactions, &hashes, ready, options).into_iter().flatten() {
+        for (index, result) in groups::run(self, transactions, &hashes, ready, options)
+            .into_iter()
+            .flatten()
+        {
             let success = result.ok().filter(|outcome| outcome.meta.status.is_ok());
             answers[index] = Some(success.is_some());
             // A failure is simulated again for its logs, and retained then.
@@ -403,7 +494,11 @@ impl Bank {
         let tx = self.sanitize(&transaction).ok()?;
         let quote = svm::quote(&tx, &self.state.features).ok()?;
         let (_, price) = self.price(&tx)?;
-        Some(if self.state.features.is_free(price) { 0 } else { quote.base_fee.saturating_add(quote.priority_fee) })
+        Some(if self.state.features.is_free(price) {
+            0
+        } else {
+            quote.base_fee.saturating_add(quote.priority_fee)
+        })
     }
 
     /// What a message requests and pays, assuming that its blockhash is not free of charge.
@@ -418,19 +513,27 @@ impl Bank {
 /// A transaction with this message and blank signatures.
 fn unsigned(message: &VersionedMessage) -> VersionedTransaction {
     let signers = usize::from(message.header().num_required_signatures);
-    VersionedTransaction { signatures: vec![Signature::default(); signers], message: message.clone() }
+    VersionedTransaction {
+        signatures: vec![Signature::default(); signers],
+        message: message.clone(),
+    }
 }
 
 impl AddressLoader for &Bank {
     fn load_addresses(self, lookups: &[MessageAddressTableLookup]) -> Result<LoadedAddresses, AddressLoaderError> {
         let mut loaded = LoadedAddresses::default();
         for lookup in lookups {
-            let table = self.account(&lookup.account_key).ok_or(AddressLoaderError::LookupTableAccountNotFound)?;
+            let table = self
+                .account(&lookup.account_key)
+                .ok_or(AddressLoaderError::LookupTableAccountNotFound)?;
             if !address_lookup_table::check_id(table.owner()) {
                 return Err(AddressLoaderError::InvalidAccountOwner);
             }
             let known = |slot| {
-                self.state.sysvar::<Vec<(u64, Hash)>>(&sysvar::slot_hashes::ID).iter().any(|(known, _)| *known == slot)
+                self.state
+                    .sysvar::<Vec<(u64, Hash)>>(&sysvar::slot_hashes::ID)
+                    .iter()
+                    .any(|(known, _)| *known == slot)
             };
             let addresses = transaction::pick(table.data(), lookup, self.cheats.clock.shown_slot(&self.state), &known)?;
             loaded.writable.extend(addresses.writable);

@@ -53,7 +53,9 @@ fn pay_leader(state: &mut BankState, lamports: u64) -> bool {
     let collector = terms.map_or(state.position.collector, |terms| terms.fee_collector);
 
     let mut account = state.account(&collector).unwrap_or_default();
-    let Some(sum) = account.lamports().checked_add(lamports) else { return false };
+    let Some(sum) = account.lamports().checked_add(lamports) else {
+        return false;
+    };
     if Some(collector) != vote_account && !may_collect(state, &collector, &account, sum) {
         return false;
     }
@@ -61,7 +63,13 @@ fn pay_leader(state: &mut BankState, lamports: u64) -> bool {
     state.store(collector, account);
 
     let lamports = i64::try_from(lamports).unwrap_or(i64::MAX);
-    let fee = Reward { pubkey: collector, lamports, post_balance: sum, kind: RewardKind::Fee, commission: None };
+    let fee = Reward {
+        pubkey: collector,
+        lamports,
+        post_balance: sum,
+        kind: RewardKind::Fee,
+        commission: None,
+    };
     state.paid.push(fee);
     true
 }
@@ -69,7 +77,10 @@ fn pay_leader(state: &mut BankState, lamports: u64) -> bool {
 /// The vote account whose stake won this slot.
 pub(super) fn leader_vote_account(state: &BankState) -> Option<Pubkey> {
     let stakes = state.epoch_stakes.get(&state.position.epoch)?;
-    let mut own = stakes.by_vote_account.iter().filter(|(_, vote)| vote.node == state.position.collector);
+    let mut own = stakes
+        .by_vote_account
+        .iter()
+        .filter(|(_, vote)| vote.node == state.position.collector);
     let (first, _) = own.next()?;
     if own.next().is_none() {
         return Some(*first);

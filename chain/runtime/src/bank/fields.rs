@@ -91,7 +91,9 @@ impl BankFields {
             blocks.push(BlockStatuses::decode(&bytes).map_err(|_| RestoreError::Malformed("transaction statuses"))?);
         }
 
-        let earlier = stored(EARLIER_KEY)?.map(|bytes| bincode::deserialize(&bytes)).transpose();
+        let earlier = stored(EARLIER_KEY)?
+            .map(|bytes| bincode::deserialize(&bytes))
+            .transpose();
         let earlier = earlier.map_err(|_| RestoreError::Malformed("transaction statuses of a snapshot"))?;
         Ok(StatusCache::restore(blocks, earlier))
     }
@@ -115,10 +117,28 @@ impl BankFields {
     }
 
     fn encode(&self) -> Vec<u8> {
-        let Self { position, parameters, hash, queue, lattice, epoch_stakes, status_slots, .. } = self;
+        let Self {
+            position,
+            parameters,
+            hash,
+            queue,
+            lattice,
+            epoch_stakes,
+            status_slots,
+            ..
+        } = self;
         let credits: Option<SavedCredits> = None;
 
-        let format_1 = (position, parameters, hash, queue, lattice, epoch_stakes, credits, status_slots);
+        let format_1 = (
+            position,
+            parameters,
+            hash,
+            queue,
+            lattice,
+            epoch_stakes,
+            credits,
+            status_slots,
+        );
         let format_2 = (&self.rewards, &parameters.inflation);
         let format_3 = (&self.epoch_terms, self.block_id);
         bincode::serialize(&(FORMAT, format_1, format_2, format_3)).expect("a bank's fields always encode")
@@ -135,11 +155,21 @@ impl BankFields {
         let (rewards, inflation) = if format >= 2 {
             read(&mut bytes)?
         } else {
-            (credits.map(|old| PendingRewards::of_credits(old.at_block_height, old.credits)), Default::default())
+            (
+                credits.map(|old| PendingRewards::of_credits(old.at_block_height, old.credits)),
+                Default::default(),
+            )
         };
-        let (epoch_terms, block_id) = if format >= 3 { read(&mut bytes)? } else { Default::default() };
+        let (epoch_terms, block_id) = if format >= 3 {
+            read(&mut bytes)?
+        } else {
+            Default::default()
+        };
 
-        let parameters = Parameters { inflation, ..parameters };
+        let parameters = Parameters {
+            inflation,
+            ..parameters
+        };
         Ok(Self {
             position,
             parameters,
@@ -157,7 +187,11 @@ impl BankFields {
 
 /// Writes the statuses that came with a snapshot.
 pub(super) fn put_snapshot_statuses(batch: &mut Batch, earlier: &Earlier) {
-    batch.put(Space::Singles, EARLIER_KEY, bincode::serialize(earlier).expect("hashes always encode"));
+    batch.put(
+        Space::Singles,
+        EARLIER_KEY,
+        bincode::serialize(earlier).expect("hashes always encode"),
+    );
 }
 
 pub(super) fn store_failed(error: StoreError) -> RestoreError {
@@ -184,7 +218,9 @@ mod tests {
 
     fn fields() -> BankFields {
         let store = Memory::default();
-        store.commit(&start(&localnet(128)).root_batch(), false).expect("memory");
+        store
+            .commit(&start(&localnet(128)).root_batch(), false)
+            .expect("memory");
         BankFields {
             rewards: Some(PendingRewards::of_credits(7, vec![(NODE, 11)])),
             block_id: Some(Hash::new_from_array([5; 32])),
@@ -194,8 +230,28 @@ mod tests {
 
     /// The bytes of a released format: what all have in common, and then `added`.
     fn released(format: u32, credits: Option<SavedCredits>, added: impl Serialize) -> Vec<u8> {
-        let BankFields { position, parameters, hash, queue, lattice, epoch_stakes, status_slots, .. } = fields();
-        let all = (format, position, parameters, hash, queue, lattice, epoch_stakes, credits, status_slots, added);
+        let BankFields {
+            position,
+            parameters,
+            hash,
+            queue,
+            lattice,
+            epoch_stakes,
+            status_slots,
+            ..
+        } = fields();
+        let all = (
+            format,
+            position,
+            parameters,
+            hash,
+            queue,
+            lattice,
+            epoch_stakes,
+            credits,
+            status_slots,
+            added,
+        );
         bincode::serialize(&all).expect("it encodes")
     }
 
@@ -208,7 +264,10 @@ mod tests {
             credits: vec![(NODE, 11)],
         };
         let read = BankFields::decode(&released(1, Some(credits), ())).expect("it is read");
-        assert_eq!((read.rewards, read.parameters.inflation), (fields().rewards, Inflation::default()));
+        assert_eq!(
+            (read.rewards, read.parameters.inflation),
+            (fields().rewards, Inflation::default())
+        );
     }
 
     #[test]
@@ -221,12 +280,20 @@ mod tests {
     #[test]
     fn the_third_format_survives_a_round_trip_and_no_truncation() {
         let fields = fields();
-        let added = (&fields.rewards, &fields.parameters.inflation, &fields.epoch_terms, fields.block_id);
+        let added = (
+            &fields.rewards,
+            &fields.parameters.inflation,
+            &fields.epoch_terms,
+            fields.block_id,
+        );
         let bytes = released(3, None, added);
         assert_eq!(BankFields::decode(&bytes).expect("it is read").encode(), bytes);
 
         for length in 0..bytes.len() {
-            assert_eq!(BankFields::decode(&bytes[..length]).err(), Some(RestoreError::Malformed("its fields")));
+            assert_eq!(
+                BankFields::decode(&bytes[..length]).err(),
+                Some(RestoreError::Malformed("its fields"))
+            );
         }
     }
 
@@ -234,7 +301,10 @@ mod tests {
     fn an_unknown_format_is_refused() {
         for format in [0, FORMAT + 1] {
             let refused = BankFields::decode(&released(format, None, ())).err();
-            assert_eq!(refused, Some(RestoreError::Malformed("its format is from a different version")));
+            assert_eq!(
+                refused,
+                Some(RestoreError::Malformed("its format is from a different version"))
+            );
         }
     }
 }

@@ -49,7 +49,9 @@ fn status(bank: &Bank, gate: &'static KnownGate) -> GateStatus {
         (None, None) => gates::is_pending(state, &gate.id).then(|| next_epoch_after(state.position.slot)),
     };
     let effective_at = |slot: u64| scheduled.map_or_else(|| next_epoch_after(slot), |entry| entry.effective_at());
-    let slot_time = ledger_slot.map(effective_at).and_then(|from| Some((shortens_to(bank, &gate.id, from)?, from)));
+    let slot_time = ledger_slot
+        .map(effective_at)
+        .and_then(|from| Some((shortens_to(bank, &gate.id, from)?, from)));
 
     let is_unscheduled_for_good = active_since.is_some() && scheduled.is_none();
     GateStatus {
@@ -70,8 +72,15 @@ fn shortens_to(bank: &Bank, gate: &Pubkey, from: u64) -> Option<Duration> {
 fn moment(bank: &Bank, ledger_slot: u64) -> GateMoment {
     let (state, clock) = (&bank.state, &bank.cheats.clock);
     let is_past = ledger_slot < state.position.slot;
-    let slot =
-        if is_past { clock.number(sundog_types::Slot::new(ledger_slot)) } else { ledger_slot + clock.slots_ahead };
+    let slot = if is_past {
+        clock.number(sundog_types::Slot::new(ledger_slot))
+    } else {
+        ledger_slot + clock.slots_ahead
+    };
     let remaining = state.slot_times.elapsed(state.position.slot, ledger_slot);
-    GateMoment { slot, epoch: state.parameters.epoch_schedule.get_epoch(slot), remaining }
+    GateMoment {
+        slot,
+        epoch: state.parameters.epoch_schedule.get_epoch(slot),
+        remaining,
+    }
 }

@@ -53,14 +53,20 @@ pub(super) fn shred_gates(state: &BankState, epoch: Epoch) -> Gates {
     });
     // A gate applies from the epoch after its activation, but a permanent one applies in epoch 0 too.
     let support = |gate: Gate| rules.gate(&feature_of(gate, rules)).map(|known| known.support);
-    Gate::ALL.into_iter().filter(|gate| support(*gate) == Some(Support::Permanent)).fold(activated, Gates::with)
+    Gate::ALL
+        .into_iter()
+        .filter(|gate| support(*gate) == Some(Support::Permanent))
+        .fold(activated, Gates::with)
 }
 
 /// The slot time that the active and the pending gates lead to.
 pub(super) fn final_slot_time(state: &BankState) -> SlotTime {
     let mut active = state.features.active.clone();
     active.extend(pending_gates(state).map(|gate| (gate, state.position.slot)));
-    state.parameters.slot_times(&Features::new(state.features.rules, active)).at(u64::MAX)
+    state
+        .parameters
+        .slot_times(&Features::new(state.features.rules, active))
+        .at(u64::MAX)
 }
 
 /// Activates the pending gates whose time has come, and changes what they change. Returns whether there were any.
@@ -77,7 +83,11 @@ pub(super) fn activate_gates(state: &mut BankState, is_new_epoch: bool, shown_sl
     let mut schedule = state.parameters.gate_schedule.clone();
     for gate in &new {
         // Clients derive the epoch of a gate's activation from its account.
-        let since = if schedule.note_activation(gate, slot) { shown_slot } else { slot };
+        let since = if schedule.note_activation(gate, slot) {
+            shown_slot
+        } else {
+            slot
+        };
         let mut account = state.account(gate).expect("a gate that is pending has an account");
         let data = account.data_as_mut_slice();
         data[0] = 1;
@@ -90,7 +100,10 @@ pub(super) fn activate_gates(state: &mut BankState, is_new_epoch: bool, shown_sl
     }
 
     let rules = state.features.rules;
-    state.features = Arc::new(Features::new(rules, Features::active(rules, &|id| feature_activation(state, id))));
+    state.features = Arc::new(Features::new(
+        rules,
+        Features::active(rules, &|id| feature_activation(state, id)),
+    ));
     state.slot_times = state.parameters.slot_times(&state.features);
     state.limits = state.slot_times.at(state.position.slot).limits(&state.features.active);
     state.stakes.warmup = state.parameters.warmup(&state.features);
@@ -101,7 +114,13 @@ pub(super) fn activate_gates(state: &mut BankState, is_new_epoch: bool, shown_sl
 }
 
 fn pending_gates(state: &BankState) -> impl Iterator<Item = Pubkey> {
-    state.features.rules.gates().iter().map(|gate| gate.id).filter(|id| is_pending(state, id))
+    state
+        .features
+        .rules
+        .gates()
+        .iter()
+        .map(|gate| gate.id)
+        .filter(|id| is_pending(state, id))
 }
 
 pub(super) fn is_pending(state: &BankState, gate: &Pubkey) -> bool {
@@ -112,7 +131,9 @@ pub(super) fn is_pending(state: &BankState, gate: &Pubkey) -> bool {
 /// The pending gates that a block in `slot` activates.
 fn due_gates(state: &BankState, slot: u64, is_new_epoch: bool) -> Vec<Pubkey> {
     let schedule = &state.parameters.gate_schedule;
-    let scheduled = schedule.iter().filter(|entry| entry.activates_at <= slot && !state.features.has(&entry.gate));
+    let scheduled = schedule
+        .iter()
+        .filter(|entry| entry.activates_at <= slot && !state.features.has(&entry.gate));
     let mut due = Vec::from_iter(scheduled.map(|entry| entry.gate));
     if is_new_epoch {
         due.extend(pending_gates(state).filter(|gate| schedule.get(gate).is_none()));
@@ -123,8 +144,18 @@ fn due_gates(state: &BankState, slot: u64, is_new_epoch: bool) -> Vec<Pubkey> {
 /// The gates of the next slot, if that activates any.
 pub(super) fn upcoming_gates(state: &BankState) -> Option<Active> {
     let next = state.position.slot + 1;
-    let due = due_gates(state, next, state.parameters.epoch_schedule.get_epoch(next) > state.position.epoch);
-    let activated = |id: &Pubkey| if due.contains(id) { Some(next) } else { feature_activation(state, id) };
+    let due = due_gates(
+        state,
+        next,
+        state.parameters.epoch_schedule.get_epoch(next) > state.position.epoch,
+    );
+    let activated = |id: &Pubkey| {
+        if due.contains(id) {
+            Some(next)
+        } else {
+            feature_activation(state, id)
+        }
+    };
     (!due.is_empty()).then(|| Features::active(state.features.rules, &activated))
 }
 
@@ -183,7 +214,10 @@ fn set_rent(state: &mut BankState, rent: Rent) {
 /// Adds the accounts of the native programs. What somebody else put at their addresses is burnt.
 pub(super) fn add_native_programs(state: &mut BankState) {
     for (key, account) in state.features.native_accounts() {
-        if !state.account(&key).is_some_and(|present| native_loader::check_id(present.owner())) {
+        if !state
+            .account(&key)
+            .is_some_and(|present| native_loader::check_id(present.owner()))
+        {
             state.store_minted(key, account);
         }
     }

@@ -58,10 +58,23 @@ pub(super) struct ExecuteOptions {
 }
 
 impl ExecuteOptions {
-    pub(super) const BLOCK: Self =
-        Self { after: false, records: true, fast: true, chunk_units_min: CHUNK_UNITS_MIN, retains: Some(Kind::Block) };
-    pub(super) const SIMULATION: Self = Self { after: true, retains: None, ..Self::BLOCK };
-    pub(super) const PREFLIGHT: Self = Self { records: false, retains: Some(Kind::Simulation), ..Self::BLOCK };
+    pub(super) const BLOCK: Self = Self {
+        after: false,
+        records: true,
+        fast: true,
+        chunk_units_min: CHUNK_UNITS_MIN,
+        retains: Some(Kind::Block),
+    };
+    pub(super) const SIMULATION: Self = Self {
+        after: true,
+        retains: None,
+        ..Self::BLOCK
+    };
+    pub(super) const PREFLIGHT: Self = Self {
+        records: false,
+        retains: Some(Kind::Simulation),
+        ..Self::BLOCK
+    };
 }
 
 /// A transaction that passed its checks.
@@ -123,8 +136,17 @@ pub(super) fn run<'a>(
     let read = |key: &Pubkey| bank.state.account(key);
     let has_transfers = ready.iter().any(|(_, ready)| matches!(ready, Ready::Fast(..)));
     let minimum = bank.state.parameters.rent.minimum_balance(0);
-    let transfers = has_transfers.then(|| FastPath::new(&read, minimum, options.after)).flatten();
-    let batch = Batch { bank, transactions, message_hashes, options, transfers, environment: OnceLock::new() };
+    let transfers = has_transfers
+        .then(|| FastPath::new(&read, minimum, options.after))
+        .flatten();
+    let batch = Batch {
+        bank,
+        transactions,
+        message_hashes,
+        options,
+        transfers,
+        environment: OnceLock::new(),
+    };
     let units: u64 = ready.iter().map(|(_, ready)| ready.units()).sum();
     let threads = (units / options.chunk_units_min).min(rayon::current_num_threads() as u64);
     if threads <= 1 {
@@ -135,7 +157,12 @@ pub(super) fn run<'a>(
     // thread that is free takes the one with the largest request, which lets all finish at about the same time.
     let heavy = ready.iter().filter(|(_, ready)| ready.units() >= HEAVY_UNITS).count() as u64;
     let chunk_units = units.div_ceil(threads + heavy.min(threads * EXTRA_CHUNKS_PER_THREAD));
-    let mut chunks = chunks(transactions, ready, chunk_units, Seeded::new(&bank.state.position.parent_hash));
+    let mut chunks = chunks(
+        transactions,
+        ready,
+        chunk_units,
+        Seeded::new(&bank.state.position.parent_hash),
+    );
     if heavy == 0 {
         return chunks.into_par_iter().map(|chunk| batch.run(chunk)).collect();
     }
@@ -148,7 +175,10 @@ fn environment(bank: &Bank, options: ExecuteOptions) -> Environment<'_> {
     Environment {
         features: &bank.state.features,
         deployment: upcoming_gates(&bank.state),
-        blockhash: (blockhash, bank.recent.queue().lamports_per_signature(&blockhash).unwrap_or(0)),
+        blockhash: (
+            blockhash,
+            bank.recent.queue().lamports_per_signature(&blockhash).unwrap_or(0),
+        ),
         epoch_total_stake: bank.state.epoch_stake(None),
         rent: &bank.state.parameters.rent,
         settings: bank.state.parameters.settings,
@@ -193,7 +223,13 @@ impl<'a, 'b> Group<'a, 'b> {
     fn new(batch: &'b Batch<'a>, length: usize) -> Self {
         let seed = Seeded::new(&batch.bank.state.position.parent_hash);
         let accounts = RefCell::new(IndexMap::with_capacity_and_hasher(3 * length + 4, seed));
-        Self { batch, accounts, results: Vec::with_capacity(length), flushes: 0, deployed: false }
+        Self {
+            batch,
+            accounts,
+            results: Vec::with_capacity(length),
+            flushes: 0,
+            deployed: false,
+        }
     }
 
     fn take(&mut self, index: usize, ready: Ready<'a>, queue: &mut SvmQueue<'a>) {
@@ -203,7 +239,10 @@ impl<'a, 'b> Group<'a, 'b> {
         };
         let transaction = &self.batch.transactions[index];
         // Its other accounts are reserved, so no transaction writes them.
-        if transaction.message.static_account_keys()[..fast.written].iter().any(|key| queue.may_use(key)) {
+        if transaction.message.static_account_keys()[..fast.written]
+            .iter()
+            .any(|key| queue.may_use(key))
+        {
             self.flush(queue);
         }
         let read = |key: &Pubkey| self.account(key).map(|(account, _)| account);
@@ -216,7 +255,12 @@ impl<'a, 'b> Group<'a, 'b> {
 
     /// Leaves a transaction to the SVM, although it may look plain.
     fn postpone(&mut self, index: usize, queue: &mut SvmQueue<'a>) {
-        let Batch { bank, transactions, message_hashes, .. } = *self.batch;
+        let Batch {
+            bank,
+            transactions,
+            message_hashes,
+            ..
+        } = *self.batch;
         let check = |tx| bank.check(&tx, &message_hashes[index]).map(|checked| (tx, checked));
         match bank.sanitize(&transactions[index]).and_then(check) {
             Ok((tx, checked)) => queue.push(index, tx, checked),
@@ -237,10 +281,15 @@ impl<'a, 'b> Group<'a, 'b> {
             return queue.clear();
         }
         let mut start = 0;
-        for run in queue.transactions.chunk_by(|a, b| ClockView::of(a, is_paused) == ClockView::of(b, is_paused)) {
+        for run in queue
+            .transactions
+            .chunk_by(|a, b| ClockView::of(a, is_paused) == ClockView::of(b, is_paused))
+        {
             // A program that an earlier run changed must not come from the shared cache, nor get into it.
             let own =
-                bank.cheats.clock.svm_for(&bank.state, &bank.svm, ClockView::of(&run[0], is_paused), self.deployed);
+                bank.cheats
+                    .clock
+                    .svm_for(&bank.state, &bank.svm, ClockView::of(&run[0], is_paused), self.deployed);
             self.execute(own.as_ref().unwrap_or(&bank.svm), queue, start..start + run.len());
             start += run.len();
         }
@@ -248,11 +297,19 @@ impl<'a, 'b> Group<'a, 'b> {
     }
 
     fn execute(&mut self, svm: &Svm, queue: &SvmQueue<'a>, range: Range<usize>) {
-        let environment = self.batch.environment.get_or_init(|| environment(self.batch.bank, self.batch.options));
+        let environment = self
+            .batch
+            .environment
+            .get_or_init(|| environment(self.batch.bank, self.batch.options));
         let (transactions, checks) = (&queue.transactions[range.clone()], &queue.checks[range.clone()]);
         let results = svm.execute(&*self, environment, transactions, checks);
 
-        let Batch { bank, message_hashes, options, .. } = *self.batch;
+        let Batch {
+            bank,
+            message_hashes,
+            options,
+            ..
+        } = *self.batch;
         let kind = options.retains.filter(|_| capture::is_active(bank));
         for (position, mut result) in range.zip(results) {
             let (index, tx) = (queue.indexes[position], &queue.transactions[position]);
@@ -261,8 +318,12 @@ impl<'a, 'b> Group<'a, 'b> {
                 && capture::is_traceable(tx, outcome, self)
             {
                 let checked = &queue.checks[position];
-                let subject =
-                    Subject { tx, checked, message_hash: message_hashes[index], blockhash: environment.blockhash };
+                let subject = Subject {
+                    tx,
+                    checked,
+                    message_hash: message_hashes[index],
+                    blockhash: environment.blockhash,
+                };
                 let verdict = Verdict::of(&outcome.meta, environment.records);
                 let setting = capture::setting(bank, svm, environment);
                 let mut execution = Execution::new(kind, setting, subject, verdict);
@@ -275,7 +336,11 @@ impl<'a, 'b> Group<'a, 'b> {
 
     fn done(&mut self, index: usize, mut result: Result<Outcome, TransactionError>) {
         if let Ok(outcome) = &mut result {
-            outcome.before = outcome.writes.iter().map(|(key, account)| self.replace(key, account)).collect();
+            outcome.before = outcome
+                .writes
+                .iter()
+                .map(|(key, account)| self.replace(key, account))
+                .collect();
             self.deployed |= !outcome.programs.is_empty();
         }
         self.results.push((index, result));
@@ -382,7 +447,10 @@ fn groups(transactions: &[VersionedTransaction], ready: &Ordered<'_>, seed: Seed
                 let keys = transactions[*index].message.static_account_keys();
                 keys[..fast.written].iter().for_each(|key| uses(key, true));
             }
-            Ready::Svm(tx, _) => tx.keys().enumerate().for_each(|(index, key)| uses(key, tx.writes(index))),
+            Ready::Svm(tx, _) => tx
+                .keys()
+                .enumerate()
+                .for_each(|(index, key)| uses(key, tx.writes(index))),
         }
     }
     (0..ready.len()).map(|position| find(&mut leader, position)).collect()

@@ -70,12 +70,20 @@ impl Bank {
         refuse_unsupported(config)?;
         let features = Arc::new(Features::read(&|id| activation(config.accounts.get(id)?)));
         let is_folded = features.has(&gates::deprecate_rent_exemption_threshold::ID);
-        let rent = if is_folded { folded(&config.rent) } else { config.rent.clone() };
+        let rent = if is_folded {
+            folded(&config.rent)
+        } else {
+            config.rent.clone()
+        };
         let parameters = Arc::new(Parameters::new(config, rent));
         let position = Position {
             parent_blockhash: parameters.genesis_hash,
             max_tick_height: parameters.ticks_per_slot,
-            lamports_per_signature: if parameters.settings.fees_from_genesis { LAMPORTS_PER_SIGNATURE } else { 0 },
+            lamports_per_signature: if parameters.settings.fees_from_genesis {
+                LAMPORTS_PER_SIGNATURE
+            } else {
+                0
+            },
             capitalization: config.capitalization(),
             ..Position::default()
         };
@@ -157,9 +165,17 @@ impl Bank {
     #[must_use]
     pub fn child(parent: &Arc<Self>, slot: Slot, leader: Pubkey) -> Self {
         assert!(parent.is_frozen(), "slot {} is not frozen", parent.slot());
-        assert!(slot > parent.slot(), "slot {slot} is not after its parent {}", parent.slot());
-        let state = parent.state.child(slot.get(), leader, parent.hash(), parent.recent.queue().last());
-        let svm = parent.svm.child(parent.cheats.clock.shown_slot(&state), state.position.epoch);
+        assert!(
+            slot > parent.slot(),
+            "slot {slot} is not after its parent {}",
+            parent.slot()
+        );
+        let state = parent
+            .state
+            .child(slot.get(), leader, parent.hash(), parent.recent.queue().last());
+        let svm = parent
+            .svm
+            .child(parent.cheats.clock.shown_slot(&state), state.position.epoch);
         let recent = parent.recent.for_child(&state.position);
 
         let mut bank = Self::new(state, recent, svm);
@@ -188,7 +204,8 @@ impl Bank {
         }
         if is_new_epoch {
             state.stakes.enter(state.position.epoch);
-            self.consensus.enter_epoch(state, &mut self.rewards, parent_epoch, supply);
+            self.consensus
+                .enter_epoch(state, &mut self.rewards, parent_epoch, supply);
         }
         admission::admit_validators(state);
         self.rewards.distribute(state);
@@ -197,7 +214,9 @@ impl Bank {
         if is_new_epoch {
             sysvars::update_stake_history(state);
         }
-        self.consensus.time_source().begin(state, &self.cheats.clock, Some(parent_epoch));
+        self.consensus
+            .time_source()
+            .begin(state, &self.cheats.clock, Some(parent_epoch));
         if let Some(restart) = LastRestartSlot::unrecorded(state) {
             restart.store(state);
         }
@@ -224,8 +243,12 @@ impl Bank {
 
     /// As [`Self::replay_marker`], with the votes that a node already knows.
     pub fn replay_marker_cached(&mut self, batch: &[u8], bls: &BlsCache) -> Result<bool, MarkerError> {
-        let Some(markers) = self.consensus.markers_mut() else { return Ok(false) };
-        let Some(marker) = Marker::decode(batch)? else { return Ok(false) };
+        let Some(markers) = self.consensus.markers_mut() else {
+            return Ok(false);
+        };
+        let Some(marker) = Marker::decode(batch)? else {
+            return Ok(false);
+        };
         if let Some(footer) = markers.replay(&self.state, &self.ranks, marker, bls)? {
             self.apply_footer(footer)?;
         }
@@ -237,7 +260,10 @@ impl Bank {
     /// # Errors
     /// If it is before the header, or after the footer without being the final tick.
     pub fn admit_entries(&self, entries: &[Entry], is_last: bool) -> Result<(), MarkerError> {
-        let is_in_order = self.consensus.markers().is_none_or(|markers| markers.admits(entries, is_last));
+        let is_in_order = self
+            .consensus
+            .markers()
+            .is_none_or(|markers| markers.admits(entries, is_last));
         if is_in_order { Ok(()) } else { Err(MarkerError::Order) }
     }
 
@@ -258,16 +284,25 @@ impl Bank {
     /// If the bank hashes differ.
     pub fn check_footer(&self) -> Result<(), MarkerError> {
         // A restart changes the hash of its slot after the leader has signed the footer.
-        let is_restarted =
-            self.parent().is_some_and(|parent| parent.state.parameters.hard_forks.count(self.slot()) > 0);
+        let is_restarted = self
+            .parent()
+            .is_some_and(|parent| parent.state.parameters.hard_forks.count(self.slot()) > 0);
         let differs = self.footer().is_some_and(|footer| footer.bank_hash != self.hash());
-        if differs && !is_restarted { Err(MarkerError::BankHash) } else { Ok(()) }
+        if differs && !is_restarted {
+            Err(MarkerError::BankHash)
+        } else {
+            Ok(())
+        }
     }
 
     /// The parent that the header of this bank's block names.
     #[must_use]
     pub const fn header_parent(&self) -> Option<BlockRef> {
-        if let Some(markers) = self.consensus.markers() { markers.parent } else { None }
+        if let Some(markers) = self.consensus.markers() {
+            markers.parent
+        } else {
+            None
+        }
     }
 
     /// The footer of this bank's block, once it is applied.
@@ -292,7 +327,9 @@ impl Bank {
     #[must_use]
     pub fn rewards_previous_epoch(&self) -> bool {
         self.consensus.markers().is_some()
-            && self.reward_slot().is_some_and(|slot| self.state.epoch_of(slot) < self.epoch())
+            && self
+                .reward_slot()
+                .is_some_and(|slot| self.state.epoch_of(slot) < self.epoch())
     }
 
     /// Registers a tick. The last one gives the block its blockhash.
@@ -300,10 +337,15 @@ impl Bank {
     /// # Panics
     /// If the block already has all its ticks. The caller must stop before that.
     pub fn register_tick(&mut self, hash: &Hash) {
-        assert!(!self.is_frozen() && !self.is_complete(), "slot {} has all its ticks", self.state.position.slot);
+        assert!(
+            !self.is_frozen() && !self.is_complete(),
+            "slot {} has all its ticks",
+            self.state.position.slot
+        );
         self.state.position.tick_height += 1;
         if self.is_complete() {
-            self.recent.register_blockhash(*hash, self.state.position.lamports_per_signature);
+            self.recent
+                .register_blockhash(*hash, self.state.position.lamports_per_signature);
             RecentBlockhashes::of(self.recent.queue()).store(&mut self.state);
         }
     }
@@ -316,7 +358,11 @@ impl Bank {
         if self.is_frozen() {
             return;
         }
-        assert!(self.is_complete(), "slot {} is frozen before its last tick", self.state.position.slot);
+        assert!(
+            self.is_complete(),
+            "slot {} is frozen before its last tick",
+            self.state.position.slot
+        );
         let protected = self.protected();
         self.cheats.freeze(&mut self.state, protected, &mut self.svm);
         self.fees.distribute(&mut self.state);
@@ -333,14 +379,20 @@ impl Bank {
         let change = |position: usize| {
             let (key, after) = accounts.get_index(position).expect("a position below the length");
             let look_up = || self.state.lookup_before(key).map(|(account, _)| account);
-            (key, self.state.origins[position].before.get_or_init(look_up).clone(), after)
+            (
+                key,
+                self.state.origins[position].before.get_or_init(look_up).clone(),
+                after,
+            )
         };
 
         let sysvars = ROLLING_SYSVARS.map(|key| accounts.get_index_of(&key));
         for position in sysvars.into_iter().flatten() {
             self.sysvar_elements.apply(&mut self.lattice, change(position));
         }
-        let others: Vec<usize> = (0..accounts.len()).filter(|position| !sysvars.contains(&Some(*position))).collect();
+        let others: Vec<usize> = (0..accounts.len())
+            .filter(|position| !sysvars.contains(&Some(*position)))
+            .collect();
         self.lattice.apply(others.len(), &|index| change(others[index]));
     }
 
@@ -352,14 +404,22 @@ impl Bank {
             signature_count: self.state.position.signature_count,
             blockhash: self.recent.queue().last(),
             lattice: self.lattice.to_sum(),
-            hard_forks: self.state.parameters.hard_forks.between(self.parent_slot(), self.slot()),
+            hard_forks: self
+                .state
+                .parameters
+                .hard_forks
+                .between(self.parent_slot(), self.slot()),
         }
     }
 
     /// The details of this frozen bank's block, which has these entries.
     #[must_use]
     pub fn details(&self, entries: Vec<EntryOutline>) -> BlockDetails {
-        BlockDetails { header: Some(self.header()), entries, ..self.details.take_or_else(|| self.writes()) }
+        BlockDetails {
+            header: Some(self.header()),
+            entries,
+            ..self.details.take_or_else(|| self.writes())
+        }
     }
 
     /// Does most of the work of the next call of [`Self::details`], which is then cheap for another thread.
@@ -372,12 +432,23 @@ impl Bank {
     }
 
     fn writes(&self) -> BlockDetails {
-        let changes = self.changed_accounts().zip(&self.state.origins).map(|((address, account), origin)| {
-            let write = AccountWrite { address: *address, account: account.clone(), writer: origin.writer };
-            (write, origin.before.get().cloned().flatten())
-        });
+        let changes = self
+            .changed_accounts()
+            .zip(&self.state.origins)
+            .map(|((address, account), origin)| {
+                let write = AccountWrite {
+                    address: *address,
+                    account: account.clone(),
+                    writer: origin.writer,
+                };
+                (write, origin.before.get().cloned().flatten())
+            });
         let (writes, before) = changes.unzip();
-        BlockDetails { writes, before, ..BlockDetails::default() }
+        BlockDetails {
+            writes,
+            before,
+            ..BlockDetails::default()
+        }
     }
 
     /// Sets the slots at which the cluster was restarted, which changes the hash of the blocks that reach them. If this
@@ -396,16 +467,23 @@ impl Bank {
     /// If the bank is not the root.
     pub fn restart_here(&mut self) {
         assert!(self.is_rooted(), "slot {} is not the root", self.state.position.slot);
-        let Some(restart) = LastRestartSlot::unrecorded(&self.state) else { return };
+        let Some(restart) = LastRestartSlot::unrecorded(&self.state) else {
+            return;
+        };
 
         let key = LastRestartSlot::ID;
         let before = self.account(&key);
         let after = AccountSharedData::from(restart.to_account(&self.state));
         self.lattice.apply(1, &|_| (&key, before.clone(), &after));
         self.hash = Some(self.header().hash());
-        let mut change = Layer { slot: self.state.position.slot, ..Layer::default() };
+        let mut change = Layer {
+            slot: self.state.position.slot,
+            ..Layer::default()
+        };
         change.accounts.insert(key, after);
-        self.state.rooted_accounts.rooted(Seeded::new(&self.hash()), &[Arc::new(change)]);
+        self.state
+            .rooted_accounts
+            .rooted(Seeded::new(&self.hash()), &[Arc::new(change)]);
         self.read_sysvars();
     }
 }
@@ -414,7 +492,12 @@ impl Bank {
 fn refuse_unsupported(config: &GenesisConfig) -> Result<(), BankError> {
     let rules = Rules::of(config);
     let mut unsupported = rules.gates().iter().filter(|gate| gate.support == Support::Unsupported);
-    let account = |id| config.accounts.get(id).filter(|account| feature::check_id(&account.owner));
+    let account = |id| {
+        config
+            .accounts
+            .get(id)
+            .filter(|account| feature::check_id(&account.owner))
+    };
     match rules {
         Rules::V3_1 if unsupported.any(|gate| account(&gate.id).and_then(activation).is_some()) => {
             Err(BankError::Alpenglow)

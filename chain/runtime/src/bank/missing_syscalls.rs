@@ -13,7 +13,9 @@ pub fn in_genesis(accounts: &BTreeMap<Pubkey, Account>, is_active: &dyn Fn(&Pubk
     let features = LazyCell::new(|| Features::read(&|gate| is_active(gate).then_some(0)));
     let mut sentences = Vec::new();
     for (program, account) in accounts.iter().filter(|(_, account)| account.executable) {
-        let elf = accounts.get(&data_address(account).unwrap_or(*program)).and_then(elf_in);
+        let elf = accounts
+            .get(&data_address(account).unwrap_or(*program))
+            .and_then(elf_in);
         if let Some(missing) = elf.and_then(|elf| syscalls::missing(&features, elf)) {
             sentences.push(format!("program {program} will fail where it calls {missing}"));
         }
@@ -37,7 +39,10 @@ pub fn behind_failure(bank: &Bank, meta: &StatusMeta) -> Option<String> {
     };
 
     let holder = bank.account(&data_address(&bank.account(&program)?).unwrap_or(program))?;
-    Some(format!("program {program} calls {}", describe(&bank.state.features, elf_in(&holder)?)?))
+    Some(format!(
+        "program {program} calls {}",
+        describe(&bank.state.features, elf_in(&holder)?)?
+    ))
 }
 
 /// A program cannot forge such a line, because its own start with `Program log:`.

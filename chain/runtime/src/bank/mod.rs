@@ -107,7 +107,10 @@ impl Drop for Bank {
 
 impl std::fmt::Debug for Bank {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Bank").field("slot", &self.slot().get()).field("hash", &self.hash).finish_non_exhaustive()
+        f.debug_struct("Bank")
+            .field("slot", &self.slot().get())
+            .field("hash", &self.hash)
+            .finish_non_exhaustive()
     }
 }
 

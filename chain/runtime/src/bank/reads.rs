@@ -322,7 +322,9 @@ impl Bank {
     /// Calls `visit` for every account, by address, until it returns `false`.
     pub fn visit(&self, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
         crate::accounts::expect_store(
-            self.state.rooted_accounts.scan(self.since_root(), &mut |key, (account, _)| visit(&key, &account)),
+            self.state
+                .rooted_accounts
+                .scan(self.since_root(), &mut |key, (account, _)| visit(&key, &account)),
         );
     }
 
@@ -332,9 +334,13 @@ impl Bank {
         // In this order, so that nothing is missed if the root moves in between.
         let changed = self.wanted_since_root(&|account| account.owner() == owner);
         let rooted = self.state.rooted_accounts.owners().accounts_of(owner);
-        let Some(mut keys) = rooted else { return self.visit(&mut if_owned) };
+        let Some(mut keys) = rooted else {
+            return self.visit(&mut if_owned);
+        };
         keys.extend(changed.into_keys());
-        let _all = keys.iter().all(|key| self.account(key).is_none_or(|account| if_owned(key, &account)));
+        let _all = keys
+            .iter()
+            .all(|key| self.account(key).is_none_or(|account| if_owned(key, &account)));
     }
 
     /// At most `limit` accounts for which `wanted` returns true, by address. Reads every account.
@@ -388,13 +394,22 @@ impl Bank {
             Rules::V3_1 => gates::stake_raise_minimum_delegation_to_1_sol::ID,
             Rules::V4_4 => gates::upgrade_bpf_stake_program_to_v5::ID,
         };
-        if self.state.features.has(&gate) { LAMPORTS_PER_SOL } else { 1 }
+        if self.state.features.has(&gate) {
+            LAMPORTS_PER_SOL
+        } else {
+            1
+        }
     }
 
     /// The key that may vote for a vote account in this bank's epoch.
     #[must_use]
     pub fn authorized_voter(&self, vote_account: &Pubkey) -> Option<Pubkey> {
-        self.state.stakes.votes.get(vote_account)?.authorized_voters.get_authorized_voter(self.state.position.epoch)
+        self.state
+            .stakes
+            .votes
+            .get(vote_account)?
+            .authorized_voters
+            .get_authorized_voter(self.state.position.epoch)
     }
 
     /// The identity that a vote account names now. The epochs that are already fixed may name an earlier one.
@@ -437,7 +452,9 @@ impl Bank {
     pub fn slot_history(&self) -> impl Iterator<Item = Slot> + use<> {
         let history = SlotHistory::load(&self.state);
         let slots = (history.oldest()..history.next_slot).rev();
-        slots.filter(move |slot| history.check(*slot) == Check::Found).map(Slot::new)
+        slots
+            .filter(move |slot| history.check(*slot) == Check::Found)
+            .map(Slot::new)
     }
 
     /// The stakes used for an epoch, if they are fixed and still kept.
@@ -462,7 +479,11 @@ impl Bank {
     /// The inflation commission that a vote account has now, in basis points.
     #[must_use]
     pub fn commission_in_bps(&self, vote_account: &Pubkey) -> Option<u16> {
-        self.state.stakes.votes.get(vote_account).map(|vote| vote.inflation_rewards_commission_bps)
+        self.state
+            .stakes
+            .votes
+            .get(vote_account)
+            .map(|vote| vote.inflation_rewards_commission_bps)
     }
 
     /// The feature gates that apply to an epoch's shreds. The result is final up to the epoch after this bank's; a
@@ -503,7 +524,10 @@ impl Bank {
     }
 
     pub(super) fn protected(&self) -> Protected {
-        Protected { accounts: self.consensus.reserved_accounts(), has_pending_rewards: self.rewards_pending() }
+        Protected {
+            accounts: self.consensus.reserved_accounts(),
+            has_pending_rewards: self.rewards_pending(),
+        }
     }
 
     /// The validators that may vote in an epoch, if its stakes are fixed and still kept.
@@ -521,6 +545,8 @@ impl Bank {
     /// The BLS key that a vote account had when an epoch's stakes were fixed.
     #[must_use]
     pub fn bls_key(&self, epoch: Epoch, vote_account: &Pubkey) -> Option<&[u8]> {
-        self.state.terms(epoch.get(), vote_account).map(|terms| &terms.bls_key[..])
+        self.state
+            .terms(epoch.get(), vote_account)
+            .map(|terms| &terms.bls_key[..])
     }
 }

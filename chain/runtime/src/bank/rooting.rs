@@ -50,7 +50,12 @@ impl Bank {
             epoch_terms: to_owned(&self.state.epoch_terms),
             block_id: self.block_id(),
         };
-        let new_blocks = self.recent.statuses().blocks.iter().filter(|block| !stored_slots.contains(&block.slot));
+        let new_blocks = self
+            .recent
+            .statuses()
+            .blocks
+            .iter()
+            .filter(|block| !stored_slots.contains(&block.slot));
         let mut batch = fields.batch(new_blocks.map(|block| &**block));
 
         let layers = self.layers_since_root();
@@ -111,7 +116,9 @@ impl Bank {
     /// rooted accounts. Banks on other forks are useless after that.
     pub fn squash(&self) {
         if !self.rooted.load(Ordering::Acquire) {
-            self.state.rooted_accounts.rooted(Seeded::new(&self.hash()), &self.layers_since_root());
+            self.state
+                .rooted_accounts
+                .rooted(Seeded::new(&self.hash()), &self.layers_since_root());
             self.rooted.store(true, Ordering::Release);
         }
         let parent = self.parent.write().expect("no panic while the parent is locked").take();
@@ -139,7 +146,11 @@ impl Bank {
         let settings = ChainSettings::decode(read(&ChainSettings::ADDRESS).as_ref());
         let settings = settings.ok_or(RestoreError::Malformed("its chain settings"))?;
         let gate_schedule = GateSchedule::read(read(&GATE_SCHEDULE).as_ref());
-        let parameters = Parameters { settings, gate_schedule, ..fields.parameters };
+        let parameters = Parameters {
+            settings,
+            gate_schedule,
+            ..fields.parameters
+        };
         let features = Arc::new(Features::read(&|id| activation(&read(id)?)));
         let mut state = BankState::new(fields.position, Arc::new(parameters), features, accounts);
 
@@ -183,13 +194,23 @@ fn staking(accounts: &RootedAccounts, whole: &Lattice) -> Result<Vec<(Pubkey, Ac
         true
     });
     scanned.map_err(store_failed)?;
-    if sum.finish() == *whole { Ok(staking) } else { Err(RestoreError::Accounts) }
+    if sum.finish() == *whole {
+        Ok(staking)
+    } else {
+        Err(RestoreError::Accounts)
+    }
 }
 
 fn to_owned<T: Clone>(by_epoch: &BTreeMap<u64, Arc<T>>) -> BTreeMap<u64, T> {
-    by_epoch.iter().map(|(epoch, value)| (*epoch, T::clone(value))).collect_map()
+    by_epoch
+        .iter()
+        .map(|(epoch, value)| (*epoch, T::clone(value)))
+        .collect_map()
 }
 
 fn into_shared<T>(by_epoch: BTreeMap<u64, T>) -> BTreeMap<u64, Arc<T>> {
-    by_epoch.into_iter().map(|(epoch, value)| (epoch, Arc::new(value))).collect_map()
+    by_epoch
+        .into_iter()
+        .map(|(epoch, value)| (epoch, Arc::new(value)))
+        .collect_map()
 }

@@ -74,7 +74,10 @@ impl BankState {
         Self {
             limits: slot_times.at(position.slot).limits(&features.active),
             slot_times,
-            changed: Arc::new(Layer { slot: position.slot, ..Layer::default() }),
+            changed: Arc::new(Layer {
+                slot: position.slot,
+                ..Layer::default()
+            }),
             position,
             parameters,
             features,
@@ -94,7 +97,10 @@ impl BankState {
 
     /// The state that a block on top of this frozen one starts from.
     pub(super) fn child(&self, slot: u64, leader: Pubkey, parent_hash: Hash, parent_blockhash: Hash) -> Self {
-        assert!(self.detached.as_ref().is_none_or(BTreeSet::is_empty), "a frozen bank has stored its markers");
+        assert!(
+            self.detached.as_ref().is_none_or(BTreeSet::is_empty),
+            "a frozen bank has stored its markers"
+        );
         let position = Position {
             slot,
             epoch: self.parameters.epoch_schedule.get_epoch(slot),
@@ -115,8 +121,16 @@ impl BankState {
             detached: self.detached.clone(),
             epoch_stakes: self.epoch_stakes.clone(),
             epoch_terms: self.epoch_terms.clone(),
-            largest_write: LargestWrite { bytes: 0, parent_bytes: self.largest_write.bytes },
-            ..Self::new(position, self.parameters.clone(), self.features.clone(), self.rooted_accounts.clone())
+            largest_write: LargestWrite {
+                bytes: 0,
+                parent_bytes: self.largest_write.bytes,
+            },
+            ..Self::new(
+                position,
+                self.parameters.clone(),
+                self.features.clone(),
+                self.rooted_accounts.clone(),
+            )
         }
     }
 
@@ -143,7 +157,9 @@ impl BankState {
     }
 
     pub(super) fn account(&self, key: &Pubkey) -> Option<AccountSharedData> {
-        self.lookup(key).map(|(account, _)| account).filter(|account| account.lamports() > 0)
+        self.lookup(key)
+            .map(|(account, _)| account)
+            .filter(|account| account.lamports() > 0)
     }
 
     pub(super) fn balance(&self, key: &Pubkey) -> u64 {
@@ -179,7 +195,10 @@ impl BankState {
     pub(super) fn put(&mut self, key: Pubkey, account: AccountSharedData, before: OnceLock<Option<AccountSharedData>>) {
         let own = Arc::get_mut(&mut self.changed).expect("a layer is shared only once its bank is frozen");
         match own.accounts.insert_full(key, account) {
-            (_, None) => self.origins.push(Origin { before, writer: self.committing }),
+            (_, None) => self.origins.push(Origin {
+                before,
+                writer: self.committing,
+            }),
             (index, Some(_)) => self.origins[index].writer = self.committing,
         }
     }
@@ -200,13 +219,17 @@ impl BankState {
 
     /// Whether a cheat has made consensus ignore the vote or stake account at this address.
     pub(super) fn is_detached(&self, address: &Pubkey) -> bool {
-        let Some(in_this_block) = &self.detached else { return false };
+        let Some(in_this_block) = &self.detached else {
+            return false;
+        };
         in_this_block.contains(address) || detached::is_detached(&|key| self.account(key), address)
     }
 
     /// The value of a sysvar, or its default if there is none.
     pub(super) fn sysvar<T: DeserializeOwned + Default>(&self, key: &Pubkey) -> T {
-        self.account(key).and_then(|account| bincode::deserialize(account.data()).ok()).unwrap_or_default()
+        self.account(key)
+            .and_then(|account| bincode::deserialize(account.data()).ok())
+            .unwrap_or_default()
     }
 
     pub(super) fn clock(&self) -> Clock {

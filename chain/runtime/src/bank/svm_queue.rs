@@ -18,7 +18,12 @@ pub(super) struct SvmQueue<'a> {
 
 impl Default for SvmQueue<'_> {
     fn default() -> Self {
-        Self { indexes: Vec::new(), transactions: Vec::new(), checks: Vec::new(), filter: [0; _] }
+        Self {
+            indexes: Vec::new(),
+            transactions: Vec::new(),
+            checks: Vec::new(),
+            filter: [0; _],
+        }
     }
 }
 

@@ -81,15 +81,23 @@ impl SlotHashes {
         let older = &older[..older.len().min(SLOT_HASHES_MAX - 1)];
 
         let count = 1 + older.len() as u64;
-        let mut data =
-            [&count.to_le_bytes()[..], &slot.to_le_bytes(), bank_hash.as_ref(), older.as_flattened()].concat();
+        let mut data = [
+            &count.to_le_bytes()[..],
+            &slot.to_le_bytes(),
+            bank_hash.as_ref(),
+            older.as_flattened(),
+        ]
+        .concat();
         data.resize(Self::PADDED_BYTES, 0);
         state.store_minted(Self::ID, account_with(state, &Self::ID, data));
     }
 
     fn entries(data: &[u8]) -> Option<&[[u8; 40]]> {
         let (count, entries) = data.split_first_chunk()?;
-        entries.as_chunks().0.get(..usize::try_from(u64::from_le_bytes(*count)).ok()?)
+        entries
+            .as_chunks()
+            .0
+            .get(..usize::try_from(u64::from_le_bytes(*count)).ok()?)
     }
 }
 
@@ -123,7 +131,9 @@ impl LastRestartSlot {
         let forks = state.parameters.hard_forks.iter();
         let (restart, _) = forks.take_while(|(fork, _)| fork.get() <= state.position.slot).last()?;
 
-        let is_new = state.account(&Self::ID).is_none_or(|known| known.data() != restart.get().to_le_bytes());
+        let is_new = state
+            .account(&Self::ID)
+            .is_none_or(|known| known.data() != restart.get().to_le_bytes());
         is_new.then_some(Self(restart.get()))
     }
 }
@@ -151,7 +161,13 @@ pub(super) fn write_fixed_sysvars(state: &mut BankState) {
 fn account_with(state: &BankState, key: &Pubkey, data: Vec<u8>) -> Account {
     let before = state.account(key).unwrap_or_default();
     let lamports = state.rent_minimum(data.len()).max(before.lamports()).max(1);
-    Account { lamports, data, owner: sysvar::ID, executable: false, rent_epoch: before.rent_epoch() }
+    Account {
+        lamports,
+        data,
+        owner: sysvar::ID,
+        executable: false,
+        rent_epoch: before.rent_epoch(),
+    }
 }
 
 #[cfg(test)]
@@ -192,7 +208,9 @@ mod tests {
         assert!(LastRestartSlot::unrecorded(&state).is_none());
 
         state.position.slot = 2;
-        LastRestartSlot::unrecorded(&state).expect("it is due").store(&mut state);
+        LastRestartSlot::unrecorded(&state)
+            .expect("it is due")
+            .store(&mut state);
         assert_eq!(LastRestartSlot::load(&state).0, 2);
         assert!(LastRestartSlot::unrecorded(&state).is_none());
     }

@@ -27,10 +27,26 @@ impl TimeSource {
                 let before = offset.ledger_clock(state);
                 let estimate = self.estimate(state, parent_epoch, &before);
                 let now = estimate.unwrap_or(before.unix_timestamp).max(before.unix_timestamp);
-                (now, if parent_epoch == epoch { before.epoch_start_timestamp } else { now })
+                (
+                    now,
+                    if parent_epoch == epoch {
+                        before.epoch_start_timestamp
+                    } else {
+                        now
+                    },
+                )
             }
         };
-        offset.set_clock(state, Clock { slot, epoch_start_timestamp, epoch, leader_schedule_epoch, unix_timestamp });
+        offset.set_clock(
+            state,
+            Clock {
+                slot,
+                epoch_start_timestamp,
+                epoch,
+                leader_schedule_epoch,
+                unix_timestamp,
+            },
+        );
     }
 
     fn estimate(self, state: &BankState, parent_epoch: u64, before: &Clock) -> Option<i64> {
@@ -41,7 +57,11 @@ impl TimeSource {
             let last = &vote.last_timestamp;
             let recent = slot.checked_sub(last.slot)? <= schedule.slots_per_epoch;
             let stake = stakes.of_vote_account(key);
-            recent.then_some(Sample { slot: last.slot, timestamp: last.timestamp, stake })
+            recent.then_some(Sample {
+                slot: last.slot,
+                timestamp: last.timestamp,
+                stake,
+            })
         });
         let start = EpochStart {
             slot: schedule.get_first_slot_in_epoch(parent_epoch),

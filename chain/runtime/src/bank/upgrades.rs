@@ -59,7 +59,9 @@ fn upgrade_stake(state: &mut BankState, buffer: Pubkey) -> Option<()> {
     let (tag, data): (u32, Pubkey) = bincode::deserialize(program.data()).ok()?;
     let is_upgradeable = bpf_loader_upgradeable::check_id(program.owner()) && program.executable();
     (is_upgradeable && tag == 2 && data == data_address(&stake::ID)).then_some(())?;
-    let data = state.account(&data).filter(|data| bpf_loader_upgradeable::check_id(data.owner()))?;
+    let data = state
+        .account(&data)
+        .filter(|data| bpf_loader_upgradeable::check_id(data.owner()))?;
     let (tag, _, authority): (u32, u64, Option<Pubkey>) = bincode::deserialize(data.data()).ok()?;
     let (buffer_authority, code) = read_buffer(state, &buffer)?;
     (tag == 3 && (authority.is_none() || authority == buffer_authority)).then_some(())?;
@@ -72,14 +74,22 @@ fn replace_token(state: &mut BankState) -> Option<()> {
     let is_old = bpf_loader::check_id(program.owner()) && program.executable();
     (is_old && may_hold_program_data(state, &p_token::SPL_TOKEN_PROGRAM_ID)).then_some(())?;
     let (_, code) = read_buffer(state, &p_token::PTOKEN_PROGRAM_BUFFER)?;
-    install(state, &p_token::SPL_TOKEN_PROGRAM_ID, p_token::PTOKEN_PROGRAM_BUFFER, &code, None)?;
+    install(
+        state,
+        &p_token::SPL_TOKEN_PROGRAM_ID,
+        p_token::PTOKEN_PROGRAM_BUFFER,
+        &code,
+        None,
+    )?;
     point_to_data(state, p_token::SPL_TOKEN_PROGRAM_ID);
     Some(())
 }
 
 /// The authority over a buffer account, and the program in it.
 fn read_buffer(state: &BankState, address: &Pubkey) -> Option<(Option<Pubkey>, Vec<u8>)> {
-    let account = state.account(address).filter(|account| bpf_loader_upgradeable::check_id(account.owner()))?;
+    let account = state
+        .account(address)
+        .filter(|account| bpf_loader_upgradeable::check_id(account.owner()))?;
     let (head, code) = account.data().split_at_checked(BUFFER_BYTES)?;
     let (tag, authority): (u32, Option<Pubkey>) = bincode::deserialize(head).ok()?;
     (tag == 1).then(|| (authority, code.to_vec()))
@@ -87,7 +97,10 @@ fn read_buffer(state: &BankState, address: &Pubkey) -> Option<(Option<Pubkey>, V
 
 /// Whether the address of a new program's data is free. With a gate, lamports may already lie there.
 fn may_hold_program_data(state: &BankState, program: &Pubkey) -> bool {
-    let may_be_funded = state.features.activated(&gates::relax_programdata_account_check_migration::ID).is_some();
+    let may_be_funded = state
+        .features
+        .activated(&gates::relax_programdata_account_check_migration::ID)
+        .is_some();
     let account = state.account(&data_address(program));
     account.is_none_or(|account| may_be_funded && system_program::check_id(account.owner()))
 }
@@ -100,7 +113,11 @@ fn install(
     code: &[u8],
     authority: Option<Pubkey>,
 ) -> Option<()> {
-    state.features.engine.is_deployable(code, state.position.slot).then_some(())?;
+    state
+        .features
+        .engine
+        .is_deployable(code, state.position.slot)
+        .then_some(())?;
     let address = data_address(program);
     let mut data = encode(&(3_u32, state.position.slot, authority), PROGRAM_DATA_BYTES);
     data.extend_from_slice(code);
@@ -111,13 +128,24 @@ fn install(
 
 /// Writes the account of a program whose code has moved to the upgradeable loader.
 fn point_to_data(state: &mut BankState, program: Pubkey) {
-    replace(state, program, encode(&(2_u32, data_address(&program)), PROGRAM_BYTES), true);
+    replace(
+        state,
+        program,
+        encode(&(2_u32, data_address(&program)), PROGRAM_BYTES),
+        true,
+    );
 }
 
 /// Writes an account of the upgradeable loader with the least balance that it may have.
 fn replace(state: &mut BankState, key: Pubkey, data: Vec<u8>, executable: bool) {
     let lamports = state.parameters.rent.minimum_balance(data.len());
-    let account = Account { lamports, data, owner: bpf_loader_upgradeable::ID, executable, rent_epoch: 0 };
+    let account = Account {
+        lamports,
+        data,
+        owner: bpf_loader_upgradeable::ID,
+        executable,
+        rent_epoch: 0,
+    };
     state.store_minted(key, account);
 }
 

@@ -46,7 +46,13 @@ pub(crate) struct Budgets {
 /// A system account with this data and the least balance under the default rent, whatever the chain's is.
 pub(crate) fn exempt_by_default(data: Vec<u8>) -> Account {
     let lamports = genesis_rent().minimum_balance(data.len());
-    Account { lamports, data, owner: system_program::ID, executable: false, rent_epoch: 0 }
+    Account {
+        lamports,
+        data,
+        owner: system_program::ID,
+        executable: false,
+        rent_epoch: 0,
+    }
 }
 
 /// Whether the account at [`CERTIFICATE`] says that Alpenglow began in slot 0.
@@ -58,13 +64,20 @@ impl GenesisConfig {
     /// The chain's consensus protocol.
     #[must_use]
     pub fn consensus(&self) -> ConsensusKind {
-        if self.is_alpenglow() { ConsensusKind::Alpenglow } else { ConsensusKind::Tower }
+        if self.is_alpenglow() {
+            ConsensusKind::Alpenglow
+        } else {
+            ConsensusKind::Tower
+        }
     }
 
     /// Whether the chain runs Alpenglow instead of Tower BFT.
     #[must_use]
     pub fn is_alpenglow(&self) -> bool {
-        let has_gate = self.accounts.get(&ALPENGLOW_GATE).is_some_and(|gate| feature::check_id(&gate.owner));
+        let has_gate = self
+            .accounts
+            .get(&ALPENGLOW_GATE)
+            .is_some_and(|gate| feature::check_id(&gate.owner));
         has_gate && Rules::of(self) == Rules::V4_4
     }
 
@@ -83,14 +96,33 @@ impl GenesisConfig {
         let certificate = [&[0; 8 + 32 + 192][..], &3_u64.to_le_bytes(), &[0; 3]].concat();
         self.accounts.insert(*CERTIFICATE, exempt_by_default(certificate));
         let slots = self.epoch_schedule.slots_per_epoch;
-        let budgets = Budgets { current: Budget { slots, ..Budget::default() }, previous: None };
-        self.accounts.insert(*BUDGETS, exempt_by_default(bincode::serialize(&budgets).expect("numbers encode")));
+        let budgets = Budgets {
+            current: Budget {
+                slots,
+                ..Budget::default()
+            },
+            previous: None,
+        };
+        self.accounts.insert(
+            *BUDGETS,
+            exempt_by_default(bincode::serialize(&budgets).expect("numbers encode")),
+        );
 
         let epoch_ns = self.nanoseconds_per_slot().saturating_mul(slots.into()).max(1);
-        let epochs = u64::try_from(FUNDED_FOR.as_nanos() / epoch_ns).unwrap_or(u64::MAX).max(FUNDED_EPOCHS_MIN);
+        let epochs = u64::try_from(FUNDED_FOR.as_nanos() / epoch_ns)
+            .unwrap_or(u64::MAX)
+            .max(FUNDED_EPOCHS_MIN);
         let ticket = SlotTime::of_genesis(self.slot_duration(), None, 1.0).ticket_lamports();
-        let voters: Vec<&mut Account> = self.accounts.values_mut().filter(|each| vote::check_id(&each.owner)).collect();
-        let funds = epochs.saturating_mul(ticket).min(FUNDS_MAX / voters.len().max(1) as u64);
-        voters.into_iter().for_each(|account| account.lamports = account.lamports.saturating_add(funds));
+        let voters: Vec<&mut Account> = self
+            .accounts
+            .values_mut()
+            .filter(|each| vote::check_id(&each.owner))
+            .collect();
+        let funds = epochs
+            .saturating_mul(ticket)
+            .min(FUNDS_MAX / voters.len().max(1) as u64);
+        voters
+            .into_iter()
+            .for_each(|account| account.lamports = account.lamports.saturating_add(funds));
     }
 }

@@ -117,7 +117,10 @@ pub enum BuildError {
     #[error("the feature gate {0} is not supported; leave it inactive (`sundog features` lists what is supported)")]
     Unsupported(&'static str),
     /// An account that was brought along would mark the chain as having other rules.
-    #[error("the account {} would change the chain's rules; leave it out, and use --rules", Rules::MARKER)]
+    #[error(
+        "the account {} would change the chain's rules; leave it out, and use --rules",
+        Rules::MARKER
+    )]
     OtherRules,
     /// A setting with which no chain can run.
     #[error(transparent)]
@@ -154,7 +157,9 @@ impl LocalnetGenesis {
     /// chain can run with a setting.
     pub fn build(&self, rules: &GenesisRules) -> Result<GenesisConfig, BuildError> {
         self.check()?;
-        let rent = rules.lamports_per_byte.map_or_else(genesis_rent, |lamports| rent(lamports, 1.0));
+        let rent = rules
+            .lamports_per_byte
+            .map_or_else(genesis_rent, |lamports| rent(lamports, 1.0));
         let mut config = GenesisConfig {
             creation_time: self.creation_time,
             accounts: BTreeMap::new(),
@@ -185,7 +190,10 @@ impl LocalnetGenesis {
         // Agave's test validator ignores a fixture of the stake config. Existing 3.1 chains may hold one.
         let is_loaded = |key: &Pubkey| *key != STAKE_CONFIG || rules.rules == Rules::V3_1;
         fixed.extend(
-            self.brought.iter().filter(|(key, _)| is_loaded(key)).map(|(key, account)| (*key, account.clone())),
+            self.brought
+                .iter()
+                .filter(|(key, _)| is_loaded(key))
+                .map(|(key, account)| (*key, account.clone())),
         );
         let accounts = fixed.into_iter().chain(self.own_accounts(&rent, rules)?);
         for (key, account) in accounts {
@@ -203,8 +211,17 @@ impl LocalnetGenesis {
         if Rules::of(&config) != rules.rules {
             return Err(BuildError::OtherRules);
         }
-        let mut unsupported = rules.rules.gates().iter().filter(|gate| gate.support == Support::Unsupported);
-        let is_there = |id| config.accounts.get(id).is_some_and(|account| ids::feature::check_id(&account.owner));
+        let mut unsupported = rules
+            .rules
+            .gates()
+            .iter()
+            .filter(|gate| gate.support == Support::Unsupported);
+        let is_there = |id| {
+            config
+                .accounts
+                .get(id)
+                .is_some_and(|account| ids::feature::check_id(&account.owner))
+        };
         if let Some(gate) = unsupported.find(|gate| is_there(&gate.id)) {
             return Err(BuildError::Unsupported(gate.name));
         }
@@ -235,7 +252,12 @@ impl LocalnetGenesis {
             accounts.push((validator.identity, funded(validator.identity_lamports)));
             let bls_key = match rules.rules {
                 Rules::V3_1 => None,
-                Rules::V4_4 => Some(*rules.bls_keys.get(&validator.vote).ok_or(BuildError::NoBlsKey(validator.vote))?),
+                Rules::V4_4 => Some(
+                    *rules
+                        .bls_keys
+                        .get(&validator.vote)
+                        .ok_or(BuildError::NoBlsKey(validator.vote))?,
+                ),
             };
             accounts.push((validator.vote, vote_account(validator, rent, bls_key)));
             accounts.push((validator.stake, stake_account(validator, rent)?));
@@ -246,7 +268,13 @@ impl LocalnetGenesis {
 }
 
 fn owned(lamports: u64, data: Vec<u8>, owner: Pubkey) -> Account {
-    Account { lamports, data, owner, executable: false, rent_epoch: 0 }
+    Account {
+        lamports,
+        data,
+        owner,
+        executable: false,
+        rent_epoch: 0,
+    }
 }
 
 fn funded(lamports: u64) -> Account {
@@ -258,7 +286,12 @@ fn fixed_accounts(rent: &Rent, rules: &GenesisRules, deactivated: &BTreeSet<Pubk
     let mut accounts = BTreeMap::new();
     // `Some(0)`: active since slot 0.
     let active = [1, 0, 0, 0, 0, 0, 0, 0, 0];
-    for gate in rules.rules.gates().iter().filter(|gate| rules.activates(&gate.id, deactivated)) {
+    for gate in rules
+        .rules
+        .gates()
+        .iter()
+        .filter(|gate| rules.activates(&gate.id, deactivated))
+    {
         let lamports = rent.minimum_balance(active.len());
         accounts.insert(gate.id, owned(lamports, active.to_vec(), ids::feature::ID));
     }
@@ -267,7 +300,10 @@ fn fixed_accounts(rent: &Rent, rules: &GenesisRules, deactivated: &BTreeSet<Pubk
     accounts.extend(programs.map(|(key, program): (Pubkey, AccountSharedData)| (key, Account::from(program))));
     accounts.insert(STAKE_CONFIG, stake_config(rent));
     accounts.insert(NATIVE_MINT, native_mint());
-    let rewards = Account { rent_epoch: u64::MAX, ..owned(rent.minimum_balance(81), vec![0; 81], ids::sysvar::ID) };
+    let rewards = Account {
+        rent_epoch: u64::MAX,
+        ..owned(rent.minimum_balance(81), vec![0; 81], ids::sysvar::ID)
+    };
     accounts.insert(ids::sysvar::epoch_rewards::ID, rewards);
     accounts
 }
@@ -285,7 +321,10 @@ fn native_mint() -> Account {
     let mut data = vec![0; 82];
     data[44] = 9;
     data[45] = 1;
-    Account { rent_epoch: 1, ..owned(1_000_000_000, data, TOKEN_PROGRAM) }
+    Account {
+        rent_epoch: 1,
+        ..owned(1_000_000_000, data, TOKEN_PROGRAM)
+    }
 }
 
 fn vote_account(validator: &GenesisValidator, rent: &Rent, bls_key: Option<BlsKey>) -> Account {
@@ -305,7 +344,11 @@ fn vote_account(validator: &GenesisValidator, rent: &Rent, bls_key: Option<BlsKe
     let versioned = VoteStateVersions::V4(Box::new(state));
     let mut data = bincode::serialize(&versioned).expect("a vote state in memory always encodes");
     data.resize(VOTE_ACCOUNT_BYTES, 0);
-    owned(validator.vote_lamports.max(rent.minimum_balance(VOTE_ACCOUNT_BYTES)), data, ids::vote::ID)
+    owned(
+        validator.vote_lamports.max(rent.minimum_balance(VOTE_ACCOUNT_BYTES)),
+        data,
+        ids::vote::ID,
+    )
 }
 
 /// The 200 bytes of a stake account (protocol/banks.md#stake-accounts): state 2, delegated since before the first

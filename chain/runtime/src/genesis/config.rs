@@ -202,7 +202,10 @@ impl GenesisConfig {
     /// Length of a slot in nanoseconds, as used to estimate the clock (protocol/banks.md#clock).
     #[must_use]
     pub const fn nanoseconds_per_slot(&self) -> u128 {
-        self.poh_config.target_tick_duration.as_nanos().saturating_mul(self.ticks_per_slot as u128)
+        self.poh_config
+            .target_tick_duration
+            .as_nanos()
+            .saturating_mul(self.ticks_per_slot as u128)
     }
 
     /// Hashes between two ticks, or `None` if time passes by sleeping.
@@ -214,7 +217,10 @@ impl GenesisConfig {
     /// The total lamports of the genesis accounts.
     #[must_use]
     pub fn capitalization(&self) -> u64 {
-        self.accounts.values().map(|account| account.lamports).fold(0, u64::saturating_add)
+        self.accounts
+            .values()
+            .map(|account| account.lamports)
+            .fold(0, u64::saturating_add)
     }
 
     /// The ticks that make up the block of slot 0: the number of hashes in each, and the hash it ends with. The first
@@ -267,7 +273,10 @@ impl GenesisConfig {
             return unusable("leader_schedule_slot_offset", offset);
         }
         if *epochs != EpochSchedule::custom(epochs.slots_per_epoch, offset, epochs.warmup) {
-            return unusable("first_normal_slot (with these slots_per_epoch and warmup)", epochs.first_normal_slot);
+            return unusable(
+                "first_normal_slot (with these slots_per_epoch and warmup)",
+                epochs.first_normal_slot,
+            );
         }
         if self.rent.try_minimum_balance(MAX_ACCOUNT_BYTES).is_none() {
             return unusable("lamports_per_byte_year", self.rent.lamports_per_byte);

@@ -32,7 +32,12 @@ pub fn program_accounts(address: Pubkey, elf: &[u8], authority: Option<Pubkey>) 
 /// deployment. Other accounts stay as they are.
 pub fn deployed_in_slot_zero(account: &mut Account) {
     if account.owner == bpf_loader_upgradeable::ID && account.data.starts_with(&CODE) {
-        account.data.iter_mut().take(DEPLOYED.end).skip(DEPLOYED.start).for_each(|byte| *byte = 0);
+        account
+            .data
+            .iter_mut()
+            .take(DEPLOYED.end)
+            .skip(DEPLOYED.start)
+            .for_each(|byte| *byte = 0);
     }
 }
 
@@ -57,10 +62,20 @@ mod tests {
     fn a_program_names_its_code_and_who_may_replace_it() {
         let (address, authority) = (Pubkey::new_from_array([5; 32]), Pubkey::new_from_array([6; 32]));
         let [(at, program), (code_at, code)] = program_accounts(address, b"code", Some(authority));
-        assert_eq!((at, program.executable, code_address(&program)), (address, true, Some(code_at)));
-        assert_eq!((&code.data[AUTHORITY], &code.data[AUTHORITY.end..]), (authority.as_ref(), &b"code"[..]));
+        assert_eq!(
+            (at, program.executable, code_address(&program)),
+            (address, true, Some(code_at))
+        );
+        assert_eq!(
+            (&code.data[AUTHORITY], &code.data[AUTHORITY.end..]),
+            (authority.as_ref(), &b"code"[..])
+        );
         assert_eq!(program_accounts(address, b"code", None)[1].1.data[AUTHORITY], [0; 32]);
-        assert!([&program, &code].iter().all(|account| account.lamports == minimum_lamports(account.data.len())));
+        assert!(
+            [&program, &code]
+                .iter()
+                .all(|account| account.lamports == minimum_lamports(account.data.len()))
+        );
         assert_eq!(code_address(&code), None);
     }
 

@@ -31,13 +31,17 @@ impl GenesisRules {
     /// These rules with their default gates.
     #[must_use]
     pub fn new(rules: Rules) -> Self {
-        Self { rules, ..Self::default() }
+        Self {
+            rules,
+            ..Self::default()
+        }
     }
 
     /// Adds the BLS keys of vote accounts that are their own authorized voters.
     #[must_use]
     pub fn with_voters<'a, S: Signer + 'a>(mut self, voters: impl IntoIterator<Item = &'a S>) -> Self {
-        self.bls_keys.extend(voters.into_iter().map(|voter| (voter.pubkey(), bls_key(voter))));
+        self.bls_keys
+            .extend(voters.into_iter().map(|voter| (voter.pubkey(), bls_key(voter))));
         self
     }
 
@@ -51,7 +55,10 @@ impl GenesisRules {
     /// Whether the genesis activates a gate. Deactivating wins, except for the gate that marks the rules.
     #[must_use]
     pub fn activates(&self, id: &Pubkey, deactivated: &BTreeSet<Pubkey>) -> bool {
-        let is_wanted = self.rules.gate(id).is_some_and(|gate| gate.is_default || self.activated.contains(id));
+        let is_wanted = self
+            .rules
+            .gate(id)
+            .is_some_and(|gate| gate.is_default || self.activated.contains(id));
         is_wanted && (*id == Rules::MARKER || !deactivated.contains(id))
     }
 }

@@ -87,7 +87,13 @@ impl ChainSettings {
     pub fn to_account(self) -> Option<Account> {
         let data = self.encode();
         let lamports = minimum_lamports(data.len());
-        let account = Account { lamports, data, owner: sysvar::ID, executable: false, rent_epoch: u64::MAX };
+        let account = Account {
+            lamports,
+            data,
+            owner: sysvar::ID,
+            executable: false,
+            rent_epoch: u64::MAX,
+        };
         (self != Self::default()).then_some(account)
     }
 
@@ -166,8 +172,11 @@ mod tests {
     #[test]
     fn no_blockhash_lifetime_is_mistaken_for_a_letter() {
         for blocks in 0..=u16::MAX {
-            let settings =
-                ChainSettings { blockhash_blocks: Some(blocks), reads_latest: true, ..ChainSettings::default() };
+            let settings = ChainSettings {
+                blockhash_blocks: Some(blocks),
+                reads_latest: true,
+                ..ChainSettings::default()
+            };
             assert_eq!(ChainSettings::decode(settings.to_account().as_ref()), Some(settings));
         }
     }

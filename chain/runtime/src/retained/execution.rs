@@ -68,7 +68,12 @@ struct Input {
 impl Execution {
     /// An execution without its accounts, which [`Self::read_inputs`] adds.
     pub(crate) fn new(kind: Kind, setting: Arc<Setting>, subject: Subject<'_>, verdict: Verdict) -> Self {
-        let Subject { tx, checked, message_hash, blockhash } = subject;
+        let Subject {
+            tx,
+            checked,
+            message_hash,
+            blockhash,
+        } = subject;
         Self {
             signature: tx.transaction().signatures[0],
             message_hash,
@@ -101,8 +106,10 @@ impl Execution {
 
         let lengths = accounts.iter().map(|(_, (account, _))| account.data().len());
         self.inputs.reserve_exact(accounts.len());
-        self.copied.reserve_exact(lengths.clone().filter(|length| *length <= COPIED_BYTES_MAX).sum());
-        self.shared.reserve_exact(lengths.filter(|length| *length > COPIED_BYTES_MAX).count());
+        self.copied
+            .reserve_exact(lengths.clone().filter(|length| *length <= COPIED_BYTES_MAX).sum());
+        self.shared
+            .reserve_exact(lengths.filter(|length| *length > COPIED_BYTES_MAX).count());
         for (address, (account, written_slot)) in accounts {
             self.inputs.push(Input {
                 address,
@@ -112,7 +119,9 @@ impl Execution {
                 written_slot,
                 length: account.data().len() as u32,
                 executable: account.executable(),
-                is_changed: writes.iter().any(|(written, after)| *written == address && *after != account),
+                is_changed: writes
+                    .iter()
+                    .any(|(written, after)| *written == address && *after != account),
             });
             if account.data().len() <= COPIED_BYTES_MAX {
                 self.copied.extend_from_slice(account.data());
@@ -142,13 +151,18 @@ impl Execution {
     /// The ledger slot that had last stored one of its accounts. `None` if the account did not exist.
     #[must_use]
     pub fn written_slot(&self, address: &Pubkey) -> Option<Slot> {
-        self.inputs.iter().find(|input| input.address == *address).map(|input| Slot::new(input.written_slot))
+        self.inputs
+            .iter()
+            .find(|input| input.address == *address)
+            .map(|input| Slot::new(input.written_slot))
     }
 
     /// Whether it changed an account that existed before it.
     #[must_use]
     pub fn has_changed(&self, address: &Pubkey) -> bool {
-        self.inputs.iter().any(|input| input.address == *address && input.is_changed)
+        self.inputs
+            .iter()
+            .any(|input| input.address == *address && input.is_changed)
     }
 
     /// Copies out everything that is needed to repeat it.
@@ -158,7 +172,11 @@ impl Execution {
         Recording {
             verdict: self.verdict.clone(),
             accounts: self.accounts(),
-            sysvars: setting.sysvars.iter().map(|sysvar| (sysvar.address, sysvar.data())).collect_map(),
+            sysvars: setting
+                .sysvars
+                .iter()
+                .map(|sysvar| (sysvar.address, sysvar.data()))
+                .collect_map(),
             transaction: self.transaction.to_vec(),
             loaded: self.loaded.clone(),
             nonce: self.nonce,
@@ -169,20 +187,47 @@ impl Execution {
             deployment_gates: setting.deployment_gates.clone(),
             rent: setting.rent.clone(),
             settings: setting.settings,
-            stakes: setting.stakes.by_vote_account.iter().map(|(key, vote)| (*key, vote.stake)).collect_map(),
+            stakes: setting
+                .stakes
+                .by_vote_account
+                .iter()
+                .map(|(key, vote)| (*key, vote.stake))
+                .collect_map(),
         }
     }
 
     fn accounts(&self) -> BTreeMap<Pubkey, (Account, u64)> {
         let (mut copied, mut shared) = (self.copied.as_slice(), self.shared.iter());
         let mut accounts = BTreeMap::new();
-        for &Input { address, owner, lamports, rent_epoch, written_slot, length, executable, .. } in &self.inputs {
+        for &Input {
+            address,
+            owner,
+            lamports,
+            rent_epoch,
+            written_slot,
+            length,
+            executable,
+            ..
+        } in &self.inputs
+        {
             let data = match length as usize {
                 length @ ..=COPIED_BYTES_MAX => copied.split_off(..length),
                 _ => shared.next().map(|account| account.data()),
             };
             let data = data.expect("every input has its data").to_vec();
-            accounts.insert(address, (Account { lamports, data, owner, executable, rent_epoch }, written_slot));
+            accounts.insert(
+                address,
+                (
+                    Account {
+                        lamports,
+                        data,
+                        owner,
+                        executable,
+                        rent_epoch,
+                    },
+                    written_slot,
+                ),
+            );
         }
         accounts
     }

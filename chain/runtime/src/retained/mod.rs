@@ -72,7 +72,11 @@ impl Retained {
     }
 
     pub(crate) fn push(&self, execution: Arc<Execution>) {
-        let Queues { next_id, landed, simulated } = &mut *self.queues();
+        let Queues {
+            next_id,
+            landed,
+            simulated,
+        } = &mut *self.queues();
         match execution.kind {
             Kind::Block => landed.push((*next_id, execution), LANDED_MAX),
             Kind::Simulation => simulated.push((*next_id, execution), SIMULATED_MAX),
@@ -96,8 +100,12 @@ impl Retained {
     #[must_use]
     pub fn get(&self, id: u64) -> Option<Arc<Execution>> {
         let queues = self.queues();
-        let mut firsts = [&queues.landed, &queues.simulated].into_iter().filter_map(|queue| queue.since(id).next());
-        firsts.find(|(found, _)| *found == id).map(|(_, execution)| Arc::clone(execution))
+        let mut firsts = [&queues.landed, &queues.simulated]
+            .into_iter()
+            .filter_map(|queue| queue.since(id).next());
+        firsts
+            .find(|(found, _)| *found == id)
+            .map(|(_, execution)| Arc::clone(execution))
     }
 
     /// The memory that the executions keep alive.
@@ -115,7 +123,11 @@ impl Retained {
             while next < end {
                 let chunk = Vec::from_iter(self.queues().of(kind).since(next).take(READ_AT_ONCE).cloned());
                 next = chunk.last().map_or(end, |(id, _)| id + 1);
-                found.extend(chunk.into_iter().filter(|(id, execution)| *id < end && is_wanted(execution)));
+                found.extend(
+                    chunk
+                        .into_iter()
+                        .filter(|(id, execution)| *id < end && is_wanted(execution)),
+                );
             }
         }
         found.compact_sort_by_key(|(id, _)| *id);
@@ -134,7 +146,8 @@ impl Queues {
 
 impl Queue {
     fn since(&self, next: u64) -> impl Iterator<Item = &Numbered> {
-        self.executions.range(self.executions.partition_point(|(id, _)| *id < next)..)
+        self.executions
+            .range(self.executions.partition_point(|(id, _)| *id < next)..)
     }
 
     fn push(&mut self, (id, execution): Numbered, capacity: usize) {
@@ -157,7 +170,13 @@ impl Queue {
         let setting = &execution.setting;
         if count(self, (Arc::as_ptr(setting).addr(), size_of::<Setting>())) {
             for sysvar in &setting.sysvars {
-                count(self, (std::ptr::from_ref(sysvar).addr(), size_of_val(sysvar) + sysvar.head.len()));
+                count(
+                    self,
+                    (
+                        std::ptr::from_ref(sysvar).addr(),
+                        size_of_val(sysvar) + sysvar.head.len(),
+                    ),
+                );
                 if let Some(keyframe) = &sysvar.keyframe {
                     count(self, allocation(keyframe));
                 }

@@ -32,7 +32,12 @@ impl Keyframes {
         let data = account.data();
         let length = data.len();
         if length <= SMALL_BYTES {
-            return PackedSysvar { address, head: data.into(), keyframe: None, length };
+            return PackedSysvar {
+                address,
+                head: data.into(),
+                keyframe: None,
+                length,
+            };
         }
 
         let mut keyframes = lock(&self.0);
@@ -53,7 +58,10 @@ impl Keyframes {
 
 impl PackedSysvar {
     pub(super) fn data(&self) -> Vec<u8> {
-        let entries = self.keyframe.as_ref().map_or(&[][..], |keyframe| &keyframe.data()[LENGTH_BYTES..]);
+        let entries = self
+            .keyframe
+            .as_ref()
+            .map_or(&[][..], |keyframe| &keyframe.data()[LENGTH_BYTES..]);
         [&self.head, &entries[..self.length - self.head.len()]].concat()
     }
 }

@@ -52,7 +52,11 @@ impl Rules {
 
     /// The rules of a chain on which `activated` returns each gate's activation slot.
     pub(crate) fn read(activated: &dyn Fn(&Pubkey) -> Option<u64>) -> Self {
-        if activated(&Self::MARKER).is_some() { Self::V4_4 } else { Self::V3_1 }
+        if activated(&Self::MARKER).is_some() {
+            Self::V4_4
+        } else {
+            Self::V3_1
+        }
     }
 
     /// The version of the release, which nodes report in gossip and RPC.
@@ -96,12 +100,19 @@ impl Rules {
 pub fn gate_address(text: &str, rules: Rules) -> Result<Pubkey, String> {
     let text = text.trim();
     let known = || [rules, Rules::V4_4, Rules::V3_1].into_iter().flat_map(Rules::gates);
-    known().find(|gate| gate.name == text).map(|gate| gate.id).or_else(|| text.parse().ok()).ok_or_else(|| {
-        let text: String = text.chars().take(GATE_NAME_CHARS_MAX).collect();
-        let likeness = |gate: &KnownGate| strsim::jaro_winkler(gate.name, &text);
-        let near = known().max_by(|a, b| likeness(a).total_cmp(&likeness(b)));
-        format!("`{text}` is not a feature gate; did you mean {}?", near.map_or("none", |gate| gate.name))
-    })
+    known()
+        .find(|gate| gate.name == text)
+        .map(|gate| gate.id)
+        .or_else(|| text.parse().ok())
+        .ok_or_else(|| {
+            let text: String = text.chars().take(GATE_NAME_CHARS_MAX).collect();
+            let likeness = |gate: &KnownGate| strsim::jaro_winkler(gate.name, &text);
+            let near = known().max_by(|a, b| likeness(a).total_cmp(&likeness(b)));
+            format!(
+                "`{text}` is not a feature gate; did you mean {}?",
+                near.map_or("none", |gate| gate.name)
+            )
+        })
 }
 
 impl fmt::Display for Rules {

@@ -34,7 +34,9 @@ const REDUCTIONS: [(Pubkey, u64, f64); 4] = [
 
 /// The gates that shorten slots, each with its slot time, shortest first.
 pub fn slot_time_gates() -> impl Iterator<Item = (Pubkey, Duration)> {
-    REDUCTIONS.into_iter().map(|(gate, ms, _)| (gate, Duration::from_millis(ms)))
+    REDUCTIONS
+        .into_iter()
+        .map(|(gate, ms, _)| (gate, Duration::from_millis(ms)))
 }
 
 /// How fast the chain runs at some slot.
@@ -67,13 +69,22 @@ pub(crate) struct SlotLimits {
 impl SlotTime {
     /// The slot time of a genesis.
     pub(crate) const fn of_genesis(duration: Duration, hashes_per_tick: Option<u64>, slots_per_year: f64) -> Self {
-        Self { duration, hashes_per_tick, slots_per_year, limit_ms: FULL_MS }
+        Self {
+            duration,
+            hashes_per_tick,
+            slots_per_year,
+            limit_ms: FULL_MS,
+        }
     }
 
     /// The hashes between two ticks of a shorter slot, at the same hash rate.
     fn hashes_per_tick_in(&self, shorter: Duration) -> Option<u64> {
         let hashes = u128::from(self.hashes_per_tick?) * shorter.as_nanos() / self.duration.as_nanos();
-        Some(u64::try_from(hashes).expect("the slot is no longer than before").max(HASHES_PER_TICK_MIN))
+        Some(
+            u64::try_from(hashes)
+                .expect("the slot is no longer than before")
+                .max(HASHES_PER_TICK_MIN),
+        )
     }
 
     /// The price of an epoch's admission ticket under Alpenglow, whatever the epoch's length.
@@ -88,7 +99,11 @@ impl SlotTime {
         let is_share = active.contains_key(&gates::raise_account_cu_limit::ID);
         SlotLimits {
             block,
-            account: if is_share { block * ACCOUNT_PERCENT / 100 } else { FIXED_ACCOUNT_UNITS },
+            account: if is_share {
+                block * ACCOUNT_PERCENT / 100
+            } else {
+                FIXED_ACCOUNT_UNITS
+            },
             allocated_bytes: scaled(ALLOCATED_BYTES),
             data_shreds: scaled(DATA_SHREDS),
             stake_rewards: scaled(STAKE_REWARDS),
@@ -118,7 +133,9 @@ impl SlotTimes {
         let mut shorter_from = u64::MAX;
         for (gate, ms, slots_per_year) in REDUCTIONS {
             let duration = Duration::from_millis(ms);
-            let Some(slot) = active.get(&gate).filter(|_| duration <= genesis.duration) else { continue };
+            let Some(slot) = active.get(&gate).filter(|_| duration <= genesis.duration) else {
+                continue;
+            };
             let (from, hashes_per_tick) = match requested.get(&gate) {
                 // Mainnet keeps its hash rate through these gates. A localnet keeps its own, which a laptop can afford.
                 Some(entry) => (entry.effective_at(), genesis.hashes_per_tick_in(duration)),
@@ -128,7 +145,18 @@ impl SlotTimes {
                 ),
             };
             if from < shorter_from {
-                times.0.insert(1, (from, SlotTime { duration, hashes_per_tick, slots_per_year, limit_ms: ms }));
+                times.0.insert(
+                    1,
+                    (
+                        from,
+                        SlotTime {
+                            duration,
+                            hashes_per_tick,
+                            slots_per_year,
+                            limit_ms: ms,
+                        },
+                    ),
+                );
                 shorter_from = from;
             }
         }
@@ -136,7 +164,11 @@ impl SlotTimes {
     }
 
     pub(crate) fn at(&self, slot: u64) -> SlotTime {
-        self.0.iter().rfind(|(from, _)| *from <= slot).expect("the first applies from slot 0").1
+        self.0
+            .iter()
+            .rfind(|(from, _)| *from <= slot)
+            .expect("the first applies from slot 0")
+            .1
     }
 
     /// How many of the slots from `start` up to `end` have each slot time.
@@ -149,13 +181,16 @@ impl SlotTimes {
     /// The time from the end of slot `from` to the end of slot `to`.
     pub(crate) fn elapsed(&self, from: u64, to: u64) -> Duration {
         let spans = self.spans(from.saturating_add(1), to.saturating_add(1));
-        let nanoseconds: u128 = spans.map(|(slots, time)| u128::from(slots) * time.duration.as_nanos()).sum();
+        let nanoseconds: u128 = spans
+            .map(|(slots, time)| u128::from(slots) * time.duration.as_nanos())
+            .sum();
         Duration::from_nanos_u128(nanoseconds.min(Duration::MAX.as_nanos()))
     }
 
     /// The years that the slots from `start` up to `end` take.
     pub(crate) fn years(&self, start: u64, end: u64) -> f64 {
-        self.spans(start, end).fold(0.0, |years, (slots, time)| years + slots as f64 / time.slots_per_year)
+        self.spans(start, end)
+            .fold(0.0, |years, (slots, time)| years + slots as f64 / time.slots_per_year)
     }
 }
 
@@ -168,7 +203,12 @@ mod tests {
         let id = |ms: u64| REDUCTIONS.iter().find(|reduction| reduction.1 == ms).expect("a gate").0;
         let active = gates.iter().map(|(ms, slot)| (id(*ms), *slot)).collect();
         let genesis = SlotTime::of_genesis(Duration::from_millis(genesis_ms), Some(7), 1_000.0);
-        SlotTimes::new(genesis, &active, &EpochSchedule::custom(100, 100, false), &GateSchedule::default())
+        SlotTimes::new(
+            genesis,
+            &active,
+            &EpochSchedule::custom(100, 100, false),
+            &GateSchedule::default(),
+        )
     }
 
     fn milliseconds(times: &SlotTimes) -> [u128; 5] {
@@ -177,8 +217,14 @@ mod tests {
 
     #[test]
     fn a_gate_shortens_slots_from_the_next_epoch_and_never_lengthens_them() {
-        assert_eq!(milliseconds(&chain(400, &[(350, 0), (200, 200)])), [400, 350, 350, 200, 200]);
-        assert_eq!(milliseconds(&chain(400, &[(200, 0), (350, 200)])), [400, 200, 200, 200, 200]);
+        assert_eq!(
+            milliseconds(&chain(400, &[(350, 0), (200, 200)])),
+            [400, 350, 350, 200, 200]
+        );
+        assert_eq!(
+            milliseconds(&chain(400, &[(200, 0), (350, 200)])),
+            [400, 200, 200, 200, 200]
+        );
         assert_eq!(milliseconds(&chain(100, &[(200, 0)])), [100; 5]);
     }
 
@@ -192,12 +238,27 @@ mod tests {
 
     #[test]
     fn limits_and_hashes_are_those_of_agaves_table() {
-        let active =
-            [gates::raise_block_limits_to_100m::ID, gates::raise_account_cu_limit::ID].map(|id| (id, 0)).into();
+        let active = [gates::raise_block_limits_to_100m::ID, gates::raise_account_cu_limit::ID]
+            .map(|id| (id, 0))
+            .into();
         let row = |ms| {
             let time = chain(400, &[(ms, 0)]).at(100);
-            let SlotLimits { block, account, allocated_bytes, data_shreds, stake_rewards, .. } = time.limits(&active);
-            [time.hashes_per_tick.expect("it hashes"), block, account, allocated_bytes, data_shreds, stake_rewards]
+            let SlotLimits {
+                block,
+                account,
+                allocated_bytes,
+                data_shreds,
+                stake_rewards,
+                ..
+            } = time.limits(&active);
+            [
+                time.hashes_per_tick.expect("it hashes"),
+                block,
+                account,
+                allocated_bytes,
+                data_shreds,
+                stake_rewards,
+            ]
         };
         assert_eq!(row(350), [54_687, 87_500_000, 35_000_000, 87_500_000, 28_672, 3_584]);
         assert_eq!(row(250), [39_062, 62_500_000, 25_000_000, 62_500_000, 20_480, 2_560]);

@@ -32,9 +32,20 @@ pub(super) fn after(transaction: &TransactionView<'_>, features: &Features, unit
     let counts = fees::signatures(transaction, features);
     let is_strict = counts.num_ed25519_signatures > 0 && features.has(&gates::ed25519_precompile_verify_strict::ID);
     let signers = counts.num_transaction_signatures as usize;
-    let mut cost = Cost::of(signers, transaction.instructions(), transaction.num_write_locks(), units, loaded);
+    let mut cost = Cost::of(
+        signers,
+        transaction.instructions(),
+        transaction.num_write_locks(),
+        units,
+        loaded,
+    );
     cost.signatures += counts.num_secp256k1_signatures * SECP256K1_SIGNATURE
-        + counts.num_ed25519_signatures * if is_strict { ED25519_SIGNATURE_STRICT } else { ED25519_SIGNATURE }
+        + counts.num_ed25519_signatures
+            * if is_strict {
+                ED25519_SIGNATURE_STRICT
+            } else {
+                ED25519_SIGNATURE
+            }
         + counts.num_secp256r1_signatures * SECP256R1_SIGNATURE;
     cost.allocated_bytes = allocated(transaction, features);
     cost
@@ -63,7 +74,11 @@ fn allocated(transaction: &TransactionView<'_>, features: &Features) -> u64 {
                 | SystemInstruction::AllocateWithSeed { space, .. },
             ) => space,
             Ok(SystemInstruction::CreateAccountAllowPrefund { space, .. }) => {
-                if features.has(&gates::create_account_allow_prefund::ID) { space } else { return 0 }
+                if features.has(&gates::create_account_allow_prefund::ID) {
+                    space
+                } else {
+                    return 0;
+                }
             }
             Ok(_) => 0,
             Err(_) => return 0,

@@ -58,9 +58,15 @@ pub(crate) struct FastTransfer {
 /// The accounts and lamports of a transfer.
 fn transfer(instruction: &CompiledInstruction) -> Option<(usize, usize, u64)> {
     let (tag, lamports) = instruction.data.split_first_chunk::<4>()?;
-    let [from, to] = *instruction.accounts.as_slice() else { return None };
+    let [from, to] = *instruction.accounts.as_slice() else {
+        return None;
+    };
     (*tag == TRANSFER_TAG).then_some(())?;
-    Some((usize::from(from), usize::from(to), u64::from_le_bytes(lamports.try_into().ok()?)))
+    Some((
+        usize::from(from),
+        usize::from(to),
+        u64::from_le_bytes(lamports.try_into().ok()?),
+    ))
 }
 
 impl FastTransfer {
@@ -74,7 +80,9 @@ impl FastTransfer {
         }
         let (header, keys, instructions) = (message.header(), message.static_account_keys(), message.instructions());
         let signers = usize::from(header.num_required_signatures);
-        let written = keys.len().checked_sub(usize::from(header.num_readonly_unsigned_accounts))?;
+        let written = keys
+            .len()
+            .checked_sub(usize::from(header.num_readonly_unsigned_accounts))?;
         let fits = keys.len() <= ACCOUNTS_MAX
             && (1..=INSTRUCTIONS_MAX).contains(&instructions.len())
             && (1..=written).contains(&signers)
@@ -97,10 +105,24 @@ impl FastTransfer {
                 instruction.accounts.is_empty().then_some(())?;
             }
         }
-        let account_bytes = if features.counts_account_overhead { ACCOUNT_BYTES } else { 0 };
+        let account_bytes = if features.counts_account_overhead {
+            ACCOUNT_BYTES
+        } else {
+            0
+        };
         let stores_unchanged = features.rules == Rules::V3_1;
-        let fast = Self { written, priority_fee: 0, bytes_max: u32::MAX, account_bytes, stores_unchanged };
-        if budgeted { fast.budgeted(message, features) } else { Some(fast) }
+        let fast = Self {
+            written,
+            priority_fee: 0,
+            bytes_max: u32::MAX,
+            account_bytes,
+            stores_unchanged,
+        };
+        if budgeted {
+            fast.budgeted(message, features)
+        } else {
+            Some(fast)
+        }
     }
 
     /// The most that such a transaction can cost of a block. Its accounts may turn out to be large.
@@ -111,15 +133,28 @@ impl FastTransfer {
     fn cost(&self, transaction: &VersionedTransaction, loaded_bytes: u32) -> Cost {
         let instructions = transaction.message.instructions();
         let units = UNITS * instructions.len() as u64;
-        Cost::of(transaction.signatures.len(), instructions, self.written as u64, units, loaded_bytes)
+        Cost::of(
+            transaction.signatures.len(),
+            instructions,
+            self.written as u64,
+            units,
+            loaded_bytes,
+        )
     }
 
     /// Applies the compute budget instructions.
     fn budgeted(self, message: &VersionedMessage, features: &Features) -> Option<Self> {
-        let budget = features.engine.budget(message.static_account_keys(), message.instructions()).ok()?;
+        let budget = features
+            .engine
+            .budget(message.static_account_keys(), message.instructions())
+            .ok()?;
         let units = UNITS * message.instructions().len() as u64;
         (units <= u64::from(budget.units)).then_some(())?;
-        Some(Self { priority_fee: budget.priority_fee, bytes_max: budget.loaded_bytes, ..self })
+        Some(Self {
+            priority_fee: budget.priority_fee,
+            bytes_max: budget.loaded_bytes,
+            ..self
+        })
     }
 }
 
@@ -148,11 +183,20 @@ impl FastPath {
     /// Returns `None` if the programs do not exist.
     pub(crate) fn new(read: &dyn Fn(&Pubkey) -> Option<AccountSharedData>, minimum: u64, after: bool) -> Option<Self> {
         let program = |id: &Pubkey| read(id).filter(|account| native_loader::check_id(account.owner()));
-        Some(Self { system: program(&system_program::ID)?, budget: program(&compute_budget::ID)?, minimum, after })
+        Some(Self {
+            system: program(&system_program::ID)?,
+            budget: program(&compute_budget::ID)?,
+            minimum,
+            after,
+        })
     }
 
     fn program(&self, key: &Pubkey) -> &AccountSharedData {
-        if system_program::check_id(key) { &self.system } else { &self.budget }
+        if system_program::check_id(key) {
+            &self.system
+        } else {
+            &self.budget
+        }
     }
 
     /// Executes a transaction that looks plain. Returns `None` if only the SVM can do so. `is_free` says that its
@@ -167,12 +211,17 @@ impl FastPath {
         let keys = transaction.message.static_account_keys();
         let (written, programs) = keys.split_at(fast.written);
         let (mut accounts, loaded_bytes) = self.load(written, fast, read)?;
-        let sizes = programs.iter().map(|key| fast.account_bytes + self.program(key).data().len() as u32);
+        let sizes = programs
+            .iter()
+            .map(|key| fast.account_bytes + self.program(key).data().len() as u32);
         let loaded_bytes = loaded_bytes + sizes.sum::<u32>();
         let (base_fee, priority_fee) = if is_free {
             (0, 0)
         } else {
-            (LAMPORTS_PER_SIGNATURE * transaction.signatures.len() as u64, fast.priority_fee)
+            (
+                LAMPORTS_PER_SIGNATURE * transaction.signatures.len() as u64,
+                fast.priority_fee,
+            )
         };
         let pre_balances = self.lamports(&accounts, programs);
         let payer = &mut accounts[0].1;
@@ -247,7 +296,9 @@ impl FastPath {
 
     fn lamports(&self, accounts: &[(Pubkey, AccountSharedData)], programs: &[Pubkey]) -> Vec<u64> {
         let accounts = accounts.iter().map(|(_, account)| account.lamports());
-        accounts.chain(programs.iter().map(|key| self.program(key).lamports())).collect()
+        accounts
+            .chain(programs.iter().map(|key| self.program(key).lamports()))
+            .collect()
     }
 }
 
@@ -264,8 +315,10 @@ fn move_lamports(accounts: &mut [(Pubkey, AccountSharedData)], instructions: &[C
 
 /// The logs of the programs: each was invoked and succeeded.
 fn logs(message: &VersionedMessage) -> Vec<String> {
-    const SYSTEM: [&str; 2] =
-        ["Program 11111111111111111111111111111111 invoke [1]", "Program 11111111111111111111111111111111 success"];
+    const SYSTEM: [&str; 2] = [
+        "Program 11111111111111111111111111111111 invoke [1]",
+        "Program 11111111111111111111111111111111 success",
+    ];
     const BUDGET: [&str; 2] = [
         "Program ComputeBudget111111111111111111111111111111 invoke [1]",
         "Program ComputeBudget111111111111111111111111111111 success",

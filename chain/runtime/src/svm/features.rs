@@ -40,7 +40,11 @@ impl Features {
     /// The gates that count as active under these rules. Gates of other releases never do.
     pub(crate) fn active(rules: Rules, activated: &dyn Fn(&Pubkey) -> Option<u64>) -> Active {
         let since = |id, support| activated(id).or((support == Support::Permanent).then_some(0));
-        rules.gates().iter().filter_map(|gate| Some((gate.id, since(&gate.id, gate.support)?))).collect_map()
+        rules
+            .gates()
+            .iter()
+            .filter_map(|gate| Some((gate.id, since(&gate.id, gate.support)?)))
+            .collect_map()
     }
 
     pub(crate) fn new(rules: Rules, active: Active) -> Self {
@@ -50,10 +54,24 @@ impl Features {
 
         let counts_account_overhead = active.contains_key(&gates::formalize_loaded_transaction_data_size::ID);
         let has_more_locks = active.contains_key(&gates::increase_tx_account_lock_limit::ID);
-        let accounts_max = if has_more_locks { ACCOUNT_LOCKS_MAX } else { ACCOUNT_LOCKS_BEFORE };
-        let locks = LockRules { accounts_max, reserved_keys };
+        let accounts_max = if has_more_locks {
+            ACCOUNT_LOCKS_MAX
+        } else {
+            ACCOUNT_LOCKS_BEFORE
+        };
+        let locks = LockRules {
+            accounts_max,
+            reserved_keys,
+        };
         let accepts_v1 = active.contains_key(&gates::enable_tx_v1::ID);
-        Self { rules, active, engine, locks, counts_account_overhead, accepts_v1 }
+        Self {
+            rules,
+            active,
+            engine,
+            locks,
+            counts_account_overhead,
+            accepts_v1,
+        }
     }
 
     /// The slot in which a gate became active.
@@ -67,7 +85,11 @@ impl Features {
 
     /// The name of an active gate that Sundog cannot follow.
     pub(crate) fn unsupported(&self) -> Option<&'static str> {
-        let mut unsupported = self.rules.gates().iter().filter(|gate| gate.support == Support::Unsupported);
+        let mut unsupported = self
+            .rules
+            .gates()
+            .iter()
+            .filter(|gate| gate.support == Support::Unsupported);
         unsupported.find(|gate| self.has(&gate.id)).map(|gate| gate.name)
     }
 
@@ -81,7 +103,10 @@ impl Features {
     fn full_inflation(&self) -> impl Iterator<Item = Pubkey> {
         use gates::full_inflation::{devnet_and_testnet, mainnet::certusone};
         let mainnet = self.has(&certusone::vote::ID).then_some(certusone::enable::ID);
-        mainnet.into_iter().chain([devnet_and_testnet::ID]).filter(|gate| self.has(gate))
+        mainnet
+            .into_iter()
+            .chain([devnet_and_testnet::ID])
+            .filter(|gate| self.has(gate))
     }
 
     /// The slot in which inflation began.
@@ -94,12 +119,20 @@ impl Features {
     pub(crate) fn inflation_of(&self, new: &[Pubkey]) -> Option<Inflation> {
         let is_full = self.full_inflation().any(|gate| new.contains(&gate));
         let is_pico = new.contains(&gates::pico_inflation::ID);
-        if is_full { Some(Inflation::FULL) } else { is_pico.then_some(Inflation::PICO) }
+        if is_full {
+            Some(Inflation::FULL)
+        } else {
+            is_pico.then_some(Inflation::PICO)
+        }
     }
 
     /// The precompiles that exist.
     pub(super) fn precompiles(&self) -> impl Iterator<Item = Pubkey> {
-        let all = [ids::ed25519_program::ID, ids::secp256k1_program::ID, ids::secp256r1_program::ID];
+        let all = [
+            ids::ed25519_program::ID,
+            ids::secp256k1_program::ID,
+            ids::secp256r1_program::ID,
+        ];
         all.into_iter().filter(|program| self.is_precompile(program))
     }
 
@@ -127,7 +160,11 @@ impl Features {
             executable: true,
             rent_epoch: u64::MAX,
         };
-        let natives = self.engine.builtins().into_iter().chain(self.precompiles().map(|id| (id, "")));
+        let natives = self
+            .engine
+            .builtins()
+            .into_iter()
+            .chain(self.precompiles().map(|id| (id, "")));
         natives.map(|(id, name)| (id, account(name).into())).collect()
     }
 }

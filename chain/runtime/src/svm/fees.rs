@@ -28,10 +28,24 @@ pub(super) fn budget(tx: &TransactionView<'_>, features: &Features) -> Result<Bu
     match tx.message() {
         VersionedMessage::V1(message) => {
             let requested = Requested::of(&message.config);
-            let Requested { units, priority_fee, heap_bytes, loaded_bytes, .. } = requested;
-            Ok(Budget { units, unit_price: requested.unit_price(), priority_fee, heap_bytes, loaded_bytes })
+            let Requested {
+                units,
+                priority_fee,
+                heap_bytes,
+                loaded_bytes,
+                ..
+            } = requested;
+            Ok(Budget {
+                units,
+                unit_price: requested.unit_price(),
+                priority_fee,
+                heap_bytes,
+                loaded_bytes,
+            })
         }
-        message => features.engine.budget(message.static_account_keys(), message.instructions()),
+        message => features
+            .engine
+            .budget(message.static_account_keys(), message.instructions()),
     }
 }
 
@@ -45,7 +59,10 @@ pub(super) fn signatures(tx: &TransactionView<'_>, features: &Features) -> Signa
 }
 
 fn fees(tx: &TransactionView<'_>, budget: &Budget, features: &Features) -> FeeDetails {
-    FeeDetails::new(calculate_signature_fee(signatures(tx, features), LAMPORTS_PER_SIGNATURE), budget.priority_fee)
+    FeeDetails::new(
+        calculate_signature_fee(signatures(tx, features), LAMPORTS_PER_SIGNATURE),
+        budget.priority_fee,
+    )
 }
 
 /// What a transaction requests and pays, assuming that its blockhash is not free of charge.
@@ -73,8 +90,11 @@ pub(crate) fn check(
 ) -> Result<Checked, TransactionError> {
     let mut budget = budget(tx, features)?;
     let (nonce, lamports_per_signature) = age()?;
-    let fees =
-        if features.is_free(lamports_per_signature) { FeeDetails::default() } else { fees(tx, &budget, features) };
+    let fees = if features.is_free(lamports_per_signature) {
+        FeeDetails::default()
+    } else {
+        fees(tx, &budget, features)
+    };
     // Votes are exempt, or a low limit would halt the cluster.
     if let Some(units) = compute_unit_limit.filter(|_| !tx.is_costed_as_vote()) {
         budget.units = units;

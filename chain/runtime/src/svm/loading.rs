@@ -38,12 +38,24 @@ pub fn check_program(elf: &[u8], is_active: &dyn Fn(&Pubkey) -> bool) -> Result<
     let features = Features::read(&|id| is_active(id).then_some(0));
     let is_v3 = elf.get(MACHINE) == Some(&BPF) && elf.get(FLAGS) == Some(&3_u32.to_le_bytes());
     let is_too_new = is_v3 && features.rules == Rules::V3_1;
-    features.engine.load(elf).map_err(|why| if is_too_new { LoadError::SbpfV3 } else { LoadError::Rejected(why) })
+    features.engine.load(elf).map_err(|why| {
+        if is_too_new {
+            LoadError::SbpfV3
+        } else {
+            LoadError::Rejected(why)
+        }
+    })
 }
 
 /// Whether the SVM tries to load this owner's accounts as programs.
 pub(super) fn is_loader(owner: &Pubkey) -> bool {
-    [bpf_loader_upgradeable::ID, bpf_loader::ID, bpf_loader_deprecated::ID, loader_v4::ID].contains(owner)
+    [
+        bpf_loader_upgradeable::ID,
+        bpf_loader::ID,
+        bpf_loader_deprecated::ID,
+        loader_v4::ID,
+    ]
+    .contains(owner)
 }
 
 /// The ELF file in a loader's account.
@@ -65,7 +77,10 @@ mod tests {
     fn bundled() -> Vec<Vec<u8>> {
         let accounts = solana_program_binaries::spl_programs(&Rent::default());
         let elf = |data: &[u8]| Some(data[data.windows(4).position(|bytes| bytes == b"\x7fELF")?..].to_vec());
-        accounts.iter().filter_map(|(_, account)| elf(solana_account::ReadableAccount::data(account))).collect()
+        accounts
+            .iter()
+            .filter_map(|(_, account)| elf(solana_account::ReadableAccount::data(account)))
+            .collect()
     }
 
     fn is_default(id: &Pubkey) -> bool {
@@ -94,7 +109,10 @@ mod tests {
     #[test]
     fn an_sbpf_v3_program_is_told_from_a_truncated_one() {
         let mut elf = smallest();
-        assert!(matches!(check_program(&elf[..elf.len() / 2], &is_v3_1), Err(LoadError::Rejected(_))));
+        assert!(matches!(
+            check_program(&elf[..elf.len() / 2], &is_v3_1),
+            Err(LoadError::Rejected(_))
+        ));
         elf[MACHINE].copy_from_slice(&BPF);
         elf[FLAGS].copy_from_slice(&3_u32.to_le_bytes());
         assert_eq!(check_program(&elf, &is_v3_1), Err(LoadError::SbpfV3));

@@ -101,14 +101,28 @@ pub(crate) struct Environment<'a> {
 impl Svm {
     /// An SVM with the programs and rules of these features, and no compiled program yet.
     pub(crate) fn new(slot: u64, epoch: u64, features: &Features) -> Self {
-        let forks = Arc::new(RwLock::new(Forks { root: slot, ..Forks::default() }));
+        let forks = Arc::new(RwLock::new(Forks {
+            root: slot,
+            ..Forks::default()
+        }));
         let processor = Arc::clone(&features.engine).processor(slot, epoch, &forks);
-        Self { processor, forks, slot, seen: Mutex::default() }
+        Self {
+            processor,
+            forks,
+            slot,
+            seen: Mutex::default(),
+        }
     }
 
     /// The SVM of a child of this bank.
     pub(crate) fn child(&self, slot: u64, epoch: u64) -> Self {
-        let known = self.forks.write().expect("no panic while locked").parents.insert(slot, self.slot).is_some();
+        let known = self
+            .forks
+            .write()
+            .expect("no panic while locked")
+            .parents
+            .insert(slot, self.slot)
+            .is_some();
         if known {
             // Another version of this block was executed before, and its deployed programs are not those of this
             // version.
@@ -146,7 +160,10 @@ impl Svm {
     /// Reads the sysvars that programs ask for, once per bank, before its first transaction.
     pub(crate) fn read_sysvars(&self, source: &dyn Source) {
         self.processor.read_sysvars(source);
-        let sysvars = SYSVARS.iter().filter_map(|key| Some((*key, source.account(key)?.0))).collect();
+        let sysvars = SYSVARS
+            .iter()
+            .filter_map(|key| Some((*key, source.account(key)?.0)))
+            .collect();
         *self.seen.lock().expect("no panic while locked") = Seen { sysvars, setting: None };
     }
 
@@ -169,7 +186,9 @@ impl Svm {
 
     /// Makes programs deployed by committed transactions available to later batches.
     pub(crate) fn learn(&self, programs: Vec<Program>) {
-        programs.into_iter().for_each(|program| self.processor.learn(program, self.slot));
+        programs
+            .into_iter()
+            .for_each(|program| self.processor.learn(program, self.slot));
     }
 
     /// Loads and executes transactions in order. Later ones see the changes of earlier ones.
@@ -180,7 +199,13 @@ impl Svm {
         transactions: &[TransactionView<'_>],
         checks: &[Checked],
     ) -> Vec<Result<Outcome, TransactionError>> {
-        let results = self.processor.execute(source, environment, transactions, checks).into_iter().zip(transactions);
-        results.map(|(result, tx)| Ok(outcome::outcome(result?, tx, environment))).collect()
+        let results = self
+            .processor
+            .execute(source, environment, transactions, checks)
+            .into_iter()
+            .zip(transactions);
+        results
+            .map(|(result, tx)| Ok(outcome::outcome(result?, tx, environment)))
+            .collect()
     }
 }

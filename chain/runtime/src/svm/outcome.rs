@@ -40,7 +40,16 @@ pub(crate) struct Outcome {
 }
 
 pub(super) fn outcome(processed: Processed, tx: &TransactionView<'_>, environment: &Environment<'_>) -> Outcome {
-    let Processed { status, fees, units, loaded_bytes, before, after, accounts, execution } = processed;
+    let Processed {
+        status,
+        fees,
+        units,
+        loaded_bytes,
+        before,
+        after,
+        accounts,
+        execution,
+    } = processed;
     let features = environment.features;
     let mut charged_units = units;
     if environment.settings.compute_unit_limit.is_some() {
@@ -78,12 +87,21 @@ pub(super) fn outcome(processed: Processed, tx: &TransactionView<'_>, environmen
 }
 
 fn take_execution(outcome: &mut Outcome, execution: Execution, tx: &TransactionView<'_>, lists_accounts: bool) {
-    let Execution { logs, calls, return_data, touched, programs } = execution;
+    let Execution {
+        logs,
+        calls,
+        return_data,
+        touched,
+        programs,
+    } = execution;
     let calls = (0_u8..).zip(calls).filter(|(_, calls)| !calls.is_empty());
     outcome.executed = true;
     outcome.meta.logs = Some(logs);
-    outcome.meta.inner_instructions =
-        Some(calls.map(|(index, instructions)| InnerInstructions { index, instructions }).collect());
+    outcome.meta.inner_instructions = Some(
+        calls
+            .map(|(index, instructions)| InnerInstructions { index, instructions })
+            .collect(),
+    );
     outcome.meta.return_data = return_data;
     if outcome.meta.status.is_err() {
         return;

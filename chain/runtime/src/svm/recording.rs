@@ -144,24 +144,36 @@ impl Recording {
 
     /// `svm` must have this recording's slot, and the engine of `tracing`.
     pub(super) fn trace_on(&self, tracing: &Tracing, svm: &Svm, sink: Sink) -> Result<Trace, TransactionError> {
-        let transaction = decode_transaction(&self.transaction).or(Err(TransactionError::SanitizeFailure))?.transaction;
+        let transaction = decode_transaction(&self.transaction)
+            .or(Err(TransactionError::SanitizeFailure))?
+            .transaction;
         let lookups = transaction.message.address_table_lookups().unwrap_or_default().iter();
         if self.loaded.len()
-            != lookups.map(|table| table.writable_indexes.len() + table.readonly_indexes.len()).sum::<usize>()
+            != lookups
+                .map(|table| table.writable_indexes.len() + table.readonly_indexes.len())
+                .sum::<usize>()
         {
             return Err(TransactionError::SanitizeFailure);
         }
 
-        if self.accounts.values().any(|(account, _)| self.deployment_slot(account) > Some(self.slot)) {
+        if self
+            .accounts
+            .values()
+            .any(|(account, _)| self.deployment_slot(account) > Some(self.slot))
+        {
             // The SVM would load such a program again and again.
             return Err(TransactionError::InvalidProgramForExecution);
         }
 
         let features = &tracing.features;
-        let tx =
-            TransactionView::new(&transaction, SimpleAddressLoader::Enabled(self.loaded.clone()), &features.locks)?;
-        let checked =
-            super::check(&tx, features, self.settings.compute_unit_limit, || Ok((self.nonce, self.blockhash.1)))?;
+        let tx = TransactionView::new(
+            &transaction,
+            SimpleAddressLoader::Enabled(self.loaded.clone()),
+            &features.locks,
+        )?;
+        let checked = super::check(&tx, features, self.settings.compute_unit_limit, || {
+            Ok((self.nonce, self.blockhash.1))
+        })?;
         let (outcome, invocations) = tracing.trace(sink, || self.execute(svm, features, tx, checked));
 
         let (meta, writes) = outcome?;
@@ -169,7 +181,12 @@ impl Recording {
             invocations,
             verdict: Verdict::of(&meta, true),
             logs: meta.logs.unwrap_or_default(),
-            instruction_data: transaction.message.instructions().iter().map(|called| called.data.clone()).collect(),
+            instruction_data: transaction
+                .message
+                .instructions()
+                .iter()
+                .map(|called| called.data.clone())
+                .collect(),
             writes,
             return_data: meta.return_data,
         })
@@ -177,7 +194,9 @@ impl Recording {
 
     fn deployment_slot(&self, program: &Account) -> Option<u64> {
         let (holder, _) = self.accounts.get(&data_address(program)?)?;
-        bincode::deserialize::<(u32, u64)>(&holder.data).ok().map(|(_tag, slot)| slot)
+        bincode::deserialize::<(u32, u64)>(&holder.data)
+            .ok()
+            .map(|(_tag, slot)| slot)
     }
 
     fn execute(
@@ -199,13 +218,22 @@ impl Recording {
         };
         svm.read_sysvars(&RecordedSysvars(self));
         let outcome = svm.execute(self, &environment, &[tx], &[checked]).remove(0)?;
-        Ok((outcome.meta, outcome.writes.into_iter().map(|(address, account)| (address, account.into())).collect()))
+        Ok((
+            outcome.meta,
+            outcome
+                .writes
+                .into_iter()
+                .map(|(address, account)| (address, account.into()))
+                .collect(),
+        ))
     }
 }
 
 impl Source for Recording {
     fn account(&self, key: &Pubkey) -> Option<Stored> {
-        self.accounts.get(key).map(|(account, slot)| (account.clone().into(), *slot))
+        self.accounts
+            .get(key)
+            .map(|(account, slot)| (account.clone().into(), *slot))
     }
 
     fn epoch_stake(&self, vote_account: Option<&Pubkey>) -> u64 {
@@ -220,7 +248,14 @@ struct RecordedSysvars<'a>(&'a Recording);
 
 impl Source for RecordedSysvars<'_> {
     fn account(&self, key: &Pubkey) -> Option<Stored> {
-        Some((Account { data: self.0.sysvars.get(key)?.clone(), ..Account::default() }.into(), self.0.slot))
+        Some((
+            Account {
+                data: self.0.sysvars.get(key)?.clone(),
+                ..Account::default()
+            }
+            .into(),
+            self.0.slot,
+        ))
     }
 
     fn epoch_stake(&self, vote_account: Option<&Pubkey>) -> u64 {
@@ -231,7 +266,11 @@ impl Source for RecordedSysvars<'_> {
 impl Verdict {
     pub(crate) fn of(meta: &StatusMeta, has_logs: bool) -> Self {
         let logs_checksum = meta.logs.as_deref().filter(|_| has_logs).map(checksum);
-        Self { status: meta.status.clone(), units: meta.compute_units.unwrap_or(0), logs_checksum }
+        Self {
+            status: meta.status.clone(),
+            units: meta.compute_units.unwrap_or(0),
+            logs_checksum,
+        }
     }
 
     /// A sentence for each way in which a traced execution departs from this recorded one.
@@ -243,7 +282,11 @@ impl Verdict {
         };
         let mut differences = Vec::new();
         if traced.status != self.status {
-            differences.push(format!("the traced run {}, but the recorded one {}", ending(traced), ending(self)));
+            differences.push(format!(
+                "the traced run {}, but the recorded one {}",
+                ending(traced),
+                ending(self)
+            ));
         }
         if traced.units != self.units {
             differences.push(format!(
@@ -264,7 +307,9 @@ fn checksum(logs: &[String]) -> u64 {
     let mut sum = 0;
     for line in logs {
         let (words, rest) = line.as_bytes().as_chunks();
-        let tail = rest.iter().fold(line.len() as u64, |tail, byte| tail << 8 | u64::from(*byte));
+        let tail = rest
+            .iter()
+            .fold(line.len() as u64, |tail, byte| tail << 8 | u64::from(*byte));
         sum = mix(sum, words.iter().copied().map(u64::from_le_bytes).fold(tail, mix));
     }
     sum

@@ -37,9 +37,14 @@ impl Replayer {
     /// If no block could hold the transaction.
     pub fn trace(&mut self, recording: &Recording) -> Result<Trace, TransactionError> {
         let index = self.caches.iter().position(|cache| cache.fits(recording));
-        let mut cache = index.and_then(|index| self.caches.remove(index)).unwrap_or_else(|| Cache::new(recording));
+        let mut cache = index
+            .and_then(|index| self.caches.remove(index))
+            .unwrap_or_else(|| Cache::new(recording));
         for address in cache.sources(recording) {
-            cache.loaded.entry(address).or_insert_with(|| recording.accounts.get(&address).cloned());
+            cache
+                .loaded
+                .entry(address)
+                .or_insert_with(|| recording.accounts.get(&address).cloned());
         }
 
         let svm = cache.svm.moved_to(recording.slot, recording.epoch);
@@ -56,13 +61,20 @@ impl Cache {
     fn new(recording: &Recording) -> Self {
         let tracing = Tracing::new(&recording.gates);
         let svm = Svm::new(recording.slot, recording.epoch, &tracing.features);
-        Self { tracing, svm, loaded: BTreeMap::new() }
+        Self {
+            tracing,
+            svm,
+            loaded: BTreeMap::new(),
+        }
     }
 
     /// Whether it has a recording's gates, and has loaded no other code for its programs.
     fn fits(&self, recording: &Recording) -> bool {
-        let is_current =
-            |address| self.loaded.get(&address).is_none_or(|known| known.as_ref() == recording.accounts.get(&address));
+        let is_current = |address| {
+            self.loaded
+                .get(&address)
+                .is_none_or(|known| known.as_ref() == recording.accounts.get(&address))
+        };
         // Execution asks only whether a gate is active, and not since when.
         self.tracing.features.active.keys().eq(recording.gates.keys())
             && self.sources(recording).into_iter().all(is_current)

@@ -35,7 +35,11 @@ const REMOVED: &str = "sol_get_fees_sysvar";
 
 /// The source register and the immediate of each direct call in relocated code.
 pub(super) fn calls(code: &[u8]) -> impl Iterator<Item = (u8, u32)> {
-    let calls = code.as_chunks::<INSN_SIZE>().0.iter().filter(|instruction| instruction[0] == CALL_IMM);
+    let calls = code
+        .as_chunks::<INSN_SIZE>()
+        .0
+        .iter()
+        .filter(|instruction| instruction[0] == CALL_IMM);
     calls.map(|&[_, registers, _, _, immediate @ ..]| (registers >> 4, u32::from_le_bytes(immediate)))
 }
 
@@ -52,7 +56,10 @@ pub(crate) fn missing(features: &Features, elf: &[u8]) -> Option<String> {
     let mut parts = Vec::new();
     for &hash in missing.keys().take(NAMED_MAX) {
         let mut known = GATED.iter().map(|(name, _)| *name).chain(NEWER).chain([REMOVED]);
-        let name = known.find(|name| hash_of(name) == hash).map(str::to_owned).or_else(|| symbol(elf, hash));
+        let name = known
+            .find(|name| hash_of(name) == hash)
+            .map(str::to_owned)
+            .or_else(|| symbol(elf, hash));
         let name = name.unwrap_or_else(|| format!("with the hash {hash:#010x}"));
         parts.push(format!("the syscall {name}, which {}", cause(features.rules, &name)));
     }
@@ -67,14 +74,21 @@ pub(crate) fn lacking_p256(features: &Features, elf: &[u8]) -> Option<String> {
     let called = features.engine.syscalls(elf)?;
     let mut names = Vec::from(GATED.map(|(name, _)| name));
     names.retain(|name| name.starts_with("sol_curve_") && called.contains_key(&hash_of(name)));
-    (!names.is_empty())
-        .then(|| format!("{}, possibly for the curve P-256, which Sundog does not support", names.join(" and ")))
+    (!names.is_empty()).then(|| {
+        format!(
+            "{}, possibly for the curve P-256, which Sundog does not support",
+            names.join(" and ")
+        )
+    })
 }
 
 fn cause(rules: Rules, syscall: &str) -> String {
     let gate = GATED.iter().find(|(name, _)| *name == syscall).map(|(_, gate)| *gate);
     let supported_by = |rules: Rules| {
-        rules.gates().iter().find(|known| Some(known.name) == gate && known.support != Support::Unsupported)
+        rules
+            .gates()
+            .iter()
+            .find(|known| Some(known.name) == gate && known.support != Support::Unsupported)
     };
     match (supported_by(rules), supported_by(Rules::V4_4)) {
         (Some(gate), _) => format!("needs a new chain with --activate-feature {}", gate.name),
@@ -88,7 +102,11 @@ fn cause(rules: Rules, syscall: &str) -> String {
 fn symbol(elf: &[u8], hash: u32) -> Option<String> {
     let aligned = AlignedMemory::<HOST_ALIGN>::from_slice(elf);
     let file = Elf64::parse(aligned.as_slice()).ok()?;
-    let mut names =
-        file.dynamic_symbol_table()?.iter().filter_map(|symbol| file.dynamic_symbol_name(symbol.st_name).ok());
-    names.find(|name| hash_symbol_name(name) == hash).map(|name| name.escape_ascii().to_string())
+    let mut names = file
+        .dynamic_symbol_table()?
+        .iter()
+        .filter_map(|symbol| file.dynamic_symbol_name(symbol.st_name).ok());
+    names
+        .find(|name| hash_symbol_name(name) == hash)
+        .map(|name| name.escape_ascii().to_string())
 }

@@ -53,7 +53,11 @@ impl<'a> TransactionView<'a> {
             Some(lookups) => tables.load_addresses(lookups)?,
             None => LoadedAddresses::default(),
         };
-        let mut view = Self { transaction, loaded, writable: 0 };
+        let mut view = Self {
+            transaction,
+            loaded,
+            writable: 0,
+        };
         if view.has_duplicate_keys() {
             return Err(TransactionError::AccountLoadedTwice);
         }
@@ -126,7 +130,10 @@ impl<'a> TransactionView<'a> {
 
     /// Every account that it names or loads.
     pub(crate) fn keys(&self) -> impl Iterator<Item = &Pubkey> + Clone {
-        self.static_account_keys().iter().chain(&self.loaded.writable).chain(&self.loaded.readonly)
+        self.static_account_keys()
+            .iter()
+            .chain(&self.loaded.writable)
+            .chain(&self.loaded.readonly)
     }
 
     /// Whether it locks the account at this index for writing.
@@ -136,7 +143,10 @@ impl<'a> TransactionView<'a> {
 
     /// The accounts that it locks for writing.
     pub(crate) fn written(&self) -> impl Iterator<Item = &Pubkey> + Clone {
-        self.keys().enumerate().filter(|(index, _)| self.writes(*index)).map(|(_, key)| key)
+        self.keys()
+            .enumerate()
+            .filter(|(index, _)| self.writes(*index))
+            .map(|(_, key)| key)
     }
 
     pub(crate) fn is_costed_as_vote(&self) -> bool {
@@ -147,8 +157,12 @@ impl<'a> TransactionView<'a> {
 /// Whether the cost model takes a transaction for a vote. Like Agave, it accepts any instruction of the vote program,
 /// while [`sundog_types::vote::is_simple_vote`] accepts only those that vote.
 pub(crate) fn is_costed_as_vote(transaction: &VersionedTransaction) -> bool {
-    let VersionedMessage::Legacy(message) = &transaction.message else { return false };
-    let [instruction] = message.instructions.as_slice() else { return false };
+    let VersionedMessage::Legacy(message) = &transaction.message else {
+        return false;
+    };
+    let [instruction] = message.instructions.as_slice() else {
+        return false;
+    };
     let program = message.account_keys.get(usize::from(instruction.program_id_index));
     transaction.signatures.len() < 3 && program.is_some_and(vote::check_id)
 }
@@ -163,7 +177,9 @@ impl SVMStaticMessage for TransactionView<'_> {
     }
 
     fn num_write_locks(&self) -> u64 {
-        (0..self.account_keys().len()).filter(|index| self.requests_write(*index)).count() as u64
+        (0..self.account_keys().len())
+            .filter(|index| self.requests_write(*index))
+            .count() as u64
     }
 
     fn recent_blockhash(&self) -> &Hash {
@@ -180,7 +196,9 @@ impl SVMStaticMessage for TransactionView<'_> {
 
     fn program_instructions_iter(&self) -> impl Iterator<Item = (&Pubkey, SVMInstruction<'_>)> + Clone {
         let keys = self.static_account_keys();
-        self.instructions().iter().map(|called| (&keys[usize::from(called.program_id_index)], called.into()))
+        self.instructions()
+            .iter()
+            .map(|called| (&keys[usize::from(called.program_id_index)], called.into()))
     }
 
     fn static_account_keys(&self) -> &[Pubkey] {
@@ -196,7 +214,11 @@ impl SVMStaticMessage for TransactionView<'_> {
     }
 
     fn message_address_table_lookups(&self) -> impl Iterator<Item = SVMMessageAddressTableLookup<'_>> {
-        self.message().address_table_lookups().unwrap_or_default().iter().map(SVMMessageAddressTableLookup::from)
+        self.message()
+            .address_table_lookups()
+            .unwrap_or_default()
+            .iter()
+            .map(SVMMessageAddressTableLookup::from)
     }
 }
 
@@ -214,7 +236,9 @@ impl SVMMessage for TransactionView<'_> {
     }
 
     fn is_invoked(&self, index: usize) -> bool {
-        self.instructions().iter().any(|called| usize::from(called.program_id_index) == index)
+        self.instructions()
+            .iter()
+            .any(|called| usize::from(called.program_id_index) == index)
     }
 }
 
@@ -242,8 +266,16 @@ mod tests {
 
     /// Low numbers are the accounts that the rules treat specially.
     fn key(number: u8) -> Pubkey {
-        let special = [bpf_loader_upgradeable::ID, system_program::ID, sysvar::clock::ID, ed25519_program::ID];
-        special.get(usize::from(number)).copied().unwrap_or(Pubkey::new_from_array([number; 32]))
+        let special = [
+            bpf_loader_upgradeable::ID,
+            system_program::ID,
+            sysvar::clock::ID,
+            ed25519_program::ID,
+        ];
+        special
+            .get(usize::from(number))
+            .copied()
+            .unwrap_or(Pubkey::new_from_array([number; 32]))
     }
 
     /// Every table holds `key(index)` at each index, except for one that does not exist.
@@ -273,8 +305,12 @@ mod tests {
                 num_readonly_unsigned_accounts: readonly_unsigned,
             });
         let data = prop_oneof![Just(vec![4, 0, 0, 0]), vec(any::<u8>(), 0..3)];
-        let instruction = (0..6_u8, vec(0..7_u8, 0..3), data)
-            .prop_map(|(program_id_index, accounts, data)| CompiledInstruction { program_id_index, accounts, data });
+        let instruction =
+            (0..6_u8, vec(0..7_u8, 0..3), data).prop_map(|(program_id_index, accounts, data)| CompiledInstruction {
+                program_id_index,
+                accounts,
+                data,
+            });
         let many = (119..128_u8).prop_map(|count| (100..100 + count).collect());
         let lookup = (number(), prop_oneof![vec(number(), 0..3), many], vec(number(), 0..3)).prop_map(
             |(table, writable_indexes, readonly_indexes)| MessageAddressTableLookup {
@@ -283,19 +319,41 @@ mod tests {
                 readonly_indexes,
             },
         );
-        let parts = (header, vec(number().prop_map(key), 2..9), vec(instruction, 0..3), vec(lookup, 0..3));
+        let parts = (
+            header,
+            vec(number().prop_map(key), 2..9),
+            vec(instruction, 0..3),
+            vec(lookup, 0..3),
+        );
         (parts, 0..3, prop::bool::weighted(0.03)).prop_map(|(parts, version, has_extra_signature)| {
             let (header, account_keys, instructions, address_table_lookups) = parts;
             let recent_blockhash = Hash::new_from_array([7; 32]);
             let message = match version {
-                0 => v0::Message { header, account_keys, recent_blockhash, instructions, address_table_lookups },
+                0 => v0::Message {
+                    header,
+                    account_keys,
+                    recent_blockhash,
+                    instructions,
+                    address_table_lookups,
+                },
                 1 => {
                     let (config, lifetime_specifier) = (v1::TransactionConfig::empty(), recent_blockhash);
-                    let message = v1::Message { header, config, lifetime_specifier, account_keys, instructions };
+                    let message = v1::Message {
+                        header,
+                        config,
+                        lifetime_specifier,
+                        account_keys,
+                        instructions,
+                    };
                     return signed(VersionedMessage::V1(message), has_extra_signature);
                 }
                 _ => {
-                    let message = Message { header, account_keys, recent_blockhash, instructions };
+                    let message = Message {
+                        header,
+                        account_keys,
+                        recent_blockhash,
+                        instructions,
+                    };
                     return signed(VersionedMessage::Legacy(message), has_extra_signature);
                 }
             };
@@ -305,7 +363,10 @@ mod tests {
 
     fn signed(message: VersionedMessage, has_extra_signature: bool) -> VersionedTransaction {
         let count = message.header().num_required_signatures + u8::from(has_extra_signature);
-        VersionedTransaction { signatures: (0..count).map(|byte| Signature::from([byte; 64])).collect(), message }
+        VersionedTransaction {
+            signatures: (0..count).map(|byte| Signature::from([byte; 64])).collect(),
+            message,
+        }
     }
 
     fn by_the_sdk(
@@ -322,15 +383,38 @@ mod tests {
     /// Everything that the SVM can ask of a transaction.
     fn describe(tx: &impl SVMTransaction) -> String {
         let flags = |index| {
-            [tx.is_writable(index), tx.is_signer(index), tx.is_invoked(index), tx.is_instruction_account(index)]
+            [
+                tx.is_writable(index),
+                tx.is_signer(index),
+                tx.is_invoked(index),
+                tx.is_instruction_account(index),
+            ]
         };
         let keys: Vec<&[u8; 32]> = tx.account_keys().iter().map(Pubkey::as_array).collect();
-        let accounts = (keys, (0..140).map(flags).collect::<Vec<_>>(), tx.static_account_keys().len(), tx.fee_payer());
-        let counts = (tx.num_transaction_signatures(), tx.num_ed25519_signatures(), tx.num_write_locks());
-        let lookups = (tx.num_lookup_tables(), tx.message_address_table_lookups().collect::<Vec<_>>());
+        let accounts = (
+            keys,
+            (0..140).map(flags).collect::<Vec<_>>(),
+            tx.static_account_keys().len(),
+            tx.fee_payer(),
+        );
+        let counts = (
+            tx.num_transaction_signatures(),
+            tx.num_ed25519_signatures(),
+            tx.num_write_locks(),
+        );
+        let lookups = (
+            tx.num_lookup_tables(),
+            tx.message_address_table_lookups().collect::<Vec<_>>(),
+        );
         let instructions = (tx.num_instructions(), tx.instructions_iter().collect::<Vec<_>>());
         let programs: Vec<_> = tx.program_instructions_iter().collect();
-        let rest = (tx.version(), tx.recent_blockhash(), tx.get_durable_nonce(), tx.signature(), tx.signatures());
+        let rest = (
+            tx.version(),
+            tx.recent_blockhash(),
+            tx.get_durable_nonce(),
+            tx.signature(),
+            tx.signatures(),
+        );
         format!("{accounts:?} {counts:?} {lookups:?} {instructions:?} {programs:?} {rest:?}")
     }
 
@@ -342,7 +426,11 @@ mod tests {
         for _ in 0..4_000 {
             let transaction = strategy.new_tree(&mut runner).unwrap().current();
             let view = TransactionView::new(&transaction, Tables, &features.locks).map(|view| describe(&view));
-            assert_eq!(view, by_the_sdk(&transaction, &features).map(|sdk| describe(&sdk)), "{transaction:?}");
+            assert_eq!(
+                view,
+                by_the_sdk(&transaction, &features).map(|sdk| describe(&sdk)),
+                "{transaction:?}"
+            );
             outcomes.insert(format!("{:?}", view.err()));
         }
         assert_eq!(outcomes.len(), 5, "success and each refusal occur: {outcomes:?}");

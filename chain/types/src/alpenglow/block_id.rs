@@ -66,6 +66,8 @@ fn proof_bytes(sets: u32) -> usize {
 }
 
 fn parent_leaf(parent: BlockRef, sets: u32) -> Hash {
-    let digest = Sha256::new().chain_update(parent.slot.get().to_le_bytes()).chain_update(parent.id);
+    let digest = Sha256::new()
+        .chain_update(parent.slot.get().to_le_bytes())
+        .chain_update(parent.id);
     Hash::new_from_array(digest.chain_update(sets.to_le_bytes()).finalize().into())
 }

@@ -55,7 +55,10 @@ impl Aggregate {
     /// The votes in a verified certificate.
     #[must_use]
     pub fn of(certificate: &Certificate, scheme: Scheme) -> Self {
-        Self { signature: scheme.compress(&certificate.signature), signers: certificate.signers.clone() }
+        Self {
+            signature: scheme.compress(&certificate.signature),
+            signers: certificate.signers.clone(),
+        }
     }
 
     /// The bitmap's length has two bytes in a finality proof, and is a compact-u16 in a reward proof.
@@ -74,7 +77,10 @@ impl Aggregate {
     fn read(is_compact: bool, reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let signature = reader.array()?;
         let length = if is_compact { reader.compact_u16() } else { reader.u16() }?;
-        Ok(Self { signature, signers: Signers::decode(reader.bytes(length.into())?)? })
+        Ok(Self {
+            signature,
+            signers: Signers::decode(reader.bytes(length.into())?)?,
+        })
     }
 }
 
@@ -85,11 +91,18 @@ impl Finality {
         let parts = match &self.notarize {
             None => vec![(Claim::FastFinalize(self.block), &self.finalize)],
             Some(notarize) => {
-                vec![(Claim::Notarize(self.block), notarize), (Claim::Finalize(self.block.slot), &self.finalize)]
+                vec![
+                    (Claim::Notarize(self.block), notarize),
+                    (Claim::Finalize(self.block.slot), &self.finalize),
+                ]
             }
         };
         let certificate = |(claim, votes): (Claim, &Aggregate)| {
-            Some(Certificate { claim, signature: scheme.decompress(&votes.signature)?, signers: votes.signers.clone() })
+            Some(Certificate {
+                claim,
+                signature: scheme.decompress(&votes.signature)?,
+                signers: votes.signers.clone(),
+            })
         };
         parts.into_iter().map(certificate).collect()
     }
@@ -100,7 +113,9 @@ impl Finality {
         let mut bytes = Vec::new();
         self.block.write(&mut bytes);
         self.finalize.write(false, &mut bytes);
-        write_option(self.notarize.as_ref(), &mut bytes, |votes, bytes| votes.write(false, bytes));
+        write_option(self.notarize.as_ref(), &mut bytes, |votes, bytes| {
+            votes.write(false, bytes)
+        });
         bytes
     }
 
@@ -123,7 +138,9 @@ impl Footer {
         bytes.extend(self.time_ns.to_le_bytes());
         bytes.push(u8::try_from(self.user_agent.len()).expect("a user agent has at most 255 bytes"));
         bytes.extend(&self.user_agent);
-        write_option(self.finality.as_ref(), bytes, |finality, bytes| bytes.extend(finality.encode()));
+        write_option(self.finality.as_ref(), bytes, |finality, bytes| {
+            bytes.extend(finality.encode())
+        });
         write_option(self.skip_reward.as_ref(), bytes, |(slot, votes), bytes| {
             bytes.extend(slot.get().to_le_bytes());
             votes.write(true, bytes);
@@ -140,7 +157,9 @@ impl Footer {
             time_ns: reader.u64()?,
             user_agent: reader.u8().and_then(|length| reader.bytes(length.into()))?.to_vec(),
             finality: read_option(reader, Finality::read)?,
-            skip_reward: read_option(reader, |reader| Ok((Slot::new(reader.u64()?), Aggregate::read(true, reader)?)))?,
+            skip_reward: read_option(reader, |reader| {
+                Ok((Slot::new(reader.u64()?), Aggregate::read(true, reader)?))
+            })?,
             notarize_reward: read_option(reader, |reader| {
                 Ok((BlockRef::read(reader)?, Aggregate::read(true, reader)?))
             })?,
@@ -167,7 +186,14 @@ impl Marker {
             }
         };
         let length = u16::try_from(content.len()).expect("four bitmaps of 65,535 ranks fit");
-        [&NO_ENTRIES[..], &1_u16.to_le_bytes(), &[kind], &length.to_le_bytes(), &content].concat()
+        [
+            &NO_ENTRIES[..],
+            &1_u16.to_le_bytes(),
+            &[kind],
+            &length.to_le_bytes(),
+            &content,
+        ]
+        .concat()
     }
 
     /// The bank hash in a batch that begins like a footer, of which only that beginning is needed.
@@ -184,7 +210,9 @@ impl Marker {
     /// # Errors
     /// If it is malformed, or of a kind that Sundog does not support.
     pub fn decode(batch: &[u8]) -> Result<Option<Self>, DecodeError> {
-        let Some(marker) = batch.strip_prefix(&NO_ENTRIES) else { return Ok(None) };
+        let Some(marker) = batch.strip_prefix(&NO_ENTRIES) else {
+            return Ok(None);
+        };
         let mut reader = Reader::new(marker);
         if reader.u16()? != 1 {
             return Err(DecodeError::Unknown("marker version"));

@@ -135,7 +135,11 @@ impl Claim {
     /// The share of the stake that it needs, in percent.
     #[must_use]
     pub const fn percent(&self) -> u8 {
-        if matches!(self, Self::FastFinalize(_)) { FAST_FINALIZE_PERCENT } else { CERTIFICATE_PERCENT }
+        if matches!(self, Self::FastFinalize(_)) {
+            FAST_FINALIZE_PERCENT
+        } else {
+            CERTIFICATE_PERCENT
+        }
     }
 }
 
@@ -159,7 +163,11 @@ impl Message {
                 write_head(vote.head(), &mut bytes);
                 bytes.extend(signature.0);
             }
-            Self::Certificate(Certificate { claim, signature, signers }) => {
+            Self::Certificate(Certificate {
+                claim,
+                signature,
+                signers,
+            }) => {
                 write_head(claim.head(), &mut bytes);
                 bytes.extend(signature.0);
                 let bitmap = signers.encode();
@@ -211,5 +219,9 @@ fn read_certificate(claim: Claim, reader: &mut Reader<'_>) -> Result<Message, De
     let signature = Signature(reader.array()?);
     let length = usize::try_from(reader.u64()?).unwrap_or(usize::MAX);
     let signers = Signers::decode(reader.bytes(length)?)?;
-    Ok(Message::Certificate(Certificate { claim, signature, signers }))
+    Ok(Message::Certificate(Certificate {
+        claim,
+        signature,
+        signers,
+    }))
 }

@@ -72,7 +72,10 @@ pub fn address_of(seed: &[u8]) -> Pubkey {
 
 impl BlockRef {
     fn read(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
-        Ok(Self { slot: Slot::new(reader.u64()?), id: reader.hash()? })
+        Ok(Self {
+            slot: Slot::new(reader.u64()?),
+            id: reader.hash()?,
+        })
     }
 
     fn write(&self, bytes: &mut Vec<u8>) {

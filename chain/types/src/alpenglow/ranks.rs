@@ -51,13 +51,21 @@ impl Ranks {
         members.retain(|member| member.stake > 0);
         let mut uses = BTreeMap::<Vec<u8>, usize>::new();
         let names = |member: &Member| [member.key.bytes().to_vec(), member.node.to_bytes().to_vec()];
-        members.iter().flat_map(names).for_each(|name| *uses.entry(name).or_default() += 1);
+        members
+            .iter()
+            .flat_map(names)
+            .for_each(|name| *uses.entry(name).or_default() += 1);
         members.retain(|member| names(member).iter().all(|name| uses[name] == 1));
         members.compact_sort_by_key(|member| (Reverse(member.stake), *member.key.bytes()));
         assert!(Rank::try_from(members.len()).is_ok(), "every validator has a rank");
         let by_node = members.iter().map(|member| member.node).zip(0..).collect_map();
         let total = members.iter().map(|member| member.stake).fold(0, u64::saturating_add);
-        Self { members, by_node, successors: BTreeMap::new(), total }
+        Self {
+            members,
+            by_node,
+            successors: BTreeMap::new(),
+            total,
+        }
     }
 
     /// Lets a member's new identity send its votes too. It replaces that member's earlier successor. An identity that
@@ -105,7 +113,10 @@ impl Ranks {
     /// The stake of some ranks, in lamports.
     #[must_use]
     pub fn stake_of(&self, ranks: impl Iterator<Item = Rank>) -> u64 {
-        ranks.filter_map(|rank| self.get(rank)).map(|member| member.stake).fold(0, u64::saturating_add)
+        ranks
+            .filter_map(|rank| self.get(rank))
+            .map(|member| member.stake)
+            .fold(0, u64::saturating_add)
     }
 
     /// Whether some stake is at least `percent` of the total.
@@ -134,7 +145,11 @@ impl Ranks {
         bls: &BlsCache,
         shred_version: u16,
     ) -> Result<(), CertificateError> {
-        let Certificate { claim, signature, signers } = certificate;
+        let Certificate {
+            claim,
+            signature,
+            signers,
+        } = certificate;
         if !self.reaches(self.stake_of(signers.all()), claim.percent()) {
             return Err(CertificateError::Stake);
         }
@@ -161,8 +176,14 @@ impl Ranks {
         let keys = |ranks: &[Rank]| ranks.iter().map(|rank| &self.members[usize::from(*rank)].key).collect();
         let plain = plain.payload(shred_version);
         let fallback = fallback.map(|vote| vote.payload(shred_version)).unwrap_or_default();
-        let groups =
-            [(&plain[..], keys(signers.plain())), (&fallback[..], keys(signers.fallback().unwrap_or_default()))];
-        if bls.holds(&groups, signature) { Ok(()) } else { Err(CertificateError::Signature) }
+        let groups = [
+            (&plain[..], keys(signers.plain())),
+            (&fallback[..], keys(signers.fallback().unwrap_or_default())),
+        ];
+        if bls.holds(&groups, signature) {
+            Ok(())
+        } else {
+            Err(CertificateError::Signature)
+        }
     }
 }

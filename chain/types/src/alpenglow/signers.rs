@@ -24,9 +24,16 @@ impl Signers {
     #[must_use]
     pub fn new(plain: Vec<Rank>, fallback: Vec<Rank>) -> Self {
         assert!(plain.is_sorted() && fallback.is_sorted(), "ranks are in order");
-        assert!(fallback.iter().all(|rank| plain.binary_search(rank).is_err()), "a rank signs once");
+        assert!(
+            fallback.iter().all(|rank| plain.binary_search(rank).is_err()),
+            "a rank signs once"
+        );
         let length = plain.last().max(fallback.last()).map_or(0, |last| last + 1);
-        Self { length, plain, fallback: Some(fallback).filter(|ranks| !ranks.is_empty()) }
+        Self {
+            length,
+            plain,
+            fallback: Some(fallback).filter(|ranks| !ranks.is_empty()),
+        }
     }
 
     /// The ranks that cast the plain vote.
@@ -53,14 +60,23 @@ impl Signers {
     /// The bytes of `solana-signer-store`.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        let (per_byte, base) = if self.fallback.is_some() { (DIGITS, 3_u8) } else { (8, 2) };
+        let (per_byte, base) = if self.fallback.is_some() {
+            (DIGITS, 3_u8)
+        } else {
+            (8, 2)
+        };
         let mut data = vec![0; self.length().div_ceil(per_byte)];
         for (digit, ranks) in [(1, &self.plain[..]), (2, self.fallback().unwrap_or_default())] {
             for rank in ranks.iter().map(|rank| usize::from(*rank)) {
                 data[rank / per_byte] += digit * base.pow((rank % per_byte) as u32);
             }
         }
-        [&[u8::from(self.fallback.is_some())], &self.length.to_le_bytes()[..], &data].concat()
+        [
+            &[u8::from(self.fallback.is_some())],
+            &self.length.to_le_bytes()[..],
+            &data,
+        ]
+        .concat()
     }
 
     /// Reads a whole bitmap.
@@ -78,6 +94,10 @@ impl Signers {
         }
         let digit = |rank: usize| data[rank / per_byte] / base.pow((rank % per_byte) as u32) % base;
         let with = |wanted: u8| (0..length).filter(|rank| digit(usize::from(*rank)) == wanted).collect();
-        Ok(Self { length, plain: with(1), fallback: has_fallback.then(|| with(2)) })
+        Ok(Self {
+            length,
+            plain: with(1),
+            fallback: has_fallback.then(|| with(2)),
+        })
     }
 }

@@ -2,14 +2,25 @@ use super::*;
 use proptest::{collection::vec, option, prelude::*};
 
 fn block() -> impl Strategy<Value = BlockRef> {
-    any::<(u64, [u8; 32])>().prop_map(|(slot, id)| BlockRef { slot: Slot::new(slot), id: id.into() })
+    any::<(u64, [u8; 32])>().prop_map(|(slot, id)| BlockRef {
+        slot: Slot::new(slot),
+        id: id.into(),
+    })
 }
 
 fn signers() -> impl Strategy<Value = Signers> {
-    (2..4_u8).prop_flat_map(|base| vec(0..base, 0..1_100)).prop_map(|digits| {
-        let with = |wanted| (0..).zip(&digits).filter(|(_, digit)| **digit == wanted).map(|(rank, _)| rank).collect();
-        Signers::new(with(1), with(2))
-    })
+    (2..4_u8)
+        .prop_flat_map(|base| vec(0..base, 0..1_100))
+        .prop_map(|digits| {
+            let with = |wanted| {
+                (0..)
+                    .zip(&digits)
+                    .filter(|(_, digit)| **digit == wanted)
+                    .map(|(rank, _)| rank)
+                    .collect()
+            };
+            Signers::new(with(1), with(2))
+        })
 }
 
 fn message() -> impl Strategy<Value = Message> {
@@ -30,19 +41,38 @@ fn message() -> impl Strategy<Value = Message> {
             Claim::NotarizeFallback(block),
             Claim::Skip(slot),
         ];
-        let certificate = || Message::Certificate(Certificate { claim: claims[kind - 5], signature, signers });
-        votes.get(kind).map_or_else(certificate, |vote| Message::Vote(*vote, signature))
+        let certificate = || {
+            Message::Certificate(Certificate {
+                claim: claims[kind - 5],
+                signature,
+                signers,
+            })
+        };
+        votes
+            .get(kind)
+            .map_or_else(certificate, |vote| Message::Vote(*vote, signature))
     })
 }
 
 fn marker() -> impl Strategy<Value = Marker> {
-    let votes = || (any::<u8>(), signers()).prop_map(|(byte, signers)| Aggregate { signature: [byte; 96], signers });
+    let votes = || {
+        (any::<u8>(), signers()).prop_map(|(byte, signers)| Aggregate {
+            signature: [byte; 96],
+            signers,
+        })
+    };
     let finality = (block(), votes(), option::of(votes())).prop_map(|(block, finalize, notarize)| Finality {
         block,
         finalize,
         notarize,
     });
-    let parts = (block(), vec(any::<u8>(), 0..256), option::of(finality), option::of(votes()), option::of(votes()));
+    let parts = (
+        block(),
+        vec(any::<u8>(), 0..256),
+        option::of(finality),
+        option::of(votes()),
+        option::of(votes()),
+    );
     let footer = parts.prop_map(|(block, user_agent, finality, skip, notarize)| Footer {
         bank_hash: block.id,
         time_ns: block.slot.get(),
@@ -51,7 +81,10 @@ fn marker() -> impl Strategy<Value = Marker> {
         skip_reward: skip.map(|votes| (block.slot, votes)),
         notarize_reward: notarize.map(|votes| (block, votes)),
     });
-    prop_oneof![block().prop_map(Marker::Header), footer.prop_map(|footer| Marker::Footer(Box::new(footer)))]
+    prop_oneof![
+        block().prop_map(Marker::Header),
+        footer.prop_map(|footer| Marker::Footer(Box::new(footer)))
+    ]
 }
 
 proptest! {
@@ -94,14 +127,23 @@ fn bitmaps_and_votes_have_agaves_layout() {
     assert_eq!(Signers::default().encode(), [0, 0, 0]);
     assert_eq!(Signers::new(vec![0, 2, 8], vec![]).encode(), [0, 9, 0, 0b101, 1]);
     assert_eq!(Signers::new(vec![0, 5], vec![2]).encode(), [1, 6, 0, 1 + 2 * 9, 1]);
-    let lengths = |vote: Vote| (vote.payload(1).len(), Message::Vote(vote, Signature([0; 192])).encode(1).len());
+    let lengths = |vote: Vote| {
+        (
+            vote.payload(1).len(),
+            Message::Vote(vote, Signature([0; 192])).encode(1).len(),
+        )
+    };
     assert_eq!(lengths(Vote::Notarize(BlockRef::default())), (43, 236));
     assert_eq!(lengths(Vote::Skip(Slot::ZERO)), (11, 204));
 }
 
 #[test]
 fn parts_of_alpenglow_that_are_missing_are_refused_by_name() {
-    let marker = |kind| Marker::decode(&[0, 0, 0, 0, 0, 0, 0, 0, 1, 0, kind, 1, 0, 1]).unwrap_err().to_string();
+    let marker = |kind| {
+        Marker::decode(&[0, 0, 0, 0, 0, 0, 0, 0, 1, 0, kind, 1, 0, 1])
+            .unwrap_err()
+            .to_string()
+    };
     assert_eq!(marker(2), "fast leader handover is not supported");
     assert_eq!(marker(3), "migration from Tower BFT is not supported");
     assert_eq!(Message::decode(&[1, 6], 0).unwrap_err().to_string(), marker(3));
@@ -112,15 +154,33 @@ fn voter(seed: u8) -> Keypair {
 }
 
 fn member(seed: u8, stake: u64) -> Member {
-    Member { vote_account: Pubkey::from([seed; 32]), node: Pubkey::from([seed; 32]), stake, key: *voter(seed).key() }
+    Member {
+        vote_account: Pubkey::from([seed; 32]),
+        node: Pubkey::from([seed; 32]),
+        stake,
+        key: *voter(seed).key(),
+    }
 }
 
 #[test]
 fn validators_that_share_a_key_or_an_identity_have_no_rank() {
-    let same_key = Member { key: member(3, 0).key, ..member(4, 9) };
-    let same_node = Member { node: member(5, 0).node, ..member(6, 9) };
-    let ranks =
-        Ranks::new(vec![member(1, 4), member(2, 6), member(3, 9), same_key, member(5, 9), same_node, member(7, 0)]);
+    let same_key = Member {
+        key: member(3, 0).key,
+        ..member(4, 9)
+    };
+    let same_node = Member {
+        node: member(5, 0).node,
+        ..member(6, 9)
+    };
+    let ranks = Ranks::new(vec![
+        member(1, 4),
+        member(2, 6),
+        member(3, 9),
+        same_key,
+        member(5, 9),
+        same_node,
+        member(7, 0),
+    ]);
     assert_eq!(ranks.members(), [member(2, 6), member(1, 4)]);
     assert_eq!(ranks.total(), 10);
 }
@@ -133,14 +193,36 @@ fn a_certificate_needs_its_exact_share_and_its_own_signers() {
         let (plain, other) = claim.votes();
         let sign = |rank: &Rank, vote: Vote| Scheme::Bls.sign(&voter(*rank as u8), &vote.payload(1));
         let votes = signing.iter().map(|rank| sign(rank, plain));
-        let votes: Vec<_> = votes.chain(fallback.iter().map(|rank| sign(rank, other.unwrap_or(plain)))).collect();
+        let votes: Vec<_> = votes
+            .chain(fallback.iter().map(|rank| sign(rank, other.unwrap_or(plain))))
+            .collect();
         let signers = Signers::new(named.to_vec(), fallback.to_vec());
-        ranks.verify(&Certificate { claim, signature: Scheme::Bls.aggregate(votes.iter()), signers }, Scheme::Bls, 1)
+        ranks.verify(
+            &Certificate {
+                claim,
+                signature: Scheme::Bls.aggregate(votes.iter()),
+                signers,
+            },
+            Scheme::Bls,
+            1,
+        )
     };
     assert_eq!(check(Claim::FastFinalize(block), &[0, 1], &[], &[0, 1]), Ok(()));
-    assert_eq!(check(Claim::FastFinalize(block), &[0, 2, 3], &[], &[0, 2, 3]), Err(CertificateError::Stake));
-    assert_eq!(check(Claim::Notarize(block), &[0, 1], &[], &[0, 2]), Err(CertificateError::Signature));
-    assert_eq!(check(Claim::Notarize(block), &[0, 1, 4], &[], &[0, 1]), Err(CertificateError::Signers));
-    assert_eq!(check(Claim::Notarize(block), &[0], &[1], &[0]), Err(CertificateError::Signers));
+    assert_eq!(
+        check(Claim::FastFinalize(block), &[0, 2, 3], &[], &[0, 2, 3]),
+        Err(CertificateError::Stake)
+    );
+    assert_eq!(
+        check(Claim::Notarize(block), &[0, 1], &[], &[0, 2]),
+        Err(CertificateError::Signature)
+    );
+    assert_eq!(
+        check(Claim::Notarize(block), &[0, 1, 4], &[], &[0, 1]),
+        Err(CertificateError::Signers)
+    );
+    assert_eq!(
+        check(Claim::Notarize(block), &[0], &[1], &[0]),
+        Err(CertificateError::Signers)
+    );
     assert_eq!(check(Claim::Skip(block.slot), &[0], &[2], &[0]), Ok(()));
 }

@@ -18,7 +18,9 @@ pub type CodeHalf = [u8; PROOF_ENTRY_SIZE];
 #[must_use]
 pub fn code_half(shreds: &[View<'_>]) -> Option<CodeHalf> {
     let half = shreds.first()?.proof().last_chunk()?;
-    let same = proofs(shreds, half)?.zip(shreds).all(|(proof, shred)| shred.proof() == proof);
+    let same = proofs(shreds, half)?
+        .zip(shreds)
+        .all(|(proof, shred)| shred.proof() == proof);
     same.then_some(*half)
 }
 
@@ -27,8 +29,16 @@ pub fn code_half(shreds: &[View<'_>]) -> Option<CodeHalf> {
 /// Returns false if they cannot be the data shreds of a set of 32 data and 32 code shreds.
 #[must_use]
 pub fn write_proofs(shreds: &mut [Vec<u8>], half: &CodeHalf) -> bool {
-    let Ok(views) = shreds.iter().map(|shred| View::read(shred)).collect::<Result<Vec<_>, _>>() else { return false };
-    let Some(proofs) = proofs(&views, half).map(Vec::from_iter) else { return false };
+    let Ok(views) = shreds
+        .iter()
+        .map(|shred| View::read(shred))
+        .collect::<Result<Vec<_>, _>>()
+    else {
+        return false;
+    };
+    let Some(proofs) = proofs(&views, half).map(Vec::from_iter) else {
+        return false;
+    };
     let range = views[0].variant().proof_range();
     for (shred, proof) in shreds.iter_mut().zip(proofs) {
         shred[range.clone()].copy_from_slice(&proof);
@@ -72,7 +82,8 @@ mod tests {
             let views: Vec<View<'_>> = shreds.iter().map(Shred::view).collect();
             let half = code_half(&views).expect("a whole set");
             let mut bare: Vec<Vec<u8>> = shreds.iter().map(|shred| shred.payload().to_vec()).collect();
-            bare.iter_mut().for_each(|shred| shred[views[0].variant().proof_range()].fill(0));
+            bare.iter_mut()
+                .for_each(|shred| shred[views[0].variant().proof_range()].fill(0));
             assert!(write_proofs(&mut bare, &half));
             assert!(shreds.iter().zip(&bare).all(|(shred, again)| shred.payload() == again));
         }
@@ -84,12 +95,18 @@ mod tests {
         let views: Vec<View<'_>> = shreds.iter().map(Shred::view).collect();
         assert!(code_half(&[]).is_none());
         assert!(code_half(&views[..31]).is_none(), "one is missing");
-        assert!(code_half(&[&views[1..], &views[..1]].concat()).is_none(), "another order");
+        assert!(
+            code_half(&[&views[1..], &views[..1]].concat()).is_none(),
+            "another order"
+        );
         let mut torn = shreds[5].payload().to_vec();
         let proof = views[5].variant().proof_range();
         torn[proof.start + 3] ^= 1;
         let torn = View::read(&torn).unwrap();
-        assert!(code_half(&[&views[..5], &[torn], &views[6..]].concat()).is_none(), "a proof of another tree");
+        assert!(
+            code_half(&[&views[..5], &[torn], &views[6..]].concat()).is_none(),
+            "a proof of another tree"
+        );
         assert!(!write_proofs(&mut [vec![1; 20]], &[0; PROOF_ENTRY_SIZE]));
         assert!(!write_proofs(&mut vec![vec![0; 1_300]; 32], &[0; PROOF_ENTRY_SIZE]));
     }

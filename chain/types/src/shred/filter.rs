@@ -79,7 +79,9 @@ fn filter_code(shred: View<'_>, context: &FilterContext) -> Result<(), DropReaso
 fn lies_in_aligned_set(shred: View<'_>) -> bool {
     let (index, set) = (shred.index().get(), shred.fec_set_index().get());
     set.is_multiple_of(SHREDS_PER_KIND as u32)
-        && index.checked_sub(set).is_some_and(|position| position < SHREDS_PER_KIND as u32)
+        && index
+            .checked_sub(set)
+            .is_some_and(|position| position < SHREDS_PER_KIND as u32)
 }
 
 fn keep_if(condition: bool, otherwise: DropReason) -> Result<(), DropReason> {

@@ -21,7 +21,13 @@ fn pair(left: &[u8], right: &[u8]) -> Pair {
 }
 
 fn hash(prefix: &[u8], message: &[u8]) -> Hash {
-    Hash::new_from_array(Sha256::new().chain_update(prefix).chain_update(message).finalize().into())
+    Hash::new_from_array(
+        Sha256::new()
+            .chain_update(prefix)
+            .chain_update(message)
+            .finalize()
+            .into(),
+    )
 }
 
 /// The hashes of messages of equal length, computed side by side where the processor can.
@@ -37,7 +43,9 @@ fn hashes<'a>(prefix: &[u8], messages: impl Iterator<Item = &'a [u8]>) -> impl I
 pub fn leaves(shreds: &[View<'_>]) -> Vec<Hash> {
     // Data and code shreds differ in length.
     let alike = shreds.chunk_by(|one, other| one.leaf().len() == other.leaf().len());
-    alike.flat_map(|alike| hashes(LEAF, alike.iter().map(View::leaf))).collect()
+    alike
+        .flat_map(|alike| hashes(LEAF, alike.iter().map(View::leaf)))
+        .collect()
 }
 
 /// The root of the tree over the shreds of a set, in leaf order.
@@ -51,13 +59,19 @@ pub fn root_over(shreds: &[View<'_>]) -> Hash {
 
 /// The shred's place among the leaves, if its proof is long enough for that.
 fn place(shred: View<'_>) -> Option<usize> {
-    shred.leaf_index().filter(|place| place >> shred.variant().proof_entries() == 0)
+    shred
+        .leaf_index()
+        .filter(|place| place >> shred.variant().proof_entries() == 0)
 }
 
 /// The node on the way from a shred to its root with its sibling from the proof. Level 0 is that of the leaves.
 fn with_sibling(shred: &View<'_>, place: usize, level: usize, node: &Hash) -> Pair {
     let sibling = &shred.proof()[level * PROOF_ENTRY_SIZE..];
-    if (place >> level).is_multiple_of(2) { pair(node.as_ref(), sibling) } else { pair(sibling, node.as_ref()) }
+    if (place >> level).is_multiple_of(2) {
+        pair(node.as_ref(), sibling)
+    } else {
+        pair(sibling, node.as_ref())
+    }
 }
 
 /// The root that a shred's proof leads to. `None` if the tree is too low to have the shred's position.
@@ -97,7 +111,11 @@ pub(crate) fn climb(leaf: &[u8], place: usize, proof: &[u8]) -> Option<Hash> {
     let mut root: Option<Hash> = None;
     for (level, sibling) in proof.chunks_exact(PROOF_ENTRY_SIZE).enumerate() {
         let node = root.as_ref().map_or(leaf, Hash::as_ref);
-        let pair = if (place >> level).is_multiple_of(2) { pair(node, sibling) } else { pair(sibling, node) };
+        let pair = if (place >> level).is_multiple_of(2) {
+            pair(node, sibling)
+        } else {
+            pair(sibling, node)
+        };
         root = Some(hash(NODE, &pair));
     }
     root
@@ -121,7 +139,9 @@ impl Tree {
         let mut level = 0..count;
         while level.len() > 1 {
             let end = level.end;
-            let halves = nodes[level].chunks(2).map(|two| (two[0].as_ref(), two[two.len() - 1].as_ref()));
+            let halves = nodes[level]
+                .chunks(2)
+                .map(|two| (two[0].as_ref(), two[two.len() - 1].as_ref()));
             let pairs: Vec<Pair> = halves.map(|(left, right)| pair(left, right)).collect();
             nodes.extend(hashes(NODE, pairs.iter().map(Pair::as_slice)));
             level = end..nodes.len();
@@ -160,7 +180,11 @@ mod tests {
         let mut top = tree.nodes[leaf];
         for (level, sibling) in proof.chunks_exact(PROOF_ENTRY_SIZE).enumerate() {
             let is_left = (leaf >> level).is_multiple_of(2);
-            let pair = if is_left { pair(top.as_ref(), sibling) } else { pair(sibling, top.as_ref()) };
+            let pair = if is_left {
+                pair(top.as_ref(), sibling)
+            } else {
+                pair(sibling, top.as_ref())
+            };
             top = hash(NODE, &pair);
         }
         top

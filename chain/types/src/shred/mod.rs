@@ -77,7 +77,10 @@ impl<S> Shred<S> {
     /// A view of its fields.
     #[must_use]
     pub fn view(&self) -> View<'_> {
-        Fields { bytes: &self.fields.bytes, variant: self.fields.variant }
+        Fields {
+            bytes: &self.fields.bytes,
+            variant: self.fields.variant,
+        }
     }
 
     /// Its bytes, without a repair nonce.
@@ -104,7 +107,9 @@ impl<S> Shred<S> {
     /// Never: parsing refuses a shred whose index lies before its set.
     #[must_use]
     pub fn leaf_index(&self) -> usize {
-        self.fields.leaf_index().expect("parsing refuses a shred before its set")
+        self.fields
+            .leaf_index()
+            .expect("parsing refuses a shred before its set")
     }
 
     /// Returns the bytes and drops what the type says about them.
@@ -183,7 +188,10 @@ impl Raw {
         let variant = view.variant();
         let mut bytes = self.0;
         bytes.truncate(variant.size());
-        Ok(Shred { fields: Fields { bytes, variant }, state: Parsed { root: OnceLock::new() } })
+        Ok(Shred {
+            fields: Fields { bytes, variant },
+            state: Parsed { root: OnceLock::new() },
+        })
     }
 }
 
@@ -232,7 +240,10 @@ impl Shred<Parsed> {
     /// # Errors
     /// `BadProof` if the proof is too short for the shred's position.
     pub fn merkle_root(&self) -> Result<Hash, DropReason> {
-        self.state.root.get_or_init(|| merkle::root_of(self.view())).ok_or(DropReason::BadProof)
+        self.state
+            .root
+            .get_or_init(|| merkle::root_of(self.view()))
+            .ok_or(DropReason::BadProof)
     }
 
     /// Takes the Merkle root of `original` if this is a copy of it, which spares the hashing. Returns whether it is.
@@ -258,7 +269,11 @@ impl Shred<Parsed> {
     ) -> Result<Shred<Signed>, DropReason> {
         let root = self.merkle_root()?;
         let signed = check(leader, root.as_ref(), &self.signature());
-        if signed { Ok(self.sign_off(root)) } else { Err(DropReason::BadSignature) }
+        if signed {
+            Ok(self.sign_off(root))
+        } else {
+            Err(DropReason::BadSignature)
+        }
     }
 
     /// Accepts it as signed because its root was already verified.
@@ -271,7 +286,11 @@ impl Shred<Parsed> {
             && self.fec_set_index() == verified.fec_set_index
             && self.signature() == verified.signature
             && self.merkle_root() == Ok(verified.root);
-        if same { Ok(self.sign_off(verified.root)) } else { Err(self) }
+        if same {
+            Ok(self.sign_off(verified.root))
+        } else {
+            Err(self)
+        }
     }
 
     /// Accepts it as signed because it comes from this node's own ledger, which only holds signed shreds. Never use
@@ -284,7 +303,10 @@ impl Shred<Parsed> {
     }
 
     fn sign_off(self, root: Hash) -> Shred<Signed> {
-        Shred { fields: self.fields, state: Signed { root } }
+        Shred {
+            fields: self.fields,
+            state: Signed { root },
+        }
     }
 }
 
@@ -309,7 +331,13 @@ impl Shred<Signed> {
     /// A copy in a buffer of its own: a received shred may be a slice of a much larger buffer, which it keeps alive.
     #[must_use]
     pub fn compact(&self) -> Self {
-        Self { fields: Fields { bytes: Bytes::copy_from_slice(self.payload()), ..self.fields }, state: self.state }
+        Self {
+            fields: Fields {
+                bytes: Bytes::copy_from_slice(self.payload()),
+                ..self.fields
+            },
+            state: self.state,
+        }
     }
 
     /// Replaces the retransmitter's signature. The bytes are copied if the buffer is shared.
@@ -355,11 +383,18 @@ mod tests {
         for resigned in [false, true] {
             let set = set(resigned);
             for original in [&set[3], &set[40]] {
-                assert!(Shred::raw(original.payload().clone()).parse().unwrap().reuse_root_of(original));
+                assert!(
+                    Shred::raw(original.payload().clone())
+                        .parse()
+                        .unwrap()
+                        .reuse_root_of(original)
+                );
                 for at in 0..original.payload().len() {
                     let mut bytes = original.payload().to_vec();
                     bytes[at] ^= 1;
-                    let Ok(shred) = Shred::raw(bytes.into()).parse() else { continue };
+                    let Ok(shred) = Shred::raw(bytes.into()).parse() else {
+                        continue;
+                    };
                     let is_uncovered = original.variant().retransmitter_range().contains(&at);
                     assert_eq!(shred.reuse_root_of(original), is_uncovered, "byte {at}");
                     assert_eq!(shred.merkle_root().ok(), merkle::root_of(shred.view()), "byte {at}");
@@ -372,12 +407,22 @@ mod tests {
     fn take(datagram: &[u8]) -> Result<Shred<Signed>, DropReason> {
         if let Ok(view) = View::read(datagram) {
             let gates = Gates::since_genesis(crate::Epoch::new(1));
-            let context =
-                FilterContext { root: Slot::ZERO, max_slot: Slot::new(100), shred_version: view.version(), gates };
+            let context = FilterContext {
+                root: Slot::ZERO,
+                max_slot: Slot::new(100),
+                shred_version: view.version(),
+                gates,
+            };
             let _ = filter(view, &context);
         }
         let shred = Shred::raw(Bytes::copy_from_slice(datagram)).parse()?;
-        let _ = (shred.data(), shred.proof(), shred.erasure_shard(), shred.parent(), shred.id());
+        let _ = (
+            shred.data(),
+            shred.proof(),
+            shred.erasure_shard(),
+            shred.parent(),
+            shred.id(),
+        );
         let _ = (shred.leaf_index(), shred.retransmitter_signature(), shred.data_bytes());
         shred.verify(&leader(1).identity(), signature_holds)
     }
@@ -399,8 +444,10 @@ mod tests {
     fn roots_hashed_together_are_those_that_each_shred_leads_to() {
         let mut shreds = Vec::new();
         for (number, resigned) in (0..3_u8).zip([false, true, false]) {
-            for (at, shred) in
-                seal::sign(unsigned(resigned, number), &leader(1)).expect("a set").into_iter().enumerate()
+            for (at, shred) in seal::sign(unsigned(resigned, number), &leader(1))
+                .expect("a set")
+                .into_iter()
+                .enumerate()
             {
                 let mut bytes = shred.payload().to_vec();
                 if at % 5 == 0 {
@@ -423,7 +470,12 @@ mod tests {
         assert_eq!(merkle::roots_of(&views), each);
         assert_eq!(merkle::roots_of(&[]), []);
         hash_roots(&shreds);
-        assert!(shreds.iter().zip(each).all(|(shred, root)| shred.merkle_root().ok() == root));
+        assert!(
+            shreds
+                .iter()
+                .zip(each)
+                .all(|(shred, root)| shred.merkle_root().ok() == root)
+        );
     }
 
     #[test]
@@ -460,8 +512,16 @@ mod tests {
     #[test]
     fn reasons_have_distinct_names_and_their_place() {
         let names = DropReason::ALL.iter().map(|reason| reason.name());
-        assert_eq!(names.collect::<std::collections::BTreeSet<_>>().len(), DropReason::COUNT);
-        assert!(DropReason::ALL.iter().enumerate().all(|(place, reason)| *reason as usize == place));
+        assert_eq!(
+            names.collect::<std::collections::BTreeSet<_>>().len(),
+            DropReason::COUNT
+        );
+        assert!(
+            DropReason::ALL
+                .iter()
+                .enumerate()
+                .all(|(place, reason)| *reason as usize == place)
+        );
     }
 
     proptest! {

@@ -67,7 +67,12 @@ pub fn adopt(parts: Vec<Part<'_>>, verified: &VerifiedRoot) -> Result<Vec<Shred<
 pub fn adopt_data(parts: Vec<Part<'_>>, sibling: &Shred<Signed>) -> Result<Vec<Shred<Signed>>, SealError> {
     let tree = tree_over(&parts, SHREDS_PER_KIND)?;
     let code_half = sibling.proof().last_chunk::<PROOF_ENTRY_SIZE>();
-    adopt_under(parts, &tree, code_half.ok_or(SealError::Misplaced(sibling.leaf_index()))?, &sibling.verified_root())
+    adopt_under(
+        parts,
+        &tree,
+        code_half.ok_or(SealError::Misplaced(sibling.leaf_index()))?,
+        &sibling.verified_root(),
+    )
 }
 
 /// `above` is the proof from the top of `tree` to the signed root. It is empty if the tree covers the whole set.
@@ -79,7 +84,10 @@ fn adopt_under(
 ) -> Result<Vec<Shred<Signed>>, SealError> {
     let root = merkle::climb(tree.root().as_ref(), 0, above).unwrap_or(tree.root());
     if root != verified.root() {
-        return Err(SealError::Root { signed: verified.root(), found: root });
+        return Err(SealError::Root {
+            signed: verified.root(),
+            found: root,
+        });
     }
     let shreds = fill(parts, tree, above, (root, verified.signature()))?;
     let elsewhere =
@@ -127,7 +135,9 @@ fn fill(
         let (lower, upper) = bytes[proof].split_at_mut(below);
         tree.write_proof(index, lower);
         upper.copy_from_slice(above);
-        let shred = Shred::raw(bytes.freeze()).parse().map_err(|_| SealError::Misplaced(index))?;
+        let shred = Shred::raw(bytes.freeze())
+            .parse()
+            .map_err(|_| SealError::Misplaced(index))?;
         sealed.push(shred.sign_off(root));
     }
     Ok(sealed)
@@ -168,8 +178,18 @@ pub(super) mod tests {
             common.write(&mut bytes);
             let end = (variant.headers() + variant.capacity()) as u16;
             match kind {
-                Kind::Data => DataHeader { parent_offset: 2, flags: 5, end }.write(&mut bytes),
-                Kind::Code => CodeHeader { num_data: 32, num_code: 32, position: position as u16 }.write(&mut bytes),
+                Kind::Data => DataHeader {
+                    parent_offset: 2,
+                    flags: 5,
+                    end,
+                }
+                .write(&mut bytes),
+                Kind::Code => CodeHeader {
+                    num_data: 32,
+                    num_code: 32,
+                    position: position as u16,
+                }
+                .write(&mut bytes),
             }
             bytes
         };

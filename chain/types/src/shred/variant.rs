@@ -74,7 +74,11 @@ impl Variant {
     /// The variant of a shred in a set of 32 data and 32 code shreds.
     #[must_use]
     pub const fn standard(kind: Kind, resigned: bool) -> Self {
-        Self { kind, proof: PROOF_ENTRIES, resigned }
+        Self {
+            kind,
+            proof: PROOF_ENTRIES,
+            resigned,
+        }
     }
 
     /// Reads a variant byte. `None` for a variant that is not in use.
@@ -87,20 +91,31 @@ impl Variant {
             0xb0 => (Kind::Data, true),
             _ => return None,
         };
-        Some(Self { kind, proof: byte & 0x0f, resigned })
+        Some(Self {
+            kind,
+            proof: byte & 0x0f,
+            resigned,
+        })
     }
 
     /// The variant byte.
     #[must_use]
     pub const fn byte(self) -> u8 {
-        let family = if self.resigned { self.of_kind(0xb0, 0x70) } else { self.of_kind(0x90, 0x60) };
+        let family = if self.resigned {
+            self.of_kind(0xb0, 0x70)
+        } else {
+            self.of_kind(0x90, 0x60)
+        };
         family | self.proof
     }
 
     /// The variant of the other kind in the same FEC set.
     #[must_use]
     pub const fn other_kind(self) -> Self {
-        Self { kind: self.of_kind(Kind::Code, Kind::Data), ..self }
+        Self {
+            kind: self.of_kind(Kind::Code, Kind::Data),
+            ..self
+        }
     }
 
     const fn of_kind<T: Copy>(self, data: T, code: T) -> T {

@@ -134,7 +134,11 @@ impl<B: AsRef<[u8]>> Fields<B> {
 
     /// A number of a header that only shreds of this kind have; 0 for the other kind.
     fn number(&self, kind: Kind, at: usize) -> u16 {
-        if self.kind() == kind { u16::from_le_bytes(self.array(at)) } else { 0 }
+        if self.kind() == kind {
+            u16::from_le_bytes(self.array(at))
+        } else {
+            0
+        }
     }
 
     /// The kind, the length of the proof, and whether it is resigned.
@@ -188,13 +192,21 @@ impl<B: AsRef<[u8]>> Fields<B> {
     /// Slot, index and kind.
     #[must_use]
     pub fn id(&self) -> ShredId {
-        ShredId { slot: self.slot(), index: self.index(), kind: self.kind() }
+        ShredId {
+            slot: self.slot(),
+            index: self.index(),
+            kind: self.kind(),
+        }
     }
 
     /// Flags and reference tick; 0 for a code shred.
     #[must_use]
     pub fn flags(&self) -> u8 {
-        if self.kind() == Kind::Data { self.bytes.as_ref()[FLAGS] } else { 0 }
+        if self.kind() == Kind::Data {
+            self.bytes.as_ref()[FLAGS]
+        } else {
+            0
+        }
     }
 
     /// Whether an entry batch ends here.
@@ -260,13 +272,17 @@ impl<B: AsRef<[u8]>> Fields<B> {
     /// The signature of the node that retransmitted it; zero when it comes from the leader.
     #[must_use]
     pub fn retransmitter_signature(&self) -> Option<Signature> {
-        self.resigned().then(|| Signature::from(self.array::<64>(self.variant.retransmitter_range().start)))
+        self.resigned()
+            .then(|| Signature::from(self.array::<64>(self.variant.retransmitter_range().start)))
     }
 
     /// The slot of the parent. `None` for a code shred, or if the parent would lie before slot 0.
     #[must_use]
     pub fn parent(&self) -> Option<Slot> {
-        let before = self.slot().get().checked_sub(self.number(Kind::Data, PARENT_OFFSET).into());
+        let before = self
+            .slot()
+            .get()
+            .checked_sub(self.number(Kind::Data, PARENT_OFFSET).into());
         before.filter(|_| self.kind() == Kind::Data).map(Slot::new)
     }
 
@@ -275,7 +291,11 @@ impl<B: AsRef<[u8]>> Fields<B> {
     #[must_use]
     pub fn leaf_index(&self) -> Option<usize> {
         match self.kind() {
-            Kind::Data => self.index().get().checked_sub(self.fec_set_index().get()).map(|place| place as usize),
+            Kind::Data => self
+                .index()
+                .get()
+                .checked_sub(self.fec_set_index().get())
+                .map(|place| place as usize),
             Kind::Code => Some(usize::from(self.num_data()) + usize::from(self.position())),
         }
     }

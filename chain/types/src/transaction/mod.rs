@@ -56,14 +56,20 @@ impl DecodedTransaction {
             VersionedMessage::V1(_) => self.transaction.signatures.len() * v1::SIGNATURE_BYTES,
             _ => 0,
         };
-        bytes.get(self.message_offset..self.length.saturating_sub(signatures_after)).unwrap_or_default()
+        bytes
+            .get(self.message_offset..self.length.saturating_sub(signatures_after))
+            .unwrap_or_default()
     }
 }
 
 /// The most bytes that the transaction at the front of `bytes` may have, which depends on its version.
 #[must_use]
 pub fn size_limit(bytes: &[u8]) -> usize {
-    if v1::is_at(bytes) { V1_BYTES_MAX } else { TRANSACTION_BYTES_MAX }
+    if v1::is_at(bytes) {
+        V1_BYTES_MAX
+    } else {
+        TRANSACTION_BYTES_MAX
+    }
 }
 
 /// Whether a transaction is within the size limit of its version.
@@ -95,13 +101,21 @@ pub fn decode_transaction(bytes: &[u8]) -> Result<DecodedTransaction, DecodeErro
     let mut reader = Reader::new(bytes);
     if v1::is_at(bytes) {
         let transaction = v1::decode(&mut reader)?;
-        return Ok(DecodedTransaction { transaction, message_offset: 0, length: bytes.len() - reader.rest().len() });
+        return Ok(DecodedTransaction {
+            transaction,
+            message_offset: 0,
+            length: bytes.len() - reader.rest().len(),
+        });
     }
     let signatures = list(&mut reader, Reader::signature)?;
     let message_offset = bytes.len() - reader.rest().len();
     let message = message(&mut reader)?;
     let transaction = VersionedTransaction { signatures, message };
-    Ok(DecodedTransaction { transaction, message_offset, length: bytes.len() - reader.rest().len() })
+    Ok(DecodedTransaction {
+        transaction,
+        message_offset,
+        length: bytes.len() - reader.rest().len(),
+    })
 }
 
 /// Decodes a transaction that must take up all of `bytes`, as in a packet or an RPC call.
@@ -130,7 +144,10 @@ pub fn encode_transaction(transaction: &VersionedTransaction) -> Vec<u8> {
 pub(crate) fn append_transaction(bytes: &mut Vec<u8>, transaction: &VersionedTransaction) {
     if let VersionedMessage::V1(_) = transaction.message {
         bytes.extend(transaction.message.serialize());
-        transaction.signatures.iter().for_each(|signature| bytes.extend_from_slice(signature.as_ref()));
+        transaction
+            .signatures
+            .iter()
+            .for_each(|signature| bytes.extend_from_slice(signature.as_ref()));
     } else {
         bincode::serialize_into(bytes, transaction).expect("lists of a transaction are short");
     }
@@ -163,7 +180,12 @@ fn message(reader: &mut Reader<'_>) -> Result<VersionedMessage, DecodeError> {
     let recent_blockhash = reader.hash()?;
     let instructions = list(reader, instruction)?;
     if !versioned {
-        let message = Message { header, account_keys, recent_blockhash, instructions };
+        let message = Message {
+            header,
+            account_keys,
+            recent_blockhash,
+            instructions,
+        };
         return Ok(VersionedMessage::Legacy(message));
     }
     let address_table_lookups = list(reader, lookup)?;
@@ -177,7 +199,11 @@ fn message(reader: &mut Reader<'_>) -> Result<VersionedMessage, DecodeError> {
 }
 
 fn instruction(reader: &mut Reader<'_>) -> Result<CompiledInstruction, ReadError> {
-    Ok(CompiledInstruction { program_id_index: reader.u8()?, accounts: byte_list(reader)?, data: byte_list(reader)? })
+    Ok(CompiledInstruction {
+        program_id_index: reader.u8()?,
+        accounts: byte_list(reader)?,
+        data: byte_list(reader)?,
+    })
 }
 
 fn lookup(reader: &mut Reader<'_>) -> Result<MessageAddressTableLookup, ReadError> {

@@ -33,7 +33,10 @@ impl Requested {
         Self {
             priority_fee: config.priority_fee.unwrap_or(0),
             units: config.compute_unit_limit.unwrap_or(0).min(UNITS_MAX),
-            loaded_bytes: config.loaded_accounts_data_size_limit.unwrap_or(0).min(LOADED_BYTES_MAX),
+            loaded_bytes: config
+                .loaded_accounts_data_size_limit
+                .unwrap_or(0)
+                .min(LOADED_BYTES_MAX),
             heap_bytes: config.heap_size.unwrap_or(DEFAULT_HEAP_BYTES),
         }
     }
@@ -52,10 +55,17 @@ pub(super) fn is_at(bytes: &[u8]) -> bool {
 }
 
 pub(super) fn decode(reader: &mut Reader<'_>) -> Result<VersionedTransaction, DecodeError> {
-    let [_version, num_required_signatures, num_readonly_signed_accounts, num_readonly_unsigned_accounts] =
-        reader.array()?;
-    let header =
-        MessageHeader { num_required_signatures, num_readonly_signed_accounts, num_readonly_unsigned_accounts };
+    let [
+        _version,
+        num_required_signatures,
+        num_readonly_signed_accounts,
+        num_readonly_unsigned_accounts,
+    ] = reader.array()?;
+    let header = MessageHeader {
+        num_required_signatures,
+        num_readonly_signed_accounts,
+        num_readonly_unsigned_accounts,
+    };
     let mask = TransactionConfigMask(reader.u32()?);
     if mask.has_unknown_bits() || mask.has_invalid_priority_fee_bits() {
         return Err(DecodeError::ConfigMask(mask.0));
@@ -70,9 +80,18 @@ pub(super) fn decode(reader: &mut Reader<'_>) -> Result<VersionedTransaction, De
         heap_size: mask.has_heap_size().then(|| reader.u32()).transpose()?,
     };
     let headers = reader.items(instruction_count.into(), Reader::array)?;
-    let instructions = headers.into_iter().map(|header| instruction(reader, header)).collect::<Result<_, _>>()?;
+    let instructions = headers
+        .into_iter()
+        .map(|header| instruction(reader, header))
+        .collect::<Result<_, _>>()?;
     let signatures = reader.items(num_required_signatures.into(), Reader::signature)?;
-    let message = VersionedMessage::V1(Message { header, config, lifetime_specifier, account_keys, instructions });
+    let message = VersionedMessage::V1(Message {
+        header,
+        config,
+        lifetime_specifier,
+        account_keys,
+        instructions,
+    });
     Ok(VersionedTransaction { signatures, message })
 }
 
@@ -80,7 +99,11 @@ fn instruction(reader: &mut Reader<'_>, header: [u8; 4]) -> Result<CompiledInstr
     let [program_id_index, account_count, length @ ..] = header;
     let accounts = reader.bytes(account_count.into())?.to_vec();
     let data = reader.bytes(u16::from_le_bytes(length).into())?.to_vec();
-    Ok(CompiledInstruction { program_id_index, accounts, data })
+    Ok(CompiledInstruction {
+        program_id_index,
+        accounts,
+        data,
+    })
 }
 
 #[cfg(test)]
@@ -104,15 +127,32 @@ mod tests {
             loaded_accounts_data_size_limit: values.2,
             heap_size: values.3,
         });
-        let instruction = (any::<u8>(), vec(any::<u8>(), 0..5), vec(any::<u8>(), 0..600))
-            .prop_map(|(program_id_index, accounts, data)| CompiledInstruction { program_id_index, accounts, data });
+        let instruction = (any::<u8>(), vec(any::<u8>(), 0..5), vec(any::<u8>(), 0..600)).prop_map(
+            |(program_id_index, accounts, data)| CompiledInstruction {
+                program_id_index,
+                accounts,
+                data,
+            },
+        );
         let keys = vec(any::<[u8; 32]>().prop_map(Pubkey::from), 0..70);
         (1..14_u8, config, keys, vec(instruction, 0..6)).prop_map(|(signers, config, account_keys, instructions)| {
-            let header = MessageHeader { num_required_signatures: signers, ..MessageHeader::default() };
+            let header = MessageHeader {
+                num_required_signatures: signers,
+                ..MessageHeader::default()
+            };
             let lifetime_specifier = Hash::new_from_array([9; 32]);
-            let message = Message { header, config, lifetime_specifier, account_keys, instructions };
+            let message = Message {
+                header,
+                config,
+                lifetime_specifier,
+                account_keys,
+                instructions,
+            };
             let signatures = (0..signers).map(|byte| Signature::from([byte; 64])).collect();
-            VersionedTransaction { signatures, message: VersionedMessage::V1(message) }
+            VersionedTransaction {
+                signatures,
+                message: VersionedMessage::V1(message),
+            }
         })
     }
 
@@ -165,10 +205,23 @@ mod tests {
     #[test]
     fn absent_limits_are_zero_and_large_ones_are_capped() {
         let absent = Requested::of(&TransactionConfig::empty().with_priority_fee(7));
-        assert_eq!(absent, Requested { priority_fee: 7, units: 0, loaded_bytes: 0, heap_bytes: 32_768 });
+        assert_eq!(
+            absent,
+            Requested {
+                priority_fee: 7,
+                units: 0,
+                loaded_bytes: 0,
+                heap_bytes: 32_768
+            }
+        );
         assert_eq!(absent.unit_price(), 0);
-        let config = TransactionConfig::empty().with_priority_fee(2_800).with_compute_unit_limit(u32::MAX);
+        let config = TransactionConfig::empty()
+            .with_priority_fee(2_800)
+            .with_compute_unit_limit(u32::MAX);
         let large = Requested::of(&config.with_loaded_accounts_data_size_limit(u32::MAX));
-        assert_eq!((large.units, large.loaded_bytes, large.unit_price()), (1_400_000, 67_108_864, 2_000));
+        assert_eq!(
+            (large.units, large.loaded_bytes, large.unit_price()),
+            (1_400_000, 67_108_864, 2_000)
+        );
     }
 }

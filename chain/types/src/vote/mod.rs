@@ -188,16 +188,29 @@ pub fn tower_sync_transaction(
     identity: &Keypair,
     voter: &Keypair,
 ) -> VersionedTransaction {
-    let accounts = vec![AccountMeta::new(vote.vote_account, false), AccountMeta::new_readonly(voter.pubkey(), true)];
-    let data = vote.tower_sync().encode().expect("a tower's votes ascend and its counts fit a byte");
-    let instruction = Instruction { program_id: solana_sdk_ids::vote::ID, accounts, data };
+    let accounts = vec![
+        AccountMeta::new(vote.vote_account, false),
+        AccountMeta::new_readonly(voter.pubkey(), true),
+    ];
+    let data = vote
+        .tower_sync()
+        .encode()
+        .expect("a tower's votes ascend and its counts fit a byte");
+    let instruction = Instruction {
+        program_id: solana_sdk_ids::vote::ID,
+        accounts,
+        data,
+    };
     let message = legacy::Message::new_with_blockhash(&[instruction], Some(&identity.pubkey()), &blockhash);
     let bytes = message.serialize();
     let mut signatures = vec![identity.sign_message(&bytes)];
     if identity.pubkey() != voter.pubkey() {
         signatures.push(voter.sign_message(&bytes));
     }
-    VersionedTransaction { signatures, message: VersionedMessage::Legacy(message) }
+    VersionedTransaction {
+        signatures,
+        message: VersionedMessage::Legacy(message),
+    }
 }
 
 #[cfg(test)]
@@ -207,12 +220,21 @@ mod tests {
     #[test]
     fn a_vote_account_that_votes_for_itself_is_named_once() {
         let (identity, voter) = (Keypair::new_from_array([1; 32]), Keypair::new_from_array([2; 32]));
-        let vote = VoteOnWire { vote_account: voter.pubkey(), ..vote(&[4, 5]) };
+        let vote = VoteOnWire {
+            vote_account: voter.pubkey(),
+            ..vote(&[4, 5])
+        };
         let transaction = tower_sync_transaction(&vote, Hash::default(), &identity, &voter);
         let keys = transaction.message.static_account_keys();
         assert_eq!(keys, [identity.pubkey(), voter.pubkey(), solana_sdk_ids::vote::ID]);
-        assert!(transaction.message.header().num_readonly_signed_accounts == 0, "the account is written");
-        assert_eq!(parse_vote(&transaction).map(|p| (p.vote_account, p.voter)), Some((voter.pubkey(), voter.pubkey())));
+        assert!(
+            transaction.message.header().num_readonly_signed_accounts == 0,
+            "the account is written"
+        );
+        assert_eq!(
+            parse_vote(&transaction).map(|p| (p.vote_account, p.voter)),
+            Some((voter.pubkey(), voter.pubkey()))
+        );
         assert!(transaction.verify_with_results().iter().all(|valid| *valid));
     }
 
@@ -257,7 +279,9 @@ mod tests {
     #[test]
     fn a_voter_that_did_not_sign_has_not_voted() {
         let mut transaction = transaction();
-        let VersionedMessage::Legacy(message) = &mut transaction.message else { panic!("legacy") };
+        let VersionedMessage::Legacy(message) = &mut transaction.message else {
+            panic!("legacy")
+        };
         message.instructions[0].accounts[1] = 2;
         assert_eq!(parse_vote(&transaction), None);
     }
@@ -266,7 +290,9 @@ mod tests {
     fn indexes_past_the_keys_are_no_vote() {
         for field in 0..3 {
             let mut transaction = transaction();
-            let VersionedMessage::Legacy(message) = &mut transaction.message else { panic!() };
+            let VersionedMessage::Legacy(message) = &mut transaction.message else {
+                panic!()
+            };
             match field {
                 0 => message.instructions[0].program_id_index = 200,
                 1 => message.instructions[0].accounts[0] = 200,
@@ -281,7 +307,9 @@ mod tests {
         // Authorize, Withdraw, UpdateValidatorIdentity, UpdateCommission, AuthorizeChecked and an unknown tag.
         for tag in [0u32, 1, 3, 4, 5, 7, 10, 11, 99] {
             let mut transaction = transaction();
-            let VersionedMessage::Legacy(message) = &mut transaction.message else { panic!() };
+            let VersionedMessage::Legacy(message) = &mut transaction.message else {
+                panic!()
+            };
             message.instructions[0].data = [&tag.to_le_bytes()[..], &[0; 40]].concat();
             assert!(!is_simple_vote(&transaction), "{tag}");
         }
@@ -290,7 +318,9 @@ mod tests {
     #[test]
     fn a_second_instruction_leaves_the_lane_of_votes() {
         let mut transaction = transaction();
-        let VersionedMessage::Legacy(message) = &mut transaction.message else { panic!() };
+        let VersionedMessage::Legacy(message) = &mut transaction.message else {
+            panic!()
+        };
         let again = message.instructions[0].clone();
         message.instructions.push(again);
         assert!(!is_simple_vote(&transaction));

@@ -43,7 +43,10 @@ impl VoteInstruction {
         }
         let r = &mut Reader::new(data);
         let tag = r.u32()?;
-        let (kind, tags) = *TAGS.iter().find(|(_, tags)| tags.contains(&tag)).ok_or(VoteError::NotAVote(tag))?;
+        let (kind, tags) = *TAGS
+            .iter()
+            .find(|(_, tags)| tags.contains(&tag))
+            .ok_or(VoteError::NotAVote(tag))?;
         let root = match kind {
             VoteKind::Vote => {
                 fixed(r, |r| r.u64().map(|slot| each((slot, 0))))?;
@@ -61,7 +64,11 @@ impl VoteInstruction {
             root,
             hash: r.hash()?,
             timestamp: r.flag()?.then(|| r.i64()).transpose()?,
-            block_id: if kind == VoteKind::TowerSync { r.hash()? } else { Hash::default() },
+            block_id: if kind == VoteKind::TowerSync {
+                r.hash()?
+            } else {
+                Hash::default()
+            },
             switch_proof: (tag == tags[1]).then(|| r.hash()).transpose()?,
         })
     }
@@ -71,7 +78,10 @@ impl VoteInstruction {
     /// # Errors
     /// [`VoteError::OutOfRange`] when slots decrease or a count does not fit the form.
     pub fn encode(&self) -> Result<Vec<u8>, VoteError> {
-        let (_, tags) = TAGS.iter().find(|(kind, _)| *kind == self.kind).expect("every kind has its tags");
+        let (_, tags) = TAGS
+            .iter()
+            .find(|(kind, _)| *kind == self.kind)
+            .expect("every kind has its tags");
         let mut out = tags[usize::from(self.switch_proof.is_some())].to_le_bytes().to_vec();
         match self.kind {
             VoteKind::Vote => {

@@ -54,7 +54,11 @@ fn altered_batches_get_the_verdict_of_the_reference() {
         let verdict = decode_batch(&bytes).map(|entries| entries.len() as u64).ok();
         // A range without bytes never reaches Agave's decoder: it reads it as eight zero
         // bytes (`empty_range_deshreds_to` in shreds.json). Ours does that step itself.
-        let expected = if bytes.is_empty() { Some(0) } else { case["verdict"]["ok"].as_u64() };
+        let expected = if bytes.is_empty() {
+            Some(0)
+        } else {
+            case["verdict"]["ok"].as_u64()
+        };
         assert_eq!(verdict, expected, "{}", case["name"]);
     }
 }

@@ -20,15 +20,23 @@ fn stakes(accounts: &Value) -> EpochStakes {
     let by_vote_account = accounts.map(|account| {
         let node = pubkey(&account["node"]);
         let stake = number(&account["stake"]);
-        let vote = VoteStake { node, authorized_voter: node, stake };
+        let vote = VoteStake {
+            node,
+            authorized_voter: node,
+            stake,
+        };
         (pubkey(&account["vote_account"]), vote)
     });
-    EpochStakes { by_vote_account: by_vote_account.collect() }
+    EpochStakes {
+        by_vote_account: by_vote_account.collect(),
+    }
 }
 
 fn picked(indexes: &Value, keys: &[Pubkey]) -> Vec<Pubkey> {
     let indexes = indexes.as_array().expect("list").iter();
-    indexes.map(|index| keys[usize::try_from(number(index)).expect("small")]).collect()
+    indexes
+        .map(|index| keys[usize::try_from(number(index)).expect("small")])
+        .collect()
 }
 
 #[test]
@@ -92,7 +100,12 @@ fn slots_fall_into_epochs_as_in_the_reference() {
                 schedule.get_leader_schedule_epoch(slot),
                 schedule.get_slots_in_epoch(epoch),
             ];
-            let names = ["first_slot_of_epoch", "last_slot_of_epoch", "leader_schedule_epoch", "slots_in_epoch"];
+            let names = [
+                "first_slot_of_epoch",
+                "last_slot_of_epoch",
+                "leader_schedule_epoch",
+                "slots_in_epoch",
+            ];
             assert_eq!(found, names.map(|name| number(&probe[name])), "slot {slot}");
         }
     }

@@ -24,11 +24,15 @@ pub(crate) fn load(file: &str) -> Value {
 #[track_caller]
 pub(crate) fn base64(value: &Value) -> Vec<u8> {
     let text = value.as_str().expect("base64 text");
-    ::base64::engine::general_purpose::STANDARD.decode(text).expect("base64")
+    ::base64::engine::general_purpose::STANDARD
+        .decode(text)
+        .expect("base64")
 }
 
 /// Bytes written in base58: keys, hashes, signatures.
 #[track_caller]
 pub(crate) fn base58(value: &Value) -> Vec<u8> {
-    bs58::decode(value.as_str().expect("base58 text")).into_vec().expect("base58")
+    bs58::decode(value.as_str().expect("base58 text"))
+        .into_vec()
+        .expect("base58")
 }

@@ -42,7 +42,12 @@ fn described(value: &Value) -> VoteInstruction {
     assert_eq!(switches, name.ends_with("Switch"));
     let number = |v: &Value| v.as_u64().expect("a number");
     let slots = match kind {
-        VoteKind::Vote => value["slots"].as_array().expect("slots").iter().map(|s| (number(s), 0)).collect(),
+        VoteKind::Vote => value["slots"]
+            .as_array()
+            .expect("slots")
+            .iter()
+            .map(|s| (number(s), 0))
+            .collect(),
         _ => value["lockouts"]
             .as_array()
             .expect("lockouts")
@@ -56,7 +61,11 @@ fn described(value: &Value) -> VoteInstruction {
         root: value["root"].as_u64(),
         hash: hash(&value["hash"]),
         timestamp: value["timestamp"].as_i64(),
-        block_id: if value["block_id"].is_null() { Hash::default() } else { hash(&value["block_id"]) },
+        block_id: if value["block_id"].is_null() {
+            Hash::default()
+        } else {
+            hash(&value["block_id"])
+        },
         switch_proof: (!value["switch_proof_hash"].is_null()).then(|| hash(&value["switch_proof_hash"])),
     }
 }
@@ -147,7 +156,11 @@ fn vote_transactions_are_the_same_bytes() {
         assert_eq!(parsed.vote_account, key(&vector["vote_account"]), "{name}");
         assert_eq!(parsed.voter, key(&vector["authorized_voter"]["pubkey"]), "{name}");
         assert_eq!(parsed.voted.hash, hash(&vector["vote_hash"]), "{name}");
-        assert_eq!(parsed.switch_proof.is_none(), vector["switch_proof_hash"].is_null(), "{name}");
+        assert_eq!(
+            parsed.switch_proof.is_none(),
+            vector["switch_proof_hash"].is_null(),
+            "{name}"
+        );
         let zero_proof = parsed.switch_proof.is_none_or(|proof| proof == Hash::default());
         if parsed.kind == VoteKind::TowerSync && zero_proof {
             cast += 1;

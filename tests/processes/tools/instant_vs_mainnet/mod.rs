@@ -10,7 +10,9 @@ use tempfile::TempDir;
 /// Runs `sundog test` on one test of the project in this folder, and returns what it printed.
 fn sundog_test(project: &Path, test: &str, flags: &[&str]) -> String {
     let mut command = Command::new(program());
-    command.args(["test", "--validators=1", "--rpc-port=0", "--test", test]).args(flags);
+    command
+        .args(["test", "--validators=1", "--rpc-port=0", "--test", test])
+        .args(flags);
     command.args(["--", "node", "--experimental-websocket", "--test", "test/shop.test.mjs"]);
     let output = command.current_dir(project).output().expect("it starts");
     String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
@@ -18,15 +20,18 @@ fn sundog_test(project: &Path, test: &str, flags: &[&str]) -> String {
 
 /// The verdict of the first run in which a kind of fault hit a method.
 fn verdict<'a>(printed: &'a str, kind: &str, method: &str) -> Option<&'a str> {
-    let line = printed.lines().find(|line| line.contains(&format!(" s  {kind} at ")) && line.ends_with(method))?;
+    let line = printed
+        .lines()
+        .find(|line| line.contains(&format!(" s  {kind} at ")) && line.ends_with(method))?;
     Some(line.split(char::is_numeric).next()?.trim().trim_end_matches('?'))
 }
 
 fn write_project() -> TempDir {
     let directory = tempfile::tempdir().expect("a directory");
-    for (path, text) in
-        [("src/shop.mjs", include_str!("src/shop.mjs")), ("test/shop.test.mjs", include_str!("test/shop.test.mjs"))]
-    {
+    for (path, text) in [
+        ("src/shop.mjs", include_str!("src/shop.mjs")),
+        ("test/shop.test.mjs", include_str!("test/shop.test.mjs")),
+    ] {
         let path = directory.path().join(path);
         std::fs::create_dir_all(path.parent().expect("a folder")).expect("created");
         std::fs::write(path, text).expect("written");
@@ -40,7 +45,10 @@ fn check(test: &str, fault: &str, expected: &str) {
     let project = directory.path();
     let (name, request) = fault.split_once('@').expect("a fault");
     let method = request.split(':').next().expect("a method");
-    let (kind, lengths) = match name.rsplit_once('-').filter(|(_, length)| length.parse::<u32>().is_ok()) {
+    let (kind, lengths) = match name
+        .rsplit_once('-')
+        .filter(|(_, length)| length.parse::<u32>().is_ok())
+    {
         Some((kind, length)) => (kind, format!(", lengths = [{length}]")),
         None => (name, String::new()),
     };
@@ -50,11 +58,22 @@ fn check(test: &str, fault: &str, expected: &str) {
 
     let searched = sundog_test(project, test, &["--conditions=one.toml", "--jobs=1", "--budget=600"]);
     assert!(!searched.contains("did not pass on an instant chain"), "{searched}");
-    assert_eq!(verdict(&searched, kind, method), Some(expected), "on an instant chain:\n{searched}");
-    assert!(!searched.contains("not repeated"), "the search must confirm what it saw:\n{searched}");
+    assert_eq!(
+        verdict(&searched, kind, method),
+        Some(expected),
+        "on an instant chain:\n{searched}"
+    );
+    assert!(
+        !searched.contains("not repeated"),
+        "the search must confirm what it saw:\n{searched}"
+    );
 
     let slow = sundog_test(project, test, &["--like=mainnet", "--inject", fault]);
-    assert_eq!(verdict(&slow, kind, method), Some(expected), "at mainnet's pace:\n{slow}");
+    assert_eq!(
+        verdict(&slow, kind, method),
+        Some(expected),
+        "at mainnet's pace:\n{slow}"
+    );
 }
 
 #[test]
@@ -62,7 +81,10 @@ fn check(test: &str, fault: &str, expected: &str) {
 fn silence_about_a_transaction_that_never_lands_is_no_pass() {
     let faults = "drop@sendTransaction:1,silence@signatureSubscribe:1.1";
     let printed = sundog_test(write_project().path(), "listens", &["--inject", faults]);
-    assert!(printed.contains("error: the product did not notice the fault, so nothing was checked"), "{printed}");
+    assert!(
+        printed.contains("error: the product did not notice the fault, so nothing was checked"),
+        "{printed}"
+    );
 }
 
 macro_rules! same_verdicts {

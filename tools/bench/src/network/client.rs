@@ -121,11 +121,24 @@ impl Client<'_> {
     fn send(&mut self) {
         self.made += 1;
         let number = self.made % self.nodes.len();
-        let Some(blockhash) = self.nodes[number].blockhash else { return };
+        let Some(blockhash) = self.nodes[number].blockhash else {
+            return;
+        };
 
         let transfer = payments::transfer(&self.payer, &self.payer.pubkey(), self.made as u64, blockhash);
         let sent_at = self.stage.now();
-        if self.stage.send(number, &transfer, Sending { skip_preflight: true, retries: None }).is_ok() {
+        if self
+            .stage
+            .send(
+                number,
+                &transfer,
+                Sending {
+                    skip_preflight: true,
+                    retries: None,
+                },
+            )
+            .is_ok()
+        {
             self.nodes[number].pending.push((transfer.signatures[0], sent_at));
         }
     }
@@ -175,6 +188,8 @@ impl Client<'_> {
     }
 
     fn repair_requests(&mut self) -> u64 {
-        (0..self.nodes.len()).filter_map(|node| self.stage.count(node, "turbine_repair_requests", None)).sum()
+        (0..self.nodes.len())
+            .filter_map(|node| self.stage.count(node, "turbine_repair_requests", None))
+            .sum()
     }
 }

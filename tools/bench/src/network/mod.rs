@@ -87,7 +87,12 @@ pub(crate) fn run(args: &NetworkArgs, json: bool) -> anyhow::Result<()> {
         let first = rows.len();
         for &on in &args.on {
             let measurement = args.measure(cell, on, &interrupt)?;
-            rows.push(Row { cell, on, measurement, percent_off_quic: None });
+            rows.push(Row {
+                cell,
+                on,
+                measurement,
+                percent_off_quic: None,
+            });
         }
 
         report::compare(&mut rows[first..]);
@@ -107,7 +112,11 @@ impl NetworkArgs {
         for &mbit in &self.bandwidth {
             for &delay_ms in &self.delay {
                 for &loss_percent in &self.loss {
-                    cells.push(Cell { delay_ms, loss_percent, bandwidth_mbit: (mbit > 0).then_some(mbit) });
+                    cells.push(Cell {
+                        delay_ms,
+                        loss_percent,
+                        bandwidth_mbit: (mbit > 0).then_some(mbit),
+                    });
                 }
             }
         }
@@ -123,7 +132,11 @@ impl NetworkArgs {
         };
         stage.act(&self.link(cell)).context("cannot set the links")?;
 
-        let load = Load { nodes: self.validators.into(), rate: self.rate, time: Duration::from_secs(self.seconds) };
+        let load = Load {
+            nodes: self.validators.into(),
+            rate: self.rate,
+            time: Duration::from_secs(self.seconds),
+        };
         client::measure(&mut *stage, load, interrupt)
     }
 
@@ -138,7 +151,12 @@ impl NetworkArgs {
 
         if on == On::Udp {
             for node in 0..nodes {
-                scenario.cluster.settings.entry(node).or_default().insert("shreds-over-udp".into(), "true".into());
+                scenario
+                    .cluster
+                    .settings
+                    .entry(node)
+                    .or_default()
+                    .insert("shreds-over-udp".into(), "true".into());
             }
         }
         scenario
@@ -152,6 +170,11 @@ impl NetworkArgs {
             ..LinkFaults::default()
         };
         let protocols = self.protocol.clone();
-        FaultCommand::Link(LinkOrder { ends: (End(None), End(None)), one_way: false, protocols, treatment })
+        FaultCommand::Link(LinkOrder {
+            ends: (End(None), End(None)),
+            one_way: false,
+            protocols,
+            treatment,
+        })
     }
 }

@@ -35,7 +35,10 @@ pub(super) struct Counters {
 
 impl Counters {
     pub(crate) fn read(layout: &Layout, cluster: &Cluster) -> anyhow::Result<Self> {
-        let mut sums = Self { disk_bytes: usage::disk_bytes(&layout.dir), ..Self::default() };
+        let mut sums = Self {
+            disk_bytes: usage::disk_bytes(&layout.dir),
+            ..Self::default()
+        };
         for node in &cluster.nodes {
             let running = node.pid.and_then(|pid| Some((pid, usage::cpu_seconds(pid)?)));
             let (pid, cpu_seconds) =
@@ -46,7 +49,8 @@ impl Counters {
 
             let process = PathBuf::from(format!("/proc/{pid}"));
             for thread in fs::read_dir(process.join("task")).into_iter().flatten().flatten() {
-                sums.threads.extend(read_thread(&thread.path()).map(|read| (thread.path(), read)));
+                sums.threads
+                    .extend(read_thread(&thread.path()).map(|read| (thread.path(), read)));
             }
             if let Some(bytes) = field(&process.join("io"), "write_bytes:") {
                 *sums.written_bytes.get_or_insert(0) += bytes;
@@ -99,7 +103,12 @@ fn read_thread(directory: &Path) -> Option<(String, ThreadUsage)> {
 /// The number after a label at the start of a line.
 fn field(file: &Path, label: &str) -> Option<u64> {
     let text = fs::read_to_string(file).ok()?;
-    text.lines().find_map(|line| line.strip_prefix(label))?.split_whitespace().next()?.parse().ok()
+    text.lines()
+        .find_map(|line| line.strip_prefix(label))?
+        .split_whitespace()
+        .next()?
+        .parse()
+        .ok()
 }
 
 #[cfg(test)]
@@ -109,12 +118,28 @@ mod tests {
     #[test]
     fn the_threads_of_a_pool_add_up_even_if_some_began_or_ended_meanwhile() {
         let counters = |threads: [(&str, u64); 3]| {
-            let threads =
-                threads.map(|(name, used)| (name.into(), (name.into(), ThreadUsage { cpu_ns: used, wakeups: used })));
-            Counters { threads: threads.into(), ..Counters::default() }
+            let threads = threads.map(|(name, used)| {
+                (
+                    name.into(),
+                    (
+                        name.into(),
+                        ThreadUsage {
+                            cpu_ns: used,
+                            wakeups: used,
+                        },
+                    ),
+                )
+            });
+            Counters {
+                threads: threads.into(),
+                ..Counters::default()
+            }
         };
         let before = counters([("work-0", 10), ("work-1", 500), ("asleep", 7)]);
         let after = counters([("work-0", 15), ("work-12", 2), ("asleep", 7)]);
-        assert_eq!(after.threads_since(&before), [("work".to_owned(), ThreadUsage { cpu_ns: 7, wakeups: 7 })].into());
+        assert_eq!(
+            after.threads_since(&before),
+            [("work".to_owned(), ThreadUsage { cpu_ns: 7, wakeups: 7 })].into()
+        );
     }
 }

@@ -28,7 +28,14 @@ pub(super) struct Floor {
 
 impl Floor {
     pub(super) fn measure() -> Self {
-        let signed = |number| transfer(&Keypair::new_from_array([number; 32]), &Pubkey::default(), 1, Hash::default());
+        let signed = |number| {
+            transfer(
+                &Keypair::new_from_array([number; 32]),
+                &Pubkey::default(),
+                1,
+                Hash::default(),
+            )
+        };
         let encoded = |number| Bytes::from(bincode::serialize(&signed(number)).expect("a transaction serializes"));
         let (packets, verifier) = (Vec::from_iter((0..BATCH).map(encoded)), Verifier::of_keys());
         let batch_us = mean_us(|| keep(sundog_gulfstream::check_packets(&packets, &verifier)));
@@ -41,7 +48,10 @@ impl Floor {
                 lattice.remove(&Pubkey::default(), account);
             }
         });
-        Self { signatures_us: SIGNATURES_PER_VOTE * batch_us / f64::from(BATCH), lattice_us }
+        Self {
+            signatures_us: SIGNATURES_PER_VOTE * batch_us / f64::from(BATCH),
+            lattice_us,
+        }
     }
 
     pub(super) fn total_us(&self) -> f64 {

@@ -106,7 +106,10 @@ impl SlotArgs {
             slot_ms,
             is_alpenglow: self.alpenglow,
             agave: self.agave.clone(),
-            warm_up: self.warm_up.map_or(Duration::from_millis(SWEEP_WARM_UP_SLOTS * slot_ms), Duration::from_secs),
+            warm_up: self.warm_up.map_or(
+                Duration::from_millis(SWEEP_WARM_UP_SLOTS * slot_ms),
+                Duration::from_secs,
+            ),
             duration: Duration::from_secs(self.seconds),
         }
     }
@@ -121,7 +124,10 @@ fn measure(layout: &Layout, args: &SlotArgs) -> anyhow::Result<Report> {
     let yardstick = Yardstick::start();
     std::thread::sleep(Duration::from_secs(args.seconds));
     let after = Counters::read(layout, &cluster)?;
-    ensure!(after.blocks > before.blocks, "the localnet produced no block; run `sundog localnet status` to see why");
+    ensure!(
+        after.blocks > before.blocks,
+        "the localnet produced no block; run `sundog localnet status` to see why"
+    );
 
     let mut report = Report::between(&before, &after, yardstick.finish());
     if args.syscalls {
@@ -137,7 +143,11 @@ impl Report {
 
         let mut threads = Vec::new();
         for (name, used) in after.threads_since(before) {
-            threads.push(ThreadCost { name, cpu_us: each(0, used.cpu_ns) / 1e3, wakeups: each(0, used.wakeups) });
+            threads.push(ThreadCost {
+                name,
+                cpu_us: each(0, used.cpu_ns) / 1e3,
+                wakeups: each(0, used.wakeups),
+            });
         }
         threads.compact_sort_by(|one, other| other.cpu_us.total_cmp(&one.cpu_us));
 
@@ -148,8 +158,14 @@ impl Report {
             wakeups: (!threads.is_empty()).then(|| threads.iter().map(|thread| thread.wakeups).sum()),
             threads,
             system_calls: None,
-            allocations: before.allocations.zip(after.allocations).map(|(before, after)| each(before, after)),
-            written_bytes: before.written_bytes.zip(after.written_bytes).map(|(before, after)| each(before, after)),
+            allocations: before
+                .allocations
+                .zip(after.allocations)
+                .map(|(before, after)| each(before, after)),
+            written_bytes: before
+                .written_bytes
+                .zip(after.written_bytes)
+                .map(|(before, after)| each(before, after)),
             growth_bytes: each(before.disk_bytes, after.disk_bytes),
         }
     }
@@ -157,7 +173,12 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { blocks, cpu_us, verification_us, .. } = self;
+        let Self {
+            blocks,
+            cpu_us,
+            verification_us,
+            ..
+        } = self;
         writeln!(f, "per slot and node, over {blocks} blocks:")?;
         let verifications = cpu_us / verification_us;
         write!(

@@ -60,27 +60,42 @@ impl Sweep {
         }
 
         let slope_of = |cpu_us: fn(&Row) -> Option<f64>| {
-            let points =
-                sizes.iter().filter_map(|row| Some((row.validators as f64, cpu_us(row)? / row.verification_us)));
+            let points = sizes
+                .iter()
+                .filter_map(|row| Some((row.validators as f64, cpu_us(row)? / row.verification_us)));
             slope(&Vec::from_iter(points))
         };
         let (slope, agave_slope) = (slope_of(|row| Some(row.cpu_us)), slope_of(|row| row.agave_cpu_us));
-        Ok(Report { sizes, slope, agave_slope, floor: (!self.is_alpenglow).then(Floor::measure) })
+        Ok(Report {
+            sizes,
+            slope,
+            agave_slope,
+            floor: (!self.is_alpenglow).then(Floor::measure),
+        })
     }
 
     fn measure(&self, validators: usize) -> anyhow::Result<Row> {
-        let mut flags =
-            vec![format!("--slot-ms={}", self.slot_ms), format!("--stakes={}", vec!["1000"; validators].join(","))];
+        let mut flags = vec![
+            format!("--slot-ms={}", self.slot_ms),
+            format!("--stakes={}", vec!["1000"; validators].join(",")),
+        ];
         // Each node leads less often in a larger cluster, so its share of the hashing would fall and hide what grows.
         flags.push("--hashes-per-tick=0".to_owned());
         flags.extend(self.is_alpenglow.then(|| "--alpenglow".to_owned()));
-        flags.extend(self.agave.iter().map(|path| format!("--agave={}={}", path.display(), validators / 2)));
+        flags.extend(
+            self.agave
+                .iter()
+                .map(|path| format!("--agave={}={}", path.display(), validators / 2)),
+        );
         let mut localnet = OwnLocalnet::new(None)?;
         let cluster = localnet.start(&Vec::from_iter(flags.iter().map(String::as_str)))?;
         std::thread::sleep(self.warm_up);
 
         let (ours, theirs) = cluster.nodes.into_iter().partition(|node| node.client.is_none());
-        let [ours, theirs] = [ours, theirs].map(|nodes| Cluster { nodes, ..Cluster::default() });
+        let [ours, theirs] = [ours, theirs].map(|nodes| Cluster {
+            nodes,
+            ..Cluster::default()
+        });
         let read = || {
             anyhow::Ok((
                 Instant::now(),
@@ -94,7 +109,10 @@ impl Sweep {
         let (ended, after, agave_after) = read()?;
 
         let blocks = after.blocks.saturating_sub(before.blocks);
-        ensure!(blocks > 0, "{validators} validators produced no block; pass a longer --slot-ms");
+        ensure!(
+            blocks > 0,
+            "{validators} validators produced no block; pass a longer --slot-ms"
+        );
         let each = |before: u64, after: u64| after.saturating_sub(before) as f64 / blocks as f64;
         // A leader does not verify its own sets.
         let follower_share = (validators - 1) as f64 / validators as f64;
@@ -105,7 +123,10 @@ impl Sweep {
             cpu_us: after.cpu_us_per_block(&before).unwrap_or_default(),
             verification_us: yardstick.finish(),
             fec_sets: each(before.verified_sets, after.verified_sets) / follower_share,
-            allocations: before.allocations.zip(after.allocations).map(|(before, after)| each(before, after)),
+            allocations: before
+                .allocations
+                .zip(after.allocations)
+                .map(|(before, after)| each(before, after)),
             received_bytes: each(before.received_bytes, after.received_bytes),
             agave_cpu_us: agave_after.cpu_us_per_block(&agave_before),
         })
@@ -115,11 +136,15 @@ impl Sweep {
 /// The slope of the least-squares line. `None` unless two points differ in `x`.
 fn slope(points: &[(f64, f64)]) -> Option<f64> {
     let count = points.len() as f64;
-    let (mean_x, mean_y) =
-        points.iter().fold((0.0, 0.0), |(sum_x, sum_y), (x, y)| (sum_x + x / count, sum_y + y / count));
+    let (mean_x, mean_y) = points.iter().fold((0.0, 0.0), |(sum_x, sum_y), (x, y)| {
+        (sum_x + x / count, sum_y + y / count)
+    });
     let covariance: f64 = points.iter().map(|(x, y)| (x - mean_x) * (y - mean_y)).sum();
     let variance: f64 = points.iter().map(|(x, _)| (x - mean_x).powi(2)).sum();
-    points.iter().any(|(x, _)| *x != points[0].0).then(|| covariance / variance)
+    points
+        .iter()
+        .any(|(x, _)| *x != points[0].0)
+        .then(|| covariance / variance)
 }
 
 impl fmt::Display for Report {
@@ -129,10 +154,17 @@ impl fmt::Display for Report {
             f.write_str("  Agave CPU µs")?;
         }
         for row in &self.sizes {
-            let Row { validators, cpu_us, fec_sets, .. } = row;
+            let Row {
+                validators,
+                cpu_us,
+                fec_sets,
+                ..
+            } = row;
             let blocks = format!("{} of {}", row.blocks, row.slots);
             let (verifications, kilobytes) = (cpu_us / row.verification_us, row.received_bytes / 1e3);
-            let allocations = row.allocations.map_or_else(|| "-".to_owned(), |count| format!("{count:.0}"));
+            let allocations = row
+                .allocations
+                .map_or_else(|| "-".to_owned(), |count| format!("{count:.0}"));
             write!(
                 f,
                 "\n{validators:>10}{blocks:>10}{cpu_us:>8.0}{verifications:>15.0}{fec_sets:>10.1}{allocations:>13}{kilobytes:>7.0}"
@@ -144,7 +176,10 @@ impl fmt::Display for Report {
 
         for (client, slope) in [("a node", self.slope), ("an Agave node", self.agave_slope)] {
             if let Some(slope) = slope {
-                write!(f, "\none more validator costs {client} {slope:.1} verifications per slot")?;
+                write!(
+                    f,
+                    "\none more validator costs {client} {slope:.1} verifications per slot"
+                )?;
             }
         }
         if let Some((floor, row)) = self.floor.as_ref().zip(self.sizes.last()) {
@@ -165,7 +200,17 @@ mod tests {
 
     #[test]
     fn the_slope_fits_all_sizes_and_needs_two_different_ones() {
-        assert_eq!(slope(&[(4.0, 100.0), (8.0, 150.0), (8.0, 130.0), (12.0, 180.0)]), Some(10.0));
-        assert_eq!([slope(&[]), slope(&[(4.0, 1.0)]), slope(&[(5.0, 1.0), (5.0, 2.0), (5.0, 3.0)])], [None; 3]);
+        assert_eq!(
+            slope(&[(4.0, 100.0), (8.0, 150.0), (8.0, 130.0), (12.0, 180.0)]),
+            Some(10.0)
+        );
+        assert_eq!(
+            [
+                slope(&[]),
+                slope(&[(4.0, 1.0)]),
+                slope(&[(5.0, 1.0), (5.0, 2.0), (5.0, 3.0)])
+            ],
+            [None; 3]
+        );
     }
 }

@@ -25,7 +25,18 @@ pub(super) type Rounds = [Vec<Vec<Instruction>>; 2];
 pub(super) fn account(faucet: Pubkey, seed: &Keypair, bytes: usize, owner: Pubkey) -> (Pubkey, Instruction) {
     let seed = &seed.pubkey().to_string()[..24];
     let address = Pubkey::create_with_seed(&faucet, seed, &owner).expect("the seed is short");
-    (address, create_account_with_seed(&faucet, &address, &faucet, seed, minimum_lamports(bytes), bytes as u64, &owner))
+    (
+        address,
+        create_account_with_seed(
+            &faucet,
+            &address,
+            &faucet,
+            seed,
+            minimum_lamports(bytes),
+            bytes as u64,
+            &owner,
+        ),
+    )
 }
 
 /// Adds the deployment of a program that fits into one transaction, and returns its address.
@@ -56,7 +67,11 @@ pub(super) fn block_of(parent: &Arc<Bank>, transactions: Vec<VersionedTransactio
         bail!("a transaction of the workload is invalid: {error}");
     }
     for each in bank.commit(executed) {
-        ensure!(each.meta.status.is_ok(), "a transaction of the workload fails: {:?}", each.meta.logs);
+        ensure!(
+            each.meta.status.is_ok(),
+            "a transaction of the workload fails: {:?}",
+            each.meta.logs
+        );
     }
 
     let mut bank = ticked(bank);

@@ -65,12 +65,22 @@ fn warm_chain() -> (Arc<Bank>, Vec<VersionedTransaction>) {
     let mut root = Arc::clone(&scene.root);
     for round in rounds {
         let mut bank = child(&root);
-        bank.commit(bank.execute(round.iter().map(|each| signed(faucet, each, blockhash)).collect::<Vec<_>>()));
+        bank.commit(
+            bank.execute(
+                round
+                    .iter()
+                    .map(|each| signed(faucet, each, blockhash))
+                    .collect::<Vec<_>>(),
+            ),
+        );
         let mut bank = ticked(bank);
         bank.freeze();
         root = Arc::new(bank);
     }
-    root.rooted_accounts().store().commit(&root.root_batch(), false).unwrap();
+    root.rooted_accounts()
+        .store()
+        .commit(&root.root_batch(), false)
+        .unwrap();
     root.squash();
     root.written();
 
@@ -82,8 +92,16 @@ fn warm_chain() -> (Arc<Bank>, Vec<VersionedTransaction>) {
 fn lead(root: &Arc<Bank>, transactions: &[VersionedTransaction], verifier: &Verifier, counts: &mut Counts) {
     let mut bank = Box::new(child(root));
     for transaction in transactions {
-        assert_eq!(counts.of("preflight", || bank.would_succeed(std::slice::from_ref(transaction))), [Some(true)]);
-        assert!(counts.of("simulate", || bank.simulate(transaction.clone(), None)).outcome.is_ok());
+        assert_eq!(
+            counts.of("preflight", || bank.would_succeed(std::slice::from_ref(transaction))),
+            [Some(true)]
+        );
+        assert!(
+            counts
+                .of("simulate", || bank.simulate(transaction.clone(), None))
+                .outcome
+                .is_ok()
+        );
     }
 
     for batch in transactions.chunks(PREFLIGHT_BATCH) {
@@ -98,8 +116,16 @@ fn lead(root: &Arc<Bank>, transactions: &[VersionedTransaction], verifier: &Veri
     for batch in transactions.chunks(LEADER_BATCH) {
         let packets: Vec<Bytes> = batch.iter().map(|each| encode_transaction(each).into()).collect();
         let checked = counts.of("check", || sundog_gulfstream::check_packets(&packets, verifier));
-        let job = Job::Execute { bank, transactions: checked.into_iter().flatten().collect() };
-        let Done::Executed { bank: returned, executed, .. } = counts.of("execute", || job.run(verifier)) else {
+        let job = Job::Execute {
+            bank,
+            transactions: checked.into_iter().flatten().collect(),
+        };
+        let Done::Executed {
+            bank: returned,
+            executed,
+            ..
+        } = counts.of("execute", || job.run(verifier))
+        else {
             panic!("another job answered");
         };
         bank = returned;
@@ -109,7 +135,13 @@ fn lead(root: &Arc<Bank>, transactions: &[VersionedTransaction], verifier: &Veri
 
 /// One entry with all transactions, and then a slot's ticks.
 fn entries(mut hash: Hash, transactions: &[VersionedTransaction]) -> Vec<Entry> {
-    let mut entries = vec![Entry { num_hashes: 1, ..Entry::default() }; 65];
+    let mut entries = vec![
+        Entry {
+            num_hashes: 1,
+            ..Entry::default()
+        };
+        65
+    ];
     entries[0].transactions = transactions.to_vec();
     for entry in &mut entries {
         hash = sundog_poh::next_hash(hash, entry);
@@ -125,15 +157,29 @@ fn follow(root: &Arc<Bank>, transactions: &[VersionedTransaction], verifier: &Ve
     let sets = shredder.shred(&bytes, 0, true, &Identity::new(keypair(2, 0))).unwrap();
 
     assert_eq!(counts.of("decode", || decode_batch(&bytes)), Ok(entries));
-    let start = Start::Child { parent: Arc::clone(root), leader: Pubkey::default() };
-    let replay = Replay { slot, attempt: 1, start, batches: vec![bytes.into()], last: true };
+    let start = Start::Child {
+        parent: Arc::clone(root),
+        leader: Pubkey::default(),
+    };
+    let replay = Replay {
+        slot,
+        attempt: 1,
+        start,
+        batches: vec![bytes.into()],
+        last: true,
+    };
     let replayed = counts.of("replay", || replay.run(verifier));
     let (bank, _) = replayed.outcome.unwrap();
 
     let (store, mut shreds) = (Arc::new(MemoryStore::new()), Batch::default());
-    sets.iter().for_each(|set| sundog_ledger::put_shreds(&mut shreds, &set.data));
+    sets.iter()
+        .for_each(|set| sundog_ledger::put_shreds(&mut shreds, &set.data));
     store.commit(&shreds, false).unwrap();
-    let block = Block { slot, meta: SlotMeta::default(), transactions: replayed.committed };
+    let block = Block {
+        slot,
+        meta: SlotMeta::default(),
+        transactions: replayed.committed,
+    };
     let block = FrozenBlock::new(block, bank.details(replayed.entries));
     counts.of("store", || Ledger::new(store).block_batch(&block).unwrap());
     counts.of("root", || {
@@ -164,6 +210,9 @@ fn each_stage_allocates_what_is_pinned_for_a_transaction() {
         } else {
             counted.0 > 0.0 && counted.0 < 0.5 + 1.5 * allocations && counted.1 < 256.0 + 1.5 * bytes
         };
-        assert!(is_pinned, "{stage} changed; if that is intended, pin these counts: {counts:.1?}");
+        assert!(
+            is_pinned,
+            "{stage} changed; if that is intended, pin these counts: {counts:.1?}"
+        );
     }
 }

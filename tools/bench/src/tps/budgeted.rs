@@ -29,14 +29,25 @@ pub(super) fn version_1(
     units: u32,
     blockhash: Hash,
 ) -> VersionedTransaction {
-    let Message { header, account_keys, instructions, .. } = Message::new(instructions, Some(&payer.pubkey()));
+    let Message {
+        header,
+        account_keys,
+        instructions,
+        ..
+    } = Message::new(instructions, Some(&payer.pubkey()));
     let config = v1::TransactionConfig::empty()
         .with_priority_fee(u64::from(units) * PRICE / 1_000_000)
         .with_compute_unit_limit(units)
         .with_loaded_accounts_data_size_limit(LOADED_BYTES);
     sign(
         payer,
-        VersionedMessage::V1(v1::Message { header, config, lifetime_specifier: blockhash, account_keys, instructions }),
+        VersionedMessage::V1(v1::Message {
+            header,
+            config,
+            lifetime_specifier: blockhash,
+            account_keys,
+            instructions,
+        }),
     )
 }
 

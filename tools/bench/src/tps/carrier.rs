@@ -51,7 +51,10 @@ pub(super) enum Carrier {
     /// To the leaders, which send no answer.
     Quic(Arc<Dialer>),
     /// To a node that answers each one.
-    Rpc { batches: Sender<Batch>, answers: Receiver<Answer> },
+    Rpc {
+        batches: Sender<Batch>,
+        answers: Receiver<Answer>,
+    },
 }
 
 impl Carrier {
@@ -60,7 +63,13 @@ impl Carrier {
         let credentials = Credentials::new(&Keypair::new())?;
         let socket = UdpSocket::bind(("0.0.0.0", 0))?;
         socket.set_nonblocking(true)?;
-        let port = Port::open(Protocol::Tpu, &credentials, socket, Arc::new(Traffic::default()), QuicLimits::DEFAULT)?;
+        let port = Port::open(
+            Protocol::Tpu,
+            &credentials,
+            socket,
+            Arc::new(Traffic::default()),
+            QuicLimits::DEFAULT,
+        )?;
         Ok(Self::Quic(Dialer::new(port)))
     }
 
@@ -93,7 +102,11 @@ impl Carrier {
         match self {
             Self::Quic(dialer) => {
                 for (identity, address) in leaders {
-                    dialer.send_all(*address, Some(*identity), batch.iter().map(|(_, bytes)| bytes.clone()).collect());
+                    dialer.send_all(
+                        *address,
+                        Some(*identity),
+                        batch.iter().map(|(_, bytes)| bytes.clone()).collect(),
+                    );
                 }
                 Some(batch)
             }
@@ -106,7 +119,11 @@ impl Carrier {
 
     /// The next answer, if one has come.
     pub(super) fn answer(&self) -> Option<Answer> {
-        if let Self::Rpc { answers, .. } = self { answers.try_recv().ok() } else { None }
+        if let Self::Rpc { answers, .. } = self {
+            answers.try_recv().ok()
+        } else {
+            None
+        }
     }
 }
 

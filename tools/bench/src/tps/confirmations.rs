@@ -53,9 +53,14 @@ impl Confirmations {
         };
         let answers: Vec<_> = std::thread::scope(|scope| {
             let share = |first| due.chunks(STATUSES_MAX).skip(first).step_by(ASKERS).map(ask);
-            let askers: Vec<_> =
-                (0..ASKERS).map(share).map(|share| scope.spawn(|| share.collect::<Vec<_>>())).collect();
-            askers.into_iter().flat_map(|asker| asker.join().expect("asking does not panic")).collect()
+            let askers: Vec<_> = (0..ASKERS)
+                .map(share)
+                .map(|share| scope.spawn(|| share.collect::<Vec<_>>()))
+                .collect();
+            askers
+                .into_iter()
+                .flat_map(|asker| asker.join().expect("asking does not panic"))
+                .collect()
         });
         for answer in answers {
             let (some, statuses, now) = answer?;

@@ -46,7 +46,10 @@ pub(super) fn strain(report: &Report) -> Option<&'static str> {
     let signs = [
         (report.slots_skipped > 0, "slots are skipped"),
         (report.latency_ms_p99 > LATENCY_MS_MAX, "p99 is over a second"),
-        (report.confirmed as u64 * 100 < asked * 98, "over 2% are rejected, delayed or lost"),
+        (
+            report.confirmed as u64 * 100 < asked * 98,
+            "over 2% are rejected, delayed or lost",
+        ),
     ];
     signs.into_iter().find_map(|(is_seen, sign)| is_seen.then_some(sign))
 }
@@ -57,7 +60,9 @@ pub(super) fn median(
     first: u32,
     mut run: impl FnMut(u32) -> anyhow::Result<Report>,
 ) -> anyhow::Result<Knee> {
-    let mut found = (0..searches).map(|_| find(first, &mut run)).collect::<anyhow::Result<Vec<_>>>()?;
+    let mut found = (0..searches)
+        .map(|_| find(first, &mut run))
+        .collect::<anyhow::Result<Vec<_>>>()?;
     found.compact_sort_by_key(|search| search.knee);
     Ok(found.swap_remove((found.len() - 1) / 2))
 }
@@ -78,7 +83,13 @@ fn find(first: u32, mut run: impl FnMut(u32) -> anyhow::Result<Report>) -> anyho
         }
     }
     let twice = (knee > 0).then(|| run(2 * knee)).transpose()?;
-    Ok(Knee { knee, runs, twice, sustained_knee: None, holds: Vec::new() })
+    Ok(Knee {
+        knee,
+        runs,
+        twice,
+        sustained_knee: None,
+        holds: Vec::new(),
+    })
 }
 
 #[cfg(test)]
@@ -87,7 +98,12 @@ mod tests {
 
     fn search(limit: u32, beyond: fn(&mut Report)) -> Knee {
         let run = |rate| {
-            let mut report = Report { rate_asked: rate, seconds: 1, confirmed: rate as usize, ..Report::default() };
+            let mut report = Report {
+                rate_asked: rate,
+                seconds: 1,
+                confirmed: rate as usize,
+                ..Report::default()
+            };
             if rate > limit {
                 beyond(&mut report);
             }
@@ -98,7 +114,11 @@ mod tests {
 
     #[test]
     fn the_knee_is_found_to_a_tenth_whatever_gives_way() {
-        let signs: [fn(&mut Report); 3] = [|r| r.slots_skipped = 1, |r| r.latency_ms_p99 = 1_001, |r| r.confirmed /= 2];
+        let signs: [fn(&mut Report); 3] = [
+            |r| r.slots_skipped = 1,
+            |r| r.latency_ms_p99 = 1_001,
+            |r| r.confirmed /= 2,
+        ];
         for (limit, sign) in [500, 4_321, 77_000].into_iter().zip(signs) {
             let Knee { knee, twice, .. } = search(limit, sign);
             assert!(knee <= limit && knee * 11 >= limit * 10, "{knee} for {limit}");
@@ -110,7 +130,12 @@ mod tests {
     fn a_knee_that_does_not_last_is_lowered_until_it_does() {
         for (lasting, expected) in [(1_000, (Some(1_000), 1)), (850, (Some(810), 3)), (0, (None, HOLDS_MAX))] {
             let mut found = search(1_000, |report| report.confirmed = 0);
-            let hold = |rate| Ok(Report { slots_skipped: u64::from(rate > lasting), ..Report::default() });
+            let hold = |rate| {
+                Ok(Report {
+                    slots_skipped: u64::from(rate > lasting),
+                    ..Report::default()
+                })
+            };
             found.confirm(hold).expect("no run fails");
             assert_eq!((found.sustained_knee, found.holds.len()), expected);
         }
@@ -119,7 +144,10 @@ mod tests {
     #[test]
     fn a_search_ends_if_nothing_or_everything_is_borne() {
         let nothing = search(0, |report| report.confirmed = 0);
-        assert_eq!((nothing.knee, nothing.runs.len(), nothing.twice.is_none()), (0, 1, true));
+        assert_eq!(
+            (nothing.knee, nothing.runs.len(), nothing.twice.is_none()),
+            (0, 1, true)
+        );
         assert_eq!(search(u32::MAX, |_| {}).knee, RATE_MAX);
     }
 }

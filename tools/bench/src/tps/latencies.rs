@@ -57,7 +57,10 @@ mod tests {
         for ms in (0..200).rev() {
             latencies.add(Duration::from_millis(ms));
         }
-        assert_eq!([0, 50, 99].map(|percent| latencies.percentile_ms(percent)), [0, 100, 198]);
+        assert_eq!(
+            [0, 50, 99].map(|percent| latencies.percentile_ms(percent)),
+            [0, 100, 198]
+        );
 
         let earlier = latencies.clone();
         latencies.add(Duration::MAX);

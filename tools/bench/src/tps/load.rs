@@ -111,18 +111,35 @@ impl Users {
     ) -> anyhow::Result<(Self, Rounds)> {
         let lamports = (transactions / payers as u64 + 2) * 3 * AMOUNT;
         let payers: Vec<Keypair> = (0..payers).map(|_| new_key()).collect();
-        let funding: Vec<_> = payers.iter().map(|payer| transfer(&faucet, &payer.pubkey(), lamports)).collect();
+        let funding: Vec<_> = payers
+            .iter()
+            .map(|payer| transfer(&faucet, &payer.pubkey(), lamports))
+            .collect();
         let mut rounds: Rounds = [funding.chunks(16).map(<[_]>::to_vec).collect(), Vec::new()];
         let (mint, create_mint) = account(faucet, &new_key(), MINT_BYTES, TOKEN);
         let program_seed = new_key();
         let (program, _) = account(faucet, &program_seed, swap::PROGRAM_BYTES, loader::ID);
-        let heavy = (load == Load::Heavy).then(|| Calls::new(faucet, &payers, &mut rounds)).transpose()?;
+        let heavy = (load == Load::Heavy)
+            .then(|| Calls::new(faucet, &payers, &mut rounds))
+            .transpose()?;
         let large = (load == Load::Large).then(|| LargeWrites::new(faucet, &mut rounds));
-        let mut users = Self { load, payers, holders: Vec::new(), mint, program, heavy, large, made: 0 };
+        let mut users = Self {
+            load,
+            payers,
+            holders: Vec::new(),
+            mint,
+            program,
+            heavy,
+            large,
+            made: 0,
+        };
         if matches!(load, Load::Transfers | Load::Heavy | Load::Large) {
             return Ok((users, rounds));
         }
-        rounds[0].push(vec![create_mint, token::initialize_mint2(&TOKEN, &mint, &faucet, None, 0)?]);
+        rounds[0].push(vec![
+            create_mint,
+            token::initialize_mint2(&TOKEN, &mint, &faucet, None, 0)?,
+        ]);
         if load != Load::Tokens {
             deploy(faucet, [program_seed, new_key()], &swap::elf(), &mut rounds);
         }
@@ -162,8 +179,16 @@ impl Users {
         if self.load != Load::Realistic {
             return signed(&self.payers[user], &instructions, blockhash);
         }
-        let units = if matches!(operation, Operation::FirstTokens) { 100_000 } else { 20_000 };
-        let sign = if (turn / 10).is_multiple_of(2) { budgeted::version_0 } else { budgeted::version_1 };
+        let units = if matches!(operation, Operation::FirstTokens) {
+            100_000
+        } else {
+            20_000
+        };
+        let sign = if (turn / 10).is_multiple_of(2) {
+            budgeted::version_0
+        } else {
+            budgeted::version_1
+        };
         sign(&self.payers[user], &instructions, units, blockhash)
     }
 
@@ -172,8 +197,16 @@ impl Users {
         let amount = AMOUNT + number % AMOUNT;
         let payer = self.payers[user].pubkey();
         let pay = |to: Pubkey, amount| {
-            let paid =
-                token::transfer_checked(&TOKEN, &self.holders[user].tokens, &self.mint, &to, &payer, &[], amount, 0);
+            let paid = token::transfer_checked(
+                &TOKEN,
+                &self.holders[user].tokens,
+                &self.mint,
+                &to,
+                &payer,
+                &[],
+                amount,
+                0,
+            );
             paid.expect("it is the token program")
         };
         match operation {
@@ -214,7 +247,14 @@ fn associated_account(payer: Pubkey, wallet: Pubkey, mint: Pubkey) -> (Pubkey, I
     let read =
         [wallet, mint, solana_sdk_ids::system_program::ID, TOKEN].map(|key| AccountMeta::new_readonly(key, false));
     let accounts = written.into_iter().chain(read).collect();
-    (address, Instruction { program_id: ASSOCIATED_TOKEN, accounts, data: vec![CREATE_IDEMPOTENT] })
+    (
+        address,
+        Instruction {
+            program_id: ASSOCIATED_TOKEN,
+            accounts,
+            data: vec![CREATE_IDEMPOTENT],
+        },
+    )
 }
 
 #[cfg(test)]
@@ -240,14 +280,22 @@ mod tests {
     #[test]
     fn a_realistic_load_succeeds_and_creates_token_accounts() {
         let (users, last) = played(Load::Realistic, 60);
-        let exists = |number: &u64| last.account(&associated_account(TOKEN, wallet(*number), users.mint).0).is_some();
+        let exists = |number: &u64| {
+            last.account(&associated_account(TOKEN, wallet(*number), users.mint).0)
+                .is_some()
+        };
         assert_eq!((1..=60).filter(exists).count(), 4);
     }
 
     #[test]
     fn every_kind_of_transaction_succeeds_and_swaps_move_their_pool_along_its_curve() {
         let (users, last) = played(Load::Mixed, 24);
-        let state = |holder: usize| last.account(&users.holders[holder].state).expect("it was made").data().to_vec();
+        let state = |holder: usize| {
+            last.account(&users.holders[holder].state)
+                .expect("it was made")
+                .data()
+                .to_vec()
+        };
         // The third user makes all eight swaps, and each yields just under what it pays.
         assert_eq!(state(3 + 2), [800_u64, 792].map(u64::to_le_bytes).concat());
         assert_eq!(state(2), 792_u64.to_le_bytes());
@@ -256,7 +304,14 @@ mod tests {
     #[test]
     fn the_large_load_writes_accounts_of_the_largest_size_in_turn() {
         let (users, last) = played(Load::Large, 3);
-        let accounts = users.large.expect("it has them").accounts.map(|key| last.account(&key).expect("it was made"));
-        assert_eq!(accounts.map(|account| (account.data().len(), account.data()[0])), [(10 << 20, 1), (10 << 20, 2)]);
+        let accounts = users
+            .large
+            .expect("it has them")
+            .accounts
+            .map(|key| last.account(&key).expect("it was made"));
+        assert_eq!(
+            accounts.map(|account| (account.data().len(), account.data()[0])),
+            [(10 << 20, 1), (10 << 20, 2)]
+        );
     }
 }

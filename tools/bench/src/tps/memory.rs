@@ -43,7 +43,10 @@ impl PeakMemory {
         let page = Client::new(&node.metrics).get(&node.metrics).ok()?;
         let owners = scrape::gauges(&page, "memory_bytes").map(|(owner, bytes)| (owner.to_owned(), bytes));
         let resident_bytes = scrape::value(&page, "process_resident_memory_bytes")?;
-        Some(Self { resident_bytes, bytes_by_owner: owners.collect_map() })
+        Some(Self {
+            resident_bytes,
+            bytes_by_owner: owners.collect_map(),
+        })
     }
 }
 
@@ -59,6 +62,8 @@ impl fmt::Display for PeakMemory {
         let mut owners = Vec::from_iter(&self.bytes_by_owner);
         owners.retain(|(_, bytes)| **bytes >= self.resident_bytes / SHOWN_PART);
         owners.compact_sort_by_key(|(_, bytes)| std::cmp::Reverse(**bytes));
-        owners.into_iter().try_for_each(|(owner, bytes)| write!(f, "  {owner} {}", bytes >> 20))
+        owners
+            .into_iter()
+            .try_for_each(|(owner, bytes)| write!(f, "  {owner} {}", bytes >> 20))
     }
 }

@@ -27,13 +27,26 @@ pub(super) struct Minute {
 
 impl fmt::Display for Minute {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "minute {:>2}  {:>6.0} confirmed/s", self.minute, self.confirmed_per_second)?;
-        write!(f, "  p50 {:>4} ms  p99 {:>4} ms", self.latency_ms_p50, self.latency_ms_p99)?;
+        write!(
+            f,
+            "minute {:>2}  {:>6.0} confirmed/s",
+            self.minute, self.confirmed_per_second
+        )?;
+        write!(
+            f,
+            "  p50 {:>4} ms  p99 {:>4} ms",
+            self.latency_ms_p50, self.latency_ms_p99
+        )?;
         if let Some(us) = self.node_us_per_transaction {
             write!(f, "  CPU {us:>4.0} µs/tx")?;
         }
         if let Some((memory, disk)) = self.memory_bytes.zip(self.disk_bytes) {
-            write!(f, "  largest node {:>4} MiB  ledgers {:>5} MiB", memory >> 20, disk >> 20)?;
+            write!(
+                f,
+                "  largest node {:>4} MiB  ledgers {:>5} MiB",
+                memory >> 20,
+                disk >> 20
+            )?;
         }
         Ok(())
     }
@@ -53,7 +66,14 @@ pub(super) struct Minutes<'a> {
 impl<'a> Minutes<'a> {
     pub(super) fn new(nodes: &'a [ClusterNode], started: Instant, sending: Duration, is_printed: bool) -> Self {
         let previous = (started, Reading::of(nodes), Latencies::default());
-        Self { nodes, started, sending, is_printed, previous, ended: Vec::new() }
+        Self {
+            nodes,
+            started,
+            sending,
+            is_printed,
+            previous,
+            ended: Vec::new(),
+        }
     }
 
     /// Ends the current minute if its time is up. `latencies` covers the whole run so far.

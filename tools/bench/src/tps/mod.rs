@@ -112,13 +112,26 @@ pub(crate) fn run(args: &TpsArgs, json: bool) -> anyhow::Result<()> {
     }
     let mut localnet = OwnLocalnet::new(None)?;
     let validators = format!("--validators={}", args.validators);
-    let flags = [Some(validators.as_str()), args.fast.then_some("--fast"), args.alpenglow.then_some("--alpenglow")];
+    let flags = [
+        Some(validators.as_str()),
+        args.fast.then_some("--fast"),
+        args.alpenglow.then_some("--alpenglow"),
+    ];
     let cluster = localnet.start(&flags.into_iter().flatten().collect::<Vec<_>>())?;
-    measure(args, &cluster.nodes[0].rpc, &localnet.layout.dir.join(&cluster.faucet), limit, json)
+    measure(
+        args,
+        &cluster.nodes[0].rpc,
+        &localnet.layout.dir.join(&cluster.faucet),
+        limit,
+        json,
+    )
 }
 
 fn measure(args: &TpsArgs, url: &str, faucet: &Path, limit: Option<Limit>, json: bool) -> anyhow::Result<()> {
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(1)
+        .enable_all()
+        .build()?;
     let _entered = runtime.enter();
     let mut bench = Bench::new(args, url, faucet, limit)?;
     if !args.find {
@@ -133,7 +146,10 @@ fn measure(args: &TpsArgs, url: &str, faucet: &Path, limit: Option<Limit>, json:
     let mut run = |rate, seconds| {
         let report = bench.run(rate, seconds, json)?;
         if !json {
-            say(format_args!("{rate} tx/s: {}\n  {report}", knee::strain(&report).unwrap_or("sustained")));
+            say(format_args!(
+                "{rate} tx/s: {}\n  {report}",
+                knee::strain(&report).unwrap_or("sustained")
+            ));
         }
         Ok(report)
     };
@@ -144,7 +160,10 @@ fn measure(args: &TpsArgs, url: &str, faucet: &Path, limit: Option<Limit>, json:
 
     match &found.twice {
         None => {
-            anyhow::bail!("the cluster cannot sustain {} transactions per second; start with a lower --rate", args.rate)
+            anyhow::bail!(
+                "the cluster cannot sustain {} transactions per second; start with a lower --rate",
+                args.rate
+            )
         }
         Some(_) if json => say_json(&found),
         Some(twice) => say(format_args!(
@@ -154,8 +173,14 @@ fn measure(args: &TpsArgs, url: &str, faucet: &Path, limit: Option<Limit>, json:
     }
     if let Some(last) = found.holds.last().filter(|_| !json) {
         match found.sustained_knee {
-            Some(rate) => say(format_args!("the sustained knee is at {rate} tx/s, held for {} s", args.hold)),
-            None => say(format_args!("no rate down to {} tx/s lasted for {} s", last.rate_asked, args.hold)),
+            Some(rate) => say(format_args!(
+                "the sustained knee is at {rate} tx/s, held for {} s",
+                args.hold
+            )),
+            None => say(format_args!(
+                "no rate down to {} tx/s lasted for {} s",
+                last.rate_asked, args.hold
+            )),
         }
     }
     Ok(())
@@ -176,14 +201,25 @@ struct Bench<'a> {
 
 impl<'a> Bench<'a> {
     fn new(args: &'a TpsArgs, url: &str, faucet: &Path, limit: Option<Limit>) -> anyhow::Result<Self> {
-        let cluster = faucet.parent().and_then(|dir| Cluster::read(&Layout::new(dir).cluster()).ok());
+        let cluster = faucet
+            .parent()
+            .and_then(|dir| Cluster::read(&Layout::new(dir).cluster()).ok());
         let (client, faucet) = (Client::new(url).as_app(), files::read_keypair(faucet)?);
         let genesis: String = client.request("getGenesisHash", &json!([]))?;
-        let nodes =
-            cluster.filter(|cluster| genesis == cluster.genesis_hash).map_or_else(Vec::new, |cluster| cluster.nodes);
-        let per_second = if args.find { u64::from(knee::RATE_MAX) * knee::RUNS_MAX as u64 } else { args.rate.into() };
+        let nodes = cluster
+            .filter(|cluster| genesis == cluster.genesis_hash)
+            .map_or_else(Vec::new, |cluster| cluster.nodes);
+        let per_second = if args.find {
+            u64::from(knee::RATE_MAX) * knee::RUNS_MAX as u64
+        } else {
+            args.rate.into()
+        };
         let payers = args.payers.unwrap_or(args.load.payers()) as usize;
-        let held = if args.find { u64::from(knee::RATE_MAX) * args.hold } else { 0 };
+        let held = if args.find {
+            u64::from(knee::RATE_MAX) * args.hold
+        } else {
+            0
+        };
         let transactions = per_second * args.seconds * u64::from(args.searches) + held;
         let (users, rounds) = Users::new(args.load, faucet.pubkey(), payers, transactions)?;
         setup::create(&client, &faucet, &rounds)?;
@@ -191,33 +227,65 @@ impl<'a> Bench<'a> {
             By::Quic => Carrier::quic()?,
             By::Rpc | By::Preflight => Carrier::rpc(url, args.by == By::Preflight)?,
         };
-        Ok(Self { args, client, carrier, users, faucet, limit, nodes })
+        Ok(Self {
+            args,
+            client,
+            carrier,
+            users,
+            faucet,
+            limit,
+            nodes,
+        })
     }
 
     fn run(&mut self, rate: u32, seconds: u64, json: bool) -> anyhow::Result<Report> {
-        let Self { args, client, carrier, users, faucet, limit, nodes } = self;
+        let Self {
+            args,
+            client,
+            carrier,
+            users,
+            faucet,
+            limit,
+            nodes,
+        } = self;
         let (before, tip) = (Reading::of(nodes), Tip::ask(client)?);
         let (first, started, time) = (tip.clone(), Instant::now(), Duration::from_secs(seconds));
         let deadline = started + time + if args.by != By::Quic { DRAIN_TAKEN } else { DRAIN };
         let ((newer, tips), (under_way, unfollowed)) = (flume::bounded(8), flume::bounded(UNFOLLOWED_MAX));
-        let sender = Sender { users, carrier, tip, tips, under_way };
+        let sender = Sender {
+            users,
+            carrier,
+            tip,
+            tips,
+            under_way,
+        };
         let mut minutes = Minutes::new(nodes, started, time, !json);
         let yardstick = Yardstick::start();
         let watches_memory = matches!(args.load, Load::Heavy | Load::Large);
         let (seen, (sent, taken), heavy, peak_memory) = std::thread::scope(|scope| {
             let sending = scope.spawn(|| sender.run(rate, time));
-            let bidding = limit.as_ref().map(|limit| scope.spawn(|| limit.observe(client, faucet, time)));
+            let bidding = limit
+                .as_ref()
+                .map(|limit| scope.spawn(|| limit.observe(client, faucet, time)));
             let sampling = watches_memory.then(|| scope.spawn(|| PeakMemory::watch(nodes, time)));
             let seen = follow(client, unfollowed, newer, deadline, &mut minutes);
             let heavy = bidding.map(|thread| thread.join().expect("bidding does not panic"));
             let peak_memory = sampling.and_then(|thread| thread.join().expect("sampling does not panic"));
-            (seen, sending.join().expect("sending does not panic"), heavy.transpose(), peak_memory)
+            (
+                seen,
+                sending.join().expect("sending does not panic"),
+                heavy.transpose(),
+                peak_memory,
+            )
         });
 
         let (seen, last, elapsed) = (seen?, Tip::ask(client)?, started.elapsed());
         let after = Reading::of(nodes);
         // Heights count the blocks, because a long run's first ones may be purged by now.
-        let (slots, blocks) = (last.slot.saturating_sub(first.slot), last.last_valid.saturating_sub(first.last_valid));
+        let (slots, blocks) = (
+            last.slot.saturating_sub(first.slot),
+            last.last_valid.saturating_sub(first.last_valid),
+        );
         let (confirmed, percentile) = (seen.latencies.count(), |percent| seen.latencies.percentile_ms(percent));
         let unconfirmed = [
             ("refused", taken.refused),
@@ -240,7 +308,10 @@ impl<'a> Bench<'a> {
             rate_asked: rate,
             seconds,
             sent,
-            taken: (args.by != By::Quic).then_some(Taken { expired: seen.expired, ..taken }),
+            taken: (args.by != By::Quic).then_some(Taken {
+                expired: seen.expired,
+                ..taken
+            }),
             confirmed,
             failed: seen.failed,
             confirmed_per_second: confirmed as f64 / busy_seconds,

@@ -42,11 +42,18 @@ impl Reading {
     pub(super) fn of(nodes: &[ClusterNode]) -> Self {
         let mut stages = [Counts::default(); Stage::COUNT];
         let (mut drops, mut disk_bytes) = (BTreeMap::new(), None);
-        for page in nodes.iter().filter_map(|node| Client::new(&node.metrics).get(&node.metrics).ok()) {
+        for page in nodes
+            .iter()
+            .filter_map(|node| Client::new(&node.metrics).get(&node.metrics).ok())
+        {
             for (stage, sums) in Stage::ALL.into_iter().zip(&mut stages) {
-                sums.iter_mut().zip(stage_counts(&page, stage)).for_each(|(sum, count)| *sum += count);
+                sums.iter_mut()
+                    .zip(stage_counts(&page, stage))
+                    .for_each(|(sum, count)| *sum += count);
             }
-            let in_gulfstream = DropReason::ALL.iter().map(|why| (why.name(), "gulfstream_dropped", Some(why.name())));
+            let in_gulfstream = DropReason::ALL
+                .iter()
+                .map(|why| (why.name(), "gulfstream_dropped", Some(why.name())));
             for (reason, metric, label) in in_gulfstream.chain(OTHER_DROPS) {
                 *drops.entry(reason).or_default() += scrape::count(&page, metric, label).unwrap_or(0);
             }
@@ -94,8 +101,13 @@ impl Reading {
     pub(super) fn stages_since(&self, before: &Self) -> Vec<StageTime> {
         let time = |stage: Stage| {
             let (now, before) = (self.stages[stage as usize], before.stages[stage as usize]);
-            let median = median(&std::array::from_fn(|bucket| now[bucket].saturating_sub(before[bucket])))?;
-            Some(StageTime { stage: stage.name(), ms_p50: median.as_micros() as f64 / 1e3 })
+            let median = median(&std::array::from_fn(|bucket| {
+                now[bucket].saturating_sub(before[bucket])
+            }))?;
+            Some(StageTime {
+                stage: stage.name(),
+                ms_p50: median.as_micros() as f64 / 1e3,
+            })
         };
         Stage::ALL.into_iter().filter_map(time).collect()
     }

@@ -66,16 +66,33 @@ pub(super) struct Report {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "sent {}", self.sent)?;
-        if let Some(Taken { accepted, refused, unanswered, expired }) = self.taken {
-            write!(f, "  accepted {accepted}  refused {refused}  unanswered {unanswered}  expired {expired}")?;
+        if let Some(Taken {
+            accepted,
+            refused,
+            unanswered,
+            expired,
+        }) = self.taken
+        {
+            write!(
+                f,
+                "  accepted {accepted}  refused {refused}  unanswered {unanswered}  expired {expired}"
+            )?;
         }
-        write!(f, "  confirmed {}  {:.1} confirmed/s", self.confirmed, self.confirmed_per_second)?;
+        write!(
+            f,
+            "  confirmed {}  {:.1} confirmed/s",
+            self.confirmed, self.confirmed_per_second
+        )?;
         write!(
             f,
             "  latency p50 {} ms  p90 {} ms  p99 {} ms",
             self.latency_ms_p50, self.latency_ms_p90, self.latency_ms_p99
         )?;
-        write!(f, "  slots {} (skipped {})  {:.2} slots/s", self.slots, self.slots_skipped, self.slots_per_second)?;
+        write!(
+            f,
+            "  slots {} (skipped {})  {:.2} slots/s",
+            self.slots, self.slots_skipped, self.slots_per_second
+        )?;
         if self.failed > 0 {
             write!(f, "  failed {}", self.failed)?;
         }
@@ -87,15 +104,21 @@ impl fmt::Display for Report {
         }
         if !self.unconfirmed.is_empty() {
             write!(f, "\n  not confirmed:")?;
-            self.unconfirmed.iter().try_for_each(|(outcome, count)| write!(f, "  {outcome} {count}"))?;
+            self.unconfirmed
+                .iter()
+                .try_for_each(|(outcome, count)| write!(f, "  {outcome} {count}"))?;
         }
         if !self.unconfirmed.is_empty() && !self.node_drops.is_empty() {
             write!(f, "\n  copies that the nodes dropped:")?;
-            self.node_drops.iter().try_for_each(|(reason, count)| write!(f, "  {reason} {count}"))?;
+            self.node_drops
+                .iter()
+                .try_for_each(|(reason, count)| write!(f, "  {reason} {count}"))?;
         }
         if !self.stages.is_empty() {
             write!(f, "\n  median time in each stage:")?;
-            self.stages.iter().try_for_each(|time| write!(f, "  {} {:.1} ms", time.stage, time.ms_p50))?;
+            self.stages
+                .iter()
+                .try_for_each(|time| write!(f, "  {} {:.1} ms", time.stage, time.ms_p50))?;
         }
         if let Some(percent) = self.client_cpu_percent {
             write!(f, "\n  this client: {percent:.0} % of the machine")?;
@@ -104,7 +127,11 @@ impl fmt::Display for Report {
             write!(f, "\n  CPU time per node: {us:.0} µs per transaction")?;
         }
         if let Some(count) = self.node_verifications_per_transaction {
-            write!(f, ", or {count:.1} ed25519-dalek verifications of {:.0} µs", self.verification_us)?;
+            write!(
+                f,
+                ", or {count:.1} ed25519-dalek verifications of {:.0} µs",
+                self.verification_us
+            )?;
         }
         Ok(())
     }
@@ -122,9 +149,16 @@ mod tests {
             verification_us: 40.0,
             ..Report::default()
         };
-        assert!(report.to_string().ends_with("100 µs per transaction, or 2.5 ed25519-dalek verifications of 40 µs"));
+        assert!(
+            report
+                .to_string()
+                .ends_with("100 µs per transaction, or 2.5 ed25519-dalek verifications of 40 µs")
+        );
         let json = serde_json::to_value(&report).expect("a report serializes");
         assert_eq!(json["node_verifications_per_transaction"], 2.5);
-        assert!(!Report::default().to_string().contains("CPU time"), "a remote cluster's CPU time is unknown");
+        assert!(
+            !Report::default().to_string().contains("CPU time"),
+            "a remote cluster's CPU time is unknown"
+        );
     }
 }

@@ -60,7 +60,11 @@ impl Sender<'_> {
             }
             let elapsed = started.elapsed();
             let due = (elapsed.min(time).as_secs_f64() * f64::from(rate)) as usize;
-            let count = if !is_over && self.carrier.has_room() { (due - sent).min(BATCH_MAX) } else { 0 };
+            let count = if !is_over && self.carrier.has_room() {
+                (due - sent).min(BATCH_MAX)
+            } else {
+                0
+            };
             if count > 0 {
                 sent += count;
                 let batch = (0..count).map(|_| self.next(refused.pop_front())).collect();
@@ -84,6 +88,14 @@ impl Sender<'_> {
         }
         let transaction = self.users.next(self.tip.blockhash);
         let bytes = sundog_types::transaction::encode_transaction(&transaction);
-        (Sent { signature: transaction.signatures[0], number: self.users.made, last_valid, at }, bytes.into())
+        (
+            Sent {
+                signature: transaction.signatures[0],
+                number: self.users.made,
+                last_valid,
+                at,
+            },
+            bytes.into(),
+        )
     }
 }

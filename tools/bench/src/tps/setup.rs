@@ -18,7 +18,10 @@ const ASK_EVERY: Duration = Duration::from_millis(100);
 
 /// Returns once all rounds are confirmed.
 pub(super) fn create(client: &Client, faucet: &Keypair, rounds: &Rounds) -> anyhow::Result<()> {
-    rounds.iter().flat_map(|round| round.chunks(TOGETHER)).try_for_each(|some| land(client, faucet, some))?;
+    rounds
+        .iter()
+        .flat_map(|round| round.chunks(TOGETHER))
+        .try_for_each(|some| land(client, faucet, some))?;
     // Preflight can call a new program only from the next slot on.
     let deployed = client.rpc_slot(Commitment::Confirmed)?;
     let is_later = || Ok(client.rpc_slot(Commitment::Confirmed)? != deployed);
@@ -33,7 +36,10 @@ fn land(client: &Client, faucet: &Keypair, transactions: &[Vec<Instruction>]) ->
         let bytes = bincode::serialize(&transaction)?;
         // A node that is busy or briefly behind refuses, and is asked again.
         while let Err(error) = client.send_transaction(&bytes, Preflight::Confirmed, None) {
-            ensure!(Instant::now() <= deadline && error.code() != Some(PREFLIGHT_FAILURE), unfunded(&error));
+            ensure!(
+                Instant::now() <= deadline && error.code() != Some(PREFLIGHT_FAILURE),
+                unfunded(&error)
+            );
             std::thread::sleep(ASK_EVERY);
         }
         signatures.push(transaction.signatures[0]);
@@ -51,7 +57,11 @@ fn land(client: &Client, faucet: &Keypair, transactions: &[Vec<Instruction>]) ->
 /// The error at the deadline starts with `overdue`, and goes on with the time.
 fn wait_until(deadline: Instant, overdue: &str, holds: impl Fn() -> anyhow::Result<bool>) -> anyhow::Result<()> {
     while !holds()? {
-        ensure!(Instant::now() < deadline, "{overdue} {} s; is the cluster healthy?", PATIENCE.as_secs());
+        ensure!(
+            Instant::now() < deadline,
+            "{overdue} {} s; is the cluster healthy?",
+            PATIENCE.as_secs()
+        );
         std::thread::sleep(ASK_EVERY);
     }
     Ok(())

@@ -29,7 +29,11 @@ const AMOUNT: usize = POSITION + POSITION_BYTES + AFTER + 8;
 /// Swaps an amount. `number` tells equal swaps apart.
 pub(super) fn swap(program: Pubkey, pool: Pubkey, position: Pubkey, amount: u64, number: u64) -> Instruction {
     let accounts = [pool, position].map(|key| AccountMeta::new(key, false)).to_vec();
-    Instruction { program_id: program, accounts, data: [amount, number].map(u64::to_le_bytes).concat() }
+    Instruction {
+        program_id: program,
+        accounts,
+        data: [amount, number].map(u64::to_le_bytes).concat(),
+    }
 }
 
 /// The loader's instructions that set a buffer up, write the program into it, and deploy it.
@@ -37,20 +41,33 @@ pub(super) fn deploy(payer: Pubkey, buffer: Pubkey, program: Pubkey, elf: &[u8])
     let call = |data: bincode::Result<Vec<u8>>, written: &[Pubkey], read: &[Pubkey]| {
         let written = written.iter().map(|key| AccountMeta::new(*key, *key == payer));
         let read = read.iter().map(|key| AccountMeta::new_readonly(*key, *key == payer));
-        Instruction { program_id: loader::ID, accounts: written.chain(read).collect(), data: data.expect("numbers") }
+        Instruction {
+            program_id: loader::ID,
+            accounts: written.chain(read).collect(),
+            data: data.expect("numbers"),
+        }
     };
     let (code, _) = Pubkey::find_program_address(&[program.as_ref()], &loader::ID);
     let read = [sysvar::rent::ID, sysvar::clock::ID, system_program::ID, payer];
     [
         call(bincode::serialize(&0_u32), &[buffer], &[payer]),
         call(bincode::serialize(&(1_u32, 0_u32, elf)), &[buffer], &[payer]),
-        call(bincode::serialize(&(2_u32, elf.len())), &[payer, code, program, buffer], &read),
+        call(
+            bincode::serialize(&(2_u32, elf.len())),
+            &[payer, code, program, buffer],
+            &read,
+        ),
     ]
 }
 
 fn code() -> Vec<u8> {
     let word = |opcode: u8, to: u8, from: u8, offset: usize, constant: i32| {
-        [&[opcode, from << 4 | to][..], &(offset as u16).to_le_bytes(), &constant.to_le_bytes()].concat()
+        [
+            &[opcode, from << 4 | to][..],
+            &(offset as u16).to_le_bytes(),
+            &constant.to_le_bytes(),
+        ]
+        .concat()
     };
     let [result, input, amount, paid, base, out, sum] = [0, 1, 2, 3, 4, 5, 6];
     let load = |to, offset| word(0x79, to, input, offset, 0);
@@ -62,9 +79,21 @@ fn code() -> Vec<u8> {
     let exit = word(0x95, 0, 0, 0, 0);
     [
         // out = (RESERVE - paid out) * amount / (RESERVE + paid in + amount)
-        [load(amount, AMOUNT), credit(POOL, amount), set(base, RESERVE), add(base, sum)].concat(),
-        [load(paid, POOL + 8), set(out, RESERVE), subtract(out, paid), multiply(out, amount), divide(out, base)]
-            .concat(),
+        [
+            load(amount, AMOUNT),
+            credit(POOL, amount),
+            set(base, RESERVE),
+            add(base, sum),
+        ]
+        .concat(),
+        [
+            load(paid, POOL + 8),
+            set(out, RESERVE),
+            subtract(out, paid),
+            multiply(out, amount),
+            divide(out, base),
+        ]
+        .concat(),
         [credit(POOL + 8, out), credit(POSITION, out), set(result, 0), exit].concat(),
     ]
     .concat()

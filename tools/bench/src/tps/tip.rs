@@ -23,8 +23,17 @@ pub(super) struct Tip {
 impl Tip {
     pub(super) fn ask(client: &Client) -> anyhow::Result<Self> {
         let latest = client.latest_blockhash()?;
-        let LatestBlockhash { blockhash, last_valid_block_height, .. } = latest.value;
-        Ok(Self { slot: latest.slot(), blockhash, last_valid: last_valid_block_height, leaders: leaders(client)? })
+        let LatestBlockhash {
+            blockhash,
+            last_valid_block_height,
+            ..
+        } = latest.value;
+        Ok(Self {
+            slot: latest.slot(),
+            blockhash,
+            last_valid: last_valid_block_height,
+            leaders: leaders(client)?,
+        })
     }
 }
 

@@ -87,7 +87,12 @@ pub(crate) fn run(layout: &Layout, args: &AirdropArgs) -> anyhow::Result<()> {
     let signature = progress::during("waiting for the airdrop to be confirmed", || {
         let signature = match args.url {
             Some(_) => client.request_airdrop(&address, args.amount.lamports())?,
-            None => transfer::airdrop(&Cluster::read(&layout.cluster())?, &client, &recipient, args.amount.lamports())?,
+            None => transfer::airdrop(
+                &Cluster::read(&layout.cluster())?,
+                &client,
+                &recipient,
+                args.amount.lamports(),
+            )?,
         };
         confirm(&client, &signature).map(|()| signature)
     })?;
@@ -97,7 +102,11 @@ pub(crate) fn run(layout: &Layout, args: &AirdropArgs) -> anyhow::Result<()> {
             &json!({"address": address, "lamports": args.amount.lamports(), "balance": balance, "signature": signature}),
         );
     } else {
-        say(format_args!("sent {} SOL to {address}, which now has {} SOL", args.amount, Sol::from_lamports(balance)));
+        say(format_args!(
+            "sent {} SOL to {address}, which now has {} SOL",
+            args.amount,
+            Sol::from_lamports(balance)
+        ));
         say(format_args!("signature {signature}"));
     }
     Ok(())

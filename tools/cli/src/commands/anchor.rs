@@ -23,7 +23,10 @@ pub(crate) struct AnchorArgs {
 /// Becomes `anchor`, with this program first on its `PATH` under the names of both validators that it can start.
 pub(crate) fn run(args: &AnchorArgs) -> anyhow::Result<()> {
     let root = workspace::root();
-    ensure!(root.join(MANIFEST).exists(), "there is no {MANIFEST} here or above; run this in an Anchor workspace");
+    ensure!(
+        root.join(MANIFEST).exists(),
+        "there is no {MANIFEST} here or above; run this in an Anchor workspace"
+    );
     let links = root.join(".anchor/sundog-bin");
     sundog_storage::files::make_directory(&links)?;
     for name in stand_in::PROGRAMS {
@@ -34,8 +37,15 @@ pub(crate) fn run(args: &AnchorArgs) -> anyhow::Result<()> {
         std::os::unix::fs::symlink(env::current_exe()?, links.join(name))
             .with_context(|| format!("cannot create links in {}", links.display()))?;
     }
-    let path = env::join_paths([links].into_iter().chain(env::split_paths(&env::var_os("PATH").unwrap_or_default())))?;
+    let path = env::join_paths(
+        [links]
+            .into_iter()
+            .chain(env::split_paths(&env::var_os("PATH").unwrap_or_default())),
+    )?;
     let mut anchor = Command::new("anchor");
-    anchor.args(&args.arguments).env("PATH", path).current_dir(invocation::meant(Path::new(".")));
+    anchor
+        .args(&args.arguments)
+        .env("PATH", path)
+        .current_dir(invocation::meant(Path::new(".")));
     Err(std::os::unix::process::CommandExt::exec(&mut anchor)).context("`anchor` cannot be run; install the Anchor CLI")
 }

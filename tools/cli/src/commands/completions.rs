@@ -47,7 +47,11 @@ mod tests {
         std::fs::write(&file, script(Shell::Bash, Cli::command())).expect("written");
         let complete = r#"source "$0"; COMP_WORDS=(sundog localnet start --inst); COMP_CWORD=3
             _sundog sundog --inst start; echo "${COMPREPLY[@]}""#;
-        let output = std::process::Command::new("bash").args(["-c", complete]).arg(file).output().expect("bash runs");
+        let output = std::process::Command::new("bash")
+            .args(["-c", complete])
+            .arg(file)
+            .output()
+            .expect("bash runs");
         assert_eq!(String::from_utf8_lossy(&output.stdout), "--instant\n");
     }
 }

@@ -39,7 +39,12 @@ Examples:
 pub(crate) struct ConsoleArgs {
     /// Gossip addresses of the cluster's nodes. Repeat the flag, or separate with commas. A host name stands for all of
     /// its addresses, and is resolved again while the console runs.
-    #[arg(long = "entrypoint", required = true, value_delimiter = ',', value_name = "HOST:PORT")]
+    #[arg(
+        long = "entrypoint",
+        required = true,
+        value_delimiter = ',',
+        value_name = "HOST:PORT"
+    )]
     entrypoints: Vec<Entrypoint>,
     /// The keypair file whose address the nodes have as --operator. Without it, the console only watches.
     #[arg(long, value_name = "FILE")]
@@ -76,9 +81,14 @@ pub(crate) fn run(args: ConsoleArgs) -> anyhow::Result<()> {
         faucet_port: args.faucet_port,
     };
 
-    let mut listener = GossipListener { entrypoints: args.entrypoints, view: Arc::default() };
+    let mut listener = GossipListener {
+        entrypoints: args.entrypoints,
+        view: Arc::default(),
+    };
     let view = Arc::clone(&listener.view);
-    std::thread::Builder::new().name("gossip".into()).spawn(move || listener.run())?;
+    std::thread::Builder::new()
+        .name("gossip".into())
+        .spawn(move || listener.run())?;
     remote::run(&spec, view)
 }
 
@@ -96,7 +106,10 @@ impl GossipListener {
                 Ok(spy) => self.follow(spy.without_relaying()),
                 Err(error) => format!("{error:#}"),
             };
-            *lock(&self.view) = GossipView { contacts: Vec::new(), silence: Some(silence) };
+            *lock(&self.view) = GossipView {
+                contacts: Vec::new(),
+                silence: Some(silence),
+            };
             std::thread::sleep(PUBLISH_EVERY * 2);
         }
     }
@@ -106,13 +119,23 @@ impl GossipListener {
         let (mut resolved, mut heard) = (Instant::now(), Instant::now());
         while heard.elapsed() < REJOIN_AFTER {
             spy.listen(PUBLISH_EVERY);
-            let nodes = spy.sightings().into_iter().filter(|node| !node.is_spy() && node.seen_ago < LEFT_AFTER);
+            let nodes = spy
+                .sightings()
+                .into_iter()
+                .filter(|node| !node.is_spy() && node.seen_ago < LEFT_AFTER);
             let contacts = Vec::from_iter(nodes.filter_map(|node| {
-                Some(Contact { identity: node.identity, gossip: node.addresses.gossip?, rpc: node.addresses.rpc })
+                Some(Contact {
+                    identity: node.identity,
+                    gossip: node.addresses.gossip?,
+                    rpc: node.addresses.rpc,
+                })
             }));
             if !contacts.is_empty() {
                 heard = Instant::now();
-                *lock(&self.view) = GossipView { contacts, silence: None };
+                *lock(&self.view) = GossipView {
+                    contacts,
+                    silence: None,
+                };
             }
 
             if resolved.elapsed() >= RESOLVE_EVERY {
@@ -137,7 +160,11 @@ impl GossipListener {
                 },
             }
         }
-        ensure!(!addresses.is_empty(), "no entrypoint resolves: {}; check --entrypoint", failures.join(", "));
+        ensure!(
+            !addresses.is_empty(),
+            "no entrypoint resolves: {}; check --entrypoint",
+            failures.join(", ")
+        );
 
         let has_ipv4 = addresses.iter().any(SocketAddr::is_ipv4);
         addresses.retain(|address| address.is_ipv4() == has_ipv4);

@@ -10,13 +10,15 @@ use sundog_terminal::{invocation::meant, say, say_json};
 
 /// Arguments of `sundog export`.
 #[derive(Args)]
-#[command(after_help = "When restarted, the export resumes after the last slot in the destination.
+#[command(
+    after_help = "When restarted, the export resumes after the last slot in the destination.
 
 Examples:
   sundog export postgres://indexer@localhost/chain
   sundog export 'host=db dbname=chain sslmode=verify-full'
   sundog export nats://localhost:4222 --grpc-url http://127.0.0.1:8903
-  sundog export ./parquet --from-slot 100 --to-slot 500")]
+  sundog export ./parquet --from-slot 100 --to-slot 500"
+)]
 #[command(mut_arg("url", |url| url.long("grpc-url").alias("url").help("Stream from the node at this gRPC URL instead")))]
 pub(crate) struct ExportArgs {
     /// postgres://USER:PASSWORD@HOST/DATABASE or libpq settings, nats://HOST, or a directory for Parquet files.
@@ -39,17 +41,35 @@ pub(crate) struct ExportArgs {
 }
 
 pub(crate) fn run(
-    ExportArgs { destination, unquoted, from_slot, to_slot, asked, json }: ExportArgs,
+    ExportArgs {
+        destination,
+        unquoted,
+        from_slot,
+        to_slot,
+        asked,
+        json,
+    }: ExportArgs,
 ) -> anyhow::Result<()> {
-    ensure!(unquoted.is_empty(), "the destination must be one argument; put it in quotes");
-    ensure!(to_slot.is_none() || from_slot <= to_slot, "--to-slot is before --from-slot; swap them");
+    ensure!(
+        unquoted.is_empty(),
+        "the destination must be one argument; put it in quotes"
+    );
+    ensure!(
+        to_slot.is_none() || from_slot <= to_slot,
+        "--to-slot is before --from-slot; swap them"
+    );
     // Not by clap, whose errors would repeat a password.
     let destination = match destination.parse()? {
         Destination::Directory(directory) => Destination::Directory(meant(&directory)),
         server => server,
     };
     sundog_shell::log_to_stderr("off,sundog_export=info");
-    let export = Export { node: asked.url(|node| &node.grpc)?, destination, from_slot, to_slot };
+    let export = Export {
+        node: asked.url(|node| &node.grpc)?,
+        destination,
+        from_slot,
+        to_slot,
+    };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut signals = runtime.block_on(async { Signals::listen() })?;
     let node = host_of(&export.node).to_owned();
@@ -59,7 +79,12 @@ pub(crate) fn run(
         }
         done => done?,
     };
-    let Exported { blocks, transactions, account_writes, slot } = done;
+    let Exported {
+        blocks,
+        transactions,
+        account_writes,
+        slot,
+    } = done;
     if json {
         say_json(&done);
     } else {

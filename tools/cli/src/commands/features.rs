@@ -69,7 +69,9 @@ pub(crate) fn run(args: &FeaturesArgs) -> anyhow::Result<()> {
         (None, None) => args.rules.unwrap_or_default(),
     };
     let mut rows = rows(rules, genesis.as_ref(), &args.wanted)?;
-    running.iter().for_each(|report| rows.iter_mut().for_each(|row| row.follow(report)));
+    running
+        .iter()
+        .for_each(|report| rows.iter_mut().for_each(|row| row.follow(report)));
 
     if args.target.json {
         let rent = serde_json::json!({ "lamports_per_byte": MAINNET_LAMPORTS_PER_BYTE, "date": MAINNET_RENT_DATE });
@@ -78,7 +80,10 @@ pub(crate) fn run(args: &FeaturesArgs) -> anyhow::Result<()> {
         );
         return Ok(());
     }
-    say(format_args!("{:44}  {:11}  {:>12}  name", "address", "state", "mainnet slot"));
+    say(format_args!(
+        "{:44}  {:11}  {:>12}  name",
+        "address", "state", "mainnet slot"
+    ));
     for row in &rows {
         let state = match row.support {
             Support::Permanent => "permanent",
@@ -88,15 +93,27 @@ pub(crate) fn run(args: &FeaturesArgs) -> anyhow::Result<()> {
             Support::Gated => "inactive",
         };
         let mainnet = row.mainnet_slot.map_or_else(|| "-".to_owned(), |slot| slot.to_string());
-        say(format_args!("{:44}  {state:11}  {mainnet:>12}  {}", row.address, row.name));
+        say(format_args!(
+            "{:44}  {state:11}  {mainnet:>12}  {}",
+            row.address, row.name
+        ));
     }
     if let Some(report) = &running {
         let is_shown = |address: &str| rows.iter().any(|row| row.address == address);
-        report.changes().filter(|gate| is_shown(&gate.address)).for_each(|gate| tell(gate.sentence()));
+        report
+            .changes()
+            .filter(|gate| is_shown(&gate.address))
+            .for_each(|gate| tell(gate.sentence()));
     }
-    let chain = running.map(|report| format!(" on the running chain, at slot {}", report.slot)).unwrap_or_default();
-    tell(format_args!("gates of Agave {rules}{chain}; mainnet as of {MAINNET_DATE}"));
-    tell(format_args!("mainnet's rent is {MAINNET_LAMPORTS_PER_BYTE} lamports per byte as of {MAINNET_RENT_DATE}"));
+    let chain = running
+        .map(|report| format!(" on the running chain, at slot {}", report.slot))
+        .unwrap_or_default();
+    tell(format_args!(
+        "gates of Agave {rules}{chain}; mainnet as of {MAINNET_DATE}"
+    ));
+    tell(format_args!(
+        "mainnet's rent is {MAINNET_LAMPORTS_PER_BYTE} lamports per byte as of {MAINNET_RENT_DATE}"
+    ));
     Ok(())
 }
 
@@ -111,17 +128,24 @@ impl FeaturesArgs {
 
         let mut newest = None;
         let asked = self.target.show(|nodes| {
-            newest =
-                query::features().ask(nodes)?.into_iter().map(|reply| reply.facts).max_by_key(|report| report.slot);
+            newest = query::features()
+                .ask(nodes)?
+                .into_iter()
+                .map(|reply| reply.facts)
+                .max_by_key(|report| report.slot);
             Ok(())
         });
         match asked {
             // Scripts have always been able to list the defaults beside any localnet.
             Err(error) if !is_named => {
-                tell(format_args!("warning: these are the defaults of a new chain, because {error}"));
+                tell(format_args!(
+                    "warning: these are the defaults of a new chain, because {error}"
+                ));
                 Ok(None)
             }
-            asked => asked.and(newest.context("no node has reported its feature gates")).map(Some),
+            asked => asked
+                .and(newest.context("no node has reported its feature gates"))
+                .map(Some),
         }
     }
 }
@@ -137,7 +161,10 @@ impl Row {
 
 fn rows(rules: Rules, genesis: Option<&GenesisConfig>, wanted: &[String]) -> anyhow::Result<Vec<Row>> {
     let matches = |gate: &KnownGate, text: &str| gate.name.contains(text.trim()) || gate.id.to_string() == text.trim();
-    if let Some(text) = wanted.iter().find(|text| !rules.gates().iter().any(|gate| matches(gate, text))) {
+    if let Some(text) = wanted
+        .iter()
+        .find(|text| !rules.gates().iter().any(|gate| matches(gate, text)))
+    {
         let elsewhere = format!("Agave {rules} has no feature gate `{text}`; --rules lists another release's gates");
         return Err(anyhow!(gate_address(text, rules).err().unwrap_or(elsewhere)));
     }
@@ -154,7 +181,10 @@ fn rows(rules: Rules, genesis: Option<&GenesisConfig>, wanted: &[String]) -> any
         activation: None,
         slot_time: None,
     };
-    let shown = rules.gates().iter().filter(|gate| wanted.is_empty() || wanted.iter().any(|text| matches(gate, text)));
+    let shown = rules
+        .gates()
+        .iter()
+        .filter(|gate| wanted.is_empty() || wanted.iter().any(|text| matches(gate, text)));
     let mut rows: Vec<Row> = shown.map(row).collect();
     rows.sort_unstable_by_key(|row| row.name);
     Ok(rows)
@@ -171,7 +201,10 @@ mod tests {
 
     #[test]
     fn a_gate_is_found_by_address_or_by_part_of_its_name() {
-        assert_eq!(found(Rules::V4_4, &Rules::MARKER.to_string()), Ok(vec![("validator_admission_ticket", true)]));
+        assert_eq!(
+            found(Rules::V4_4, &Rules::MARKER.to_string()),
+            Ok(vec![("validator_admission_ticket", true)])
+        );
         assert_eq!(found(Rules::V4_4, "sha512"), Ok(vec![("enable_sha512_syscall", false)]));
         assert!(found(Rules::V3_1, "enable_tx_v1").is_err_and(|why| why.contains("--rules")));
         assert!(found(Rules::V4_4, "enable_txv1").is_err_and(|why| why.contains("did you mean enable_tx_v1?")));

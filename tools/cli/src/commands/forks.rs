@@ -52,7 +52,8 @@ pub(crate) fn run(args: &ForksArgs) -> anyhow::Result<()> {
         say(dot(&facts()?, &names).trim_end());
         return Ok(());
     }
-    args.view.show(facts, |facts, room| page(facts, &names, Look { all: args.all, room }))
+    args.view
+        .show(facts, |facts, room| page(facts, &names, Look { all: args.all, room }))
 }
 
 /// The chains of the tree. Each has its own column, from the block where it branches off to its last block.
@@ -79,9 +80,20 @@ impl Columns {
             let rank = |block: &&&ForkBlock| (block.valid, block.stake_above, Reverse(block.slot));
             let heaviest = children.iter().max_by_key(rank).map_or(parent, |block| block.slot);
             heir.insert(parent, heaviest);
-            others.insert(parent, children.iter().map(|block| block.slot).filter(|slot| *slot != heaviest).collect());
+            others.insert(
+                parent,
+                children
+                    .iter()
+                    .map(|block| block.slot)
+                    .filter(|slot| *slot != heaviest)
+                    .collect(),
+            );
         }
-        Self { heir, others, open: Vec::new() }
+        Self {
+            heir,
+            others,
+            open: Vec::new(),
+        }
     }
 
     /// Reserves the first free column for this block.
@@ -96,9 +108,14 @@ impl Columns {
 
     /// The picture of a block's line, followed by one line for every chain that branches off from it.
     fn lines(&mut self, slot: u64, letter: char) -> Vec<String> {
-        let own = self.open.iter().position(|open| *open == Some(slot)).unwrap_or_else(|| self.reserve(slot));
-        let picture: Vec<char> =
-            (0..self.open.len()).map(|at| if at == own { letter } else { self.passing(at) }).collect();
+        let own = self
+            .open
+            .iter()
+            .position(|open| *open == Some(slot))
+            .unwrap_or_else(|| self.reserve(slot));
+        let picture: Vec<char> = (0..self.open.len())
+            .map(|at| if at == own { letter } else { self.passing(at) })
+            .collect();
         let mut lines = vec![spaced(&picture, None)];
         self.open[own] = self.heir.get(&slot).copied();
         for child in self.others.remove(&slot).unwrap_or_default() {
@@ -163,9 +180,24 @@ struct Row {
 }
 
 fn rows(facts: &ForksFacts, names: &Names<'_>, columns: usize) -> Vec<Row> {
-    let known: BTreeMap<u64, u64> = facts.blocks.iter().map(|block| (block.slot, block.stake_above)).collect();
-    let leader = |block: &ForkBlock| block.leader.as_deref().map_or_else(String::new, |leader| names.of(leader));
-    let leader_width = facts.blocks.iter().map(|block| leader(block).len()).max().unwrap_or(0).max(LEADER_WIDTH);
+    let known: BTreeMap<u64, u64> = facts
+        .blocks
+        .iter()
+        .map(|block| (block.slot, block.stake_above))
+        .collect();
+    let leader = |block: &ForkBlock| {
+        block
+            .leader
+            .as_deref()
+            .map_or_else(String::new, |leader| names.of(leader))
+    };
+    let leader_width = facts
+        .blocks
+        .iter()
+        .map(|block| leader(block).len())
+        .max()
+        .unwrap_or(0)
+        .max(LEADER_WIDTH);
     let mut chains = Columns::of(&facts.blocks);
     let row = |block: &ForkBlock| {
         let pictures = chains.lines(block.slot, if block.valid { 'o' } else { 'x' });
@@ -177,13 +209,22 @@ fn rows(facts: &ForksFacts, names: &Names<'_>, columns: usize) -> Vec<Row> {
         }
         let _ = write!(text, "{share:>5.1} %");
         if columns >= BARS_FROM {
-            let _ = write!(text, "  {:<20}", "#".repeat((share * BAR as f64 / 100.0).round() as usize));
+            let _ = write!(
+                text,
+                "  {:<20}",
+                "#".repeat((share * BAR as f64 / 100.0).round() as usize)
+            );
         }
         let goes_on = chains.heir.contains_key(&block.slot) && pictures.len() == 1;
         let as_below = block.parent.and_then(|parent| known.get(&parent)) == Some(&block.stake_above);
         let dull = notes.is_empty() && goes_on && as_below;
         text.push_str(&notes);
-        Row { pictures, slot: block.slot, facts: text.trim_end().to_owned(), dull }
+        Row {
+            pictures,
+            slot: block.slot,
+            facts: text.trim_end().to_owned(),
+            dull,
+        }
     };
     facts.blocks.iter().map(row).collect()
 }
@@ -218,8 +259,16 @@ struct Widths {
 
 /// The tree as text, with the oldest block at the top.
 fn page(facts: &ForksFacts, names: &Names<'_>, look: Look) -> String {
-    let own = facts.own_vote.map_or_else(|| "none".to_owned(), |slot| slot.to_string());
-    let ForksFacts { root, finalized, confirmed, heaviest, .. } = facts;
+    let own = facts
+        .own_vote
+        .map_or_else(|| "none".to_owned(), |slot| slot.to_string());
+    let ForksFacts {
+        root,
+        finalized,
+        confirmed,
+        heaviest,
+        ..
+    } = facts;
     let mut text =
         format!("finalized {finalized}  root {root}  confirmed {confirmed}  heaviest {heaviest}  our vote {own}\n\n");
     if let Some(why) = &facts.tower_unreadable {
@@ -227,13 +276,32 @@ fn page(facts: &ForksFacts, names: &Names<'_>, look: Look) -> String {
     }
     let Room { lines, columns } = look.room;
     let rows = rows(facts, names, columns);
-    let fork = rows.iter().flat_map(|row| &row.pictures).map(String::len).max().unwrap_or(0).max("fork".len());
-    let longest = rows.last().map_or(0, |row| row.slot.to_string().len()).max("slot".len());
-    let slot = if columns >= BARS_FROM { SLOT_WIDTH.max(longest) } else { longest };
+    let fork = rows
+        .iter()
+        .flat_map(|row| &row.pictures)
+        .map(String::len)
+        .max()
+        .unwrap_or(0)
+        .max("fork".len());
+    let longest = rows
+        .last()
+        .map_or(0, |row| row.slot.to_string().len())
+        .max("slot".len());
+    let slot = if columns >= BARS_FROM {
+        SLOT_WIDTH.max(longest)
+    } else {
+        longest
+    };
     let widths = Widths { fork, slot };
     let runs: Vec<Run> = rows
         .chunk_by(|row, next| !look.all && row.dull && next.dull)
-        .flat_map(|run| if run.len() < FOLDED_MIN { run.chunks(1) } else { run.chunks(run.len()) })
+        .flat_map(|run| {
+            if run.len() < FOLDED_MIN {
+                run.chunks(1)
+            } else {
+                run.chunks(run.len())
+            }
+        })
         .map(|rows| Run::of(rows, widths))
         .collect();
     // One line is taken by the head of the columns.
@@ -242,7 +310,11 @@ fn page(facts: &ForksFacts, names: &Names<'_>, look: Look) -> String {
     if hidden > 0 {
         let _ = writeln!(text, "{hidden} older blocks are not shown");
     }
-    let leader = if columns >= LEADERS_FROM { format!("{:<LEADER_WIDTH$}  ", "leader") } else { String::new() };
+    let leader = if columns >= LEADERS_FROM {
+        format!("{:<LEADER_WIDTH$}  ", "leader")
+    } else {
+        String::new()
+    };
     let _ = writeln!(text, "{:<fork$}  {:>slot$}  {leader}{:>7}", "fork", "slot", "stake");
     shown.iter().for_each(|run| text.push_str(&run.text));
     text
@@ -255,7 +327,10 @@ fn newest(runs: &[Run], room: usize, left_out: usize) -> (&[Run], usize) {
     let fits = |from: &usize| lines(*from) + usize::from(*from > 0 || left_out > 0) <= room;
     // The newest is always shown, however little room there is.
     let from = (0..runs.len()).find(fits).unwrap_or(runs.len().saturating_sub(1));
-    (&runs[from..], left_out + runs[..from].iter().map(|run| run.blocks).sum::<usize>())
+    (
+        &runs[from..],
+        left_out + runs[..from].iter().map(|run| run.blocks).sum::<usize>(),
+    )
 }
 
 /// Blocks that are drawn together.
@@ -271,13 +346,24 @@ impl Run {
         let mut text = String::new();
         match rows {
             [first, .., last] => {
-                let picture: String = last.pictures[0].chars().map(|it| if it == ' ' { ' ' } else { ':' }).collect();
+                let picture: String = last.pictures[0]
+                    .chars()
+                    .map(|it| if it == ' ' { ' ' } else { ':' })
+                    .collect();
                 let (first, last) = (first.slot, last.slot);
-                let _ = writeln!(text, "{picture:<fork$}  {:>slot$}  {} blocks, {first} to {last}", "", rows.len());
+                let _ = writeln!(
+                    text,
+                    "{picture:<fork$}  {:>slot$}  {} blocks, {first} to {last}",
+                    "",
+                    rows.len()
+                );
             }
             rows => rows.iter().for_each(|row| draw(&mut text, row, widths)),
         }
-        Self { blocks: rows.len(), text }
+        Self {
+            blocks: rows.len(),
+            text,
+        }
     }
 }
 
@@ -292,7 +378,12 @@ fn draw(text: &mut String, row: &Row, Widths { fork, slot }: Widths) {
 
 /// The voters whose newest vote is this block.
 fn voters(block: &ForkBlock, names: &Names<'_>) -> String {
-    let mut named: Vec<String> = block.voters.iter().take(VOTERS_SHOWN).map(|voter| names.of(voter)).collect();
+    let mut named: Vec<String> = block
+        .voters
+        .iter()
+        .take(VOTERS_SHOWN)
+        .map(|voter| names.of(voter))
+        .collect();
     named.sort();
     let more = block.voters.len() - named.len();
     if more > 0 {
@@ -321,7 +412,12 @@ fn dot(facts: &ForksFacts, names: &Names<'_>) -> String {
             (true, false) => "solid",
         };
         let label: Vec<String> = label.iter().map(|line| quoted(line)).collect();
-        let _ = writeln!(text, "  b{} [label=\"{}\", style={style}];", block.slot, label.join("\\n"));
+        let _ = writeln!(
+            text,
+            "  b{} [label=\"{}\", style={style}];",
+            block.slot,
+            label.join("\\n")
+        );
         if let Some(parent) = block.parent {
             let _ = writeln!(text, "  b{parent} -> b{};", block.slot);
         }
@@ -342,14 +438,27 @@ mod tests {
     fn block(slot: u64, parent: u64, stake_above: u64, voters: &[&str]) -> ForkBlock {
         let voters = voters.iter().map(ToString::to_string).collect();
         let parent = (parent != slot).then_some(parent);
-        ForkBlock { slot, parent, stake_above, voters, valid: true, ..ForkBlock::default() }
+        ForkBlock {
+            slot,
+            parent,
+            stake_above,
+            voters,
+            valid: true,
+            ..ForkBlock::default()
+        }
     }
 
-    const FOLDED: Look = Look { all: false, room: Room::WHOLE };
+    const FOLDED: Look = Look {
+        all: false,
+        room: Room::WHOLE,
+    };
 
     /// A page with this many lines.
     fn low(lines: usize) -> Look {
-        Look { room: Room { lines, ..Room::WHOLE }, ..FOLDED }
+        Look {
+            room: Room { lines, ..Room::WHOLE },
+            ..FOLDED
+        }
     }
 
     fn facts() -> ForksFacts {
@@ -363,8 +472,19 @@ mod tests {
         blocks[3].valid = false;
         blocks[4].leader = Some("somebody unknown".into());
         let (own_vote, total_stake) = (Some(8), 100);
-        let facts = ForksFacts { root: 4, confirmed: 4, finalized: 2, heaviest: 8, ..ForksFacts::default() };
-        ForksFacts { own_vote, total_stake, blocks, ..facts }
+        let facts = ForksFacts {
+            root: 4,
+            confirmed: 4,
+            finalized: 2,
+            heaviest: 8,
+            ..ForksFacts::default()
+        };
+        ForksFacts {
+            own_vote,
+            total_stake,
+            blocks,
+            ..facts
+        }
     }
 
     #[test]
@@ -386,12 +506,19 @@ o              8  somebody   50.0 %  ##########            [heaviest]  [our vote
 
     /// Only the pictures of a tree given as pairs of slot and parent; all blocks have the same weight.
     fn drawn(tree: &[(u64, u64)]) -> String {
-        let blocks: Vec<_> = tree.iter().map(|(slot, parent)| block(*slot, *parent, 1, &[])).collect();
+        let blocks: Vec<_> = tree
+            .iter()
+            .map(|(slot, parent)| block(*slot, *parent, 1, &[]))
+            .collect();
         let mut columns = Columns::of(&blocks);
         let mut text = String::new();
         for block in &blocks {
             for (place, line) in columns.lines(block.slot, 'o').iter().enumerate() {
-                let slot = if place == 0 { format!(" {}", block.slot) } else { String::new() };
+                let slot = if place == 0 {
+                    format!(" {}", block.slot)
+                } else {
+                    String::new()
+                };
                 text.push_str(&format!("{line}{slot}\n"));
             }
         }
@@ -438,9 +565,19 @@ o 4
     fn blocks_where_nothing_happens_share_a_line_unless_all_are_wanted() {
         let mut blocks = vec![block(1, 1, 9, &[])];
         blocks.extend((2..8).map(|slot| block(slot, slot - 1, 9, &[])));
-        blocks.extend([block(8, 7, 5, &["a"]), block(9, 7, 4, &[]), block(10, 8, 5, &[]), block(11, 9, 4, &[])]);
+        blocks.extend([
+            block(8, 7, 5, &["a"]),
+            block(9, 7, 4, &[]),
+            block(10, 8, 5, &[]),
+            block(11, 9, 4, &[]),
+        ]);
         blocks.extend([block(12, 10, 5, &["b"]), block(13, 11, 4, &["c"])]);
-        let facts = ForksFacts { root: 1, total_stake: 10, blocks, ..ForksFacts::default() };
+        let facts = ForksFacts {
+            root: 1,
+            total_stake: 10,
+            blocks,
+            ..ForksFacts::default()
+        };
         let expected = "\
 finalized 0  root 1  confirmed 0  heaviest 0  our vote none
 
@@ -465,16 +602,36 @@ o |           12             50.0 %  ##########            votes: b
     #[test]
     fn a_parent_that_is_left_out_is_said() {
         let blocks = vec![block(9, 8, 1, &[])];
-        let facts = ForksFacts { blocks, left_out: 3, total_stake: 1, ..ForksFacts::default() };
+        let facts = ForksFacts {
+            blocks,
+            left_out: 3,
+            total_stake: 1,
+            ..ForksFacts::default()
+        };
         let text = page(&facts, &Names(None), FOLDED);
-        assert!(text.contains("3 older blocks") && text.contains("on 8, which is not shown"), "{text}");
+        assert!(
+            text.contains("3 older blocks") && text.contains("on 8, which is not shown"),
+            "{text}"
+        );
     }
 
     #[test]
     fn a_narrow_screen_leaves_out_bars_and_then_leaders_but_never_votes_and_marks() {
-        let at =
-            |columns: usize| page(&facts(), &Names(None), Look { room: Room { columns, ..Room::WHOLE }, ..FOLDED });
-        assert!(at(79).ends_with("\no        8  somebody   50.0 %  [heaviest]  [our vote]  votes: d\n"), "{}", at(79));
+        let at = |columns: usize| {
+            page(
+                &facts(),
+                &Names(None),
+                Look {
+                    room: Room { columns, ..Room::WHOLE },
+                    ..FOLDED
+                },
+            )
+        };
+        assert!(
+            at(79).ends_with("\no        8  somebody   50.0 %  [heaviest]  [our vote]  votes: d\n"),
+            "{}",
+            at(79)
+        );
         let expected = "\
 finalized 2  root 4  confirmed 4  heaviest 8  our vote 8
 
@@ -506,11 +663,20 @@ o              8  somebody   50.0 %  ##########            [heaviest]  [our vote
         let text = at(7);
         assert_eq!(text, expected, "\n{text}");
         assert!((5..9).all(|lines| at(lines).lines().count() <= lines), "{}", at(8));
-        assert!(at(0).ends_with("[heaviest]  [our vote]  votes: d\n"), "the newest is always there");
+        assert!(
+            at(0).ends_with("[heaviest]  [our vote]  votes: d\n"),
+            "the newest is always there"
+        );
         // Blocks that share a line are left out together, in addition to those that are missing anyway.
         let mut blocks = vec![block(1, 1, 9, &[])];
         blocks.extend((2..8).map(|slot| block(slot, slot - 1, 9, &[])));
-        let facts = ForksFacts { root: 1, blocks, left_out: 100, total_stake: 10, ..ForksFacts::default() };
+        let facts = ForksFacts {
+            root: 1,
+            blocks,
+            left_out: 100,
+            total_stake: 10,
+            ..ForksFacts::default()
+        };
         let text = page(&facts, &Names(None), low(5));
         assert!(text.contains("106 older blocks are not shown"), "{text}");
         assert!(page(&facts, &Names(None), low(6)).contains("101 older"), "{text}");
@@ -518,17 +684,34 @@ o              8  somebody   50.0 %  ##########            [heaviest]  [our vote
 
     #[test]
     fn why_the_own_votes_are_not_known_is_said_on_the_page_and_in_the_picture() {
-        let facts = ForksFacts { tower_unreadable: Some("the \"file\" is torn".into()), own_vote: None, ..facts() };
+        let facts = ForksFacts {
+            tower_unreadable: Some("the \"file\" is torn".into()),
+            own_vote: None,
+            ..facts()
+        };
         let text = page(&facts, &Names(None), FOLDED);
-        assert!(text.contains("our vote none\n\nour votes are unknown: the \"file\" is torn\nfork  "), "{text}");
+        assert!(
+            text.contains("our vote none\n\nour votes are unknown: the \"file\" is torn\nfork  "),
+            "{text}"
+        );
         let dot = dot(&facts, &Names(None));
-        assert!(dot.contains("  label=\"our votes are unknown: the \\\"file\\\" is torn\";\n"), "{dot}");
+        assert!(
+            dot.contains("  label=\"our votes are unknown: the \\\"file\\\" is torn\";\n"),
+            "{dot}"
+        );
     }
 
     #[test]
     fn of_many_voters_some_are_named_and_the_others_counted() {
         let voters = ["a", "b", "c", "d", "e", "f", "g", "h"];
-        let text = page(&ForksFacts { blocks: vec![block(1, 1, 1, &voters)], ..facts() }, &Names(None), FOLDED);
+        let text = page(
+            &ForksFacts {
+                blocks: vec![block(1, 1, 1, &voters)],
+                ..facts()
+            },
+            &Names(None),
+            FOLDED,
+        );
         assert!(text.contains("votes: a b c d e f and 2 more\n"), "{text}");
     }
 

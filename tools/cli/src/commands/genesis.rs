@@ -88,8 +88,15 @@ struct Facts {
 /// Runs `sundog genesis`.
 pub(crate) fn run(args: &GenesisArgs) -> anyhow::Result<()> {
     // A script that is run again keeps its genesis, whatever the default rules have become.
-    let existing = || files::read_genesis(&args.out).ok().filter(|_| !args.force).map(|genesis| Rules::of(&genesis));
-    let features = args.features.choice(args.features.rules.or_else(existing).unwrap_or_default(), None)?;
+    let existing = || {
+        files::read_genesis(&args.out)
+            .ok()
+            .filter(|_| !args.force)
+            .map(|genesis| Rules::of(&genesis))
+    };
+    let features = args
+        .features
+        .choice(args.features.rules.or_else(existing).unwrap_or_default(), None)?;
     args.features.without_effect(features.rules).for_each(tell);
     features.consensus_notice().into_iter().for_each(tell);
     let slot = Duration::from_millis(args.slot_ms.unwrap_or(features.default_slot_ms()));
@@ -100,13 +107,19 @@ pub(crate) fn run(args: &GenesisArgs) -> anyhow::Result<()> {
         None => (!features.takes_mainnet_hash_rate(slot)).then(|| pace::hashes_per_tick(slot / 64)),
     };
     let mut plan = GenesisPlan {
-        founders: args.validators.iter().map(|text| founder(text)).collect::<anyhow::Result<_>>()?,
+        founders: args
+            .validators
+            .iter()
+            .map(|text| founder(text))
+            .collect::<anyhow::Result<_>>()?,
         faucet: files::read_keypair(&args.faucet)?.pubkey(),
         slot,
         slots_per_epoch: args.slots_per_epoch,
         inflation: args.inflation,
         hashes_per_tick,
-        brought: args.accounts.read_and_clone(&features, None, None, &Console::default())?,
+        brought: args
+            .accounts
+            .read_and_clone(&features, None, None, &Console::default())?,
         features,
     };
     if args.settings.cheatcodes {
@@ -116,15 +129,25 @@ pub(crate) fn run(args: &GenesisArgs) -> anyhow::Result<()> {
     // Any client may join a cluster that is assembled by hand.
     let settings = args.settings.settings(ClockRule::Solana);
     args.settings.check_reads(args.settings.cheatcodes)?;
-    chain_settings::store(args.settings.with_reads(settings, args.settings.cheatcodes), &mut plan.brought);
+    chain_settings::store(
+        args.settings.with_reads(settings, args.settings.cheatcodes),
+        &mut plan.brought,
+    );
     if args.hashes_per_tick.is_none() {
         plan.hashes_per_tick = chain_settings::instant_hashes_per_tick(&plan.brought).or(plan.hashes_per_tick);
     }
-    let own_sol = plan.founders.iter().map(|founder| founder.stake / LAMPORTS_PER_SOL).sum();
+    let own_sol = plan
+        .founders
+        .iter()
+        .map(|founder| founder.stake / LAMPORTS_PER_SOL)
+        .sum();
     if let Some(warning) = outside_stake::warning(own_sol, outside_stake::sol(&plan.brought, plan.slots_per_epoch)) {
         tell(warning);
     }
-    plan.brought.warn_of_missing_syscalls(&plan.features).into_iter().for_each(tell);
+    plan.brought
+        .warn_of_missing_syscalls(&plan.features)
+        .into_iter()
+        .for_each(tell);
     let authority = args.stake_authority.as_deref().map(accounts::address).transpose()?;
     let genesis = match kept(args, &plan, authority)? {
         Some(genesis) => genesis,
@@ -174,7 +197,9 @@ fn kept(args: &GenesisArgs, plan: &GenesisPlan, authority: Option<Address>) -> a
     };
     match files::read_genesis(&args.out) {
         Ok(genesis) if is_same(&genesis) => {
-            tell(format_args!("keeping {out}, which has the same settings; --force creates a new one"));
+            tell(format_args!(
+                "keeping {out}, which has the same settings; --force creates a new one"
+            ));
             Ok(Some(genesis))
         }
         Ok(genesis) => bail!(
@@ -194,7 +219,10 @@ pub(super) fn founder(text: &str) -> anyhow::Result<Founder> {
              commas"
         );
     };
-    let stake = sol.parse::<Sol>().map_err(|why| anyhow!("--validator {text}: {why}"))?.lamports();
+    let stake = sol
+        .parse::<Sol>()
+        .map_err(|why| anyhow!("--validator {text}: {why}"))?
+        .lamports();
     Ok(Founder {
         identity: files::read_keypair(Path::new(identity))?,
         vote: files::read_keypair(Path::new(vote))?,
@@ -221,7 +249,10 @@ mod tests {
         let (faucet, out) = (key("faucet.json"), key("out/genesis.bin"));
         let line = ["--validator", &validator, "--faucet", &faucet, "--out", &out];
         run(&sundog_terminal::invocation::parse(line.iter().chain(more)).unwrap_or_else(|e| panic!("{e}")))?;
-        Ok(files::read_genesis(Path::new(&out)).expect("a genesis").hash().to_string())
+        Ok(files::read_genesis(Path::new(&out))
+            .expect("a genesis")
+            .hash()
+            .to_string())
     }
 
     #[test]
@@ -230,7 +261,10 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         files::make_directory(&directory.path().join("out")).expect("a directory");
         let first = make(directory.path(), "1000", &["--authorized-voter", "identity", "--force"]).expect("a genesis");
-        assert_eq!(make(directory.path(), "1000", &["--authorized-voter", "identity"]).expect("the same"), first);
+        assert_eq!(
+            make(directory.path(), "1000", &["--authorized-voter", "identity"]).expect("the same"),
+            first
+        );
         assert!(make(directory.path(), "1000", &[]).is_err());
 
         // Alpenglow's votes are signed with a BLS key, which the node derives from its authorized voter.
@@ -238,7 +272,12 @@ mod tests {
             ["id.json", "vote.json"].map(|name| files::read_keypair(&directory.path().join(name)).expect("a key"));
         let genesis = files::read_genesis(&directory.path().join("out/genesis.bin")).expect("a genesis");
         let bls_key = sundog_runtime::genesis::bls_key(&identity);
-        assert!(genesis.accounts[&vote.pubkey()].data.windows(bls_key.len()).any(|bytes| bytes == bls_key));
+        assert!(
+            genesis.accounts[&vote.pubkey()]
+                .data
+                .windows(bls_key.len())
+                .any(|bytes| bytes == bls_key)
+        );
     }
 
     #[test]
@@ -248,7 +287,10 @@ mod tests {
         files::make_directory(&directory.path().join("out")).expect("a directory");
         let [one, other] = [1, 2].map(|byte| Address::new_from_array([byte; 32]).to_string());
         let first = make(directory.path(), "1000", &["--stake-authority", &one, "--force"]).expect("a genesis");
-        assert_eq!(make(directory.path(), "1000", &["--stake-authority", &one]).expect("the same"), first);
+        assert_eq!(
+            make(directory.path(), "1000", &["--stake-authority", &one]).expect("the same"),
+            first
+        );
         assert!(make(directory.path(), "1000", &["--stake-authority", &other]).is_err());
         assert!(make(directory.path(), "1000", &[]).is_err());
     }
@@ -262,9 +304,11 @@ mod tests {
         std::fs::write(&out, "").expect("an empty file, as `mktemp` makes one");
         let first = make(directory.path(), "1_000", &[]).expect("nothing is lost with an empty file");
         assert_eq!(make(directory.path(), "1000.0", &[]).expect("the same"), first);
-        for (stake, more) in
-            [("1000.5", &[][..]), ("1000", &["--slot-ms", "100"]), ("1000", &["--hashes-per-tick", "77"])]
-        {
+        for (stake, more) in [
+            ("1000.5", &[][..]),
+            ("1000", &["--slot-ms", "100"]),
+            ("1000", &["--hashes-per-tick", "77"]),
+        ] {
             let refused = make(directory.path(), stake, more).expect_err("another").to_string();
             assert!(refused.contains(&first) && refused.contains("--force"), "{refused}");
         }
@@ -272,8 +316,13 @@ mod tests {
         assert_ne!(second, first, "it is made anew");
         assert_eq!(make(directory.path(), "1000", &[]).expect("its rules are kept"), second);
         std::fs::write(&out, "a shopping list").expect("a file");
-        let refused = make(directory.path(), "1000", &[]).expect_err("something else").to_string();
-        assert!(refused.contains("is not a genesis") && refused.contains("--force"), "{refused}");
+        let refused = make(directory.path(), "1000", &[])
+            .expect_err("something else")
+            .to_string();
+        assert!(
+            refused.contains("is not a genesis") && refused.contains("--force"),
+            "{refused}"
+        );
         assert_eq!(std::fs::read_to_string(&out).expect("it is there"), "a shopping list");
     }
 }

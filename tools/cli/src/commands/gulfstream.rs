@@ -43,14 +43,23 @@ fn show(args: &GulfstreamArgs, nodes: &Nodes) -> anyhow::Result<()> {
     for report in &mut reports {
         report.name = names.of(report.node).to_owned();
     }
-    let newest = reports.iter().max_by_key(|report| report.slot).context("the nodes are starting; try again")?;
+    let newest = reports
+        .iter()
+        .max_by_key(|report| report.slot)
+        .context("the nodes are starting; try again")?;
     if args.target.json {
         say_json(&to_json(newest, &reports));
         return Ok(());
     }
 
     let mut rows = Vec::new();
-    for window @ Window { first_slot, last_slot, leader, .. } in &newest.schedule {
+    for window @ Window {
+        first_slot,
+        last_slot,
+        leader,
+        ..
+    } in &newest.schedule
+    {
         let now = if window.contains(newest.slot) { "now ▸ " } else { "" };
         rows.push([
             format!("{now}{first_slot}–{last_slot}"),
@@ -59,8 +68,11 @@ fn show(args: &GulfstreamArgs, nodes: &Nodes) -> anyhow::Result<()> {
         ]);
     }
     let is_idle = rows.iter().all(|[.., senders]| senders.is_empty());
-    let columns =
-        [Column::right("slots", 0), Column::left("leader", 0), Column::left("transactions forwarded to it", 0)];
+    let columns = [
+        Column::right("slots", 0),
+        Column::left("leader", 0),
+        Column::left("transactions forwarded to it", 0),
+    ];
     let mut lines = Table::new(columns, rows).lines(usize::MAX);
 
     lines.push(String::new());
@@ -71,21 +83,40 @@ fn show(args: &GulfstreamArgs, nodes: &Nodes) -> anyhow::Result<()> {
             "Nothing was forwarded for these slots. `sundog trace` sends a transfer.".to_owned(),
         ]);
     }
-    print_page(["Gulf Stream", "sends transactions to the upcoming leaders; there is no mempool"], &lines);
+    print_page(
+        [
+            "Gulf Stream",
+            "sends transactions to the upcoming leaders; there is no mempool",
+        ],
+        &lines,
+    );
     Ok(())
 }
 
 /// The output leaves out the ledger's slots, which only the dashboard needs.
 fn to_json(newest: &Report, reports: &[Report]) -> Value {
     let mut schedule = Vec::new();
-    for Window { first_slot, last_slot, leader, .. } in &newest.schedule {
+    for Window {
+        first_slot,
+        last_slot,
+        leader,
+        ..
+    } in &newest.schedule
+    {
         schedule.push(json!({"first_slot": first_slot, "last_slot": last_slot, "leader": leader}));
     }
 
     let mut nodes = Vec::new();
     for report in reports {
         let mut forwards = Vec::new();
-        for Forwards { slot, to, leader_slot, transactions, .. } in &report.forwards {
+        for Forwards {
+            slot,
+            to,
+            leader_slot,
+            transactions,
+            ..
+        } in &report.forwards
+        {
             forwards.push(json!({"slot": slot, "to": to, "leader_slot": leader_slot, "transactions": transactions}));
         }
         nodes.push(json!({"name": report.name, "slot": report.slot, "forwards": forwards, "totals": report.totals}));
@@ -97,14 +128,21 @@ fn senders(window: &Window, reports: &[Report]) -> String {
     let mut parts = Vec::new();
     let mut total = 0_u64;
     for report in reports {
-        let rows = report.forwards.iter().filter(|row| row.leader_slot.is_some_and(|slot| window.contains(slot)));
+        let rows = report
+            .forwards
+            .iter()
+            .filter(|row| row.leader_slot.is_some_and(|slot| window.contains(slot)));
         let count = rows.map(|row| row.transactions).fold(0, u64::saturating_add);
         if count > 0 {
             parts.push(format!("{} from {}", grouped(count), report.name));
             total = total.saturating_add(count);
         }
     }
-    if parts.len() > SENDERS_MAX { format!("{} from {} nodes", grouped(total), parts.len()) } else { parts.join(", ") }
+    if parts.len() > SENDERS_MAX {
+        format!("{} from {} nodes", grouped(total), parts.len())
+    } else {
+        parts.join(", ")
+    }
 }
 
 fn totals(reports: &[Report]) -> Vec<String> {
@@ -112,7 +150,14 @@ fn totals(reports: &[Report]) -> Vec<String> {
         ["", "from RPC", "forwards", "retries", "landed", "lost", "waiting"].map(|head| Column::right(head, 1));
     columns[0] = Column::left("since start", 0);
     let row = |report: &Report| {
-        let Totals { submitted, forwarded, retried, landed, lost, waiting } = report.totals;
+        let Totals {
+            submitted,
+            forwarded,
+            retried,
+            landed,
+            lost,
+            waiting,
+        } = report.totals;
         let mut cells = [0, submitted, forwarded, retried, landed, lost, waiting].map(grouped);
         cells[0].clone_from(&report.name);
         cells

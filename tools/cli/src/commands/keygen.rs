@@ -55,14 +55,22 @@ pub(super) fn derive(seed_file: &Path, label: &str) -> anyhow::Result<Keypair> {
         seed_file.display(),
         seed.len()
     );
-    Ok(Keypair::new_from_array(hmac_sha256(&Sha256::digest(seed), label.as_bytes())))
+    Ok(Keypair::new_from_array(hmac_sha256(
+        &Sha256::digest(seed),
+        label.as_bytes(),
+    )))
 }
 
 pub(crate) fn run(args: &KeygenArgs) -> anyhow::Result<()> {
-    let derived =
-        args.seed_file.as_deref().zip(args.label.as_deref()).map(|(seed, label)| derive(seed, label)).transpose()?;
-    let is_written =
-        derived.as_ref().is_some_and(|derived| files::read_keypair(&args.file).is_ok_and(|key| key == *derived));
+    let derived = args
+        .seed_file
+        .as_deref()
+        .zip(args.label.as_deref())
+        .map(|(seed, label)| derive(seed, label))
+        .transpose()?;
+    let is_written = derived
+        .as_ref()
+        .is_some_and(|derived| files::read_keypair(&args.file).is_ok_and(|key| key == *derived));
     let keypair = if args.show || is_written {
         files::read_keypair(&args.file)?
     } else {
@@ -80,7 +88,10 @@ pub(crate) fn run(args: &KeygenArgs) -> anyhow::Result<()> {
         })?;
         keypair
     };
-    let facts = Facts { file: args.file.clone(), pubkey: keypair.pubkey().to_string() };
+    let facts = Facts {
+        file: args.file.clone(),
+        pubkey: keypair.pubkey().to_string(),
+    };
     if args.json {
         say_json(&facts);
     } else {

@@ -30,7 +30,12 @@ pub(crate) fn run(args: &MergeArgs) -> anyhow::Result<()> {
 
 /// An unreadable directory counts as empty, so its shards are reported as missing.
 fn entries(directory: &Path) -> Vec<PathBuf> {
-    std::fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
+    std::fs::read_dir(directory)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path())
+        .collect()
 }
 
 /// An empty file is the redirected output of a shard that did not finish.

@@ -51,7 +51,11 @@ pub(crate) fn run(args: &MonitorArgs) -> anyhow::Result<()> {
         ensure!(!is_localnet || !control::has_ended(&layout), control::absent(&layout));
         Ok(())
     };
-    if args.no_tui { print_once(source) } else { watch(source, &check) }
+    if args.no_tui {
+        print_once(source)
+    } else {
+        watch(source, &check)
+    }
 }
 
 /// Shows the node at a JSON-RPC address until the user quits or `check` fails.
@@ -96,7 +100,10 @@ fn at(address: &str) -> anyhow::Result<Source> {
     let Err(error) = Client::new(&url).ledger_slot(Commitment::Processed) else {
         return Ok(Source::Rpc(Box::new(Stock::new(&url))));
     };
-    ensure!(!Client::new(&url).get(&url).is_ok_and(|page| page == FOREIGN_HOST), FOREIGN_HOST);
+    ensure!(
+        !Client::new(&url).get(&url).is_ok_and(|page| page == FOREIGN_HOST),
+        FOREIGN_HOST
+    );
     Remote::new(&url)
         .notes()
         .or(Err(error))

@@ -43,7 +43,10 @@ pub(crate) fn run(args: &PohArgs) -> anyhow::Result<()> {
         if args.target.json {
             say_json(&block);
         } else {
-            let heading = ["Proof of History", "is a SHA-256 chain that counts time and orders transactions"];
+            let heading = [
+                "Proof of History",
+                "is a SHA-256 chain that counts time and orders transactions",
+            ];
             print_page(heading, &lines(&block, nodes.names()));
         }
         Ok(())
@@ -51,8 +54,13 @@ pub(crate) fn run(args: &PohArgs) -> anyhow::Result<()> {
 }
 
 fn lines(block: &PohBlock, names: Names<'_>) -> Vec<String> {
-    let PohBlock { slot, parent, chain, .. } = block;
-    let leader = block.leader.as_deref().map(|leader| format!(", led by {}", names.of_identity(leader)));
+    let PohBlock {
+        slot, parent, chain, ..
+    } = block;
+    let leader = block
+        .leader
+        .as_deref()
+        .map(|leader| format!(", led by {}", names.of_identity(leader)));
     let totals = format!("{} and {}", counted(chain.ticks, "tick"), counted(chain.hashes, "hash"));
     let mut lines = vec![format!("Slot {slot}{}: {totals}", leader.unwrap_or_default())];
     let culprit = block.invalid.as_ref().and_then(|invalid| invalid.entry);
@@ -61,9 +69,14 @@ fn lines(block: &PohBlock, names: Names<'_>) -> Vec<String> {
     }
 
     if block.keeps_time {
-        let skipped = block.skipped_slots.unwrap_or(slot.get().saturating_sub(parent.get()).saturating_sub(1));
+        let skipped = block
+            .skipped_slots
+            .unwrap_or(slot.get().saturating_sub(parent.get()).saturating_sub(1));
         if skipped > 0 {
-            lines.push(format!("The leader first ticked through {}.", counted(skipped, "skipped slot")));
+            lines.push(format!(
+                "The leader first ticked through {}.",
+                counted(skipped, "skipped slot")
+            ));
         }
         let fault = if culprit.is_some() { "   ✕ at fault" } else { "" };
         let legend = format!("  · empty tick   v votes   T transactions{fault}");
@@ -107,11 +120,20 @@ fn verdict(block: &PohBlock, names: Names<'_>) -> Vec<String> {
 /// The first rows and the last one. The entry at fault always has a row of its own.
 fn rows(PohBlock { parent, chain, .. }: &PohBlock, culprit: Option<u64>) -> Vec<[String; 5]> {
     let is_plain_tick = |entry: &PohEntry| entry.is_tick() && Some(entry.index) != culprit;
-    let runs = Vec::from_iter(chain.entries.chunk_by(|one, next| is_plain_tick(one) && is_plain_tick(next)));
+    let runs = Vec::from_iter(
+        chain
+            .entries
+            .chunk_by(|one, next| is_plain_tick(one) && is_plain_tick(next)),
+    );
     let gap = ["…", "more in --json", "", "", ""].map(str::to_owned);
 
-    let start =
-        [String::new(), format!("end of slot {parent}"), String::new(), "0".to_owned(), short(&chain.start_hash)];
+    let start = [
+        String::new(),
+        format!("end of slot {parent}"),
+        String::new(),
+        "0".to_owned(),
+        short(&chain.start_hash),
+    ];
     let mut rows = vec![start];
     for (index, run) in runs.iter().enumerate() {
         if Some(run[0].index) == culprit {
@@ -144,7 +166,11 @@ fn strip(entries: &[PohEntry], culprit: Option<u64>) -> String {
 /// A run of ticks, or one entry with transactions.
 fn row(run: &[PohEntry]) -> [String; 5] {
     let (first, last) = (&run[0], &run[run.len() - 1]);
-    let index = if run.len() > 1 { format!("{}–{}", first.index, last.index) } else { first.index.to_string() };
+    let index = if run.len() > 1 {
+        format!("{}–{}", first.index, last.index)
+    } else {
+        first.index.to_string()
+    };
     let holds = match (first.transactions, first.votes) {
         (0, 0) => counted(run.len() as u64, "tick"),
         (0, votes) => counted(votes, "vote"),
@@ -152,7 +178,13 @@ fn row(run: &[PohEntry]) -> [String; 5] {
         (transactions, votes) => format!("{}, {}", counted(transactions, "transaction"), counted(votes, "vote")),
     };
     let hashes = run.iter().map(|entry| entry.num_hashes).fold(0, u64::saturating_add);
-    [index, holds, grouped(hashes), grouped(last.hash_count), short(&last.hash)]
+    [
+        index,
+        holds,
+        grouped(hashes),
+        grouped(last.hash_count),
+        short(&last.hash),
+    ]
 }
 
 fn short(hash: &str) -> String {
@@ -180,8 +212,23 @@ mod tests {
         }
 
         let rows = rows(&block, Some(41));
-        let last = Vec::from_iter(rows[ROWS_MAX - 2..].iter().map(|[index, holds, ..]| format!("{index} {holds}")));
-        assert_eq!(last, ["… more in --json", "41 1 tick  ✕ at fault", "… more in --json", "57–59 3 ticks"]);
-        assert_eq!(verdict(&block, Names::new(&[])), ["This block is invalid: it is broken."]);
+        let last = Vec::from_iter(
+            rows[ROWS_MAX - 2..]
+                .iter()
+                .map(|[index, holds, ..]| format!("{index} {holds}")),
+        );
+        assert_eq!(
+            last,
+            [
+                "… more in --json",
+                "41 1 tick  ✕ at fault",
+                "… more in --json",
+                "57–59 3 ticks"
+            ]
+        );
+        assert_eq!(
+            verdict(&block, Names::new(&[])),
+            ["This block is invalid: it is broken."]
+        );
     }
 }

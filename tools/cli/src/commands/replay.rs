@@ -86,9 +86,12 @@ pub(crate) fn run(args: &ReplayArgs, version: &str) -> anyhow::Result<ExitCode> 
 
 fn files(dir: &Path, only: Option<usize>) -> Vec<PathBuf> {
     let layout = Layout::new(dir);
-    let nodes =
-        (0..).take_while(|node| layout.node(*node).is_dir()).filter(|node| only.is_none_or(|only| only == *node));
-    let ledgers = nodes.map(|node| layout.of_node(node, "ledger")).chain([dir.join("ledger"), dir.to_owned()]);
+    let nodes = (0..)
+        .take_while(|node| layout.node(*node).is_dir())
+        .filter(|node| only.is_none_or(|only| only == *node));
+    let ledgers = nodes
+        .map(|node| layout.of_node(node, "ledger"))
+        .chain([dir.join("ledger"), dir.to_owned()]);
     ledgers
         .flat_map(|ledger| recordings(&ledger))
         .map(|(_, file)| file)
@@ -103,22 +106,37 @@ fn list(path: &Path, as_json: bool) -> anyhow::Result<()> {
         say(format_args!("{file}\n   seconds  input              bytes  details"));
     }
 
-    let listed = recording::list(path, |Listed { elapsed, kind, details, packets }| {
-        if as_json {
-            let packets = Vec::from_iter(packets.iter().map(|packet| BASE64_STANDARD.encode(packet)));
-            let micros = elapsed.as_micros() as u64;
-            say(json!({"file": file, "micros": micros, "kind": kind, "details": details, "packets": packets}));
-        } else {
-            let bytes: usize = packets.iter().map(|packet| packet.len()).sum();
-            say(format_args!("{:10.6}  {kind:16} {bytes:7}  {details}", elapsed.as_secs_f64()));
-        }
-    });
+    let listed = recording::list(
+        path,
+        |Listed {
+             elapsed,
+             kind,
+             details,
+             packets,
+         }| {
+            if as_json {
+                let packets = Vec::from_iter(packets.iter().map(|packet| BASE64_STANDARD.encode(packet)));
+                let micros = elapsed.as_micros() as u64;
+                say(json!({"file": file, "micros": micros, "kind": kind, "details": details, "packets": packets}));
+            } else {
+                let bytes: usize = packets.iter().map(|packet| packet.len()).sum();
+                say(format_args!(
+                    "{:10.6}  {kind:16} {bytes:7}  {details}",
+                    elapsed.as_secs_f64()
+                ));
+            }
+        },
+    );
     listed.with_context(|| format!("{file} cannot be listed"))
 }
 
 fn extract(files: &[PathBuf], directory: &Path, as_json: bool) -> anyhow::Result<()> {
     let [path] = files else {
-        bail!("there are {} recordings; name the one to extract, such as {}", files.len(), files[0].display());
+        bail!(
+            "there are {} recordings; name the one to extract, such as {}",
+            files.len(),
+            files[0].display()
+        );
     };
     let extracted = progress::during("writing the ledger", || recording::extract(path, directory))
         .with_context(|| format!("{} cannot be extracted", path.display()))?;
@@ -126,8 +144,12 @@ fn extract(files: &[PathBuf], directory: &Path, as_json: bool) -> anyhow::Result
     let directory = directory.display();
     match extracted.root {
         _ if as_json => say_json(&extracted),
-        Some(root) => say(format_args!("wrote the starting ledger to {directory}; its root is slot {root}")),
-        None => say(format_args!("wrote the starting ledger to {directory}; it is empty except for its genesis.bin")),
+        Some(root) => say(format_args!(
+            "wrote the starting ledger to {directory}; its root is slot {root}"
+        )),
+        None => say(format_args!(
+            "wrote the starting ledger to {directory}; it is empty except for its genesis.bin"
+        )),
     }
     Ok(())
 }
@@ -143,7 +165,14 @@ fn replay(files: &[PathBuf], args: &ReplayArgs, this_build: &Build) -> anyhow::R
             .with_context(|| format!("{file} cannot be replayed"))?;
         drop(spinner);
 
-        let Played { inputs, blocks, slot, bank_hash, root, .. } = &played;
+        let Played {
+            inputs,
+            blocks,
+            slot,
+            bank_hash,
+            root,
+            ..
+        } = &played;
         let verdict = match played.ending {
             Ending::End => "the same as recorded",
             Ending::Full => "the same as recorded, up to the limit of the recording",
@@ -169,7 +198,9 @@ fn replay(files: &[PathBuf], args: &ReplayArgs, this_build: &Build) -> anyhow::R
             played.clock_slot
         );
     }
-    let Some(first) = all.first() else { return Ok(ExitCode::SUCCESS) };
+    let Some(first) = all.first() else {
+        return Ok(ExitCode::SUCCESS);
+    };
     tell(other_build_note(first));
     Ok(ExitCode::from(OTHER_BUILD))
 }

@@ -41,7 +41,10 @@ impl SetIdentityArgs {
             return ask_supervisor(&layout, node, request);
         }
         let report = progress::during("changing the identity", || client.set_identity(&request))?;
-        Ok(report.map_err(anyhow::Error::msg)? + "\nthis lasts until the validator exits, so update its --identity too")
+        Ok(
+            report.map_err(anyhow::Error::msg)?
+                + "\nthis lasts until the validator exits, so update its --identity too",
+        )
     }
 
     pub(super) fn apply_to_node(&self, layout: &Layout, node: usize) -> anyhow::Result<String> {
@@ -51,7 +54,10 @@ impl SetIdentityArgs {
             listed.with_context(|| format!("there is no node {node}; `sundog localnet status` lists the nodes"))?;
         ensure!(listed.client.is_none(), "node-{node} runs Agave; choose another node");
         ensure!(listed.pid.is_some(), node_down(node));
-        ensure!(cluster.awake(node).is_some(), "node-{node} is paused; `sundog localnet resume {node}` resumes it");
+        ensure!(
+            cluster.awake(node).is_some(),
+            "node-{node} is paused; `sundog localnet resume {node}` resumes it"
+        );
 
         let request = self.request()?;
         // Nodes end with their supervisor, so this proves that the key does not go to a stale control port.
@@ -78,9 +84,15 @@ impl SetIdentityArgs {
             );
             return Ok(files::read_keypair(&path)?);
         }
-        ensure!(!io::stdin().is_terminal(), "no keypair was given; pass its file, or pipe it to standard input");
+        ensure!(
+            !io::stdin().is_terminal(),
+            "no keypair was given; pass its file, or pipe it to standard input"
+        );
         let mut bytes = Vec::new();
-        io::stdin().take(STDIN_BYTES_MAX).read_to_end(&mut bytes).context("cannot read standard input")?;
+        io::stdin()
+            .take(STDIN_BYTES_MAX)
+            .read_to_end(&mut bytes)
+            .context("cannot read standard input")?;
         keypair::parse(&bytes).context("standard input does not contain a keypair")
     }
 }
@@ -88,13 +100,18 @@ impl SetIdentityArgs {
 /// The localnet that runs this process, and the node's number. Its supervisor must know of every change.
 fn supervisor_of(ledger: &Path, pid: u32) -> Option<(Layout, usize)> {
     let layout = Layout::new(ledger.canonicalize().ok()?.ancestors().nth(2)?);
-    let node = Cluster::read(&layout.cluster()).ok()?.nodes.iter().position(|node| node.pid == Some(pid))?;
+    let node = Cluster::read(&layout.cluster())
+        .ok()?
+        .nodes
+        .iter()
+        .position(|node| node.pid == Some(pid))?;
     Some((layout, node))
 }
 
 fn ask_supervisor(layout: &Layout, node: usize, request: SetIdentity) -> anyhow::Result<String> {
-    let report =
-        progress::during("changing the identity", || control::ask(layout, &Request::SetIdentity { node, request }))?;
+    let report = progress::during("changing the identity", || {
+        control::ask(layout, &Request::SetIdentity { node, request })
+    })?;
     // The node does not know its number.
     Ok(report.replace("restart NODE", &format!("restart {node}")))
 }

@@ -48,13 +48,21 @@ pub(crate) fn run(args: &StakeArgs) -> anyhow::Result<()> {
     let adjustment = Adjustment {
         client: Client::new(&with_scheme(&args.url)),
         faucet: files::read_keypair(&args.faucet)?,
-        validators: args.validators.iter().map(|text| founder(text)).collect::<anyhow::Result<_>>()?,
+        validators: args
+            .validators
+            .iter()
+            .map(|text| founder(text))
+            .collect::<anyhow::Result<_>>()?,
         waits_for_effect: !args.no_wait,
     };
     adjustment.run(Duration::from_secs(args.timeout.into()), &|line| say(line))?;
 
     for validator in &adjustment.validators {
-        say(format_args!("{} has {} SOL delegated", validator.identity.pubkey(), validator.stake / LAMPORTS_PER_SOL));
+        say(format_args!(
+            "{} has {} SOL delegated",
+            validator.identity.pubkey(),
+            validator.stake / LAMPORTS_PER_SOL
+        ));
     }
     Ok(())
 }

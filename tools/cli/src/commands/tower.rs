@@ -38,7 +38,10 @@ pub(crate) struct TowerArgs {
 pub(crate) fn run(args: &TowerArgs) -> anyhow::Result<()> {
     let cluster = args.view.member.cluster();
     let names = Names(cluster.as_ref());
-    args.view.show(|| args.view.facts(running::tower, stopped::tower), |facts, room| page(facts, &names, now(), room))
+    args.view.show(
+        || args.view.facts(running::tower, stopped::tower),
+        |facts, room| page(facts, &names, now(), room),
+    )
 }
 
 /// Seconds since the Unix epoch.
@@ -50,26 +53,44 @@ fn now() -> i64 {
 /// everything except the last decision, which matters most to someone watching.
 fn page(facts: &TowerFacts, names: &Names<'_>, now: i64, room: Room) -> String {
     let fold = |text: &str| -> Vec<String> { text.lines().flat_map(|line| folded(line, room.columns)).collect() };
-    if let Some(decision) = facts.decision.as_ref().filter(|decision| decision.verdict == "alpenglow") {
+    if let Some(decision) = facts
+        .decision
+        .as_ref()
+        .filter(|decision| decision.verdict == "alpenglow")
+    {
         return fold(&under_alpenglow(facts, decision, names)).join("\n") + "\n";
     }
     let (whose, decided) = (fold(&whose(facts, names)), fold(&decided(facts, now)));
     let left = room.lines.saturating_sub(whose.len() + decided.len() + GAPS);
-    let parts =
-        if left < STACK_LINES_MIN { vec![decided] } else { vec![whose, stack(facts, left, room.columns), decided] };
+    let parts = if left < STACK_LINES_MIN {
+        vec![decided]
+    } else {
+        vec![whose, stack(facts, left, room.columns), decided]
+    };
     let parts = parts.iter().filter(|part| !part.is_empty()).map(|part| part.join("\n"));
     parts.collect::<Vec<_>>().join("\n\n") + "\n"
 }
 
 fn under_alpenglow(facts: &TowerFacts, decision: &LastDecision, names: &Names<'_>) -> String {
     let (whose, root) = (whose(facts, names), facts.root.unwrap_or_default());
-    format!("{whose}\nconsensus     {}\nfinalized     {root}\nbuilds on     {}", decision.why, decision.builds_on)
+    format!(
+        "{whose}\nconsensus     {}\nfinalized     {root}\nbuilds on     {}",
+        decision.why, decision.builds_on
+    )
 }
 
 fn whose(facts: &TowerFacts, names: &Names<'_>) -> String {
     let account = facts.vote_account.as_deref();
-    let follows = if facts.votes.is_empty() { "none: this is a non-voting node" } else { "unknown" };
-    format!("node          {}\nvote account  {}", names.full(&facts.identity), account.unwrap_or(follows))
+    let follows = if facts.votes.is_empty() {
+        "none: this is a non-voting node"
+    } else {
+        "unknown"
+    };
+    format!(
+        "node          {}\nvote account  {}",
+        names.full(&facts.identity),
+        account.unwrap_or(follows)
+    )
 }
 
 /// The votes and the root, within this many lines and columns.
@@ -78,9 +99,15 @@ fn stack(facts: &TowerFacts, lines: usize, columns: usize) -> Vec<String> {
         return vec!["no votes".to_owned()];
     }
     let table = |votes_a_mark: usize| {
-        let votes =
-            facts.votes.iter().enumerate().rev().map(|(place, vote)| cells(vote, note(facts, place), votes_a_mark));
-        let root = facts.root.map(|root| [&root.to_string(), "root", "", "never", "", ""].map(str::to_owned));
+        let votes = facts
+            .votes
+            .iter()
+            .enumerate()
+            .rev()
+            .map(|(place, vote)| cells(vote, note(facts, place), votes_a_mark));
+        let root = facts
+            .root
+            .map(|root| [&root.to_string(), "root", "", "never", "", ""].map(str::to_owned));
         Table::new(HEAD, votes.chain(root).collect())
     };
     let mut table = [table(1), table(2)]
@@ -109,7 +136,11 @@ const HEAD: [Column; 6] = [
 ];
 
 fn cells(vote: &TowerVote, note: &str, votes_a_mark: usize) -> [String; 6] {
-    let TowerVote { slot, confirmation_count: depth, expires } = *vote;
+    let TowerVote {
+        slot,
+        confirmation_count: depth,
+        expires,
+    } = *vote;
     let bar = "#".repeat((depth as usize).div_ceil(votes_a_mark));
     [
         slot.to_string(),
@@ -137,7 +168,11 @@ fn note(facts: &TowerFacts, place: usize) -> &'static str {
 fn decided(facts: &TowerFacts, now: i64) -> String {
     let mut text = String::new();
     if let (Some(hash), Some(newest)) = (&facts.voted_hash, facts.votes.last()) {
-        let cast = if facts.voted_at > 0 { format!(", cast {} ago", age(now - facts.voted_at)) } else { String::new() };
+        let cast = if facts.voted_at > 0 {
+            format!(", cast {} ago", age(now - facts.voted_at))
+        } else {
+            String::new()
+        };
         let _ = writeln!(text, "latest vote   {}, bank hash {hash}{cast}", newest.slot);
     }
     let Some(decision) = &facts.decision else { return text };
@@ -161,7 +196,11 @@ fn decided(facts: &TowerFacts, now: i64) -> String {
     // A reason that is given above is not repeated, and slots up to the root do not matter any more.
     let again = |slot: u64, why: &str| why == decision.why || facts.root.is_some_and(|root| slot <= root);
     if let Some(abstained) = facts.abstained.as_ref().filter(|it| !again(it.slot, &it.why)) {
-        let _ = writeln!(text, "last refused  {} ({}): {}", abstained.slot, abstained.reason, abstained.why);
+        let _ = writeln!(
+            text,
+            "last refused  {} ({}): {}",
+            abstained.slot, abstained.reason, abstained.why
+        );
     }
     text
 }
@@ -182,7 +221,11 @@ mod tests {
     use sundog_types::consensus_report::Abstention;
 
     fn vote(slot: u64, depth: u32) -> TowerVote {
-        TowerVote { slot, confirmation_count: depth, expires: slot + (1 << depth) }
+        TowerVote {
+            slot,
+            confirmation_count: depth,
+            expires: slot + (1 << depth),
+        }
     }
 
     fn facts() -> TowerFacts {
@@ -201,7 +244,11 @@ mod tests {
                 builds_on: 8,
                 builds_because: "own_fork".into(),
             }),
-            abstained: Some(Abstention { slot: 9, reason: "switch".into(), why: "it is on another fork".into() }),
+            abstained: Some(Abstention {
+                slot: 9,
+                reason: "switch".into(),
+                why: "it is on another fork".into(),
+            }),
         }
     }
 
@@ -227,8 +274,17 @@ builds on     8: the heaviest block on the last voted fork, as the node cannot s
     #[test]
     fn under_alpenglow_a_voting_node_shows_its_last_vote_and_no_table_of_lockouts() {
         let why = "Alpenglow has no tower or lockouts; its last vote is finalize in slot 8".to_owned();
-        let decision = LastDecision { verdict: "alpenglow".into(), why, builds_on: 8, ..LastDecision::default() };
-        let facts = TowerFacts { votes: Vec::new(), decision: Some(decision), ..facts() };
+        let decision = LastDecision {
+            verdict: "alpenglow".into(),
+            why,
+            builds_on: 8,
+            ..LastDecision::default()
+        };
+        let facts = TowerFacts {
+            votes: Vec::new(),
+            decision: Some(decision),
+            ..facts()
+        };
         let expected = "\
 node          Node
 vote account  Account
@@ -242,7 +298,12 @@ builds on     8
     /// A full tower of a node whose last decision has a long explanation.
     fn full() -> TowerFacts {
         let votes: Vec<_> = (0..31).map(|n| vote(100 + u64::from(n), 31 - n)).collect();
-        let mut facts = TowerFacts { votes, landed: Some(129), voted_hash: Some("H".repeat(44)), ..facts() };
+        let mut facts = TowerFacts {
+            votes,
+            landed: Some(129),
+            voted_hash: Some("H".repeat(44)),
+            ..facts()
+        };
         let decision = facts.decision.as_mut().expect("one");
         decision.why =
             "only 50.0 % of the stake voted for 306, and a vote on top would lock that deep; two thirds are needed"
@@ -259,8 +320,14 @@ builds on     8
         let expected = " 100     31  2147483648   2147483748  ###############################  the next root\n";
         assert!(text.contains(expected), "{text}");
         assert!(text.contains("cast 3 h ago\n"), "{text}");
-        assert!(text.contains("heaviest      9: voted for 130, waits for a newer block\n"), "{text}");
-        assert!(text.contains("last refused  9 (switch): it is on another fork\n"), "{text}");
+        assert!(
+            text.contains("heaviest      9: voted for 130, waits for a newer block\n"),
+            "{text}"
+        );
+        assert!(
+            text.contains("last refused  9 (switch): it is on another fork\n"),
+            "{text}"
+        );
     }
 
     #[test]
@@ -268,7 +335,10 @@ builds on     8
         for (lines, columns) in [(23, 79), (23, 59), (12, 79), (12, 59), (49, 199)] {
             let text = page(&full(), &Names(None), 1_000, Room { lines, columns });
             assert!(text.lines().count() <= lines, "{lines} x {columns}:\n{text}");
-            assert!(text.lines().all(|line| line.chars().count() <= columns), "{lines} x {columns}:\n{text}");
+            assert!(
+                text.lines().all(|line| line.chars().count() <= columns),
+                "{lines} x {columns}:\n{text}"
+            );
             let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
             let why = "not voting (switch): only 50.0 % of the stake voted for 306, and a vote on top would lock";
             assert!(words.contains(why), "{lines} x {columns}:\n{text}");
@@ -288,7 +358,11 @@ slot  depth     lockout  expiry slot
 
     #[test]
     fn a_node_without_votes_has_a_page_too() {
-        let facts = TowerFacts { identity: "Node".into(), root: Some(0), ..TowerFacts::default() };
+        let facts = TowerFacts {
+            identity: "Node".into(),
+            root: Some(0),
+            ..TowerFacts::default()
+        };
         let expected = "\
 node          Node
 vote account  none: this is a non-voting node

@@ -106,8 +106,14 @@ impl Spread {
             blocks::entries(nodes, slot)?.map_or((None, None), |block| (block.ledger_slot, block.invalid));
         let mut timelines = query::shreds(slot).ask(nodes)?;
         // A node that has missed a time travel gives this number to another block.
-        timelines.retain(|timeline| ledger_slot.zip(timeline.ledger_slot).is_none_or(|(best, own)| best == own));
-        let Some(first) = timelines.iter().min_by_key(|timeline| timeline.first_unix_ms) else { return Ok(None) };
+        timelines.retain(|timeline| {
+            ledger_slot
+                .zip(timeline.ledger_slot)
+                .is_none_or(|(best, own)| best == own)
+        });
+        let Some(first) = timelines.iter().min_by_key(|timeline| timeline.first_unix_ms) else {
+            return Ok(None);
+        };
         let mut spread = Self {
             slot,
             leader: names.of_identity(&first.leader).to_owned(),
@@ -134,17 +140,28 @@ impl Spread {
                     *senders.entry(names.of_identity(from).to_owned()).or_default() += 1;
                 }
             }
-            spread.hops.extend(senders.into_iter().map(|(from, shreds)| Hop { from, to: name.clone(), shreds }));
+            spread.hops.extend(senders.into_iter().map(|(from, shreds)| Hop {
+                from,
+                to: name.clone(),
+                shreds,
+            }));
             spread.data_shreds = spread.data_shreds.max(data_shreds.values().sum());
             spread.padding_shreds = spread.padding_shreds.max(timeline.padding_shreds);
             spread.truncated |= timeline.left_out > 0;
 
             let first_ms = timeline.first_unix_ms - first.first_unix_ms;
             let complete_ms = timeline.complete_ms.map(|ms| first_ms.saturating_add(ms.into()));
-            spread.nodes.push(Receiver { name, first_ms, complete_ms, data_shreds });
+            spread.nodes.push(Receiver {
+                name,
+                first_ms,
+                complete_ms,
+                data_shreds,
+            });
         }
         spread.nodes.sort_by_key(|node| node.name != spread.leader);
-        spread.hops.sort_by_key(|hop| (Reverse(hop.shreds), hop.from != spread.leader));
+        spread
+            .hops
+            .sort_by_key(|hop| (Reverse(hop.shreds), hop.from != spread.leader));
         Ok(Some(spread))
     }
 
@@ -160,15 +177,30 @@ impl Spread {
             "A set has 32 data and 32 coding shreds, and any 32 of them recover the rest.".to_owned(),
         ];
         if self.padding_shreds > 0 {
-            let rest = if self.direct { "which nodes fill in without receiving it" } else { "which fills up the sets" };
-            lines.push(format!("{} of the data shreds are empty padding, {rest}.", grouped(self.padding_shreds)));
+            let rest = if self.direct {
+                "which nodes fill in without receiving it"
+            } else {
+                "which fills up the sets"
+            };
+            lines.push(format!(
+                "{} of the data shreds are empty padding, {rest}.",
+                grouped(self.padding_shreds)
+            ));
         }
-        if self.nodes.iter().any(|node| node.data_shreds.contains_key(&ArrivalPath::Recovered)) {
+        if self
+            .nodes
+            .iter()
+            .any(|node| node.data_shreds.contains_key(&ArrivalPath::Recovered))
+        {
             lines.push(
                 "A node recovers a set as soon as it can, so a recovered shred may only have been late.".to_owned(),
             );
         }
-        lines.extend(self.invalid.iter().map(|invalid| format!("This block is invalid: {}.", invalid.why)));
+        lines.extend(
+            self.invalid
+                .iter()
+                .map(|invalid| format!("This block is invalid: {}.", invalid.why)),
+        );
         lines
     }
 
@@ -184,7 +216,11 @@ impl Spread {
             Column::left("data shreds", 0),
         ];
         let mut rows: Vec<_> = self.nodes.iter().map(Receiver::row).collect();
-        rows.extend(self.missing.iter().map(|name| [name, "", "", "no record of this block"].map(str::to_owned)));
+        rows.extend(
+            self.missing
+                .iter()
+                .map(|name| [name, "", "", "no record of this block"].map(str::to_owned)),
+        );
         lines.extend(Table::new(columns, rows).lines(Screen::now().columns()));
 
         let Some(busiest) = self.hops.first() else { return lines };
@@ -193,7 +229,12 @@ impl Spread {
             let kind = if from == leader { "broadcast" } else { "retransmit" };
             [format!("{from} → {to}"), kind.to_owned(), grouped(*shreds), bar]
         };
-        let columns = [Column::left("hop", 0), Column::left("", 1), Column::right("shreds", 0), Column::left("", 2)];
+        let columns = [
+            Column::left("hop", 0),
+            Column::left("", 1),
+            Column::right("shreds", 0),
+            Column::left("", 2),
+        ];
         lines.push(String::new());
         lines.extend(
             Table::new(columns, self.hops.iter().take(HOPS_MAX).map(row).collect()).lines(Screen::now().columns()),
@@ -218,9 +259,18 @@ impl Receiver {
         ];
         let mut counts = Vec::new();
         for (how, verb) in VERBS {
-            counts.extend(self.data_shreds.get(&how).map(|count| format!("{} {verb}", grouped(*count))));
+            counts.extend(
+                self.data_shreds
+                    .get(&how)
+                    .map(|count| format!("{} {verb}", grouped(*count))),
+            );
         }
         let time = |ms| format!("{} ms", grouped(ms));
-        [self.name.clone(), time(self.first_ms), self.complete_ms.map_or("never".to_owned(), time), counts.join(", ")]
+        [
+            self.name.clone(),
+            time(self.first_ms),
+            self.complete_ms.map_or("never".to_owned(), time),
+            counts.join(", "),
+        ]
     }
 }

@@ -17,11 +17,16 @@ impl Example {
         let line = line.trim();
         let start = line.find(" (").filter(|_| line.ends_with(')')).unwrap_or(line.len());
         let (command, remark) = line.split_at(start);
-        Self { command: command.trim_end().to_owned(), remark: remark.trim_start().to_owned() }
+        Self {
+            command: command.trim_end().to_owned(),
+            remark: remark.trim_start().to_owned(),
+        }
     }
 
     fn runs(&self, path: &str) -> bool {
-        self.command.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
+        self.command
+            .strip_prefix(path)
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
     }
 }
 
@@ -32,11 +37,16 @@ pub(crate) fn shared() -> Vec<Example> {
 
 fn paragraphs(command: &Command) -> Vec<String> {
     let text = command.get_after_help().map(ToString::to_string).unwrap_or_default();
-    text.split("\n\n").filter(|paragraph| !paragraph.trim().is_empty()).map(str::to_owned).collect()
+    text.split("\n\n")
+        .filter(|paragraph| !paragraph.trim().is_empty())
+        .map(str::to_owned)
+        .collect()
 }
 
 fn example_lines(paragraph: &str) -> Option<&str> {
-    paragraph.strip_prefix("Examples:\n").or_else(|| paragraph.strip_prefix("Example:\n"))
+    paragraph
+        .strip_prefix("Examples:\n")
+        .or_else(|| paragraph.strip_prefix("Example:\n"))
 }
 
 /// The command's own examples, or else the inherited ones that run it. `path` is its full name, such as `sundog sim`.
@@ -71,12 +81,22 @@ pub(crate) fn notes(command: &Command) -> Vec<String> {
 /// The examples as indented lines. A remark that does not fit is left out, and a long command continues after a `\`.
 pub(crate) fn lines(examples: &[Example], columns: usize) -> Vec<String> {
     let with_remark = examples.iter().filter(|example| !example.remark.is_empty());
-    let aligned = with_remark.map(|example| example.command.len()).max().unwrap_or_default();
+    let aligned = with_remark
+        .map(|example| example.command.len())
+        .max()
+        .unwrap_or_default();
     let mut lines = Vec::new();
     for Example { command, remark } in examples {
-        let forms =
-            [format!("  {command:aligned$}  {remark}"), format!("  {command}  {remark}"), format!("  {command}")];
-        match forms.iter().map(|form| form.trim_end()).find(|form| form.chars().count() <= columns) {
+        let forms = [
+            format!("  {command:aligned$}  {remark}"),
+            format!("  {command}  {remark}"),
+            format!("  {command}"),
+        ];
+        match forms
+            .iter()
+            .map(|form| form.trim_end())
+            .find(|form| form.chars().count() <= columns)
+        {
             Some(form) => lines.push(form.to_owned()),
             None => {
                 let continued = format!("  {}", wrapped(command, columns - 6, "").join(" \\\n    "));

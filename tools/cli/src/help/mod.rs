@@ -23,7 +23,12 @@ pub(crate) fn for_arguments(mut command: Command, arguments: &[OsString]) -> Opt
     let has = |word: &str| arguments.iter().skip(1).any(|argument| argument == word);
     let is_long = !has("-h") && (has("--help") || has("help"));
     let command = if is_long {
-        with_long_help(with_commands_by_task(command, columns()), "sundog", &examples::shared(), columns())
+        with_long_help(
+            with_commands_by_task(command, columns()),
+            "sundog",
+            &examples::shared(),
+            columns(),
+        )
     } else {
         let unbuilt = command.clone();
         // Building adds the global options and the full names to each subcommand.
@@ -37,7 +42,10 @@ fn columns() -> usize {
     // A screen keeps its last column free, and has no limit in a pipe.
     let terminal = Screen::now().columns().checked_add(1);
     let variable = || std::env::var("COLUMNS").ok()?.parse().ok();
-    terminal.or_else(variable).unwrap_or(COLUMNS.1).clamp(COLUMNS.0, COLUMNS.1)
+    terminal
+        .or_else(variable)
+        .unwrap_or(COLUMNS.1)
+        .clamp(COLUMNS.0, COLUMNS.1)
 }
 
 fn with_short_help(command: Command, built: &Command, inherited: &[Example], columns: usize) -> Command {

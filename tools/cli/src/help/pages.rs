@@ -15,16 +15,27 @@ pub(crate) const REST: &str = "*";
 impl Group {
     pub(crate) fn names(&self) -> impl Iterator<Item = &'static str> {
         let lists = self.lists.iter().map(|(_, names)| *names);
-        lists.chain([self.rows]).flat_map(str::split_whitespace).filter(|name| *name != REST)
+        lists
+            .chain([self.rows])
+            .flat_map(str::split_whitespace)
+            .filter(|name| *name != REST)
     }
 }
 
 const fn rows(heading: &'static str, rows: &'static str) -> Group {
-    Group { heading, rows, lists: &[] }
+    Group {
+        heading,
+        rows,
+        lists: &[],
+    }
 }
 
 const fn lists(heading: &'static str, lists: &'static [(&'static str, &'static str)]) -> Group {
-    Group { heading, rows: "", lists }
+    Group {
+        heading,
+        rows: "",
+        lists,
+    }
 }
 
 /// The pages that are grouped by hand. What a page does not name is left to `--help`.
@@ -43,9 +54,15 @@ pub(crate) const GROUPED: &[(&str, &[Group])] = &[
 ];
 
 pub(crate) const SUNDOG: &[Group] = &[
-    rows("Build and test an app", "localnet status airdrop explain test coverage compare anchor"),
+    rows(
+        "Build and test an app",
+        "localnet status airdrop explain test coverage compare anchor",
+    ),
     rows("Rehearse failures", "scenario sim"),
-    rows("Watch the mechanisms", "trace gulfstream poh turbine gossip tower forks monitor"),
+    rows(
+        "Watch the mechanisms",
+        "trace gulfstream poh turbine gossip tower forks monitor",
+    ),
     lists(
         "More",
         &[
@@ -69,7 +86,10 @@ const LOCALNET: &[Group] = &[
             ("Nodes", "kill restart pause resume add set-identity"),
             ("Faults", "partition link lag skip equivocate flood heal"),
             ("State", "save restore export-snapshot save-dashboard"),
-            ("Cheatcodes", "set-account set-token-account write-program time-travel activate-feature"),
+            (
+                "Cheatcodes",
+                "set-account set-token-account write-program time-travel activate-feature",
+            ),
         ],
     ),
 ];
@@ -118,13 +138,19 @@ const LEDGER: &[Group] = &[
 ];
 
 const SIM: &[Group] = &[
-    rows("Run a cluster", "--seed --validators --slots --loss --alpenglow --save-dashboard"),
+    rows(
+        "Run a cluster",
+        "--seed --validators --slots --loss --alpenglow --save-dashboard",
+    ),
     rows("Search for violations", "--chaos --seeds --whole"),
     rows("Measure a large cluster", "network turbine gossip"),
 ];
 
 const SIM_NETWORK: &[Group] = &[
-    rows("Cluster", "--stakes --validators --alpenglow --compare --offline --slots"),
+    rows(
+        "Cluster",
+        "--stakes --validators --alpenglow --compare --offline --slots",
+    ),
     lists(
         "More options",
         &[

@@ -61,7 +61,10 @@ pub(crate) fn all_subcommands(command: &Command, groups: &[Group], columns: usiz
     let mut sections = Vec::new();
     for group in groups {
         for &(task, names) in [(group.heading, group.rows)].iter().chain(group.lists) {
-            let rows = expanded(command, names, groups).into_iter().filter_map(|name| row(command, name)).collect();
+            let rows = expanded(command, names, groups)
+                .into_iter()
+                .filter_map(|name| row(command, name))
+                .collect();
             let lines = Section { heading: task, rows }.lines(columns);
             if !lines.is_empty() {
                 sections.push(format!("{}\n{}", heading(command, task), lines.join("\n")));
@@ -77,12 +80,17 @@ fn expanded<'a>(command: &'a Command, names: &'a str, groups: &[Group]) -> Vec<&
         return names.split_whitespace().collect();
     }
     let all = visible_subcommands(command).map(Command::get_name);
-    all.filter(|name| !groups.iter().flat_map(Group::names).any(|listed| listed == *name)).collect()
+    all.filter(|name| !groups.iter().flat_map(Group::names).any(|listed| listed == *name))
+        .collect()
 }
 
 /// The summary, the examples and the usage.
 fn head(command: &Command, examples: &[Example], columns: usize) -> Vec<String> {
-    let mut lines = wrapped(&command.get_about().map(ToString::to_string).unwrap_or_default(), columns, "");
+    let mut lines = wrapped(
+        &command.get_about().map(ToString::to_string).unwrap_or_default(),
+        columns,
+        "",
+    );
     if !examples.is_empty() {
         lines.extend([String::new(), heading(command, "Examples")]);
         lines.extend(examples::lines(&examples[..examples.len().min(EXAMPLES_MAX)], columns));
@@ -90,8 +98,15 @@ fn head(command: &Command, examples: &[Example], columns: usize) -> Vec<String> 
     lines.push(String::new());
     let usage = command.clone().render_usage().to_string();
     let forms = usage.trim_start_matches("Usage:").lines();
-    for (index, line) in forms.flat_map(|form| wrapped(form, columns - "Usage: ".len(), "")).enumerate() {
-        let label = if index == 0 { heading(command, "Usage") } else { " ".repeat("Usage:".len()) };
+    for (index, line) in forms
+        .flat_map(|form| wrapped(form, columns - "Usage: ".len(), ""))
+        .enumerate()
+    {
+        let label = if index == 0 {
+            heading(command, "Usage")
+        } else {
+            " ".repeat("Usage:".len())
+        };
         lines.push(format!("{label} {line}"));
     }
     lines
@@ -111,9 +126,18 @@ impl Section {
             args.into_iter().map(|arg| argument_row(arg, detail)).collect()
         };
         [
-            Self { heading: "Commands", rows: visible_subcommands(command).map(subcommand_row).collect() },
-            Self { heading: "Arguments", rows: rows(true) },
-            Self { heading: "Options", rows: rows(false) },
+            Self {
+                heading: "Commands",
+                rows: visible_subcommands(command).map(subcommand_row).collect(),
+            },
+            Self {
+                heading: "Arguments",
+                rows: rows(true),
+            },
+            Self {
+                heading: "Options",
+                rows: rows(false),
+            },
         ]
     }
 
@@ -123,12 +147,18 @@ impl Section {
         for (label, names) in group.lists {
             rows.push(((*label).to_owned(), expanded(command, names, groups).join(", ")));
         }
-        Self { heading: group.heading, rows }
+        Self {
+            heading: group.heading,
+            rows,
+        }
     }
 
     fn lines(&self, columns: usize) -> Vec<String> {
         let lengths = self.rows.iter().map(|(label, _)| label.len());
-        let width = lengths.filter(|length| *length <= LABEL_MAX.min(columns / 3)).max().unwrap_or(4);
+        let width = lengths
+            .filter(|length| *length <= LABEL_MAX.min(columns / 3))
+            .max()
+            .unwrap_or(4);
         let mut lines = Vec::new();
         for (label, text) in &self.rows {
             let mut label = label.as_str();
@@ -144,11 +174,15 @@ impl Section {
 }
 
 pub(crate) fn visible_subcommands(command: &Command) -> impl Iterator<Item = &Command> {
-    command.get_subcommands().filter(|child| !child.is_hide_set() && child.get_name() != "help")
+    command
+        .get_subcommands()
+        .filter(|child| !child.is_hide_set() && child.get_name() != "help")
 }
 
 pub(crate) fn visible_args(command: &Command) -> impl Iterator<Item = &Arg> {
-    command.get_arguments().filter(|arg| !arg.is_hide_set() && !matches!(arg.get_long(), Some("help" | "version")))
+    command
+        .get_arguments()
+        .filter(|arg| !arg.is_hide_set() && !matches!(arg.get_long(), Some("help" | "version")))
 }
 
 /// The row of a subcommand, of a `--flag`, or of a positional argument by its id.
@@ -160,7 +194,9 @@ pub(crate) fn row(command: &Command, name: &str) -> Option<(String, String)> {
         Some(long) => arg.get_long() == Some(long),
         None => arg.is_positional() && arg.get_id() == name,
     };
-    visible_args(command).find(is_named).map(|arg| argument_row(arg, Detail::FirstSentence))
+    visible_args(command)
+        .find(is_named)
+        .map(|arg| argument_row(arg, Detail::FirstSentence))
 }
 
 fn subcommand_row(command: &Command) -> (String, String) {
@@ -171,10 +207,19 @@ fn subcommand_row(command: &Command) -> (String, String) {
 fn argument_row(arg: &Arg, detail: Detail) -> (String, String) {
     let short = arg.get_short().map(|short| format!("-{short}, ")).unwrap_or_default();
     let help = arg.get_help().map(ToString::to_string).unwrap_or_default();
-    let mut text = if detail == Detail::Full { help } else { first_sentence(&help).to_owned() };
+    let mut text = if detail == Detail::Full {
+        help
+    } else {
+        first_sentence(&help).to_owned()
+    };
     if arg.get_action().takes_values() {
         let values = arg.get_possible_values();
-        let names = Vec::from_iter(values.iter().filter(|value| !value.is_hide_set()).map(|value| value.get_name()));
+        let names = Vec::from_iter(
+            values
+                .iter()
+                .filter(|value| !value.is_hide_set())
+                .map(|value| value.get_name()),
+        );
         if !names.is_empty() {
             text += &format!(" [{}]", names.join(", "));
         }

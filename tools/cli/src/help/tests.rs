@@ -32,25 +32,44 @@ fn every_short_help_fits_on_a_screen_and_starts_with_an_example() {
         let pages = short_pages(Cli::command(), columns);
         assert!(pages.len() > 90, "the walk found only {} commands", pages.len());
         for (path, page) in pages {
-            assert!(page.lines().count() <= short::LINES_MAX, "`{path} -h` is too long at {columns}:\n{page}");
-            assert!(page.lines().all(|line| line.chars().count() <= columns), "`{path} -h` is too wide:\n{page}");
+            assert!(
+                page.lines().count() <= short::LINES_MAX,
+                "`{path} -h` is too long at {columns}:\n{page}"
+            );
+            assert!(
+                page.lines().all(|line| line.chars().count() <= columns),
+                "`{path} -h` is too wide:\n{page}"
+            );
             let first = page.split("\n\n").nth(1).unwrap_or_default();
-            assert!(first.starts_with("Examples:\n"), "`{path}` needs an `Examples:` block in its `after_help`");
+            assert!(
+                first.starts_with("Examples:\n"),
+                "`{path}` needs an `Examples:` block in its `after_help`"
+            );
         }
     }
 }
 
 #[test]
 fn a_new_command_with_too_many_options_is_shortened_to_fit() {
-    let option = |number| Arg::new(format!("o{number}")).long(format!("o{number}")).help("Short. Details follow");
+    let option = |number| {
+        Arg::new(format!("o{number}"))
+            .long(format!("o{number}"))
+            .help("Short. Details follow")
+    };
     let page = |count: usize| {
-        let new = Command::new("new").about("New").after_help("Example:\n  sundog new").args((0..count).map(option));
+        let new = Command::new("new")
+            .about("New")
+            .after_help("Example:\n  sundog new")
+            .args((0..count).map(option));
         short_pages(Command::new("sundog").subcommand(new), 80).remove(1).1
     };
     assert!(page(3).contains("--o2 <o2>  Short. Details follow"), "{}", page(3));
     let long = page(99);
     assert_eq!(long.lines().count(), short::LINES_MAX);
-    assert!(long.contains("--o0 ") && !long.contains("Details") && long.contains("`sundog new --help`"), "{long}");
+    assert!(
+        long.contains("--o0 ") && !long.contains("Details") && long.contains("`sundog new --help`"),
+        "{long}"
+    );
 }
 
 #[test]
@@ -81,8 +100,13 @@ fn every_command_and_argument_is_described_in_the_long_help() {
 #[test]
 fn the_long_help_lists_every_command_once_under_a_task() {
     let arguments = ["sundog", "--help"].map(OsString::from);
-    let page = super::for_arguments(Cli::command(), &arguments).expect("help").to_string();
-    assert!(page.contains("\nRun validators:\n  validator ") && !page.contains("Commands:"), "{page}");
+    let page = super::for_arguments(Cli::command(), &arguments)
+        .expect("help")
+        .to_string();
+    assert!(
+        page.contains("\nRun validators:\n  validator ") && !page.contains("Commands:"),
+        "{page}"
+    );
     assert!(page.contains("--version") && page.contains("Examples:"), "{page}");
     for command in short::visible_subcommands(&Cli::command()) {
         let name = command.get_name();
@@ -93,9 +117,14 @@ fn the_long_help_lists_every_command_once_under_a_task() {
 #[test]
 fn the_localnets_long_help_groups_every_command() {
     let arguments = ["sundog", "localnet", "--help"].map(OsString::from);
-    let page = super::for_arguments(Cli::command(), &arguments).expect("help").to_string();
+    let page = super::for_arguments(Cli::command(), &arguments)
+        .expect("help")
+        .to_string();
     let heading = |name: &str| {
-        let sections = Vec::from_iter(page.split("\n\n").filter(|section| section.contains(&format!("\n  {name} "))));
+        let sections = Vec::from_iter(
+            page.split("\n\n")
+                .filter(|section| section.contains(&format!("\n  {name} "))),
+        );
         assert_eq!(sections.len(), 1, "{name} in:\n{page}");
         sections[0].lines().next().unwrap_or_default()
     };
@@ -115,7 +144,11 @@ fn every_example_uses_commands_and_flags_that_exist() {
         all.extend(examples::of(command, &path, &[]));
     }
     for example in all {
-        let line = example.command.split(['|', '>', '&', ';', '\'']).next().unwrap_or_default();
+        let line = example
+            .command
+            .split(['|', '>', '&', ';', '\''])
+            .next()
+            .unwrap_or_default();
         let mut words = Vec::new();
         for word in line.split_whitespace() {
             words.push(OsString::from(match word {
@@ -128,8 +161,10 @@ fn every_example_uses_commands_and_flags_that_exist() {
             && let Err(error) = tree.try_get_matches_from_mut(spellings::normalized(words))
         {
             // Other placeholders and quoted values are not understood here.
-            let is_placeholder =
-                matches!(error.kind(), ErrorKind::ValueValidation | ErrorKind::MissingRequiredArgument);
+            let is_placeholder = matches!(
+                error.kind(),
+                ErrorKind::ValueValidation | ErrorKind::MissingRequiredArgument
+            );
             assert!(is_placeholder, "{}: {error}", example.command);
         }
     }

@@ -41,7 +41,11 @@ impl Asked {
         let dir = directory(self.dir.as_deref());
         let cluster = Cluster::read(&Layout::new(&dir).cluster())?;
         let node = awake(&cluster, &dir, &self.node)?;
-        ensure!(node.client.is_none(), "{} does not run Sundog; choose another --node", node.name);
+        ensure!(
+            node.client.is_none(),
+            "{} does not run Sundog; choose another --node",
+            node.name
+        );
         // Of a Sundog node's services, only gRPC is optional.
         ensure!(
             !service(node).is_empty(),

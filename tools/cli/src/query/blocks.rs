@@ -14,7 +14,12 @@ const SEARCHED_SLOTS: u64 = 64;
 
 /// The best-informed node's report on the entries of a block, and on whether it is valid.
 pub(crate) fn entries(nodes: &Nodes, slot: RpcSlot) -> Result<Option<PohBlock>, Unanswered> {
-    let mut reports = Vec::from_iter(query::poh(slot).ask(nodes)?.into_iter().map(|reply| (reply.node, reply.facts)));
+    let mut reports = Vec::from_iter(
+        query::poh(slot)
+            .ask(nodes)?
+            .into_iter()
+            .map(|reply| (reply.node, reply.facts)),
+    );
     poh::rank(&mut reports);
     Ok(reports.into_iter().next().map(|(_, report)| report.block))
 }
@@ -54,7 +59,11 @@ fn why_absent(nodes: &Nodes, slot: RpcSlot, now: RpcSlot) -> Result<String, Unan
         "slot 0 is the genesis, which no leader produced; try a later slot".to_owned()
     } else if slot >= now {
         format!("slot {slot} has not ended yet; the cluster is in slot {now}")
-    } else if let Some(number) = query::block(slot).ask(nodes)?.iter().find_map(|page| page.namesake_slot) {
+    } else if let Some(number) = query::block(slot)
+        .ask(nodes)?
+        .iter()
+        .find_map(|page| page.namesake_slot)
+    {
         format!("slot {slot} was skipped; after time travel, what the logs call slot {slot} is slot {number}")
     } else {
         format!("slot {slot} was skipped or has been purged; omit the slot to see the newest block")

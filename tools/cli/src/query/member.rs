@@ -47,7 +47,11 @@ impl Member {
     /// The localnet, if there is one: for a ledger, it is two directories above.
     pub(crate) fn cluster(&self) -> Option<Cluster> {
         let of = |dir: &Path| Cluster::read(&Layout::new(dir).cluster()).ok();
-        self.ledger.as_deref().and_then(|ledger| ledger.ancestors().nth(2)).and_then(of).or_else(|| of(&self.dir()))
+        self.ledger
+            .as_deref()
+            .and_then(|ledger| ledger.ancestors().nth(2))
+            .and_then(of)
+            .or_else(|| of(&self.dir()))
     }
 
     /// The URL at which the node serves something. The localnet is looked up each time, so that a live view survives
@@ -66,7 +70,10 @@ impl Member {
 
     fn absent(&self) -> anyhow::Error {
         let (dir, node) = (self.dir(), &self.node);
-        let (dir, name) = (Layout::new(&dir).shown(), if node.parse::<usize>().is_ok() { "node-" } else { "" });
+        let (dir, name) = (
+            Layout::new(&dir).shown(),
+            if node.parse::<usize>().is_ok() { "node-" } else { "" },
+        );
         anyhow!(
             "no localnet is running in {dir}; start one, pass its --dir, or read a stopped node with --ledger \
              {dir}/{name}{node}/ledger"
@@ -76,7 +83,11 @@ impl Member {
 
 /// The flag that names this directory on a command line; empty for the usual one.
 pub(crate) fn dir_flag(dir: &Path) -> String {
-    if dir == Path::new(USUAL_DIR) { String::new() } else { format!(" --dir {}", quoted(&dir.to_string_lossy())) }
+    if dir == Path::new(USUAL_DIR) {
+        String::new()
+    } else {
+        format!(" --dir {}", quoted(&dir.to_string_lossy()))
+    }
 }
 
 /// The node with this name, number or host name, if it can answer.
@@ -111,7 +122,12 @@ pub(crate) fn awake<'a>(cluster: &'a Cluster, dir: &Path, node: &str) -> anyhow:
 /// The JSON-RPC URL for a call that any running Sundog node can take.
 pub(crate) fn any_rpc(layout: &Layout) -> anyhow::Result<String> {
     let cluster = Cluster::read(&layout.cluster())?;
-    Ok(cluster.own_awake().next().with_context(|| none_awake(&cluster))?.rpc.clone())
+    Ok(cluster
+        .own_awake()
+        .next()
+        .with_context(|| none_awake(&cluster))?
+        .rpc
+        .clone())
 }
 
 /// Checks that the node that serves this URL can answer, as far as the localnet knows it.
@@ -127,7 +143,10 @@ pub(crate) fn awake_at(cluster: &Cluster, dir: &Path, url: &str) -> anyhow::Resu
 fn is_awake(cluster: &Cluster, dir: &Path, at: usize) -> anyhow::Result<()> {
     if cluster.network.paused.contains(&at) {
         let name = &cluster.nodes[at].name;
-        bail!("{name} is paused and cannot respond; resume it with `sundog localnet resume {at}{}`", dir_flag(dir));
+        bail!(
+            "{name} is paused and cannot respond; resume it with `sundog localnet resume {at}{}`",
+            dir_flag(dir)
+        );
     }
     Ok(())
 }
@@ -155,7 +174,12 @@ pub(crate) mod tests {
 
     #[test]
     fn a_node_is_found_by_name_or_number() {
-        let found = |node: &str| awake(&cluster(), Path::new(USUAL_DIR), node).expect("it runs").metrics.clone();
+        let found = |node: &str| {
+            awake(&cluster(), Path::new(USUAL_DIR), node)
+                .expect("it runs")
+                .metrics
+                .clone()
+        };
         assert_eq!(found("node-0"), "http://127.0.0.1:8902/metrics");
         assert_eq!(found("node-1"), "http://127.0.0.1:8912/metrics");
         assert_eq!(found("1"), found("node-1"));
@@ -163,7 +187,11 @@ pub(crate) mod tests {
 
     #[test]
     fn who_cannot_answer_is_not_asked_and_what_to_do_is_said_with_the_directory() {
-        let refused = |dir: &str, node: &str| awake(&cluster(), Path::new(dir), node).expect_err("refused").to_string();
+        let refused = |dir: &str, node: &str| {
+            awake(&cluster(), Path::new(dir), node)
+                .expect_err("refused")
+                .to_string()
+        };
         let unknown = "there is no node node-4; --node takes one of node-0, node-1, node-2, node-3";
         assert_eq!(refused(USUAL_DIR, "node-4"), unknown);
         let stopped = refused("here", "3");
@@ -178,6 +206,9 @@ pub(crate) mod tests {
         let there = paused.replace("resume 2", "resume 2 --dir here");
         assert_eq!(at("http://127.0.0.1:8919/"), Err(there.clone()));
         assert_eq!(at("http://127.0.0.1:8922"), Err(there));
-        assert_eq!((at("http://127.0.0.1:8899"), at("http://127.0.0.1:1")), (Ok(()), Ok(())));
+        assert_eq!(
+            (at("http://127.0.0.1:8899"), at("http://127.0.0.1:1")),
+            (Ok(()), Ok(()))
+        );
     }
 }

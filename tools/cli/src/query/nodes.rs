@@ -31,7 +31,10 @@ impl Target {
     /// A `sundog` command for the same cluster. A URL is not repeated, because it may hold a token.
     pub(crate) fn command(&self, words: &str) -> String {
         let dir = self.dir.as_deref().map(member::dir_flag).unwrap_or_default();
-        format!("`sundog {words}{dir}{}`", if self.url.is_some() { " --url URL" } else { "" })
+        format!(
+            "`sundog {words}{dir}{}`",
+            if self.url.is_some() { " --url URL" } else { "" }
+        )
     }
 
     /// Shows a view of the nodes behind the URL, or else of the localnet.
@@ -40,9 +43,17 @@ impl Target {
             Some(url) => servers::behind(url)?,
             None => Nodes::read(&self.layout())?,
         };
-        let shown = if nodes.servers.is_empty() { Err(Unanswered(nodes.silent()).into()) } else { view(&nodes) };
+        let shown = if nodes.servers.is_empty() {
+            Err(Unanswered(nodes.silent()).into())
+        } else {
+            view(&nodes)
+        };
 
-        if let Some(silence) = shown.as_ref().err().and_then(|error| error.downcast_ref::<Unanswered>()) {
+        if let Some(silence) = shown
+            .as_ref()
+            .err()
+            .and_then(|error| error.downcast_ref::<Unanswered>())
+        {
             let remedy = if self.url.is_some() {
                 "check --url".to_owned()
             } else {

@@ -21,7 +21,10 @@ pub(crate) struct SlotReader {
 
 impl SlotReader {
     pub(crate) fn of_node(client: &Client) -> Result<Self, RequestError> {
-        Ok(Self { numbering: client.numbering()?, tip: client.ledger_slot(Commitment::Processed)? })
+        Ok(Self {
+            numbering: client.numbering()?,
+            tip: client.ledger_slot(Commitment::Processed)?,
+        })
     }
 
     /// A stopped node knows the time travels up to its root.
@@ -29,28 +32,39 @@ impl SlotReader {
         let Some((account, _)) = RootedAccounts::new(Arc::clone(store)).get(&sundog_cheats::TIMELINE) else {
             return Ok(Self::default());
         };
-        let Some(timeline) = sundog_cheats::Timeline::read(&account) else { return Ok(Self::default()) };
+        let Some(timeline) = sundog_cheats::Timeline::read(&account) else {
+            return Ok(Self::default());
+        };
 
         let ledger = Ledger::new(Arc::clone(store));
         let mut tip = ledger.root()?.unwrap_or_default();
         while let Some((slot, _)) = ledger.slots(tip.next(), Slot::new(u64::MAX), 1)?.pop() {
             tip = slot;
         }
-        Ok(Self { numbering: sundog_net::page::numbering_of(&timeline), tip })
+        Ok(Self {
+            numbering: sundog_net::page::numbering_of(&timeline),
+            tip,
+        })
     }
 
     /// A number that the ledger has reached is a ledger slot, and a higher one is RPC's. A note tells the user whenever the
     /// two readings differ.
     pub(crate) fn read(&self, number: u64) -> Slot {
         let literal = Slot::new(number);
-        match self.numbering.slot_of(RpcSlot::new(number)).filter(|slot| *slot != literal && *slot <= self.tip) {
+        match self
+            .numbering
+            .slot_of(RpcSlot::new(number))
+            .filter(|slot| *slot != literal && *slot <= self.tip)
+        {
             None => literal,
             Some(slot) if literal > self.tip => {
                 tell(format_args!("note: RPC's slot {number} is slot {slot} of the ledger"));
                 slot
             }
             Some(slot) => {
-                tell(format_args!("note: this is slot {number} of the ledger; for RPC's slot {number}, pass {slot}"));
+                tell(format_args!(
+                    "note: this is slot {number} of the ledger; for RPC's slot {number}, pass {slot}"
+                ));
                 literal
             }
         }
@@ -65,7 +79,13 @@ mod tests {
     fn a_ledger_slot_keeps_its_meaning_and_a_higher_number_is_read_as_rpcs() {
         sundog_terminal::mute();
         let numbering = serde_json::from_str(r#"{"first": 0, "jumps": [{"slot": 10, "offset": 50}]}"#).unwrap();
-        let reader = SlotReader { numbering, tip: Slot::new(80) };
-        assert_eq!([5, 30, 70, 80, 81, 130, 131].map(|number| reader.read(number).get()), [5, 30, 70, 80, 31, 80, 131]);
+        let reader = SlotReader {
+            numbering,
+            tip: Slot::new(80),
+        };
+        assert_eq!(
+            [5, 30, 70, 80, 81, 130, 131].map(|number| reader.read(number).get()),
+            [5, 30, 70, 80, 31, 80, 131]
+        );
     }
 }

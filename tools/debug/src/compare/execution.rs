@@ -27,7 +27,9 @@ pub(super) struct Outcome {
 
 impl Execution {
     pub(super) fn new(replayer: &mut Replayer, recording: Recording) -> Result<Self, String> {
-        let mut trace = replayer.trace(&recording).map_err(|error| format!("it cannot be replayed: {error}"))?;
+        let mut trace = replayer
+            .trace(&recording)
+            .map_err(|error| format!("it cannot be replayed: {error}"))?;
 
         let mut writes = BTreeMap::new();
         for (address, mut account) in std::mem::take(&mut trace.writes) {
@@ -41,19 +43,32 @@ impl Execution {
         }
 
         let error = trace.verdict.status.as_ref().err().map(ToString::to_string);
-        let outcome = Outcome { error, writes, return_data: trace.return_data.take() };
-        Ok(Self { recording, trace, outcome })
+        let outcome = Outcome {
+            error,
+            writes,
+            return_data: trace.return_data.take(),
+        };
+        Ok(Self {
+            recording,
+            trace,
+            outcome,
+        })
     }
 
     /// The transaction's own instructions that ran, without precompiles.
     pub(super) fn instructions(&self) -> impl Iterator<Item = &Invocation> {
-        self.trace.invocations.iter().filter(|invocation| invocation.caller.is_none())
+        self.trace
+            .invocations
+            .iter()
+            .filter(|invocation| invocation.caller.is_none())
     }
 
     /// The accounts that the two leave in different states, each with this state and the other's.
     pub(super) fn differing<'a>(&'a self, other: &'a Self) -> Vec<(Pubkey, [Option<&'a Account>; 2])> {
         let written = BTreeSet::from_iter(self.outcome.writes.keys().chain(other.outcome.writes.keys()));
-        let states = written.into_iter().map(|address| (*address, [self.state(address), other.state(address)]));
+        let states = written
+            .into_iter()
+            .map(|address| (*address, [self.state(address), other.state(address)]));
         states.filter(|(_, [own, other])| own != other).collect()
     }
 
@@ -68,23 +83,36 @@ impl Execution {
     pub(super) fn difference(&self, after: &Self, idls: &mut Idls) -> Option<Difference> {
         let mut difference = Difference::default();
         if self.outcome.error != after.outcome.error {
-            difference.error = Some(Values { before: self.error(idls), after: after.error(idls) });
+            difference.error = Some(Values {
+                before: self.error(idls),
+                after: after.error(idls),
+            });
             return Some(difference);
         }
 
         for (address, [old, new]) in self.differing(after) {
             let changes = Changes::between(old, new, idls);
-            difference.accounts.push(AccountDifference { address: address.to_string(), changes });
+            difference.accounts.push(AccountDifference {
+                address: address.to_string(),
+                changes,
+            });
         }
 
         let [old, new] = [self, after].map(|side| side.outcome.return_data.as_ref());
         if old != new {
             let is_from_another = old.zip(new).is_some_and(|(old, new)| old.program_id != new.program_id);
             let shown = |returned: &ReturnData| {
-                let source = if is_from_another { format!(" from {}", returned.program_id) } else { String::new() };
+                let source = if is_from_another {
+                    format!(" from {}", returned.program_id)
+                } else {
+                    String::new()
+                };
                 format!("0x{}{source}", hex::encode(&returned.data))
             };
-            difference.return_data = Some(Values { before: old.map(shown), after: new.map(shown) });
+            difference.return_data = Some(Values {
+                before: old.map(shown),
+                after: new.map(shown),
+            });
         }
         (!difference.accounts.is_empty() || difference.return_data.is_some()).then_some(difference)
     }
@@ -95,11 +123,27 @@ impl Execution {
             return self.outcome.error.clone();
         };
         let mut name = || {
-            let InstructionError::Custom(code) = error else { return None };
-            let program = self.trace.invocations.iter().rfind(|invocation| invocation.error.is_some())?.program;
-            let own = idls.get(&program).and_then(|idl| Some(idl.describe_error(*code)?.0.to_owned()));
-            Some(format!(" ({})", own.or_else(|| Some(stock::name_error(&program, error)?.0))?))
+            let InstructionError::Custom(code) = error else {
+                return None;
+            };
+            let program = self
+                .trace
+                .invocations
+                .iter()
+                .rfind(|invocation| invocation.error.is_some())?
+                .program;
+            let own = idls
+                .get(&program)
+                .and_then(|idl| Some(idl.describe_error(*code)?.0.to_owned()));
+            Some(format!(
+                " ({})",
+                own.or_else(|| Some(stock::name_error(&program, error)?.0))?
+            ))
         };
-        Some(format!("instruction {}: {error}{}", u16::from(*index) + 1, name().unwrap_or_default()))
+        Some(format!(
+            "instruction {}: {error}{}",
+            u16::from(*index) + 1,
+            name().unwrap_or_default()
+        ))
     }
 }

@@ -73,16 +73,25 @@ impl Upcoming {
     }
 
     pub(super) fn report(&self, has_transactions: bool) -> Gates {
-        let unused =
-            if has_transactions { "the suite's chain already has them" } else { "no transaction was compared" };
+        let unused = if has_transactions {
+            "the suite's chain already has them"
+        } else {
+            "no transaction was compared"
+        };
         let mut by_reason = IndexMap::<_, Vec<_>>::new();
         for gate in inactive().filter(|gate| !self.tried.contains(gate.name)) {
-            by_reason.entry(obstacle(gate).unwrap_or(unused)).or_default().push(gate.name);
+            by_reason
+                .entry(obstacle(gate).unwrap_or(unused))
+                .or_default()
+                .push(gate.name);
         }
         Gates {
             mainnet_date: MAINNET_DATE,
             tried: self.tried.iter().copied().collect(),
-            not_tried: by_reason.into_iter().map(|(reason, gates)| Untried { gates, reason }).collect(),
+            not_tried: by_reason
+                .into_iter()
+                .map(|(reason, gates)| Untried { gates, reason })
+                .collect(),
         }
     }
 }

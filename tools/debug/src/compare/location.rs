@@ -47,7 +47,9 @@ pub(super) fn find(
 
 /// A byte that differs, counted from the account's start in a program's input.
 fn offset(states: [Option<&Account>; 2]) -> usize {
-    let [Some(own), Some(other)] = states else { return LAMPORTS_OFFSET };
+    let [Some(own), Some(other)] = states else {
+        return LAMPORTS_OFFSET;
+    };
     match own.data.iter().zip(&other.data).position(|(own, other)| own != other) {
         Some(index) => DATA_OFFSET + index,
         None if own.lamports != other.lamports => LAMPORTS_OFFSET,
@@ -57,7 +59,9 @@ fn offset(states: [Option<&Account>; 2]) -> usize {
 }
 
 fn calls_backward(traced: &Traced) -> impl Iterator<Item = Call<'_>> {
-    (0..traced.trace.invocations.len()).rev().map(|index| traced.call(index))
+    (0..traced.trace.invocations.len())
+        .rev()
+        .map(|index| traced.call(index))
 }
 
 fn last_write(traced: &Traced, account: &Pubkey, offset: usize) -> Option<Place> {
@@ -82,7 +86,11 @@ fn last_write(traced: &Traced, account: &Pubkey, offset: usize) -> Option<Place>
 
 fn last_return(traced: &Traced) -> Option<Place> {
     calls_backward(traced).find_map(|call| {
-        let syscall = call.invocation.syscalls.iter().rfind(|syscall| &*syscall.name == "sol_set_return_data")?;
+        let syscall = call
+            .invocation
+            .syscalls
+            .iter()
+            .rfind(|syscall| &*syscall.name == "sol_set_return_data")?;
         Some(call.place(Some(syscall.step)))
     })
 }
@@ -91,7 +99,10 @@ fn last_return(traced: &Traced) -> Option<Place> {
 fn only_builtin(traced: &Traced) -> Option<Place> {
     let mut calls =
         calls_backward(traced).filter(|call| call.invocation.caller.is_some() && call.last_step().is_none());
-    calls.next().filter(|_| calls.next().is_none()).map(|call| call.place(None))
+    calls
+        .next()
+        .filter(|_| calls.next().is_none())
+        .map(|call| call.place(None))
 }
 
 /// The workspace's own line, or else a function of the program's crate, or else the innermost step.
@@ -99,10 +110,14 @@ fn location(place: Place, is_before: bool) -> Option<Location> {
     let source = place.source.as_ref();
     let own = source.and_then(|source| {
         let at = (Some(&source.file), Some(source.line));
-        place.stack.iter().find(|entry| (entry.frame.file.as_ref(), entry.frame.line) == at)
+        place
+            .stack
+            .iter()
+            .find(|entry| (entry.frame.file.as_ref(), entry.frame.line) == at)
     });
-    let entry =
-        own.or_else(|| place.user_frame()).or_else(|| place.stack.iter().find(|entry| entry.address.is_some()))?;
+    let entry = own
+        .or_else(|| place.user_frame())
+        .or_else(|| place.stack.iter().find(|entry| entry.address.is_some()))?;
 
     let current = source.filter(|source| !source.is_edited);
     let text = current.and_then(|source| source.lines.get(source.line.checked_sub(source.first_line)? as usize));
@@ -110,7 +125,9 @@ fn location(place: Place, is_before: bool) -> Option<Location> {
         program: entry.program_name.clone(),
         function: entry.frame.function.clone(),
         address: entry.address.clone(),
-        file: source.map(|source| source.file.clone()).or_else(|| entry.frame.file.clone()),
+        file: source
+            .map(|source| source.file.clone())
+            .or_else(|| entry.frame.file.clone()),
         line: source.map(|source| source.line).or(entry.frame.line),
         text: text.map(|text| text.trim().to_owned()),
         is_before,

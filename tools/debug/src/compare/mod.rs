@@ -106,8 +106,15 @@ impl Comparer {
             }
 
             let mut result = nodes::recording(node, page.node.0, run.id).and_then(|recording| self.compare(recording));
-            if let Ok(Some(Compared { difference: Some((_, difference)), .. })) = &mut result {
-                difference.signature = run.signature.clone().filter(|text| *text != Signature::default().to_string());
+            if let Ok(Some(Compared {
+                difference: Some((_, difference)),
+                ..
+            })) = &mut result
+            {
+                difference.signature = run
+                    .signature
+                    .clone()
+                    .filter(|text| *text != Signature::default().to_string());
                 (difference.slot, difference.landed) = (run.slot.get(), landed);
             }
             self.transactions.insert(key, Entry { landed, result });
@@ -119,9 +126,15 @@ impl Comparer {
         if let Some(mismatch) = own.recording.verdict.differences(&own.trace.verdict).into_iter().next() {
             return Err(mismatch);
         }
-        let Some(changed) = self.changed(&own) else { return Ok(None) };
+        let Some(changed) = self.changed(&own) else {
+            return Ok(None);
+        };
         let other = Execution::new(&mut self.replayer, changed)?;
-        let [before, after] = if matches!(self.change, Change::Gates(_)) { [&own, &other] } else { [&other, &own] };
+        let [before, after] = if matches!(self.change, Change::Gates(_)) {
+            [&own, &other]
+        } else {
+            [&other, &own]
+        };
 
         let mut units = Vec::new();
         // An instruction that ends early only seems cheaper.
@@ -132,7 +145,10 @@ impl Comparer {
         }
 
         let Some(difference) = before.difference(after, &mut self.programs.idls) else {
-            return Ok(Some(Compared { difference: None, units }));
+            return Ok(Some(Compared {
+                difference: None,
+                units,
+            }));
         };
         let kind = self.kind(&own, [before, after], &difference);
         if self.locations.len() < LOCATIONS_MAX && !self.locations.contains_key(&kind) {
@@ -143,7 +159,10 @@ impl Comparer {
             }
             self.locations.insert(kind.clone(), found);
         }
-        Ok(Some(Compared { difference: Some((kind, difference)), units }))
+        Ok(Some(Compared {
+            difference: Some((kind, difference)),
+            units,
+        }))
     }
 
     /// The inputs with the change, unless it does not concern this transaction.
@@ -161,12 +180,17 @@ impl Comparer {
         if build.target() != previous {
             // A program that fits better runs for the first time, so no earlier transaction concerns it.
             self.locations.clear();
-            for result in self.transactions.values_mut().filter_map(|entry| entry.result.as_mut().ok()) {
+            for result in self
+                .transactions
+                .values_mut()
+                .filter_map(|entry| entry.result.as_mut().ok())
+            {
                 *result = None;
             }
         }
-        let target =
-            build.target().filter(|target| own.trace.invocations.iter().any(|call| call.program == *target))?;
+        let target = build
+            .target()
+            .filter(|target| own.trace.invocations.iter().any(|call| call.program == *target))?;
         own.recording.with_program(&target, &build.elf)
     }
 
@@ -178,8 +202,14 @@ impl Comparer {
         }
 
         // Of two failures, the earlier one is where the executions diverge.
-        let failures = after.instructions().chain(before.instructions()).filter(|call| call.error.is_some());
-        let involved = match failures.min_by_key(|call| call.instruction).filter(|_| difference.error.is_some()) {
+        let failures = after
+            .instructions()
+            .chain(before.instructions())
+            .filter(|call| call.error.is_some());
+        let involved = match failures
+            .min_by_key(|call| call.instruction)
+            .filter(|_| difference.error.is_some())
+        {
             Some(failed) => vec![failed],
             None => own.instructions().filter(|call| !call.counters.is_empty()).collect(),
         };
@@ -187,24 +217,39 @@ impl Comparer {
         instructions.dedup();
 
         let changes = difference.accounts.iter().flat_map(|account| &account.changes.fields);
-        let fields = changes.filter_map(|change| change.field.split('[').next()).map(str::to_owned).collect();
+        let fields = changes
+            .filter_map(|change| change.field.split('[').next())
+            .map(str::to_owned)
+            .collect();
         let has_return_data = difference.return_data.is_some();
-        Kind { gates, instructions, error: difference.error.clone(), fields, has_return_data }
+        Kind {
+            gates,
+            instructions,
+            error: difference.error.clone(),
+            fields,
+            has_return_data,
+        }
     }
 
     /// Hands over all that was found.
     pub fn finish(&mut self) -> Comparison {
         let mut comparison = Comparison::default();
         let has_transactions = self.transactions.values().any(|entry| entry.result.is_ok());
-        let mut failures = self.transactions.values().filter_map(|entry| entry.result.as_ref().err());
+        let mut failures = self
+            .transactions
+            .values()
+            .filter_map(|entry| entry.result.as_ref().err());
         if let Some(why) = failures.next() {
             let count = 1 + failures.count();
-            comparison
-                .incomplete
-                .push(format!("{count} of the transactions were not compared, the first because {why}"));
+            comparison.incomplete.push(format!(
+                "{count} of the transactions were not compared, the first because {why}"
+            ));
         }
         if self.is_overflowing {
-            comparison.incomplete.push(format!("only {} transactions were compared; split the suite", self.capacity));
+            comparison.incomplete.push(format!(
+                "only {} transactions were compared; split the suite",
+                self.capacity
+            ));
         }
 
         match &self.change {
@@ -234,7 +279,11 @@ impl Comparer {
     fn add_results(&mut self, comparison: &mut Comparison) {
         let mut causes = IndexMap::<Kind, Vec<Difference>>::new();
         let mut rows = IndexMap::<String, Units>::new();
-        for compared in self.transactions.drain(..).filter_map(|(_, entry)| entry.result.ok().flatten()) {
+        for compared in self
+            .transactions
+            .drain(..)
+            .filter_map(|(_, entry)| entry.result.ok().flatten())
+        {
             comparison.transactions += 1;
             if let Some((kind, difference)) = compared.difference {
                 comparison.changed += 1;
@@ -243,7 +292,11 @@ impl Comparer {
 
             for (instruction, before, after) in compared.units {
                 let growth = 100.0 * (after as f64 - before as f64) / before.max(1) as f64;
-                let first = Units { instruction: instruction.clone(), growth_max: growth, ..Units::default() };
+                let first = Units {
+                    instruction: instruction.clone(),
+                    growth_max: growth,
+                    ..Units::default()
+                };
                 let row = rows.entry(instruction).or_insert(first);
                 row.calls += 1;
                 row.before += before;
@@ -262,7 +315,9 @@ impl Comparer {
             });
         }
         comparison.units = rows.into_values().collect();
-        comparison.units.sort_by(|left, right| right.growth_max.total_cmp(&left.growth_max));
+        comparison
+            .units
+            .sort_by(|left, right| right.growth_max.total_cmp(&left.growth_max));
     }
 }
 
@@ -277,7 +332,11 @@ mod tests {
 
     impl Source for Forgetful {
         fn get(&self, _: &str, _: Option<NodeId>) -> Result<Vec<Reply<Value>>, Unanswered> {
-            Ok(vec![Reply { node: NodeId(0), name: "node-0".to_owned(), facts: json!({"recording": null}) }])
+            Ok(vec![Reply {
+                node: NodeId(0),
+                name: "node-0".to_owned(),
+                facts: json!({"recording": null}),
+            }])
         }
 
         fn miss(&self, _: Silence) {}
@@ -287,10 +346,24 @@ mod tests {
     fn transactions_that_are_gone_or_beyond_the_capacity_make_it_incomplete() {
         let run = |id: u64| json!({"id": id, "message_hash": id.to_string(), "kind": "block", "slot": 1, "parent_hash": "", "units": 1});
         let facts = serde_json::from_value(json!({"executions": [run(0), run(1), run(2)]})).unwrap();
-        let mut comparer = Comparer { capacity: 2, ..Comparer::new(&Workspace::new("".as_ref()), None) };
-        comparer.read_page(&Forgetful, &Reply { node: NodeId(0), name: String::new(), facts });
+        let mut comparer = Comparer {
+            capacity: 2,
+            ..Comparer::new(&Workspace::new("".as_ref()), None)
+        };
+        comparer.read_page(
+            &Forgetful,
+            &Reply {
+                node: NodeId(0),
+                name: String::new(),
+                facts,
+            },
+        );
 
-        let Comparison { transactions, incomplete, .. } = comparer.finish();
+        let Comparison {
+            transactions,
+            incomplete,
+            ..
+        } = comparer.finish();
         assert_eq!((transactions, incomplete.len()), (0, 2));
         assert!(incomplete[0].starts_with("2 of the transactions were not compared, the first because no node has"));
         assert!(incomplete[1].starts_with("only 2 transactions"));

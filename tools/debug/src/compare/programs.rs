@@ -20,16 +20,26 @@ pub(super) struct Programs {
 
 impl Programs {
     pub(super) fn new(workspace: &Workspace) -> Self {
-        Self { idls: Idls::new(workspace), workspace: workspace.clone(), libraries: BTreeMap::new() }
+        Self {
+            idls: Idls::new(workspace),
+            workspace: workspace.clone(),
+            libraries: BTreeMap::new(),
+        }
     }
 
     /// The program's name and the instruction's. Without an IDL, the first byte usually tells instructions apart.
     pub(super) fn label(&mut self, execution: &Execution, invocation: &Invocation) -> String {
         let program = self.name(execution, &invocation.program);
         let data = &execution.trace.instruction_data[invocation.instruction];
-        let described = self.idls.get(&invocation.program).and_then(|idl| idl.describe_instruction(data));
+        let described = self
+            .idls
+            .get(&invocation.program)
+            .and_then(|idl| idl.describe_instruction(data));
         let name = described.and_then(|described| described["name"].as_str().map(str::to_owned));
-        match (name.or_else(|| stock::name_instruction(&invocation.program, data)?.instruction), data.first()) {
+        match (
+            name.or_else(|| stock::name_instruction(&invocation.program, data)?.instruction),
+            data.first(),
+        ) {
             (Some(name), _) => format!("{program} {name}"),
             (None, Some(tag)) => format!("{program} {tag:#04x}"),
             (None, None) => program,
@@ -37,8 +47,13 @@ impl Programs {
     }
 
     fn name(&mut self, execution: &Execution, program: &Pubkey) -> String {
-        let own = self.idls.get(program).map(|idl| idl.name().to_owned()).or_else(|| self.library(execution, program));
-        own.or_else(|| stock_name(program).map(str::to_owned)).unwrap_or_else(|| program.to_string())
+        let own = self
+            .idls
+            .get(program)
+            .map(|idl| idl.name().to_owned())
+            .or_else(|| self.library(execution, program));
+        own.or_else(|| stock_name(program).map(str::to_owned))
+            .unwrap_or_else(|| program.to_string())
     }
 
     /// The name of the build in `target/deploy` that has a program's code.
@@ -48,7 +63,10 @@ impl Programs {
         }
         let (_, code) = elf::code(execution.recording.elf(program)?).ok()?;
         let has_code = |file| elf::code(&project_files::read(file)).is_ok_and(|(_, built)| built == code);
-        let library = self.built().into_iter().find_map(|(name, file)| has_code(file).then_some(name));
+        let library = self
+            .built()
+            .into_iter()
+            .find_map(|(name, file)| has_code(file).then_some(name));
 
         if self.libraries.len() == LIBRARIES_MAX {
             self.libraries.clear();
@@ -61,7 +79,10 @@ impl Programs {
     fn built(&self) -> Vec<(String, PathBuf)> {
         let mut built = Vec::new();
         for file in self.workspace.deployed() {
-            let name = file.file_name().and_then(|name| name.to_str()?.strip_suffix(".so")).map(str::to_owned);
+            let name = file
+                .file_name()
+                .and_then(|name| name.to_str()?.strip_suffix(".so"))
+                .map(str::to_owned);
             built.extend(name.map(|name| (name, file)));
         }
         built.sort_by_key(|(name, _)| (name.len(), name.clone()));
@@ -101,7 +122,14 @@ impl Build {
     pub fn new(elf: Vec<u8>, stem: &str, address: Option<Pubkey>) -> Result<Self, String> {
         let is_active = |id: &Pubkey| Rules::V4_4.gate(id).is_some_and(|gate| gate.is_default);
         check_program(&elf, &is_active).map_err(|error| format!("is not a usable program: {error}"))?;
-        Ok(Self { elf, stem: stem.replace('-', "_"), address, best: Vec::new(), fit: Fit::None, seen: Vec::new() })
+        Ok(Self {
+            elf,
+            stem: stem.replace('-', "_"),
+            address,
+            best: Vec::new(),
+            fit: Fit::None,
+            seen: Vec::new(),
+        })
     }
 
     /// The program to replace, by what has run so far.
@@ -115,7 +143,10 @@ impl Build {
             if execution.recording.elf(program).is_none() || self.best.iter().any(|(known, _)| known == program) {
                 continue;
             }
-            let found = Program { address: program.to_string(), name: programs.name(execution, program) };
+            let found = Program {
+                address: program.to_string(),
+                name: programs.name(execution, program),
+            };
             let fit = self.fit_of(execution, program, programs);
             self.consider(*program, found, fit);
         }
@@ -144,7 +175,11 @@ impl Build {
         named.retain(|(name, _)| self.stem.contains(&name.replace('-', "_")));
         let has_keypair =
             |(name, file): &&(String, PathBuf)| file.with_file_name(format!("{name}-keypair.json")).exists();
-        let wanted = named.iter().rfind(has_keypair).or(named.last()).map(|(name, _)| name.clone());
+        let wanted = named
+            .iter()
+            .rfind(has_keypair)
+            .or(named.last())
+            .map(|(name, _)| name.clone());
 
         match (programs.library(execution, program), wanted) {
             (Some(library), Some(wanted)) if library == wanted => Fit::Named,
@@ -160,20 +195,31 @@ impl Build {
         let remedy = "name the program with --program-id ADDRESS";
         match (&self.best[..], self.address) {
             ([(_, program)], _) => Ok(program.clone()),
-            ([], Some(address)) => Err(format!("the suite never ran {address}; it ran {}", self.seen.join(", "))),
-            ([], None) => {
-                Err(format!("the file is not a build of what the suite ran: {}; {remedy}", self.seen.join(", ")))
-            }
+            ([], Some(address)) => Err(format!(
+                "the suite never ran {address}; it ran {}",
+                self.seen.join(", ")
+            )),
+            ([], None) => Err(format!(
+                "the file is not a build of what the suite ran: {}; {remedy}",
+                self.seen.join(", ")
+            )),
             (choices, _) => {
                 let choices = Vec::from_iter(choices.iter().map(|(_, program)| shown(program)));
-                Err(format!("the file could be a build of {}; {remedy}", choices.join(" or ")))
+                Err(format!(
+                    "the file could be a build of {}; {remedy}",
+                    choices.join(" or ")
+                ))
             }
         }
     }
 }
 
 fn shown(Program { address, name }: &Program) -> String {
-    if name == address { address.clone() } else { format!("{name} ({address})") }
+    if name == address {
+        address.clone()
+    } else {
+        format!("{name} ({address})")
+    }
 }
 
 #[cfg(test)]
@@ -185,10 +231,22 @@ mod tests {
     fn an_error_offers_only_the_first_programs_that_fit_best() {
         let mut build = Build::new(sbpf::elf(&[sbpf::EXIT]), "old", None).unwrap();
         for number in 0..3 * CHOICES_MAX {
-            let program = Program { address: number.to_string(), name: number.to_string() };
-            build.consider(Pubkey::new_unique(), program, if number % 2 == 0 { Fit::NotStock } else { Fit::BuiltHere });
+            let program = Program {
+                address: number.to_string(),
+                name: number.to_string(),
+            };
+            build.consider(
+                Pubkey::new_unique(),
+                program,
+                if number % 2 == 0 { Fit::NotStock } else { Fit::BuiltHere },
+            );
         }
-        assert!(build.chosen().unwrap_err().contains("of 1 or 3 or 5 or 7 or 9 or 11 or 13 or 15; name"));
+        assert!(
+            build
+                .chosen()
+                .unwrap_err()
+                .contains("of 1 or 3 or 5 or 7 or 9 or 11 or 13 or 15; name")
+        );
         assert_eq!(build.seen.len(), CHOICES_MAX);
     }
 }

@@ -40,7 +40,14 @@ impl Branches {
                     return false;
                 }
                 self.hits.resize(branches.end, 0);
-                self.decisions.insert(key, Counted { line: fork.line, caller: fork.caller, branches });
+                self.decisions.insert(
+                    key,
+                    Counted {
+                        line: fork.line,
+                        caller: fork.caller,
+                        branches,
+                    },
+                );
             }
 
             for (branch, edges) in self.decisions[&key].branches.clone().zip(&fork.branches) {
@@ -54,6 +61,8 @@ impl Branches {
 
     /// Each decision's line, the call that it was inlined into, and the hits of its branches.
     pub(crate) fn decisions(&self) -> impl Iterator<Item = (LineId, Option<LineId>, &[u64])> {
-        self.decisions.values().map(|counted| (counted.line, counted.caller, &self.hits[counted.branches.clone()]))
+        self.decisions
+            .values()
+            .map(|counted| (counted.line, counted.caller, &self.hits[counted.branches.clone()]))
     }
 }

@@ -75,7 +75,10 @@ struct Program<'a> {
 impl Role {
     pub(crate) fn of(text: &str) -> Self {
         let code = text.split("//").next().unwrap_or_default().trim();
-        if ["assert!", "assert_eq!", "assert_ne!", "panic!"].iter().any(|name| code.contains(name)) {
+        if ["assert!", "assert_eq!", "assert_ne!", "panic!"]
+            .iter()
+            .any(|name| code.contains(name))
+        {
             Self::Assertion
         } else if matches!(code, "}" | "};") {
             Self::BlockEnd
@@ -106,7 +109,10 @@ pub(super) fn find(code: &[u8], is_v2: bool, sites: &[Site]) -> Vec<Fork> {
             starts.push(start);
         }
     }
-    let program = Program { jumps: Jumps::new(code, is_v2, &starts), sites };
+    let program = Program {
+        jumps: Jumps::new(code, is_v2, &starts),
+        sites,
+    };
     assert_eq!(program.jumps.steps.len(), sites.len());
 
     // Each jump points to an earlier one of its decision, or to itself.
@@ -121,20 +127,34 @@ pub(super) fn find(code: &[u8], is_v2: bool, sites: &[Site]) -> Vec<Fork> {
                 let (own, other) = (leader(&leaders, counter), leader(&leaders, next));
                 leaders[own.max(other)] = own.min(other);
             } else {
-                exits.push(((counter, is_taken), line, program.outcome((counter, is_taken), test, start)));
+                exits.push((
+                    (counter, is_taken),
+                    line,
+                    program.outcome((counter, is_taken), test, start),
+                ));
             }
         }
     }
 
     let mut groups = IndexMap::<(usize, LineId), IndexMap<Outcome, Vec<Edge>>>::new();
     for (edge, line, outcome) in exits {
-        groups.entry((leader(&leaders, edge.0), line)).or_default().entry(outcome).or_default().push(edge);
+        groups
+            .entry((leader(&leaders, edge.0), line))
+            .or_default()
+            .entry(outcome)
+            .or_default()
+            .push(edge);
     }
     let mut forks = Vec::new();
     for ((counter, line), branches) in groups {
         if branches.len() > 1 {
             let caller = sites[counter].lines.get(1).copied();
-            forks.push(Fork { counter, line, caller, branches: branches.into_values().collect() });
+            forks.push(Fork {
+                counter,
+                line,
+                caller,
+                branches: branches.into_values().collect(),
+            });
         }
     }
     forks
@@ -170,7 +190,9 @@ impl Program<'_> {
 
     /// Whether a path ends in a panic that the workspace's source asks for.
     fn is_assertion(&self, start: usize) -> bool {
-        let Some(call) = self.jumps.path(start).find(|counter| self.jumps.is_dead_end(*counter)) else { return false };
+        let Some(call) = self.jumps.path(start).find(|counter| self.jumps.is_dead_end(*counter)) else {
+            return false;
+        };
         let callee = match self.jumps.steps[call] {
             Step::Call(Some(callee)) => self.sites.get(callee),
             _ => None,
@@ -188,7 +210,9 @@ impl Program<'_> {
     /// The jump that a path leads to, if that only refines the decision of the jump at `counter`.
     fn next_in_decision(&self, counter: usize, test: Test, start: usize) -> Option<usize> {
         let last = self.jumps.path(start).last()?;
-        let Step::Test(next) = self.jumps.steps[last] else { return None };
+        let Step::Test(next) = self.jumps.steps[last] else {
+            return None;
+        };
         if !self.sites[counter].is_same(&self.sites[last]) {
             return None;
         }

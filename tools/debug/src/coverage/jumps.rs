@@ -51,12 +51,21 @@ impl Jumps {
         }
 
         let mut is_start = vec![false; steps.len()];
-        let callees = steps.iter().filter_map(|step| if let Step::Call(callee) = step { *callee } else { None });
-        for start in callees.chain(starts.iter().copied()).filter(|start| *start < steps.len()) {
+        let callees = steps
+            .iter()
+            .filter_map(|step| if let Step::Call(callee) = step { *callee } else { None });
+        for start in callees
+            .chain(starts.iter().copied())
+            .filter(|start| *start < steps.len())
+        {
             is_start[start] = true;
         }
 
-        let mut jumps = Self { can_return: vec![false; steps.len()], steps, is_start };
+        let mut jumps = Self {
+            can_return: vec![false; steps.len()],
+            steps,
+            is_start,
+        };
         while jumps.spread_returns() {}
         jumps
     }
@@ -86,7 +95,9 @@ impl Jumps {
     /// Whether this is a call that never comes back. Nothing follows `abort` in its function, which gives it away
     /// without the relocations that name a syscall before v3.
     pub(crate) fn is_dead_end(&self, counter: usize) -> bool {
-        let Step::Call(callee) = self.steps[counter] else { return false };
+        let Step::Call(callee) = self.steps[counter] else {
+            return false;
+        };
         self.is_start.get(counter + 1) != Some(&false) || callee.is_some_and(|callee| !self.can_return(callee))
     }
 
@@ -105,7 +116,11 @@ impl Jumps {
 fn decode(counter: usize, instruction: [u8; INSTRUCTION_BYTES], is_v2: bool) -> Step {
     let [opcode, registers, low, high, immediate @ ..] = instruction;
     let (first, second) = (registers & 15, registers >> 4);
-    let relative = |distance: i32| (counter + 1).checked_add_signed(distance as isize).unwrap_or(usize::MAX);
+    let relative = |distance: i32| {
+        (counter + 1)
+            .checked_add_signed(distance as isize)
+            .unwrap_or(usize::MAX)
+    };
     let offset = i32::from(i16::from_le_bytes([low, high]));
     let immediate = i32::from_le_bytes(immediate);
 

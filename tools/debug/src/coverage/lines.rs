@@ -68,7 +68,9 @@ impl Lines {
 
     /// Counts the lines and branches of one invocation, except those in `reached`, to which it adds them.
     pub(crate) fn count(&mut self, elf: &[u8], program: &Pubkey, counters: &[u32], reached: &mut Reached) {
-        let Some(index) = self.build_of(elf, program) else { return };
+        let Some(index) = self.build_of(elf, program) else {
+            return;
+        };
         let build = &self.builds[index];
 
         // For each instruction, whether it has been followed by the next one, and by another.
@@ -105,18 +107,28 @@ impl Lines {
             forks = decisions::find(code, elf.get(VERSION_BYTES) == Some(&2u32.to_le_bytes()[..]), &sites);
         }
         // A program without a name, such as SPL Token, is not the workspace's.
-        if let Some(name) = found.name.as_ref().filter(|_| sites.iter().all(|site| site.lines.is_empty())) {
+        if let Some(name) = found
+            .name
+            .as_ref()
+            .filter(|_| sites.iter().all(|site| site.lines.is_empty()))
+        {
             self.leave_out(name, code, &found);
         }
 
         let mut directions = vec![Directions::default(); sites.len()];
         if !self.branches.add(code, &forks, &mut directions) {
-            self.notes.push(format!("only the first {BRANCHES_MAX} branches are measured; test fewer builds at once"));
+            self.notes.push(format!(
+                "only the first {BRANCHES_MAX} branches are measured; test fewer builds at once"
+            ));
             self.has_gap = true;
         }
         let lines = sites.into_iter().map(|site| site.lines).collect();
         self.builds.truncate(BUILDS_MAX - 1);
-        self.builds.push_front(Build { code: code.to_vec(), lines, directions });
+        self.builds.push_front(Build {
+            code: code.to_vec(),
+            lines,
+            directions,
+        });
         Some(0)
     }
 
@@ -146,11 +158,20 @@ impl Lines {
             site.outer_line = self.line_of(frame, symbols, found);
             site.lines.extend(site.outer_line);
         }
-        site.role = site.lines.first().map(|line| self.lines[*line as usize].role).unwrap_or_default();
+        site.role = site
+            .lines
+            .first()
+            .map(|line| self.lines[*line as usize].role)
+            .unwrap_or_default();
 
         // Without a line, even the file of the outermost frame says nothing about its function.
-        let inlined = frames.iter().position(|frame| frame.is_own).unwrap_or(frames.len().saturating_sub(1));
-        site.dependency = inlined.checked_sub(1).map(|index| frames[index].function.clone().unwrap_or_default());
+        let inlined = frames
+            .iter()
+            .position(|frame| frame.is_own)
+            .unwrap_or(frames.len().saturating_sub(1));
+        site.dependency = inlined
+            .checked_sub(1)
+            .map(|index| frames[index].function.clone().unwrap_or_default());
         site.function = frames.pop().and_then(|frame| frame.function);
         site
     }
@@ -158,19 +179,34 @@ impl Lines {
     /// The line of a frame, if it is in the workspace.
     fn line_of(&mut self, frame: &Frame, symbols: &Symbols, found: &Found) -> Option<LineId> {
         // LCOV has no way to quote a line break in a path.
-        let path = frame.file.as_ref().filter(|path| frame.is_own && !path.contains(char::is_control))?;
+        let path = frame
+            .file
+            .as_ref()
+            .filter(|path| frame.is_own && !path.contains(char::is_control))?;
         let line = frame.line?;
         let file = self.sources.get_index_of(path).unwrap_or_else(|| {
             if found.is_edited(frame) {
-                self.notes.push(format!("{path} was edited after the build, so its lines may be off; rebuild it"));
+                self.notes.push(format!(
+                    "{path} was edited after the build, so its lines may be off; rebuild it"
+                ));
             }
-            self.sources.insert_full(path.clone(), symbols.source(frame).unwrap_or_default()).0
+            self.sources
+                .insert_full(path.clone(), symbols.source(frame).unwrap_or_default())
+                .0
         });
 
         let entry = self.lines.entry((file, line));
         let id = entry.index() as LineId;
-        let text = || self.sources[file].lines().nth(line.saturating_sub(1) as usize).unwrap_or_default();
-        entry.or_insert_with(|| Line { hits: 0, role: Role::of(text()) });
+        let text = || {
+            self.sources[file]
+                .lines()
+                .nth(line.saturating_sub(1) as usize)
+                .unwrap_or_default()
+        };
+        entry.or_insert_with(|| Line {
+            hits: 0,
+            role: Role::of(text()),
+        });
         Some(id)
     }
 
@@ -184,7 +220,10 @@ impl Lines {
         for file in self.workspace.deployed() {
             let elf = project_files::read(&file);
             if self.build_of(&elf, &Pubkey::default()).is_none() {
-                self.notes.push(format!("{} is not a valid program, so it is not measured", file.display()));
+                self.notes.push(format!(
+                    "{} is not a valid program, so it is not measured",
+                    file.display()
+                ));
                 self.has_gap = true;
             }
         }
@@ -192,7 +231,12 @@ impl Lines {
         let mut files = Vec::new();
         for (path, text) in &self.sources {
             let (path, text) = (path.clone(), text.clone());
-            files.push(FileCoverage { path, text, hits: BTreeMap::new(), decisions: BTreeMap::new() });
+            files.push(FileCoverage {
+                path,
+                text,
+                hits: BTreeMap::new(),
+                decisions: BTreeMap::new(),
+            });
         }
         for (&(file, number), line) in &self.lines {
             files[file].hits.insert(number, line.hits);
@@ -201,8 +245,13 @@ impl Lines {
         let place = |line: LineId| self.lines.keys()[line as usize];
         for (line, caller, hits) in self.branches.decisions() {
             let (file, number) = place(line);
-            let caller = caller.map(place).map(|(file, number)| (files[file].path.clone(), number));
-            files[file].decisions.entry(number).or_default().push(Decision { hits: hits.to_vec(), caller });
+            let caller = caller
+                .map(place)
+                .map(|(file, number)| (files[file].path.clone(), number));
+            files[file].decisions.entry(number).or_default().push(Decision {
+                hits: hits.to_vec(),
+                caller,
+            });
         }
         files.compact_sort_by(|a, b| a.path.cmp(&b.path));
         files
@@ -211,7 +260,9 @@ impl Lines {
 
 /// Adds to a sorted list, and returns whether the value was new.
 fn insert(list: &mut Vec<u32>, value: u32) -> bool {
-    let Err(position) = list.binary_search(&value) else { return false };
+    let Err(position) = list.binary_search(&value) else {
+        return false;
+    };
     list.insert(position, value);
     true
 }

@@ -81,13 +81,20 @@ impl Collector {
     /// It counts the lines of a workspace, writes register traces to a directory, or both.
     #[must_use]
     pub fn new(workspace: Option<Workspace>, trace_dir: Option<PathBuf>) -> Self {
-        Self { lines: workspace.map(Lines::new), trace_dir, ..Self::default() }
+        Self {
+            lines: workspace.map(Lines::new),
+            trace_dir,
+            ..Self::default()
+        }
     }
 
     /// The same collector, which also shows every page to `observer`.
     #[must_use]
     pub fn with_observer(self, observer: Observer) -> Self {
-        Self { observer: Some(Mutex::new(observer)), ..self }
+        Self {
+            observer: Some(Mutex::new(observer)),
+            ..self
+        }
     }
 
     /// The same collector, which can tell if the tests replace a build that `survey` found measurable.
@@ -105,7 +112,10 @@ impl Collector {
     /// If the node does not respond to several attempts.
     pub fn read_page(&mut self, node: &dyn Source, mut next: u64) -> Result<u64, Unanswered> {
         let node = &Retrying::new(node);
-        let reply = query::executions_from(next).ask(node)?.pop().ok_or(Unanswered(Vec::new()))?;
+        let reply = query::executions_from(next)
+            .ask(node)?
+            .pop()
+            .ok_or(Unanswered(Vec::new()))?;
         if reply.is_supported == Some(false) {
             self.warn(UNSUPPORTED.to_owned());
         }
@@ -126,10 +136,20 @@ impl Collector {
     }
 
     fn add(&mut self, nodes: &dyn Source, run: Run) -> Result<(), String> {
-        let outcome = Outcome { kind: run.kind, parent_hash: run.parent_hash, result: (run.error, run.units) };
-        let known = self.recent.get(&run.message_hash).map_or(&[][..], |transaction| &transaction.outcomes);
+        let outcome = Outcome {
+            kind: run.kind,
+            parent_hash: run.parent_hash,
+            result: (run.error, run.units),
+        };
+        let known = self
+            .recent
+            .get(&run.message_hash)
+            .map_or(&[][..], |transaction| &transaction.outcomes);
         // Other tools count every file, so a block that only repeats its preflight gets none.
-        let trace_dir = self.trace_dir.clone().filter(|_| known.iter().all(|other| other.result != outcome.result));
+        let trace_dir = self
+            .trace_dir
+            .clone()
+            .filter(|_| known.iter().all(|other| other.result != outcome.result));
         if known.contains(&outcome) || self.lines.is_none() && trace_dir.is_none() {
             return Ok(());
         }
@@ -137,7 +157,9 @@ impl Collector {
         let recording = Rc::new(recording(nodes, run.node, run.id)?);
         let (trace, write_error) = trace_files::trace(&recording, trace_dir)?;
         if let Some(why) = write_error {
-            self.note(format!("a trace was not written ({why}); check SBF_TRACE_DIR and its disk"));
+            self.note(format!(
+                "a trace was not written ({why}); check SBF_TRACE_DIR and its disk"
+            ));
         }
         if let Some(difference) = recording.verdict.differences(&trace.verdict).into_iter().next() {
             return Err(difference);
@@ -150,7 +172,10 @@ impl Collector {
         }
         let Some(lines) = &mut self.lines else { return Ok(()) };
         for invocation in &trace.invocations {
-            if let Some(elf) = recording.elf(&invocation.program).filter(|_| !invocation.counters.is_empty()) {
+            if let Some(elf) = recording
+                .elf(&invocation.program)
+                .filter(|_| !invocation.counters.is_empty())
+            {
                 lines.count(elf, &invocation.program, &invocation.counters, &mut transaction.reached);
             }
         }
@@ -215,6 +240,11 @@ impl Collector {
         let files = self.lines.as_mut().map(Lines::files).unwrap_or_default();
         self.take_notes();
         let is_complete = !self.has_gap && !self.lines.is_some_and(|lines| lines.has_gap);
-        Coverage { transactions: self.transactions, files, warnings: self.warnings, is_complete }
+        Coverage {
+            transactions: self.transactions,
+            files,
+            warnings: self.warnings,
+            is_complete,
+        }
     }
 }

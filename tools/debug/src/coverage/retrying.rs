@@ -16,7 +16,10 @@ pub(super) struct Retrying<'a> {
 
 impl<'a> Retrying<'a> {
     pub(crate) fn new(node: &'a dyn Source) -> Self {
-        Self { node, is_silent: Cell::new(false) }
+        Self {
+            node,
+            is_silent: Cell::new(false),
+        }
     }
 }
 

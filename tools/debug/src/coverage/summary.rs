@@ -91,7 +91,9 @@ impl FileCoverage {
     pub fn missed(&self) -> Vec<(u32, u32)> {
         let lines = Vec::from_iter(&self.hits);
         let stretches = lines.split(|(_, hits)| **hits > 0);
-        stretches.filter_map(|stretch| Some((*stretch.first()?.0, *stretch.last()?.0))).collect()
+        stretches
+            .filter_map(|stretch| Some((*stretch.first()?.0, *stretch.last()?.0)))
+            .collect()
     }
 
     /// The share of this file's branches that were taken.
@@ -128,7 +130,11 @@ impl FileCoverage {
             for (block, decision) in decisions.iter().enumerate() {
                 for (branch, &hits) in decision.hits.iter().enumerate() {
                     // A dash means that the decision was never reached. LCOV 2 expects a count if the line ran.
-                    let taken = if hits > 0 || self.has_run(line) { hits.to_string() } else { "-".to_owned() };
+                    let taken = if hits > 0 || self.has_run(line) {
+                        hits.to_string()
+                    } else {
+                        "-".to_owned()
+                    };
                     text += &format!("BRDA:{line},{block},{branch},{taken}\n");
                 }
             }
@@ -140,7 +146,10 @@ impl FileCoverage {
 
 impl Share {
     fn of<'a>(hits: impl Iterator<Item = &'a u64> + Clone) -> Self {
-        Self { lines: hits.clone().count(), covered: hits.filter(|hits| **hits > 0).count() }
+        Self {
+            lines: hits.clone().count(),
+            covered: hits.filter(|hits| **hits > 0).count(),
+        }
     }
 
     /// From 0 to 100, and 0 without lines.
@@ -160,18 +169,29 @@ impl fmt::Display for Share {
 impl BranchShare {
     fn of<'a>(decisions: impl Iterator<Item = &'a Decision> + Clone) -> Self {
         let Share { covered, lines } = Share::of(decisions.flat_map(|decision| &decision.hits));
-        Self { covered, branches: lines }
+        Self {
+            covered,
+            branches: lines,
+        }
     }
 
     /// From 0 to 100, and 0 without branches.
     #[must_use]
     pub fn percent(self) -> f64 {
-        Share { covered: self.covered, lines: self.branches }.percent()
+        Share {
+            covered: self.covered,
+            lines: self.branches,
+        }
+        .percent()
     }
 }
 
 impl fmt::Display for BranchShare {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        Share { covered: self.covered, lines: self.branches }.fmt(f)
+        Share {
+            covered: self.covered,
+            lines: self.branches,
+        }
+        .fmt(f)
     }
 }

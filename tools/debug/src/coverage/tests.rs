@@ -9,8 +9,14 @@ fn the_oldest_transaction_is_forgotten_and_late_warnings_are_dropped() {
         collector.remember(&number.to_string());
         collector.warn((number / 2).to_string());
     }
-    assert_eq!((collector.recent.len(), collector.recent.contains_key("0")), (TRANSACTIONS_MAX, false));
-    assert_eq!(collector.warnings(), Vec::from_iter((0..WARNINGS_MAX).map(|number| number.to_string())));
+    assert_eq!(
+        (collector.recent.len(), collector.recent.contains_key("0")),
+        (TRANSACTIONS_MAX, false)
+    );
+    assert_eq!(
+        collector.warnings(),
+        Vec::from_iter((0..WARNINGS_MAX).map(|number| number.to_string()))
+    );
 }
 
 #[test]
@@ -29,8 +35,27 @@ fn only_the_newest_builds_are_kept() {
 #[test]
 fn missed_lines_form_stretches_and_a_share_never_rounds_up() {
     let hits = [(2, 0), (5, 0), (6, 3), (7, 1), (9, 0)].into();
-    let file = FileCoverage { path: "a.rs".into(), text: String::new(), hits, decisions: BTreeMap::new() };
+    let file = FileCoverage {
+        path: "a.rs".into(),
+        text: String::new(),
+        hits,
+        decisions: BTreeMap::new(),
+    };
     assert_eq!(file.missed(), [(2, 5), (9, 9)]);
-    assert_eq!(Share { covered: 9_999, lines: 10_000 }.to_string(), "99.9%");
-    assert_eq!(Share { covered: 57, lines: 100 }.percent(), 57.0);
+    assert_eq!(
+        Share {
+            covered: 9_999,
+            lines: 10_000
+        }
+        .to_string(),
+        "99.9%"
+    );
+    assert_eq!(
+        Share {
+            covered: 57,
+            lines: 100
+        }
+        .percent(),
+        57.0
+    );
 }

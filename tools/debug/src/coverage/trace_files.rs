@@ -25,8 +25,15 @@ pub(super) fn trace(
     let failure = Rc::new(Cell::new(None));
     let (programs, reported) = (Rc::clone(recording), Rc::clone(&failure));
     let trace = recording.trace(move |_, invocation, steps| {
-        let Some(directory) = directory.as_deref().filter(|_| !steps.is_empty()) else { return };
-        if let Err(error) = write(directory, programs.elf(&invocation.program).unwrap_or_default(), invocation, steps) {
+        let Some(directory) = directory.as_deref().filter(|_| !steps.is_empty()) else {
+            return;
+        };
+        if let Err(error) = write(
+            directory,
+            programs.elf(&invocation.program).unwrap_or_default(),
+            invocation,
+            steps,
+        ) {
             reported.set(Some(error));
         }
     });
@@ -39,12 +46,18 @@ fn write(directory: &Path, elf: &[u8], invocation: &Invocation, steps: &[Registe
     let stem = directory.join(hex::encode(&hasher.finalize()[..STEM_BYTES]));
 
     let (code, _) = invocation.code.as_chunks::<INSTRUCTION_BYTES>();
-    let instructions = Vec::from_iter(steps.iter().map(|[.., pc]| code.get(*pc as usize).copied().unwrap_or_default()));
+    let instructions = Vec::from_iter(
+        steps
+            .iter()
+            .map(|[.., pc]| code.get(*pc as usize).copied().unwrap_or_default()),
+    );
 
     fs::create_dir_all(directory)?;
     write_whole(&stem, "insns", |file| file.write_all(instructions.as_flattened()))?;
     write_whole(&stem, "program_id", |file| write!(file, "{}", invocation.program))?;
-    write_whole(&stem, "exec.sha256", |file| write!(file, "{}", hex::encode(Sha256::digest(elf))))?;
+    write_whole(&stem, "exec.sha256", |file| {
+        write!(file, "{}", hex::encode(Sha256::digest(elf)))
+    })?;
     // Readers look for this file, and expect the others beside it.
     write_whole(&stem, "regs", |file| write_registers(file, steps))
 }
@@ -95,7 +108,9 @@ pub(super) fn read_all(directory: &Path, workspace: &Workspace, visit: &mut Visi
 fn read(registers: &Path, builds: &[(String, PathBuf)], visit: &mut Visit<'_>) -> io::Result<()> {
     let hash = fs::read_to_string(registers.with_extension("exec.sha256"))
         .map_err(|error| io::Error::new(error.kind(), format!("its .exec.sha256 file: {error}")))?;
-    let Some((_, build)) = builds.iter().find(|(known, _)| known == hash.trim()) else { return Ok(()) };
+    let Some((_, build)) = builds.iter().find(|(known, _)| known == hash.trim()) else {
+        return Ok(());
+    };
 
     let file = File::open(registers)?;
     let steps = file.metadata()?.len().div_ceil(STEP_BYTES as u64);

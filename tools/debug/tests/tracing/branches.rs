@@ -23,7 +23,11 @@ impl Source for Node<'_> {
         if path.starts_with("recording") && self.1.replace(self.1.get().saturating_sub(1)) > 0 {
             return Err(Unanswered::by_this_node("did not respond in time"));
         }
-        Ok(vec![Reply { node: NodeId(0), name: "node-0".to_owned(), facts: self.0.respond(&path) }])
+        Ok(vec![Reply {
+            node: NodeId(0),
+            name: "node-0".to_owned(),
+            facts: self.0.respond(&path),
+        }])
     }
 
     fn miss(&self, _: Silence) {}
@@ -55,7 +59,10 @@ fn shop(calls: &[&[u64]]) -> Chain {
 /// The file that has this text, and its line.
 fn find<'a>(coverage: &'a Coverage, text: &str) -> (&'a FileCoverage, u32) {
     let file = coverage.files.iter().find(|file| file.text.contains(text)).unwrap();
-    (file, 1 + file.text.lines().position(|line| line.contains(text)).unwrap() as u32)
+    (
+        file,
+        1 + file.text.lines().position(|line| line.contains(text)).unwrap() as u32,
+    )
 }
 
 /// The branches of a line that were taken, and all of them.
@@ -75,7 +82,12 @@ fn a_check_is_listed_until_it_has_both_passed_and_failed() {
     }
 
     // No call is too short, so the bounds checks on these lines never fail.
-    let chain = shop(&[&[RESTOCK, 1, 64, 1], &[RESTOCK, 0, 64, 1], &[RESTOCK, 1, 63, 1], &[RESTOCK, 1, 64, 2]]);
+    let chain = shop(&[
+        &[RESTOCK, 1, 64, 1],
+        &[RESTOCK, 0, 64, 1],
+        &[RESTOCK, 1, 63, 1],
+        &[RESTOCK, 1, 64, 2],
+    ]);
     let coverage = collect(&chain, collector(&chain));
     assert_eq!(checks.map(|text| taken(&coverage, text)), [(2, 2); 3]);
     for (file, line) in checks.map(|text| find(&coverage, text)) {
@@ -87,8 +99,17 @@ fn a_check_is_listed_until_it_has_both_passed_and_failed() {
 fn a_question_mark_has_two_branches_a_match_one_for_each_arm_and_an_overflow_check_none() {
     let chain = shop(&[&[0, 1, 2, 3, 0, 100], &[0, 1, 2, 51, 0, 1_000], &[9]]);
     let coverage = collect(&chain, collector(&chain));
-    let lines = ["@sold-out", "apply_coupon(code, total)?", "total.checked_add", "match tag", "@underflow"];
-    assert_eq!(lines.map(|text| taken(&coverage, text)), [(2, 2), (1, 2), (1, 2), (2, 7), (0, 0)]);
+    let lines = [
+        "@sold-out",
+        "apply_coupon(code, total)?",
+        "total.checked_add",
+        "match tag",
+        "@underflow",
+    ];
+    assert_eq!(
+        lines.map(|text| taken(&coverage, text)),
+        [(2, 2), (1, 2), (1, 2), (2, 7), (0, 0)]
+    );
 }
 
 #[test]
@@ -100,10 +121,19 @@ fn lcov_counts_each_transaction_once_for_a_branch_and_has_a_dash_where_the_line_
 
     let lcov = coverage.lcov();
     let (added, late) = (find(&coverage, "checked_add").1, find(&coverage, "> last_slot").1);
-    assert!(lcov.contains(&format!("BRDA:{added},0,0,2\nBRDA:{added},0,1,0\n")), "{lcov}");
-    assert!(lcov.contains(&format!("BRDA:{late},0,0,-\nBRDA:{late},0,1,-\n")), "{lcov}");
+    assert!(
+        lcov.contains(&format!("BRDA:{added},0,0,2\nBRDA:{added},0,1,0\n")),
+        "{lcov}"
+    );
+    assert!(
+        lcov.contains(&format!("BRDA:{late},0,0,-\nBRDA:{late},0,1,-\n")),
+        "{lcov}"
+    );
     let BranchShare { covered, branches, .. } = find(&coverage, "checked_add").0.branch_share();
-    assert!(lcov.contains(&format!("BRF:{branches}\nBRH:{covered}\n")) && covered < branches, "{lcov}");
+    assert!(
+        lcov.contains(&format!("BRF:{branches}\nBRH:{covered}\n")) && covered < branches,
+        "{lcov}"
+    );
     assert_eq!(lcov.matches("BRDA:").count(), coverage.branch_share().branches);
 }
 
@@ -116,7 +146,10 @@ fn a_recording_is_fetched_again_and_only_one_that_never_comes_leaves_a_gap() {
         let (node, mut collector) = (Node(&chain, Cell::new(timeouts)), collector(&chain));
         assert_eq!(collector.read_page(&node, 0).unwrap(), 2);
         let coverage = collector.finish();
-        assert_eq!((coverage.transactions, coverage.is_complete), (transactions, transactions == 2));
+        assert_eq!(
+            (coverage.transactions, coverage.is_complete),
+            (transactions, transactions == 2)
+        );
         // After three attempts in vain, the next recording gets only one.
         assert_eq!(node.1.get(), timeouts.saturating_sub(4));
     }
@@ -140,14 +173,20 @@ fn the_build_command_is_not_advised_if_the_tests_undid_it() {
     let chain = shop(&[]);
     let workspace = Workspace::new(chain.workspace.path());
     let before = Survey::of(&workspace);
-    assert_eq!((&before.measurable[..], before.unmeasurable.len()), (&["shop".to_owned()][..], 0));
+    assert_eq!(
+        (&before.measurable[..], before.unmeasurable.len()),
+        (&["shop".to_owned()][..], 0)
+    );
 
     chain.write("target/deploy/shop.so", &patched(SHOP, b".debug_", b".other_"));
     assert!(
         matches!(&Survey::of(&workspace).unmeasurable[..], [(_, why)] if why.contains("cargo build-sbf") && why.ends_with("tests/fixtures"))
     );
     let warnings = collect(&chain, collector(&chain).after(&before)).warnings.join("\n");
-    assert!(warnings.contains("for the tests too") && !warnings.contains("build-sbf"), "{warnings}");
+    assert!(
+        warnings.contains("for the tests too") && !warnings.contains("build-sbf"),
+        "{warnings}"
+    );
 }
 
 #[test]
@@ -160,13 +199,21 @@ fn register_traces_give_the_same_lines_and_branches_as_a_node() {
         collector.read_traces(&traces);
         collector.finish()
     };
-    assert_eq!((from_files().lcov(), from_files().is_complete), (from_node.lcov(), true));
+    assert_eq!(
+        (from_files().lcov(), from_files().is_complete),
+        (from_node.lcov(), true)
+    );
 
     // One trace is cut off, and then too long to be read.
     let mut files = fs::read_dir(&traces).unwrap().map(|entry| entry.unwrap().path());
     let registers = files.find(|file| file.extension().unwrap() == "regs").unwrap();
     for (bytes, cause) in [(100, "cannot read"), (1 << 33, "more than")] {
-        fs::File::options().write(true).open(&registers).unwrap().set_len(bytes).unwrap();
+        fs::File::options()
+            .write(true)
+            .open(&registers)
+            .unwrap()
+            .set_len(bytes)
+            .unwrap();
         let coverage = from_files();
         assert_eq!((coverage.transactions, coverage.is_complete), (1, false));
         assert!(coverage.warnings[0].contains(cause), "{:?}", coverage.warnings);

@@ -42,19 +42,29 @@ pub(crate) const fn address(byte: u8) -> Pubkey {
 }
 
 pub(crate) fn call(tag: u8, amount: u64) -> Instruction {
-    let accounts = vec![AccountMeta::new(BALANCE, false), AccountMeta::new_readonly(VAULT, false)];
+    let accounts = vec![
+        AccountMeta::new(BALANCE, false),
+        AccountMeta::new_readonly(VAULT, false),
+    ];
     Instruction::new_with_bytes(VAULT, &[&[tag][..], &amount.to_le_bytes()].concat(), accounts)
 }
 
 /// The same call, made by another program.
 pub(crate) fn through(program_id: Pubkey, inner: Instruction) -> Instruction {
-    Instruction { program_id, data: [call(5, 0).data, inner.data].concat(), accounts: inner.accounts }
+    Instruction {
+        program_id,
+        data: [call(5, 0).data, inner.data].concat(),
+        accounts: inner.accounts,
+    }
 }
 
 /// The vault without its sections, and so without symbols.
 pub(crate) fn stripped() -> Vec<u8> {
     // The offset and the size of the second segment, which is the code.
-    let end = [128, 152].map(|at| usize::from_le_bytes(*ELF[at..].first_chunk().unwrap())).iter().sum();
+    let end = [128, 152]
+        .map(|at| usize::from_le_bytes(*ELF[at..].first_chunk().unwrap()))
+        .iter()
+        .sum();
     let mut elf = ELF[..end].to_vec();
     elf[40..48].fill(0);
     elf[60..64].fill(0);
@@ -101,23 +111,35 @@ impl Chain {
         };
         let mut genesis = LocalnetGenesis::new(1_700_000_000, PAYER, vec![validator]);
         genesis.hashes_per_tick = None;
-        genesis
-            .more_accounts
-            .extend([VAULT, ROUTER].into_iter().flat_map(|program| program_accounts(program, elf, None)));
-        genesis
-            .more_accounts
-            .extend(accounts.iter().map(|(at, owner, size)| (*at, Account::new(1_000_000_000, *size, owner))));
+        genesis.more_accounts.extend(
+            [VAULT, ROUTER]
+                .into_iter()
+                .flat_map(|program| program_accounts(program, elf, None)),
+        );
+        genesis.more_accounts.extend(
+            accounts
+                .iter()
+                .map(|(at, owner, size)| (*at, Account::new(1_000_000_000, *size, owner))),
+        );
         let mut rules = GenesisRules::new(Rules::V4_4);
         rules.bls_keys.insert(vote, [7; 48]);
         let store = Arc::new(RootedAccounts::new(Arc::new(MemoryStore::new())));
         let root = Bank::genesis_block(&genesis.build(&rules).unwrap(), store).unwrap();
         retained::of(&root).enable();
 
-        let chain =
-            Self { bank: Bank::child(&root, root.slot().next(), LEADER), workspace: tempfile::tempdir().unwrap() };
+        let chain = Self {
+            bank: Bank::child(&root, root.slot().next(), LEADER),
+            workspace: tempfile::tempdir().unwrap(),
+        };
         chain.write("Cargo.toml", b"package.name = 'vault'");
-        chain.write("src/lib.rs", include_bytes!("../../../../docs/examples/vault/src/lib.rs"));
-        chain.write("src/vault.rs", include_bytes!("../../../../docs/examples/vault/src/vault.rs"));
+        chain.write(
+            "src/lib.rs",
+            include_bytes!("../../../../docs/examples/vault/src/lib.rs"),
+        );
+        chain.write(
+            "src/vault.rs",
+            include_bytes!("../../../../docs/examples/vault/src/vault.rs"),
+        );
         chain.write(BUILD, ELF);
         chain.write("target/deploy/vault.so", &stripped());
         chain
@@ -140,7 +162,10 @@ impl Chain {
         }
         self.bank.freeze();
         let parent = Arc::new(self.bank);
-        Self { bank: Bank::child(&parent, parent.slot().next(), LEADER), workspace: self.workspace }
+        Self {
+            bank: Bank::child(&parent, parent.slot().next(), LEADER),
+            workspace: self.workspace,
+        }
     }
 
     /// Banks verify no signature, so the message's hash stands in for one.
@@ -154,7 +179,11 @@ impl Chain {
     pub(crate) fn land(&mut self, transactions: &[VersionedTransaction]) -> Vec<StatusMeta> {
         let executed = self.bank.execute(transactions);
         assert_eq!(executed.first_rejected(), None);
-        self.bank.commit(executed).into_iter().map(|executed| executed.meta).collect()
+        self.bank
+            .commit(executed)
+            .into_iter()
+            .map(|executed| executed.meta)
+            .collect()
     }
 
     pub(crate) fn run(&mut self, instructions: &[Instruction]) -> Report {
@@ -169,7 +198,12 @@ impl Chain {
     }
 
     pub(crate) fn explain(&self, signature: &Signature, slot: Option<u64>) -> Report {
-        sundog_debug::trace(self, &Workspace::new(self.workspace.path()), signature, slot.map(RpcSlot::new))
+        sundog_debug::trace(
+            self,
+            &Workspace::new(self.workspace.path()),
+            signature,
+            slot.map(RpcSlot::new),
+        )
     }
 
     /// Responds like a node without a ledger.
@@ -205,7 +239,11 @@ impl Source for Chain {
         if facts.is_null() {
             return Ok(Vec::new());
         }
-        Ok(vec![Reply { node: NodeId(0), name: "node-0".to_owned(), facts }])
+        Ok(vec![Reply {
+            node: NodeId(0),
+            name: "node-0".to_owned(),
+            facts,
+        }])
     }
 
     fn miss(&self, _: Silence) {}

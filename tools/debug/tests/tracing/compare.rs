@@ -36,7 +36,11 @@ struct Node<'a>(&'a Chain);
 impl Source for Node<'_> {
     fn get(&self, path: &str, _: Option<NodeId>) -> Result<Vec<Reply<Value>>, Unanswered> {
         let facts = self.0.respond(path.trim_start_matches("explore/"));
-        Ok(vec![Reply { node: NodeId(0), name: "node-0".to_owned(), facts }])
+        Ok(vec![Reply {
+            node: NodeId(0),
+            name: "node-0".to_owned(),
+            facts,
+        }])
     }
 
     fn miss(&self, _: Silence) {}
@@ -87,7 +91,10 @@ fn write_idl(chain: &Chain) {
 
 #[track_caller]
 fn only_cause(comparison: &Comparison) -> &Cause {
-    assert!(comparison.incomplete.is_empty() && comparison.causes.len() == 1, "{comparison:#?}");
+    assert!(
+        comparison.incomplete.is_empty() && comparison.causes.len() == 1,
+        "{comparison:#?}"
+    );
     &comparison.causes[0]
 }
 
@@ -105,28 +112,68 @@ fn sbpf_v0(code: &[Op]) -> Vec<u8> {
     let (code, names) = (code.as_flattened(), b"\0.text\0.shstrtab\0\0\0\0\0\0\0\0");
     let [code_at, names_at] = [64, 64 + code.len() as u64];
     let sections_at = names_at + names.len() as u64;
-    let header = [1 << 32 | 247 << 16 | 3, code_at, 64, sections_at, 56 << 48 | 64 << 32, 2 << 48 | 3 << 32 | 64 << 16];
+    let header = [
+        1 << 32 | 247 << 16 | 3,
+        code_at,
+        64,
+        sections_at,
+        56 << 48 | 64 << 32,
+        2 << 48 | 3 << 32 | 64 << 16,
+    ];
     let text = [1 << 32 | 1, 6, code_at, code_at, code.len() as u64, 0, 8, 0];
     let strings = [3 << 32 | 7, 0, 0, names_at, names.len() as u64, 0, 1, 0];
     let bytes = |words: &[u64]| Vec::from_iter(words.iter().flat_map(|word| word.to_le_bytes()));
     let sections = bytes([[0; 8], text, strings].as_flattened());
-    [&b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0"[..], &bytes(&header), code, names, &sections].concat()
+    [
+        &b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0"[..],
+        &bytes(&header),
+        code,
+        names,
+        &sections,
+    ]
+    .concat()
 }
 
 #[test]
 fn neither_the_same_build_nor_the_upcoming_gates_change_an_ordinary_suite() {
     let mut chain = Chain::new();
-    land(&mut chain, &[call(DEPOSIT, 9), call(WITHDRAW, 99), call(CHARGE_FEE, 7), through(ROUTER, call(DEPOSIT, 1))]);
+    land(
+        &mut chain,
+        &[
+            call(DEPOSIT, 9),
+            call(WITHDRAW, 99),
+            call(CHARGE_FEE, 7),
+            through(ROUTER, call(DEPOSIT, 1)),
+        ],
+    );
     let [same, upcoming] = [build(ELF), None].map(|build| compare(&chain, build));
     for comparison in [&same, &upcoming] {
-        assert_eq!((comparison.transactions, comparison.changed, comparison.incomplete.len()), (4, 0, 0));
+        assert_eq!(
+            (comparison.transactions, comparison.changed, comparison.incomplete.len()),
+            (4, 0, 0)
+        );
     }
-    assert!(same.units.len() == 4 && same.units.iter().all(|units| units.before == units.after && units.after > 0));
+    assert!(
+        same.units.len() == 4
+            && same
+                .units
+                .iter()
+                .all(|units| units.before == units.after && units.after > 0)
+    );
 
     let gates = upcoming.gates.unwrap();
-    let reason = |name| gates.not_tried.iter().find(|untried| untried.gates.contains(&name)).map(|it| it.reason);
+    let reason = |name| {
+        gates
+            .not_tried
+            .iter()
+            .find(|untried| untried.gates.contains(&name))
+            .map(|it| it.reason)
+    };
     assert!(gates.tried.contains(&"account_data_direct_mapping") && !gates.tried.contains(&"alpenglow"));
-    assert_eq!(reason("enable_big_mod_exp_syscall"), Some("Sundog does not support them"));
+    assert_eq!(
+        reason("enable_big_mod_exp_syscall"),
+        Some("Sundog does not support them")
+    );
     assert!(reason("set_lamports_per_byte_to_696").is_some() && reason("enable_sha512_syscall").is_none());
     assert!(reason("disable_sbpf_v0_execution").is_some() && reason("verify_retransmitter_signature").is_some());
 }
@@ -136,36 +183,65 @@ fn a_write_to_a_read_only_account_is_blamed_on_its_gate_and_line() {
     let mut chain = Chain::new();
     for tag in [DEPOSIT, DEPOSIT, WITHDRAW] {
         let accounts = vec![AccountMeta::new_readonly(BALANCE, false)];
-        land(&mut chain, &[Instruction { accounts, ..call(tag, 0) }]);
+        land(
+            &mut chain,
+            &[Instruction {
+                accounts,
+                ..call(tag, 0)
+            }],
+        );
         chain = chain.next_slot();
     }
     land(&mut chain, &[call(DEPOSIT, 1)]);
 
     let comparison = compare(&chain, None);
     assert_eq!((comparison.transactions, comparison.changed), (4, 3));
-    let [deposit, withdraw] = &comparison.causes[..] else { panic!("{comparison:#?}") };
-    assert_eq!([&deposit.gates, &withdraw.gates], [&["virtual_address_space_adjustments"]; 2]);
-    assert_eq!((&deposit.instructions[..], deposit.transactions.len()), (&["vault 0x00".to_owned()][..], 2));
-    assert_eq!(errors(deposit), [None, Some("instruction modified data of a read-only account")]);
+    let [deposit, withdraw] = &comparison.causes[..] else {
+        panic!("{comparison:#?}")
+    };
+    assert_eq!(
+        [&deposit.gates, &withdraw.gates],
+        [&["virtual_address_space_adjustments"]; 2]
+    );
+    assert_eq!(
+        (&deposit.instructions[..], deposit.transactions.len()),
+        (&["vault 0x00".to_owned()][..], 2)
+    );
+    assert_eq!(
+        errors(deposit),
+        [None, Some("instruction modified data of a read-only account")]
+    );
     assert_eq!(text(withdraw), Some("*self.balance -= amount;"));
 }
 
 #[test]
 fn a_silent_change_and_a_new_syscall_are_each_blamed_on_their_own_gate() {
     // It saves the frame pointer of a callee, which moves when stack frames lose their gaps.
-    let save_frame = [op(0x85, 0, 1, 0, 2), sbpf::set(0, 0), EXIT, sbpf::store(1, DATA, 10), EXIT];
+    let save_frame = [
+        op(0x85, 0, 1, 0, 2),
+        sbpf::set(0, 0),
+        EXIT,
+        sbpf::store(1, DATA, 10),
+        EXIT,
+    ];
     let silent = compare(&chain_of(&sbpf_v0(&save_frame), &[call(0, 0)]), None);
     let cause = only_cause(&silent);
     assert_eq!(cause.gates, ["virtual_address_space_adjustments"]);
     assert!(cause.transactions[0].error.is_none());
-    assert_eq!(cause.transactions[0].accounts[0].changes.text().unwrap(), "data at byte 1: 0x30 -> 0x20");
+    assert_eq!(
+        cause.transactions[0].accounts[0].changes.text().unwrap(),
+        "data at byte 1: 0x30 -> 0x20"
+    );
     assert_eq!(cause.location.as_ref().unwrap().address.as_deref(), Some("0x58"));
 
     // The hash of nothing, on the stack.
     let hash = [sbpf::copy(3, 10), sbpf::add(3, -64), sbpf::set(2, 0), SHA512, EXIT];
     let hashing = compare(&chain_of(&sbpf::elf(&hash), &[call(0, 0)]), None);
     let cause = only_cause(&hashing);
-    assert_eq!((&cause.gates[..], errors(cause)[1]), (&["enable_sha512_syscall"][..], None));
+    assert_eq!(
+        (&cause.gates[..], errors(cause)[1]),
+        (&["enable_sha512_syscall"][..], None)
+    );
 }
 
 #[test]
@@ -188,7 +264,9 @@ fn a_silently_changed_account_has_its_field_and_the_line_that_wrote_it() {
 
     let comparison = compare(&chain, build(&old));
     let cause = only_cause(&comparison);
-    let [account] = &cause.transactions[0].accounts[..] else { panic!("{cause:#?}") };
+    let [account] = &cause.transactions[0].accounts[..] else {
+        panic!("{cause:#?}")
+    };
     assert_eq!(account.address, BALANCE.to_string());
     assert_eq!(account.changes.text().unwrap(), "Vault.balance: 50010 -> 50015");
     assert_eq!(cause.instructions, ["vault accrue"]);
@@ -206,7 +284,10 @@ fn without_line_tables_a_silent_change_has_the_programs_own_function() {
     let chain = chain_of(&patched(ELF, b".debug_", b".other_"), &[call(DEPOSIT, 1)]);
     let comparison = compare(&chain, build(&patched(ELF, &ADD_AMOUNT, &sbpf::add(1, 7))));
     let location = only_cause(&comparison).location.as_ref().unwrap();
-    assert!(location.line.is_none() && location.function.as_ref().unwrap().ends_with("::deposit"), "{location:?}");
+    assert!(
+        location.line.is_none() && location.function.as_ref().unwrap().ends_with("::deposit"),
+        "{location:?}"
+    );
 }
 
 #[test]
@@ -215,7 +296,10 @@ fn changed_return_data_has_the_line_that_set_it() {
     let comparison = compare(&chain, build(ELF));
     let cause = only_cause(&comparison);
     let returned = cause.transactions[0].return_data.as_ref().unwrap();
-    assert_eq!((&returned.before, &returned.after), (&None, &Some(format!("0x{}", hex::encode("deposited")))));
+    assert_eq!(
+        (&returned.before, &returned.after),
+        (&None, &Some(format!("0x{}", hex::encode("deposited"))))
+    );
     assert_eq!(text(cause), Some("sdk::log(\"deposited\");"));
 
     // If only the other build returns data, its line is named, but today's source is not quoted for it.
@@ -224,16 +308,24 @@ fn changed_return_data_has_the_line_that_set_it() {
     chain.write("old.so", &old);
     let comparison = compare(&chain, build(&old));
     let location = only_cause(&comparison).location.as_ref().unwrap();
-    assert_eq!((location.is_before, location.line, &location.text), (true, Some(20), &None));
+    assert_eq!(
+        (location.is_before, location.line, &location.text),
+        (true, Some(20), &None)
+    );
 }
 
 #[test]
 fn more_compute_units_are_not_a_changed_result() {
     let [old, new] = [1, 4].map(|steps| sbpf::elf(&[vec![sbpf::set(0, 0); steps], vec![EXIT]].concat()));
     let comparison = compare(&chain_of(&new, &[call(3, 0), call(3, 1)]), build(&old));
-    let [units] = &comparison.units[..] else { panic!("{comparison:#?}") };
+    let [units] = &comparison.units[..] else {
+        panic!("{comparison:#?}")
+    };
     assert_eq!((comparison.changed, &*units.instruction), (0, "vault 0x03"));
-    assert_eq!((units.calls, units.before, units.after, units.growth_max), (2, 4, 10, 150.0));
+    assert_eq!(
+        (units.calls, units.before, units.after, units.growth_max),
+        (2, 4, 10, 150.0)
+    );
 }
 
 #[test]
@@ -249,9 +341,14 @@ fn a_block_takes_the_place_of_its_preflight_whenever_it_arrives() {
     chain.land(&transaction);
     read(&mut comparer, &chain);
     let comparison = comparer.finish();
-    let [difference] = &only_cause(&comparison).transactions[..] else { panic!("{comparison:#?}") };
+    let [difference] = &only_cause(&comparison).transactions[..] else {
+        panic!("{comparison:#?}")
+    };
     assert!(comparison.transactions == 2 && difference.landed);
-    assert_eq!(difference.accounts[0].changes.text().unwrap(), "data at byte 0: 0x0e -> 0x08");
+    assert_eq!(
+        difference.accounts[0].changes.text().unwrap(),
+        "data at byte 0: 0x0e -> 0x08"
+    );
 }
 
 #[test]
@@ -259,19 +356,31 @@ fn a_build_is_never_compared_with_a_program_that_may_be_another() {
     let mut chain = Chain::new();
     let outcome = |chain: &Chain, stem: &str, address: Option<Pubkey>| {
         let mut comparison = compare(chain, Some(Build::new(ELF.to_vec(), stem, address).unwrap()));
-        comparison.incomplete.pop().unwrap_or_else(|| comparison.program.unwrap().name)
+        comparison
+            .incomplete
+            .pop()
+            .unwrap_or_else(|| comparison.program.unwrap().name)
     };
     assert!(outcome(&chain, "old", None).starts_with("no transaction called a deployed program"));
 
     land(&mut chain, &[call(DEPOSIT, 1)]);
     chain.write("target/deploy/vault_shop.so", &sbpf::elf(&[EXIT]));
-    assert_eq!(["old", "vault-v1"].map(|stem| outcome(&chain, stem, None)), ["vault"; 2]);
+    assert_eq!(
+        ["old", "vault-v1"].map(|stem| outcome(&chain, stem, None)),
+        ["vault"; 2]
+    );
     assert!(outcome(&chain, "vault-shop-old", None).contains("--program-id"));
-    assert_eq!(outcome(&chain, "old", Some(ROUTER)), format!("the suite never ran {ROUTER}; it ran vault ({VAULT})"));
+    assert_eq!(
+        outcome(&chain, "old", Some(ROUTER)),
+        format!("the suite never ran {ROUTER}; it ran vault ({VAULT})")
+    );
 
     land(&mut chain, &[through(ROUTER, call(DEPOSIT, 1))]);
     assert!(outcome(&chain, "old", None).contains(&format!("vault ({VAULT}) or vault ({ROUTER})")));
-    assert_eq!(compare(&chain, Some(Build::new(ELF.to_vec(), "old", Some(ROUTER)).unwrap())).transactions, 1);
+    assert_eq!(
+        compare(&chain, Some(Build::new(ELF.to_vec(), "old", Some(ROUTER)).unwrap())).transactions,
+        1
+    );
 }
 
 #[test]
@@ -286,7 +395,13 @@ fn a_project_below_the_tests_supplies_the_program_and_its_names() {
         read(&mut comparer, &chain);
         comparer.finish()
     };
-    assert_eq!(only_cause(&compare_as("vault")).transactions[0].accounts[0].changes.fields[0].field, "Vault.balance");
+    assert_eq!(
+        only_cause(&compare_as("vault")).transactions[0].accounts[0]
+            .changes
+            .fields[0]
+            .field,
+        "Vault.balance"
+    );
 
     chain.write("target/deploy/shop.so", &sbpf::elf(&[EXIT]));
     assert!(compare_as("shop").incomplete[0].contains("not a build of what the suite ran"));
@@ -303,7 +418,9 @@ fn a_replayer_never_runs_stale_code_although_its_caches_overflow() {
         // Twelve sets of gates, and then more of the loader's accounts than a cache remembers.
         let gates = Vec::from_iter((round < 12).then(Pubkey::new_unique));
         let mut changed = recording.with_program(&VAULT, &elf).unwrap().with_gates(&gates);
-        changed.accounts.extend((0..5 * round).map(|_| (Pubkey::new_unique(), data.clone())));
+        changed
+            .accounts
+            .extend((0..5 * round).map(|_| (Pubkey::new_unique(), data.clone())));
 
         let verdict = replayer.trace(&changed).unwrap().verdict;
         assert_eq!(verdict, changed.trace(|_, _, _| {}).unwrap().verdict);
@@ -319,5 +436,8 @@ fn an_account_that_changed_after_preflight_is_shown_by_its_field() {
     let late = [chain.transaction(&[call(WITHDRAW, 70)])];
     assert_eq!(chain.bank.would_succeed(&late), [Some(true)]);
     land(&mut chain, &[call(WITHDRAW, 60)]);
-    assert_eq!(chain.send(&late[0]).divergence.unwrap().accounts[0].change, "Vault.balance: 100 -> 40");
+    assert_eq!(
+        chain.send(&late[0]).divergence.unwrap().accounts[0].change,
+        "Vault.balance: 100 -> 40"
+    );
 }

@@ -22,7 +22,11 @@ impl Source for Node<'_> {
         if facts.is_null() {
             return Ok(Vec::new());
         }
-        Ok(vec![Reply { node: self.id, name: "the node".to_owned(), facts }])
+        Ok(vec![Reply {
+            node: self.id,
+            name: "the node".to_owned(),
+            facts,
+        }])
     }
 
     fn miss(&self, _: Silence) {}
@@ -33,7 +37,16 @@ fn collect(chain: &Chain, trace_dir: Option<&str>, alter: impl Fn(&mut Value)) -
     let workspace = Workspace::new(chain.workspace.path());
     let mut collector = Collector::new(Some(workspace), trace_dir.map(|name| chain.path(name)));
     for node in 0..3 {
-        collector.read_page(&Node { id: NodeId(node), chain, alter: &alter }, 0).unwrap();
+        collector
+            .read_page(
+                &Node {
+                    id: NodeId(node),
+                    chain,
+                    alter: &alter,
+                },
+                0,
+            )
+            .unwrap();
     }
     collector.finish()
 }
@@ -58,7 +71,14 @@ fn a_transaction_counts_once_for_every_line_that_any_execution_or_invocation_rea
 
     let coverage = collect(&chain, None, |_| ());
     assert_eq!((coverage.transactions, &coverage.warnings[..]), (2, &[][..]));
-    let lines = ["match tag", "\"deposited\"", "amount > *self", "\"withdrawn\"", "\"forwarded\"", "\"accrued\""];
+    let lines = [
+        "match tag",
+        "\"deposited\"",
+        "amount > *self",
+        "\"withdrawn\"",
+        "\"forwarded\"",
+        "\"accrued\"",
+    ];
     assert_eq!(lines.map(|text| hits(&coverage, text)), [2, 1, 1, 1, 1, 0]);
 }
 
@@ -70,11 +90,27 @@ fn whatever_is_lost_gets_a_warning() {
     let evict_first = |facts: &mut Value| drop(facts["executions"].as_array_mut().map(|runs| runs.remove(0)));
 
     for (coverage, transactions, cause) in [
-        (collect(&chain, None, evict_first), 1, "faster than they could be traced"),
-        (collect(&chain, None, |facts| facts["recording"] = Value::Null), 0, "no node has the state"),
-        (collect(&chain, Some("Cargo.toml/traces"), |_| ()), 2, "check SBF_TRACE_DIR"),
+        (
+            collect(&chain, None, evict_first),
+            1,
+            "faster than they could be traced",
+        ),
+        (
+            collect(&chain, None, |facts| facts["recording"] = Value::Null),
+            0,
+            "no node has the state",
+        ),
+        (
+            collect(&chain, Some("Cargo.toml/traces"), |_| ()),
+            2,
+            "check SBF_TRACE_DIR",
+        ),
     ] {
         assert_eq!(coverage.transactions, transactions);
-        assert!(matches!(&coverage.warnings[..], [only] if only.contains(cause)), "{:?}", coverage.warnings);
+        assert!(
+            matches!(&coverage.warnings[..], [only] if only.contains(cause)),
+            "{:?}",
+            coverage.warnings
+        );
     }
 }

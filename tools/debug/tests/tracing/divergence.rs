@@ -7,7 +7,9 @@ use sundog_types::Slot;
 
 fn causes(divergence: &Divergence) -> Vec<String> {
     let causes = divergence.accounts.iter().filter(|account| account.is_cause);
-    causes.map(|account| format!("{} {}", account.address, account.change)).collect()
+    causes
+        .map(|account| format!("{} {}", account.address, account.change))
+        .collect()
 }
 
 #[test]
@@ -20,7 +22,10 @@ fn a_failure_after_preflight_names_the_line_and_the_account_but_not_the_fee_paye
     assert!(chain.run(&[call(WITHDRAW, 60)]).divergence.is_none());
 
     let divergence = chain.send(&late[0]).divergence.unwrap();
-    assert_eq!(divergence.summary, "it passed preflight on slot 1, and then failed in slot 2");
+    assert_eq!(
+        divergence.summary,
+        "it passed preflight on slot 1, and then failed in slot 2"
+    );
     assert_eq!(line(&divergence.place), "if amount > *self.balance {");
     assert_eq!(causes(&divergence), [format!("{BALANCE} data at byte 0: 0x64 -> 0x28")]);
     assert_eq!(divergence.accounts[1].address, PAYER.to_string());
@@ -34,7 +39,10 @@ fn a_deadline_that_passed_on_one_fork_is_blamed_on_the_clock() {
     chain.bank = Bank::child(&chain.bank.parent().unwrap(), Slot::new(4), LEADER);
 
     let divergence = chain.send(&transaction).divergence.unwrap();
-    assert_eq!(divergence.summary, "it succeeded in slot 1 on another fork, but failed in slot 4");
+    assert_eq!(
+        divergence.summary,
+        "it succeeded in slot 1 on another fork, but failed in slot 4"
+    );
     assert_eq!(line(&divergence.place), "if sdk::slot() > last_slot {");
     assert!(
         matches!(&causes(&divergence)[..], [clock] if clock.starts_with("SysvarC1ock") && clock.contains("-> slot 4"))

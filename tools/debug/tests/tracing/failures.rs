@@ -9,7 +9,10 @@ use sundog_types::payments::budget;
 #[track_caller]
 fn check(instructions: &[Instruction], kind: FailureKind, text: &str) -> Failure {
     let failure = Chain::new().run(instructions).failure.expect("it fails");
-    assert!(failure.kind == kind && line(&failure.place).contains(text), "{failure:#?}");
+    assert!(
+        failure.kind == kind && line(&failure.place).contains(text),
+        "{failure:#?}"
+    );
     failure
 }
 
@@ -17,7 +20,11 @@ fn check(instructions: &[Instruction], kind: FailureKind, text: &str) -> Failure
 fn own_functions(failure: &Failure) -> String {
     let own = failure.place.stack.iter().filter(|each| each.frame.is_own);
     let names = own.map(|each| {
-        format!("{} {}", each.instruction, each.frame.function.as_ref().unwrap().rsplit("::").next().unwrap())
+        format!(
+            "{} {}",
+            each.instruction,
+            each.frame.function.as_ref().unwrap().rsplit("::").next().unwrap()
+        )
     });
     names.collect::<Vec<_>>().join(", ")
 }
@@ -26,7 +33,15 @@ fn own_functions(failure: &Failure) -> String {
 fn a_panic_is_traced_into_an_inlined_function() {
     let failure = check(&[call(CHARGE_FEE, 3)], FailureKind::Panic, "FEES[tier as usize]");
     assert_eq!(own_functions(&failure), "1 fee, 1 charge_fee, 1 process");
-    assert!(failure.place.stack.iter().find(|each| each.frame.is_own).unwrap().is_inlined);
+    assert!(
+        failure
+            .place
+            .stack
+            .iter()
+            .find(|each| each.frame.is_own)
+            .unwrap()
+            .is_inlined
+    );
 }
 
 #[test]
@@ -45,14 +60,36 @@ fn an_exhausted_budget_names_the_loop_or_the_syscall() {
 fn a_returned_error_names_the_check_that_made_it() {
     let failure = check(&[call(WITHDRAW, 1)], FailureKind::Returned, "if amount > *self.balance");
     assert_eq!(own_functions(&failure), "1 debit, 1 withdraw, 1 process");
-    check(&[call(CHECK_DEADLINE, 0)], FailureKind::Returned, "if sdk::slot() > last_slot");
+    check(
+        &[call(CHECK_DEADLINE, 0)],
+        FailureKind::Returned,
+        "if sdk::slot() > last_slot",
+    );
 }
 
 #[test]
 fn a_builtin_error_is_followed_through_its_conversion_to_a_code() {
-    check(&[call(DEPOSIT, u64::MAX), call(DEPOSIT, 1)], FailureKind::Returned, "checked_add");
-    check(&[Instruction { data: vec![1], ..call(0, 0) }], FailureKind::Returned, "parse(input.data)?");
-    check(&[Instruction { accounts: Vec::new(), ..call(0, 0) }], FailureKind::Returned, "first_word");
+    check(
+        &[call(DEPOSIT, u64::MAX), call(DEPOSIT, 1)],
+        FailureKind::Returned,
+        "checked_add",
+    );
+    check(
+        &[Instruction {
+            data: vec![1],
+            ..call(0, 0)
+        }],
+        FailureKind::Returned,
+        "parse(input.data)?",
+    );
+    check(
+        &[Instruction {
+            accounts: Vec::new(),
+            ..call(0, 0)
+        }],
+        FailureKind::Returned,
+        "first_word",
+    );
     check(&[call(99, 0)], FailureKind::Returned, "match tag");
 }
 
@@ -60,9 +97,16 @@ fn a_builtin_error_is_followed_through_its_conversion_to_a_code() {
 fn the_stack_crosses_two_invocations() {
     let [limit, _] = budget(50_000, 0);
     let deep = through(ROUTER, through(VAULT, call(WITHDRAW, 9)));
-    let failure = check(&[limit, through(ROUTER, call(DEPOSIT, 1)), deep], FailureKind::Returned, "if amount >");
+    let failure = check(
+        &[limit, through(ROUTER, call(DEPOSIT, 1)), deep],
+        FailureKind::Returned,
+        "if amount >",
+    );
     let callers = "3.1 forward, 3.1 process, 3 forward, 3 process";
-    assert_eq!(own_functions(&failure), format!("3.1.1 debit, 3.1.1 withdraw, 3.1.1 process, {callers}"));
+    assert_eq!(
+        own_functions(&failure),
+        format!("3.1.1 debit, 3.1.1 withdraw, 3.1.1 process, {callers}")
+    );
     assert_eq!(failure.place.stack.last().unwrap().program, ROUTER.to_string());
 }
 
@@ -89,21 +133,39 @@ fn an_account_that_already_exists_is_placed_at_its_init() {
     chain.write("target/idl/vault.json", idl.to_string().as_bytes());
 
     let allocate = [&8_u32.to_le_bytes()[..], &16_u64.to_le_bytes()].concat();
-    let metas = vec![AccountMeta::new(PAYER, true), AccountMeta::new_readonly(address(0), false)];
+    let metas = vec![
+        AccountMeta::new(PAYER, true),
+        AccountMeta::new_readonly(address(0), false),
+    ];
     let open = through(VAULT, Instruction::new_with_bytes(address(0), &allocate, metas));
     let failure = chain.run(&[open.clone(), open]).failure.expect("the second one fails");
-    assert_eq!((line(&failure.place), failure.place.stack[0].program_name.as_str()), ("init,", "system"));
+    assert_eq!(
+        (line(&failure.place), failure.place.stack[0].program_name.as_str()),
+        ("init,", "system")
+    );
 }
 
 #[test]
 fn a_rejected_preflight_is_traced_on_the_state_of_that_moment() {
     let mut chain = Chain::new();
     let withdrawal = chain.transaction(&[call(WITHDRAW, 5)]);
-    assert!(retained::simulate(&chain.bank, withdrawal.clone()).outcome.unwrap().status.is_err());
+    assert!(
+        retained::simulate(&chain.bank, withdrawal.clone())
+            .outcome
+            .unwrap()
+            .status
+            .is_err()
+    );
     chain.run(&[call(DEPOSIT, 100)]);
 
     let report = chain.explain(&withdrawal.signatures[0], None);
-    assert_eq!((report.execution.unwrap().kind, report.mismatches.len()), (Kind::Simulation, 0));
+    assert_eq!(
+        (report.execution.unwrap().kind, report.mismatches.len()),
+        (Kind::Simulation, 0)
+    );
     assert_eq!(line(&report.failure.unwrap().place), "if amount > *self.balance {");
-    assert!(chain.explain(&withdrawal.signatures[0], Some(1)).unavailable.is_some(), "it is in no block");
+    assert!(
+        chain.explain(&withdrawal.signatures[0], Some(1)).unavailable.is_some(),
+        "it is in no block"
+    );
 }

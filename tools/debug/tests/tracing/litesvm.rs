@@ -16,13 +16,21 @@ struct Recorded {
 /// The chain that the recording starts from, and each instruction with the hashes of its traces.
 pub(crate) fn recorded() -> (Chain, Vec<(Instruction, BTreeSet<String>)>) {
     let Recorded { accounts, transactions } = serde_json::from_str(include_str!("../litesvm/traces.json")).unwrap();
-    let accounts = accounts.iter().map(|(at, owner, size)| (at.parse().unwrap(), owner.parse().unwrap(), *size));
-    let meta = |pubkey| AccountMeta { pubkey, is_signer: pubkey == address(9), is_writable: pubkey != VAULT };
+    let accounts = accounts
+        .iter()
+        .map(|(at, owner, size)| (at.parse().unwrap(), owner.parse().unwrap(), *size));
+    let meta = |pubkey| AccountMeta {
+        pubkey,
+        is_signer: pubkey == address(9),
+        is_writable: pubkey != VAULT,
+    };
     let mut instructions = Vec::new();
     for (program, keys, data, hashes) in transactions {
         let metas = keys.iter().map(|key| meta(key.parse().unwrap())).collect();
-        instructions
-            .push((Instruction::new_with_bytes(program.parse().unwrap(), &hex::decode(data).unwrap(), metas), hashes));
+        instructions.push((
+            Instruction::new_with_bytes(program.parse().unwrap(), &hex::decode(data).unwrap(), metas),
+            hashes,
+        ));
     }
     (Chain::with(ELF, &Vec::from_iter(accounts)), instructions)
 }
@@ -36,10 +44,18 @@ fn register_traces_equal_those_of_litesvm() {
         chain.land(&[chain.transaction(&[instruction])]);
         let hashes = Rc::<RefCell<BTreeSet<String>>>::default();
         let sink = Rc::clone(&hashes);
-        let trace = retained::of(&chain.bank).get(id).unwrap().recording().trace(move |_, _, steps| {
-            let bytes: Vec<u8> = steps.iter().flatten().flat_map(|register| register.to_le_bytes()).collect();
-            sink.borrow_mut().insert(hex::encode(Sha256::digest(bytes)));
-        });
+        let trace = retained::of(&chain.bank)
+            .get(id)
+            .unwrap()
+            .recording()
+            .trace(move |_, _, steps| {
+                let bytes: Vec<u8> = steps
+                    .iter()
+                    .flatten()
+                    .flat_map(|register| register.to_le_bytes())
+                    .collect();
+                sink.borrow_mut().insert(hex::encode(Sha256::digest(bytes)));
+            });
         assert_eq!(trace.unwrap().invocations.len(), expected.len());
         different.extend((hashes.take() != expected).then_some(id));
     }

@@ -20,17 +20,24 @@ fn deposit() -> Recording {
 #[test]
 fn full_queues_evict_their_oldest_and_simulations_never_evict_what_landed() {
     let mut chain = Chain::new();
-    let transactions: Vec<_> =
-        (0..=LANDED_MAX as u64).map(|amount| chain.transaction(&[call(DEPOSIT, amount)])).collect();
+    let transactions: Vec<_> = (0..=LANDED_MAX as u64)
+        .map(|amount| chain.transaction(&[call(DEPOSIT, amount)]))
+        .collect();
     chain.land(&transactions);
-    let simulated: Vec<_> = (0..100).map(|amount| chain.transaction(&[call(WITHDRAW, amount)])).collect();
+    let simulated: Vec<_> = (0..100)
+        .map(|amount| chain.transaction(&[call(WITHDRAW, amount)]))
+        .collect();
     for _ in 0..=SIMULATED_MAX / 100 {
         drop(bundle::simulate(&chain.bank, simulated.clone()));
     }
 
     let retained = retained::of(&chain.bank);
     assert_eq!(retained.since(0).len(), LANDED_MAX + SIMULATED_MAX);
-    assert!(retained.bytes() < 1_200 * (LANDED_MAX + SIMULATED_MAX), "the program counts once: {}", retained.bytes());
+    assert!(
+        retained.bytes() < 1_200 * (LANDED_MAX + SIMULATED_MAX),
+        "the program counts once: {}",
+        retained.bytes()
+    );
     let [evicted, oldest] = [0, 1].map(|index| chain.explain(&transactions[index].signatures[0], None));
     assert!(evicted.unavailable.unwrap().starts_with("no node has the state"));
     assert!(oldest.profile.is_some() && oldest.mismatches.is_empty());
@@ -40,7 +47,10 @@ fn full_queues_evict_their_oldest_and_simulations_never_evict_what_landed() {
 fn large_accounts_evict_by_bytes() {
     let mut chain = Chain::with(ELF, &[(BALANCE, VAULT, 128 << 10)]);
     for amount in 1..1_100 {
-        assert_eq!(chain.land(&[chain.transaction(&[call(DEPOSIT, amount)])])[0].status, Ok(()));
+        assert_eq!(
+            chain.land(&[chain.transaction(&[call(DEPOSIT, amount)])])[0].status,
+            Ok(())
+        );
     }
     let retained = retained::of(&chain.bank);
     assert!((BYTES_MAX * 9 / 10..=BYTES_MAX).contains(&retained.bytes()));
@@ -53,8 +63,15 @@ fn one_transaction_in_each_slot_keeps_exact_sysvars_within_the_budget_for_ten_th
     for id in 0..600 {
         chain.land(&[chain.transaction(&[call(DEPOSIT, 1)])]);
         let sysvars = retained::of(&chain.bank).get(id).unwrap().recording().sysvars;
-        for address in [sysvar::slot_hashes::ID, sysvar::recent_blockhashes::ID, sysvar::clock::ID] {
-            assert!(sysvars[&address] == chain.bank.account(&address).unwrap().data(), "{address} at {id}");
+        for address in [
+            sysvar::slot_hashes::ID,
+            sysvar::recent_blockhashes::ID,
+            sysvar::clock::ID,
+        ] {
+            assert!(
+                sysvars[&address] == chain.bank.account(&address).unwrap().data(),
+                "{address} at {id}"
+            );
         }
         chain = chain.next_slot();
     }
@@ -66,7 +83,10 @@ fn builtins_dropped_batches_and_internal_simulations_are_not_retained() {
     let mut chain = Chain::new();
     chain.land(&[chain.transaction(&budget(1_000, 1))]);
     let transaction = chain.transaction(&[call(DEPOSIT, 1)]);
-    drop((chain.bank.simulate(transaction.clone(), None), chain.bank.execute(vec![transaction])));
+    drop((
+        chain.bank.simulate(transaction.clone(), None),
+        chain.bank.execute(vec![transaction]),
+    ));
     assert_eq!(retained::of(&chain.bank).bytes(), 0);
 }
 
@@ -74,7 +94,13 @@ fn builtins_dropped_batches_and_internal_simulations_are_not_retained() {
 fn a_trace_on_other_state_differs_in_its_error_units_and_logs() {
     let mut recording = deposit();
     recording.accounts.get_mut(&BALANCE).unwrap().0.data.fill(u8::MAX);
-    assert_eq!(recording.verdict.differences(&recording.trace(|_, _, _| {}).unwrap().verdict).len(), 3);
+    assert_eq!(
+        recording
+            .verdict
+            .differences(&recording.trace(|_, _, _| {}).unwrap().verdict)
+            .len(),
+        3
+    );
 }
 
 #[test]

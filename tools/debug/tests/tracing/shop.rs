@@ -55,7 +55,10 @@ fn shop_in(directory: &str, build: &[u8]) -> Chain {
     let chain = Chain::with(&without_symbols(SHOP), &[]);
     fs::remove_dir_all(chain.path("target")).unwrap();
     chain.write(&format!("{directory}Cargo.toml"), b"[workspace]");
-    chain.write(&format!("{directory}programs/shop/Cargo.toml"), b"package.name = 'shop'");
+    chain.write(
+        &format!("{directory}programs/shop/Cargo.toml"),
+        b"package.name = 'shop'",
+    );
     chain.write(&format!("{directory}{FILE}"), SOURCE.as_bytes());
     chain.write(&format!("{directory}{UNSTRIPPED}"), build);
     chain
@@ -66,7 +69,11 @@ fn shop(build: &[u8]) -> Chain {
 }
 
 fn instruction(words: &[u64]) -> Instruction {
-    Instruction::new_with_bytes(VAULT, &Vec::from_iter(words.iter().flat_map(|word| word.to_le_bytes())), Vec::new())
+    Instruction::new_with_bytes(
+        VAULT,
+        &Vec::from_iter(words.iter().flat_map(|word| word.to_le_bytes())),
+        Vec::new(),
+    )
 }
 
 fn run(chain: &mut Chain, words: &[u64]) -> Report {
@@ -106,8 +113,16 @@ fn a_logged_error_or_panic_has_its_line_without_line_tables_or_symbols() {
         let mut chain = shop(&build);
         for (words, text) in [(LOGGED, "AnchorError thrown in"), (UNDERFLOW, "*total -= code")] {
             let failure = fail(&mut chain, words);
-            assert!(line(&failure.place).contains(text) && failure.located_by == Some(Locator::Log), "{failure:#?}");
-            assert!(failure.place.source.is_some_and(|source| source.file == FILE && !source.is_edited));
+            assert!(
+                line(&failure.place).contains(text) && failure.located_by == Some(Locator::Log),
+                "{failure:#?}"
+            );
+            assert!(
+                failure
+                    .place
+                    .source
+                    .is_some_and(|source| source.file == FILE && !source.is_edited)
+            );
         }
     }
 }
@@ -115,7 +130,10 @@ fn a_logged_error_or_panic_has_its_line_without_line_tables_or_symbols() {
 #[test]
 fn a_logged_line_in_an_edited_file_is_flagged() {
     let mut chain = shop(&without_lines(SHOP));
-    fs::File::open(chain.path(UNSTRIPPED)).unwrap().set_modified(SystemTime::UNIX_EPOCH).unwrap();
+    fs::File::open(chain.path(UNSTRIPPED))
+        .unwrap()
+        .set_modified(SystemTime::UNIX_EPOCH)
+        .unwrap();
     assert!(fail(&mut chain, LOGGED).place.source.unwrap().is_edited);
 }
 
@@ -131,7 +149,9 @@ fn a_log_opens_only_a_source_that_the_matching_build_names() {
     for target in [outside.path(FILE), "key.json".into()] {
         let mut chain = shop(&without_lines(SHOP));
         chain.write("programs/shop/src/key.json", SOURCE.as_bytes());
-        fs::remove_file(chain.path(FILE)).and_then(|()| symlink(target, chain.path(FILE))).unwrap();
+        fs::remove_file(chain.path(FILE))
+            .and_then(|()| symlink(target, chain.path(FILE)))
+            .unwrap();
         assert!(fail(&mut chain, LOGGED).place.source.is_none());
     }
 }
@@ -141,9 +161,15 @@ fn without_any_line_a_failure_has_the_users_function() {
     let mut chain = shop(&without_lines(SHOP));
     fs::remove_file(chain.path(FILE)).unwrap();
     let failure = fail(&mut chain, UNDERFLOW);
-    assert_eq!((failure.located_by, failure.function.as_deref()), (None, Some("shop::apply_coupon")));
+    assert_eq!(
+        (failure.located_by, failure.function.as_deref()),
+        (None, Some("shop::apply_coupon"))
+    );
     assert_ne!(failure.place.stack[0].frame.function, failure.function);
-    assert_eq!(failure.panic, None, "what the program logged earlier is not the panic's message");
+    assert_eq!(
+        failure.panic, None,
+        "what the program logged earlier is not the panic's message"
+    );
 }
 
 #[test]
@@ -153,8 +179,14 @@ fn a_failed_constraint_is_placed_in_its_accounts_attribute() {
         chain.write("programs/shop/src/instructions/pay.rs", ACCOUNTS.as_bytes());
         chain.write("programs/other/src/lib.rs", ACCOUNTS.as_bytes());
         let failure = fail(&mut chain, CONSTRAINT);
-        assert_eq!((line(&failure.place), failure.located_by), ("has_one = owner,", Some(Locator::Constraint)));
-        assert_eq!(failure.place.source.unwrap().lines, Vec::from_iter(ACCOUNTS.lines().skip(2).take(5)));
+        assert_eq!(
+            (line(&failure.place), failure.located_by),
+            ("has_one = owner,", Some(Locator::Constraint))
+        );
+        assert_eq!(
+            failure.place.source.unwrap().lines,
+            Vec::from_iter(ACCOUNTS.lines().skip(2).take(5))
+        );
     }
 }
 
@@ -166,7 +198,10 @@ fn of_two_structs_with_the_account_only_the_one_on_the_stack_is_shown() {
     for (build, line) in [(named, Some(13)), (without_lines(SHOP), None)] {
         let mut chain = shop(&build);
         chain.write("programs/shop/src/accounts.rs", both.as_bytes());
-        assert_eq!(fail(&mut chain, CONSTRAINT).place.source.map(|source| source.line), line);
+        assert_eq!(
+            fail(&mut chain, CONSTRAINT).place.source.map(|source| source.line),
+            line
+        );
     }
 }
 
@@ -176,8 +211,13 @@ fn corrupt_line_tables_keep_the_function_names_and_ask_for_newer_tools() {
     let report = run(&mut chain, UNDERFLOW);
     assert_eq!(report.programs[0].symbols, "functions");
     assert_eq!(report.failure.unwrap().function.as_deref(), Some("shop::apply_coupon"));
-    let [note] = &report.programs[0].notes[..] else { panic!("{:?}", report.programs) };
-    assert!(note.contains(&format!("`{BUILD_COMMAND} --tools-version v1.51`")), "{note}");
+    let [note] = &report.programs[0].notes[..] else {
+        panic!("{:?}", report.programs)
+    };
+    assert!(
+        note.contains(&format!("`{BUILD_COMMAND} --tools-version v1.51`")),
+        "{note}"
+    );
 
     chain.write("Anchor.toml", b"");
     assert!(run(&mut chain, SLIPPAGE).programs[0].notes[0].contains("anchor build --no-idl -- --tools-version v1.51`"));
@@ -186,14 +226,23 @@ fn corrupt_line_tables_keep_the_function_names_and_ask_for_newer_tools() {
 #[test]
 fn the_advice_is_never_a_build_that_has_just_been_made() {
     let mut chain = shop(&patched(SHOP, &6_001_u32.to_le_bytes(), &6_009_u32.to_le_bytes()));
-    chain.write("target/deploy/shop-keypair.json", format!("{:?}", VAULT.to_bytes()).as_bytes());
+    chain.write(
+        "target/deploy/shop-keypair.json",
+        format!("{:?}", VAULT.to_bytes()).as_bytes(),
+    );
     let notes = run(&mut chain, SLIPPAGE).programs[0].notes.join("\n");
-    assert!(notes.contains("deploy the current build") && !notes.contains(BUILD_COMMAND), "{notes}");
+    assert!(
+        notes.contains("deploy the current build") && !notes.contains(BUILD_COMMAND),
+        "{notes}"
+    );
 
     let mut chain = shop(&without_symbols(SHOP));
     chain.write("Cargo.toml", b"profile.release.strip = true");
     let notes = run(&mut chain, SLIPPAGE).programs[0].notes.join("\n");
-    assert!(notes.contains(&format!("`CARGO_PROFILE_RELEASE_STRIP=none {BUILD_COMMAND}`")), "{notes}");
+    assert!(
+        notes.contains(&format!("`CARGO_PROFILE_RELEASE_STRIP=none {BUILD_COMMAND}`")),
+        "{notes}"
+    );
 }
 
 #[test]

@@ -33,9 +33,18 @@ pub(super) struct Injection<'a> {
 impl<'a> Injection<'a> {
     /// Serves a call. Its fault is noted in the exchange only if it happens.
     pub(crate) async fn serve(relay: &'a mut Relay, call: &'a Call, fault: Option<Fault>) -> Response {
-        let barred_by = if relay.needs_rooted_tables() { relay.unrooted_table(call).await } else { None };
+        let barred_by = if relay.needs_rooted_tables() {
+            relay.unrooted_table(call).await
+        } else {
+            None
+        };
         let shared = Arc::clone(&relay.shared);
-        let mut injection = Self { shared: Arc::clone(&shared), relay, call, barred_by };
+        let mut injection = Self {
+            shared: Arc::clone(&shared),
+            relay,
+            call,
+            barred_by,
+        };
         if let Some(fault) = fault
             && injection.relay.hold().is_some()
         {
@@ -48,7 +57,11 @@ impl<'a> Injection<'a> {
         }
 
         let sees_forks = call.commitment() == Commitment::Processed && call.method.starts_with("get");
-        match shared.leaders.forked_node().filter(|_| sees_forks && !shared.setup.confirms_airdrop(call)) {
+        match shared
+            .leaders
+            .forked_node()
+            .filter(|_| sees_forks && !shared.setup.confirms_airdrop(call))
+        {
             Some(node) => injection.relay.forward(node).await,
             None => injection.deliver().await,
         }
@@ -102,13 +115,18 @@ impl<'a> Injection<'a> {
                 Some(self.deliver().await)
             }
             Kind::Disconnect | Kind::Silence => {
-                self.shared.sockets.break_all(kind, self.shared.clock.deadline(length)).then_some(())?;
+                self.shared
+                    .sockets
+                    .break_all(kind, self.shared.clock.deadline(length))
+                    .then_some(())?;
                 Some(self.deliver().await)
             }
             Kind::Skip | Kind::Congestion | Kind::Strangers => {
                 let call = self.call.clone();
-                let detail =
-                    self.shared.blocking(move |shared| landing::disturb(shared, &call, kind, length)).await??;
+                let detail = self
+                    .shared
+                    .blocking(move |shared| landing::disturb(shared, &call, kind, length))
+                    .await??;
                 self.relay.exchange.detail = Some(detail);
                 Some(self.deliver().await)
             }
@@ -129,7 +147,10 @@ impl<'a> Injection<'a> {
         }
         if self.barred_by.is_some() {
             let call = self.call.clone();
-            let accepted = self.shared.blocking(move |shared| landing::accept_unrooted(shared, &call)).await;
+            let accepted = self
+                .shared
+                .blocking(move |shared| landing::accept_unrooted(shared, &call))
+                .await;
             if let Some(signature) = accepted.flatten() {
                 self.relay.exchange.node = Some(self.shared.pool.primary);
                 return self.relay.acknowledge(self.call, &signature);
@@ -161,7 +182,12 @@ impl<'a> Injection<'a> {
 
     /// Whether the node accepted the call's transaction or bundle.
     fn was_accepted(&self, signature: &str) -> bool {
-        let reply = self.relay.exchange.outcome.replies(std::slice::from_ref(self.call)).remove(0);
+        let reply = self
+            .relay
+            .exchange
+            .outcome
+            .replies(std::slice::from_ref(self.call))
+            .remove(0);
         reply["result"] == signature || self.call.bundle_id().is_some_and(|id| reply["result"] == id)
     }
 
@@ -169,7 +195,9 @@ impl<'a> Injection<'a> {
         let shared = &self.shared;
         let node = shared.pool.lagging_by(slots)?;
         if self.call.commitment() == Commitment::Finalized {
-            shared.blocking(move |shared| shared.setup.await_finalized(&shared.pool, &shared.clock, node)).await;
+            shared
+                .blocking(move |shared| shared.setup.await_finalized(&shared.pool, &shared.clock, node))
+                .await;
         }
         if self.call.method.starts_with("get") {
             self.relay.forward(shared.pool.primary).await;
@@ -181,8 +209,17 @@ impl<'a> Injection<'a> {
     /// Has the primary node accept a transaction, and lose every copy that it forwards, or delay it by some blocks.
     /// A bundle goes by its first signature.
     async fn divert(&mut self, delay: Option<u32>) -> Option<Response> {
-        let (shared, signature, held) = (&self.shared, self.call.signatures().into_iter().next()?, self.shared.hold()?);
-        order_diversion(shared, &signature, delay.map_or(DiversionStep::Lose, |_| DiversionStep::Delay)).await?;
+        let (shared, signature, held) = (
+            &self.shared,
+            self.call.signatures().into_iter().next()?,
+            self.shared.hold()?,
+        );
+        order_diversion(
+            shared,
+            &signature,
+            delay.map_or(DiversionStep::Lose, |_| DiversionStep::Delay),
+        )
+        .await?;
         if let Some(blocks) = delay {
             // This starts first, because with `--confirm-sends` the node's response waits for the transaction.
             let (shared, signature, due) = (Arc::clone(shared), signature.clone(), shared.clock.deadline(blocks));
@@ -212,7 +249,9 @@ impl<'a> Injection<'a> {
         if self.relay.exchange.fault.is_some() {
             tokio::spawn(async move {
                 shared.clock.reach(shared.clock.deadline(blocks)).await;
-                shared.blocking(move |shared| landing::rebroadcast_tips(&shared.pool, &call)).await;
+                shared
+                    .blocking(move |shared| landing::rebroadcast_tips(&shared.pool, &call))
+                    .await;
                 drop(held);
             });
         }
@@ -223,7 +262,10 @@ impl<'a> Injection<'a> {
     async fn send_to_fork(&mut self, blocks: u32) -> Option<Response> {
         let signature = self.call.transaction()?.signature;
         let (call, forked) = (self.call.clone(), signature.clone());
-        let place = self.shared.blocking(move |shared| landing::fork(shared, &call, &forked, blocks)).await??;
+        let place = self
+            .shared
+            .blocking(move |shared| landing::fork(shared, &call, &forked, blocks))
+            .await??;
         self.relay.exchange.detail = Some(place);
         Some(self.relay.acknowledge(self.call, &signature))
     }
@@ -231,7 +273,10 @@ impl<'a> Injection<'a> {
     async fn fail_on_chain(&mut self) -> Option<Response> {
         let call = self.call.clone();
         let _race = self.shared.stranger.race.lock().await;
-        let (signature, error) = self.shared.blocking(move |shared| landing::fail_on_chain(shared, &call)).await??;
+        let (signature, error) = self
+            .shared
+            .blocking(move |shared| landing::fail_on_chain(shared, &call))
+            .await??;
 
         self.relay.exchange.detail = Some(error);
         self.relay.exchange.node = Some(self.shared.pool.primary);
@@ -240,13 +285,20 @@ impl<'a> Injection<'a> {
 
     async fn front_run(&mut self) -> Option<Response> {
         let (call, race) = (self.call.clone(), self.shared.stranger.race.lock().await);
-        let done = self.shared.blocking(move |shared| landing::front_run(shared, &call)).await??;
+        let done = self
+            .shared
+            .blocking(move |shared| landing::front_run(shared, &call))
+            .await??;
         drop(race);
 
         self.relay.exchange.detail = Some(done.deed);
         self.relay.exchange.was_prefunded = done.has_funded;
         let request = json!({"jsonrpc": "2.0", "id": self.call.id, "method": SEND, "params": done.params});
-        Some(self.relay.forward_as(self.shared.pool.primary, request.to_string().into()).await)
+        Some(
+            self.relay
+                .forward_as(self.shared.pool.primary, request.to_string().into())
+                .await,
+        )
     }
 }
 
@@ -279,7 +331,11 @@ pub(super) fn serve_batch(relay: &mut Relay, mut fault: Option<Fault>) -> BoxFut
             }
 
             let is_broken = response.status().is_server_error();
-            let Some(reply) = axum::body::to_bytes(response.into_body(), room).await.ok().filter(|_| !is_broken) else {
+            let Some(reply) = axum::body::to_bytes(response.into_body(), room)
+                .await
+                .ok()
+                .filter(|_| !is_broken)
+            else {
                 return relay.refuse(StatusCode::BAD_GATEWAY);
             };
             room -= reply.len();
@@ -294,5 +350,7 @@ pub(super) fn serve_batch(relay: &mut Relay, mut fault: Option<Fault>) -> BoxFut
 
 async fn order_diversion(shared: &Arc<Shared>, signature: &str, step: DiversionStep) -> Option<()> {
     let signature = signature.to_owned();
-    shared.blocking(move |shared| landing::divert(shared, &signature, step)).await?
+    shared
+        .blocking(move |shared| landing::divert(shared, &signature, step))
+        .await?
 }

@@ -45,7 +45,11 @@ pub(crate) async fn respond(
     Extension(permit): Extension<Arc<ConnectionPermit>>,
     request: Request,
 ) -> Response {
-    if request.headers().get(header::UPGRADE).is_some_and(|to| to.as_bytes().eq_ignore_ascii_case(b"websocket")) {
+    if request
+        .headers()
+        .get(header::UPGRADE)
+        .is_some_and(|to| to.as_bytes().eq_ignore_ascii_case(b"websocket"))
+    {
         return websocket::upgrade(shared, permit, request).await;
     }
     let (mut head, body) = request.into_parts();
@@ -58,7 +62,9 @@ pub(crate) async fn respond(
     if head.method != Method::POST || body.size_hint().lower() > REQUEST_BYTES_MAX as u64 {
         let response = shared.pool.forward(shared.pool.primary, &head, body).await;
         if head.method == Method::POST && !shared.is_calm {
-            shared.blocking(|shared| shared.setup.spread(&shared.pool, &shared.clock, Vec::new())).await;
+            shared
+                .blocking(|shared| shared.setup.spread(&shared.pool, &shared.clock, Vec::new()))
+                .await;
         }
         return response.unwrap_or_else(|| refusal(StatusCode::BAD_GATEWAY));
     }
@@ -75,7 +81,10 @@ pub(crate) async fn respond(
     // Sends are always counted, because the position of a gRPC connection depends on them.
     let may_send = str::from_utf8(&body).is_ok_and(|text| text.contains(SEND) || text.contains(SEND_BUNDLE));
     let is_plain = shared.is_calm && origin.is_none() && !may_send;
-    let exchange = Exchange { origin, ..Exchange::new(shared.clock.stamp(), body) };
+    let exchange = Exchange {
+        origin,
+        ..Exchange::new(shared.clock.stamp(), body)
+    };
     let (app, _is_waiting) = watch::channel(());
     let mut relay = Relay::new(Arc::clone(&shared), head, exchange, app);
     if is_plain {
@@ -85,14 +94,17 @@ pub(crate) async fn respond(
     }
     // A fault must run to its end and be recorded even if the app hangs up.
     let parsed = Parsed::new(relay);
-    tokio::spawn(parsed.serve()).await.unwrap_or_else(|_| refusal(StatusCode::INTERNAL_SERVER_ERROR))
+    tokio::spawn(parsed.serve())
+        .await
+        .unwrap_or_else(|_| refusal(StatusCode::INTERNAL_SERVER_ERROR))
 }
 
 /// Responds to the runner's preload. `wanted_ms` is the rest of the request's path.
 async fn skip_idle_time(shared: &Arc<Shared>, origin: Option<Arc<Origin>>, wanted_ms: &str) -> String {
     let wanted = wanted_ms.parse().ok().map(Duration::from_millis);
-    let skipped =
-        shared.blocking(move |shared| idle::skip(&shared.idle, &shared.pool, origin?.test.as_deref()?, wanted?)).await;
+    let skipped = shared
+        .blocking(move |shared| idle::skip(&shared.idle, &shared.pool, origin?.test.as_deref()?, wanted?))
+        .await;
     skipped.flatten().unwrap_or_default().as_millis().to_string()
 }
 
@@ -108,15 +120,24 @@ struct Parsed {
 impl Parsed {
     fn new(relay: Relay) -> Self {
         let calls = relay.exchange.calls();
-        let whole = calls.first().map(|call| if relay.is_batch() { Call::batch() } else { call.clone() });
-        Self { shared: Arc::clone(&relay.shared), relay, calls, whole }
+        let whole = calls
+            .first()
+            .map(|call| if relay.is_batch() { Call::batch() } else { call.clone() });
+        Self {
+            shared: Arc::clone(&relay.shared),
+            relay,
+            calls,
+            whole,
+        }
     }
 
     async fn serve(mut self) -> Response {
         let origin = self.relay.exchange.origin.as_deref();
         let is_test_code = self.shared.plan.scope.is_set_up(origin);
         if !is_test_code && !self.shared.plan.for_origin(origin).lags().is_empty() {
-            self.shared.blocking(|shared| shared.setup.catch_up(&shared.pool, &shared.clock)).await;
+            self.shared
+                .blocking(|shared| shared.setup.catch_up(&shared.pool, &shared.clock))
+                .await;
         }
 
         let response = if is_test_code {
@@ -137,7 +158,9 @@ impl Parsed {
         let shared = &self.shared;
         for call in &self.calls {
             if let Some(transaction) = call.transaction() {
-                shared.market.spare(&Vec::from_iter(transaction.writes.iter().map(String::as_str)));
+                shared
+                    .market
+                    .spare(&Vec::from_iter(transaction.writes.iter().map(String::as_str)));
             } else if setup::is_setup(call) {
                 shared.market.spare(&call.subjects());
             }
@@ -151,8 +174,14 @@ impl Parsed {
         if self.calls.iter().any(|call| call.is_send() || setup::is_setup(call)) {
             let airdrops = self.signatures_from("requestAirdrop");
             shared.setup.exempt(&airdrops);
-            let bundled = self.calls.iter().filter(|call| call.method == SEND_BUNDLE).flat_map(Call::signatures);
-            shared.setup.defer([airdrops, self.signatures_from(SEND), bundled.collect()].concat());
+            let bundled = self
+                .calls
+                .iter()
+                .filter(|call| call.method == SEND_BUNDLE)
+                .flat_map(Call::signatures);
+            shared
+                .setup
+                .defer([airdrops, self.signatures_from(SEND), bundled.collect()].concat());
         }
         response
     }
@@ -174,7 +203,9 @@ impl Parsed {
         }
         let response = self.relay.forward(self.shared.pool.primary).await;
         let airdrops = self.signatures_from("requestAirdrop");
-        self.shared.blocking(|shared| shared.setup.spread(&shared.pool, &shared.clock, airdrops)).await;
+        self.shared
+            .blocking(|shared| shared.setup.spread(&shared.pool, &shared.clock, airdrops))
+            .await;
         response
     }
 
@@ -211,11 +242,16 @@ impl Parsed {
     }
 
     async fn target(&self, call: &Call) -> Target {
-        let mut target = Target { has_socket: self.shared.sockets.has_exposed(), ..Target::default() };
+        let mut target = Target {
+            has_socket: self.shared.sockets.has_exposed(),
+            ..Target::default()
+        };
         if self.relay.is_batch() {
             target.members = self.calls.iter().map(|call| call.method == SEND).collect();
         } else if call.method == SEND && !self.shared.is_calm {
-            target.creates_account = call.decode().is_some_and(|sent| landing::creates_account(&sent.message));
+            target.creates_account = call
+                .decode()
+                .is_some_and(|sent| landing::creates_account(&sent.message));
             let may_enforce =
                 !self.shared.root_bank.is_enforced() && self.shared.plan.kinds().contains(&Kind::UnrootedTable);
             target.needs_unrooted_table = may_enforce && self.relay.unrooted_table(call).await.is_some();
@@ -227,8 +263,12 @@ impl Parsed {
     async fn reveal_congestion(&mut self, call: &Call) -> Option<()> {
         let origin = self.relay.exchange.origin.as_deref();
         let next = lock(&self.shared.positions).next_send(origin)?;
-        let fault =
-            self.shared.plan.for_origin(origin).fault_at(&next).filter(|fault| fault.kind == Kind::Congestion)?;
+        let fault = self
+            .shared
+            .plan
+            .for_origin(origin)
+            .fault_at(&next)
+            .filter(|fault| fault.kind == Kind::Congestion)?;
         self.relay.hold()?;
 
         let accounts = call.priced_accounts();

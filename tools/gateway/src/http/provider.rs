@@ -17,7 +17,10 @@ pub(crate) fn refusal(status: StatusCode) -> Response {
 pub(super) fn rate_limit(id: &Value) -> Response {
     let error = json!({"code": 429, "message": "Too many requests for a specific RPC call"});
     let body = json!({"jsonrpc": "2.0", "error": error, "id": id}).to_string();
-    let headers = [(header::RETRY_AFTER, "1"), (header::ACCESS_CONTROL_EXPOSE_HEADERS, "retry-after")];
+    let headers = [
+        (header::RETRY_AFTER, "1"),
+        (header::ACCESS_CONTROL_EXPOSE_HEADERS, "retry-after"),
+    ];
     (StatusCode::TOO_MANY_REQUESTS, headers, json_body(body.into())).into_response()
 }
 
@@ -45,6 +48,8 @@ pub(super) fn json_body(body: Bytes) -> Response {
 }
 
 fn with_cors(mut response: Response) -> Response {
-    response.headers_mut().insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
+    response
+        .headers_mut()
+        .insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
     response
 }

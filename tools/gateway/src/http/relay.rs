@@ -33,14 +33,27 @@ impl Relay {
     pub(crate) fn new(shared: Arc<Shared>, mut head: Parts, mut exchange: Exchange, app: watch::Sender<()>) -> Self {
         // The node may get another body than the app sent.
         head.headers.remove(header::CONTENT_LENGTH);
-        exchange.is_bundle_only =
-            head.uri.query().unwrap_or_default().split('&').any(|pair| pair.eq_ignore_ascii_case("bundleOnly=true"));
-        Self { shared, exchange, head, app, held: None }
+        exchange.is_bundle_only = head
+            .uri
+            .query()
+            .unwrap_or_default()
+            .split('&')
+            .any(|pair| pair.eq_ignore_ascii_case("bundleOnly=true"));
+        Self {
+            shared,
+            exchange,
+            head,
+            app,
+            held: None,
+        }
     }
 
     /// A relay for one member of this batch. It is not recorded by itself.
     pub(crate) fn of_member(&self, request: Bytes) -> Self {
-        let exchange = Exchange { origin: self.exchange.origin.clone(), ..Exchange::new(self.exchange.began, request) };
+        let exchange = Exchange {
+            origin: self.exchange.origin.clone(),
+            ..Exchange::new(self.exchange.began, request)
+        };
         Self::new(Arc::clone(&self.shared), self.head.clone(), exchange, self.app.clone())
     }
 
@@ -87,17 +100,26 @@ impl Relay {
     pub(crate) async fn unrooted_table(&self, call: &Call) -> Option<String> {
         let message = call.decode()?.message;
         message.address_table_lookups()?.first()?;
-        self.shared.blocking(move |shared| landing::unrooted_table(&shared.pool, &message)).await?
+        self.shared
+            .blocking(move |shared| landing::unrooted_table(&shared.pool, &message))
+            .await?
     }
 
     /// Tells the app that its transaction was accepted.
     pub(crate) fn acknowledge(&mut self, call: &Call, signature: &str) -> Response {
-        self.answer(json!({"jsonrpc": "2.0", "result": signature, "id": call.id}).to_string().into())
+        self.answer(
+            json!({"jsonrpc": "2.0", "result": signature, "id": call.id})
+                .to_string()
+                .into(),
+        )
     }
 
     pub(crate) fn answer(&mut self, body: Bytes) -> Response {
-        self.exchange.outcome =
-            if body.len() > RECORDED_BYTES_MAX { Outcome::TooLong } else { Outcome::Body(body.clone()) };
+        self.exchange.outcome = if body.len() > RECORDED_BYTES_MAX {
+            Outcome::TooLong
+        } else {
+            Outcome::Body(body.clone())
+        };
         provider::json_body(body)
     }
 
@@ -121,7 +143,12 @@ impl Relay {
             self.exchange.outcome = Outcome::Status(response.status().as_u16());
             return response;
         }
-        if response.body().size_hint().upper().is_none_or(|length| length > RECORDED_BYTES_MAX as u64) {
+        if response
+            .body()
+            .size_hint()
+            .upper()
+            .is_none_or(|length| length > RECORDED_BYTES_MAX as u64)
+        {
             self.exchange.outcome = Outcome::TooLong;
             return response;
         }
@@ -130,8 +157,11 @@ impl Relay {
         let Ok(body) = axum::body::to_bytes(body, RECORDED_BYTES_MAX).await else {
             return self.refuse(StatusCode::BAD_GATEWAY);
         };
-        self.exchange.outcome =
-            if is_bad_request { Outcome::BadRequest(body.clone()) } else { Outcome::Body(body.clone()) };
+        self.exchange.outcome = if is_bad_request {
+            Outcome::BadRequest(body.clone())
+        } else {
+            Outcome::Body(body.clone())
+        };
         Response::from_parts(head, Body::from(body))
     }
 }

@@ -28,13 +28,22 @@ impl Bundles {
         let statuses = reply["result"]["value"].as_array().map_or(&[][..], Vec::as_slice);
         let mut facts = Vec::new();
         for id in call.subjects() {
-            let Some((_, signatures)) = self.0.get(&id.to_owned()) else { continue };
-            let status = statuses.iter().find(|status| status["bundle_id"] == id).unwrap_or(&Value::Null);
+            let Some((_, signatures)) = self.0.get(&id.to_owned()) else {
+                continue;
+            };
+            let status = statuses
+                .iter()
+                .find(|status| status["bundle_id"] == id)
+                .unwrap_or(&Value::Null);
             let commitment = Commitment::parse(&status["confirmation_status"]).unwrap_or(Commitment::Processed);
 
             for signature in signatures.iter().cloned() {
                 facts.push(match status["slot"].as_u64().or(status["landed_slot"].as_u64()) {
-                    Some(slot) => Fact::Told { signature, slot, commitment },
+                    Some(slot) => Fact::Told {
+                        signature,
+                        slot,
+                        commitment,
+                    },
                     None => Fact::Asked { signature },
                 });
             }
@@ -54,9 +63,19 @@ mod tests {
         for number in 0..=BUNDLES_MAX {
             bundles.add(number.to_string(), vec![format!("s{number}")]);
         }
-        let call = Call { params: vec![json!(["0", "1", "2"])], ..Call::batch() };
+        let call = Call {
+            params: vec![json!(["0", "1", "2"])],
+            ..Call::batch()
+        };
         let reply = json!({"result": {"value": [null, null, {"bundle_id": "2", "landed_slot": 7}]}});
-        let told = Fact::Told { signature: "s2".into(), slot: 7, commitment: Commitment::Processed };
-        assert_eq!(bundles.facts_of(&call, &reply), [Fact::Asked { signature: "s1".into() }, told]);
+        let told = Fact::Told {
+            signature: "s2".into(),
+            slot: 7,
+            commitment: Commitment::Processed,
+        };
+        assert_eq!(
+            bundles.facts_of(&call, &reply),
+            [Fact::Asked { signature: "s1".into() }, told]
+        );
     }
 }

@@ -40,13 +40,24 @@ pub(super) struct Follower {
 impl Follower {
     pub(crate) fn new(pool: Arc<Pool>, clock: Arc<Clock>) -> Self {
         let (pending, unconfirmed, landed, abandoned) = Default::default();
-        Self { pool, clock, pending, unconfirmed, landed, abandoned, has_gap: false }
+        Self {
+            pool,
+            clock,
+            pending,
+            unconfirmed,
+            landed,
+            abandoned,
+            has_gap: false,
+        }
     }
 
     pub(crate) fn watch(&mut self, event: &Event) {
         for fact in &event.facts {
             match fact {
-                Fact::Sent { transaction, is_acknowledged } if !self.landed.contains_key(&transaction.signature) => {
+                Fact::Sent {
+                    transaction,
+                    is_acknowledged,
+                } if !self.landed.contains_key(&transaction.signature) => {
                     let is_dropped = event.fault.as_ref().is_some_and(|fault| fault.kind == Kind::Drop);
                     let was_submitted = *is_acknowledged || event.is_unanswered && event.node.is_some();
                     let until = self.pending.entry(transaction.signature.clone()).or_default();
@@ -54,9 +65,21 @@ impl Follower {
                         *until = self.clock.deadline(IN_FLIGHT_BLOCKS);
                     }
                 }
-                Fact::Told { slot, commitment: Commitment::Processed, .. }
-                | Fact::Read { slot, commitment: Commitment::Processed, .. }
-                | Fact::Notified { slot, commitment: Commitment::Processed, .. } => {
+                Fact::Told {
+                    slot,
+                    commitment: Commitment::Processed,
+                    ..
+                }
+                | Fact::Read {
+                    slot,
+                    commitment: Commitment::Processed,
+                    ..
+                }
+                | Fact::Notified {
+                    slot,
+                    commitment: Commitment::Processed,
+                    ..
+                } => {
                     self.unconfirmed.insert(*slot);
                 }
                 _ => {}
@@ -89,9 +112,17 @@ impl Follower {
 
     fn look_up_landings(&mut self) -> Option<()> {
         let signatures: Vec<String> = self.pending.keys().cloned().collect();
-        for (status, signature) in self.pool.statuses(self.pool.primary, &signatures)?.into_iter().zip(signatures) {
+        for (status, signature) in self
+            .pool
+            .statuses(self.pool.primary, &signatures)?
+            .into_iter()
+            .zip(signatures)
+        {
             if let Some(status) = status.filter(SignatureStatus::is_confirmed) {
-                let landing = Landing { slot: status.slot, succeeded: status.err.is_none() };
+                let landing = Landing {
+                    slot: status.slot,
+                    succeeded: status.err.is_none(),
+                };
                 self.pending.remove(&signature);
                 self.landed.insert(signature, landing);
             }
@@ -107,7 +138,9 @@ impl Follower {
             from = oldest.saturating_add(SLOTS_PER_CALL);
             let params = json!([oldest.saturating_sub(SLOTS_PER_CALL), from, {"commitment": "confirmed"}]);
             let blocks: BTreeSet<u64> = client.request("getBlocks", &params).ok()?;
-            let Some((first, last)) = blocks.first().zip(blocks.last()) else { continue };
+            let Some((first, last)) = blocks.first().zip(blocks.last()) else {
+                continue;
+            };
 
             for slot in self.unconfirmed.extract_if(oldest.., |slot| slot <= last) {
                 if slot > *first && !blocks.contains(&slot) {

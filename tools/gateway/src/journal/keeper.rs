@@ -38,14 +38,20 @@ impl Keeper {
     pub(crate) fn add(&mut self, mut event: Event) -> Option<&Event> {
         let is_thinning = self.bytes > VERBATIM_BYTES_MAX;
         if is_thinning && event.fault.is_none() {
-            event.facts.retain(|fact| self.key(fact).is_some_and(|key| !self.seen.contains(&key)));
+            event
+                .facts
+                .retain(|fact| self.key(fact).is_some_and(|key| !self.seen.contains(&key)));
             event.facts.shrink_to_fit();
             if event.facts.is_empty() && self.seen.contains(&request_key(&event)) {
                 return None;
             }
         }
 
-        let capacity = if event.fault.is_some() { BYTES_MAX + FAULT_BYTES_MAX } else { BYTES_MAX };
+        let capacity = if event.fault.is_some() {
+            BYTES_MAX + FAULT_BYTES_MAX
+        } else {
+            BYTES_MAX
+        };
         let bytes = self.bytes + bytes_of(&event);
         if bytes > capacity {
             self.has_overflowed = true;
@@ -61,7 +67,8 @@ impl Keeper {
         if event.fault.is_some() {
             // The app's retry must be kept, or it would seem to have given up.
             self.seen.clear();
-            self.own.extend(event.transaction().map(|transaction| hash(&transaction.signature)));
+            self.own
+                .extend(event.transaction().map(|transaction| hash(&transaction.signature)));
         }
         if let Some(transaction) = event.transaction() {
             self.own.extend(transaction.writes.iter().map(hash));
@@ -86,22 +93,48 @@ impl Keeper {
     fn key(&self, fact: &Fact) -> Option<u64> {
         let kind = std::mem::discriminant(fact);
         let (subject, slot, commitment) = match fact {
-            Fact::Sent { transaction, is_acknowledged } => {
+            Fact::Sent {
+                transaction,
+                is_acknowledged,
+            } => {
                 return Some(hash((&transaction.signature, is_acknowledged)));
             }
             Fact::Subscribed { address } | Fact::Unsubscribed { address } => return Some(hash((kind, address))),
             Fact::Asked { signature } | Fact::NotFound { signature, .. } => (signature, 0, ""),
-            Fact::Told { signature, slot, commitment } => (signature, *slot, commitment.name()),
-            Fact::Read { address, slot, commitment } | Fact::Notified { address, slot, commitment } => {
-                (address, self.last_send_slot.saturating_add(UNSETTLED_SLOTS).min(*slot), commitment.name())
+            Fact::Told {
+                signature,
+                slot,
+                commitment,
+            } => (signature, *slot, commitment.name()),
+            Fact::Read {
+                address,
+                slot,
+                commitment,
             }
+            | Fact::Notified {
+                address,
+                slot,
+                commitment,
+            } => (
+                address,
+                self.last_send_slot.saturating_add(UNSETTLED_SLOTS).min(*slot),
+                commitment.name(),
+            ),
         };
-        self.own.contains(&hash(subject)).then(|| hash((kind, subject, slot, commitment)))
+        self.own
+            .contains(&hash(subject))
+            .then(|| hash((kind, subject, slot, commitment)))
     }
 }
 
 fn request_key(event: &Event) -> u64 {
-    hash((&event.method, event.origin.as_deref().map(|origin| (&origin.test, &origin.site, &origin.entry))))
+    hash((
+        &event.method,
+        event
+            .origin
+            .as_deref()
+            .map(|origin| (&origin.test, &origin.site, &origin.entry)),
+    ))
 }
 
 fn hash(value: impl Hash) -> u64 {
@@ -119,7 +152,10 @@ fn bytes_of(event: &Event) -> usize {
         + (2 + writes + event.facts.len()) * TEXT_BYTES
         + event.facts.capacity() * size_of::<Fact>()
         + size_of_val(event.contents.effects.as_slice())
-        + event.origin.as_ref().map_or(0, |origin| origin.bytes() + TEXT_OVERHEAD_BYTES)
+        + event
+            .origin
+            .as_ref()
+            .map_or(0, |origin| origin.bytes() + TEXT_OVERHEAD_BYTES)
 }
 
 #[cfg(test)]
@@ -129,14 +165,32 @@ mod tests {
 
     fn send(number: usize) -> Event {
         let writes = vec!["shop".to_owned()];
-        let transaction = Transaction { signature: number.to_string(), intent: 0, writes, lookups: Vec::new() };
-        Event { facts: vec![Fact::Sent { transaction, is_acknowledged: true }], ..Event::default() }
+        let transaction = Transaction {
+            signature: number.to_string(),
+            intent: 0,
+            writes,
+            lookups: Vec::new(),
+        };
+        Event {
+            facts: vec![Fact::Sent {
+                transaction,
+                is_acknowledged: true,
+            }],
+            ..Event::default()
+        }
     }
 
     fn read(slot: u64) -> Event {
         let addresses = ["shop".to_owned(), format!("stranger {slot}")];
-        let facts = addresses.map(|address| Fact::Read { address, slot, commitment: Commitment::Confirmed });
-        Event { facts: facts.to_vec(), ..Event::default() }
+        let facts = addresses.map(|address| Fact::Read {
+            address,
+            slot,
+            commitment: Commitment::Confirmed,
+        });
+        Event {
+            facts: facts.to_vec(),
+            ..Event::default()
+        }
     }
 
     #[test]
@@ -155,7 +209,17 @@ mod tests {
     fn a_full_record_keeps_faults_and_says_that_it_is_incomplete() {
         let mut keeper = Keeper::default();
         let kept = (0..).take_while(|number| keeper.add(send(*number)).is_some()).count();
-        assert!(keeper.has_overflowed && kept > 25_000 && keeper.bytes <= BYTES_MAX, "{kept}");
-        assert!(keeper.add(Event { fault: "drop@sendTransaction:1".parse().ok(), ..send(kept) }).is_some());
+        assert!(
+            keeper.has_overflowed && kept > 25_000 && keeper.bytes <= BYTES_MAX,
+            "{kept}"
+        );
+        assert!(
+            keeper
+                .add(Event {
+                    fault: "drop@sendTransaction:1".parse().ok(),
+                    ..send(kept)
+                })
+                .is_some()
+        );
     }
 }

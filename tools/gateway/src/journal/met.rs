@@ -53,19 +53,26 @@ impl Record {
     }
 
     fn sends_of<'a>(&'a self, signature: &'a str) -> impl Iterator<Item = &'a Event> {
-        self.events.iter().filter(move |event| event.transaction().is_some_and(|sent| sent.signature == signature))
+        self.events
+            .iter()
+            .filter(move |event| event.transaction().is_some_and(|sent| sent.signature == signature))
     }
 
     fn was_resent(&self, send: &Event) -> bool {
-        send.transaction().is_some_and(|sent| self.sends_of(&sent.signature).nth(1).is_some())
+        send.transaction()
+            .is_some_and(|sent| self.sends_of(&sent.signature).nth(1).is_some())
     }
 
     /// Whether a subscription's transaction landed, and the app's first check after subscribing did not show that.
     fn needed_notification(&self, subscription: &Event) -> bool {
-        let Some(wanted) = &subscription.subject else { return false };
+        let Some(wanted) = &subscription.subject else {
+            return false;
+        };
         for (_, fact) in self.facts().filter(|(event, _)| event.began > subscription.began) {
             match fact {
-                Fact::Told { signature, commitment, .. } if signature == wanted => {
+                Fact::Told {
+                    signature, commitment, ..
+                } if signature == wanted => {
                     return *commitment == Commitment::Processed;
                 }
                 Fact::Asked { signature } | Fact::NotFound { signature, .. } if signature == wanted => break,
@@ -83,12 +90,24 @@ mod tests {
     use crate::{Stamp, Transaction};
 
     fn sent() -> Fact {
-        let transaction = Transaction { signature: "S".into(), intent: 0, writes: Vec::new(), lookups: Vec::new() };
-        Fact::Sent { transaction, is_acknowledged: true }
+        let transaction = Transaction {
+            signature: "S".into(),
+            intent: 0,
+            writes: Vec::new(),
+            lookups: Vec::new(),
+        };
+        Fact::Sent {
+            transaction,
+            is_acknowledged: true,
+        }
     }
 
     fn told(signature: &str, commitment: Commitment) -> Fact {
-        Fact::Told { signature: signature.into(), slot: 1, commitment }
+        Fact::Told {
+            signature: signature.into(),
+            slot: 1,
+            commitment,
+        }
     }
 
     /// One event for each fact. The first has the fault, and transaction S lands in the given slot.
@@ -96,13 +115,21 @@ mod tests {
         let mut record = Record::default();
         for (micros, fact) in (0..).zip(facts) {
             let began = Stamp { micros, slot: 0 };
-            record.events.push(Event { began, facts: vec![fact.clone()], ..Event::default() });
+            record.events.push(Event {
+                began,
+                facts: vec![fact.clone()],
+                ..Event::default()
+            });
         }
         let first = &mut record.events[0];
         first.fault = fault.parse().ok();
-        first.method.clone_from(&first.fault.as_ref().expect("a fault").trigger.method);
+        first
+            .method
+            .clone_from(&first.fault.as_ref().expect("a fault").trigger.method);
         first.subject = Some("S".into());
-        record.landed.extend(landed.map(|slot| ("S".to_owned(), Landing { slot, succeeded: true })));
+        record
+            .landed
+            .extend(landed.map(|slot| ("S".to_owned(), Landing { slot, succeeded: true })));
         record
     }
 
@@ -118,7 +145,10 @@ mod tests {
             let after = |later: &[Fact], landed| is_met(fault, &[&[asked.clone(), sent()], later].concat(), landed);
             assert!(!after(std::slice::from_ref(&confirmed), Some(1)));
             assert!(after(&[asked.clone(), confirmed.clone()], Some(1)));
-            assert!(after(&[told("other", Commitment::Confirmed), told("S", Commitment::Processed)], Some(1)));
+            assert!(after(
+                &[told("other", Commitment::Confirmed), told("S", Commitment::Processed)],
+                Some(1)
+            ));
             assert!(after(&[], Some(1)) && !after(&[], None));
         }
     }
@@ -128,7 +158,10 @@ mod tests {
         for kind in ["drop", "delay-60", "fork-24"] {
             let fault = format!("{kind}@sendTransaction:1");
             assert!(!is_met(&fault, &[sent()], Some(1)), "{kind}");
-            assert!(is_met(&fault, &[sent()], None) && is_met(&fault, &[sent(), sent()], Some(1)), "{kind}");
+            assert!(
+                is_met(&fault, &[sent()], None) && is_met(&fault, &[sent(), sent()], Some(1)),
+                "{kind}"
+            );
         }
         assert!(is_met("delay-60@sendTransaction:1", &[sent()], Some(60)));
     }
@@ -145,7 +178,10 @@ mod tests {
     #[test]
     fn a_fault_that_left_no_trace_was_not_met() {
         for kind in "rate-limit hang slow-8 fail-on-chain front-run unrooted-table congestion-9 skip-4".split(' ') {
-            assert!(!is_met(&format!("{kind}@sendTransaction:1"), &[sent()], Some(1)), "{kind}");
+            assert!(
+                !is_met(&format!("{kind}@sendTransaction:1"), &[sent()], Some(1)),
+                "{kind}"
+            );
         }
     }
 

@@ -42,19 +42,34 @@ const FOLLOW_INTERVAL: Duration = Duration::from_millis(500);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fact {
     /// It sent a transaction, and was or was not told that it was accepted.
-    Sent { transaction: Transaction, is_acknowledged: bool },
+    Sent {
+        transaction: Transaction,
+        is_acknowledged: bool,
+    },
     /// It asked about a transaction and learned nothing.
     Asked { signature: String },
     /// It asked for a confirmed transaction's details and got none.
     NotFound { signature: String, commitment: Commitment },
     /// It learned that a transaction is in a block.
-    Told { signature: String, slot: u64, commitment: Commitment },
+    Told {
+        signature: String,
+        slot: u64,
+        commitment: Commitment,
+    },
     /// It read an account as of a slot.
-    Read { address: String, slot: u64, commitment: Commitment },
+    Read {
+        address: String,
+        slot: u64,
+        commitment: Commitment,
+    },
     /// It subscribed to an account or to the logs that mention it.
     Subscribed { address: String },
     /// It was notified of an account's change in a slot.
-    Notified { address: String, slot: u64, commitment: Commitment },
+    Notified {
+        address: String,
+        slot: u64,
+        commitment: Commitment,
+    },
     /// The gateway dropped its subscription.
     Unsubscribed { address: String },
 }
@@ -106,7 +121,11 @@ impl Event {
 
     /// The transaction that it sends.
     pub fn transaction(&self) -> Option<&Transaction> {
-        if let Some(Fact::Sent { transaction, .. }) = self.facts.first() { Some(transaction) } else { None }
+        if let Some(Fact::Sent { transaction, .. }) = self.facts.first() {
+            Some(transaction)
+        } else {
+            None
+        }
     }
 }
 
@@ -144,12 +163,18 @@ impl Record {
         for mut event in later.events {
             event.began.micros += self.ended.micros;
             event.ended.micros += self.ended.micros;
-            let Some(Transaction { signature, .. }) = keeper.add(event).and_then(Event::transaction) else { continue };
-            self.landed.extend(later.landed.get(signature).map(|landing| (signature.clone(), *landing)));
+            let Some(Transaction { signature, .. }) = keeper.add(event).and_then(Event::transaction) else {
+                continue;
+            };
+            self.landed
+                .extend(later.landed.get(signature).map(|landing| (signature.clone(), *landing)));
         }
 
         self.events = keeper.events;
-        self.ended = Stamp { micros: self.ended.micros + later.ended.micros, slot: later.ended.slot };
+        self.ended = Stamp {
+            micros: self.ended.micros + later.ended.micros,
+            slot: later.ended.slot,
+        };
         self.is_complete &= later.is_complete && !keeper.has_overflowed;
         self.blockhash_held = self.blockhash_held.max(later.blockhash_held);
         // The two chains use the same slot numbers.
@@ -158,7 +183,11 @@ impl Record {
 
     /// Whether the app may have asked for recent prioritization fees.
     pub fn reads_fees(&self) -> bool {
-        !self.is_complete || self.events.iter().any(|event| FEE_QUERIES.contains(&event.method.as_str()))
+        !self.is_complete
+            || self
+                .events
+                .iter()
+                .any(|event| FEE_QUERIES.contains(&event.method.as_str()))
     }
 
     /// The faults that happened, in order.
@@ -168,7 +197,9 @@ impl Record {
 
     /// Every fact with its event, in order.
     pub fn facts(&self) -> impl Iterator<Item = (&Event, &Fact)> {
-        self.events.iter().flat_map(|event| event.facts.iter().map(move |fact| (event, fact)))
+        self.events
+            .iter()
+            .flat_map(|event| event.facts.iter().map(move |fact| (event, fact)))
     }
 }
 
@@ -298,10 +329,12 @@ impl Journal {
     /// Needs the context of a runtime.
     pub(crate) fn start(output: Output, pool: Arc<Pool>, clock: Arc<Clock>) -> std::io::Result<Self> {
         let (sender, queue) = mpsc::channel(QUEUE_MAX);
-        std::thread::Builder::new().name("gateway-journal".into()).spawn(move || match output {
-            Output::Record => record(queue, &pool, clock),
-            Output::Lines(lines) => list_faults(queue, &lines),
-        })?;
+        std::thread::Builder::new()
+            .name("gateway-journal".into())
+            .spawn(move || match output {
+                Output::Record => record(queue, &pool, clock),
+                Output::Lines(lines) => list_faults(queue, &lines),
+            })?;
 
         let ticks = sender.clone();
         tokio::spawn(async move {
@@ -328,7 +361,10 @@ impl Journal {
     pub(crate) fn conclude(&self, ended: Stamp) -> Record {
         let (reply, received) = oneshot::channel();
         let _ = self.0.blocking_send(Work::End(reply));
-        Record { ended, ..received.blocking_recv().unwrap_or_default() }
+        Record {
+            ended,
+            ..received.blocking_recv().unwrap_or_default()
+        }
     }
 }
 
@@ -372,7 +408,9 @@ fn record(mut queue: mpsc::Receiver<Work>, pool: &Arc<Pool>, clock: Arc<Clock>) 
 
     drop(queue);
     follower.settle();
-    keeper.events.sort_unstable_by_key(|event| (event.began, event.member, event.bundle_index));
+    keeper
+        .events
+        .sort_unstable_by_key(|event| (event.began, event.member, event.bundle_index));
     keeper.events.shrink_to_fit();
     let _ = reply.send(Record {
         events: keeper.events,

@@ -50,9 +50,13 @@ impl Blockhashes {
 
     /// Returns the blockhash's age in slots.
     fn note_use(&mut self, blockhash: &str, at: Stamp, is_refused: bool) -> u64 {
-        let Some((_, fetched)) = self.fetched.iter().find(|(known, _)| known == blockhash) else { return 0 };
+        let Some((_, fetched)) = self.fetched.iter().find(|(known, _)| known == blockhash) else {
+            return 0;
+        };
         if !is_refused {
-            self.held = self.held.max(Duration::from_micros(at.micros.saturating_sub(fetched.micros)));
+            self.held = self
+                .held
+                .max(Duration::from_micros(at.micros.saturating_sub(fetched.micros)));
         }
         at.slot.saturating_sub(fetched.slot)
     }
@@ -81,7 +85,15 @@ impl Reader {
     }
 
     fn request(&mut self, socket: u64, exchange: Exchange) -> Option<Event> {
-        let Exchange { began: at, request, fault, detail, origin, position, .. } = exchange;
+        let Exchange {
+            began: at,
+            request,
+            fault,
+            detail,
+            origin,
+            position,
+            ..
+        } = exchange;
         let mut call = Call::parse_all(&request).into_iter().next()?;
         if call.method.ends_with("Unsubscribe") {
             self.subscriptions.remove(&(socket, call.param(0).as_u64()?));
@@ -89,15 +101,25 @@ impl Reader {
         if !call.method.ends_with("Subscribe") {
             return None;
         }
-        let mut event = Event { fault, detail, origin, position, ..event_of(&call, at, at) };
+        let mut event = Event {
+            fault,
+            detail,
+            origin,
+            position,
+            ..event_of(&call, at, at)
+        };
         match (call.method.as_str(), event.subject.clone()) {
             ("signatureSubscribe", Some(signature)) => event.facts.push(Fact::Asked { signature }),
             ("accountSubscribe" | "logsSubscribe", Some(address)) => event.facts.push(Fact::Subscribed { address }),
             _ => return Some(event),
         }
         // Only these parts are needed later, and the rest can be long.
-        call.params = vec![event.subject.clone().into(), serde_json::json!({"commitment": call.commitment().name()})];
-        self.requested.insert((socket, shorten(&std::mem::take(&mut call.id).to_string())), call);
+        call.params = vec![
+            event.subject.clone().into(),
+            serde_json::json!({"commitment": call.commitment().name()}),
+        ];
+        self.requested
+            .insert((socket, shorten(&std::mem::take(&mut call.id).to_string())), call);
         Some(event)
     }
 
@@ -115,12 +137,24 @@ impl Reader {
         let subject = event.subject.clone()?;
         (event.method, event.response) = (shorten(&message.method), summarize_result(result));
         if call.method != "signatureSubscribe" {
-            event.facts.push(Fact::Notified { address: subject, slot, commitment });
+            event.facts.push(Fact::Notified {
+                address: subject,
+                slot,
+                commitment,
+            });
         } else if result["value"].is_object() {
-            event.facts.push(Fact::Told { signature: subject, slot, commitment });
+            event.facts.push(Fact::Told {
+                signature: subject,
+                slot,
+                commitment,
+            });
         }
         if let Some(signature) = result["value"]["signature"].as_str() {
-            event.facts.push(Fact::Told { signature: signature.to_owned(), slot, commitment });
+            event.facts.push(Fact::Told {
+                signature: signature.to_owned(),
+                slot,
+                commitment,
+            });
         }
         Some(event)
     }
@@ -129,19 +163,37 @@ impl Reader {
         let mut facts = Vec::new();
         for (_, call) in self.subscriptions.range((socket, 0)..=(socket, u64::MAX)) {
             if call.method != "signatureSubscribe" {
-                facts.extend(call.param(0).as_str().map(|address| Fact::Unsubscribed { address: address.to_owned() }));
+                facts.extend(call.param(0).as_str().map(|address| Fact::Unsubscribed {
+                    address: address.to_owned(),
+                }));
             }
         }
         self.subscriptions.retain(|(owner, _), _| *owner != socket);
         let (method, response) = ("WebSocket".to_owned(), "the connection closed".to_owned());
-        Event { began: at, ended: at, method, response, facts, ..Event::default() }
+        Event {
+            began: at,
+            ended: at,
+            method,
+            response,
+            facts,
+            ..Event::default()
+        }
     }
 }
 
 fn event_of(call: &Call, began: Stamp, ended: Stamp) -> Event {
-    let subject =
-        call.subjects().first().filter(|subject| subject.len() <= TEXT_CHARS_MAX).map(|subject| (*subject).to_owned());
-    Event { began, ended, method: shorten(&call.method), subject, ..Event::default() }
+    let subject = call
+        .subjects()
+        .first()
+        .filter(|subject| subject.len() <= TEXT_CHARS_MAX)
+        .map(|subject| (*subject).to_owned());
+    Event {
+        began,
+        ended,
+        method: shorten(&call.method),
+        subject,
+        ..Event::default()
+    }
 }
 
 fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes, bundles: &mut Bundles) -> Vec<Event> {
@@ -149,20 +201,30 @@ fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes, bundles: &
     let is_batch = exchange.request.trim_ascii_start().starts_with(b"[");
     let mut events = Vec::new();
     let faulted = exchange.fault.as_ref().map_or(0, |fault| faulted_call(fault, &calls));
-    let unseen = exchange.unseen.as_ref().map(|unseen| unseen.replies(&calls)).unwrap_or_default();
+    let unseen = exchange
+        .unseen
+        .as_ref()
+        .map(|unseen| unseen.replies(&calls))
+        .unwrap_or_default();
     for (index, (call, reply)) in calls.iter().zip(exchange.outcome.replies(&calls)).enumerate() {
         let mut event = event_of(call, exchange.began, exchange.ended);
         event.node = exchange.member_nodes.get(index).copied().unwrap_or(exchange.node);
         event.response = summarize(&exchange.outcome, &reply);
         if index == faulted {
-            event.lag_hid_nothing = exchange.fresh.as_ref().is_some_and(|fresh| says_the_same(&fresh.json(), &reply));
+            event.lag_hid_nothing = exchange
+                .fresh
+                .as_ref()
+                .is_some_and(|fresh| says_the_same(&fresh.json(), &reply));
             event.was_prefunded = exchange.was_prefunded;
             let fresh = exchange.fresh.take().map(|fresh| summarize(&fresh, &fresh.json()));
             (event.fault, event.detail) = (exchange.fault.take(), fresh.or(exchange.detail.take()));
         }
         (event.origin, event.position) = (exchange.origin.clone(), exchange.position.clone());
         event.member = is_batch.then_some(index as u32 + 1);
-        event.is_unanswered = !matches!(exchange.outcome, Outcome::Body(_) | Outcome::BadRequest(_) | Outcome::TooLong);
+        event.is_unanswered = !matches!(
+            exchange.outcome,
+            Outcome::Body(_) | Outcome::BadRequest(_) | Outcome::TooLong
+        );
         event.is_refused = reply["error"].is_object();
         event.error_code = reply["error"]["code"].as_i64();
 
@@ -172,14 +234,23 @@ fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes, bundles: &
         let (sent, bundle_id) = (call.decode_all(), call.bundle_id());
         if sent.is_empty() {
             let is_about_bundles = BLOCK_ENGINE.contains(&call.method.as_str());
-            event.facts = if is_about_bundles { bundles.facts_of(call, &reply) } else { facts_of(call, &reply) };
+            event.facts = if is_about_bundles {
+                bundles.facts_of(call, &reply)
+            } else {
+                facts_of(call, &reply)
+            };
             events.push(event);
             continue;
         }
 
         for (place, decoded) in (0..).zip(&sent) {
-            let Some(mut transaction) = Transaction::of(decoded) else { continue };
-            let mut event = Event { fault: event.fault.take(), ..event.clone() };
+            let Some(mut transaction) = Transaction::of(decoded) else {
+                continue;
+            };
+            let mut event = Event {
+                fault: event.fault.take(),
+                ..event.clone()
+            };
             event.contents = Contents::of(&decoded.message);
             if !event.contents.has_durable_nonce {
                 let blockhash = decoded.message.recent_blockhash().to_string();
@@ -192,7 +263,10 @@ fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes, bundles: &
                 accepted.clone_into(&mut transaction.signature);
             }
             event.subject = Some(transaction.signature.clone());
-            event.facts = vec![Fact::Sent { transaction, is_acknowledged: reply["result"].is_string() }];
+            event.facts = vec![Fact::Sent {
+                transaction,
+                is_acknowledged: reply["result"].is_string(),
+            }];
             events.push(event);
         }
         if let Some(id) = bundle_id {
@@ -213,11 +287,19 @@ fn faulted_call(fault: &Fault, calls: &[Call]) -> usize {
 /// What a read told the app.
 fn facts_of(call: &Call, reply: &Value) -> Vec<Fact> {
     let (result, commitment) = (&reply["result"], call.commitment());
-    let subjects = call.subjects().into_iter().filter(|subject| subject.len() <= TEXT_CHARS_MAX).map(str::to_owned);
+    let subjects = call
+        .subjects()
+        .into_iter()
+        .filter(|subject| subject.len() <= TEXT_CHARS_MAX)
+        .map(str::to_owned);
     let told = |signature: String, status: &Value| match status["slot"].as_u64() {
         Some(slot) => {
             let commitment = Commitment::parse(&status["confirmationStatus"]).unwrap_or(commitment);
-            Fact::Told { signature, slot, commitment }
+            Fact::Told {
+                signature,
+                slot,
+                commitment,
+            }
         }
         None => Fact::Asked { signature },
     };
@@ -234,12 +316,20 @@ fn facts_of(call: &Call, reply: &Value) -> Vec<Fact> {
         "getTransaction" => facts.extend(subjects.map(|signature| told(signature, result))),
         "getSignaturesForAddress" => {
             for entry in result.as_array().into_iter().flatten() {
-                facts.extend(entry["signature"].as_str().map(|signature| told(signature.to_owned(), entry)));
+                facts.extend(
+                    entry["signature"]
+                        .as_str()
+                        .map(|signature| told(signature.to_owned(), entry)),
+                );
             }
         }
         "getAccountInfo" | "getBalance" | "getMultipleAccounts" | "getTokenAccountBalance" | "getTokenSupply" => {
             if let Some(slot) = result["context"]["slot"].as_u64() {
-                facts.extend(subjects.map(|address| Fact::Read { address, slot, commitment }));
+                facts.extend(subjects.map(|address| Fact::Read {
+                    address,
+                    slot,
+                    commitment,
+                }));
             }
         }
         _ => {}
@@ -263,8 +353,11 @@ fn summarize(outcome: &Outcome, reply: &Value) -> String {
 
 /// Whether two replies agree, apart from the slot in their context.
 fn says_the_same(one: &Value, other: &Value) -> bool {
-    let [one, other] = [one, other]
-        .map(|reply| ["/result/value", "/result", "/error"].into_iter().find_map(|path| reply.pointer(path)));
+    let [one, other] = [one, other].map(|reply| {
+        ["/result/value", "/result", "/error"]
+            .into_iter()
+            .find_map(|path| reply.pointer(path))
+    });
     one == other
 }
 
@@ -299,7 +392,10 @@ mod tests {
     fn frame(reader: &mut Reader, from_app: bool, message: &Value) -> Vec<Fact> {
         let (socket, at, text) = (1, Stamp::default(), message.to_string().into());
         let traffic = if from_app {
-            Traffic::FromApp { socket, request: Box::new(Exchange::new(at, text)) }
+            Traffic::FromApp {
+                socket,
+                request: Box::new(Exchange::new(at, text)),
+            }
         } else {
             Traffic::FromNode { socket, at, text }
         };
@@ -319,16 +415,35 @@ mod tests {
         let (mut reader, address) = (Reader::default(), "A".to_owned());
         let subscribe =
             json!({"id": 4, "method": "logsSubscribe", "params": [{"mentions": ["A"]}, {"commitment": "confirmed"}]});
-        assert_eq!(frame(&mut reader, true, &subscribe), [Fact::Subscribed { address: address.clone() }]);
+        assert_eq!(
+            frame(&mut reader, true, &subscribe),
+            [Fact::Subscribed {
+                address: address.clone()
+            }]
+        );
         assert_eq!(frame(&mut reader, false, &json!({"id": 4, "result": 9})), []);
         let result = json!({"context": {"slot": 7}, "value": {"signature": "S"}});
         let notification = json!({"method": "logsNotification", "params": {"subscription": 9, "result": result}});
-        let told = Fact::Told { signature: "S".into(), slot: 7, commitment: Commitment::Confirmed };
+        let told = Fact::Told {
+            signature: "S".into(),
+            slot: 7,
+            commitment: Commitment::Confirmed,
+        };
         assert_eq!(
             frame(&mut reader, false, &notification),
-            [Fact::Notified { address: address.clone(), slot: 7, commitment: Commitment::Confirmed }, told]
+            [
+                Fact::Notified {
+                    address: address.clone(),
+                    slot: 7,
+                    commitment: Commitment::Confirmed
+                },
+                told
+            ]
         );
-        assert_eq!(reader.dropped(1, Stamp::default()).facts, [Fact::Unsubscribed { address }]);
+        assert_eq!(
+            reader.dropped(1, Stamp::default()).facts,
+            [Fact::Unsubscribed { address }]
+        );
         assert_eq!(frame(&mut reader, false, &notification), []);
     }
 
@@ -344,8 +459,19 @@ mod tests {
         exchange.outcome = Outcome::Body(reply.to_string().into());
         let events = http_events(exchange, &mut Blockhashes::default(), &mut Bundles::default());
         assert_eq!(events[0].response, "3 at slot 5");
-        assert_eq!(events[0].facts, [Fact::Read { address: "A".into(), slot: 5, commitment: Commitment::Finalized }]);
-        let told = Fact::Told { signature: "T".into(), slot: 8, commitment: Commitment::Processed };
+        assert_eq!(
+            events[0].facts,
+            [Fact::Read {
+                address: "A".into(),
+                slot: 5,
+                commitment: Commitment::Finalized
+            }]
+        );
+        let told = Fact::Told {
+            signature: "T".into(),
+            slot: 8,
+            commitment: Commitment::Processed,
+        };
         assert_eq!(events[1].facts, [Fact::Asked { signature: "S".into() }, told]);
     }
 
@@ -358,7 +484,17 @@ mod tests {
         for blockhash in ["0", "7", "9"] {
             blockhashes.note_use(blockhash, at(5_007), false);
         }
-        assert_eq!(blockhashes.note_use("7", Stamp { micros: 9_000, slot: 160 }, true), 160);
+        assert_eq!(
+            blockhashes.note_use(
+                "7",
+                Stamp {
+                    micros: 9_000,
+                    slot: 160
+                },
+                true
+            ),
+            160
+        );
         assert_eq!(blockhashes.held, Duration::from_millis(5));
     }
 
@@ -366,7 +502,11 @@ mod tests {
     fn unanswered_subscriptions_are_bounded() {
         let mut reader = Reader::default();
         for id in 0..=SUBSCRIPTIONS_MAX {
-            frame(&mut reader, true, &json!({"id": id, "method": "accountSubscribe", "params": ["A"]}));
+            frame(
+                &mut reader,
+                true,
+                &json!({"id": id, "method": "accountSubscribe", "params": ["A"]}),
+            );
         }
         assert_eq!(reader.requested.len(), SUBSCRIPTIONS_MAX);
     }

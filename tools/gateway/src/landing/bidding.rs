@@ -53,12 +53,21 @@ const RAISE_BLOCK_LIMIT: &str = "P1BCUMpAC7V2GRBRiJCNUgpMyWZhoqt3LKo712ePqsz";
 pub(crate) fn congest(shared: &Arc<Shared>, accounts: &[String], blocks: u32) -> Option<String> {
     let end_height = shared.clock.deadline(blocks);
     // Signers come first, and the accounts that others compete for come last.
-    let keys: Vec<Pubkey> = accounts.iter().rev().filter_map(|key| key.parse().ok()).take(ACCOUNTS_MAX).collect();
+    let keys: Vec<Pubkey> = accounts
+        .iter()
+        .rev()
+        .filter_map(|key| key.parse().ok())
+        .take(ACCOUNTS_MAX)
+        .collect();
     let first = keys.first().map(Pubkey::to_string)?;
     {
         let mut current = lock(&shared.market.congestion);
         if let Some(congestion) = current.as_mut() {
-            let common = congestion.accounts.iter().find(|account| accounts.contains(account))?.clone();
+            let common = congestion
+                .accounts
+                .iter()
+                .find(|account| accounts.contains(account))?
+                .clone();
             congestion.end_height = congestion.end_height.max(end_height);
             return Some(common);
         }
@@ -92,8 +101,16 @@ pub(crate) fn await_price(shared: &Shared, accounts: &[String], deadline: Instan
 
 /// Whether the node shows the price in no more than this share of recent blocks.
 fn lacks_price(pool: &Pool, accounts: &[String], percent: usize) -> bool {
-    let Ok(fees) = pool.client(pool.primary).request::<Vec<Value>>(FEES, &json!([accounts])) else { return false };
-    let priced = fees.iter().filter(|fee| fee["prioritizationFee"].as_u64() >= Some(PRICE)).count();
+    let Ok(fees) = pool
+        .client(pool.primary)
+        .request::<Vec<Value>>(FEES, &json!([accounts]))
+    else {
+        return false;
+    };
+    let priced = fees
+        .iter()
+        .filter(|fee| fee["prioritizationFee"].as_u64() >= Some(PRICE))
+        .count();
     100 * priced <= percent * fees.len()
 }
 
@@ -113,11 +130,22 @@ struct Bidder {
 impl Bidder {
     fn new(shared: &Arc<Shared>, keys: Vec<Pubkey>) -> Self {
         shared.market.bidders.fetch_add(1, Ordering::Relaxed);
-        Self { shared: Arc::clone(shared), key: Keypair::new(), keys, units: 0, bids: 0, waiting: Vec::new() }
+        Self {
+            shared: Arc::clone(shared),
+            key: Keypair::new(),
+            keys,
+            units: 0,
+            bids: 0,
+            waiting: Vec::new(),
+        }
     }
 
     fn end_height(&self) -> u64 {
-        if self.keys.is_empty() { u64::MAX } else { self.shared.market.end_height() }
+        if self.keys.is_empty() {
+            u64::MAX
+        } else {
+            self.shared.market.end_height()
+        }
     }
 
     fn start(&mut self) -> Option<()> {
@@ -150,17 +178,26 @@ impl Bidder {
         let pool = &self.shared.pool;
         let mut statuses = pool.statuses(pool.primary, &self.waiting)?.into_iter();
         let before = self.waiting.len();
-        self.waiting.retain(|_| !statuses.next().flatten().is_some_and(|status| status.is_confirmed()));
+        self.waiting
+            .retain(|_| !statuses.next().flatten().is_some_and(|status| status.is_confirmed()));
         let landed = before - self.waiting.len();
 
         let blockhash = latest_blockhash(pool)?;
         let blocks_left = self.end_height().saturating_sub(self.shared.clock.height());
         // The fee history can do without a block now and then.
-        let backlog_max = if self.keys.is_empty() { 2 * BACKLOG_MIN } else { BACKLOG_MAX };
+        let backlog_max = if self.keys.is_empty() {
+            2 * BACKLOG_MIN
+        } else {
+            BACKLOG_MAX
+        };
         while (self.waiting.len() as u64) < blocks_left.clamp(BACKLOG_MIN, backlog_max) {
             self.bids += 1;
             let bid = bid(&self.key, &self.keys, self.units, self.bids, blockhash);
-            self.waiting.push(pool.client(pool.primary).send_transaction(&bid, Preflight::Skip, None).ok()?);
+            self.waiting.push(
+                pool.client(pool.primary)
+                    .send_transaction(&bid, Preflight::Skip, None)
+                    .ok()?,
+            );
         }
         Some(landed)
     }
@@ -190,8 +227,11 @@ fn account_limit(pool: &Pool) -> Option<u64> {
 
 /// A signed transaction that writes these accounts and costs just under `units`.
 fn bid(payer: &Keypair, accounts: &[Pubkey], units: u64, number: u32, blockhash: Hash) -> Vec<u8> {
-    let instruction =
-        |program_id, data: &[&[u8]]| Instruction { program_id, accounts: Vec::new(), data: data.concat() };
+    let instruction = |program_id, data: &[&[u8]]| Instruction {
+        program_id,
+        accounts: Vec::new(),
+        data: data.concat(),
+    };
     let mut instructions = vec![
         instruction(compute_budget::ID, &[&[2], &REQUESTED_UNITS.to_le_bytes()]),
         instruction(compute_budget::ID, &[&[3], &PRICE.to_le_bytes()]),
@@ -209,7 +249,10 @@ fn bid(payer: &Keypair, accounts: &[Pubkey], units: u64, number: u32, blockhash:
 
     let rest = (room % SECP256K1_UNITS / ED25519_UNITS) as u8;
     let mut last = instruction(ed25519_program::ID, &[&[rest], &number.to_le_bytes()]);
-    last.accounts = accounts.iter().map(|account| AccountMeta::new(*account, false)).collect();
+    last.accounts = accounts
+        .iter()
+        .map(|account| AccountMeta::new(*account, false))
+        .collect();
     instructions.push(last);
 
     let message = Message::new(&instructions, Some(&payer.pubkey()));

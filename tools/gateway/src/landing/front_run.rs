@@ -21,7 +21,11 @@ enum Creation {
 /// The creations of a sanitized message, each with the indexes of its accounts.
 fn creations(message: &VersionedMessage) -> Vec<(Creation, &[u8])> {
     let mut found = Vec::new();
-    for instruction in message.instructions().iter().filter(|instruction| instruction.accounts.len() >= 2) {
+    for instruction in message
+        .instructions()
+        .iter()
+        .filter(|instruction| instruction.accounts.len() >= 2)
+    {
         let program = message.static_account_keys()[usize::from(instruction.program_id_index)];
         let creation = match instruction.data.as_slice() {
             [] | [0] if program == ASSOCIATED_TOKEN => Creation::TokenAccount,
@@ -50,7 +54,13 @@ pub(crate) struct FrontRun {
 
 /// Runs a send's preflight, and then has the stranger create or fund an account that it creates.
 pub(crate) fn front_run(shared: &Shared, call: &Call) -> Option<FrontRun> {
-    let Shared { pool, clock, market, stranger, .. } = shared;
+    let Shared {
+        pool,
+        clock,
+        market,
+        stranger,
+        ..
+    } = shared;
     let message = Some(call.decode()?.message).filter(creates_account)?;
     let (params, keys) = (preflight(pool, call)?, account_keys(pool, &message)?);
 
@@ -68,7 +78,10 @@ pub(crate) fn front_run(shared: &Shared, call: &Call) -> Option<FrontRun> {
         } else {
             let mut metas = vec![AccountMeta::new(payer, true), AccountMeta::new(account, false)];
             metas.extend(accounts[2..].iter().map(|key| AccountMeta::new_readonly(*key, false)));
-            ("created token account", Instruction::new_with_bytes(ASSOCIATED_TOKEN, &[0], metas))
+            (
+                "created token account",
+                Instruction::new_with_bytes(ASSOCIATED_TOKEN, &[0], metas),
+            )
         };
         // The node refuses this if the app's transaction also creates the mint.
         if let Some(signature) = stranger.send(pool, market, vec![instruction], Manner::Checked) {

@@ -52,7 +52,11 @@ impl Leaders {
 
     /// The identity of the leader this many slots from now.
     pub(super) fn leader_in(&self, slots: u64) -> Option<String> {
-        let slot = self.ledger.ledger_slot(Commitment::Processed.into()).ok()?.saturating_add(slots);
+        let slot = self
+            .ledger
+            .ledger_slot(Commitment::Processed.into())
+            .ok()?
+            .saturating_add(slots);
         Some(self.ledger.slot_leaders(slot, 1).ok()?.pop()?.to_string())
     }
 

@@ -30,7 +30,10 @@ impl Market {
     /// Ends the congestion if it would hold up a cheat or an airdrop to one of these accounts.
     pub(crate) fn spare(&self, accounts: &[&str]) {
         if let Some(congestion) = lock(&self.congestion).as_mut()
-            && congestion.accounts.iter().any(|account| accounts.contains(&account.as_str()))
+            && congestion
+                .accounts
+                .iter()
+                .any(|account| accounts.contains(&account.as_str()))
         {
             congestion.end_height = 0;
         }
@@ -51,7 +54,11 @@ impl Market {
             call => std::slice::from_mut(call),
         };
         for call in calls.iter_mut().filter(|call| call["method"] == QUICKNODE_FEES) {
-            let path = if call["params"].is_array() { "/params/0/account" } else { "/params/account" };
+            let path = if call["params"].is_array() {
+                "/params/0/account"
+            } else {
+                "/params/account"
+            };
             // A malformed address is left for the node to refuse.
             if let Some(Value::String(account)) = call.pointer_mut(path)
                 && account.parse::<Pubkey>().is_ok()
@@ -68,6 +75,8 @@ impl Market {
     }
 
     pub(super) fn end_height(&self) -> u64 {
-        lock(&self.congestion).as_ref().map_or(0, |congestion| congestion.end_height)
+        lock(&self.congestion)
+            .as_ref()
+            .map_or(0, |congestion| congestion.end_height)
     }
 }

@@ -24,7 +24,10 @@ pub(crate) fn fork(shared: &Arc<Shared>, call: &Call, signature: &str, blocks: u
         return None;
     }
 
-    let fork = Fork { shared: Arc::clone(shared), node };
+    let fork = Fork {
+        shared: Arc::clone(shared),
+        node,
+    };
     let slot = fork.begin(params, signature)?;
     // The task owns the fork, which therefore ends when the wait does.
     tokio::task::spawn_blocking(move || fork.shared.clock.wait_until(blocks, || false).then_some(fork));
@@ -39,16 +42,27 @@ struct Fork {
 
 impl Fork {
     fn orders(&self) -> [String; 2] {
-        [format!("withhold {} shreds", self.node), format!("partition {}", self.node)]
+        [
+            format!("withhold {} shreds", self.node),
+            format!("partition {}", self.node),
+        ]
     }
 
     /// Waits for the leader's window, has it process the transaction unseen, and cuts it off. Returns the slot.
     fn begin(&self, mut params: Value, signature: &str) -> Option<u64> {
-        let Shared { pool, clock, control, leaders, .. } = &*self.shared;
+        let Shared {
+            pool,
+            clock,
+            control,
+            leaders,
+            ..
+        } = &*self.shared;
         let node = self.node;
         let [withhold, partition] = self.orders();
         let leads_in = |slots| leaders.leader_in(slots).as_ref() == Some(&pool.nodes[node].identity);
-        clock.wait_until(WINDOW_WAIT_BLOCKS, || leads_in(ORDER_SLOTS + WINDOW_SLOTS)).then_some(())?;
+        clock
+            .wait_until(WINDOW_WAIT_BLOCKS, || leads_in(ORDER_SLOTS + WINDOW_SLOTS))
+            .then_some(())?;
 
         // Under Alpenglow, a leader that is cut off cannot start its window, so at first it only stops sending.
         control.order(&withhold).ok()?;
@@ -58,7 +72,9 @@ impl Fork {
         params[1]["maxRetries"] = 0.into();
         let mut slot = None;
         clock.wait_until(WINDOW_WAIT_BLOCKS, || {
-            slot = pool.statuses(node, &[signature.to_owned()]).and_then(|found| Some(found.first()?.as_ref()?.slot));
+            slot = pool
+                .statuses(node, &[signature.to_owned()])
+                .and_then(|found| Some(found.first()?.as_ref()?.slot));
             // A node keeps a transaction only if it is one of the next leaders. On a busy machine one attempt can come
             // too late, so they go on until the transaction is processed, if necessary in a later window.
             if slot.is_none() && leads_in(WINDOW_SLOTS) {

@@ -58,7 +58,10 @@ pub(crate) fn disturb(shared: &Arc<Shared>, call: &Call, kind: Kind, length: u32
 
 /// Gives the primary node an order about one transaction. `None` if it cannot take it.
 pub(crate) fn divert(shared: &Shared, signature: &str, step: DiversionStep) -> Option<()> {
-    let diversion = Diversion { signature: signature.parse().ok()?, step };
+    let diversion = Diversion {
+        signature: signature.parse().ok()?,
+        step,
+    };
     shared.control.divert(shared.pool.primary, diversion).ok()
 }
 
@@ -67,7 +70,12 @@ pub(crate) fn divert(shared: &Shared, signature: &str, step: DiversionStep) -> O
 pub(crate) fn rebroadcast_tips(pool: &Pool, call: &Call) {
     let config = json!({"encoding": call.option("encoding"), "skipPreflight": true});
     for (index, transaction) in call.decode_all().iter().enumerate() {
-        if transaction.message.static_account_keys().iter().any(|key| TIP_ACCOUNTS.contains(key)) {
+        if transaction
+            .message
+            .static_account_keys()
+            .iter()
+            .any(|key| TIP_ACCOUNTS.contains(key))
+        {
             submit(pool, pool.primary, &json!([call.param(0)[index], config]));
         }
     }
@@ -101,7 +109,9 @@ fn fund(pool: &Pool, clock: &Clock, key: &Pubkey, lamports: u64) -> Option<()> {
 
 /// Waits for a transaction. Returns whether it was confirmed in time.
 fn confirm(pool: &Pool, clock: &Clock, signature: &str) -> bool {
-    clock.wait_until(CONFIRM_WAIT_BLOCKS, || pool.commitment_of(pool.primary, signature) >= Some(Commitment::Confirmed))
+    clock.wait_until(CONFIRM_WAIT_BLOCKS, || {
+        pool.commitment_of(pool.primary, signature) >= Some(Commitment::Confirmed)
+    })
 }
 
 fn latest_blockhash(pool: &Pool) -> Option<Hash> {
@@ -109,7 +119,9 @@ fn latest_blockhash(pool: &Pool) -> Option<Hash> {
 }
 
 fn balance(pool: &Pool, key: &Pubkey) -> Option<u64> {
-    pool.client(pool.primary).balance(key, Commitment::Processed.into()).ok()
+    pool.client(pool.primary)
+        .balance(key, Commitment::Processed.into())
+        .ok()
 }
 
 /// Sends a transaction through a node. Returns its signature if the node accepted it.

@@ -27,18 +27,30 @@ pub(crate) fn unrooted_table(pool: &Pool, message: &VersionedMessage) -> Option<
 }
 
 fn rooted_entries(pool: &Pool, table: &str) -> Option<usize> {
-    let (root, Some(table)) = tables::read(pool.ledger(), table, Commitment::Finalized)? else { return Some(0) };
+    let (root, Some(table)) = tables::read(pool.ledger(), table, Commitment::Finalized)? else {
+        return Some(0);
+    };
     // Entries cannot be used in the slot that added them.
     let is_new = table.last_extended_slot == root.to_string();
-    Some(if is_new { table.last_extended_slot_start_index } else { table.addresses.len() })
+    Some(if is_new {
+        table.last_extended_slot_start_index
+    } else {
+        table.addresses.len()
+    })
 }
 
 /// Accepts a transaction that leaders would discard now, and retries it as often as the call allows. Returns its
 /// signature, or `None` if a node has to respond: to refuse it, or to sign it.
 pub(crate) fn accept_unrooted(shared: &Arc<Shared>, call: &Call) -> Option<String> {
-    let transaction = call.decode().filter(|transaction| transaction.signatures[0] != Signature::default())?;
+    let transaction = call
+        .decode()
+        .filter(|transaction| transaction.signatures[0] != Signature::default())?;
     let (params, held) = (preflight(&shared.pool, call)?, shared.hold()?);
-    let retries = call.option("maxRetries").as_u64().unwrap_or(RETRIES_MAX).min(RETRIES_MAX);
+    let retries = call
+        .option("maxRetries")
+        .as_u64()
+        .unwrap_or(RETRIES_MAX)
+        .min(RETRIES_MAX);
 
     let (shared, message) = (Arc::clone(shared), transaction.message);
     let retry = move |shared: &Arc<Shared>| {

@@ -15,22 +15,34 @@ pub(super) fn skip_around(shared: &Shared, call: &Call, slots: u32) -> Option<us
     let _gap = leaders.gap.blocking_lock();
     let before = leaders.skipped(Commitment::Confirmed);
     let node = skip(shared, slots)?;
-    shared.clock.wait_until(slots + ORDER_SLOTS as u32, || leaders.skipped(Commitment::Confirmed) > before);
+    shared.clock.wait_until(slots + ORDER_SLOTS as u32, || {
+        leaders.skipped(Commitment::Confirmed) > before
+    });
 
     skip(shared, slots);
     if call.commitment() == Commitment::Finalized && !call.method.starts_with("slot") {
-        shared.clock.wait_until(FINALITY_WAIT_BLOCKS, || leaders.skipped(Commitment::Finalized) > before);
+        shared
+            .clock
+            .wait_until(FINALITY_WAIT_BLOCKS, || leaders.skipped(Commitment::Finalized) > before);
     }
     Some(node)
 }
 
 /// Makes the next leader skip its slots for a while. Returns its node.
-fn skip(Shared { pool, control, leaders, .. }: &Shared, slots: u32) -> Option<usize> {
+fn skip(
+    Shared {
+        pool, control, leaders, ..
+    }: &Shared,
+    slots: u32,
+) -> Option<usize> {
     if leaders.is_busy.load(Ordering::Relaxed) {
         return None;
     }
     let leader = leaders.leader_in(ORDER_SLOTS)?;
-    let node = pool.nodes.iter().position(|node| node.identity == leader && node.takes_faults)?;
+    let node = pool
+        .nodes
+        .iter()
+        .position(|node| node.identity == leader && node.takes_faults)?;
     control.order(&format!("skip {node} --for {slots}slots")).ok()?;
     Some(node)
 }

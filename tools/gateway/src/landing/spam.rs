@@ -23,7 +23,12 @@ const STAY_BLOCKS: u32 = 16;
 /// Puts the stranger's transactions into these accounts' histories, and waits for that. Returns the last account.
 pub(super) fn visit(shared: &Shared, accounts: &[String]) -> Option<String> {
     // Signers come first, and the recipients, whose histories apps watch, come last.
-    let keys: Vec<Pubkey> = accounts.iter().rev().filter_map(|key| key.parse().ok()).take(ACCOUNTS_MAX).collect();
+    let keys: Vec<Pubkey> = accounts
+        .iter()
+        .rev()
+        .filter_map(|key| key.parse().ok())
+        .take(ACCOUNTS_MAX)
+        .collect();
     let last = keys.first()?.to_string();
     for signature in spam(shared, &keys)? {
         if !confirm(&shared.pool, &shared.clock, &signature) {
@@ -35,7 +40,10 @@ pub(super) fn visit(shared: &Shared, accounts: &[String]) -> Option<String> {
 
 /// The same for the account that a read or a subscription is about. If it has none, they go to an unrelated one.
 pub(super) fn visit_reader(shared: &Arc<Shared>, call: &Call) -> Option<String> {
-    let mut subjects = call.subjects().into_iter().chain(call.param(0)["mentionsAccountOrProgram"].as_str());
+    let mut subjects = call
+        .subjects()
+        .into_iter()
+        .chain(call.param(0)["mentionsAccountOrProgram"].as_str());
     if let Some(account) = subjects.find(|subject| subject.parse::<Pubkey>().is_ok()) {
         let account = visit(shared, &[account.to_owned()])?;
         if call.method == HISTORY && call.commitment() == Commitment::Finalized {
@@ -60,13 +68,29 @@ pub(super) fn visit_reader(shared: &Arc<Shared>, call: &Call) -> Option<String> 
 }
 
 /// Sends these accounts dust in every version that the chain allows, and a transfer that fails. None of it moves a lamport.
-fn spam(Shared { stranger, pool, clock, market, .. }: &Shared, accounts: &[Pubkey]) -> Option<Vec<String>> {
+fn spam(
+    Shared {
+        stranger,
+        pool,
+        clock,
+        market,
+        ..
+    }: &Shared,
+    accounts: &[Pubkey],
+) -> Option<Vec<String>> {
     let address = stranger.funded(pool, clock)?;
     let mut signatures = Vec::new();
-    let sends =
-        [(0, Manner::Version0), (0, Manner::Version1), (UNCOVERED_LAMPORTS, Manner::Legacy), (0, Manner::Legacy)];
+    let sends = [
+        (0, Manner::Version0),
+        (0, Manner::Version1),
+        (UNCOVERED_LAMPORTS, Manner::Legacy),
+        (0, Manner::Legacy),
+    ];
     for (lamports, manner) in sends {
-        let transfers = accounts.iter().map(|account| transfer(&address, account, lamports)).collect();
+        let transfers = accounts
+            .iter()
+            .map(|account| transfer(&address, account, lamports))
+            .collect();
         signatures.extend(stranger.send(pool, market, transfers, manner));
     }
     (!signatures.is_empty()).then_some(signatures)

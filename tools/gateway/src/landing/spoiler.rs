@@ -41,7 +41,11 @@ pub(crate) fn fail_on_chain(shared: &Arc<Shared>, call: &Call) -> Option<(String
     let mut transaction = call.transaction()?;
     Tables::default().resolve(pool, &mut transaction);
     let mut originals = owners(pool, &transaction, message.header().num_required_signatures.into());
-    let mut changes = Vec::from_iter(originals.iter().map(|(address, _)| (address.clone(), Change::Owner(NOBODY))));
+    let mut changes = Vec::from_iter(
+        originals
+            .iter()
+            .map(|(address, _)| (address.clone(), Change::Owner(NOBODY))),
+    );
 
     let payer = message.static_account_keys()[0];
     let funds = balance(pool, &payer)?;
@@ -56,7 +60,9 @@ pub(crate) fn fail_on_chain(shared: &Arc<Shared>, call: &Call) -> Option<(String
     }
 
     if is_drained {
-        originals.push(set_funds(balance(pool, &payer).unwrap_or(reserve).saturating_add(funds - reserve)));
+        originals.push(set_funds(
+            balance(pool, &payer).unwrap_or(reserve).saturating_add(funds - reserve),
+        ));
     }
     apply(shared, &originals);
     failure
@@ -67,7 +73,9 @@ fn owners(pool: &Pool, transaction: &Transaction, signers: usize) -> Vec<(String
     let mut owners = Vec::new();
     for (index, address) in transaction.writes.iter().enumerate().skip(1) {
         // One byte tells whether the account has any data.
-        let head = pool.client(pool.primary).account_slice(address, Commitment::Confirmed, Some(0..1));
+        let head = pool
+            .client(pool.primary)
+            .account_slice(address, Commitment::Confirmed, Some(0..1));
         let Ok(Some(account)) = head else { continue };
 
         // Anyone can credit a wallet, and without its nonce account a transaction would not land at all.
@@ -85,14 +93,22 @@ fn fee_and_rent(pool: &Pool, message: &VersionedMessage) -> Option<u64> {
     let mut message = message.clone();
     message.set_recent_blockhash(super::latest_blockhash(pool)?);
     let params = json!([BASE64_STANDARD.encode(message.serialize()), {"commitment": "processed"}]);
-    let fee = pool.client(pool.primary).request::<WithContext<u64>>("getFeeForMessage", &params).ok()?.value;
+    let fee = pool
+        .client(pool.primary)
+        .request::<WithContext<u64>>("getFeeForMessage", &params)
+        .ok()?
+        .value;
 
     let rent = pool.ledger().rent_minimum(0).ok()?;
     fee.checked_add(rent)
 }
 
 fn is_confirmed(pool: &Pool, address: &str, change: Change) -> bool {
-    let account = pool.client(pool.primary).account_slice(&address, Commitment::Confirmed, Some(0..0)).ok().flatten();
+    let account = pool
+        .client(pool.primary)
+        .account_slice(&address, Commitment::Confirmed, Some(0..0))
+        .ok()
+        .flatten();
     account.is_some_and(|account| [Change::Owner(account.owner), Change::Lamports(account.lamports)].contains(&change))
 }
 
@@ -106,13 +122,17 @@ fn apply(shared: &Arc<Shared>, changes: &[(String, Change)]) -> Vec<bool> {
             Change::Owner(owner) => json!([address, {"owner": owner.to_string()}]),
             Change::Lamports(lamports) => json!([address, {"lamports": lamports}]),
         };
-        calls.push(std::thread::spawn(move || client.request::<Value>("surfnet_setAccount", &params).is_ok()));
+        calls.push(std::thread::spawn(move || {
+            client.request::<Value>("surfnet_setAccount", &params).is_ok()
+        }));
     }
 
     let mut applied = Vec::new();
     for ((address, change), call) in changes.iter().zip(calls) {
         let is_visible = || is_confirmed(&shared.pool, address, *change);
-        shared.clock.wait_until(CONFIRM_WAIT_BLOCKS, || call.is_finished() || is_visible());
+        shared
+            .clock
+            .wait_until(CONFIRM_WAIT_BLOCKS, || call.is_finished() || is_visible());
         applied.push(is_visible() || call.join().unwrap_or_default());
     }
     applied
@@ -122,5 +142,8 @@ fn apply(shared: &Arc<Shared>, changes: &[(String, Change)]) -> Vec<bool> {
 fn execution_error(pool: &Pool, call: &Call) -> Option<String> {
     let config = json!({"encoding": call.option("encoding"), "commitment": "processed"});
     let error = pool.simulate(call.param(0), &config).ok()??;
-    error.get("InstructionError").or(error.get("InsufficientFundsForRent")).map(|_| error.to_string())
+    error
+        .get("InstructionError")
+        .or(error.get("InsufficientFundsForRent"))
+        .map(|_| error.to_string())
 }

@@ -77,7 +77,11 @@ impl Stranger {
         let price = market.price();
         if manner != Manner::Version1 {
             for data in [[&[2], &units.to_le_bytes()[..]], [&[3], &price.to_le_bytes()[..]]] {
-                instructions.push(Instruction::new_with_bytes(compute_budget::ID, &data.concat(), Vec::new()));
+                instructions.push(Instruction::new_with_bytes(
+                    compute_budget::ID,
+                    &data.concat(),
+                    Vec::new(),
+                ));
             }
         }
 
@@ -90,13 +94,24 @@ impl Stranger {
                 VersionedMessage::V0(v0::Message::try_compile(&payer, &instructions, &[], blockhash).ok()?)
             }
             Manner::Version1 => {
-                let Message { header, account_keys, instructions, .. } = Message::new(&instructions, Some(&payer));
+                let Message {
+                    header,
+                    account_keys,
+                    instructions,
+                    ..
+                } = Message::new(&instructions, Some(&payer));
                 let config = v1::TransactionConfig::empty()
                     .with_compute_unit_limit(units)
                     .with_loaded_accounts_data_size_limit(LOADED_BYTES)
                     .with_priority_fee((price * u64::from(units)).div_ceil(1_000_000));
                 let lifetime_specifier = blockhash;
-                VersionedMessage::V1(v1::Message { header, config, lifetime_specifier, account_keys, instructions })
+                VersionedMessage::V1(v1::Message {
+                    header,
+                    config,
+                    lifetime_specifier,
+                    account_keys,
+                    instructions,
+                })
             }
         };
 

@@ -40,7 +40,9 @@ fn only_the_tip_of_an_unbundled_bundle_is_sent_on_and_every_transaction_is_recor
 
     rig.call("getBundleStatuses", &json!([[id]]));
     let record = rig.gateway.finish();
-    let [payment, tip, status] = record.events.as_slice() else { panic!("{record:?}") };
+    let [payment, tip, status] = record.events.as_slice() else {
+        panic!("{record:?}")
+    };
     assert!(payment.is_bundled_with(tip) && tip.contents.is_only_tip() && !payment.contents.has_tip);
     assert!(matches!(status.facts[..], [Fact::Asked { .. }, Fact::Asked { .. }]));
     assert_eq!(record.faults().len(), 1);
@@ -62,7 +64,10 @@ fn the_block_engines_refusal_reaches_the_app_as_http_400_and_the_record_with_its
         rig.chain().fails_preflight = true;
         let call = json!({"id": 1, "method": SEND_BUNDLE, "params": bundle()});
         let response = rig.post_at("/api/v1/bundles", &call.to_string());
-        assert!(response.starts_with("HTTP/1.1 400") && response.contains("no tip"), "{response}");
+        assert!(
+            response.starts_with("HTTP/1.1 400") && response.contains("no tip"),
+            "{response}"
+        );
 
         let record = rig.gateway.finish();
         assert_eq!(record.events[0].response, "HTTP 400, error -32602: no tip");
@@ -85,20 +90,28 @@ fn a_refused_bundle_does_not_hide_the_rest_of_a_batch_that_is_served_in_parts() 
 fn a_bundle_only_send_loses_its_auction_and_its_untipped_fallback_has_the_same_intent() {
     let rig = Rig::new(&["lost-auction@sendBundle:1"]);
     let engine = Client::new(&format!("{}/api/v1/transactions?uuid=a&bundleOnly=true", rig.url));
-    engine.call(SEND, &json!([paying(&[SHOP, TIP_ACCOUNTS[3]])])).expect("accepted");
+    engine
+        .call(SEND, &json!([paying(&[SHOP, TIP_ACCOUNTS[3]])]))
+        .expect("accepted");
     rig.call(SEND, &json!([paying(&[SHOP])])).expect("accepted");
     assert_eq!(rig.take_log(), [Some(Lose), None, None]);
 
     let events = rig.gateway.finish().events;
     let [bundled, plain] = [0, 1].map(|index| events[index].transaction().expect("a send").intent);
-    assert_eq!((bundled, &events[0].contents.effects), (plain, &events[1].contents.effects));
+    assert_eq!(
+        (bundled, &events[0].contents.effects),
+        (plain, &events[1].contents.effects)
+    );
 }
 
 #[test]
 fn the_block_engine_has_its_own_rate_limit_error() {
     let rig = Rig::new(&["rate-limit@sendBundle:1"]);
     let response = rig.post(&json!({"id": 1, "method": SEND_BUNDLE, "params": bundle()}).to_string());
-    assert!(response.starts_with("HTTP/1.1 429") && response.contains("-32097"), "{response}");
+    assert!(
+        response.starts_with("HTTP/1.1 429") && response.contains("-32097"),
+        "{response}"
+    );
     assert!(rig.call(SEND_BUNDLE, &bundle()).is_some());
 }
 
@@ -112,6 +125,14 @@ fn every_form_of_fee_query_names_the_accounts_to_congest() {
         json!({"transaction": paying(&[SHOP])}),
     ];
     for query in queries {
-        assert_eq!(Call { params: vec![query], ..Call::batch() }.priced_accounts().last(), shop.last());
+        assert_eq!(
+            Call {
+                params: vec![query],
+                ..Call::batch()
+            }
+            .priced_accounts()
+            .last(),
+            shop.last()
+        );
     }
 }

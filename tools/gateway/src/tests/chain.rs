@@ -29,16 +29,25 @@ fn sending(instruction: Instruction, tables: &[AddressLookupTableAccount]) -> Va
 }
 
 fn take_messages(rig: &Rig) -> Vec<VersionedMessage> {
-    rig.chain().sends.drain(..).map(|call| call.decode().expect("valid").message).collect()
+    rig.chain()
+        .sends
+        .drain(..)
+        .map(|call| call.decode().expect("valid").message)
+        .collect()
 }
 
 #[test]
 fn a_stranger_reaches_a_history_before_the_app_does_and_moves_no_lamports() {
-    let rig =
-        Rig::new(&["strangers@getSignaturesForAddress:0.1", "strangers@sendTransaction:1", "strangers@getBlock:1.1"]);
-    for (method, params) in
-        [(HISTORY, json!([ACCOUNT.to_string()])), (SEND, transaction(1, None).0), ("getBlock", json!([1]))]
-    {
+    let rig = Rig::new(&[
+        "strangers@getSignaturesForAddress:0.1",
+        "strangers@sendTransaction:1",
+        "strangers@getBlock:1.1",
+    ]);
+    for (method, params) in [
+        (HISTORY, json!([ACCOUNT.to_string()])),
+        (SEND, transaction(1, None).0),
+        ("getBlock", json!([1])),
+    ] {
         rig.call(method, &params).expect("served");
         let mut seen = Vec::new();
         for message in &take_messages(&rig)[..4] {
@@ -62,7 +71,10 @@ fn a_stranger_gets_to_a_new_account_only_after_preflight_has_passed() {
     let (rig, payer) = (Rig::new(&faults.each_ref().map(String::as_str)), payer().pubkey());
     let accounts = vec![AccountMeta::new(payer, true), AccountMeta::new(ACCOUNT, false)];
     let create = |seed| create_account_with_seed(&payer, &ACCOUNT, &payer, seed, 1, 0, &OTHER);
-    for creation in [Instruction::new_with_bytes(ASSOCIATED_TOKEN, &[], accounts), create("a")] {
+    for creation in [
+        Instruction::new_with_bytes(ASSOCIATED_TOKEN, &[], accounts),
+        create("a"),
+    ] {
         rig.call(SEND, &sending(creation.clone(), &[])).expect("accepted");
         assert_eq!(rig.chain().sends[1].option("skipPreflight"), true);
         let keys = take_messages(&rig)[0].static_account_keys().to_vec();
@@ -79,7 +91,10 @@ fn a_stranger_gets_to_a_new_account_only_after_preflight_has_passed() {
 #[test]
 fn a_resend_does_not_overtake_the_front_runner() {
     let (rig, payer) = (Rig::new(&["front-run@sendTransaction:1"]), payer().pubkey());
-    let params = sending(create_account_with_seed(&payer, &ACCOUNT, &payer, "a", 1, 0, &OTHER), &[]);
+    let params = sending(
+        create_account_with_seed(&payer, &ACCOUNT, &payer, "a", 1, 0, &OTHER),
+        &[],
+    );
     let request = json!({"id": 1, "method": SEND, "params": params}).to_string();
     rig.chain().is_stalled = true;
     let _first = rig.begin(&request);
@@ -95,7 +110,10 @@ fn a_resend_does_not_overtake_the_front_runner() {
 #[test]
 fn leaders_take_a_lookup_only_once_it_is_rooted_and_only_from_a_retry() {
     let rig = Rig::new(&["unrooted-table@sendTransaction:2", "lost-response@sendTransaction:2.2"]);
-    let tables = [AddressLookupTableAccount { key: OTHER, addresses: vec![OTHER, ACCOUNT] }];
+    let tables = [AddressLookupTableAccount {
+        key: OTHER,
+        addresses: vec![OTHER, ACCOUNT],
+    }];
     let [early, mut once, retried] =
         [1, 2, 3].map(|lamports| sending(transfer(&payer().pubkey(), &ACCOUNT, lamports), &tables));
     once[1]["maxRetries"] = 0.into();
@@ -103,7 +121,10 @@ fn leaders_take_a_lookup_only_once_it_is_rooted_and_only_from_a_retry() {
     assert_eq!(take_messages(&rig).len(), 1);
 
     assert_eq!([(); 2].map(|()| rig.call(SEND, &once).is_some()), [true, false]);
-    assert!(rig.post(&json!([{"id": 1, "method": SEND, "params": once}]).to_string()).contains("result"));
+    assert!(
+        rig.post(&json!([{"id": 1, "method": SEND, "params": once}]).to_string())
+            .contains("result")
+    );
     rig.chain().root = 1;
     rig.call(SEND, &retried).expect("accepted");
     assert_eq!(take_messages(&rig), []);
@@ -126,16 +147,25 @@ fn slots_are_skipped_behind_and_ahead_of_the_one_that_a_reader_learns() {
 
 #[test]
 fn the_first_median_fee_shows_congestion_only_if_the_plan_has_it() {
-    for (fault, median) in [("congestion-9@sendTransaction:5", 2_000_000), ("drop@sendTransaction:1", 0)] {
+    for (fault, median) in [
+        ("congestion-9@sendTransaction:5", 2_000_000),
+        ("drop@sendTransaction:1", 0),
+    ] {
         let rig = Rig::new(&[fault]);
         rig.gateway.fill_fee_history();
-        assert_eq!(rig.call(FEES, &json!([])).expect("fees")[75]["prioritizationFee"], median);
+        assert_eq!(
+            rig.call(FEES, &json!([])).expect("fees")[75]["prioritizationFee"],
+            median
+        );
     }
 }
 
 #[test]
 fn quicknode_shows_congestion_for_a_program_that_no_bid_calls() {
-    for (fault, price) in [("congestion-9@sendTransaction:5", 2_000_000), ("drop@sendTransaction:1", 0)] {
+    for (fault, price) in [
+        ("congestion-9@sendTransaction:5", 2_000_000),
+        ("drop@sendTransaction:1", 0),
+    ] {
         let rig = Rig::new(&[fault]);
         rig.gateway.fill_fee_history();
         let query = json!({"account": ASSOCIATED_TOKEN.to_string()});
@@ -143,7 +173,10 @@ fn quicknode_shows_congestion_for_a_program_that_no_bid_calls() {
             [json!(query), json!([query])].map(|params| json!({"id": 1, "method": QUICKNODE_FEES, "params": params}));
         for request in [json!([named]), named, listed] {
             let response = rig.post(&request.to_string());
-            assert!(response.contains(&json!({"recommended": price}).to_string()), "{request}: {response}");
+            assert!(
+                response.contains(&json!({"recommended": price}).to_string()),
+                "{request}: {response}"
+            );
         }
         assert_eq!(rig.call(QUICKNODE_FEES, &json!({"account": "nobody"})), None);
     }

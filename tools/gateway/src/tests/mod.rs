@@ -25,7 +25,11 @@ use sundog_types::{Hash, Pubkey, transaction::encode_transaction};
 fn transaction(blockhash: u8, price: Option<u8>) -> (Value, String) {
     let payer = Keypair::new_from_array([1; 32]);
     let accounts = vec![AccountMeta::new(Pubkey::new_from_array([2; 32]), false)];
-    let mut instructions = vec![Instruction { program_id: Pubkey::new_from_array([9; 32]), accounts, data: vec![7] }];
+    let mut instructions = vec![Instruction {
+        program_id: Pubkey::new_from_array([9; 32]),
+        accounts,
+        data: vec![7],
+    }];
     let budget = |price| Instruction {
         program_id: solana_sdk_ids::compute_budget::ID,
         accounts: Vec::new(),
@@ -35,18 +39,32 @@ fn transaction(blockhash: u8, price: Option<u8>) -> (Value, String) {
     let message = solana_message::Message::new(&instructions, Some(&payer.pubkey()));
     let signed = solana_transaction::Transaction::new(&[&payer], message, Hash::new_from_array([blockhash; 32]));
     let signature = signed.signatures[0].to_string();
-    (json!([BASE64_STANDARD.encode(encode_transaction(&signed.into())), {"encoding": "base64"}]), signature)
+    (
+        json!([BASE64_STANDARD.encode(encode_transaction(&signed.into())), {"encoding": "base64"}]),
+        signature,
+    )
 }
 
 #[test]
 fn each_read_meets_its_own_fault_and_no_other() {
-    let rig = Rig::new(&["rate-limit@getBalance:0.1", "bad-gateway@getBalance:0.2", "stale-9@getBalance:0.3"]);
+    let rig = Rig::new(&[
+        "rate-limit@getBalance:0.1",
+        "bad-gateway@getBalance:0.2",
+        "stale-9@getBalance:0.3",
+    ]);
     let responses = [(); 4].map(|()| rig.post(r#"{"id":1,"method":"getBalance","params":["A"]}"#));
-    assert!(responses[0].starts_with("HTTP/1.1 429") && responses[0].contains("retry-after: 1"), "{}", responses[0]);
+    assert!(
+        responses[0].starts_with("HTTP/1.1 429") && responses[0].contains("retry-after: 1"),
+        "{}",
+        responses[0]
+    );
     assert!(responses[1].starts_with("HTTP/1.1 502"));
     assert!(responses[2].contains(r#""node":1"#) && responses[3].contains(r#""node":0"#));
     for malformed in ["", "[]", "{", "[1]", r#"{"method":"sendTransaction","params":[7]}"#] {
-        assert!(rig.post(malformed).starts_with("HTTP/1.1 200"), "a node responds to {malformed}");
+        assert!(
+            rig.post(malformed).starts_with("HTTP/1.1 200"),
+            "a node responds to {malformed}"
+        );
     }
     let record = rig.gateway.finish();
     assert_eq!(record.faults().len(), 3);
@@ -55,12 +73,22 @@ fn each_read_meets_its_own_fault_and_no_other() {
 
 #[test]
 fn transactions_are_dropped_delayed_or_sent_without_a_response() {
-    let rig = Rig::new(&["drop@sendTransaction:1", "lost-response@sendTransaction:2", "delay-3@sendTransaction:3"]);
+    let rig = Rig::new(&[
+        "drop@sendTransaction:1",
+        "lost-response@sendTransaction:2",
+        "delay-3@sendTransaction:3",
+    ]);
     let (dropped, signature) = transaction(1, None);
     for expected in [vec![Some(DiversionStep::Lose), None], vec![None]] {
-        assert_eq!((rig.call("sendTransaction", &dropped), rig.take_log()), (Some(signature.clone().into()), expected));
+        assert_eq!(
+            (rig.call("sendTransaction", &dropped), rig.take_log()),
+            (Some(signature.clone().into()), expected)
+        );
     }
-    assert_eq!((rig.call("sendTransaction", &transaction(2, None).0), rig.take_log()), (None, vec![None]));
+    assert_eq!(
+        (rig.call("sendTransaction", &transaction(2, None).0), rig.take_log()),
+        (None, vec![None])
+    );
     let ((delayed, signature), clock) = (transaction(3, Some(5)), &rig.gateway.shared.clock);
     let due = clock.deadline(3);
     assert_eq!(rig.call("sendTransaction", &delayed), Some(signature.into()));
@@ -70,12 +98,20 @@ fn transactions_are_dropped_delayed_or_sent_without_a_response() {
 
     let mut intents = Vec::new();
     for (_, fact) in rig.gateway.finish().facts() {
-        if let Fact::Sent { transaction, is_acknowledged } = fact {
+        if let Fact::Sent {
+            transaction,
+            is_acknowledged,
+        } = fact
+        {
             intents.push((transaction.intent, *is_acknowledged));
         }
     }
     let intent = intents[0].0;
-    assert_eq!(intents, [true, true, false, true].map(|acknowledged| (intent, acknowledged)), "all are one payment");
+    assert_eq!(
+        intents,
+        [true, true, false, true].map(|acknowledged| (intent, acknowledged)),
+        "all are one payment"
+    );
 }
 
 #[test]
@@ -91,8 +127,15 @@ fn a_transaction_that_the_node_refuses_meets_no_fault() {
 #[test]
 fn writes_through_any_number_of_lookup_tables_are_resolved() {
     let (rig, mut tables) = (Rig::new(&[]), Tables::default());
-    let lookups = (0..=TABLES_MAX).map(|table| (table.to_string(), vec![1, 200])).collect();
-    let mut transaction = Transaction { signature: String::new(), intent: 0, writes: Vec::new(), lookups };
+    let lookups = (0..=TABLES_MAX)
+        .map(|table| (table.to_string(), vec![1, 200]))
+        .collect();
+    let mut transaction = Transaction {
+        signature: String::new(),
+        intent: 0,
+        writes: Vec::new(),
+        lookups,
+    };
     tables.resolve(&rig.gateway.shared.pool, &mut transaction);
     assert_eq!(transaction.writes, vec!["B"; TABLES_MAX + 1]);
 }
@@ -104,7 +147,14 @@ fn unsigned_transactions_count_as_different_ones() {
         let mut bytes = BASE64_STANDARD.decode(encoded).expect("base64");
         bytes[1..65].fill(0);
         let params = vec![bs58::encode(bytes).into_string().into()];
-        Call { id: Value::Null, method: "sendTransaction".into(), params }.transaction().expect("valid").signature
+        Call {
+            id: Value::Null,
+            method: "sendTransaction".into(),
+            params,
+        }
+        .transaction()
+        .expect("valid")
+        .signature
     };
     assert!(name(1) == name(1) && name(1) != name(2));
 }
@@ -123,6 +173,11 @@ fn airdrops_cheats_and_their_confirmations_meet_no_fault() {
 #[test]
 fn when_too_much_is_held_back_a_request_meets_no_fault() {
     let rig = Rig::new(&["bad-gateway@getSlot:0.1"]);
-    let _all = rig.gateway.shared.held.try_acquire_many(HELD_MAX as u32).expect("none is held");
+    let _all = rig
+        .gateway
+        .shared
+        .held
+        .try_acquire_many(HELD_MAX as u32)
+        .expect("none is held");
     assert_eq!(rig.call("getSlot", &json!([])), Some(1.into()));
 }

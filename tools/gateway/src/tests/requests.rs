@@ -43,16 +43,30 @@ fn sends_take_effect_behind_a_504_or_a_lost_response_also_in_a_batch() {
         "lost-response@batch:0.3",
         "gateway-timeout@sendTransaction:1",
     ]);
-    assert!(rig.post(&format!("[{READ}]")).starts_with("HTTP/1.1 200"), "it has no send");
+    assert!(
+        rig.post(&format!("[{READ}]")).starts_with("HTTP/1.1 200"),
+        "it has no send"
+    );
     assert!(rig.post(&mixed_batch()).starts_with("HTTP/1.1 504"));
     assert_eq!(rig.post(&mixed_batch()), "");
     assert!(rig.post(&send(3)).starts_with("HTTP/1.1 504"));
     assert_eq!(rig.take_log(), [None; 5]);
 
     let record = rig.gateway.finish();
-    let faulted = record.events.iter().filter(|event| event.fault.is_some()).map(|event| event.member);
-    assert_eq!((Vec::from_iter(faulted), record.landed.len()), (vec![Some(2), Some(2), None], 3));
-    assert!(record.events[1..].iter().all(|event| event.is_unanswered && event.node == Some(0)));
+    let faulted = record
+        .events
+        .iter()
+        .filter(|event| event.fault.is_some())
+        .map(|event| event.member);
+    assert_eq!(
+        (Vec::from_iter(faulted), record.landed.len()),
+        (vec![Some(2), Some(2), None], 3)
+    );
+    assert!(
+        record.events[1..]
+            .iter()
+            .all(|event| event.is_unanswered && event.node == Some(0))
+    );
 }
 
 #[test]
@@ -72,15 +86,32 @@ fn a_fault_on_one_member_leaves_the_others_alone() {
     assert!(no_send == no_member && no_send.0 == dropped.0);
 
     let events = rig.gateway.finish().events;
-    let faulted =
-        events.iter().filter(|event| event.fault.is_some()).map(|event| (event.member, event.node, event.is_refused));
-    assert_eq!(Vec::from_iter(faulted), [(Some(2), None, true), (Some(1), Some(1), false), (Some(3), Some(0), false)]);
-    assert!(events.iter().all(|event| !event.is_unanswered && (event.fault.is_some() || event.node == Some(0))));
+    let faulted = events
+        .iter()
+        .filter(|event| event.fault.is_some())
+        .map(|event| (event.member, event.node, event.is_refused));
+    assert_eq!(
+        Vec::from_iter(faulted),
+        [
+            (Some(2), None, true),
+            (Some(1), Some(1), false),
+            (Some(3), Some(0), false)
+        ]
+    );
+    assert!(
+        events
+            .iter()
+            .all(|event| !event.is_unanswered && (event.fault.is_some() || event.node == Some(0)))
+    );
 }
 
 #[test]
 fn held_requests_are_recorded_as_unanswered_when_the_app_hangs_up_or_ends() {
-    let rig = Rig::new(&["hang@sendTransaction:1", "hang@getBalance:1.1", "slow-200@getBalance:1.2"]);
+    let rig = Rig::new(&[
+        "hang@sendTransaction:1",
+        "hang@getBalance:1.1",
+        "slow-200@getBalance:1.2",
+    ]);
     let await_held = |count| rig.until(|| rig.gateway.shared.held.available_permits() == HELD_MAX - count);
     let impatient = rig.begin(&send(1));
     await_held(1);

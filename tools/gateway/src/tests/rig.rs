@@ -46,7 +46,9 @@ impl Chain {
         if let Some(batch) = request.as_array() {
             return batch.iter().map(|member| self.respond(node, member)).collect();
         }
-        let Some(call) = Call::parse_all(request.to_string().as_bytes()).pop() else { return Value::Null };
+        let Some(call) = Call::parse_all(request.to_string().as_bytes()).pop() else {
+            return Value::Null;
+        };
         let mut result = match call.method.as_str() {
             "getEpochInfo" => {
                 self.height += u64::from(!self.is_halted);
@@ -134,10 +136,16 @@ async fn serve_websocket(stream: tokio::net::TcpStream) -> Option<()> {
     let (mut socket, mut ids) = (tokio_tungstenite::accept_async(stream).await.ok()?, Vec::new());
     loop {
         let id = Call::parse_all(&socket.next().await?.ok()?.into_data()).pop()?.id;
-        socket.send(json!({"id": id, "result": id}).to_string().into()).await.ok()?;
+        socket
+            .send(json!({"id": id, "result": id}).to_string().into())
+            .await
+            .ok()?;
         ids.push(id);
         for id in &ids {
-            socket.send(json!({"params": {"subscription": id}}).to_string().into()).await.ok()?;
+            socket
+                .send(json!({"params": {"subscription": id}}).to_string().into())
+                .await
+                .ok()?;
         }
     }
 }
@@ -168,7 +176,9 @@ fn listen<F: Future<Output = Option<()>> + Send + 'static>(
 
 pub(super) fn connect(url: &str) -> TcpStream {
     let stream = TcpStream::connect(url.trim_start_matches("http://")).expect("it listens");
-    stream.set_read_timeout(Some(Duration::from_secs(120))).expect("not zero");
+    stream
+        .set_read_timeout(Some(Duration::from_secs(120)))
+        .expect("not zero");
     stream
 }
 
@@ -194,14 +204,31 @@ impl Rig {
             let router = Router::new().fallback(move |uri: Uri, body: Bytes| async move {
                 let reply = lock(&chain).respond(number, &serde_json::from_slice(&body).unwrap_or_default());
                 let is_bad_request = uri.path().starts_with("/api/v1/") && reply["error"]["code"] == -32602;
-                (if is_bad_request { StatusCode::BAD_REQUEST } else { StatusCode::OK }, reply.to_string())
+                (
+                    if is_bad_request {
+                        StatusCode::BAD_REQUEST
+                    } else {
+                        StatusCode::OK
+                    },
+                    reply.to_string(),
+                )
             });
             let (address, listener) = bind(&runtime);
             let capped = Capped::new(listener, 64, Duration::from_secs(60), Arc::default());
             runtime.spawn(sundog_net::http_server::serve(capped, move |_, _| router.clone()));
-            let (rpc, websocket) = (format!("http://{address}"), format!("ws://{}", listen(&runtime, serve_websocket)));
+            let (rpc, websocket) = (
+                format!("http://{address}"),
+                format!("ws://{}", listen(&runtime, serve_websocket)),
+            );
             let (identity, stake) = (identity(number), u64::from(lag == 0));
-            nodes.push(Node { identity, rpc, websocket, lag, stake, takes_faults: true });
+            nodes.push(Node {
+                identity,
+                rpc,
+                websocket,
+                lag,
+                stake,
+                takes_faults: true,
+            });
         }
 
         let listeners = Listeners::bind(Ipv4Addr::LOCALHOST.into(), 0, None).expect("free ports");
@@ -209,12 +236,22 @@ impl Rig {
         let plan = Plan::exactly(faults.iter().map(|fault| fault.parse().expect("a fault")).collect()).within(scope);
         let control = Box::new(Arc::clone(&chain));
         let gateway = Gateway::start(listeners, nodes, control, plan, Output::Record).expect("it starts");
-        gateway.relay_grpc(&format!("http://{}", listen(&runtime, echo))).expect("it listens");
-        Self { gateway, url, grpc_url, chain, _nodes: runtime }
+        gateway
+            .relay_grpc(&format!("http://{}", listen(&runtime, echo)))
+            .expect("it listens");
+        Self {
+            gateway,
+            url,
+            grpc_url,
+            chain,
+            _nodes: runtime,
+        }
     }
 
     pub(crate) fn call(&self, method: &str, params: &Value) -> Option<Value> {
-        Client::with_timeout(&self.url, Duration::from_secs(120)).call(method, params).ok()
+        Client::with_timeout(&self.url, Duration::from_secs(120))
+            .call(method, params)
+            .ok()
     }
 
     /// Sends a body, and does not wait for the response.
@@ -224,8 +261,10 @@ impl Rig {
 
     fn begin_at(&self, path: &str, body: &str) -> TcpStream {
         let mut stream = connect(&self.url);
-        let head =
-            format!("POST {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-length: {}\r\n\r\n", body.len());
+        let head = format!(
+            "POST {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-length: {}\r\n\r\n",
+            body.len()
+        );
         stream.write_all((head + body).as_bytes()).expect("written");
         stream
     }

@@ -14,7 +14,11 @@ struct Socket(WebSocket<TcpStream>);
 
 impl Socket {
     fn open(rig: &Rig) -> Self {
-        Self(tungstenite::client(rig.url.replace("http", "ws"), connect(&rig.url)).expect("it opens").0)
+        Self(
+            tungstenite::client(rig.url.replace("http", "ws"), connect(&rig.url))
+                .expect("it opens")
+                .0,
+        )
     }
 
     fn subscribe(&mut self, id: u8, role: &str) -> &mut Self {
@@ -41,13 +45,21 @@ impl Socket {
 
 #[test]
 fn a_silent_socket_stays_open_without_pongs_and_a_new_one_works() {
-    let rig = Rig::new(&["silence@sendTransaction:1", "silence@sendTransaction:2", "disconnect-1@sendTransaction:3"]);
+    let rig = Rig::new(&[
+        "silence@sendTransaction:1",
+        "silence@sendTransaction:2",
+        "disconnect-1@sendTransaction:3",
+    ]);
     let send = |number| rig.call(SEND, &transaction(number, None).0).expect("accepted");
     send(1);
     let mut silent = Socket::open(&rig);
     silent.subscribe(1, "product").receives(&["reply 1", "news 1"]);
     send(2);
-    silent.subscribe(2, "product").0.send(Message::Ping("".into())).expect("sent");
+    silent
+        .subscribe(2, "product")
+        .0
+        .send(Message::Ping("".into()))
+        .expect("sent");
 
     let mut new = Socket::open(&rig);
     new.subscribe(3, "product").receives(&["reply 3", "news 3"]);
@@ -55,7 +67,11 @@ fn a_silent_socket_stays_open_without_pongs_and_a_new_one_works() {
     new.receives(&["closed"]);
     silent.0.close(None).expect("still open");
     assert!(silent.0.read().expect("a reply").is_close());
-    assert_eq!(rig.gateway.finish().faults().len(), 2, "the first send had no socket to silence");
+    assert_eq!(
+        rig.gateway.finish().faults().len(),
+        2,
+        "the first send had no socket to silence"
+    );
 }
 
 #[test]
@@ -73,7 +89,9 @@ fn a_disconnect_spares_test_codes_old_and_new_sockets() {
     let rig = Rig::within(Scope::Product, &["disconnect-200@blockSubscribe:0.2"]);
     let (mut old, reopening) = (Socket::open(&rig), rig.gateway.shared.clock.deadline(200));
     old.subscribe(1, "test").receives(&["reply 1", "news 1"]);
-    Socket::open(&rig).subscribe(2, "product").receives(&["reply 2", "closed"]);
+    Socket::open(&rig)
+        .subscribe(2, "product")
+        .receives(&["reply 2", "closed"]);
     old.subscribe(3, "test").receives(&["reply 3"]);
     Socket::open(&rig).subscribe(4, "test").receives(&["reply 4"]);
     assert!(!rig.gateway.shared.clock.has_reached(reopening));
@@ -89,11 +107,21 @@ fn a_transaction_and_its_resends_wait_for_the_status_check_that_follows_a_doomed
     rig.chain().is_halted = true;
     let (params, signature) = transaction(2, None);
     let is_held = || {
-        let call =
-            Call { id: Value::Null, method: SEND.to_owned(), params: params.as_array().expect("a list").clone() };
-        rig.gateway.shared.holdback.held_in(&call, &rig.gateway.shared.clock).is_some()
+        let call = Call {
+            id: Value::Null,
+            method: SEND.to_owned(),
+            params: params.as_array().expect("a list").clone(),
+        };
+        rig.gateway
+            .shared
+            .holdback
+            .held_in(&call, &rig.gateway.shared.clock)
+            .is_some()
     };
-    let check = || rig.call("getSignatureStatuses", &json!([[signature]])).expect("a status");
+    let check = || {
+        rig.call("getSignatureStatuses", &json!([[signature]]))
+            .expect("a status")
+    };
     for _ in 0..2 {
         rig.call(SEND, &params).expect("accepted");
         check();
@@ -121,7 +149,10 @@ fn a_held_transaction_goes_on_if_the_app_never_subscribes() {
 #[test]
 fn a_subscription_meets_skipped_slots_and_strangers() {
     let rig = Rig::new(&["skip-4@blockSubscribe:0.1", "strangers@blockSubscribe:0.2"]);
-    Socket::open(&rig).subscribe(1, "product").subscribe(2, "product").receives(&["reply 1", "news 1", "reply 2"]);
+    Socket::open(&rig)
+        .subscribe(1, "product")
+        .subscribe(2, "product")
+        .receives(&["reply 1", "news 1", "reply 2"]);
     assert_eq!(rig.chain().orders.len(), 2);
     assert!(rig.chain().sends.len() >= 3);
     assert_eq!(rig.gateway.finish().faults().len(), 2);
@@ -130,7 +161,10 @@ fn a_subscription_meets_skipped_slots_and_strangers() {
 /// A gRPC connection on which the node has responded.
 fn stream(rig: &Rig) -> TcpStream {
     let mut stream = connect(&rig.grpc_url);
-    stream.write_all(b"x").and_then(|()| stream.read_exact(&mut [0])).expect("an echo");
+    stream
+        .write_all(b"x")
+        .and_then(|()| stream.read_exact(&mut [0]))
+        .expect("an echo");
     stream
 }
 
@@ -140,7 +174,11 @@ fn a_grpc_connection_drops_under_any_scope_and_the_next_one_works() {
     assert_eq!(stream(&rig).read(&mut [0]).expect("closed"), 0);
     stream(&rig);
     let events = rig.gateway.finish().events;
-    let seen = Vec::from_iter(events.iter().map(|event| (event.method.as_str(), event.fault.is_some())));
+    let seen = Vec::from_iter(
+        events
+            .iter()
+            .map(|event| (event.method.as_str(), event.fault.is_some())),
+    );
     assert_eq!(seen, [("grpc", true), ("grpc", false)]);
 }
 
@@ -150,5 +188,12 @@ fn a_calm_run_counts_grpc_connections_and_closes_one_too_many() {
     rig.call(SEND, &transaction(1, None).0).expect("accepted");
     let _open = [(); CONNECTIONS_MAX].map(|()| stream(&rig));
     assert_eq!(connect(&rig.grpc_url).read(&mut [0]).expect("closed"), 0);
-    assert_eq!(rig.gateway.finish().events[2].position.as_ref().expect("counted").to_string(), "grpc:1.2");
+    assert_eq!(
+        rig.gateway.finish().events[2]
+            .position
+            .as_ref()
+            .expect("counted")
+            .to_string(),
+        "grpc:1.2"
+    );
 }

@@ -25,7 +25,11 @@ pub(super) struct LeadLimit {
 impl Default for LeadLimit {
     fn default() -> Self {
         let empty = || BoundedMap::new(SUBSCRIPTIONS_MAX, Evict::Lowest);
-        Self { requested: empty(), subscriptions: empty(), reached: [0; 3] }
+        Self {
+            requested: empty(),
+            subscriptions: empty(),
+            reached: [0; 3],
+        }
     }
 }
 
@@ -40,7 +44,9 @@ impl LeadLimit {
 
     /// Waits until the primary node has the slot that a message from the WebSocket's node is about.
     pub(crate) async fn admit(&mut self, shared: &Arc<Shared>, text: &[u8]) {
-        let Some((commitment, slot)) = self.subject(text) else { return };
+        let Some((commitment, slot)) = self.subject(text) else {
+            return;
+        };
         let reached = &mut self.reached[commitment as usize];
         if slot <= *reached {
             return;
@@ -48,7 +54,9 @@ impl LeadLimit {
         *reached = slot;
         let wait = move |shared: &Arc<Shared>| {
             let primary_slot = || shared.pool.client(shared.pool.primary).rpc_slot(commitment.into()).ok();
-            shared.clock.wait_until(WAIT_BLOCKS, || primary_slot().is_none_or(|at| at.get() >= slot))
+            shared
+                .clock
+                .wait_until(WAIT_BLOCKS, || primary_slot().is_none_or(|at| at.get() >= slot))
         };
         shared.blocking(wait).await;
     }
@@ -63,7 +71,9 @@ impl LeadLimit {
         };
 
         let result = notification.result;
-        let slot = result["context"]["slot"].as_u64().filter(|_| result["value"] != "receivedSignature")?;
+        let slot = result["context"]["slot"]
+            .as_u64()
+            .filter(|_| result["value"] != "receivedSignature")?;
         let commitment = self.subscriptions.get(&notification.subscription).copied();
         Some((commitment.unwrap_or(Commitment::Processed), slot))
     }
@@ -79,12 +89,23 @@ mod tests {
         let mut limit = LeadLimit::default();
         for id in 0..=SUBSCRIPTIONS_MAX {
             let params = vec!["S".into(), json!({"commitment": "confirmed"})];
-            limit.note_subscribe(&Call { id: id.into(), method: "signatureSubscribe".to_owned(), params });
-            assert_eq!(limit.subject(json!({"id": id, "result": id}).to_string().as_bytes()), None);
+            limit.note_subscribe(&Call {
+                id: id.into(),
+                method: "signatureSubscribe".to_owned(),
+                params,
+            });
+            assert_eq!(
+                limit.subject(json!({"id": id, "result": id}).to_string().as_bytes()),
+                None
+            );
         }
         let mut subject = |subscription: usize, value: Value| {
             let result = json!({"context": {"slot": 7}, "value": value});
-            limit.subject(json!({"params": {"subscription": subscription, "result": result}}).to_string().as_bytes())
+            limit.subject(
+                json!({"params": {"subscription": subscription, "result": result}})
+                    .to_string()
+                    .as_bytes(),
+            )
         };
         assert_eq!(subject(1, json!({"err": null})), Some((Commitment::Confirmed, 7)));
         assert_eq!(subject(0, json!({"err": null})), Some((Commitment::Processed, 7)));

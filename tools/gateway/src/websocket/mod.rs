@@ -42,17 +42,26 @@ pub(crate) async fn upgrade(shared: Arc<Shared>, permit: Arc<ConnectionPermit>, 
         return refusal(StatusCode::BAD_REQUEST);
     };
     // Under a narrower scope, only its subscriptions tell whether the product uses it.
-    let breakage =
-        if shared.plan.scope == Scope::Everything { Some(shared.sockets.expose(&shared.clock).await) } else { None };
-    let config = WebSocketConfig::default().read_buffer_size(READ_BUFFER_BYTES).write_buffer_size(0);
-    let Some((number, node)) = connect(&shared, config).await else { return refusal(StatusCode::BAD_GATEWAY) };
+    let breakage = if shared.plan.scope == Scope::Everything {
+        Some(shared.sockets.expose(&shared.clock).await)
+    } else {
+        None
+    };
+    let config = WebSocketConfig::default()
+        .read_buffer_size(READ_BUFFER_BYTES)
+        .write_buffer_size(0);
+    let Some((number, node)) = connect(&shared, config).await else {
+        return refusal(StatusCode::BAD_GATEWAY);
+    };
 
     let upgraded = hyper::upgrade::on(&mut request);
     tokio::spawn(async move {
         let Ok(upgraded) = upgraded.await else { return };
         // The node closes WebSockets that are idle.
         let _busy = permit.mark_busy();
-        let config = config.max_message_size(Some(REQUEST_BYTES_MAX)).max_frame_size(Some(REQUEST_BYTES_MAX));
+        let config = config
+            .max_message_size(Some(REQUEST_BYTES_MAX))
+            .max_frame_size(Some(REQUEST_BYTES_MAX));
         let (reader, writer) = tokio::io::split(TokioIo::new(upgraded));
         let stream = tokio::io::join(reader, Box::new(writer) as Writer);
         let app = WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await;
@@ -63,7 +72,10 @@ pub(crate) async fn upgrade(shared: Arc<Shared>, permit: Arc<ConnectionPermit>, 
 
 /// Opens the other end of a new WebSocket. Returns its node too.
 async fn connect(shared: &Shared, config: WebSocketConfig) -> Option<(usize, NodeSocket)> {
-    let forking = shared.leaders.minority().filter(|_| shared.plan.kinds().contains(&Kind::Fork));
+    let forking = shared
+        .leaders
+        .minority()
+        .filter(|_| shared.plan.kinds().contains(&Kind::Fork));
     for number in forking.into_iter().chain([shared.pool.primary]) {
         let url = shared.pool.nodes[number].websocket.as_str();
         if let Ok((socket, _)) = tokio_tungstenite::connect_async_with_config(url, Some(config), true).await {

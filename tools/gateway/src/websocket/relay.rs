@@ -48,7 +48,17 @@ impl SocketRelay {
     ) -> Self {
         let socket = shared.sockets.opened.fetch_add(1, Ordering::Relaxed);
         let lead = (number != shared.pool.primary).then(LeadLimit::default);
-        Self { shared, socket, app, node, lead, breakage, due: None, is_silent: false, spared: Spared::default() }
+        Self {
+            shared,
+            socket,
+            app,
+            node,
+            lead,
+            breakage,
+            due: None,
+            is_silent: false,
+            spared: Spared::default(),
+        }
     }
 
     /// Relays until either end closes, or a fault disconnects it.
@@ -91,7 +101,13 @@ impl SocketRelay {
             (self.is_silent, self.breakage) = (true, None);
             return Some(());
         }
-        self.shared.journal.add(Traffic::Dropped { socket: self.socket, at: self.shared.clock.stamp() }).await;
+        self.shared
+            .journal
+            .add(Traffic::Dropped {
+                socket: self.socket,
+                at: self.shared.clock.stamp(),
+            })
+            .await;
         None
     }
 
@@ -109,8 +125,13 @@ impl SocketRelay {
             None => (None, message),
         };
         let text = message.clone().into_data();
-        let Some(call) = Call::parse_all(&text).into_iter().next() else { return self.node.send(message).await.ok() };
-        let mut request = Box::new(Exchange { origin, ..Exchange::new(self.shared.clock.stamp(), text) });
+        let Some(call) = Call::parse_all(&text).into_iter().next() else {
+            return self.node.send(message).await.ok();
+        };
+        let mut request = Box::new(Exchange {
+            origin,
+            ..Exchange::new(self.shared.clock.stamp(), text)
+        });
         let (fault, _held) = self.admit(&call, &mut request).await.zip(self.shared.hold()).unzip();
         request.fault = fault;
 
@@ -118,10 +139,22 @@ impl SocketRelay {
         disturb(&self.shared, &call, &mut request, Kind::Skip).await;
         let sent = self.node.send(message).await;
         disturb(&self.shared, &call, &mut request, Kind::Strangers).await;
-        if let Some(fault @ Fault { kind: Kind::Disconnect | Kind::Silence, .. }) = &request.fault {
+        if let Some(
+            fault @ Fault {
+                kind: Kind::Disconnect | Kind::Silence,
+                ..
+            },
+        ) = &request.fault
+        {
             self.due = Some((call.id, fault.clone()));
         }
-        self.shared.journal.add(Traffic::FromApp { socket: self.socket, request }).await;
+        self.shared
+            .journal
+            .add(Traffic::FromApp {
+                socket: self.socket,
+                request,
+            })
+            .await;
         sent.ok()
     }
 
@@ -139,7 +172,14 @@ impl SocketRelay {
         }
 
         let is_working = !self.is_silent && self.due.is_none();
-        let fault = self.shared.fault_for(call, &Target { has_socket: is_working, ..Target::default() }, request);
+        let fault = self.shared.fault_for(
+            call,
+            &Target {
+                has_socket: is_working,
+                ..Target::default()
+            },
+            request,
+        );
         if !is_spared && is_working && self.breakage.is_none() {
             self.breakage = Some(self.shared.sockets.expose(&self.shared.clock).await);
         }
@@ -156,14 +196,23 @@ impl SocketRelay {
         }
         let is_reply_to = |id: &Value| serde_json::from_slice::<NodeMessage>(&text).is_ok_and(|reply| reply.id == *id);
         if let Some((_, fault)) = self.due.take_if(|(id, _)| is_reply_to(id)) {
-            self.shared.sockets.break_all(fault.kind, self.shared.clock.deadline(fault.length));
+            self.shared
+                .sockets
+                .break_all(fault.kind, self.shared.clock.deadline(fault.length));
             self.shared.holdback.note_breakage(&self.shared.clock);
         }
 
         // The app may exit as soon as it has the message, so the journal comes first.
         if text.len() <= RECORDED_BYTES_MAX {
             let at = self.shared.clock.stamp();
-            self.shared.journal.add(Traffic::FromNode { socket: self.socket, at, text }).await;
+            self.shared
+                .journal
+                .add(Traffic::FromNode {
+                    socket: self.socket,
+                    at,
+                    text,
+                })
+                .await;
         }
         self.app.send(message).await.ok()
     }
@@ -178,9 +227,14 @@ async fn broken(breakage: Option<&mut watch::Receiver<Option<Kind>>>) -> Option<
 
 /// Carries out a subscription's fault if it is of this kind, and forgets the fault if the cluster does not allow it.
 async fn disturb(shared: &Arc<Shared>, call: &Call, request: &mut Exchange, kind: Kind) {
-    let Some(&Fault { length, .. }) = request.fault.as_ref().filter(|fault| fault.kind == kind) else { return };
+    let Some(&Fault { length, .. }) = request.fault.as_ref().filter(|fault| fault.kind == kind) else {
+        return;
+    };
     let call = call.clone();
-    request.detail = shared.blocking(move |shared| landing::disturb(shared, &call, kind, length)).await.flatten();
+    request.detail = shared
+        .blocking(move |shared| landing::disturb(shared, &call, kind, length))
+        .await
+        .flatten();
     if request.detail.is_none() && !shared.clock.is_released() {
         request.fault = None;
     }

@@ -55,7 +55,10 @@ mod tests {
     fn the_oldest_of_too_many_subscriptions_is_forgotten() {
         let mut spared = Spared::default();
         for id in 0..=SUBSCRIPTIONS_MAX {
-            spared.add(&Call { id: id.into(), ..Call::batch() });
+            spared.add(&Call {
+                id: id.into(),
+                ..Call::batch()
+            });
             assert!(spared.claims(json!({"id": id, "result": id}).to_string().as_bytes()));
         }
         let claimed = [0, 1].map(|id| spared.claims(json!({"params": {"subscription": id}}).to_string().as_bytes()));

@@ -82,7 +82,11 @@ pub enum Request {
         change: SetupChange,
     },
     /// Start a node again with another build or other settings.
-    RestartWith { node: usize, vote_without_tower: bool, change: SetupChange },
+    RestartWith {
+        node: usize,
+        vote_without_tower: bool,
+        change: SetupChange,
+    },
     /// Give a running node another identity.
     SetIdentity { node: usize, request: SetIdentity },
     /// Save the state of all nodes.
@@ -195,10 +199,23 @@ impl PendingRequest {
     /// Sends the answer, with what came of a hard fork. It has left when this returns, so the process may end then.
     pub fn answer(self, result: Result<&str, &anyhow::Error>, restart: Option<Restart>) {
         let outcome = match result {
-            Ok(message) => Outcome { ok: true, message: message.to_owned() },
-            Err(error) => Outcome { ok: false, message: format!("{error:#}") },
+            Ok(message) => Outcome {
+                ok: true,
+                message: message.to_owned(),
+            },
+            Err(error) => Outcome {
+                ok: false,
+                message: format!("{error:#}"),
+            },
         };
-        reply(&self.stream, &Response { outcome, problem: result.err().map(Problem::of), restart });
+        reply(
+            &self.stream,
+            &Response {
+                outcome,
+                problem: result.err().map(Problem::of),
+                restart,
+            },
+        );
     }
 }
 
@@ -211,13 +228,22 @@ pub fn token() -> String {
 pub fn listen(layout: &Layout, token: String, run_flags: Fingerprints) -> anyhow::Result<Receiver<PendingRequest>> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("no free port for the control connection")?;
     let (port, pid) = (listener.local_addr()?.port(), std::process::id());
-    let file = ControlFile { port, token: token.clone(), pid, page: None, run_flags, is_console: false };
+    let file = ControlFile {
+        port,
+        token: token.clone(),
+        pid,
+        page: None,
+        run_flags,
+        is_console: false,
+    };
     sundog_storage::unflushed::write_secret(&layout.control(), &file)?;
     let (pending, requests) = sync_channel(REQUESTS_MAX);
     std::thread::Builder::new().name("control".into()).spawn(move || {
         for stream in listener.incoming().flatten() {
             let (pending, token) = (pending.clone(), token.clone());
-            let _ = std::thread::Builder::new().name("control".into()).spawn(move || serve(stream, &token, &pending));
+            let _ = std::thread::Builder::new()
+                .name("control".into())
+                .spawn(move || serve(stream, &token, &pending));
         }
     })?;
     Ok(requests)
@@ -227,19 +253,38 @@ fn serve(stream: TcpStream, token: &str, pending: &SyncSender<PendingRequest>) {
     let _ = stream.set_read_timeout(Some(WAIT));
     let _ = stream.set_write_timeout(Some(WAIT));
     let mut line = String::new();
-    if BufReader::new(&stream).take(LINE_BYTES_MAX).read_line(&mut line).is_err() {
+    if BufReader::new(&stream)
+        .take(LINE_BYTES_MAX)
+        .read_line(&mut line)
+        .is_err()
+    {
         return;
     }
     match serde_json::from_str::<Envelope>(&line) {
-        Ok(Envelope { request: request @ Request::Hello, token: theirs }) if theirs != token => {
+        Ok(Envelope {
+            request: request @ Request::Hello,
+            token: theirs,
+        }) if theirs != token => {
             // The caller has a stale `control.json` whose port this localnet has taken, as can happen after a reboot.
             let problem = Problem::new(Code::NotRunning)
                 .text("this localnet is no longer running; start it with `sundog localnet`");
             PendingRequest { request, stream }.answer(Err(&problem.into()), None);
         }
-        Ok(Envelope { request: Request::Hello, .. }) => reply(&stream, &Outcome { ok: true, message: "hello".into() }),
+        Ok(Envelope {
+            request: Request::Hello,
+            ..
+        }) => reply(
+            &stream,
+            &Outcome {
+                ok: true,
+                message: "hello".into(),
+            },
+        ),
         Ok(envelope) if envelope.token == token => {
-            let _ = pending.send(PendingRequest { request: envelope.request, stream });
+            let _ = pending.send(PendingRequest {
+                request: envelope.request,
+                stream,
+            });
         }
         _ => {
             let message = "wrong token: control.json belongs to another run".into();
@@ -269,11 +314,14 @@ pub fn has_ended(layout: &Layout) -> bool {
 
 /// The error of a command that finds no localnet.
 pub fn absent(layout: &Layout) -> Problem {
-    let left =
-        std::fs::read(layout.control()).ok().and_then(|bytes| serde_json::from_slice::<ControlFile>(&bytes).ok());
+    let left = std::fs::read(layout.control())
+        .ok()
+        .and_then(|bytes| serde_json::from_slice::<ControlFile>(&bytes).ok());
     if left.is_some_and(|file| file.is_console) {
-        let text =
-            format!("the console in {} has ended, so its faults expire; start `sundog console` again", layout.shown());
+        let text = format!(
+            "the console in {} has ended, so its faults expire; start `sundog console` again",
+            layout.shown()
+        );
         return Problem::new(Code::NotRunning).text(text);
     }
 
@@ -281,7 +329,10 @@ pub fn absent(layout: &Layout) -> Problem {
     if let Some(notice) = crate::supervisor::disk_guard::stop_notice(layout) {
         cause += &format!("{notice}; once there is room, ");
     }
-    Problem::new(Code::NotRunning).text(cause).text("start one with `sundog localnet`, or pass its ").flag("--dir")
+    Problem::new(Code::NotRunning)
+        .text(cause)
+        .text("start one with `sundog localnet`, or pass its ")
+        .flag("--dir")
 }
 
 fn read(layout: &Layout) -> anyhow::Result<ControlFile> {
@@ -296,13 +347,20 @@ fn read(layout: &Layout) -> anyhow::Result<ControlFile> {
 
 /// Records the dashboard's URL.
 pub(crate) fn record_page(layout: &Layout, url: &str) -> anyhow::Result<()> {
-    let file = ControlFile { page: Some(url.to_owned()), ..read(layout)? };
+    let file = ControlFile {
+        page: Some(url.to_owned()),
+        ..read(layout)?
+    };
     Ok(sundog_storage::unflushed::write_secret(&layout.control(), &file)?)
 }
 
 /// Records that this process is a console, and its dashboard's URL.
 pub(super) fn record_console(layout: &Layout, url: &str) -> anyhow::Result<()> {
-    let file = ControlFile { page: Some(url.to_owned()), is_console: true, ..read(layout)? };
+    let file = ControlFile {
+        page: Some(url.to_owned()),
+        is_console: true,
+        ..read(layout)?
+    };
     Ok(sundog_storage::unflushed::write_secret(&layout.control(), &file)?)
 }
 
@@ -385,14 +443,20 @@ enum Unanswered {
 fn exchange(file: ControlFile, request: Request, wait: Duration) -> Result<Response, Unanswered> {
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, file.port));
     let mut stream = TcpStream::connect_timeout(&address, HELLO_WAIT).map_err(Unanswered::Absent)?;
-    let mut text = serde_json::to_vec(&Envelope { token: file.token, request }).expect("it serialises");
+    let mut text = serde_json::to_vec(&Envelope {
+        token: file.token,
+        request,
+    })
+    .expect("it serialises");
     text.push(b'\n');
     let mut line = String::new();
     let read = stream
         .set_read_timeout(Some(wait))
         .and_then(|()| stream.write_all(&text))
         .and_then(|()| BufReader::new(stream).take(ANSWER_BYTES_MAX).read_line(&mut line));
-    read.ok().and_then(|_| serde_json::from_str(&line).ok()).ok_or(Unanswered::Silent)
+    read.ok()
+        .and_then(|_| serde_json::from_str(&line).ok())
+        .ok_or(Unanswered::Silent)
 }
 
 #[cfg(test)]
@@ -403,7 +467,9 @@ mod tests {
     fn only_a_request_with_a_build_or_settings_changes_a_setup() {
         let changes = |json: &str| serde_json::from_str::<Request>(json).expect(json).changes_setup();
         assert!(!changes(r#"{"verb": "addstaked", "sol": 5}"#) && !changes(r#"{"verb": "restart", "node": 1}"#));
-        assert!(changes(r#"{"verb": "addwith", "change": {"new": {"binary": "/bin/other"}}}"#));
+        assert!(changes(
+            r#"{"verb": "addwith", "change": {"new": {"binary": "/bin/other"}}}"#
+        ));
         assert!(changes(
             r#"{"verb": "restartwith", "node": 1, "vote_without_tower": false, "change": {"resets": true}}"#
         ));
@@ -422,7 +488,10 @@ mod tests {
             let message = format!("{:?}", pending.request);
             pending.answer(Ok(&message), None);
         });
-        assert_eq!(ask(&layout, &Request::Kill { node: 2 }).expect("answered"), "Kill { node: 2 }");
+        assert_eq!(
+            ask(&layout, &Request::Kill { node: 2 }).expect("answered"),
+            "Kill { node: 2 }"
+        );
         owner.join().expect("no panic");
         let mut file: ControlFile = serde_json::from_slice(&std::fs::read(layout.control()).unwrap()).unwrap();
         file.token = "guess".into();

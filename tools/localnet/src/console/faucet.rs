@@ -46,7 +46,13 @@ fn transfer(request: &[u8], faucet: &Keypair, lamports_max: u64) -> Option<Vec<u
     }
     let from = faucet.pubkey();
     let transfer = solana_system_interface::instruction::transfer(&from, &to, lamports);
-    bincode::serialize(&Transaction::new_signed_with_payer(&[transfer], Some(&from), &[faucet], blockhash)).ok()
+    bincode::serialize(&Transaction::new_signed_with_payer(
+        &[transfer],
+        Some(&from),
+        &[faucet],
+        blockhash,
+    ))
+    .ok()
 }
 
 #[cfg(test)]
@@ -83,7 +89,10 @@ mod tests {
         assert_eq!(streams[CONNECTIONS_MAX].read(&mut [0]).unwrap(), 0);
 
         let mut length = [9; 2];
-        streams[0].write_all(&[0xff; REQUEST_BYTES]).and_then(|()| streams[0].read_exact(&mut length)).unwrap();
+        streams[0]
+            .write_all(&[0xff; REQUEST_BYTES])
+            .and_then(|()| streams[0].read_exact(&mut length))
+            .unwrap();
         assert_eq!(length, [0, 0]);
     }
 }

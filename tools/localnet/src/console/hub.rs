@@ -67,7 +67,13 @@ struct Gathered {
 impl Gathered {
     fn new(began: u64, engine_owns_processes: bool, has_faults: bool) -> Self {
         let title = kind(engine_owns_processes).to_owned();
-        let about = About { title, began, members: Vec::new(), acts: true, engine_owns_processes };
+        let about = About {
+            title,
+            began,
+            members: Vec::new(),
+            acts: true,
+            engine_owns_processes,
+        };
         Self {
             journal: Journal::new(about, NOTES_MAX),
             cluster: Cluster::default(),
@@ -86,11 +92,17 @@ impl Gathered {
         let lags_on_purpose = self.cluster.lags_on_purpose(place);
         for mut note in notes {
             // A console finds nodes that have long been running, and its timeline has no place for their earlier events.
-            let About { began, engine_owns_processes, .. } = self.journal.about;
+            let About {
+                began,
+                engine_owns_processes,
+                ..
+            } = self.journal.about;
             if engine_owns_processes && note.at < began && matches!(note.what, NoteKind::Event(_)) {
                 continue;
             }
-            self.saturation.iter_mut().for_each(|watch| watch.note(place, is_first, &note));
+            self.saturation
+                .iter_mut()
+                .for_each(|watch| watch.note(place, is_first, &note));
             if let NoteKind::State(state) = &mut note.what {
                 amend_holds(state, self.cluster.nodes[place].stake, vacant);
                 if is_first && let Some(saturation) = self.saturation.as_ref().and_then(SaturationWatch::saturation) {
@@ -115,16 +127,23 @@ fn amend_holds(state: &mut State, stake: u64, vacant: &[(usize, Pubkey)]) {
     // An added validator has nothing to vote with until its stake is active.
     state.holds.retain(|hold| stake > 0 || hold.cause != Cause::VoteAccount);
     for (_, identity) in vacant {
-        state
-            .holds
-            .push(Hold::new(Cause::StakeOffline, format!("gets no votes from {identity}, which runs on no node")));
+        state.holds.push(Hold::new(
+            Cause::StakeOffline,
+            format!("gets no votes from {identity}, which runs on no node"),
+        ));
     }
 }
 
 impl Hub {
     fn new(token: String, layout: &Layout, called: &Invocation, gathered: Gathered) -> Arc<Self> {
         let (layout, called) = (layout.clone(), called.clone());
-        Arc::new(Self { layout, called, token, gathered: Mutex::new(gathered), relay: Relay::default() })
+        Arc::new(Self {
+            layout,
+            called,
+            token,
+            gathered: Mutex::new(gathered),
+            relay: Relay::default(),
+        })
     }
 
     /// A hub for nodes on other hosts. It gathers notes until the process ends.
@@ -141,7 +160,9 @@ impl Hub {
     ) -> std::io::Result<Arc<Self>> {
         let hub = Self::new(token, layout, called, Gathered::new(unix_ms(), false, has_faults));
         let watcher = Arc::clone(&hub);
-        thread::Builder::new().name("load".into()).spawn(move || watcher.watch_load())?;
+        thread::Builder::new()
+            .name("load".into())
+            .spawn(move || watcher.watch_load())?;
         Ok(hub)
     }
 
@@ -149,7 +170,11 @@ impl Hub {
         let mut watch = OverloadWatch::default();
         while let Some((load, cpus)) = load_average() {
             if let Some(what) = watch.update(unix_ms(), load, cpus) {
-                let note = Note { at: unix_ms(), node: NodeId::ALL, what };
+                let note = Note {
+                    at: unix_ms(),
+                    node: NodeId::ALL,
+                    what,
+                };
                 lock(&self.gathered).journal.push(note);
             }
             thread::sleep(LOAD_EVERY);
@@ -176,13 +201,24 @@ impl Hub {
     /// Forgets all nodes and notes, because the nodes have other numbers now. Readers notice that the journal is new.
     pub(crate) fn start_over(&self) {
         let gathered = &mut *lock(&self.gathered);
-        let About { began, engine_owns_processes, .. } = gathered.journal.about;
+        let About {
+            began,
+            engine_owns_processes,
+            ..
+        } = gathered.journal.about;
         *gathered = Gathered::new(unix_ms().max(began + 1), engine_owns_processes, gathered.has_faults);
     }
 
     /// Takes the cluster as it is now. Each node is followed by a thread of its own, so a silent one holds up no other.
     pub(crate) fn show(self: &Arc<Self>, cluster: &Cluster) -> anyhow::Result<()> {
-        let Gathered { journal, cluster: known, vacant, has_faults, saturation, .. } = &mut *lock(&self.gathered);
+        let Gathered {
+            journal,
+            cluster: known,
+            vacant,
+            has_faults,
+            saturation,
+            ..
+        } = &mut *lock(&self.gathered);
         if known == cluster {
             return Ok(());
         }
@@ -191,16 +227,25 @@ impl Hub {
             *has_faults = console.hosts.iter().any(|host| host.refuses_faults.is_none());
             let earlier = known.console.iter().flat_map(|console| &console.hosts);
             for (place, (before, host)) in earlier.zip(&console.hosts).enumerate() {
-                if before.started_unix_ms.zip(host.started_unix_ms).is_some_and(|(old, new)| old != new) {
+                if before
+                    .started_unix_ms
+                    .zip(host.started_unix_ms)
+                    .is_some_and(|(old, new)| old != new)
+                {
                     journal.event(unix_ms(), format!("node-{place} was restarted"));
                 }
             }
         }
 
         for (place, node) in cluster.nodes.iter().enumerate().skip(known.nodes.len()) {
-            journal.about.members.push(Member::new(&node.identity.parse()?, node.stake).numbered(place));
+            journal
+                .about
+                .members
+                .push(Member::new(&node.identity.parse()?, node.stake).numbered(place));
             let (hub, began) = (Arc::clone(self), journal.about.began);
-            thread::Builder::new().name("notes".into()).spawn(move || hub.follow(place, began))?;
+            thread::Builder::new()
+                .name("notes".into())
+                .spawn(move || hub.follow(place, began))?;
         }
         for (place, (before, node)) in known.nodes.iter().zip(&cluster.nodes).enumerate() {
             journal.about.members[place] = Member::new(&node.identity.parse()?, node.stake).numbered(place);
@@ -211,15 +256,23 @@ impl Hub {
                 journal.event(unix_ms(), format!("{} was restarted", node.name));
             }
         }
-        *vacant = Roster::read(&self.layout, cluster.nodes.len()).map(|roster| roster.vacant()).unwrap_or_default();
-        journal.about.title = format!("{} at {}", kind(journal.about.engine_owns_processes), Urls::new(cluster).rpc);
+        *vacant = Roster::read(&self.layout, cluster.nodes.len())
+            .map(|roster| roster.vacant())
+            .unwrap_or_default();
+        journal.about.title = format!(
+            "{} at {}",
+            kind(journal.about.engine_owns_processes),
+            Urls::new(cluster).rpc
+        );
         let down = (0..cluster.nodes.len())
             .filter(|node| !cluster.nodes[*node].is_running() && !cluster.has_left(*node))
             .collect();
         let mut network = cluster.network.shown(cluster.nodes.len(), down);
         network.locations = sundog_faults::Region::shown(&cluster.regions());
         journal.set_network(unix_ms(), network);
-        saturation.iter_mut().for_each(|watch| watch.retain(|node| cluster.awake(node).is_some()));
+        saturation
+            .iter_mut()
+            .for_each(|watch| watch.retain(|node| cluster.awake(node).is_some()));
         known.clone_from(cluster);
         Ok(())
     }
@@ -232,7 +285,10 @@ impl Hub {
             return Airdrop::deserialize(order).map_err(invalid)?.run(&cluster);
         }
         if order["verb"] == "transfer" {
-            anyhow::ensure!(order == json!({"verb": "transfer"}), "invalid command: `transfer` takes no other fields");
+            anyhow::ensure!(
+                order == json!({"verb": "transfer"}),
+                "invalid command: `transfer` takes no other fields"
+            );
             let cluster = lock(&self.gathered).cluster.clone();
             let (signature, node) = transfer::send(&self.layout, &cluster, None)?;
             return Ok(format!("sent a transfer to {node}: {signature}"));
@@ -262,10 +318,16 @@ impl Hub {
             }
             let is_due =
                 gathered.read.is_some_and(|at| at.elapsed() < UNWATCHED_EVERY) || asked.elapsed() >= UNWATCHED_EVERY;
-            let Some(node) = gathered.cluster.awake(place).filter(|_| is_due).cloned() else { continue };
+            let Some(node) = gathered.cluster.awake(place).filter(|_| is_due).cloned() else {
+                continue;
+            };
             let id = gathered.journal.about.members[place].id;
             let is_heard = gathered.cluster.own_awake().next().is_some();
-            let offset_ms = gathered.cluster.console.as_ref().map_or(0, |console| console.clock_offset_ms(place));
+            let offset_ms = gathered
+                .cluster
+                .console
+                .as_ref()
+                .map_or(0, |console| console.clock_offset_ms(place));
             drop(gathered);
             asked = Instant::now();
             // A restarted node has moved if another program took its port.
@@ -276,9 +338,21 @@ impl Hub {
                 None => Source::Page(Remote::new(&node.metrics)),
                 Some(_) => Source::Rpc(Box::new(Stock::new(&node.rpc))),
             });
-            let note = |what| Note { at: unix_ms(), node: id, what };
-            let silence = |state| note(NoteKind::State(State { trouble: Some("silent".to_owned()), ..state }));
-            let on_our_clock = |note: Note| Note { at: clock_shift::time(note.at, offset_ms), ..note };
+            let note = |what| Note {
+                at: unix_ms(),
+                node: id,
+                what,
+            };
+            let silence = |state| {
+                note(NoteKind::State(State {
+                    trouble: Some("silent".to_owned()),
+                    ..state
+                }))
+            };
+            let on_our_clock = |note: Note| Note {
+                at: clock_shift::time(note.at, offset_ms),
+                ..note
+            };
             let mut notes = match source.notes() {
                 Ok(batch) => Vec::from_iter(batch.notes.into_iter().map(on_our_clock)),
                 Err(_) => Vec::from_iter(last.take().map(silence)),
@@ -286,7 +360,13 @@ impl Hub {
             last = notes
                 .iter()
                 .rev()
-                .find_map(|note| if let NoteKind::State(state) = &note.what { Some(state.clone()) } else { None })
+                .find_map(|note| {
+                    if let NoteKind::State(state) = &note.what {
+                        Some(state.clone())
+                    } else {
+                        None
+                    }
+                })
                 .or(last);
             let confirmed = last.as_ref().map_or(0, |state| state.confirmed);
             if let Source::Rpc(_) = source {
@@ -299,7 +379,9 @@ impl Hub {
                     NoteKind::Event(_) => false,
                     _ => true,
                 });
-                let usage = node.pid.and_then(|pid| gauge.read(pid, &self.layout.dir.join(&node.ledger)));
+                let usage = node
+                    .pid
+                    .and_then(|pid| gauge.read(pid, &self.layout.dir.join(&node.ledger)));
                 notes.extend(usage.map(NoteKind::Usage).map(note));
             }
 
@@ -325,9 +407,12 @@ impl Site for Hub {
 
     /// A node that is down or cut off may have missed a time travel.
     fn numbering(&self) -> Numbering {
-        let Gathered { numberings, cluster, .. } = &*lock(&self.gathered);
-        let best =
-            numberings.iter().max_by_key(|(place, (confirmed, _))| (cluster.awake(**place).is_some(), *confirmed));
+        let Gathered {
+            numberings, cluster, ..
+        } = &*lock(&self.gathered);
+        let best = numberings
+            .iter()
+            .max_by_key(|(place, (confirmed, _))| (cluster.awake(**place).is_some(), *confirmed));
         best.map(|(_, (_, numbering))| numbering.clone()).unwrap_or_default()
     }
 
@@ -337,11 +422,27 @@ impl Site for Hub {
 
     fn explore(&self, lookup: &Lookup) -> Result<sundog_queries::Gathered, Unanswered> {
         if lookup.subject == Subject::Abilities {
-            let command = self.called.reworded("`sundog localnet VERB`").trim_matches('`').to_owned();
-            let Gathered { has_faults, journal, .. } = &*lock(&self.gathered);
+            let command = self
+                .called
+                .reworded("`sundog localnet VERB`")
+                .trim_matches('`')
+                .to_owned();
+            let Gathered {
+                has_faults, journal, ..
+            } = &*lock(&self.gathered);
             let engine_owns_processes = journal.about.engine_owns_processes;
-            let facts = Abilities { faults: *has_faults, engine_owns_processes, command }.to_json();
-            return Ok([Answer { node: NodeId::ALL, facts }].into_iter().collect());
+            let facts = Abilities {
+                faults: *has_faults,
+                engine_owns_processes,
+                command,
+            }
+            .to_json();
+            return Ok([Answer {
+                node: NodeId::ALL,
+                facts,
+            }]
+            .into_iter()
+            .collect());
         }
         self.relay.explore(&self.layout, &self.nodes(), lookup)
     }
@@ -358,6 +459,9 @@ impl Control for Hub {
 
     fn act(&self, order: &[u8]) -> Outcome {
         let done = self.carry_out(order);
-        Outcome { ok: done.is_ok(), message: self.called.reworded(&done.unwrap_or_else(|error| format!("{error:#}"))) }
+        Outcome {
+            ok: done.is_ok(),
+            message: self.called.reworded(&done.unwrap_or_else(|error| format!("{error:#}"))),
+        }
     }
 }

@@ -44,7 +44,11 @@ pub(crate) fn changed_network(cluster: &Cluster, verb: &FaultCommand) -> anyhow:
         FaultCommand::Partition(_) => format!("partitioned: {}", network.partitioned(count).unwrap_or_default()),
         FaultCommand::Link(_) => {
             let links: Vec<String> = network.links.iter().map(|link| format!("link {link}")).collect();
-            if links.is_empty() { "no link has faults".into() } else { links.join("\n") }
+            if links.is_empty() {
+                "no link has faults".into()
+            } else {
+                links.join("\n")
+            }
         }
         FaultCommand::Fault(fault) => fault.sentence(),
         _ if cluster.network.faults.is_empty() => "all nodes can reach each other again".into(),
@@ -75,7 +79,10 @@ pub(crate) struct OrderTimers {
 
 impl OrderTimers {
     pub(crate) fn new(slot_ms: u64) -> Self {
-        Self { slot_time: Duration::from_millis(slot_ms), timers: Timers::default() }
+        Self {
+            slot_time: Duration::from_millis(slot_ms),
+            timers: Timers::default(),
+        }
     }
 
     /// Fails if an order could not get its timer. Nothing must be done that could not be ended.
@@ -104,10 +111,17 @@ impl OrderTimers {
     }
 
     fn end_of(&self, order: &Order) -> Option<u64> {
-        order.span.map(|span| unix_ms() + span.time(self.slot_time).as_millis() as u64)
+        order
+            .span
+            .map(|span| unix_ms() + span.time(self.slot_time).as_millis() as u64)
     }
 
     fn list(&self, cluster: &mut Cluster) {
-        cluster.timers = self.timers.waiting().iter().map(|(end, verb)| (verb.to_string(), *end)).collect();
+        cluster.timers = self
+            .timers
+            .waiting()
+            .iter()
+            .map(|(end, verb)| (verb.to_string(), *end))
+            .collect();
     }
 }

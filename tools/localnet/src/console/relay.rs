@@ -30,7 +30,9 @@ impl Relay {
     pub(super) fn ask(&self, nodes: &Nodes, question: Question) -> Result<Gathered, Unanswered> {
         let mut gathered = gather(nodes, &question.to_string(), None)?;
         if matches!(question, Question::Transaction(_)) {
-            amend(&mut gathered.answers, |report| decodable::visit_transaction(report, &mut |part| self.decode(part)));
+            amend(&mut gathered.answers, |report| {
+                decodable::visit_transaction(report, &mut |part| self.decode(part))
+            });
         }
         Ok(gathered)
     }
@@ -39,7 +41,13 @@ impl Relay {
         if let Subject::Debug { signature, slot } = &lookup.subject {
             let _turn = lock(&self.tracing);
             let facts = json!(debugging::trace(Some(layout), nodes, signature, slot.map(RpcSlot::new)));
-            return Ok(Gathered { answers: vec![Answer { node: NodeId::ALL, facts }], silent: nodes.silent() });
+            return Ok(Gathered {
+                answers: vec![Answer {
+                    node: NodeId::ALL,
+                    facts,
+                }],
+                silent: nodes.silent(),
+            });
         }
 
         let mut gathered = gather(nodes, &format!("explore/{lookup}"), lookup.node)?;
@@ -56,6 +64,13 @@ impl Relay {
 }
 
 fn gather(nodes: &Nodes, path: &str, only: Option<NodeId>) -> Result<Gathered, Unanswered> {
-    let answers = nodes.get(path, only)?.into_iter().map(|Reply { node, facts, .. }| Answer { node, facts }).collect();
-    Ok(Gathered { answers, silent: nodes.silent() })
+    let answers = nodes
+        .get(path, only)?
+        .into_iter()
+        .map(|Reply { node, facts, .. }| Answer { node, facts })
+        .collect();
+    Ok(Gathered {
+        answers,
+        silent: nodes.silent(),
+    })
 }

@@ -44,16 +44,36 @@ impl Saturation {
 
     /// Adds this to a node's report, ahead of the node's own reason for slow slots.
     pub(super) fn amend(&self, state: &mut State) {
-        state.holds.insert(0, Hold::new(Cause::SlowSlots, format!("finds that {self}")));
+        state
+            .holds
+            .insert(0, Hold::new(Cause::SlowSlots, format!("finds that {self}")));
     }
 }
 
 impl fmt::Display for Saturation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { measured_ms, slot_ms, nodes, cpus, cpu_percent, is_idle } = self;
-        let cpus = if *cpus == 1 { "only CPU".to_owned() } else { format!("{cpus} CPUs") };
-        let nodes = if *nodes == 1 { "the node uses".to_owned() } else { format!("the {nodes} nodes use") };
-        write!(f, "slots take {measured_ms} ms instead of {slot_ms}, because {nodes} {cpu_percent:.0} % ")?;
+        let Self {
+            measured_ms,
+            slot_ms,
+            nodes,
+            cpus,
+            cpu_percent,
+            is_idle,
+        } = self;
+        let cpus = if *cpus == 1 {
+            "only CPU".to_owned()
+        } else {
+            format!("{cpus} CPUs")
+        };
+        let nodes = if *nodes == 1 {
+            "the node uses".to_owned()
+        } else {
+            format!("the {nodes} nodes use")
+        };
+        write!(
+            f,
+            "slots take {measured_ms} ms instead of {slot_ms}, because {nodes} {cpu_percent:.0} % "
+        )?;
         write!(f, "of this machine's {cpus}")?;
         if !*is_idle {
             return Ok(());
@@ -88,7 +108,13 @@ pub(super) struct SaturationWatch {
 
 impl SaturationWatch {
     pub(super) const fn new(slot_ms: u64, cpus: usize) -> Self {
-        Self { slot_ms, cpus, usage: BTreeMap::new(), samples: VecDeque::new(), transactions: 0 }
+        Self {
+            slot_ms,
+            cpus,
+            usage: BTreeMap::new(),
+            samples: VecDeque::new(),
+            transactions: 0,
+        }
     }
 
     /// Takes a note of any node. `is_timed`: this is the one whose clock is followed.
@@ -117,7 +143,11 @@ impl SaturationWatch {
             return;
         }
 
-        self.samples.push_back(Sample { at, clock: state.clock, transactions: self.transactions });
+        self.samples.push_back(Sample {
+            at,
+            clock: state.clock,
+            transactions: self.transactions,
+        });
         while self.samples.len() > SAMPLES_MAX
             || (self.samples.len() > SAMPLES_MIN && at - self.samples[1].at >= WINDOW_MS)
         {
@@ -145,7 +175,14 @@ impl SaturationWatch {
         let cpu_percent = (f64::from(self.usage.values().sum::<f32>()) / cpus as f64).min(100.0);
         let is_saturated = measured_ms as f64 >= slot_ms as f64 * SLOW_RATIO && cpu_percent >= BUSY_PERCENT;
         let is_idle = last.transactions - first.transactions < last.clock - first.clock;
-        is_saturated.then_some(Saturation { measured_ms, slot_ms, nodes, cpus, cpu_percent, is_idle })
+        is_saturated.then_some(Saturation {
+            measured_ms,
+            slot_ms,
+            nodes,
+            cpus,
+            cpu_percent,
+            is_idle,
+        })
     }
 }
 
@@ -159,11 +196,34 @@ mod tests {
     fn watched(slot_ms: u64, slots: u64, cpu_percent: f32, transactions: u64) -> SaturationWatch {
         let mut watch = SaturationWatch::new(400, 2);
         for (clock, node) in (0..=slots).flat_map(|clock| (0..10).map(move |node| (clock, node))) {
-            let block =
-                NoteKind::Block { key: BlockKey(clock, 0), parent: BlockKey::default(), transactions, last: None };
-            let usage = NoteKind::Usage(Usage { cpu_percent, memory_bytes: 0, disk_bytes: 0 });
-            for what in [usage, block, NoteKind::State(State { clock, ..State::default() })] {
-                watch.note(node, node == 0, &Note { at: clock * slot_ms, node: NodeId::ALL, what });
+            let block = NoteKind::Block {
+                key: BlockKey(clock, 0),
+                parent: BlockKey::default(),
+                transactions,
+                last: None,
+            };
+            let usage = NoteKind::Usage(Usage {
+                cpu_percent,
+                memory_bytes: 0,
+                disk_bytes: 0,
+            });
+            for what in [
+                usage,
+                block,
+                NoteKind::State(State {
+                    clock,
+                    ..State::default()
+                }),
+            ] {
+                watch.note(
+                    node,
+                    node == 0,
+                    &Note {
+                        at: clock * slot_ms,
+                        node: NodeId::ALL,
+                        what,
+                    },
+                );
             }
         }
         watch
@@ -175,27 +235,58 @@ mod tests {
         let cause = "slots take 513 ms instead of 400, because the 10 nodes use 95 % of this machine's 2 CPUs";
         let remedy = "to keep pace, start over with --reset and --slot-ms 800, or with fewer validators";
         assert_eq!(saturation.to_string(), format!("{cause}; {remedy}"));
-        assert_eq!(watched(513, 39, 19.0, 2).saturation().map(|busy| busy.to_string()).as_deref(), Some(cause));
-        let hopeless = watched(9_000, 10, 19.0, 0).saturation().expect("it is saturated").to_string();
-        assert!(hopeless.ends_with("start over with --reset and fewer validators"), "{hopeless}");
+        assert_eq!(
+            watched(513, 39, 19.0, 2)
+                .saturation()
+                .map(|busy| busy.to_string())
+                .as_deref(),
+            Some(cause)
+        );
+        let hopeless = watched(9_000, 10, 19.0, 0)
+            .saturation()
+            .expect("it is saturated")
+            .to_string();
+        assert!(
+            hopeless.ends_with("start over with --reset and fewer validators"),
+            "{hopeless}"
+        );
 
         let mut state = State::default();
         saturation.amend(&mut state);
-        assert_eq!(Vec::from_iter(state.holds.iter().map(|hold| hold.cause)), [Cause::SlowSlots]);
+        assert_eq!(
+            Vec::from_iter(state.holds.iter().map(|hold| hold.cause)),
+            [Cause::SlowSlots]
+        );
     }
 
     #[test]
     fn slots_must_be_slow_for_a_while_and_the_nodes_must_be_the_cause() {
         assert_eq!(watched(420, 50, 19.0, 0).saturation(), None, "it keeps pace");
-        assert_eq!(watched(800, 50, 5.0, 0).saturation(), None, "other programs use the machine");
+        assert_eq!(
+            watched(800, 50, 5.0, 0).saturation(),
+            None,
+            "other programs use the machine"
+        );
         assert_eq!(watched(800, 9, 19.0, 0).saturation(), None, "it is too early to tell");
 
         let mut watch = watched(400, 50, 19.0, 0);
-        watch.note_state(29_000, &State { clock: 51, ..State::default() });
+        watch.note_state(
+            29_000,
+            &State {
+                clock: 51,
+                ..State::default()
+            },
+        );
         assert_eq!(watch.saturation(), None, "one block was slow");
 
         let mut watch = watched(800, 50, 19.0, 0);
-        watch.note_state(41_000, &State { clock: 3, ..State::default() });
+        watch.note_state(
+            41_000,
+            &State {
+                clock: 3,
+                ..State::default()
+            },
+        );
         assert_eq!(watch.saturation(), None, "a restore starts a new window");
     }
 

@@ -107,7 +107,10 @@ impl Cluster {
                         !control::is_console(&layout),
                         "the console has not found its cluster yet; its output says why"
                     );
-                    bail!("the localnet in {} is starting; try again in a few seconds", layout.dir.display());
+                    bail!(
+                        "the localnet in {} is starting; try again in a few seconds",
+                        layout.dir.display()
+                    );
                 }
                 bail!(control::absent(&layout));
             }
@@ -118,17 +121,24 @@ impl Cluster {
 
     /// The node with this number, if it runs and is not paused.
     pub fn awake(&self, node: usize) -> Option<&ClusterNode> {
-        self.nodes.get(node).filter(|listed| listed.is_running() && !self.network.paused.contains(&node))
+        self.nodes
+            .get(node)
+            .filter(|listed| listed.is_running() && !self.network.paused.contains(&node))
     }
 
     /// Those of these nodes that run Sundog.
     pub fn own_awake(&self) -> impl Iterator<Item = &ClusterNode> {
-        (0..self.nodes.len()).filter_map(|node| self.awake(node)).filter(|node| node.client.is_none())
+        (0..self.nodes.len())
+            .filter_map(|node| self.awake(node))
+            .filter(|node| node.client.is_none())
     }
 
     /// Whether a console lists this node only to keep its number.
     pub(crate) fn has_left(&self, node: usize) -> bool {
-        self.console.as_ref().and_then(|console| console.hosts.get(node)).is_some_and(|host| host.has_left)
+        self.console
+            .as_ref()
+            .and_then(|console| console.hosts.get(node))
+            .is_some_and(|host| host.has_left)
     }
 
     /// The region of each node. Empty if the cluster has none.
@@ -138,14 +148,20 @@ impl Cluster {
 
     /// A line that says where the nodes are, if the cluster has regions.
     pub fn geography(&self) -> Option<String> {
-        let places =
-            Vec::from_iter(self.regions().into_iter().enumerate().map(|(node, at)| format!("{node} {}", at.name())));
+        let places = Vec::from_iter(
+            self.regions()
+                .into_iter()
+                .enumerate()
+                .map(|(node, at)| format!("{node} {}", at.name())),
+        );
         (!places.is_empty()).then(|| format!("regions: {}", places.join(", ")))
     }
 
     /// Whether the gateway keeps this node behind on purpose.
     pub fn lags_on_purpose(&self, node: usize) -> bool {
-        self.gateway.as_ref().is_some_and(|gateway| gateway.lags.contains_key(&node))
+        self.gateway
+            .as_ref()
+            .is_some_and(|gateway| gateway.lags.contains_key(&node))
     }
 
     /// The node through which a starting node finds the others: the first one that runs and can be reached from it.
@@ -155,7 +171,10 @@ impl Cluster {
             !self.network.paused.contains(node) && self.network.group_of(*node) == self.network.group_of(starting)
         };
         // If none can be reached at this time, one of them will be later.
-        others().find(hears).or_else(|| others().next()).map(|node| &self.nodes[node])
+        others()
+            .find(hears)
+            .or_else(|| others().next())
+            .map(|node| &self.nodes[node])
     }
 }
 
@@ -206,15 +225,26 @@ mod tests {
             serde_json::from_value(text).expect("a node as it was always written")
         };
         let nodes = running.iter().enumerate().map(node).collect();
-        Cluster { nodes, ..Cluster::default() }
+        Cluster {
+            nodes,
+            ..Cluster::default()
+        }
     }
 
     #[test]
     fn a_localnet_that_starts_is_not_taken_for_none() {
         let directory = tempfile::tempdir().expect("a directory");
         let layout = Layout::new(directory.path());
-        let why = || Cluster::read(&layout.cluster()).expect_err("it is not written yet").to_string();
-        assert!(why().starts_with("no localnet is running in") && why().ends_with("pass its --dir"), "{}", why());
+        let why = || {
+            Cluster::read(&layout.cluster())
+                .expect_err("it is not written yet")
+                .to_string()
+        };
+        assert!(
+            why().starts_with("no localnet is running in") && why().ends_with("pass its --dir"),
+            "{}",
+            why()
+        );
         let _requests = control::listen(&layout, control::token(), Default::default()).expect("a port");
         assert!(why().contains("is starting"), "{}", why());
     }
@@ -224,8 +254,15 @@ mod tests {
         let found = |cluster: &Cluster, node| cluster.entrypoint(node).map(|node| node.name.clone());
         let [first, second, third] = ["node-0", "node-1", "node-2"].map(|name| Some(name.to_owned()));
         let mut all = cluster(&[true, true, true, false]);
-        assert_eq!([0, 1, 2, 3].map(|node| found(&all, node)), [&second, &first, &first, &first].map(Clone::clone));
-        assert_eq!(found(&cluster(&[false, true, true, false]), 3), second, "node 0 was killed");
+        assert_eq!(
+            [0, 1, 2, 3].map(|node| found(&all, node)),
+            [&second, &first, &first, &first].map(Clone::clone)
+        );
+        assert_eq!(
+            found(&cluster(&[false, true, true, false]), 3),
+            second,
+            "node 0 was killed"
+        );
         assert_eq!(found(&cluster(&[false, false, true]), 2), None, "it is the first");
         all.network.paused = vec![0];
         assert_eq!(found(&all, 3), second);

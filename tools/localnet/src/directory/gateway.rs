@@ -25,7 +25,11 @@ impl GatewayInfo {
     /// A line for the banner and for `status`.
     pub fn summary(&self) -> String {
         let mut line = format!("the RPC and WebSocket URLs have `{}` conditions", self.conditions);
-        let lags = Vec::from_iter(self.lags.iter().map(|(node, slots)| format!("node-{node} ({slots} slots behind)")));
+        let lags = Vec::from_iter(
+            self.lags
+                .iter()
+                .map(|(node, slots)| format!("node-{node} ({slots} slots behind)")),
+        );
         if !lags.is_empty() {
             line += &format!("; stale reads come from {}", lags.join(", "));
         }
@@ -43,7 +47,10 @@ pub fn owns_node(layout: &Layout, node: usize) -> bool {
 pub(crate) fn provide_nodes(layout: &Layout, founders: usize, count: usize) -> anyhow::Result<Vec<usize>> {
     let is_marked = |node: &usize| owns_node(layout, *node);
     let has_identity = |node: &usize| node_files::has_node(layout, *node);
-    let mut end = founders + (founders..).take_while(|node| has_identity(node) || is_marked(node)).count();
+    let mut end = founders
+        + (founders..)
+            .take_while(|node| has_identity(node) || is_marked(node))
+            .count();
     let mut nodes = Vec::from_iter((founders..end).filter(is_marked));
 
     while nodes.len() > count && nodes.pop_if(|last| *last + 1 == end).is_some() {

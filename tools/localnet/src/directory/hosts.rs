@@ -48,7 +48,12 @@ impl ConsoleInfo {
         let has_unknown_ports =
             |node: &usize| is_up(*node) && self.hosts.get(*node).is_some_and(|host| host.started_unix_ms.is_none());
         let mut involved = enforcers.into_iter().chain(peers.into_iter().filter(has_unknown_ports));
-        involved.find_map(|node| Some(format!("node-{node} {}", self.hosts.get(node)?.refuses_faults.as_ref()?)))
+        involved.find_map(|node| {
+            Some(format!(
+                "node-{node} {}",
+                self.hosts.get(node)?.refuses_faults.as_ref()?
+            ))
+        })
     }
 
     /// The number of the node that runs on a host, or `None` if no node does.
@@ -63,7 +68,10 @@ impl ConsoleInfo {
             }
         }
         if nodes.len() > 1 {
-            return Err(format!("the nodes {} all run on {host_name}; use a number", listed(nodes)));
+            return Err(format!(
+                "the nodes {} all run on {host_name}; use a number",
+                listed(nodes)
+            ));
         }
         Ok(nodes.pop())
     }
@@ -81,11 +89,30 @@ mod tests {
 
     #[test]
     fn a_host_name_means_the_only_node_that_is_still_there() {
-        let hosts = [("tokyo", true), ("lab", false), ("lab", false), ("Tokyo", false), ("", false)];
-        let hosts = hosts.map(|(name, has_left)| Host { name: name.to_owned(), has_left, ..Host::default() });
-        let console = ConsoleInfo { hosts: hosts.to_vec(), ..ConsoleInfo::default() };
-        assert_eq!(["tokyo", "paris", ""].map(|name| console.node_on(name)), [Ok(Some(3)), Ok(None), Ok(None)]);
-        assert_eq!(console.node_on("lab"), Err("the nodes 1,2 all run on lab; use a number".to_owned()));
+        let hosts = [
+            ("tokyo", true),
+            ("lab", false),
+            ("lab", false),
+            ("Tokyo", false),
+            ("", false),
+        ];
+        let hosts = hosts.map(|(name, has_left)| Host {
+            name: name.to_owned(),
+            has_left,
+            ..Host::default()
+        });
+        let console = ConsoleInfo {
+            hosts: hosts.to_vec(),
+            ..ConsoleInfo::default()
+        };
+        assert_eq!(
+            ["tokyo", "paris", ""].map(|name| console.node_on(name)),
+            [Ok(Some(3)), Ok(None), Ok(None)]
+        );
+        assert_eq!(
+            console.node_on("lab"),
+            Err("the nodes 1,2 all run on lab; use a number".to_owned())
+        );
     }
 
     #[test]
@@ -101,7 +128,10 @@ mod tests {
             host(Some("has another operator"), Some(1)),
             host(Some("runs Agave"), None),
         ];
-        let console = ConsoleInfo { hosts, ..ConsoleInfo::default() };
+        let console = ConsoleInfo {
+            hosts,
+            ..ConsoleInfo::default()
+        };
         let obstacle = |line: &str, up: usize| console.obstacle(&line.parse::<Order>().unwrap().verb, |node| node < up);
 
         for line in ["link 0 2 --one-way --loss 5", "skip 1", "heal"] {

@@ -85,7 +85,9 @@ impl Layout {
     /// The roots that the nodes serve.
     pub fn roots(&self) -> Vec<Root> {
         let nodes = (0..).take_while(|node| self.node(*node).is_dir());
-        nodes.flat_map(|node| Root::served_in(&snapshots::directory(&self.of_node(node, "ledger")))).collect()
+        nodes
+            .flat_map(|node| Root::served_in(&snapshots::directory(&self.of_node(node, "ledger"))))
+            .collect()
     }
 
     /// Their checkpoints, which the localnet hands to its own nodes and wallets.

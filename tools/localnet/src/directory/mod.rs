@@ -84,7 +84,10 @@ impl Drop for Claim<'_> {
 /// What to tell somebody who wants to start a localnet where one runs.
 pub fn taken(layout: &Layout) -> Problem {
     if control::is_console(layout) {
-        let cause = format!("a console is already running in {}; stop it with Ctrl-C", layout.shown());
+        let cause = format!(
+            "a console is already running in {}; stop it with Ctrl-C",
+            layout.shown()
+        );
         return or_another_directory(Problem::new(Code::AlreadyRunning).text(cause));
     }
     let cause = format!("a localnet is already running in {}; stop it with ", layout.shown());
@@ -127,7 +130,11 @@ impl Found {
     }
 
     pub(crate) fn plan(&self) -> Option<&Plan> {
-        if let Self::Localnet(plan) = self { Some(plan) } else { None }
+        if let Self::Localnet(plan) = self {
+            Some(plan)
+        } else {
+            None
+        }
     }
 }
 
@@ -164,7 +171,12 @@ pub(crate) struct ChainSpec {
 
 /// Gives a claimed directory its chain, and returns the plan that it now holds.
 pub(crate) fn prepare(claim: &Claim<'_>, chain: ChainSpec, notify: &dyn Fn(&str)) -> anyhow::Result<Plan> {
-    let ChainSpec { mut plan, genesis, resets, replaces_agave } = chain;
+    let ChainSpec {
+        mut plan,
+        genesis,
+        resets,
+        replaces_agave,
+    } = chain;
     let layout = claim.layout;
     if genesis.is_some() {
         ownership::check_new_chain(layout, plan.stakes.len(), replaces_agave)?;
@@ -190,7 +202,10 @@ pub(crate) fn prepare(claim: &Claim<'_>, chain: ChainSpec, notify: &dyn Fn(&str)
             create(layout, &plan, genesis)?;
         }
         (Found::Nothing, Some(genesis)) => create(layout, &plan, genesis)?,
-        _ => bail!("another command changed {} during this start; run it again", layout.shown()),
+        _ => bail!(
+            "another command changed {} during this start; run it again",
+            layout.shown()
+        ),
     }
 
     test_validator::link_files(layout, notify);
@@ -245,7 +260,9 @@ mod tests {
     /// The result of a start with these arguments: its stakes, or why it failed.
     fn start(directory: &Path, line: &[&str]) -> Result<Vec<u64>, String> {
         let prepared = crate::tests::prepare(in_directory(directory, line)?, &|_| ());
-        prepared.map(|(plan, _)| plan.stakes).map_err(|error| format!("{error:#}"))
+        prepared
+            .map(|(plan, _)| plan.stakes)
+            .map_err(|error| format!("{error:#}"))
     }
 
     /// Marks the plan as if a block had been confirmed.
@@ -266,7 +283,11 @@ mod tests {
         fs::create_dir(at.join("node-0/ledger/segments")).expect("a directory");
         assert_eq!(start(&at, &[]), Ok(vec![1_000, 600, 400]), "nothing is kept of it");
         fs::remove_file(at.join("genesis.bin")).expect("it was there");
-        assert_eq!(start(&at, &["--validators", "1"]), Ok(vec![1_000]), "ended while it made its genesis");
+        assert_eq!(
+            start(&at, &["--validators", "1"]),
+            Ok(vec![1_000]),
+            "ended while it made its genesis"
+        );
     }
 
     #[test]
@@ -279,13 +300,19 @@ mod tests {
         tried(at);
         assert_eq!((start(at, &[]), genesis() == first), (Ok(vec![5, 6]), true));
         let refused = start(at, &["--fast"]).expect_err("another genesis");
-        assert!(refused.contains("stakes 5,6, slots of 400 ms") && refused.contains("--reset"), "{refused}");
+        assert!(
+            refused.contains("stakes 5,6, slots of 400 ms") && refused.contains("--reset"),
+            "{refused}"
+        );
         for broken in ["", "{"] {
             fs::write(at.join("plan.json"), broken).expect("written");
             assert!(start(at, &[]).is_err_and(|why| why.contains("plan.json cannot be read")));
         }
         fs::remove_file(at.join("plan.json")).expect("it was there");
-        assert!(start(at, &[]).is_err_and(|why| why.contains("plan.json cannot be read")), "it is gone");
+        assert!(
+            start(at, &[]).is_err_and(|why| why.contains("plan.json cannot be read")),
+            "it is gone"
+        );
         assert_eq!(start(at, &["--reset", "--stakes", "7"]), Ok(vec![7]));
         assert_ne!(genesis(), first);
     }
@@ -307,7 +334,10 @@ mod tests {
 
     #[test]
     fn a_reset_cut_short_at_any_node_is_finished_by_the_next_start() {
-        for (ran, removed) in [false, true].into_iter().flat_map(|ran| (0..=4).map(move |removed| (ran, removed))) {
+        for (ran, removed) in [false, true]
+            .into_iter()
+            .flat_map(|ran| (0..=4).map(move |removed| (ran, removed)))
+        {
             let directory = tempfile::tempdir().expect("a directory");
             let layout = with_ledgers(directory.path());
             if ran {
@@ -317,7 +347,11 @@ mod tests {
             for node in 0..removed {
                 node_files::erase_node(&layout, node).expect("it is removed");
             }
-            assert_eq!(start(&layout.dir, &[]), Ok(vec![1_000, 600, 400]), "ran: {ran}, removed: {removed}");
+            assert_eq!(
+                start(&layout.dir, &[]),
+                Ok(vec![1_000, 600, 400]),
+                "ran: {ran}, removed: {removed}"
+            );
             assert!(!has_a_ledger(&layout), "ran: {ran}, removed: {removed}");
         }
     }
@@ -350,7 +384,10 @@ mod tests {
             }
 
             start(&layout.dir, flags).expect("a start");
-            assert_eq!([node_files::owns_node(&layout, 3), has_a_ledger(&layout)], [flags.is_empty(); 2]);
+            assert_eq!(
+                [node_files::owns_node(&layout, 3), has_a_ledger(&layout)],
+                [flags.is_empty(); 2]
+            );
         }
     }
 
@@ -362,7 +399,10 @@ mod tests {
         let faucet = fs::read(&path).expect("read");
         for _ in 0..2 {
             start(directory.path(), &[]).expect("a start that comes to nothing");
-            assert!(fs::read(&path).expect("read") == faucet, "somebody's key is not replaced");
+            assert!(
+                fs::read(&path).expect("read") == faucet,
+                "somebody's key is not replaced"
+            );
         }
         start(directory.path(), &["--reset"]).expect("a start");
         assert!(fs::read(&path).expect("read") == faucet, "not even by a reset");
@@ -373,8 +413,12 @@ mod tests {
         let directories = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
         let [ours, other] = directories.each_ref().map(|directory| Layout::new(directory.path()));
         let _requests = control::listen(&other, "their-token".into(), Default::default()).expect("a port");
-        let stale = fs::read_to_string(other.control()).expect("read").replace("their-token", "our-token");
-        fs::write(ours.control(), stale).and_then(|()| fs::write(ours.cluster(), "")).expect("written");
+        let stale = fs::read_to_string(other.control())
+            .expect("read")
+            .replace("their-token", "our-token");
+        fs::write(ours.control(), stale)
+            .and_then(|()| fs::write(ours.cluster(), ""))
+            .expect("written");
 
         let _claim = Claim::take(&ours, &Interrupt::default()).expect("nothing runs there");
         assert!(control::answers(&other) && !ours.cluster().exists());

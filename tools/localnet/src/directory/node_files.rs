@@ -43,7 +43,10 @@ pub(crate) fn has_node(layout: &Layout, node: usize) -> bool {
 }
 
 pub(super) fn check_node(layout: &Layout, node: usize) -> Result<(), Problem> {
-    let mut paths = NODE_FILES.into_iter().chain([LEDGER, LOG]).map(|name| layout.of_node(node, name));
+    let mut paths = NODE_FILES
+        .into_iter()
+        .chain([LEDGER, LOG])
+        .map(|name| layout.of_node(node, name));
     match paths.find(|path| files::has_content(path)) {
         Some(path) if !owns_node(layout, node) => Err(in_the_way(&path)),
         _ => Ok(()),
@@ -60,7 +63,9 @@ pub(crate) fn claim_node(layout: &Layout, node: usize) -> anyhow::Result<()> {
 pub(super) fn mark(layout: &Layout, node: usize) -> anyhow::Result<()> {
     // The marker reaches the disk with the directory, which is flushed after the node's keys are written.
     let marker = fs::File::create(layout.of_node(node, NODE_MARKER));
-    marker.map(drop).with_context(|| format!("cannot write to {}; check its permissions", layout.node(node).display()))
+    marker
+        .map(drop)
+        .with_context(|| format!("cannot write to {}; check its permissions", layout.node(node).display()))
 }
 
 /// The numbers of the nodes that a localnet created, in any order.
@@ -78,7 +83,10 @@ pub(super) fn erase_node(layout: &Layout, node: usize) -> anyhow::Result<()> {
             disk::remove_tree(&layout.of_node(node, name))?;
             disk::remove_tree(&disk::draft_of(&layout.of_node(node, name)))?;
         }
-        LogFile::new(&layout.of_node(node, LOG)).files().iter().try_for_each(|path| disk::remove_tree(path))?;
+        LogFile::new(&layout.of_node(node, LOG))
+            .files()
+            .iter()
+            .try_for_each(|path| disk::remove_tree(path))?;
         ownership::erase(&layout.of_node(node, LEDGER))?;
 
         // Somebody's files in the ledger directory would make the next start refuse a directory without the marker.
@@ -93,10 +101,21 @@ pub(super) fn erase_node(layout: &Layout, node: usize) -> anyhow::Result<()> {
 
 /// Removes what an interrupted command left of a node that the localnet does not have.
 pub(crate) fn erase_unfinished_node(layout: &Layout, node: usize) -> anyhow::Result<()> {
-    if owns_node(layout, node) && !has_node(layout, node) { erase_node(layout, node) } else { Ok(()) }
+    if owns_node(layout, node) && !has_node(layout, node) {
+        erase_node(layout, node)
+    } else {
+        Ok(())
+    }
 }
 
 pub(super) fn in_the_way(path: &Path) -> Problem {
-    let cause = format!("{} was not created by a localnet, which would replace it; move it away", path.display());
-    Problem::new(Code::InvalidArgument).text(cause).text(", or use another ").flag("--dir").fixes_it()
+    let cause = format!(
+        "{} was not created by a localnet, which would replace it; move it away",
+        path.display()
+    );
+    Problem::new(Code::InvalidArgument)
+        .text(cause)
+        .text(", or use another ")
+        .flag("--dir")
+        .fixes_it()
 }

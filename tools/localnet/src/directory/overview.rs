@@ -36,7 +36,9 @@ impl History {
         Self {
             slots: plan.ledger_slots,
             shreds: plan.limit_ledger_size,
-            mib: plan.ledger_mib.or(plan.limit_ledger_size.is_none().then_some(default_mib)),
+            mib: plan
+                .ledger_mib
+                .or(plan.limit_ledger_size.is_none().then_some(default_mib)),
         }
     }
 }
@@ -44,12 +46,24 @@ impl History {
 impl Overview {
     /// The overview of a chain that a console has found.
     pub(crate) fn reported(chain: &ChainReport, has_faults: bool) -> Self {
-        let modes = [("instant", chain.is_instant), ("cheatcodes", chain.has_cheatcodes), ("faults", has_faults)];
+        let modes = [
+            ("instant", chain.is_instant),
+            ("cheatcodes", chain.has_cheatcodes),
+            ("faults", has_faults),
+        ];
         Self {
             resumed: true,
-            modes: modes.iter().filter(|(_, is_on)| *is_on).map(|(mode, _)| (*mode).to_owned()).collect(),
+            modes: modes
+                .iter()
+                .filter(|(_, is_on)| *is_on)
+                .map(|(mode, _)| (*mode).to_owned())
+                .collect(),
             slot_ms: chain.slot_ms,
-            history: History { slots: chain.ledger_slots, shreds: chain.ledger_shreds, mib: chain.ledger_mib },
+            history: History {
+                slots: chain.ledger_slots,
+                shreds: chain.ledger_shreds,
+                mib: chain.ledger_mib,
+            },
         }
     }
 
@@ -65,13 +79,21 @@ impl Overview {
 
     /// The same with other words for where the chain comes from.
     pub fn lines_from(&self, origin: &str) -> [String; 2] {
-        let modes = if self.modes.is_empty() { "default".to_owned() } else { self.modes.join(", ") };
+        let modes = if self.modes.is_empty() {
+            "default".to_owned()
+        } else {
+            self.modes.join(", ")
+        };
 
         let History { slots, shreds, mib } = self.history;
         let mut limits = Vec::from_iter(slots.map(|slots| format!("{} slots ({})", grouped(slots), self.time(slots))));
         limits.extend(shreds.map(|shreds| format!("{} data shreds", grouped(shreds))));
         limits.extend(mib.map(|mib| format!("{} MiB", grouped(mib.into()))));
-        let kept = if limits.is_empty() { "all blocks".to_owned() } else { format!("up to {}", limits.join(" or ")) };
+        let kept = if limits.is_empty() {
+            "all blocks".to_owned()
+        } else {
+            format!("up to {}", limits.join(" or "))
+        };
         [
             format!("chain: {origin}, with {} ms slots; mode: {modes}", self.slot_ms),
             format!("history: each node keeps {kept}"),
@@ -80,8 +102,11 @@ impl Overview {
 
     fn time(&self, slots: u64) -> String {
         let minutes = slots as f64 * self.slot_ms as f64 / 60_000.0;
-        let time =
-            if minutes < 120.0 { format!("{minutes:.1} minutes") } else { format!("{:.1} hours", minutes / 60.0) };
+        let time = if minutes < 120.0 {
+            format!("{minutes:.1} minutes")
+        } else {
+            format!("{:.1} hours", minutes / 60.0)
+        };
         // Instant slots end early while transactions arrive.
         if self.has("instant") { time + " when idle" } else { time }
     }

@@ -16,8 +16,13 @@ use std::{
 use sundog_storage::files;
 
 /// The files beside the plan that describe its chain.
-const CHAIN_FILES: [&str; 5] =
-    ["genesis.bin", "projects.json", "plan.restored", "plan.restoring", "stopped-for-disk-space"];
+const CHAIN_FILES: [&str; 5] = [
+    "genesis.bin",
+    "projects.json",
+    "plan.restored",
+    "plan.restoring",
+    "stopped-for-disk-space",
+];
 
 /// Whether a localnet was created in this directory. If its plan is damaged or lost, a link to its keys still shows it.
 pub(super) fn is_localnet(layout: &Layout) -> bool {
@@ -26,13 +31,21 @@ pub(super) fn is_localnet(layout: &Layout) -> bool {
 
 /// Refuses a directory in which a localnet or a console would replace somebody's file just by running.
 pub(crate) fn check_run_files(layout: &Layout) -> Result<(), Problem> {
-    let foreign = [layout.cluster(), layout.control()].into_iter().find(|path| !is_own_run_file(layout, path));
+    let foreign = [layout.cluster(), layout.control()]
+        .into_iter()
+        .find(|path| !is_own_run_file(layout, path));
     foreign.map_or(Ok(()), |path| Err(in_the_way(&path)))
 }
 
 /// Whether `cluster.json` or `control.json` may be removed. A console has no plan, so its files are known by content.
 pub(super) fn is_own_run_file(layout: &Layout, path: &Path) -> bool {
-    let is_readable = || if path == layout.control() { control::has_file(layout) } else { Cluster::is_at(path) };
+    let is_readable = || {
+        if path == layout.control() {
+            control::has_file(layout)
+        } else {
+            Cluster::is_at(path)
+        }
+    };
     !files::has_content(path) || is_localnet(layout) || is_readable()
 }
 
@@ -40,7 +53,10 @@ pub(super) fn is_own_run_file(layout: &Layout, path: &Path) -> bool {
 pub fn check_log(layout: &Layout) -> Result<(), Problem> {
     // The process that started this one, or the user's shell, may have opened it for us.
     let identity = |file: fs::Metadata| (file.dev(), file.ino());
-    let stderr = std::io::stderr().as_fd().try_clone_to_owned().and_then(|stderr| fs::File::from(stderr).metadata());
+    let stderr = std::io::stderr()
+        .as_fd()
+        .try_clone_to_owned()
+        .and_then(|stderr| fs::File::from(stderr).metadata());
     let is_our_output = stderr.ok().map(identity) == layout.log().metadata().ok().map(identity);
 
     if files::has_content(&layout.log()) && !is_our_output && !is_localnet(layout) {
@@ -66,8 +82,14 @@ pub(crate) fn check_new_chain(layout: &Layout, founders: usize, replaces_genesis
         }
     }
 
-    let unmarked = if is_localnet { unmarked_nodes(layout) } else { Vec::new() };
-    (0..founders).filter(|node| !unmarked.contains(node)).try_for_each(|node| check_node(layout, node))
+    let unmarked = if is_localnet {
+        unmarked_nodes(layout)
+    } else {
+        Vec::new()
+    };
+    (0..founders)
+        .filter(|node| !unmarked.contains(node))
+        .try_for_each(|node| check_node(layout, node))
 }
 
 /// The nodes of a localnet whose release wrote no markers: its founders, and the directories that follow them.
@@ -78,7 +100,10 @@ fn unmarked_nodes(layout: &Layout) -> Vec<usize> {
         return Vec::new();
     }
     let added = (founders..).take_while(has_identity);
-    (0..founders).filter(|node| layout.node(*node).is_dir()).chain(added).collect()
+    (0..founders)
+        .filter(|node| layout.node(*node).is_dir())
+        .chain(added)
+        .collect()
 }
 
 /// Marks those nodes. The founders go last, so that the next start finishes this if it is cut short.
@@ -93,5 +118,9 @@ pub(super) fn mark_unmarked_nodes(layout: &Layout) -> anyhow::Result<()> {
 
 /// The files beside the plan that a reset removes. The faucet's key stays, because it may be the user's.
 pub(super) fn chain_files(layout: &Layout) -> impl Iterator<Item = PathBuf> {
-    CHAIN_FILES.into_iter().chain([setups::FILE]).map(|name| layout.dir.join(name)).chain([layout.cluster()])
+    CHAIN_FILES
+        .into_iter()
+        .chain([setups::FILE])
+        .map(|name| layout.dir.join(name))
+        .chain([layout.cluster()])
 }

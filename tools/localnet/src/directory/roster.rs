@@ -27,7 +27,9 @@ pub(crate) fn override_file(layout: &Layout, node: usize) -> PathBuf {
 
 /// The keypair that a node starts with.
 pub(crate) fn identity_file(layout: &Layout, node: usize) -> PathBuf {
-    Some(override_file(layout, node)).filter(|path| path.exists()).unwrap_or_else(|| layout.of_node(node, IDENTITY))
+    Some(override_file(layout, node))
+        .filter(|path| path.exists())
+        .unwrap_or_else(|| layout.of_node(node, IDENTITY))
 }
 
 /// Sets the identity of a node that is not running.
@@ -38,10 +40,18 @@ pub fn assign(layout: &Layout, node: usize, identity: &Keypair) -> anyhow::Resul
 
 impl<'a> Roster<'a> {
     pub fn read(layout: &'a Layout, nodes: usize) -> anyhow::Result<Self> {
-        let mut roster = Self { layout, original: Vec::new(), current: Vec::new() };
+        let mut roster = Self {
+            layout,
+            original: Vec::new(),
+            current: Vec::new(),
+        };
         for node in 0..nodes {
-            roster.original.push(files::read_keypair(&layout.of_node(node, IDENTITY))?.pubkey());
-            roster.current.push(files::read_keypair(&identity_file(layout, node))?.pubkey());
+            roster
+                .original
+                .push(files::read_keypair(&layout.of_node(node, IDENTITY))?.pubkey());
+            roster
+                .current
+                .push(files::read_keypair(&identity_file(layout, node))?.pubkey());
         }
         Ok(roster)
     }
@@ -77,7 +87,12 @@ impl<'a> Roster<'a> {
     /// The validators that run on no node, each with the node that it was created with.
     pub(crate) fn vacant(&self) -> Vec<(usize, Pubkey)> {
         let is_vacant = |identity: &Pubkey| !self.current.contains(identity) && self.vote_account(identity).is_some();
-        self.original.iter().copied().enumerate().filter(|(_, identity)| is_vacant(identity)).collect()
+        self.original
+            .iter()
+            .copied()
+            .enumerate()
+            .filter(|(_, identity)| is_vacant(identity))
+            .collect()
     }
 
     /// A warning for each of them.
@@ -98,7 +113,10 @@ impl<'a> Roster<'a> {
         if self.vote_account(&identity).is_none() {
             return Ok(());
         }
-        for marker in (0..self.current.len()).map(|other| self.marker(other, &identity)).filter(|path| path.exists()) {
+        for marker in (0..self.current.len())
+            .map(|other| self.marker(other, &identity))
+            .filter(|path| path.exists())
+        {
             disk::remove_file(&marker)?;
         }
         files::make_directory(&self.layout.of_node(node, "ledger"))?;
@@ -112,7 +130,9 @@ impl<'a> Roster<'a> {
     }
 
     fn marker(&self, node: usize, identity: &Pubkey) -> PathBuf {
-        self.layout.of_node(node, "ledger").join(format!("last-holder-{identity}"))
+        self.layout
+            .of_node(node, "ledger")
+            .join(format!("last-holder-{identity}"))
     }
 }
 
@@ -133,13 +153,24 @@ mod tests {
 
         roster().mark_last_holder(0).unwrap();
         assign(&layout, 0, &key(4)).unwrap();
-        assert_eq!((roster().vacancies().len(), roster().last_holder(&key(1).pubkey())), (1, Some(0)));
+        assert_eq!(
+            (roster().vacancies().len(), roster().last_holder(&key(1).pubkey())),
+            (1, Some(0))
+        );
         assign(&layout, 1, &key(1)).unwrap();
         assert!(roster().vacancies().is_empty());
-        assert_eq!(roster().vote_account(&roster().current[1]), Some(layout.of_node(0, VOTE_ACCOUNT)));
+        assert_eq!(
+            roster().vote_account(&roster().current[1]),
+            Some(layout.of_node(0, VOTE_ACCOUNT))
+        );
 
         std::fs::remove_dir_all(layout.of_node(0, "ledger")).unwrap();
-        [1, 0].into_iter().for_each(|node| roster().avoid_duplicate(node).unwrap());
-        assert_eq!((roster().current[1], roster().holder(&key(1).pubkey(), 1)), (key(1).pubkey(), None));
+        [1, 0]
+            .into_iter()
+            .for_each(|node| roster().avoid_duplicate(node).unwrap());
+        assert_eq!(
+            (roster().current[1], roster().holder(&key(1).pubkey(), 1)),
+            (key(1).pubkey(), None)
+        );
     }
 }

@@ -67,7 +67,11 @@ mod tests {
         assert_eq!(found_after("mine/control.json").as_deref(), Some("../../mine"));
         assert_eq!(found_after("app/mine/plan.json").as_deref(), Some("../mine"));
         assert_eq!(found_after("app/anchors/control.json").as_deref(), Some("../anchors"));
-        assert_eq!(found_after("app/anchors/lock").as_deref(), Some("../mine"), "its processes have gone");
+        assert_eq!(
+            found_after("app/anchors/lock").as_deref(),
+            Some("../mine"),
+            "its processes have gone"
+        );
         assert_eq!(found_after("app/src/mine/plan.json").as_deref(), Some("mine"));
     }
 }

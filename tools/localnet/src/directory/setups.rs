@@ -80,20 +80,35 @@ pub fn check_is_free(setting: &str) -> anyhow::Result<()> {
 /// The absolute path of a binary that the user has named. Links stay, so that a restart follows one that was changed.
 pub fn binary_path(given: &Path) -> anyhow::Result<PathBuf> {
     let path = std::path::absolute(meant(given))?;
-    ensure!(path.is_file(), "{} is not a file; give the path of a `sundog` binary", given.display());
-    ensure!(path.to_str().is_some(), "the path of {} is not UTF-8; move the file", given.display());
+    ensure!(
+        path.is_file(),
+        "{} is not a file; give the path of a `sundog` binary",
+        given.display()
+    );
+    ensure!(
+        path.to_str().is_some(),
+        "the path of {} is not UTF-8; move the file",
+        given.display()
+    );
     Ok(path)
 }
 
 impl NodeSetup {
     /// This setup after a change.
     pub(crate) fn changed(&self, change: &SetupChange) -> anyhow::Result<Self> {
-        change.new.settings.keys().try_for_each(|setting| check_is_free(setting))?;
+        change
+            .new
+            .settings
+            .keys()
+            .try_for_each(|setting| check_is_free(setting))?;
 
         let mut setup = if change.resets { Self::default() } else { self.clone() };
         setup.binary = change.new.binary.clone().or(setup.binary);
         setup.settings.extend(change.new.settings.clone());
-        ensure!(setup.settings.len() <= SETTINGS_MAX, "a node can have {SETTINGS_MAX} settings; add --defaults");
+        ensure!(
+            setup.settings.len() <= SETTINGS_MAX,
+            "a node can have {SETTINGS_MAX} settings; add --defaults"
+        );
         Ok(setup)
     }
 
@@ -113,9 +128,14 @@ impl SetupChange {
 impl Setups {
     pub fn read(layout: &Layout) -> anyhow::Result<Self> {
         let path = layout.dir.join(FILE);
-        let Some(bytes) = files::read_if_there(&path, FILE_BYTES_MAX)? else { return Ok(Self::default()) };
+        let Some(bytes) = files::read_if_there(&path, FILE_BYTES_MAX)? else {
+            return Ok(Self::default());
+        };
         serde_json::from_slice(&bytes).with_context(|| {
-            format!("{} is damaged; delete it, and every node runs this build without settings", path.display())
+            format!(
+                "{} is damaged; delete it, and every node runs this build without settings",
+                path.display()
+            )
         })
     }
 
@@ -138,15 +158,27 @@ mod tests {
     use super::*;
 
     fn change(resets: bool, binary: Option<&str>, settings: &[(&str, &str)]) -> SetupChange {
-        let settings = settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-        SetupChange { resets, new: NodeSetup { binary: binary.map(PathBuf::from), settings } }
+        let settings = settings
+            .iter()
+            .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
+            .collect();
+        SetupChange {
+            resets,
+            new: NodeSetup {
+                binary: binary.map(PathBuf::from),
+                settings,
+            },
+        }
     }
 
     #[test]
     fn a_change_keeps_what_it_does_not_name_unless_it_resets() {
         let first = change(false, Some("/old"), &[("workers", "1"), ("ledger-slots", "600")]).new;
         let second = first.changed(&change(false, None, &[("workers", "2")])).unwrap();
-        assert_eq!(second, change(false, Some("/old"), &[("workers", "2"), ("ledger-slots", "600")]).new);
+        assert_eq!(
+            second,
+            change(false, Some("/old"), &[("workers", "2"), ("ledger-slots", "600")]).new
+        );
         assert_eq!(Vec::from_iter(second.flags()), ["--ledger-slots=600", "--workers=2"]);
 
         let reset = change(true, None, &[("workers", "3")]);
@@ -156,11 +188,15 @@ mod tests {
     #[test]
     fn settings_of_the_localnet_itself_and_too_many_settings_are_refused() {
         for setting in ["identity", "rpc-port", "fanout"] {
-            let refused = NodeSetup::default().changed(&change(false, None, &[(setting, "1")])).unwrap_err();
+            let refused = NodeSetup::default()
+                .changed(&change(false, None, &[(setting, "1")]))
+                .unwrap_err();
             assert!(refused.to_string().contains(&format!("sets `{setting}`")), "{refused}");
         }
 
-        let settings = (0..SETTINGS_MAX).map(|number| (number.to_string(), String::new())).collect();
+        let settings = (0..SETTINGS_MAX)
+            .map(|number| (number.to_string(), String::new()))
+            .collect();
         let full = NodeSetup { binary: None, settings };
         assert!(full.changed(&change(false, None, &[("one-more", "1")])).is_err());
         assert!(full.changed(&change(true, None, &[("one-more", "1")])).is_ok());

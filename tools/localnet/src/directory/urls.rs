@@ -22,10 +22,24 @@ impl Urls {
         let remote = cluster.nodes.iter().find(|node| node.is_remote() && node.is_running());
         let node = remote.or(cluster.nodes.first()).cloned().unwrap_or_default();
         let Some(gateway) = &cluster.gateway else {
-            return Self { rpc: node.rpc, websocket: node.websocket, grpc: node.grpc, gossip: node.gossip };
+            return Self {
+                rpc: node.rpc,
+                websocket: node.websocket,
+                grpc: node.grpc,
+                gossip: node.gossip,
+            };
         };
-        let grpc = if node.grpc.is_empty() { node.grpc } else { format!("{} (no conditions)", node.grpc) };
-        Self { rpc: gateway.rpc.clone(), websocket: gateway.websocket.clone(), grpc, gossip: node.gossip }
+        let grpc = if node.grpc.is_empty() {
+            node.grpc
+        } else {
+            format!("{} (no conditions)", node.grpc)
+        };
+        Self {
+            rpc: gateway.rpc.clone(),
+            websocket: gateway.websocket.clone(),
+            grpc,
+            gossip: node.gossip,
+        }
     }
 
     /// The banner's indented lines.
@@ -39,7 +53,10 @@ impl Urls {
             ("Dashboard", dashboard),
             ("Explorer", &explorer),
         ];
-        urls.iter().filter(|(_, url)| !url.is_empty()).map(|(name, url)| format!("  {name:<9}  {url}")).collect()
+        urls.iter()
+            .filter(|(_, url)| !url.is_empty())
+            .map(|(name, url)| format!("  {name:<9}  {url}"))
+            .collect()
     }
 
     /// What the live view's title does not already show. The Explorer link has no label, so that it fits in 80 columns.
@@ -63,6 +80,9 @@ pub fn dashboard(layout: &Layout, cluster: &Cluster) -> String {
     }
     match control::recorded_page(layout) {
         Ok(page) if std::io::stdout().is_terminal() => page.link(),
-        _ => format!("{} (read-only; `sundog localnet dashboard` enables its buttons)", cluster.page),
+        _ => format!(
+            "{} (read-only; `sundog localnet dashboard` enables its buttons)",
+            cluster.page
+        ),
     }
 }

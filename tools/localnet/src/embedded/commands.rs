@@ -44,23 +44,41 @@ impl Commands {
         arguments: &[String],
         environment: &[(&str, String)],
     ) -> anyhow::Result<()> {
-        let (program, first) = self.words.split_first().context("there is no command; add it after `--`")?;
+        let (program, first) = self
+            .words
+            .split_first()
+            .context("there is no command; add it after `--`")?;
         let (reader, writer) = std::io::pipe()?;
         let mut command = Command::new(program);
         command.args(first).args(arguments).envs(environment.iter().cloned());
         // Python holds its output back when that goes to a pipe, and a rule may be waiting for it.
-        command.env("PYTHONUNBUFFERED", "1").stdout(writer.try_clone()?).stderr(writer);
+        command
+            .env("PYTHONUNBUFFERED", "1")
+            .stdout(writer.try_clone()?)
+            .stderr(writer);
         let (group, child) = ProcessGroup::spawn(&mut command)?;
 
         let (sender, lines) = sync_channel(WAITING_LINES_MAX);
-        let run = Run { group: Some(group), child, lines, deadline: None };
+        let run = Run {
+            group: Some(group),
+            child,
+            lines,
+            deadline: None,
+        };
         assert!(self.runs.insert(name.to_owned(), run).is_none(), "{name} runs twice");
-        std::thread::Builder::new().name("output".into()).spawn(move || read_lines(reader, &sender))?;
+        std::thread::Builder::new()
+            .name("output".into())
+            .spawn(move || read_lines(reader, &sender))?;
         Ok(())
     }
 
     pub(crate) fn stop(&mut self, name: &str) {
-        if let Some(Run { group: Some(group), deadline, .. }) = self.runs.get_mut(name) {
+        if let Some(Run {
+            group: Some(group),
+            deadline,
+            ..
+        }) = self.runs.get_mut(name)
+        {
             group.terminate();
             deadline.get_or_insert(Instant::now() + STOP_WAIT);
         }
@@ -120,8 +138,15 @@ impl Drop for Run {
 fn read_lines(pipe: PipeReader, lines: &SyncSender<String>) {
     let mut reader = BufReader::new(pipe);
     let mut bytes = Vec::new();
-    while reader.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut bytes).is_ok_and(|count| count > 0) {
-        let line = String::from_utf8_lossy(&bytes).trim_end_matches(['\n', '\r']).to_owned();
+    while reader
+        .by_ref()
+        .take(LINE_BYTES_MAX)
+        .read_until(b'\n', &mut bytes)
+        .is_ok_and(|count| count > 0)
+    {
+        let line = String::from_utf8_lossy(&bytes)
+            .trim_end_matches(['\n', '\r'])
+            .to_owned();
         if lines.send(line).is_err() {
             return;
         }
@@ -135,9 +160,14 @@ mod tests {
 
     fn shell(script: &str, arguments: &[&str]) -> Commands {
         let words = ["/bin/sh", "-c", script, "sh"].map(str::to_owned).to_vec();
-        let mut commands = Commands { words, ..Commands::default() };
+        let mut commands = Commands {
+            words,
+            ..Commands::default()
+        };
         let arguments = Vec::from_iter(arguments.iter().map(|word| (*word).to_owned()));
-        commands.start("app", &arguments, &[("SOLANA_RPC_URL", "url".to_owned())]).unwrap();
+        commands
+            .start("app", &arguments, &[("SOLANA_RPC_URL", "url".to_owned())])
+            .unwrap();
         commands
     }
 
@@ -158,11 +188,16 @@ mod tests {
 
     #[test]
     fn all_output_comes_before_the_exit_and_a_child_that_stays_is_killed() {
-        let mut commands =
-            shell(r#"sleep 600 & echo "$SOLANA_RPC_URL $1"; printf 'no\377end' >&2; exit 3"#, &["$HOME *"]);
+        let mut commands = shell(
+            r#"sleep 600 & echo "$SOLANA_RPC_URL $1"; printf 'no\377end' >&2; exit 3"#,
+            &["$HOME *"],
+        );
         assert_eq!(
             follow(&mut commands, ""),
-            (vec!["url $HOME *".to_owned(), "no\u{fffd}end".to_owned()], Some(Some(3)))
+            (
+                vec!["url $HOME *".to_owned(), "no\u{fffd}end".to_owned()],
+                Some(Some(3))
+            )
         );
         assert!(commands.runs.is_empty());
     }
@@ -170,7 +205,10 @@ mod tests {
     #[test]
     fn output_beyond_the_queue_waits_and_a_long_line_is_split() {
         let count = 3 * WAITING_LINES_MAX;
-        let mut commands = shell(&format!("seq {count}; head -c {} /dev/zero | tr '\\0' x", LINE_BYTES_MAX + 1), &[]);
+        let mut commands = shell(
+            &format!("seq {count}; head -c {} /dev/zero | tr '\\0' x", LINE_BYTES_MAX + 1),
+            &[],
+        );
         let (lines, status) = follow(&mut commands, "");
         assert_eq!((lines.len(), status), (count + 2, Some(Some(0))));
         assert_eq!((lines[count].len() as u64, &*lines[count + 1]), (LINE_BYTES_MAX, "x"));
@@ -178,7 +216,10 @@ mod tests {
 
     #[test]
     fn a_stopped_run_may_clean_up_and_is_killed_if_it_does_not_exit() {
-        let mut polite = shell("trap 'echo bye; exit 0' TERM; echo up; while :; do sleep 600 & wait; done", &[]);
+        let mut polite = shell(
+            "trap 'echo bye; exit 0' TERM; echo up; while :; do sleep 600 & wait; done",
+            &[],
+        );
         follow(&mut polite, "up");
         polite.stop("app");
         assert_eq!(follow(&mut polite, ""), (vec!["bye".to_owned()], Some(Some(0))));

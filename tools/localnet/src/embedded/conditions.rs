@@ -43,19 +43,29 @@ impl Control for ControlChannel {
 pub fn open_gateway(layout: &Layout, listeners: Listeners, plan: Plan, output: Output) -> anyhow::Result<Gateway> {
     let (control, lags) = (ControlChannel(layout.clone()), plan.lags());
     // A localnet that resumes still has the nodes of its last run.
-    let unstaked = Cluster::read(&layout.cluster())?.nodes.iter().filter(|node| node.vote_account.is_none()).count();
+    let unstaked = Cluster::read(&layout.cluster())?
+        .nodes
+        .iter()
+        .filter(|node| node.vote_account.is_none())
+        .count();
     for _ in unstaked..lags.len() {
         control.order("add")?;
     }
     let cluster = Cluster::read(&layout.cluster())?;
     let mut nodes = pool(&cluster);
     let deadline = Instant::now() + CATCH_UP_WAIT;
-    for ((number, node), lag) in
-        nodes.iter_mut().enumerate().filter(|(at, _)| cluster.nodes[*at].vote_account.is_none()).zip(lags)
+    for ((number, node), lag) in nodes
+        .iter_mut()
+        .enumerate()
+        .filter(|(at, _)| cluster.nodes[*at].vote_account.is_none())
+        .zip(lags)
     {
         while !Client::new(&node.rpc).is_healthy() {
             ensure!(control::answers(layout), "the localnet has stopped");
-            ensure!(Instant::now() < deadline, "node-{number} did not catch up; is the machine overloaded?");
+            ensure!(
+                Instant::now() < deadline,
+                "node-{number} did not catch up; is the machine overloaded?"
+            );
             std::thread::sleep(Duration::from_millis(20));
         }
         node.lag = lag;
@@ -65,7 +75,12 @@ pub fn open_gateway(layout: &Layout, listeners: Listeners, plan: Plan, output: O
     }
 
     let gateway = Gateway::start(listeners, nodes, Box::new(control), plan, output)?;
-    let streaming = cluster.nodes.iter().rev().filter(|node| !node.grpc.is_empty()).max_by_key(|node| node.stake);
+    let streaming = cluster
+        .nodes
+        .iter()
+        .rev()
+        .filter(|node| !node.grpc.is_empty())
+        .max_by_key(|node| node.stake);
     gateway.relay_grpc(streaming.map_or("", |node| &node.grpc))?;
     gateway.fill_fee_history();
     Ok(gateway)
@@ -76,7 +91,14 @@ fn pool(cluster: &Cluster) -> Vec<Node> {
     let mut nodes = Vec::new();
     for node in cluster.nodes.clone() {
         let (identity, rpc, websocket, stake) = (node.identity, node.rpc, node.websocket, node.stake);
-        nodes.push(Node { identity, rpc, websocket, stake, lag: 0, takes_faults: node.client.is_none() });
+        nodes.push(Node {
+            identity,
+            rpc,
+            websocket,
+            stake,
+            lag: 0,
+            takes_faults: node.client.is_none(),
+        });
     }
     nodes
 }
@@ -93,7 +115,9 @@ pub struct AnchorSetup {
 impl AnchorSetup {
     /// Reads the workspace around the current directory. Empty if there is none.
     pub fn read() -> anyhow::Result<Self> {
-        let Some(workspace) = Workspace::read(&workspace::root())? else { return Ok(Self::default()) };
+        let Some(workspace) = Workspace::read(&workspace::root())? else {
+            return Ok(Self::default());
+        };
         let (fixtures, wallet) = (Fixtures::read(Some(workspace.manifest()), &[])?, workspace.wallet());
         let authority = wallet.as_deref().unwrap_or("none");
         let mut flags = Vec::from_iter(wallet.iter().map(|wallet| format!("--airdrop={wallet}")));
@@ -121,7 +145,9 @@ pub(crate) struct Conditions {
 impl Conditions {
     /// Binds the gateway's ports if the run has a profile, and gives each of the profile's lags to a node.
     pub(crate) fn open(run: &RunSpec, localnet: &mut Localnet) -> anyhow::Result<Option<Self>> {
-        let Some((name, plan)) = run.conditions.clone() else { return Ok(None) };
+        let Some((name, plan)) = run.conditions.clone() else {
+            return Ok(None);
+        };
         let Localnet { registry, launcher, .. } = localnet;
         let websocket_port = run.ports.named.get(&Flag::WebsocketPort).copied();
         let listeners = Listeners::bind(run.ports.ip, launcher.ports.gateway()?, websocket_port)?;
@@ -133,12 +159,25 @@ impl Conditions {
         });
 
         let mut lagging = Vec::new();
-        for (node, slots) in registry.nodes().filter(|node| owns_node(&run.layout, *node)).zip(plan.lags()) {
-            lagging.push(LaggingNode::new(node, slots.try_into()?, Duration::from_millis(registry.plan.slot_ms)));
+        for (node, slots) in registry
+            .nodes()
+            .filter(|node| owns_node(&run.layout, *node))
+            .zip(plan.lags())
+        {
+            lagging.push(LaggingNode::new(
+                node,
+                slots.try_into()?,
+                Duration::from_millis(registry.plan.slot_ms),
+            ));
         }
 
         let (sender, lines) = sync_channel(LINES_MAX);
-        Ok(Some(Self { pending: Some((listeners, plan, sender)), _gateway: None, lines, lagging }))
+        Ok(Some(Self {
+            pending: Some((listeners, plan, sender)),
+            _gateway: None,
+            lines,
+            lagging,
+        }))
     }
 
     /// Starts the gateway if it has not started, and prints the faults that it injected.
@@ -161,7 +200,9 @@ impl Conditions {
     /// Makes each node lag that has caught up. Returns whether `cluster.json` is now out of date.
     pub(crate) fn keep_lags(&mut self, localnet: &mut Localnet, terminal: &Terminal) -> bool {
         let cluster = &mut localnet.registry.cluster;
-        let Some(mut gateway) = cluster.gateway.clone() else { return false };
+        let Some(mut gateway) = cluster.gateway.clone() else {
+            return false;
+        };
         let before = gateway.lags.clone();
         for lagging in &mut self.lagging {
             lagging.update(cluster, &mut gateway.lags);
@@ -172,7 +213,9 @@ impl Conditions {
         cluster.gateway = Some(gateway.clone());
 
         for (node, slots) in gateway.lags.iter().filter(|(node, _)| !before.contains_key(node)) {
-            terminal.say(format_args!("node-{node} stays {slots} slots behind to serve stale reads"));
+            terminal.say(format_args!(
+                "node-{node} stays {slots} slots behind to serve stale reads"
+            ));
         }
         if let Err(error) = localnet.spread_rules() {
             terminal.warn(&format!("{error:#}"));

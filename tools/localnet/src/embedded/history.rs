@@ -30,11 +30,20 @@ impl History {
             );
         }
 
-        let slots =
-            cluster.own_awake().filter_map(|node| Client::new(&node.rpc).ledger_slot(Commitment::Processed).ok());
+        let slots = cluster
+            .own_awake()
+            .filter_map(|node| Client::new(&node.rpc).ledger_slot(Commitment::Processed).ok());
         let slot = slots.max().with_context(|| none_awake(cluster))?.get();
-        let running = (0..cluster.nodes.len()).filter(|node| cluster.awake(*node).is_some()).collect();
-        Ok(Self { slot, ended_ms: unix_ms(), running, console: cluster.console.clone().unwrap_or_default(), metrics })
+        let running = (0..cluster.nodes.len())
+            .filter(|node| cluster.awake(*node).is_some())
+            .collect();
+        Ok(Self {
+            slot,
+            ended_ms: unix_ms(),
+            running,
+            console: cluster.console.clone().unwrap_or_default(),
+            metrics,
+        })
     }
 
     /// Puts a node's notes on the console's clock, and drops its earlier events. Earlier blocks and votes stay, because
@@ -52,13 +61,20 @@ impl History {
         for &node in &self.running {
             let started = |console: &ConsoleInfo| console.hosts.get(node).and_then(|host| host.started_unix_ms);
             let restart = (started(console) != started(&self.console)).then(|| "its engine restarted it".to_owned());
-            failures.extend(restart.or_else(|| cluster.nodes.get(node)?.ended.clone()).map(|why| (node, why)));
+            failures.extend(
+                restart
+                    .or_else(|| cluster.nodes.get(node)?.ended.clone())
+                    .map(|why| (node, why)),
+            );
         }
         failures
     }
 
     /// What a node had counted.
     pub(super) fn count(&self, node: usize, metric: &str, label: Option<&str>) -> u64 {
-        self.metrics.get(node).and_then(|page| scrape::count(page, metric, label)).unwrap_or_default()
+        self.metrics
+            .get(node)
+            .and_then(|page| scrape::count(page, metric, label))
+            .unwrap_or_default()
     }
 }

@@ -24,7 +24,10 @@ use sundog_platform::kernel::{
 const UNSTAKED: &str = "_SUNDOG_UNSTAKED";
 
 pub(crate) fn unstaked_nodes() -> usize {
-    env::var(UNSTAKED).ok().and_then(|count| count.parse().ok()).unwrap_or(0)
+    env::var(UNSTAKED)
+        .ok()
+        .and_then(|count| count.parse().ok())
+        .unwrap_or(0)
 }
 
 /// The files that suites read in the test validator's ledger directory.
@@ -60,9 +63,13 @@ impl HostedLocalnet {
         let mut command = Command::new(env::current_exe().context("cannot locate this executable")?);
         if let Some(spawn) = spawn {
             command.env_clear().envs(spawn.environment.iter().cloned());
-            command.env(PROGRAM_VARIABLE, &spawn.program).current_dir(&spawn.directory);
+            command
+                .env(PROGRAM_VARIABLE, &spawn.program)
+                .current_dir(&spawn.directory);
         }
-        command.args(["localnet", "--rpc-port=0", "--faults", "--quiet"]).env(UNSTAKED, unstaked.to_string());
+        command
+            .args(["localnet", "--rpc-port=0", "--faults", "--quiet"])
+            .env(UNSTAKED, unstaked.to_string());
         conceal::pass(&mut command, flags.words().into_iter().map(Into::into));
         Ok(command)
     }
@@ -71,12 +78,21 @@ impl HostedLocalnet {
     pub fn start(mut command: Command, layout: Layout, is_canceled: &dyn Fn() -> bool) -> anyhow::Result<Self> {
         directory::forget(&layout);
         let log = File::create(layout.log()).context("cannot create a temporary file; is the disk full?")?;
-        command.arg("--dir").arg(&layout.dir).stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
+        command
+            .arg("--dir")
+            .arg(&layout.dir)
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(log);
         // After Ctrl-C, the app may need the cluster to clean up.
         command.process_group(0);
         parent::end_with_parent(&mut command);
         let child = command.spawn().context("the localnet cannot be started")?;
-        let mut localnet = Self { layout: layout.clone(), _watchdog: Watchdog::guard(&child)?, child };
+        let mut localnet = Self {
+            layout: layout.clone(),
+            _watchdog: Watchdog::guard(&child)?,
+            child,
+        };
 
         await_ready(&layout, || {
             ensure!(!is_canceled(), "interrupted");

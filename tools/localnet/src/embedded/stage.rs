@@ -62,9 +62,17 @@ impl LocalStage {
         records: bool,
         interrupt: &Interrupt,
     ) -> anyhow::Result<Self> {
-        let sundog_scenario::Cluster { stakes, slot_ms, slots_per_epoch, regions, .. } = &scenario.cluster;
-        let flags =
-            format!("--faults --stakes={} --slot-ms={slot_ms} --slots-per-epoch={slots_per_epoch}", listed(stakes));
+        let sundog_scenario::Cluster {
+            stakes,
+            slot_ms,
+            slots_per_epoch,
+            regions,
+            ..
+        } = &scenario.cluster;
+        let flags = format!(
+            "--faults --stakes={} --slot-ms={slot_ms} --slots-per-epoch={slots_per_epoch}",
+            listed(stakes)
+        );
         let has_settings = write_node_settings(&localnet.layout, scenario)?;
         let placement = format!("--regions={}", listed(regions));
         let more = [
@@ -77,13 +85,25 @@ impl LocalStage {
         ];
         let cluster = localnet.start(&flags.split(' ').chain(more.into_iter().flatten()).collect::<Vec<_>>())?;
         let (layout, faucet) = (localnet.layout.clone(), files::read_keypair(&localnet.layout.faucet())?);
-        Self::new(layout, Owner::Localnet { _localnet: localnet }, cluster, faucet, interrupt)
+        Self::new(
+            layout,
+            Owner::Localnet { _localnet: localnet },
+            cluster,
+            faucet,
+            interrupt,
+        )
     }
 
     /// Plays on the cluster of the console in a directory, and heals it afterward. `payer` has the lamports.
     pub fn attach(layout: &Layout, payer: Keypair, interrupt: &Interrupt) -> anyhow::Result<Self> {
         let cluster = Cluster::read(&layout.cluster())?;
-        Self::new(layout.clone(), Owner::Engine(History::of(&cluster)?), cluster, payer, interrupt)
+        Self::new(
+            layout.clone(),
+            Owner::Engine(History::of(&cluster)?),
+            cluster,
+            payer,
+            interrupt,
+        )
     }
 
     fn new(
@@ -117,14 +137,23 @@ impl LocalStage {
     /// The last minutes for the page, ending with the rule that was broken if one was.
     /// It includes what the nodes know about the `named` transactions.
     pub fn recording(&self, broken: Option<String>, named: &[Signature]) -> anyhow::Result<Recording> {
-        recording::gather(control::page(&self.layout)?, Duration::ZERO, &self.interrupt, broken, named)
+        recording::gather(
+            control::page(&self.layout)?,
+            Duration::ZERO,
+            &self.interrupt,
+            broken,
+            named,
+        )
     }
 
     fn read_cluster(&mut self) -> anyhow::Result<()> {
         anyhow::ensure!(!self.interrupt.is_asked(), "the run was interrupted");
         let cluster = Cluster::read(&self.layout.cluster())?;
         let is_same = |number: usize| {
-            cluster.nodes.get(number).is_some_and(|node| node.identity == self.cluster.nodes[number].identity)
+            cluster
+                .nodes
+                .get(number)
+                .is_some_and(|node| node.identity == self.cluster.nodes[number].identity)
         };
         anyhow::ensure!(
             matches!(self.owner, Owner::Localnet { .. }) || (0..self.cluster.nodes.len()).all(is_same),
@@ -197,7 +226,9 @@ impl Drop for LocalStage {
             && has_faults()
             && let Err(error) = control::ask(&self.layout, &Request::Heal)
         {
-            sundog_terminal::tell(format_args!("warning: the scenario's faults may still be in place: {error:#}"));
+            sundog_terminal::tell(format_args!(
+                "warning: the scenario's faults may still be in place: {error:#}"
+            ));
         }
     }
 }
@@ -205,10 +236,13 @@ impl Drop for LocalStage {
 impl Stage for LocalStage {
     fn wait(&mut self, time: Duration) -> Result<Batch, Broken> {
         std::thread::sleep(time);
-        self.read_cluster().map_err(|error| Broken::new("the localnet runs", format!("{error:#}")))?;
+        self.read_cluster()
+            .map_err(|error| Broken::new("the localnet runs", format!("{error:#}")))?;
         let mut all = Batch::default();
         for node in &self.cluster.nodes {
-            all.about.members.push(Member::new(&node.identity.parse().unwrap_or_default(), node.stake));
+            all.about
+                .members
+                .push(Member::new(&node.identity.parse().unwrap_or_default(), node.stake));
         }
 
         // In turn, distant nodes would take longer than a slot.
@@ -219,7 +253,10 @@ impl Stage for LocalStage {
                 Vec::from_iter(nodes.map(|(place, (_, notes))| {
                     scope.spawn(move || cluster.awake(place).and_then(|_| notes.notes().ok()))
                 }));
-            asking.into_iter().map(|thread| thread.join().expect("asking does not panic").unwrap_or_default()).collect()
+            asking
+                .into_iter()
+                .map(|thread| thread.join().expect("asking does not panic").unwrap_or_default())
+                .collect()
         });
 
         for (place, Batch { mut notes, .. }) in batches.into_iter().enumerate() {
@@ -232,7 +269,11 @@ impl Stage for LocalStage {
     }
 
     fn first_slot(&self) -> u64 {
-        if let Owner::Engine(history) = &self.owner { history.slot } else { 0 }
+        if let Owner::Engine(history) = &self.owner {
+            history.slot
+        } else {
+            0
+        }
     }
 
     fn now(&self) -> Duration {
@@ -262,14 +303,27 @@ impl Stage for LocalStage {
 
     fn count(&mut self, node: usize, metric: &str, label: Option<&str>) -> Option<u64> {
         let url = &self.cluster.awake(node)?.metrics;
-        let count = self.nodes[node].0.get(url).map_or(Some(0), |page| scrape::count(&page, metric, label))?;
-        let earlier = if let Owner::Engine(history) = &self.owner { history.count(node, metric, label) } else { 0 };
+        let count = self.nodes[node]
+            .0
+            .get(url)
+            .map_or(Some(0), |page| scrape::count(&page, metric, label))?;
+        let earlier = if let Owner::Engine(history) = &self.owner {
+            history.count(node, metric, label)
+        } else {
+            0
+        };
         Some(count.saturating_sub(earlier))
     }
 
     fn rpc_p99(&self) -> Option<Duration> {
-        let slowest_first = self.calls.iter().rev().flat_map(|(ms, calls)| std::iter::repeat_n(*ms, *calls as usize));
-        slowest_first.map(Duration::from_millis).nth(self.calls.values().sum::<u64>() as usize / 100)
+        let slowest_first = self
+            .calls
+            .iter()
+            .rev()
+            .flat_map(|(ms, calls)| std::iter::repeat_n(*ms, *calls as usize));
+        slowest_first
+            .map(Duration::from_millis)
+            .nth(self.calls.values().sum::<u64>() as usize / 100)
     }
 
     fn faucet(&self) -> Keypair {
@@ -282,21 +336,34 @@ impl Stage for LocalStage {
     }
 
     fn height(&mut self, node: usize) -> Option<u64> {
-        self.call(node, |client| client.block_height(Commitment::Confirmed)).ok()
+        self.call(node, |client| client.block_height(Commitment::Confirmed))
+            .ok()
     }
 
     fn account(&mut self, node: usize, address: &Pubkey) -> Option<(u64, Vec<u8>)> {
-        let account = self.call(node, |client| client.account(address, Commitment::Confirmed)).ok()??;
+        let account = self
+            .call(node, |client| client.account(address, Commitment::Confirmed))
+            .ok()??;
         Some((account.lamports, account.data))
     }
 
     fn balance(&mut self, node: usize, address: &Pubkey) -> Option<u64> {
-        self.call(node, |client| client.balance(address, Commitment::Confirmed)).ok()
+        self.call(node, |client| client.balance(address, Commitment::Confirmed))
+            .ok()
     }
 
     fn scan(&mut self, node: usize, owner: &Pubkey) -> Option<Vec<(Pubkey, u64)>> {
-        let accounts = self.call(node, |client| client.program_accounts(owner, Commitment::Finalized, None)).ok()?;
-        Some(accounts.into_iter().map(|(address, account)| (address, account.lamports)).collect())
+        let accounts = self
+            .call(node, |client| {
+                client.program_accounts(owner, Commitment::Finalized, None)
+            })
+            .ok()?;
+        Some(
+            accounts
+                .into_iter()
+                .map(|(address, account)| (address, account.lamports))
+                .collect(),
+        )
     }
 
     fn statuses(&mut self, node: usize, signatures: &[Signature]) -> Option<Vec<Option<Level>>> {
@@ -316,8 +383,13 @@ impl Stage for LocalStage {
 
     fn send(&mut self, node: usize, transaction: &VersionedTransaction, how: Sending) -> Result<(), Refusal> {
         let bytes = sundog_types::transaction::encode_transaction(transaction);
-        let preflight = if how.skip_preflight { Preflight::Skip } else { Preflight::Confirmed };
-        self.call(node, |client| client.send_transaction(&bytes, preflight, how.retries)).map(drop)
+        let preflight = if how.skip_preflight {
+            Preflight::Skip
+        } else {
+            Preflight::Confirmed
+        };
+        self.call(node, |client| client.send_transaction(&bytes, preflight, how.retries))
+            .map(drop)
     }
 
     fn start_command(&mut self, name: &str, arguments: &[String]) -> Result<(), Refusal> {
@@ -335,7 +407,9 @@ impl Stage for LocalStage {
             let wallet = std::path::absolute(self.layout.faucet()).unwrap_or_else(|_| self.layout.faucet());
             environment.push(("ANCHOR_WALLET", wallet.display().to_string()));
         }
-        self.commands.start(name, arguments, &environment).map_err(|error| Refusal(format!("{error:#}")))
+        self.commands
+            .start(name, arguments, &environment)
+            .map_err(|error| Refusal(format!("{error:#}")))
     }
 
     fn stop_command(&mut self, name: &str) {

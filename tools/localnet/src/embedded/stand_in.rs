@@ -117,7 +117,12 @@ pub fn is_active() -> bool {
 pub fn start(args: &StartArgs, ledger: Option<&Path>, is_start_command: bool) -> anyhow::Result<()> {
     let (started, is_daemon) = (Instant::now(), args.wait.is_some() || is_start_command);
     let spawn = Spawn {
-        program: if ledger.is_some() { test_validator::NAME } else { SURFPOOL }.to_owned(),
+        program: if ledger.is_some() {
+            test_validator::NAME
+        } else {
+            SURFPOOL
+        }
+        .to_owned(),
         flags: args.given.clone(),
         directory: env::current_dir().context("the working directory does not exist")?,
         environment: env::vars_os().filter(|(name, _)| name != SOCKET).collect(),
@@ -132,7 +137,10 @@ pub fn start(args: &StartArgs, ledger: Option<&Path>, is_start_command: bool) ->
         if let Reply::Ready { rpc, websocket, node } = reply
             && !args.quiet
         {
-            say(format_args!("localnet ready after {:.1} s", started.elapsed().as_secs_f64()));
+            say(format_args!(
+                "localnet ready after {:.1} s",
+                started.elapsed().as_secs_f64()
+            ));
             let client = Client::new(node).as_app();
             match ledger {
                 Some(ledger) => agave_lines::opening(ledger.display()).into_iter().for_each(say),
@@ -141,7 +149,9 @@ pub fn start(args: &StartArgs, ledger: Option<&Path>, is_start_command: bool) ->
             }
             let repeats = ledger.is_some() && !is_daemon;
             if let Err(error) = announce(client, [rpc, websocket], repeats.then_some(started)) {
-                tell(format_args!("warning: the validator's addresses and status cannot be shown: {error:#}"));
+                tell(format_args!(
+                    "warning: the validator's addresses and status cannot be shown: {error:#}"
+                ));
             }
         }
         is_daemon
@@ -152,8 +162,15 @@ pub fn start(args: &StartArgs, ledger: Option<&Path>, is_start_command: bool) ->
 fn announce(client: Client, [rpc, websocket]: [&str; 2], started: Option<Instant>) -> anyhow::Result<()> {
     let overview = Overview::ask(&client)?;
     overview.lines(rpc, websocket).into_iter().for_each(say);
-    let Status { processed, confirmed, finalized, .. } = overview.status(&client, Duration::ZERO)?;
-    say(format_args!("Processed Slot: {processed} | Confirmed Slot: {confirmed} | Finalized Slot: {finalized}"));
+    let Status {
+        processed,
+        confirmed,
+        finalized,
+        ..
+    } = overview.status(&client, Duration::ZERO)?;
+    say(format_args!(
+        "Processed Slot: {processed} | Confirmed Slot: {confirmed} | Finalized Slot: {finalized}"
+    ));
 
     let Some(started) = started else { return Ok(()) };
     std::thread::Builder::new().name("status".into()).spawn(move || {
@@ -168,5 +185,9 @@ fn announce(client: Client, [rpc, websocket]: [&str; 2], started: Option<Instant
 
 /// Ends the clusters with this ledger, and waits for that.
 pub fn stop(ledger: Option<&Path>, port: Option<u16>) -> anyhow::Result<()> {
-    Request::Stop { ledger: ledger.map(std::path::absolute).transpose()?, port }.send(|_| false)
+    Request::Stop {
+        ledger: ledger.map(std::path::absolute).transpose()?,
+        port,
+    }
+    .send(|_| false)
 }

@@ -27,13 +27,28 @@ pub struct OwnLocalnet {
 impl OwnLocalnet {
     /// One that does not run yet: in a directory that stays, or else in a temporary one.
     pub fn new(directory: Option<&std::path::Path>) -> anyhow::Result<Self> {
-        let temporary = directory.is_none().then(|| tempfile::TempDir::with_prefix("sundog-")).transpose()?;
-        let layout =
-            Layout::new(directory.or(temporary.as_ref().map(tempfile::TempDir::path)).expect("one of the two"));
+        let temporary = directory
+            .is_none()
+            .then(|| tempfile::TempDir::with_prefix("sundog-"))
+            .transpose()?;
+        let layout = Layout::new(
+            directory
+                .or(temporary.as_ref().map(tempfile::TempDir::path))
+                .expect("one of the two"),
+        );
         if crate::console::control::answers(&layout) {
-            bail!("a localnet is already running in {}; use another directory", layout.shown());
+            bail!(
+                "a localnet is already running in {}; use another directory",
+                layout.shown()
+            );
         }
-        Ok(Self { layout, rpc_port: 0, child: None, watchdog: None, _temporary: temporary })
+        Ok(Self {
+            layout,
+            rpc_port: 0,
+            child: None,
+            watchdog: None,
+            _temporary: temporary,
+        })
     }
 
     /// Starts it with these flags, and waits until every node is ready by the localnet's own criterion.
@@ -62,13 +77,20 @@ impl OwnLocalnet {
 
     /// Gives it an order in the words of `sundog localnet`, and waits until that is done.
     pub fn order(&self, words: &[&str]) -> anyhow::Result<()> {
-        anyhow::ensure!(self.command().args(words).status()?.success(), "`{}` failed; see above", words.join(" "));
+        anyhow::ensure!(
+            self.command().args(words).status()?.success(),
+            "`{}` failed; see above",
+            words.join(" ")
+        );
         Ok(())
     }
 
     fn command(&self) -> Command {
         let mut command = Command::new(std::env::current_exe().unwrap_or_default());
-        command.args(["localnet", "--dir"]).arg(&self.layout.dir).stdout(Stdio::null());
+        command
+            .args(["localnet", "--dir"])
+            .arg(&self.layout.dir)
+            .stdout(Stdio::null());
         command
     }
 }
@@ -80,7 +102,9 @@ pub(super) fn await_ready(layout: &Layout, mut check: impl FnMut() -> anyhow::Re
         if continues(layout)
             && let Ok(cluster) = Cluster::read(&layout.cluster())
         {
-            let payer = files::read_keypair(&layout.dir.join(&cluster.faucet))?.pubkey().to_string();
+            let payer = files::read_keypair(&layout.dir.join(&cluster.faucet))?
+                .pubkey()
+                .to_string();
             if cluster.nodes.iter().all(|node| Client::new(&node.rpc).is_ready(&payer)) {
                 return Ok(cluster);
             }
@@ -88,7 +112,10 @@ pub(super) fn await_ready(layout: &Layout, mut check: impl FnMut() -> anyhow::Re
         check()?;
         std::thread::sleep(Duration::from_millis(20));
     }
-    bail!("the localnet was not ready within {} s; is the machine overloaded?", START_WAIT.as_secs())
+    bail!(
+        "the localnet was not ready within {} s; is the machine overloaded?",
+        START_WAIT.as_secs()
+    )
 }
 
 impl Drop for OwnLocalnet {

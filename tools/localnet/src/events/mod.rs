@@ -39,14 +39,18 @@ impl Event<'_> {
         // A single write keeps the line whole when a background localnet shares the file.
         let line = sundog_terminal::json::line(self) + "\n";
         if let Err(error) = file.write_all(line.as_bytes()) {
-            tell(format_args!("warning: cannot write to {VARIABLE} ({error}); check its disk"));
+            tell(format_args!(
+                "warning: cannot write to {VARIABLE} ({error}); check its disk"
+            ));
         }
     }
 }
 
 /// Opens the file, if the environment names one.
 pub fn open() -> anyhow::Result<()> {
-    let Some(path) = std::env::var_os(VARIABLE).filter(|path| !path.is_empty()) else { return Ok(()) };
+    let Some(path) = std::env::var_os(VARIABLE).filter(|path| !path.is_empty()) else {
+        return Ok(());
+    };
     let path = meant(Path::new(&path));
     let file = File::options().create(true).append(true).open(&path);
     let file = file.with_context(|| format!("cannot open {}; set {VARIABLE} to a writable file", path.display()))?;

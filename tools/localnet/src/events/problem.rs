@@ -65,7 +65,12 @@ pub struct Problem {
 
 impl Problem {
     pub(crate) const fn new(code: Code) -> Self {
-        Self { code, message: String::new(), remedy: None, parts: Vec::new() }
+        Self {
+            code,
+            message: String::new(),
+            remedy: None,
+            parts: Vec::new(),
+        }
     }
 
     /// A flag that was accepted but not applied. The message is the flag, followed by `rest`.
@@ -84,13 +89,20 @@ impl Problem {
             return Self::new(Code::Failed).text(format!("{error:#}"));
         };
 
-        let mut whole = Self { remedy: known.remedy.clone(), ..Self::new(known.code) };
+        let mut whole = Self {
+            remedy: known.remedy.clone(),
+            ..Self::new(known.code)
+        };
         for (depth, cause) in error.chain().enumerate() {
             if depth > 0 {
                 whole = whole.text(": ");
             }
             // The chain hides the type of a context, so only its text shows where it stands.
-            whole = if cause.to_string() == known.message { whole.append(known) } else { whole.text(cause) };
+            whole = if cause.to_string() == known.message {
+                whole.append(known)
+            } else {
+                whole.text(cause)
+            };
         }
         whole
     }
@@ -113,7 +125,9 @@ impl Problem {
             for usage in usages.iter().filter(|usage| usage.starts_with("--")) {
                 let quoted = format!("'{usage}'");
                 let text = if rest.contains(&quoted) { &quoted } else { usage };
-                let Some((before, after)) = rest.split_once(text) else { continue };
+                let Some((before, after)) = rest.split_once(text) else {
+                    continue;
+                };
                 let flag = usage.split([' ', '=', '[']).next().unwrap_or(usage);
                 problem = problem.text(before).flag_as(flag, text);
                 rest = after;
@@ -125,7 +139,10 @@ impl Problem {
     /// Writes its commands as the user `called` this program.
     #[must_use]
     pub fn reworded(self, called: &Invocation) -> Self {
-        let mut reworded = Self { remedy: self.remedy, ..Self::new(self.code) };
+        let mut reworded = Self {
+            remedy: self.remedy,
+            ..Self::new(self.code)
+        };
         for part in self.parts {
             reworded = reworded.part(called.reworded(&part.text), part.names);
         }
@@ -135,7 +152,10 @@ impl Problem {
     /// The same without the secret keys and control characters that a library's message may have brought along.
     #[must_use]
     pub fn scrubbed(self) -> Self {
-        let mut scrubbed = Self { remedy: self.remedy, ..Self::new(self.code) };
+        let mut scrubbed = Self {
+            remedy: self.remedy,
+            ..Self::new(self.code)
+        };
         for part in self.parts {
             scrubbed = scrubbed.part(scrub(&part.text), part.names);
         }
@@ -145,7 +165,10 @@ impl Problem {
     /// Names its flags as the user of a stand-in passes them.
     #[must_use]
     pub fn spelled_for(self, persona: Persona) -> Self {
-        let mut spelled = Self { remedy: self.remedy, ..Self::new(self.code) };
+        let mut spelled = Self {
+            remedy: self.remedy,
+            ..Self::new(self.code)
+        };
         for Part { text, names } in self.parts {
             let flag = Flag::named(&text).filter(|_| names.is_some());
             spelled = spelled.part(flag.map_or(text, |flag| persona.spell(flag)), names);
@@ -159,7 +182,10 @@ impl Problem {
 
     /// The command that stops the localnet.
     pub(crate) fn stop_command(self) -> Self {
-        self.part("`sundog localnet stop`".to_owned(), Some(Argument::Command(vec!["stop".to_owned()])))
+        self.part(
+            "`sundog localnet stop`".to_owned(),
+            Some(Argument::Command(vec!["stop".to_owned()])),
+        )
     }
 
     pub(crate) fn flag(self, flag: impl Display) -> Self {
@@ -182,7 +208,10 @@ impl Problem {
     /// Appends a command of `sundog localnet`.
     pub(crate) fn command(self, words: &[&dyn Display]) -> Self {
         let words = Vec::from_iter(words.iter().map(ToString::to_string));
-        self.part(format!("`sundog localnet {}`", words.join(" ")), Some(Argument::Command(words)))
+        self.part(
+            format!("`sundog localnet {}`", words.join(" ")),
+            Some(Argument::Command(words)),
+        )
     }
 
     /// Makes the flag or command that was just appended the remedy.
@@ -228,7 +257,10 @@ mod tests {
 
     #[test]
     fn an_event_has_a_code_a_remedy_and_the_parts_of_its_message() {
-        let problem = Problem::new(Code::NodeDown).text("try ").command(&[&"restart", &2]).fixes_it();
+        let problem = Problem::new(Code::NodeDown)
+            .text("try ")
+            .command(&[&"restart", &2])
+            .fixes_it();
         let expected = json!({
             "event": "error",
             "code": "node-down",
@@ -243,8 +275,10 @@ mod tests {
     #[test]
     fn a_problem_keeps_its_code_and_remedy_as_a_cause_and_as_a_context() {
         let known = Problem::new(Code::CannotResume).advise_reset();
-        for error in [anyhow!(known.clone()).context("outer"), anyhow!("inner").context(known.clone()).context("outer")]
-        {
+        for error in [
+            anyhow!(known.clone()).context("outer"),
+            anyhow!("inner").context(known.clone()).context("outer"),
+        ] {
             let whole = Problem::of(&error);
             assert_eq!((whole.code, &whole.remedy), (known.code, &known.remedy));
             assert_eq!(whole.message, format!("{error:#}"));
@@ -255,12 +289,17 @@ mod tests {
     #[test]
     fn text_that_looks_like_a_flag_is_not_taken_for_one() {
         let problem = Problem::of(&anyhow!("cannot read my --reset notes"));
-        assert_eq!((problem.code, problem.remedy, problem.parts.len()), (Code::Failed, None, 1));
+        assert_eq!(
+            (problem.code, problem.remedy, problem.parts.len()),
+            (Code::Failed, None, 1)
+        );
     }
 
     #[test]
     fn a_wrong_value_names_its_flag_and_leaves_out_the_usage() {
-        let error = sundog_terminal::invocation::parse::<StartArgs>(["--validators=99"]).err().unwrap();
+        let error = sundog_terminal::invocation::parse::<StartArgs>(["--validators=99"])
+            .err()
+            .unwrap();
         let problem = Problem::of_arguments(error);
         assert_eq!(problem.parts[1].names, Some(Argument::Flag("--validators".into())));
         assert_eq!(problem.message.lines().count(), 1, "{problem}");

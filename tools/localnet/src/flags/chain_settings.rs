@@ -74,7 +74,11 @@ pub struct SettingsArgs {
 
 /// Parses a limit. Scripts pass huge numbers to mean "unlimited", so those saturate.
 fn limit(text: &str) -> Result<u32, &'static str> {
-    let number: u64 = text.trim().replace('_', "").parse().map_err(|_| "expected an integer, such as 1400000")?;
+    let number: u64 = text
+        .trim()
+        .replace('_', "")
+        .parse()
+        .map_err(|_| "expected an integer, such as 1400000")?;
     Ok(u32::try_from(number).unwrap_or(u32::MAX))
 }
 
@@ -102,7 +106,8 @@ impl SettingsArgs {
     }
 
     fn reads_latest(&self, has_cheatcodes: bool) -> bool {
-        self.reads.map_or(has_cheatcodes && self.instant, |reads| reads == Reads::Latest)
+        self.reads
+            .map_or(has_cheatcodes && self.instant, |reads| reads == Reads::Latest)
     }
 
     /// Refuses flags that a new chain cannot honor.
@@ -119,7 +124,9 @@ impl SettingsArgs {
         );
         ensure!(
             reads_latest || !self.confirm_sends,
-            Problem::invalid("--confirm-sends", " needs ").flag("--cheatcodes").text(" and --reads latest")
+            Problem::invalid("--confirm-sends", " needs ")
+                .flag("--cheatcodes")
+                .text(" and --reads latest")
         );
         ensure!(
             (reads_latest && self.instant) || !self.pace_confirmations,
@@ -161,24 +168,55 @@ impl SettingsArgs {
     pub fn unmet(&self, kept: ChainSettings) -> impl Iterator<Item = String> {
         let differs = |asked: Option<u32>, kept| asked.is_some() && asked != kept;
         let flags = [
-            ("--clock", self.clock.is_some_and(|rule| (rule == ClockRule::Wall) != kept.clock_catches_up)),
-            ("--blockhash-blocks", self.blockhash_blocks.is_some() && self.blockhash_blocks != kept.blockhash_blocks),
+            (
+                "--clock",
+                self.clock
+                    .is_some_and(|rule| (rule == ClockRule::Wall) != kept.clock_catches_up),
+            ),
+            (
+                "--blockhash-blocks",
+                self.blockhash_blocks.is_some() && self.blockhash_blocks != kept.blockhash_blocks,
+            ),
             ("--instant", self.instant && !kept.instant),
-            ("--reads", self.reads.is_some_and(|reads| (reads == Reads::Latest) != kept.reads_latest)),
+            (
+                "--reads",
+                self.reads
+                    .is_some_and(|reads| (reads == Reads::Latest) != kept.reads_latest),
+            ),
             ("--confirm-sends", self.confirm_sends && !kept.confirms_sends),
-            ("--skip-signature-verification", self.skip_signature_verification && !kept.skips_signatures),
-            ("--pace-confirmations", self.pace_confirmations && !kept.paces_confirmations),
-            ("--disable-instruction-profiling", self.disable_instruction_profiling && !kept.skips_instruction_profiles),
-            ("--compute-unit-limit", differs(self.compute_unit_limit, kept.compute_unit_limit)),
-            ("--log-messages-bytes-limit", differs(self.log_messages_bytes_limit, kept.log_messages_bytes_limit)),
+            (
+                "--skip-signature-verification",
+                self.skip_signature_verification && !kept.skips_signatures,
+            ),
+            (
+                "--pace-confirmations",
+                self.pace_confirmations && !kept.paces_confirmations,
+            ),
+            (
+                "--disable-instruction-profiling",
+                self.disable_instruction_profiling && !kept.skips_instruction_profiles,
+            ),
+            (
+                "--compute-unit-limit",
+                differs(self.compute_unit_limit, kept.compute_unit_limit),
+            ),
+            (
+                "--log-messages-bytes-limit",
+                differs(self.log_messages_bytes_limit, kept.log_messages_bytes_limit),
+            ),
         ];
-        flags.into_iter().filter(|(_, is_unmet)| *is_unmet).map(|(flag, _)| flag.to_owned())
+        flags
+            .into_iter()
+            .filter(|(_, is_unmet)| *is_unmet)
+            .map(|(flag, _)| flag.to_owned())
     }
 }
 
 /// Adds the settings to the accounts of a new genesis.
 pub fn store(settings: ChainSettings, brought: &mut Brought) {
-    brought.accounts.extend(settings.to_account().map(|account| (ChainSettings::ADDRESS, account)));
+    brought
+        .accounts
+        .extend(settings.to_account().map(|account| (ChainSettings::ADDRESS, account)));
 }
 
 /// The hashes per tick of a chain whose leaders make a slot's ticks at once. `None` for other chains.

@@ -15,10 +15,13 @@ const CLUSTERS: [(&str, &str, &str); 4] = [
 
 /// The URL that a flag's value stands for, which may name an environment variable.
 pub(crate) fn resolved(given: &str) -> anyhow::Result<String> {
-    let Some(name) = given.trim().strip_prefix(ENV_PREFIX) else { return Ok(located(given)) };
+    let Some(name) = given.trim().strip_prefix(ENV_PREFIX) else {
+        return Ok(located(given));
+    };
     let url = std::env::var(name).ok().filter(|url| !url.trim().is_empty());
     // A mistyped value may be a key, so it is not quoted.
-    url.map(|url| located(&url)).context("the environment variable that --url names is not set; export it")
+    url.map(|url| located(&url))
+        .context("the environment variable that --url names is not set; export it")
 }
 
 /// The URL that a name or an address without `http://` stands for.

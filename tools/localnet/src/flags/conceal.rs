@@ -16,7 +16,10 @@ pub fn pass_arguments(command: &mut Command) {
 /// Whether a URL flag names a variable that the user has set, which a later command may have too.
 pub(crate) fn is_users_variable(value: &str) -> bool {
     let name = value.trim().strip_prefix(ENV_PREFIX);
-    name.is_some_and(|name| name.strip_prefix(PASSED_PREFIX).is_none_or(|index| index.parse::<usize>().is_err()))
+    name.is_some_and(|name| {
+        name.strip_prefix(PASSED_PREFIX)
+            .is_none_or(|index| index.parse::<usize>().is_err())
+    })
 }
 
 /// Gives a command these arguments, with their URLs in its environment.
@@ -25,12 +28,18 @@ pub fn pass(command: &mut Command, arguments: impl Iterator<Item = OsString>) {
     let mut follows_flag = false;
     for (index, argument) in arguments.enumerate() {
         let text = argument.to_str().unwrap_or_default();
-        let url = if follows_flag { Some(text) } else { attached_url(text, &secret_flags) };
+        let url = if follows_flag {
+            Some(text)
+        } else {
+            attached_url(text, &secret_flags)
+        };
         follows_flag = !follows_flag && url == Some("");
         match url.filter(|url| !url.is_empty() && !url.starts_with(ENV_PREFIX)) {
             Some(url) => {
                 let name = format!("{PASSED_PREFIX}{index}");
-                command.arg(format!("{}{ENV_PREFIX}{name}", &text[..text.len() - url.len()])).env(name, url);
+                command
+                    .arg(format!("{}{ENV_PREFIX}{name}", &text[..text.len() - url.len()]))
+                    .env(name, url);
             }
             None => {
                 command.arg(&argument);
@@ -52,9 +61,17 @@ fn attached_url<'a>(word: &'a str, secret_flags: &[String]) -> Option<&'a str> {
 /// Every long name of the options that may hold a secret. Their short name is `-u`.
 fn secret_flags() -> Vec<String> {
     let mut names = Vec::new();
-    for (flag, arg) in StartArgs::arguments().iter().filter(|(flag, _)| flag.row().value == Value::Secret) {
+    for (flag, arg) in StartArgs::arguments()
+        .iter()
+        .filter(|(flag, _)| flag.row().value == Value::Secret)
+    {
         names.extend([flag.to_string(), Persona::Surfpool.spell(*flag)]);
-        names.extend(arg.get_all_aliases().into_iter().flatten().map(|alias| format!("--{alias}")));
+        names.extend(
+            arg.get_all_aliases()
+                .into_iter()
+                .flatten()
+                .map(|alias| format!("--{alias}")),
+        );
     }
     names
 }
@@ -69,12 +86,20 @@ mod tests {
             "--fork KEY --url=KEY -u KEY -ruKEY --rpc-url KEY --fork-cache file --fork env:MINE -lup --clone-from KEY";
         let mut command = Command::new("sundog");
         pass(&mut command, line.split(' ').map(OsString::from));
-        let shown: Vec<_> =
-            command.get_args().map(|word| word.to_string_lossy().replace("env:SUNDOG_URL_", "$")).collect();
+        let shown: Vec<_> = command
+            .get_args()
+            .map(|word| word.to_string_lossy().replace("env:SUNDOG_URL_", "$"))
+            .collect();
         assert_eq!(
             shown.join(" "),
             "--fork $1 --url=$2 -u $4 -ru$5 --rpc-url $7 --fork-cache file --fork env:MINE -lup --clone-from $14"
         );
-        assert_eq!(command.get_envs().filter(|(_, value)| value.is_some_and(|value| value == "KEY")).count(), 6);
+        assert_eq!(
+            command
+                .get_envs()
+                .filter(|(_, value)| value.is_some_and(|value| value == "KEY"))
+                .count(),
+            6
+        );
     }
 }

@@ -32,7 +32,9 @@ impl Environment {
         for (name, value) in env::vars_os() {
             variables.insert(name.display().to_string(), value.to_string_lossy().trim().to_owned());
         }
-        let is_container = ["/.dockerenv", "/run/.containerenv"].iter().any(|marker| Path::new(marker).exists())
+        let is_container = ["/.dockerenv", "/run/.containerenv"]
+            .iter()
+            .any(|marker| Path::new(marker).exists())
             || variables.contains_key("KUBERNETES_SERVICE_HOST");
         variables.retain(|name, value| name.starts_with(PREFIX) && !value.is_empty());
 
@@ -49,18 +51,24 @@ impl Environment {
     pub(crate) fn complete(&self, mut args: StartArgs) -> anyhow::Result<StartArgs> {
         for flag in args.given.flags() {
             let name = flag.row().name;
-            ensure!(args.keeps(flag), "{flag} conflicts with --forget {name}; pass only one of the two");
+            ensure!(
+                args.keeps(flag),
+                "{flag} conflicts with --forget {name}; pass only one of the two"
+            );
         }
 
         let file = self.settings_file().unwrap_or_default();
         for flag in Flag::all() {
-            let Some(variable) = flag.row().variable.filter(|_| !args.given.sets(flag)) else { continue };
+            let Some(variable) = flag.row().variable.filter(|_| !args.given.sets(flag)) else {
+                continue;
+            };
             let key = variable[PREFIX.len()..].to_lowercase().replace('_', "-");
             let (source, value) = match (self.variables.get(variable), file.get(&key)) {
                 (Some(value), _) => (variable, value.clone()),
-                (None, Some(value)) => {
-                    ("SUNDOG_CONFIG", value.as_str().map_or_else(|| value.to_string(), str::to_owned))
-                }
+                (None, Some(value)) => (
+                    "SUNDOG_CONFIG",
+                    value.as_str().map_or_else(|| value.to_string(), str::to_owned),
+                ),
                 (None, None) => continue,
             };
             let parsed = parse([format!("{flag}={value}")]).map_err(Problem::of_arguments);
@@ -71,11 +79,18 @@ impl Environment {
 
     /// The nodes report a file that they cannot read.
     fn settings_file(&self) -> Option<toml::Table> {
-        files::read_text(Path::new(self.variables.get("SUNDOG_CONFIG")?)).ok()?.text.parse().ok()
+        files::read_text(Path::new(self.variables.get("SUNDOG_CONFIG")?))
+            .ok()?
+            .text
+            .parse()
+            .ok()
     }
 }
 
 /// The variable that sets the same as a flag of `sundog validator`.
 pub(crate) fn variable_of(node_flag: &str) -> String {
-    format!("{PREFIX}{}", node_flag.trim_start_matches('-').to_uppercase().replace('-', "_"))
+    format!(
+        "{PREFIX}{}",
+        node_flag.trim_start_matches('-').to_uppercase().replace('-', "_")
+    )
 }

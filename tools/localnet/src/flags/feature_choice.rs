@@ -91,7 +91,10 @@ fn addresses(texts: &BTreeSet<String>) -> impl Iterator<Item = Address> {
 impl FeatureArgs {
     /// What the flags choose under these rules. What they leave open is taken from `kept`.
     pub fn choice(&self, rules: Rules, kept: Option<&FeatureChoice>) -> anyhow::Result<FeatureChoice> {
-        ensure!(!self.rotor, "Rotor is not supported; omit --rotor, and Alpenglow uses Turbine, as in Agave 4.4");
+        ensure!(
+            !self.rotor,
+            "Rotor is not supported; omit --rotor, and Alpenglow uses Turbine, as in Agave 4.4"
+        );
         ensure!(
             !self.alpenglow || rules != Rules::V3_1,
             Problem::invalid("--alpenglow", " needs the 4.4 rules; omit ")
@@ -100,7 +103,11 @@ impl FeatureArgs {
         );
         let resolved = |texts: &[String], kept: Option<&BTreeSet<String>>| match kept.filter(|_| texts.is_empty()) {
             Some(kept) => kept.clone(),
-            None => texts.iter().flat_map(|text| gate_address(text, rules)).map(|id| id.to_string()).collect(),
+            None => texts
+                .iter()
+                .flat_map(|text| gate_address(text, rules))
+                .map(|id| id.to_string())
+                .collect(),
         };
         let mut choice = FeatureChoice {
             rules,
@@ -108,7 +115,9 @@ impl FeatureArgs {
             activated: resolved(&self.activated, kept.map(|kept| &kept.activated)),
             deactivated: resolved(&self.deactivated, kept.map(|kept| &kept.deactivated)),
         };
-        choice.activated.extend(self.alpenglow.then(|| ALPENGLOW_GATE.to_string()));
+        choice
+            .activated
+            .extend(self.alpenglow.then(|| ALPENGLOW_GATE.to_string()));
         ensure!(
             !choice.is_alpenglow() || !choice.deactivated.contains(&ALPENGLOW_GATE.to_string()),
             "the feature gate alpenglow is both activated and deactivated; pass only one of the two"
@@ -143,7 +152,10 @@ impl FeatureArgs {
                 }
                 Some(_) => return None,
             };
-            Some(events::warning(&Problem::ignored("--deactivate-feature", format!(" {text} has no effect: {why}"))))
+            Some(events::warning(&Problem::ignored(
+                "--deactivate-feature",
+                format!(" {text} has no effect: {why}"),
+            )))
         })
     }
 }
@@ -151,7 +163,11 @@ impl FeatureArgs {
 impl FeatureChoice {
     /// The chain's consensus protocol.
     pub fn consensus(&self) -> ConsensusKind {
-        if self.is_alpenglow() { ConsensusKind::Alpenglow } else { ConsensusKind::Tower }
+        if self.is_alpenglow() {
+            ConsensusKind::Alpenglow
+        } else {
+            ConsensusKind::Tower
+        }
     }
 
     /// Whether the chain runs Alpenglow instead of Tower BFT.
@@ -222,7 +238,11 @@ impl FeatureChoice {
         rules.lamports_per_byte = brought.lamports_per_byte.or(self.lamports_per_byte());
         if self.like.is_some() {
             // The gates would cut a longer slot time that the user asked for.
-            rules.activated.extend(slot_time_gates().filter(|(_, time)| slot <= *time).map(|(gate, _)| gate));
+            rules.activated.extend(
+                slot_time_gates()
+                    .filter(|(_, time)| slot <= *time)
+                    .map(|(gate, _)| gate),
+            );
             if rules.lamports_per_byte == Some(MAINNET_LAMPORTS_PER_BYTE) {
                 rules.activated.insert(MAINNET_RENT_GATE);
             }
@@ -243,14 +263,23 @@ impl FeatureChoice {
 
 impl fmt::Display for FeatureChoice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "rules {}{}", self.rules, if self.like.is_some() { " like mainnet" } else { "" })?;
+        write!(
+            f,
+            "rules {}{}",
+            self.rules,
+            if self.like.is_some() { " like mainnet" } else { "" }
+        )?;
         let mut activated = self.activated.clone();
         if activated.remove(&ALPENGLOW_GATE.to_string()) {
             f.write_str(" with Alpenglow")?;
         }
         for (state, gates) in [("activated", &activated), ("deactivated", &self.deactivated)] {
             if !gates.is_empty() {
-                write!(f, ", {state} feature gates {}", Vec::from_iter(gates.iter().cloned()).join(", "))?;
+                write!(
+                    f,
+                    ", {state} feature gates {}",
+                    Vec::from_iter(gates.iter().cloned()).join(", ")
+                )?;
             }
         }
         Ok(())
@@ -263,7 +292,8 @@ mod tests {
 
     fn choice(line: &[&str]) -> Result<FeatureChoice, String> {
         let args: FeatureArgs = sundog_terminal::invocation::parse(line).map_err(|error| error.to_string())?;
-        args.choice(args.rules.unwrap_or_default(), None).map_err(|error| error.to_string())
+        args.choice(args.rules.unwrap_or_default(), None)
+            .map_err(|error| error.to_string())
     }
 
     fn activates(line: &[&str], slot_ms: u64, name: &str) -> bool {
@@ -278,8 +308,16 @@ mod tests {
         assert_ne!(gate_address(moved, Rules::V3_1), gate_address(moved, Rules::V4_4));
         assert!(!activates(&[], 400, moved) && activates(&["--activate-feature", moved], 400, moved));
         assert!(activates(&["--rules", "3.1"], 400, moved));
-        assert!(!activates(&["--rules", "3.1", "--deactivate-feature", moved], 400, moved));
-        assert!(activates(&["--deactivate-feature", "validator_admission_ticket"], 400, "validator_admission_ticket"));
+        assert!(!activates(
+            &["--rules", "3.1", "--deactivate-feature", moved],
+            400,
+            moved
+        ));
+        assert!(activates(
+            &["--deactivate-feature", "validator_admission_ticket"],
+            400,
+            "validator_admission_ticket"
+        ));
     }
 
     #[test]
@@ -291,7 +329,11 @@ mod tests {
         assert!(
             activates(&like, 300, "reduce_slot_time_to_300ms") && !activates(&like, 300, "reduce_slot_time_to_250ms")
         );
-        let sleeps = |ms| choice(&like).expect("a choice").takes_mainnet_hash_rate(Duration::from_millis(ms));
+        let sleeps = |ms| {
+            choice(&like)
+                .expect("a choice")
+                .takes_mainnet_hash_rate(Duration::from_millis(ms))
+        };
         assert_eq!([100, 200, 400].map(sleeps), [false, true, false]);
     }
 
@@ -299,22 +341,44 @@ mod tests {
     fn what_cannot_be_honored_is_refused_by_name() {
         let sha = "enable_sha512_syscall";
         for (line, said) in [
-            (&["--activate-feature", "block_revenue_sharing"][..], "block_revenue_sharing: Sundog does not support"),
-            (&["--activate-feature", "enable_sha512_sycall"], "did you mean enable_sha512_syscall?"),
+            (
+                &["--activate-feature", "block_revenue_sharing"][..],
+                "block_revenue_sharing: Sundog does not support",
+            ),
+            (
+                &["--activate-feature", "enable_sha512_sycall"],
+                "did you mean enable_sha512_syscall?",
+            ),
             (&["--activate-feature", sha, "--rules", "3.1"], "Agave 3.1 has no such"),
-            (&["--activate-feature", sha, "--deactivate-feature", sha], "both activated and deactivated"),
+            (
+                &["--activate-feature", sha, "--deactivate-feature", sha],
+                "both activated and deactivated",
+            ),
             (&["--like", "mainnet", "--rules", "3.1"], "--like needs"),
             (&["--rules", "4.2"], "3.1 and 4.4"),
             (&["--alpenglow", "--rotor"], "Rotor is not supported"),
-            (&["--alpenglow", "--deactivate-feature", "alpenglow"], "both activated and deactivated"),
-            (&["--activate-feature", "alpenglow_fast_leader_handover"], "does not support it"),
+            (
+                &["--alpenglow", "--deactivate-feature", "alpenglow"],
+                "both activated and deactivated",
+            ),
+            (
+                &["--activate-feature", "alpenglow_fast_leader_handover"],
+                "does not support it",
+            ),
         ] {
-            assert!(choice(line).is_err_and(|why| why.contains(said)), "{line:?}: {:?}", choice(line));
+            assert!(
+                choice(line).is_err_and(|why| why.contains(said)),
+                "{line:?}: {:?}",
+                choice(line)
+            );
         }
     }
 
     #[test]
     fn a_plan_from_before_there_were_rules_has_those_of_3_1() {
-        assert_eq!(serde_json::from_str::<FeatureChoice>("{}").expect("a choice").rules, Rules::V3_1);
+        assert_eq!(
+            serde_json::from_str::<FeatureChoice>("{}").expect("a choice").rules,
+            Rules::V3_1
+        );
     }
 }

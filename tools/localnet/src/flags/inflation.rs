@@ -9,10 +9,18 @@ use crate::{
 use sundog_runtime::genesis::Inflation;
 
 /// Agave's default, which its test validator keeps.
-const TEST_VALIDATOR: Inflation = Inflation { foundation: 0.05, foundation_term: 7.0, ..Inflation::FULL };
+const TEST_VALIDATOR: Inflation = Inflation {
+    foundation: 0.05,
+    foundation_term: 7.0,
+    ..Inflation::FULL
+};
 
 const fn fixed(rate: f64) -> Inflation {
-    Inflation { initial: rate, terminal: rate, ..Inflation::PICO }
+    Inflation {
+        initial: rate,
+        terminal: rate,
+        ..Inflation::PICO
+    }
 }
 
 /// What a new plan records without `--inflation`.
@@ -27,7 +35,10 @@ pub(crate) fn default_kind(args: &StartArgs) -> InflationKind {
 /// The rates of a new genesis, unless they are those of the plan's kind.
 pub(crate) fn custom_rates(args: &StartArgs, notify: &dyn Fn(&str)) -> Option<Inflation> {
     if args.inflation.is_none() {
-        return args.inflation_fixed.map(fixed).or((args.persona == Persona::TestValidator).then_some(TEST_VALIDATOR));
+        return args
+            .inflation_fixed
+            .map(fixed)
+            .or((args.persona == Persona::TestValidator).then_some(TEST_VALIDATOR));
     }
     if args.inflation_fixed.is_some() {
         let why = " has no effect with --inflation; pass only one of the two";
@@ -41,5 +52,7 @@ pub(crate) fn unmet(args: &StartArgs, planned: InflationKind, rates: &Inflation)
     if args.inflation == Some(planned) && planned.rates() != *rates {
         return Some("--inflation".to_owned());
     }
-    args.inflation_fixed.filter(|rate| fixed(*rate) != *rates).map(|_| "--inflation-fixed".to_owned())
+    args.inflation_fixed
+        .filter(|rate| fixed(*rate) != *rates)
+        .map(|_| "--inflation-fixed".to_owned())
 }

@@ -29,7 +29,9 @@ pub struct LikenessArgs {
 }
 
 fn hash(text: &str) -> Result<Hash, &'static str> {
-    text.trim().parse().map_err(|_| "expected 32 bytes in base58, as `solana genesis-hash` prints")
+    text.trim()
+        .parse()
+        .map_err(|_| "expected 32 bytes in base58, as `solana genesis-hash` prints")
 }
 
 impl LikenessArgs {
@@ -38,10 +40,20 @@ impl LikenessArgs {
         let rent = rent_of(genesis);
         let alias = genesis.accounts.get(&genesis_alias::ADDRESS);
         let flags = [
-            ("--lamports-per-byte", self.lamports_per_byte.is_some_and(|asked| asked != rent)),
-            ("--genesis-hash", self.genesis_hash.is_some_and(|asked| alias != Some(&alias_account(asked)))),
+            (
+                "--lamports-per-byte",
+                self.lamports_per_byte.is_some_and(|asked| asked != rent),
+            ),
+            (
+                "--genesis-hash",
+                self.genesis_hash
+                    .is_some_and(|asked| alias != Some(&alias_account(asked))),
+            ),
         ];
-        flags.into_iter().filter(|(_, is_unmet)| *is_unmet).map(|(flag, _)| flag.to_owned())
+        flags
+            .into_iter()
+            .filter(|(_, is_unmet)| *is_unmet)
+            .map(|(flag, _)| flag.to_owned())
     }
 }
 
@@ -65,11 +77,19 @@ impl Like {
 impl FlagLine {
     /// Whether `--rules` is absent or names the default.
     pub fn has_default_rules(&self) -> bool {
-        self.values(Flag::Rules).iter().all(|text| text.parse() == Ok(Rules::default()))
+        self.values(Flag::Rules)
+            .iter()
+            .all(|text| text.parse() == Ok(Rules::default()))
     }
 }
 
 pub(crate) fn alias_account(hash: Hash) -> Account {
     let data = hash.to_bytes().to_vec();
-    Account { lamports: minimum_lamports(data.len()), data, owner: sysvar::ID, executable: false, rent_epoch: u64::MAX }
+    Account {
+        lamports: minimum_lamports(data.len()),
+        data,
+        owner: sysvar::ID,
+        executable: false,
+        rent_epoch: u64::MAX,
+    }
 }

@@ -67,13 +67,18 @@ impl FlagLine {
     /// The values of all occurrences of an option.
     pub(crate) fn values(&self, flag: Flag) -> Vec<&str> {
         let occurrences = self.0.iter().filter(|occurrence| occurrence.flag() == Some(flag));
-        occurrences.flat_map(|occurrence| &occurrence.values).map(String::as_str).collect()
+        occurrences
+            .flat_map(|occurrence| &occurrence.values)
+            .map(String::as_str)
+            .collect()
     }
 
     /// The fingerprints of the options that `counts` accepts.
     pub(crate) fn fingerprints(&self, counts: impl Fn(Flag) -> bool) -> Fingerprints {
         let flags = self.flags().filter(|flag| counts(*flag));
-        flags.map(|flag| (flag.to_string(), fingerprint(flag, &self.values(flag)))).collect()
+        flags
+            .map(|flag| (flag.to_string(), fingerprint(flag, &self.values(flag))))
+            .collect()
     }
 
     pub fn has(&self, name: &str) -> bool {
@@ -86,7 +91,10 @@ impl FlagLine {
 
     pub fn set(&mut self, name: &str, value: u64) {
         self.remove(&[name]);
-        self.0.push(Occurrence { name: name.to_owned(), values: vec![value.to_string()] });
+        self.0.push(Occurrence {
+            name: name.to_owned(),
+            values: vec![value.to_string()],
+        });
     }
 
     pub fn words(&self) -> Vec<String> {
@@ -146,13 +154,20 @@ pub(crate) fn fingerprint(flag: Flag, values: &[&str]) -> String {
 
 /// A value of `--conditions` that means the same from any working directory.
 pub(crate) fn profile_name(given: &str) -> String {
-    if is_built_in(given) { given.to_owned() } else { absolute(Path::new(given)) }
+    if is_built_in(given) {
+        given.to_owned()
+    } else {
+        absolute(Path::new(given))
+    }
 }
 
 /// A path that means the same from any working directory.
 pub(crate) fn absolute(path: &Path) -> String {
     let path = meant(path);
-    std::path::absolute(&path).unwrap_or(path).to_string_lossy().into_owned()
+    std::path::absolute(&path)
+        .unwrap_or(path)
+        .to_string_lossy()
+        .into_owned()
 }
 
 pub(crate) fn is_built_in(profile: &str) -> bool {

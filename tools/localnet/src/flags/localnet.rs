@@ -24,7 +24,14 @@ pub struct StartArgs {
     ///
     /// Under the name `solana-test-validator`, the default is ./test-ledger. Commands for a running localnet also look
     /// in the directories above. The test validator's --ledger means the same.
-    #[arg(long, short = 'l', alias = "ledger", value_name = "DIR", global = true, display_order = 0)]
+    #[arg(
+        long,
+        short = 'l',
+        alias = "ledger",
+        value_name = "DIR",
+        global = true,
+        display_order = 0
+    )]
     pub dir: Option<PathBuf>,
     /// Number of validators, up to 64. Default: 3.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=64))]
@@ -192,15 +199,22 @@ impl StartArgs {
         let mut arguments = Vec::new();
         for arg in Self::augment_args(Command::new("localnet")).get_arguments() {
             let flag = arg.get_long().and_then(Flag::named);
-            arguments
-                .push((flag.unwrap_or_else(|| panic!("`{}` needs a row in the table", arg.get_id())), arg.clone()));
+            arguments.push((
+                flag.unwrap_or_else(|| panic!("`{}` needs a row in the table", arg.get_id())),
+                arg.clone(),
+            ));
         }
         arguments
     }
 
     /// The localnet's files. A start never searches for them, so that `--reset` cannot erase an enclosing project's.
     pub fn layout(&self) -> Layout {
-        Layout::new(&self.dir.as_deref().map_or_else(|| self.persona.default_dir().to_owned(), meant))
+        Layout::new(
+            &self
+                .dir
+                .as_deref()
+                .map_or_else(|| self.persona.default_dir().to_owned(), meant),
+        )
     }
 
     /// How hints must name this localnet.

@@ -8,10 +8,22 @@ use clap::{Arg, ArgAction};
 pub(super) fn arguments() -> Vec<Arg> {
     let mut arguments = Vec::new();
     for flag in Flag::all() {
-        let Value::Unused(fewest, most, _) = flag.row().value else { continue };
-        let action = if most == 0 { ArgAction::SetTrue } else { ArgAction::Append };
+        let Value::Unused(fewest, most, _) = flag.row().value else {
+            continue;
+        };
+        let action = if most == 0 {
+            ArgAction::SetTrue
+        } else {
+            ArgAction::Append
+        };
         let name = flag.row().name;
-        arguments.push(Arg::new(name).long(name).hide(true).action(action).num_args(fewest..=most));
+        arguments.push(
+            Arg::new(name)
+                .long(name)
+                .hide(true)
+                .action(action)
+                .num_args(fewest..=most),
+        );
     }
     arguments
 }
@@ -27,10 +39,18 @@ pub fn warnings(given: &FlagLine) -> Vec<String> {
 
     if given.sets(Flag::Url) && !given.flags().any(|flag| flag.row().value == Value::Cloned) {
         let problem = Problem::ignored(Flag::Url, " has no effect without --clone or a similar flag; ");
-        problems.push(problem.flag(Flag::Fork).fixes_it().text(" URL fetches accounts on demand"));
+        problems.push(
+            problem
+                .flag(Flag::Fork)
+                .fixes_it()
+                .text(" URL fetches accounts on demand"),
+        );
     }
     if given.sets(Flag::Config) && given.sets(Flag::Mint) {
-        problems.push(Problem::ignored(Flag::Config, " has no effect with --mint, which names the wallet to fund"));
+        problems.push(Problem::ignored(
+            Flag::Config,
+            " has no effect with --mint, which names the wallet to fund",
+        ));
     }
     if given.sets(Flag::Log) && given.sets(Flag::Awaited) {
         let why = " has no effect in the background; `sundog localnet logs 0` prints the log";

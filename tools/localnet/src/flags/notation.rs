@@ -7,7 +7,9 @@ use sundog_types::Sol;
 pub(crate) fn host(text: &str) -> Result<IpAddr, String> {
     match text.trim() {
         "localhost" => Ok(Ipv4Addr::LOCALHOST.into()),
-        other => other.parse().map_err(|_| "it is not an IP address; use one such as 127.0.0.1 or 0.0.0.0".into()),
+        other => other
+            .parse()
+            .map_err(|_| "it is not an IP address; use one such as 127.0.0.1 or 0.0.0.0".into()),
     }
 }
 
@@ -72,7 +74,14 @@ mod tests {
 
     #[test]
     fn stakes_are_taken_as_people_write_them() {
-        for text in ["1000,600", "1000, 600", "1000 600", "1_000;600", "1000 SOL, 600 sol", "1000.0,600,"] {
+        for text in [
+            "1000,600",
+            "1000, 600",
+            "1000 600",
+            "1_000;600",
+            "1000 SOL, 600 sol",
+            "1000.0,600,",
+        ] {
             assert_eq!(stakes(&words(text)), Ok(vec![1_000, 600]), "{text}");
         }
         for (text, says) in [
@@ -83,7 +92,11 @@ mod tests {
             ("-5", "`-5` is not an amount of SOL"),
             ("99999999999999999999", "more SOL than"),
         ] {
-            assert!(stakes(&words(text)).is_err_and(|why| why.contains(says)), "{text}: {:?}", stakes(&words(text)));
+            assert!(
+                stakes(&words(text)).is_err_and(|why| why.contains(says)),
+                "{text}: {:?}",
+                stakes(&words(text))
+            );
         }
     }
 }

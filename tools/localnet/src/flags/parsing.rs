@@ -28,9 +28,13 @@ impl FromArgMatches for FlagLine {
             }
 
             for values in matches.get_raw_occurrences(id).into_iter().flatten() {
-                let values =
-                    values.filter(|_| arg.get_action().takes_values()).map(|value| value.display().to_string());
-                line.0.push(Occurrence { name: flag.row().name.to_owned(), values: values.collect() });
+                let values = values
+                    .filter(|_| arg.get_action().takes_values())
+                    .map(|value| value.display().to_string());
+                line.0.push(Occurrence {
+                    name: flag.row().name.to_owned(),
+                    values: values.collect(),
+                });
             }
         }
         Ok(line)

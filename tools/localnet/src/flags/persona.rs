@@ -34,7 +34,11 @@ impl Persona {
 
     /// The localnet's directory without `--dir`.
     pub fn default_dir(self) -> &'static Path {
-        Path::new(if self == Self::TestValidator { test_validator::DIR } else { USUAL_DIR })
+        Path::new(if self == Self::TestValidator {
+            test_validator::DIR
+        } else {
+            USUAL_DIR
+        })
     }
 
     /// What this program's user passes for an option.

@@ -240,7 +240,11 @@ impl Flag {
 
     /// The option whose setting this one changes. Agave 4 only counts the ledger's limit differently.
     pub fn setting(self) -> Self {
-        if self == Self::LimitBlockstoreSize { Self::LimitLedgerSize } else { self }
+        if self == Self::LimitBlockstoreSize {
+            Self::LimitLedgerSize
+        } else {
+            self
+        }
     }
 
     /// Whether `--forget` turns it off.

@@ -33,7 +33,9 @@ pub fn is_called_as_test_validator() -> bool {
 
 /// Whether this program was started through a link or copy with this name.
 pub fn is_called_as(name: &str) -> bool {
-    env::args_os().next().is_some_and(|program| Path::new(&program).file_stem().is_some_and(|stem| stem == name))
+    env::args_os()
+        .next()
+        .is_some_and(|program| Path::new(&program).file_stem().is_some_and(|stem| stem == name))
 }
 
 /// Whether a directory holds a ledger that Agave's test validator or `solana-genesis` wrote.
@@ -72,7 +74,10 @@ pub(crate) fn link_files(layout: &Layout, notify: &dyn Fn(&str)) {
             continue;
         }
         if let Err(error) = symlink(target, &path) {
-            notify(&format!("{} cannot be linked to {target} ({error}); use that file instead", path.display()));
+            notify(&format!(
+                "{} cannot be linked to {target} ({error}); use that file instead",
+                path.display()
+            ));
         }
     }
 }

@@ -65,10 +65,12 @@ const EPOCH_SLOTS_MAX: u64 = 1_000_000;
 pub fn epoch_slots(text: &str) -> Result<u64, String> {
     match text.parse() {
         Ok(slots @ EPOCH_SLOTS_MIN..=EPOCH_SLOTS_MAX) => Ok(slots),
-        Ok(slots @ 0..EPOCH_SLOTS_MIN) => {
-            Err(format!("an epoch of {slots} slots is shorter than the protocol allows; use {EPOCH_SLOTS_MIN} or more"))
-        }
-        Ok(slots) => Err(format!("an epoch of {slots} slots is too long; use {EPOCH_SLOTS_MAX} or fewer")),
+        Ok(slots @ 0..EPOCH_SLOTS_MIN) => Err(format!(
+            "an epoch of {slots} slots is shorter than the protocol allows; use {EPOCH_SLOTS_MIN} or more"
+        )),
+        Ok(slots) => Err(format!(
+            "an epoch of {slots} slots is too long; use {EPOCH_SLOTS_MAX} or fewer"
+        )),
         Err(_) => Err("it is not a number of slots".to_owned()),
     }
 }
@@ -127,11 +129,16 @@ impl GenesisPlan {
         voter: AuthorizedVoter,
         stake: impl Fn(&Address) -> Address,
     ) -> anyhow::Result<GenesisConfig> {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).context("the system clock is set before 1970")?;
+        let now = SystemTime::now()
+            .duration_since(UNIX_EPOCH)
+            .context("the system clock is set before 1970")?;
         let settings = self.at(i64::try_from(now.as_secs())?, voter, stake);
         let mut genesis = self.under_rules(settings, &self.brought, voter)?;
-        let with_warmup =
-            EpochSchedule::custom(self.slots_per_epoch, genesis.epoch_schedule.leader_schedule_slot_offset, true);
+        let with_warmup = EpochSchedule::custom(
+            self.slots_per_epoch,
+            genesis.epoch_schedule.leader_schedule_slot_offset,
+            true,
+        );
         if self.brought.epoch_warmup && genesis.first_slot >= with_warmup.first_normal_slot {
             genesis.epoch_schedule = with_warmup;
         }
@@ -150,7 +157,10 @@ impl GenesisPlan {
         let stakes = |vote: &Address| {
             // Apart from the vote account itself, only its stake account names it.
             let names = |account: &Account| account.data.windows(32).any(|bytes| bytes == vote.as_array());
-            let stake = genesis.accounts.iter().find(|(address, account)| *address != vote && names(account));
+            let stake = genesis
+                .accounts
+                .iter()
+                .find(|(address, account)| *address != vote && names(account));
             stake.map(|(address, _)| *address).unwrap_or_default()
         };
         let mut again = self.at(genesis.creation_time, voter, stakes);
@@ -162,9 +172,12 @@ impl GenesisPlan {
 
         // Earlier releases knew another rent for mainnet.
         let kept_rent = self.features.lamports_per_byte().map(|_| rent_of(genesis));
-        let brought =
-            Brought { lamports_per_byte: self.brought.lamports_per_byte.or(kept_rent), ..self.brought.clone() };
-        self.under_rules(again, &brought, voter).is_ok_and(|again| again == *genesis)
+        let brought = Brought {
+            lamports_per_byte: self.brought.lamports_per_byte.or(kept_rent),
+            ..self.brought.clone()
+        };
+        self.under_rules(again, &brought, voter)
+            .is_ok_and(|again| again == *genesis)
     }
 
     fn under_rules(
@@ -176,7 +189,9 @@ impl GenesisPlan {
         let (mut rules, deactivated) = self.features.for_genesis(self.slot, brought);
         genesis.deactivated = deactivated;
         for founder in &self.founders {
-            rules.bls_keys.insert(founder.vote.pubkey(), bls_key(founder.key(voter)));
+            rules
+                .bls_keys
+                .insert(founder.vote.pubkey(), bls_key(founder.key(voter)));
         }
         genesis.build(&rules)
     }
@@ -192,8 +207,11 @@ impl GenesisPlan {
             stake: stake(&founder.vote.pubkey()),
             delegated: founder.stake,
         };
-        let mut genesis =
-            LocalnetGenesis::new(creation_time, self.faucet, self.founders.iter().map(validator).collect());
+        let mut genesis = LocalnetGenesis::new(
+            creation_time,
+            self.faucet,
+            self.founders.iter().map(validator).collect(),
+        );
         let ticks = chain_settings::instant_ticks_per_slot(&self.brought).unwrap_or(genesis.ticks_per_slot);
         self.set_ticks(&mut genesis, ticks);
         genesis.slots_per_epoch = self.slots_per_epoch;
@@ -222,14 +240,21 @@ mod tests {
     #[test]
     fn a_genesis_like_an_earlier_mainnet_still_matches_its_command() {
         let mut plan = GenesisPlan {
-            founders: vec![Founder { identity: Keypair::new(), vote: Keypair::new(), stake: 1 }],
+            founders: vec![Founder {
+                identity: Keypair::new(),
+                vote: Keypair::new(),
+                stake: 1,
+            }],
             faucet: Address::new_from_array([8; 32]),
             slot: Duration::from_millis(200),
             slots_per_epoch: 8_192,
             inflation: InflationKind::None,
             features: serde_json::from_str(r#"{"rules": "4.4", "like": "mainnet"}"#).expect("a choice"),
             hashes_per_tick: None,
-            brought: Brought { lamports_per_byte: Some(5_080), ..Brought::default() },
+            brought: Brought {
+                lamports_per_byte: Some(5_080),
+                ..Brought::default()
+            },
         };
         let earlier = plan.build(AuthorizedVoter::default()).expect("a genesis");
         plan.brought = Brought::default();
@@ -249,6 +274,9 @@ mod tests {
     #[test]
     fn the_leaders_of_short_epochs_are_fixed_up_to_four_epochs_ahead() {
         let ahead = |ms| [32, 64, 128, 8_192].map(|epoch| leaders_ahead(epoch, Duration::from_millis(ms)));
-        assert_eq!([ahead(400), ahead(100)], [[128, 128, 128, 8_192], [128, 256, 256, 8_192]]);
+        assert_eq!(
+            [ahead(400), ahead(100)],
+            [[128, 128, 128, 8_192], [128, 256, 256, 8_192]]
+        );
     }
 }

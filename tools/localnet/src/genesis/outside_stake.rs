@@ -27,7 +27,10 @@ pub fn sol(brought: &Brought, slots_per_epoch: u64) -> u64 {
         delegation.deactivation_epoch >= first_epoch && voter.is_some_and(|voter| vote::check_id(&voter.owner))
     };
     let delegations = brought.accounts.values().filter_map(delegation).filter(counts);
-    delegations.map(|delegation| delegation.stake).fold(0, u64::saturating_add).div_ceil(LAMPORTS_PER_SOL)
+    delegations
+        .map(|delegation| delegation.stake)
+        .fold(0, u64::saturating_add)
+        .div_ceil(LAMPORTS_PER_SOL)
 }
 
 /// The power of ten by which to multiply the validators' stake.

@@ -66,7 +66,10 @@ mod tests {
 
     #[test]
     fn a_large_localnet_verifies_as_many_hashes_as_one_of_eight() {
-        assert_eq!([1, 8, 16, 32].map(|validators| shared(4_000, validators)), [4_000, 4_000, 2_000, 1_000]);
+        assert_eq!(
+            [1, 8, 16, 32].map(|validators| shared(4_000, validators)),
+            [4_000, 4_000, 2_000, 1_000]
+        );
         assert_eq!(shared(2, 32), 2);
     }
 }

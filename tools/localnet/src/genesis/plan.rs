@@ -80,8 +80,17 @@ pub struct Plan {
 /// The settings that the genesis depends on, as text for people.
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let stakes = self.stakes.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
-        write!(f, "stakes {stakes}, slots of {} ms, epochs of {}", self.slot_ms, self.slots_per_epoch)?;
+        let stakes = self
+            .stakes
+            .iter()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+            .join(",");
+        write!(
+            f,
+            "stakes {stakes}, slots of {} ms, epochs of {}",
+            self.slot_ms, self.slots_per_epoch
+        )?;
         match self.inflation {
             InflationKind::None => {}
             InflationKind::Pico => f.write_str(", pico inflation")?,
@@ -100,7 +109,12 @@ impl Plan {
     /// Where a node is, if the localnet has regions.
     pub(crate) fn region_of(&self, node: usize) -> Option<Region> {
         let in_turn = Region::in_turn(&self.regions, node)?;
-        Some(self.added_in.iter().find(|(added, _)| *added == node).map_or(in_turn, |(_, region)| *region))
+        Some(
+            self.added_in
+                .iter()
+                .find(|(added, _)| *added == node)
+                .map_or(in_turn, |(_, region)| *region),
+        )
     }
 
     pub(crate) fn total_stake(&self) -> u64 {
@@ -127,7 +141,11 @@ pub(crate) fn make_genesis(layout: &Layout, plan: &Plan, mut brought: Brought) -
     for (node, stake) in plan.stakes.iter().enumerate() {
         node_files::claim_node(layout, node)?;
         let stake = stake.checked_mul(LAMPORTS_PER_SOL).context("a stake is too large")?;
-        let founder = Founder { identity: Keypair::new(), vote: Keypair::new(), stake };
+        let founder = Founder {
+            identity: Keypair::new(),
+            vote: Keypair::new(),
+            stake,
+        };
         unflushed::write_keypair(&layout.of_node(node, "identity.json"), &founder.identity)?;
         unflushed::write_keypair(&layout.of_node(node, "vote-account.json"), &founder.vote)?;
         let stake_account = Keypair::new();
@@ -152,7 +170,9 @@ pub(crate) fn make_genesis(layout: &Layout, plan: &Plan, mut brought: Brought) -
         features: plan.features.clone(),
         hashes_per_tick: match plan.hashes_per_tick {
             Some(0) => None,
-            asked => asked.or(chain_settings::instant_hashes_per_tick(&brought)).or_else(measured),
+            asked => asked
+                .or(chain_settings::instant_hashes_per_tick(&brought))
+                .or_else(measured),
         },
         brought,
     }
@@ -176,11 +196,21 @@ pub(crate) mod tests {
             let directory = tempfile::tempdir().unwrap();
             let layout = Layout::new(directory.path());
             make_genesis(&layout, &plan(&["--hashes-per-tick", asked], None), Brought::default()).unwrap();
-            assert_eq!(files::read_genesis(&layout.genesis()).unwrap().hashes_per_tick(), expected);
+            assert_eq!(
+                files::read_genesis(&layout.genesis()).unwrap().hashes_per_tick(),
+                expected
+            );
         }
-        assert!(["1", "1000001", "many"].iter().all(|wrong| parsed(&["--hashes-per-tick", wrong]).is_err()));
+        assert!(
+            ["1", "1000001", "many"]
+                .iter()
+                .all(|wrong| parsed(&["--hashes-per-tick", wrong]).is_err())
+        );
         for other in ["--alpenglow", "--like=mainnet"] {
-            assert!(Plan::of(&parsed(&["--hashes-per-tick=9", other]).unwrap(), None).is_err(), "{other}");
+            assert!(
+                Plan::of(&parsed(&["--hashes-per-tick=9", other]).unwrap(), None).is_err(),
+                "{other}"
+            );
         }
     }
 
@@ -201,12 +231,23 @@ pub(crate) mod tests {
     fn a_limit_for_the_ledger_has_the_references_default_and_is_kept() {
         assert_eq!(plan(&[], None).limit_ledger_size, None);
         let first = plan(&["--limit-ledger-size", "50_000"], None);
-        assert_eq!((first.limit_ledger_size, plan(&[], Some(&first)).limit_ledger_size), (Some(50_000), Some(50_000)));
+        assert_eq!(
+            (first.limit_ledger_size, plan(&[], Some(&first)).limit_ledger_size),
+            (Some(50_000), Some(50_000))
+        );
         let usual = plan(&["--limit-ledger-size", "--fast"], Some(&first));
         assert_eq!((usual.limit_ledger_size, usual.slot_ms), (Some(10_000), 100));
-        assert!(usual.has_genesis_of(&plan(&["--fast"], None)), "the genesis does not depend on it");
+        assert!(
+            usual.has_genesis_of(&plan(&["--fast"], None)),
+            "the genesis does not depend on it"
+        );
         let refused = parsed(&["--limit-ledger-size", "10GB"]).err();
-        assert!(refused.as_ref().is_some_and(|why| why.contains("use a number such as 10000")), "{refused:?}");
+        assert!(
+            refused
+                .as_ref()
+                .is_some_and(|why| why.contains("use a number such as 10000")),
+            "{refused:?}"
+        );
     }
 
     #[test]
@@ -214,16 +255,31 @@ pub(crate) mod tests {
         assert_eq!(plan(&["--slots-per-epoch", "32"], None).slots_per_epoch, 32);
         let gate = "htsptAwi2yRoZH83SKaUXykeZGtZHgxkS2QwW1pssR8";
         let without = plan(&["--deactivate-feature", "raise_account_cu_limit"], None);
-        assert!(without.to_string().ends_with(&format!("deactivated feature gates {gate}")));
-        assert_eq!(plan(&[], Some(&without)).features, without.features, "it stays as it was made");
+        assert!(
+            without
+                .to_string()
+                .ends_with(&format!("deactivated feature gates {gate}"))
+        );
+        assert_eq!(
+            plan(&[], Some(&without)).features,
+            without.features,
+            "it stays as it was made"
+        );
         assert!(!without.has_genesis_of(&plan(&[], None)));
         let paid = plan(&["--inflation", "full"], None);
         assert!(!paid.has_genesis_of(&plan(&[], None)) && paid.has_genesis_of(&plan(&[], Some(&paid))));
         let refused = parsed(&["--deactivate-feature", "raise_account_limit"]).err();
         assert!(refused.is_some_and(|why| why.contains("did you mean raise_account_cu_limit?")));
-        for (given, says) in [("31", "use 32 or more"), ("1000001", "use 1000000 or fewer"), ("x", "not a number")] {
+        for (given, says) in [
+            ("31", "use 32 or more"),
+            ("1000001", "use 1000000 or fewer"),
+            ("x", "not a number"),
+        ] {
             let refused = parsed(&["--slots-per-epoch", given]).err();
-            assert!(refused.as_ref().is_some_and(|why| why.contains(says)), "{given}: {refused:?}");
+            assert!(
+                refused.as_ref().is_some_and(|why| why.contains(says)),
+                "{given}: {refused:?}"
+            );
         }
     }
 
@@ -231,6 +287,12 @@ pub(crate) mod tests {
     fn a_plan_that_was_written_without_a_fanout_is_read() {
         let old = serde_json::json!({"stakes": [1_000, 600], "slot_ms": 100, "slots_per_epoch": 8_192});
         let kept: Plan = serde_json::from_value(old).expect("a plan");
-        assert_eq!(plan(&[], Some(&kept)), Plan { remembered: Some(Remembered::default()), ..kept.clone() });
+        assert_eq!(
+            plan(&[], Some(&kept)),
+            Plan {
+                remembered: Some(Remembered::default()),
+                ..kept.clone()
+            }
+        );
     }
 }

@@ -45,7 +45,11 @@ impl Service {
 
     /// The localnet's option that names this port for node 0.
     pub(crate) fn option(self) -> Option<Flag> {
-        if self == Self::Grpc { Some(Flag::GeyserPluginConfig) } else { Flag::named(Self::ALL[self as usize].1) }
+        if self == Self::Grpc {
+            Some(Flag::GeyserPluginConfig)
+        } else {
+            Flag::named(Self::ALL[self as usize].1)
+        }
     }
 
     pub(crate) fn is_for_clients(self) -> bool {

@@ -34,7 +34,10 @@ impl Reservation {
     pub(crate) fn take(port: u16) -> Option<Self> {
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, Some(port).filter(|port| *port != 0)?));
         let asker = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).ok()?;
-        asker.connect(address).and_then(|()| asker.set_read_timeout(Some(ASK_EVERY))).ok()?;
+        asker
+            .connect(address)
+            .and_then(|()| asker.set_read_timeout(Some(ASK_EVERY)))
+            .ok()?;
 
         let mut refusals = 0;
         for _ in 0..ASKS_MAX {
@@ -65,7 +68,9 @@ impl Forwarders {
         }
         let first = if node == 0 { Service::Metrics } else { Service::Rpc };
         for (&(_, service), &target) in assigned.range((node, first)..=(node, Service::Grpc)) {
-            let Some(port) = service.usual_port(node, spec.rpc()) else { continue };
+            let Some(port) = service.usual_port(node, spec.rpc()) else {
+                continue;
+            };
             let target = reached((spec.ip, target).into());
             if let Some(forwarder) = self.0.get(&port) {
                 forwarder.send_replace(target);
@@ -85,7 +90,12 @@ fn forward(from: SocketAddr, to: SocketAddr) -> io::Result<watch::Sender<SocketA
     let (sender, target) = watch::channel(to);
 
     let end = until_released(requests, target.clone());
-    server::spawn(bind_exclusively(from)?, CONNECTIONS_MAX, move |client| relay(client, *target.borrow()), end)?;
+    server::spawn(
+        bind_exclusively(from)?,
+        CONNECTIONS_MAX,
+        move |client| relay(client, *target.borrow()),
+        end,
+    )?;
     Ok(sender)
 }
 

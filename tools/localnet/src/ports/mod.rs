@@ -97,7 +97,9 @@ impl PortSpec {
 
     /// Whether the named ports can be bound for TCP now.
     pub(crate) fn are_named_free(&self) -> bool {
-        self.named.iter().all(|(flag, port)| *flag == Flag::TpuQuicPort || self.listen(*flag, *port).is_ok())
+        self.named
+            .iter()
+            .all(|(flag, port)| *flag == Flag::TpuQuicPort || self.listen(*flag, *port).is_ok())
     }
 
     /// Whether a port is neither named nor bound for UDP, which is also how other localnets reserve theirs.
@@ -112,7 +114,11 @@ impl PortSpec {
             drop(Reservation::take(port));
             UdpSocket::bind((self.ip, port)).map_err(|error| self.refusal(flag, port, &error))?;
         }
-        if flag == Flag::TpuQuicPort { Ok(()) } else { self.listen(flag, port).map(drop) }
+        if flag == Flag::TpuQuicPort {
+            Ok(())
+        } else {
+            self.listen(flag, port).map(drop)
+        }
     }
 
     /// The address for an option's port, and the option that sets it.
@@ -139,7 +145,9 @@ impl PortSpec {
             _ => ("node-0", flag),
         };
         let cause = format!("{server} cannot start: port {port} is in use or not permitted; ");
-        let problem = Problem::new(Code::Failed).text(cause).text("stop the program using it, or choose a different ");
+        let problem = Problem::new(Code::Failed)
+            .text(cause)
+            .text("stop the program using it, or choose a different ");
         problem.flag(remedy).fixes_it()
     }
 }
@@ -236,7 +244,11 @@ impl Ports {
     /// The gateway's JSON-RPC port.
     pub(crate) fn gateway(&mut self) -> anyhow::Result<u16> {
         // No node has this number.
-        if self.spec.rpc() == 0 { Ok(self.claim(usize::MAX)?.port(0)) } else { Ok(self.spec.rpc()) }
+        if self.spec.rpc() == 0 {
+            Ok(self.claim(usize::MAX)?.port(0))
+        } else {
+            Ok(self.spec.rpc())
+        }
     }
 
     /// The assigned ports of a node that runs Agave, with a range for its others.
@@ -246,11 +258,17 @@ impl Ports {
             Entry::Vacant(free) => free.insert(PortClaim::take_row(self.start, AGAVE_CLAIMS)?),
         };
         let others = (range[0].port(0), range[AGAVE_CLAIMS - 1].port(PORTS - 1));
-        Ok(AgavePorts { gossip: self.port(node, Service::Gossip), rpc: self.port(node, Service::Rpc), others })
+        Ok(AgavePorts {
+            gossip: self.port(node, Service::Gossip),
+            rpc: self.port(node, Service::Rpc),
+            others,
+        })
     }
 
     fn named(&self, node: usize, service: Service) -> Option<(Flag, u16)> {
-        let flag = service.option().filter(|_| node == 0 && !self.is_behind_gateway(service))?;
+        let flag = service
+            .option()
+            .filter(|_| node == 0 && !self.is_behind_gateway(service))?;
         Some((flag, *self.spec.named.get(&flag)?))
     }
 
@@ -273,7 +291,13 @@ impl Ports {
         if self.spec.rpc() == RPC_PORT && self.named(node, service).is_none() && !self.is_behind_gateway(service) {
             candidates.extend(service.usual_port(node, RPC_PORT));
         }
-        candidates.extend(self.claims.get(&node).into_iter().flatten().map(|claim| claim.port(service as u16)));
+        candidates.extend(
+            self.claims
+                .get(&node)
+                .into_iter()
+                .flatten()
+                .map(|claim| claim.port(service as u16)),
+        );
 
         let fits =
             |port: &u16| self.is_free(*port, service) && (service != Service::Rpc || self.is_free(port + 1, service));
@@ -295,7 +319,11 @@ impl Ports {
         for skipped in (0..u16::MAX).step_by((NEIGHBORHOOD / PORTS).into()) {
             let claim = PortClaim::take(self.start.wrapping_add(skipped))?;
             let held = claim.port(0)..=claim.port(0) + PORTS;
-            let is_near_named = self.spec.named.values().any(|port| port.abs_diff(claim.port(0)) < NEIGHBORHOOD);
+            let is_near_named = self
+                .spec
+                .named
+                .values()
+                .any(|port| port.abs_diff(claim.port(0)) < NEIGHBORHOOD);
             if !is_near_named && !self.assigned.values().any(|port| held.contains(port)) {
                 found = Some(claim);
                 break;

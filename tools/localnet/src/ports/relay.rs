@@ -33,10 +33,19 @@ impl Relay {
     pub fn open(ip: IpAddr, ports: &[u16], targets: &[u16]) -> anyhow::Result<Self> {
         let routes = Vec::from_iter(ports.iter().map(|port| SocketAddr::new(ip, *port)).zip(targets));
         let mut command = Command::new(std::env::current_exe().context("cannot locate this executable")?);
-        command.arg(COMMAND).arg(serde_json::to_string(&routes)?).env_remove(events::VARIABLE);
+        command
+            .arg(COMMAND)
+            .arg(serde_json::to_string(&routes)?)
+            .env_remove(events::VARIABLE);
         // After Ctrl-C, the app may need the cluster to clean up.
-        command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
-        let mut child = command.spawn().context("cannot start a process to listen on the validator's ports")?;
+        command
+            .process_group(0)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null());
+        let mut child = command
+            .spawn()
+            .context("cannot start a process to listen on the validator's ports")?;
         let output = child.stdout.take().expect("it is piped");
         let relay = Self(Mutex::new(child));
 
@@ -71,7 +80,10 @@ pub fn serve(routes: &str) -> anyhow::Result<()> {
     // The signal that makes nodes reopen their logs may be sent to every `sundog` process.
     sundog_platform::signals::ReopenSignal::listen()?;
 
-    let bound = routes.into_iter().try_for_each(listen).map_err(|error| format!("{error:#}"));
+    let bound = routes
+        .into_iter()
+        .try_for_each(listen)
+        .map_err(|error| format!("{error:#}"));
     writeln!(io::stdout(), "{}", serde_json::to_string(&bound)?)?;
     io::copy(&mut io::stdin(), &mut io::sink())?;
     Ok(())
@@ -80,14 +92,24 @@ pub fn serve(routes: &str) -> anyhow::Result<()> {
 fn listen((address, target): (SocketAddr, u16)) -> anyhow::Result<()> {
     let target = SocketAddr::from((Ipv4Addr::LOCALHOST, target));
     for listener in bind(address)? {
-        server::spawn(listener, CONNECTIONS_MAX, move |client| forward(client, target), std::future::pending::<()>())?;
+        server::spawn(
+            listener,
+            CONNECTIONS_MAX,
+            move |client| forward(client, target),
+            std::future::pending::<()>(),
+        )?;
     }
     Ok(())
 }
 
 /// Also binds `::1`, to which Node may resolve `localhost`.
 fn bind(address: SocketAddr) -> anyhow::Result<Vec<TcpListener>> {
-    let taken = || format!("cannot listen on port {}; stop what uses it, or change --rpc-port", address.port());
+    let taken = || {
+        format!(
+            "cannot listen on port {}; stop what uses it, or change --rpc-port",
+            address.port()
+        )
+    };
     let mut listeners = vec![bind_exclusively(address).with_context(taken)?];
     if address.ip() == Ipv4Addr::LOCALHOST || address.ip() == Ipv4Addr::UNSPECIFIED {
         match bind_exclusively((Ipv6Addr::LOCALHOST, address.port()).into()) {
@@ -125,18 +147,34 @@ mod tests {
 
     #[test]
     fn a_client_that_stops_sending_gets_its_response_and_then_the_gateways_close() {
-        let (claim, gateway) = (PortClaim::take(68).unwrap(), TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap());
-        let route = (SocketAddr::from((Ipv4Addr::LOCALHOST, claim.port(0))), gateway.local_addr().unwrap().port());
+        let (claim, gateway) = (
+            PortClaim::take(68).unwrap(),
+            TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap(),
+        );
+        let route = (
+            SocketAddr::from((Ipv4Addr::LOCALHOST, claim.port(0))),
+            gateway.local_addr().unwrap().port(),
+        );
         listen(route).unwrap();
         assert!(format!("{:#}", listen(route).unwrap_err()).contains(&format!("port {}", claim.port(0))));
 
         let has_ipv6 = TcpListener::bind((Ipv6Addr::LOCALHOST, 0)).is_ok();
-        let ip = if has_ipv6 { Ipv6Addr::LOCALHOST.into() } else { route.0.ip() };
+        let ip = if has_ipv6 {
+            Ipv6Addr::LOCALHOST.into()
+        } else {
+            route.0.ip()
+        };
         let mut client = std::net::TcpStream::connect((ip, claim.port(0))).unwrap();
-        client.write_all(b"request").and_then(|()| client.shutdown(Shutdown::Write)).unwrap();
+        client
+            .write_all(b"request")
+            .and_then(|()| client.shutdown(Shutdown::Write))
+            .unwrap();
 
         let (mut served, mut text) = (gateway.accept().unwrap().0, String::new());
-        served.read_to_string(&mut text).and_then(|_| served.write_all(b", response")).unwrap();
+        served
+            .read_to_string(&mut text)
+            .and_then(|_| served.write_all(b", response"))
+            .unwrap();
         drop(served);
         client.read_to_string(&mut text).unwrap();
         assert_eq!(text, "request, response");

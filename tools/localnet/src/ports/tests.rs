@@ -8,7 +8,11 @@ use std::{
 
 fn spec(line: &str) -> anyhow::Result<PortSpec> {
     let args = in_directory(Path::new("absent"), &Vec::from_iter(line.split(' '))).expect(line);
-    Ok(LocalnetSpec::resolve(args, &Environment::default(), &Interrupt::default())?.run.ports)
+    Ok(
+        LocalnetSpec::resolve(args, &Environment::default(), &Interrupt::default())?
+            .run
+            .ports,
+    )
 }
 
 fn reserve(line: &str) -> anyhow::Result<Ports> {
@@ -38,7 +42,9 @@ mod usual {
 
     #[test]
     fn by_convention_node_one_is_ten_above_node_zero() {
-        let first = [8_000, 8_001, 8_002, 8_003, 8_004, 8_005, 8_006, 8_007, 8_899, 8_900, 8_902, 8_903];
+        let first = [
+            8_000, 8_001, 8_002, 8_003, 8_004, 8_005, 8_006, 8_007, 8_899, 8_900, 8_902, 8_903,
+        ];
         for (node, above) in [(0, 0), (1, 10)] {
             let usual = Service::ALL.map(|(service, _)| service.usual_port(node, RPC_PORT));
             assert_eq!(usual, first.map(|port| Some(port + above)));
@@ -81,7 +87,10 @@ fn free_ports_are_a_nodes_own_and_stay_the_same_until_a_program_takes_one() {
     let [mut ours, mut theirs] = [(); 2].map(|()| reserve("--rpc-port 0").expect("ports"));
     let all = |ports: &mut Ports| [0, 1, 2].map(|node| numbers(ports, node)).concat();
     let first = all(&mut ours);
-    assert_eq!(BTreeSet::from_iter([first.clone(), all(&mut theirs)].concat()).len(), 72);
+    assert_eq!(
+        BTreeSet::from_iter([first.clone(), all(&mut theirs)].concat()).len(),
+        72
+    );
     assert_eq!(all(&mut ours), first);
 
     let _websocket = TcpListener::bind((Ipv4Addr::LOCALHOST, first[9])).expect("it is ours");
@@ -92,7 +101,11 @@ fn free_ports_are_a_nodes_own_and_stay_the_same_until_a_program_takes_one() {
 
 #[test]
 fn a_localnet_looks_for_its_ports_where_it_did_before_and_another_one_somewhere_else() {
-    let start = |directory| Ports::reserve(&spec("--rpc-port 0").unwrap(), Path::new(directory)).unwrap().start;
+    let start = |directory| {
+        Ports::reserve(&spec("--rpc-port 0").unwrap(), Path::new(directory))
+            .unwrap()
+            .start
+    };
     assert_eq!(start("one"), start("one"));
     assert_ne!(start("one"), start("the other"));
 }
@@ -103,7 +116,11 @@ fn claims_stay_away_from_a_named_port() {
     let mut ports = reserve(&format!("--rpc-port 0 --gossip-port {port}")).expect("ports");
     ports.start = std::process::id() as u16;
     for node in 1..20 {
-        assert!(numbers(&mut ports, node).iter().all(|claimed| claimed.abs_diff(port) > 600));
+        assert!(
+            numbers(&mut ports, node)
+                .iter()
+                .all(|claimed| claimed.abs_diff(port) > 600)
+        );
     }
 }
 
@@ -111,8 +128,18 @@ fn claims_stay_away_from_a_named_port() {
 fn a_full_range_is_reported_and_the_node_starts_anyway() {
     let (port, _claims) = free_ports();
     let mut ports = reserve(&format!("--rpc-port 0 --dynamic-port-range {port}-{}", port + 12)).expect("ports");
-    assert_eq!([0, 1].map(|node| ports.assign(node).expect("ports").is_some()), [false, true]);
-    assert_eq!(ports.assigned.values().filter(|assigned| (port..port + 12).contains(assigned)).count(), 12);
+    assert_eq!(
+        [0, 1].map(|node| ports.assign(node).expect("ports").is_some()),
+        [false, true]
+    );
+    assert_eq!(
+        ports
+            .assigned
+            .values()
+            .filter(|assigned| (port..port + 12).contains(assigned))
+            .count(),
+        12
+    );
 }
 
 #[test]
@@ -121,8 +148,14 @@ fn a_port_that_cannot_be_had_is_refused_with_the_flag_that_moves_it() {
     let _busy = TcpListener::bind((Ipv4Addr::LOCALHOST, port + 1)).expect("it is ours");
     let refusal = |line: &str| reserve(line).err().expect(line).to_string();
     for flag in ["--websocket-port", "--gossip-port", "--faucet-port", "--dashboard-port"] {
-        assert!(refusal(&format!("--rpc-port 0 {flag} {}", port + 1)).ends_with(flag), "{flag}");
-        assert!(refusal(&format!("--rpc-port {port} {flag} {port}")).contains("is also the --rpc-port"), "{flag}");
+        assert!(
+            refusal(&format!("--rpc-port 0 {flag} {}", port + 1)).ends_with(flag),
+            "{flag}"
+        );
+        assert!(
+            refusal(&format!("--rpc-port {port} {flag} {port}")).contains("is also the --rpc-port"),
+            "{flag}"
+        );
     }
     assert!(refusal(&format!("--rpc-port {port}")).ends_with("a different --rpc-port"));
     assert!(refusal("--rpc-port 65535").contains("--rpc-port is too high"));

@@ -38,7 +38,11 @@ impl ChainResolver<'_> {
         }
 
         let wallet = wallet(environment.home.as_deref(), args.solana_settings.as_deref())?;
-        let found = if args.reset { Found::Untried } else { Found::look(layout) };
+        let found = if args.reset {
+            Found::Untried
+        } else {
+            Found::look(layout)
+        };
         let mut plan = Plan::of(args, found.plan())?;
         if args.wants_cheatcodes() {
             let allowed = chain_settings::check_cheatcodes(plan.features.rules, plan.agave.is_some());
@@ -59,7 +63,12 @@ impl ChainResolver<'_> {
             Found::Localnet(kept) => self.check_resume(&plan, &kept).map(|()| None)?,
             Found::Unreadable => bail!(self.cannot_resume("contains a localnet whose plan.json cannot be read; ")),
         };
-        Ok(ChainSpec { plan, genesis, resets: args.reset, replaces_agave })
+        Ok(ChainSpec {
+            plan,
+            genesis,
+            resets: args.reset,
+            replaces_agave,
+        })
     }
 
     /// Only a stand-in for Agave's test validator replaces Agave's files, and only where that program would.
@@ -68,24 +77,39 @@ impl ChainResolver<'_> {
         let place = layout.dir.display();
         let problem = Problem::new(Code::CannotResume)
             .text(format!("{place} contains an Agave ledger, which Sundog cannot resume"));
-        ensure!(args.persona == Persona::TestValidator, or_another_directory(problem.text("; delete it")));
+        ensure!(
+            args.persona == Persona::TestValidator,
+            or_another_directory(problem.text("; delete it"))
+        );
 
         if !args.reset {
-            let problem = problem.text("; pass ").flag(Flag::Reset).fixes_it().text(" to replace it");
+            let problem = problem
+                .text("; pass ")
+                .flag(Flag::Reset)
+                .fixes_it()
+                .text(" to replace it");
             ensure!(!test_validator::would_resume(layout), or_another_directory(problem));
-            (self.notify)(&format!("{place} has a genesis but no test validator ledger; replacing the genesis"));
+            (self.notify)(&format!(
+                "{place} has a genesis but no test validator ledger; replacing the genesis"
+            ));
         }
         Ok(())
     }
 
     /// Gathers the accounts and settings of a new chain, and fits its epochs and stakes to them.
     fn new_genesis(&self, plan: &mut Plan, wallet: Option<Address>) -> anyhow::Result<Brought> {
-        let Self { args, ref source, notify, .. } = *self;
+        let Self {
+            args,
+            ref source,
+            notify,
+            ..
+        } = *self;
         args.settings.check_reads(args.wants_cheatcodes())?;
 
         let gates = fork_gates::wanted(args, plan.features.rules, source);
         let mut brought =
-            args.accounts.read_and_clone(&plan.features, source.first_slot(), gates.as_ref(), &self.progress)?;
+            args.accounts
+                .read_and_clone(&plan.features, source.first_slot(), gates.as_ref(), &self.progress)?;
         if let Some(builds) = self.watched {
             brought.add_builds(builds, &plan.features);
         }
@@ -97,18 +121,24 @@ impl ChainResolver<'_> {
             brought.fund(wallet);
         }
         if args.persona == Persona::TestValidator {
-            brought.faucet_lamports.get_or_insert(test_validator::FAUCET_SOL * LAMPORTS_PER_SOL);
+            brought
+                .faucet_lamports
+                .get_or_insert(test_validator::FAUCET_SOL * LAMPORTS_PER_SOL);
         }
 
         let settings = match plan.agave {
             Some(_) => args.settings.shared_with_agave(notify),
-            None => args.settings.with_reads(args.settings.for_localnet(), brought.cheatcodes),
+            None => args
+                .settings
+                .with_reads(args.settings.for_localnet(), brought.cheatcodes),
         };
         chain_settings::store(settings, &mut brought);
         brought.inflation = inflation::custom_rates(args, notify);
         likeness::apply(args, &plan.features, &mut brought, notify);
         if args.fork.fork.is_some() {
-            fork_gates::notices(args, plan, &brought, self.gate_doubt.as_ref()).iter().for_each(|line| notify(line));
+            fork_gates::notices(args, plan, &brought, self.gate_doubt.as_ref())
+                .iter()
+                .for_each(|line| notify(line));
         }
         for warning in brought.warn_of_missing_syscalls(&plan.features) {
             notify(&warning);
@@ -121,7 +151,9 @@ impl ChainResolver<'_> {
 
     /// Refuses options that contradict the existing chain, and names those that have no effect on it.
     fn check_resume(&self, plan: &Plan, kept: &Plan) -> anyhow::Result<()> {
-        let Self { args, layout, notify, .. } = *self;
+        let Self {
+            args, layout, notify, ..
+        } = *self;
         ensure!(
             kept.features.is_alpenglow() || !plan.features.is_alpenglow(),
             self.cannot_resume("runs Tower BFT, and live migration to Alpenglow is not supported; ")

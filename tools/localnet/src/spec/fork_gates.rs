@@ -23,7 +23,9 @@ const DEPENDENT_GATE: (&str, &str) = ("vote_account_initialize_v2", "block_reven
 
 /// The flag by which the user chose a whole set of gates, if any.
 fn chosen_by(args: &StartArgs) -> Option<Flag> {
-    [Flag::CloneFeatureSet, Flag::Like, Flag::Rules].into_iter().find(|flag| args.given.sets(*flag))
+    [Flag::CloneFeatureSet, Flag::Like, Flag::Rules]
+        .into_iter()
+        .find(|flag| args.given.sets(*flag))
 }
 
 /// The source's gates that a new fork activates. `None` if they are unknown, or if the user chose another set.
@@ -41,13 +43,20 @@ pub(crate) fn wanted(args: &StartArgs, rules: Rules, source: &SourceFacts) -> Op
 
 /// Why a fork cannot follow an active gate of its source.
 fn obstacle(rules: Rules, id: &Address, active: &BTreeSet<Address>) -> Option<String> {
-    let Some(gate) = rules.gate(id) else { return Some(format!("not in Agave {rules}")) };
+    let Some(gate) = rules.gate(id) else {
+        return Some(format!("not in Agave {rules}"));
+    };
     if gate.support == Support::Unsupported {
         return Some("not supported".to_owned());
     }
 
     let (dependent, needed) = DEPENDENT_GATE;
-    let is_needed_active = || rules.gates().iter().any(|gate| gate.name == needed && active.contains(&gate.id));
+    let is_needed_active = || {
+        rules
+            .gates()
+            .iter()
+            .any(|gate| gate.name == needed && active.contains(&gate.id))
+    };
     (gate.name == dependent && is_needed_active()).then(|| format!("needs {needed}"))
 }
 
@@ -59,11 +68,16 @@ pub(crate) fn notices(args: &StartArgs, plan: &Plan, brought: &Brought, doubt: O
     let is_active_here = |id: &Address| genesis.activates(id, &deactivated);
 
     if let Some(flag) = chosen_by(args) {
-        let differing = active.map(|active| differing(rules, &active, &is_active_here)).unwrap_or_default();
+        let differing = active
+            .map(|active| differing(rules, &active, &is_active_here))
+            .unwrap_or_default();
         if differing.is_empty() {
             return Vec::new();
         }
-        return vec![format!("{flag} sets this fork's feature gates; the source differs in {}", differing.join(", "))];
+        return vec![format!(
+            "{flag} sets this fork's feature gates; the source differs in {}",
+            differing.join(", ")
+        )];
     }
 
     let mut lines = Vec::from_iter(doubt_notice(doubt, active.is_some(), rules));
@@ -76,12 +90,15 @@ pub(crate) fn notices(args: &StartArgs, plan: &Plan, brought: &Brought, doubt: O
     left_out.sort_unstable();
     if !left_out.is_empty() {
         let list = left_out.join(", ");
-        lines.push(warning(format!("results may differ from the source's, which has these feature gates: {list}")));
+        lines.push(warning(format!(
+            "results may differ from the source's, which has these feature gates: {list}"
+        )));
     }
 
     if !active.contains(&Rules::MARKER) {
-        lines
-            .push(format!("the source lacks some feature gates that are permanent in Agave {rules}, and in this fork"));
+        lines.push(format!(
+            "the source lacks some feature gates that are permanent in Agave {rules}, and in this fork"
+        ));
     }
 
     // The shortest slot time is the one in force.
@@ -89,14 +106,20 @@ pub(crate) fn notices(args: &StartArgs, plan: &Plan, brought: &Brought, doubt: O
         && !is_active_here(&gate)
     {
         let ms = time.as_millis();
-        lines.push(format!("this fork keeps its own slot time and block limits; the source's gates set {ms} ms slots"));
+        lines.push(format!(
+            "this fork keeps its own slot time and block limits; the source's gates set {ms} ms slots"
+        ));
     }
     lines
 }
 
 /// The gates whose state differs from the source's. Consensus has its own notice, and slot times are always the fork's.
 fn differing(rules: Rules, active: &BTreeSet<Address>, is_active_here: &dyn Fn(&Address) -> bool) -> Vec<String> {
-    let switchable = rules.gates().iter().filter(|gate| gate.support != Support::Permanent).map(|gate| gate.id);
+    let switchable = rules
+        .gates()
+        .iter()
+        .filter(|gate| gate.support != Support::Permanent)
+        .map(|gate| gate.id);
     let mut names = Vec::new();
     for id in BTreeSet::from_iter(switchable.chain(active.iter().copied())) {
         let is_exempt = id == ALPENGLOW_GATE || slot_time_gates().any(|(gate, _)| gate == id);
@@ -118,9 +141,9 @@ fn doubt_notice(doubt: Option<&GateDoubt>, has_gates: bool, rules: Rules) -> Opt
     Some(match doubt {
         None if has_gates => return None,
         None => format!("the source's feature gates are unknown, so {instead}"),
-        Some(GateDoubt::Failed(why)) => {
-            warning(format!("the source's feature gates could not be read, so {instead}: {why}"))
-        }
+        Some(GateDoubt::Failed(why)) => warning(format!(
+            "the source's feature gates could not be read, so {instead}: {why}"
+        )),
         Some(GateDoubt::NoAccounts) => format!("the source shows no feature gates, so {instead}"),
         Some(GateDoubt::NotPinned(cache)) => {
             let cache = cache.display();

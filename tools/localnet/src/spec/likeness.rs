@@ -16,11 +16,16 @@ const SURFPOOL_LAMPORTS_PER_BYTE: u64 = 5_080;
 
 /// Chooses the rent and the reported hash of a new genesis, and says where the chain differs from its model.
 pub(crate) fn apply(args: &StartArgs, features: &FeatureChoice, brought: &mut Brought, notify: &dyn Fn(&str)) {
-    let LikenessArgs { lamports_per_byte, genesis_hash } = args.likeness;
+    let LikenessArgs {
+        lamports_per_byte,
+        genesis_hash,
+    } = args.likeness;
     let as_surfpool = args.persona == Persona::Surfpool;
     let source = &brought.source;
 
-    let rent = lamports_per_byte.or(features.lamports_per_byte()).or(source.lamports_per_byte());
+    let rent = lamports_per_byte
+        .or(features.lamports_per_byte())
+        .or(source.lamports_per_byte());
     if rent.is_none() && args.fork.fork.is_some() {
         notify("the source's rent is unknown, so this fork has the default; --lamports-per-byte sets another");
     }

@@ -120,13 +120,26 @@ impl LocalnetSpec {
         let lines = RefCell::new(Vec::new());
         let notify = &|line: &str| lines.borrow_mut().push(line.to_owned());
         let mut fork = settings.fork.open(&layout, notify)?;
-        let gate_doubt = fork.as_mut().and_then(|fork| fork.survey_gates(args.reset || !directory::continues(&layout)));
+        let gate_doubt = fork
+            .as_mut()
+            .and_then(|fork| fork.survey_gates(args.reset || !directory::continues(&layout)));
         run.warnings.extend(lines.take());
 
         let source = fork.as_ref().map(|fork| fork.start.clone()).unwrap_or_default();
-        let progress = Console { quiet: args.quiet || args.awaited, interrupt: interrupt.clone() };
+        let progress = Console {
+            quiet: args.quiet || args.awaited,
+            interrupt: interrupt.clone(),
+        };
         let watched = run.watched.as_ref();
-        let resolver = ChainResolver { args: &args, layout: &layout, source, gate_doubt, watched, progress, notify };
+        let resolver = ChainResolver {
+            args: &args,
+            layout: &layout,
+            source,
+            gate_doubt,
+            watched,
+            progress,
+            notify,
+        };
         let chain = resolver.resolve(environment)?;
         run.notices.extend(lines.take());
         run.notices.extend(settings.notices(args.quiet));
@@ -136,7 +149,8 @@ impl LocalnetSpec {
             run.has_faults = true;
             run.fingerprints.entry(Flag::Faults.to_string()).or_default();
         }
-        run.warnings.extend(args.features.without_effect(chain.plan.features.rules));
+        run.warnings
+            .extend(args.features.without_effect(chain.plan.features.rules));
         if chain.plan.agave.is_some() {
             run.warnings.extend(without_effect_on_agave(&args));
         }
@@ -148,7 +162,10 @@ impl RunSpec {
     fn resolve(args: &StartArgs, settings: &RunSettings, environment: &Environment) -> anyhow::Result<Self> {
         let mut conditions = None;
         if let Some(name) = &settings.conditions {
-            conditions = Some((name.clone(), GatewayPlan::of_profile(Profile::load(name, &meant(Path::new(name)))?)));
+            conditions = Some((
+                name.clone(),
+                GatewayPlan::of_profile(Profile::load(name, &meant(Path::new(name)))?),
+            ));
         }
         let output = Output::of(args, environment);
         let has_faults = settings.faults || output == Output::LiveView || conditions.is_some();
@@ -179,7 +196,9 @@ impl RunSpec {
             hides_forks: args.persona != Persona::Sundog && !settings.faults && conditions.is_none(),
             signs_any_airdrop: args.persona == Persona::TestValidator,
             has_fork: settings.fork.fork.is_some(),
-            lagging_nodes: conditions.as_ref().map_or(environment.unstaked_nodes, |(_, plan)| plan.lags().len()),
+            lagging_nodes: conditions
+                .as_ref()
+                .map_or(environment.unstaked_nodes, |(_, plan)| plan.lags().len()),
             conditions,
             record_mib: args.record,
             shares_machine: args.shared_machine,
@@ -196,7 +215,10 @@ fn watched(args: &StartArgs, notices: &mut Vec<String>) -> anyhow::Result<Option
     let Some(directory) = &args.watch else { return Ok(None) };
     let directory = directory.as_deref().map(meant);
     let is_file = directory.as_deref().is_some_and(Path::is_file);
-    ensure!(!is_file, Problem::invalid(Flag::Watch, " takes a directory; name a single file with --bpf-program"));
+    ensure!(
+        !is_file,
+        Problem::invalid(Flag::Watch, " takes a directory; name a single file with --bpf-program")
+    );
 
     let named = args.accounts.builds().context(Problem::invalid(Flag::Watch, ""))?;
     let builds = Builds::new(workspace::root(), directory, named);
@@ -211,7 +233,10 @@ fn watched(args: &StartArgs, notices: &mut Vec<String>) -> anyhow::Result<Option
         }
     }
     if programs.is_empty() {
-        notices.push(format!("--watch is waiting for the first program in {}", builds.deploy_dir.display()));
+        notices.push(format!(
+            "--watch is waiting for the first program in {}",
+            builds.deploy_dir.display()
+        ));
     }
     Ok(Some(builds))
 }
@@ -220,9 +245,15 @@ fn without_effect_on_agave(args: &StartArgs) -> Vec<String> {
     let mut warnings = Vec::new();
     for flag in args.given.flags() {
         if flag.row().resume == Resume::KeptOnNodes
-            || matches!(flag, Flag::BindAddress | Flag::DynamicPortRange | Flag::Record | Flag::SharedMachine)
+            || matches!(
+                flag,
+                Flag::BindAddress | Flag::DynamicPortRange | Flag::Record | Flag::SharedMachine
+            )
         {
-            warnings.push(events::warning(&Problem::ignored(flag, " has no effect on the nodes that run Agave")));
+            warnings.push(events::warning(&Problem::ignored(
+                flag,
+                " has no effect on the nodes that run Agave",
+            )));
         }
     }
     warnings

@@ -26,7 +26,10 @@ impl Plan {
         let stakes = stakes(args, kept)?;
         let agave = args.agave.clone().or_else(|| kept?.agave.clone());
         if let Some(Agave { nodes, .. }) = agave.as_ref().filter(|agave| agave.nodes > stakes.len()) {
-            let why = format!(" asks for {nodes} nodes, but the localnet has {}; increase ", stakes.len());
+            let why = format!(
+                " asks for {nodes} nodes, but the localnet has {}; increase ",
+                stakes.len()
+            );
             bail!(Problem::invalid(Flag::Agave, why).flag(Flag::Validators).fixes_it());
         }
         if args.settings.instant && agave.is_some() {
@@ -44,7 +47,9 @@ impl Plan {
         let features = args.features.choice(rules, kept_features)?;
 
         // A slot has 64 ticks whatever its length, so that only its length depends on how many were asked for.
-        let ticks = args.ticks_per_slot.map(|ticks| (ticks * TICK_MICROS / 1_000).max(SLOT_MS_MIN));
+        let ticks = args
+            .ticks_per_slot
+            .map(|ticks| (ticks * TICK_MICROS / 1_000).max(SLOT_MS_MIN));
         let slot_ms = if args.fast { Some(100) } else { args.slot_ms.or(ticks) };
         let slot_ms = slot_ms.unwrap_or_else(|| kept.map_or(features.default_slot_ms(), |kept| kept.slot_ms));
         if args.hashes_per_tick.is_some_and(|hashes| hashes > 0) {
@@ -52,7 +57,9 @@ impl Plan {
         }
 
         // A block has as many coding shreds as data shreds.
-        let data_shreds = args.limit_ledger_size.or(args.limit_blockstore_size.map(|shreds| shreds.div_ceil(2)));
+        let data_shreds = args
+            .limit_ledger_size
+            .or(args.limit_blockstore_size.map(|shreds| shreds.div_ceil(2)));
         let unless_forgotten = |flag| kept.filter(|_| args.keeps(flag));
         let fingerprints = args.given.fingerprints(|flag| flag.row().resume == Resume::Fingerprint);
         Ok(Self {
@@ -63,16 +70,26 @@ impl Plan {
             slots_per_epoch: args
                 .slots_per_epoch
                 .unwrap_or_else(|| kept.map_or(default_slots_per_epoch(args), |kept| kept.slots_per_epoch)),
-            inflation: args.inflation.or(kept.map(|kept| kept.inflation)).unwrap_or(inflation::default_kind(args)),
+            inflation: args
+                .inflation
+                .or(kept.map(|kept| kept.inflation))
+                .unwrap_or(inflation::default_kind(args)),
             features,
             fanout: args.fanout.or_else(|| unless_forgotten(Flag::Fanout)?.fanout),
             regions,
-            added_in: unless_forgotten(Flag::Regions).map(|kept| kept.added_in.clone()).unwrap_or_default(),
+            added_in: unless_forgotten(Flag::Regions)
+                .map(|kept| kept.added_in.clone())
+                .unwrap_or_default(),
             limit_ledger_size: data_shreds.or_else(|| unless_forgotten(Flag::LimitLedgerSize)?.limit_ledger_size),
-            ledger_slots: args.ledger_slots.or_else(|| unless_forgotten(Flag::LedgerSlots)?.ledger_slots),
-            ledger_mib: args.ledger_mib.or_else(|| unless_forgotten(Flag::LedgerMib)?.ledger_mib),
-            default_ledger_mib: kept
-                .map_or(Some(crate::directory::overview::LEDGER_MIB), |kept| kept.default_ledger_mib),
+            ledger_slots: args
+                .ledger_slots
+                .or_else(|| unless_forgotten(Flag::LedgerSlots)?.ledger_slots),
+            ledger_mib: args
+                .ledger_mib
+                .or_else(|| unless_forgotten(Flag::LedgerMib)?.ledger_mib),
+            default_ledger_mib: kept.map_or(Some(crate::directory::overview::LEDGER_MIB), |kept| {
+                kept.default_ledger_mib
+            }),
             agave,
             hard_forks: kept.map(|kept| kept.hard_forks.clone()).unwrap_or_default(),
             genesis_flags: kept.map_or(fingerprints, |kept| kept.genesis_flags.clone()),
@@ -128,9 +145,10 @@ fn stakes(args: &StartArgs, kept: Option<&Plan>) -> Result<Vec<u64>, Problem> {
             let why = format!(" {count} conflicts with the {} values of --stakes", stakes.len());
             Err(Problem::invalid(Flag::Validators, why).text("; pass only one of the two"))
         }
-        (Some(stakes), _) if stakes.is_empty() => {
-            Err(Problem::invalid(Flag::Stakes, " is empty; pass a list such as 1000,600,400"))
-        }
+        (Some(stakes), _) if stakes.is_empty() => Err(Problem::invalid(
+            Flag::Stakes,
+            " is empty; pass a list such as 1000,600,400",
+        )),
         (Some(stakes), _) => Ok(stakes),
         (None, Some(count)) => Ok((0..usize::from(count)).map(default_stake).collect()),
         (None, None) => Ok(kept.map_or_else(|| STAKES[..3].to_vec(), |kept| kept.stakes.clone())),
@@ -143,8 +161,11 @@ pub(crate) fn fit_stakes(plan: &mut Plan, args: &StartArgs, brought: &Brought, n
     let outside = outside_stake::sol(brought, plan.slots_per_epoch);
     if args.stakes.is_none() {
         let default = plan.total_stake();
-        let for_name =
-            if args.persona == Persona::TestValidator { test_validator::STAKE_SOL.div_ceil(default) } else { 1 };
+        let for_name = if args.persona == Persona::TestValidator {
+            test_validator::STAKE_SOL.div_ceil(default)
+        } else {
+            1
+        };
         let for_outside = outside_stake::scale(default * for_name, outside);
         let scale = for_name * for_outside;
         plan.stakes.iter_mut().for_each(|stake| *stake *= scale);

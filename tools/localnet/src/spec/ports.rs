@@ -20,10 +20,16 @@ pub(crate) fn resolve(args: &StartArgs, has_gateway: bool, warnings: &mut Vec<St
     let websocket_follows_rpc = websocket.is_none();
     if websocket_follows_rpc && args.rpc_port != 0 {
         let why = " is too high, because the WebSocket needs the port above it; use a lower one";
-        websocket = Some(args.rpc_port.checked_add(1).context(Problem::invalid(Flag::RpcPort, why))?);
+        websocket = Some(
+            args.rpc_port
+                .checked_add(1)
+                .context(Problem::invalid(Flag::RpcPort, why))?,
+        );
     }
 
-    let plugins = Plugins::read(&Vec::from_iter(args.geyser_plugin_config.iter().map(|file| meant(file))))?;
+    let plugins = Plugins::read(&Vec::from_iter(
+        args.geyser_plugin_config.iter().map(|file| meant(file)),
+    ))?;
     for notice in plugins.notices {
         warnings.push(events::warning(&Problem::ignored(Flag::GeyserPluginConfig, notice)));
     }
@@ -41,8 +47,15 @@ pub(crate) fn resolve(args: &StartArgs, has_gateway: bool, warnings: &mut Vec<St
         let Some(port) = port else { continue };
         // QUIC needs only the UDP port, so it can share its number with a TCP server.
         let clashes = |other: Flag| flag != Flag::TpuQuicPort || other == Flag::GossipPort;
-        if let Some((other, _)) = named.iter().find(|(other, taken)| port != 0 && **taken == port && clashes(**other)) {
-            bail!(Problem::invalid(flag, format!(" {port} is also the ")).flag(other).text("; give each its own port"));
+        if let Some((other, _)) = named
+            .iter()
+            .find(|(other, taken)| port != 0 && **taken == port && clashes(**other))
+        {
+            bail!(
+                Problem::invalid(flag, format!(" {port} is also the "))
+                    .flag(other)
+                    .text("; give each its own port")
+            );
         }
         named.insert(flag, port);
     }
@@ -75,9 +88,13 @@ fn range(text: &str) -> Option<Range<u16>> {
 /// Agave's test validator serves RPC on every address whatever `--bind-address` says, so scripts keep using localhost.
 pub(crate) fn localhost_notice(args: &StartArgs) -> Option<String> {
     let is_localhost = |ip: &IpAddr| *ip == Ipv4Addr::LOCALHOST || *ip == Ipv6Addr::LOCALHOST;
-    let ip = args.bind_address.filter(|ip| !ip.is_unspecified() && !is_localhost(ip))?;
+    let ip = args
+        .bind_address
+        .filter(|ip| !ip.is_unspecified() && !is_localhost(ip))?;
     let flag = args.persona.spell(Flag::BindAddress);
-    Some(format!("RPC listens on {ip} only, so localhost does not respond; use that address, or pass {flag} 0.0.0.0"))
+    Some(format!(
+        "RPC listens on {ip} only, so localhost does not respond; use that address, or pass {flag} 0.0.0.0"
+    ))
 }
 
 /// A container's published ports do not lead to its loopback address. Free ports are not meant to be published.
@@ -89,5 +106,7 @@ pub(crate) fn container_notice(args: &StartArgs) -> Option<String> {
         _ => ("RPC", Flag::BindAddress),
     };
     let flag = args.persona.spell(flag);
-    Some(format!("{server} can be reached only inside this container; to publish its port, pass {flag} 0.0.0.0"))
+    Some(format!(
+        "{server} can be reached only inside this container; to publish its port, pass {flag} 0.0.0.0"
+    ))
 }

@@ -35,8 +35,11 @@ fn given_for_run(given: &FlagLine) -> Fingerprints {
 pub(super) fn run_fingerprints(given: &FlagLine, run: &RunSettings, has_faults: bool) -> Fingerprints {
     let mut fingerprints = given_for_run(given);
     let cache = run.fork.fork_cache.as_deref().map(absolute);
-    for (flag, value) in [(Flag::Fork, &run.fork.fork), (Flag::ForkCache, &cache), (Flag::Conditions, &run.conditions)]
-    {
+    for (flag, value) in [
+        (Flag::Fork, &run.fork.fork),
+        (Flag::ForkCache, &cache),
+        (Flag::Conditions, &run.conditions),
+    ] {
         if let Some(value) = value {
             fingerprints.insert(flag.to_string(), fingerprint(flag, &[value]));
         }
@@ -62,14 +65,23 @@ pub(super) fn by_genesis(
 ) -> anyhow::Result<Vec<String>> {
     let faucet = files::read_keypair(&layout.faucet())?.pubkey();
     // Watched programs reach an existing chain too.
-    let accounts = if args.watch.is_some() { &args.accounts.without_programs() } else { &args.accounts };
+    let accounts = if args.watch.is_some() {
+        &args.accounts.without_programs()
+    } else {
+        &args.accounts
+    };
     let mut flags = accounts.unmet(genesis, &faucet)?;
     flags.extend(args.settings.unmet(ChainSettings::of(genesis)?));
     flags.extend(inflation::unmet(args, plan.inflation, &genesis.inflation));
     flags.extend(args.likeness.unmet(genesis));
-    flags
-        .extend(changed(args.given.fingerprints(|flag| flag.row().resume == Resume::Fingerprint), &plan.genesis_flags));
-    if args.hashes_per_tick.is_some_and(|asked| asked != genesis.hashes_per_tick().unwrap_or(0)) {
+    flags.extend(changed(
+        args.given.fingerprints(|flag| flag.row().resume == Resume::Fingerprint),
+        &plan.genesis_flags,
+    ));
+    if args
+        .hashes_per_tick
+        .is_some_and(|asked| asked != genesis.hashes_per_tick().unwrap_or(0))
+    {
         flags.push("--hashes-per-tick".to_owned());
     }
     if args.settings.cheatcodes && !genesis.accounts.contains_key(&sundog_cheats::PROGRAM) {
@@ -93,7 +105,12 @@ fn by_plan(args: &StartArgs, kept: &Plan) -> anyhow::Result<Vec<String>> {
         }
         _ => asked.features.is_unmet_by(&kept.features, *flag),
     };
-    Ok(args.given.flags().filter(differs).map(|flag| flag.to_string()).collect())
+    Ok(args
+        .given
+        .flags()
+        .filter(differs)
+        .map(|flag| flag.to_string())
+        .collect())
 }
 
 /// The flags that ask for something else than the localnet that is running.
@@ -142,7 +159,10 @@ pub fn check_running(args: &StartArgs, environment: &Environment) -> anyhow::Res
         .text(format!("the localnet was already running ({plan}); ignored: "))
         .flags(&flags)
         .text("; to apply them, stop it with `sundog localnet stop`, and start it again with ");
-    let erases = flags.iter().filter_map(|name| Flag::named(name)).any(|flag| needs_reset(flag, &genesis));
+    let erases = flags
+        .iter()
+        .filter_map(|name| Flag::named(name))
+        .any(|flag| needs_reset(flag, &genesis));
     anyhow::bail!(if erases {
         problem.flag("--reset").text(", which erases the ledger")
     } else {
@@ -169,7 +189,10 @@ mod tests {
     }
 
     fn refusal(running: &tempfile::TempDir, line: &str) -> String {
-        let checked = check_running(&args(running, &format!("--wait --quiet {line}")), &Environment::default());
+        let checked = check_running(
+            &args(running, &format!("--wait --quiet {line}")),
+            &Environment::default(),
+        );
         checked.err().map(|error| format!("{error:#}")).unwrap_or_default()
     }
 
@@ -195,7 +218,13 @@ mod tests {
     fn wait_is_silent_about_flags_that_the_running_localnet_has() {
         let line = format!("--alpenglow --fast --stakes 5,3 --cheatcodes --faults --record 9 --airdrop {SOMEONE}");
         let running = running(&line);
-        for line in [&line, "", "--validators 2 --slot-ms 100", "--rpc-port 0", "--rpc-port 21300"] {
+        for line in [
+            &line,
+            "",
+            "--validators 2 --slot-ms 100",
+            "--rpc-port 0",
+            "--rpc-port 21300",
+        ] {
             assert_eq!(refusal(&running, line), "", "{line}");
         }
         assert!(refusal(&running, "--record 10 --faults --instant").contains("ignored: --instant, --record;"));
@@ -204,7 +233,13 @@ mod tests {
     #[test]
     fn a_reset_is_advised_only_for_flags_that_need_a_new_genesis() {
         let (plain, cheats) = (running("--faults"), running("--cheatcodes"));
-        for line in ["--conditions production", "--record", "--rpc-port 21500", "--fanout 2", "--forget faults"] {
+        for line in [
+            "--conditions production",
+            "--record",
+            "--rpc-port 21500",
+            "--fanout 2",
+            "--forget faults",
+        ] {
             assert!(refusal(&plain, line).ends_with("again with these flags"), "{line}");
         }
         for line in ["--conditions production --alpenglow", "--fork 127.0.0.1:9"] {

@@ -92,13 +92,22 @@ impl Adjustment {
     pub fn run(&self, timeout: Duration, tell: &dyn Fn(&str)) -> anyhow::Result<()> {
         self.check_arguments()?;
         let started = Instant::now();
-        let mut progress = Progress { deadline: started.checked_add(timeout), ..Progress::default() };
+        let mut progress = Progress {
+            deadline: started.checked_add(timeout),
+            ..Progress::default()
+        };
         let mut last_reason = String::new();
         loop {
             let outcome = self.round(&mut progress, tell);
-            let failure = outcome.as_ref().err().and_then(anyhow::Error::downcast_ref::<RequestError>);
-            progress.refusals =
-                if failure.is_some_and(|error| error.code().is_some()) { progress.refusals + 1 } else { 0 };
+            let failure = outcome
+                .as_ref()
+                .err()
+                .and_then(anyhow::Error::downcast_ref::<RequestError>);
+            progress.refusals = if failure.is_some_and(|error| error.code().is_some()) {
+                progress.refusals + 1
+            } else {
+                0
+            };
             // Nodes restart, and the stake program rejects everything while an epoch's rewards are paid.
             let is_unreachable = matches!(failure, Some(RequestError::Unreachable(_)));
             let may_pass = is_unreachable || (1..=REFUSALS_MAX).contains(&progress.refusals);
@@ -109,8 +118,16 @@ impl Adjustment {
                 Err(error) => return Err(error),
             };
 
-            let remedy = if is_unreachable { "" } else { "; run the command again to keep waiting" };
-            ensure!(started.elapsed() < timeout, "after {} s, {reason}{remedy}", timeout.as_secs());
+            let remedy = if is_unreachable {
+                ""
+            } else {
+                "; run the command again to keep waiting"
+            };
+            ensure!(
+                started.elapsed() < timeout,
+                "after {} s, {reason}{remedy}",
+                timeout.as_secs()
+            );
             if reason != last_reason {
                 tell(&format!("waiting: {reason}"));
                 last_reason = reason;
@@ -127,7 +144,10 @@ impl Adjustment {
                 keys.insert(name) && keys.insert(vote.pubkey()),
                 "a key of {name} is given twice; name each validator once"
             );
-            ensure!(*stake == 0 || *stake >= STEP_MIN, "{name} would get less than 1 SOL; give it at least that, or 0");
+            ensure!(
+                *stake == 0 || *stake >= STEP_MIN,
+                "{name} would get less than 1 SOL; give it at least that, or 0"
+            );
         }
         Ok(())
     }
@@ -135,7 +155,9 @@ impl Adjustment {
     /// Sends the next transaction if one is needed. Returns what is still awaited.
     fn round(&self, progress: &mut Progress, tell: &dyn Fn(&str)) -> anyhow::Result<Option<String>> {
         let voters = Voters::fetch(&self.client)?;
-        self.validators.iter().try_for_each(|validator| voters.check_keys(validator))?;
+        self.validators
+            .iter()
+            .try_for_each(|validator| voters.check_keys(validator))?;
         if progress.complete_at.is_none()
             && let Some(reason) = self.change_stake(&voters, progress, tell)?
         {
@@ -159,7 +181,8 @@ impl Adjustment {
 
     fn delegations(&self) -> Result<Delegations, RequestError> {
         let accounts =
-            self.client.program_accounts(&stake::ID, Commitment::Confirmed, Some(StakeStateV2::size_of()))?;
+            self.client
+                .program_accounts(&stake::ID, Commitment::Confirmed, Some(StakeStateV2::size_of()))?;
         Ok(Delegations::of(&accounts, &self.faucet.pubkey()))
     }
 
@@ -201,10 +224,14 @@ impl Adjustment {
             return Ok(Some(reason));
         }
 
-        let Some(voters) = self.fresh_voters(progress)? else { return Ok(Some(NO_NEW_VOTES.to_owned())) };
+        let Some(voters) = self.fresh_voters(progress)? else {
+            return Ok(Some(NO_NEW_VOTES.to_owned()));
+        };
         let delegations = self.delegations()?;
         let step = step::next(&self.validators, &voters, &delegations, &mut progress.reached)?;
-        let Step::Send(validator, change) = step else { return Ok(step.awaited()) };
+        let Step::Send(validator, change) = step else {
+            return Ok(step.awaited());
+        };
         if let Some(reason) = self.why_not_ready(&step)? {
             return Ok(Some(reason));
         }
@@ -227,15 +254,27 @@ impl Adjustment {
 
     /// Stake on a node that cannot vote would count against every threshold.
     fn why_not_ready(&self, step: &Step<'_>) -> Result<Option<String>, RequestError> {
-        let Step::Send(validator, Change::Delegate { .. }) = step else { return Ok(None) };
+        let Step::Send(validator, Change::Delegate { .. }) = step else {
+            return Ok(None);
+        };
         let identity = validator.identity.pubkey();
-        let Some(node) = self.client.cluster_nodes()?.into_iter().find(|node| node.pubkey == identity.to_string())
+        let Some(node) = self
+            .client
+            .cluster_nodes()?
+            .into_iter()
+            .find(|node| node.pubkey == identity.to_string())
         else {
             return Ok(Some(format!("{identity} is not in gossip")));
         };
         // A node that cannot be asked still gets only a part of its stake until it votes.
-        let contact = node.gossip.map(|gossip| Contact { identity, gossip, rpc: node.rpc });
-        let Some(address) = contact.and_then(|contact| contact.trusted_rpc()) else { return Ok(None) };
+        let contact = node.gossip.map(|gossip| Contact {
+            identity,
+            gossip,
+            rpc: node.rpc,
+        });
+        let Some(address) = contact.and_then(|contact| contact.trusted_rpc()) else {
+            return Ok(None);
+        };
 
         let slot = self.client.ledger_slot(Commitment::Confirmed)?.get();
         let client = Client::untrusted(&format!("http://{address}"), RPC_TIMEOUT, RESPONSE_BYTES_MAX);
@@ -259,21 +298,27 @@ impl Adjustment {
         let vote = validator.vote.pubkey();
         if let Some(account) = self.client.account(&vote, Commitment::Confirmed)? {
             let is_vote_account = solana_sdk_ids::vote::check_id(&account.owner);
-            ensure!(is_vote_account, "{vote} exists and is no vote account; give the validator a new vote keypair");
+            ensure!(
+                is_vote_account,
+                "{vote} exists and is no vote account; give the validator a new vote keypair"
+            );
             return Ok(());
         }
 
         // An existing vote account shows what this chain's rules ask of one.
         let model = voters.all().max_by_key(|voter| voter.activated_stake);
-        let model =
-            self.client.account(&model.context("the chain has no vote account")?.vote_pubkey, Commitment::Confirmed)?;
+        let model = self.client.account(
+            &model.context("the chain has no vote account")?.vote_pubkey,
+            Commitment::Confirmed,
+        )?;
         let model = model.unwrap_or_default();
         let has_bls_key = matches!(bincode::deserialize(&model.data), Ok(VoteStateVersions::V4(state)) if state.bls_pubkey_compressed.is_some());
 
         let lamports = vote_account::balance(&self.client, model.lamports, available)?;
         let mut instructions = vote_account::create(&faucet, &identity, &validator.vote, lamports, has_bls_key);
         instructions.push(transfer(&faucet, &identity, IDENTITY_SOL * LAMPORTS_PER_SOL));
-        self.send(&instructions, &[&self.faucet, &validator.vote, &validator.identity]).map(drop)
+        self.send(&instructions, &[&self.faucet, &validator.vote, &validator.identity])
+            .map(drop)
     }
 
     /// Returns whether the transaction succeeded in a confirmed block. If not, the next round finds out what is missing.
@@ -281,8 +326,13 @@ impl Adjustment {
         let blockhash = self.client.latest_blockhash()?.value.blockhash;
         let transaction =
             Transaction::new_signed_with_payer(instructions, Some(&self.faucet.pubkey()), signers, blockhash);
-        let signature = self.client.send_transaction(&bincode::serialize(&transaction)?, Preflight::Confirmed, None)?;
-        Ok(self.client.confirm(&signature, CONFIRM_TIMEOUT)?.is_some_and(|status| status.err.is_none()))
+        let signature = self
+            .client
+            .send_transaction(&bincode::serialize(&transaction)?, Preflight::Confirmed, None)?;
+        Ok(self
+            .client
+            .confirm(&signature, CONFIRM_TIMEOUT)?
+            .is_some_and(|status| status.err.is_none()))
     }
 
     /// Refuses to report success if stopping the leaving validators would halt the chain, because of the stake that others
@@ -297,7 +347,9 @@ impl Adjustment {
         if leaving.iter().all(|vote| delegations.outside(vote) == 0) {
             return Ok(None);
         }
-        let Some(voters) = self.fresh_voters(progress)? else { return Ok(Some(NO_NEW_VOTES.to_owned())) };
+        let Some(voters) = self.fresh_voters(progress)? else {
+            return Ok(Some(NO_NEW_VOTES.to_owned()));
+        };
         voters.check_supermajority(&delegations.totals(), &leaving)?;
 
         // These validators never leave the epochs' stakes, so wait until every epoch with the old weights is over.
@@ -308,7 +360,9 @@ impl Adjustment {
             let confirmed = self.client.ledger_slot(Commitment::Confirmed)?;
             let cooled_at = *progress.cooled_at.get_or_insert(confirmed);
             let schedule: EpochSchedule = self.client.request("getEpochSchedule", &json!([]))?;
-            let fixed_slots = schedule.leader_schedule_slot_offset.saturating_add(schedule.slots_per_epoch);
+            let fixed_slots = schedule
+                .leader_schedule_slot_offset
+                .saturating_add(schedule.slots_per_epoch);
             if confirmed.get() < cooled_at.get().saturating_add(fixed_slots) {
                 return Ok(Some("the removed stake is still in an epoch's stakes".to_owned()));
             }
@@ -362,7 +416,9 @@ impl Adjustment {
         // With the `identity` filter, a validator that does not lead is an error like any other.
         let config = json!({"commitment": "finalized"});
         for ahead in 0..=EPOCHS_AHEAD_MAX {
-            let slot = epoch.absolute_slot.saturating_add(ahead.saturating_mul(epoch.slots_in_epoch));
+            let slot = epoch
+                .absolute_slot
+                .saturating_add(ahead.saturating_mul(epoch.slots_in_epoch));
             let schedule: Value = self.client.request("getLeaderSchedule", &json!([slot, config]))?;
             if schedule.get(validator.identity.pubkey().to_string()).is_some() {
                 return Ok(true);
@@ -388,7 +444,11 @@ mod tests {
     }
 
     fn adjustment(host: &str) -> Adjustment {
-        let validators = vec![Founder { identity: key(100), vote: key(0), stake: STEP_MIN }];
+        let validators = vec![Founder {
+            identity: key(100),
+            vote: key(0),
+            stake: STEP_MIN,
+        }];
         Adjustment {
             client: Client::new(&format!("http://{host}")),
             faucet: key(9),
@@ -426,12 +486,20 @@ mod tests {
 
         for (gossip, is_called) in [("127.0.0.2:8000", false), ("127.0.0.1:8000", true)] {
             let node = json!({"pubkey": key(100).pubkey().to_string(), "gossip": gossip, "rpc": rpc});
-            let host =
-                provider(move |_, call| ok(if call["method"] == "getSlot" { json!(100) } else { json!([node]) }));
+            let host = provider(move |_, call| {
+                ok(if call["method"] == "getSlot" {
+                    json!(100)
+                } else {
+                    json!([node])
+                })
+            });
             let adjustment = adjustment(&host);
             let step = Step::Send(&adjustment.validators[0], Change::Delegate { lamports: STEP_MIN });
             let reason = adjustment.why_not_ready(&step).unwrap();
-            assert_eq!(reason.is_some_and(|reason| reason.ends_with("has not caught up")), is_called);
+            assert_eq!(
+                reason.is_some_and(|reason| reason.ends_with("has not caught up")),
+                is_called
+            );
             assert_eq!(calls.load(Ordering::SeqCst), usize::from(is_called));
         }
     }

@@ -71,7 +71,9 @@ impl Delegations {
         let mut delegations = Self::default();
         for (address, account) in accounts {
             delegations.addresses.insert(*address);
-            let Ok(StakeStateV2::Stake(meta, stake, _)) = bincode::deserialize(&account.data) else { continue };
+            let Ok(StakeStateV2::Stake(meta, stake, _)) = bincode::deserialize(&account.data) else {
+                continue;
+            };
             let delegation = stake.delegation;
             if delegation.deactivation_epoch != u64::MAX {
                 continue;
@@ -86,7 +88,12 @@ impl Delegations {
                 Owner::Outsider
             };
             let voter = delegation.voter_pubkey;
-            delegations.delegated.push(Delegated { address: *address, voter, owner, lamports: delegation.stake });
+            delegations.delegated.push(Delegated {
+                address: *address,
+                voter,
+                owner,
+                lamports: delegation.stake,
+            });
         }
         delegations
     }
@@ -98,7 +105,9 @@ impl Delegations {
 
     /// The stake that counts toward a validator's wanted amount.
     pub(super) fn managed(&self, voter: &Address) -> u64 {
-        self.totals_of(&[Owner::Faucet, Owner::Genesis]).remove(voter).unwrap_or_default()
+        self.totals_of(&[Owner::Faucet, Owner::Genesis])
+            .remove(voter)
+            .unwrap_or_default()
     }
 
     /// The stake that others have delegated to a validator.
@@ -126,11 +135,16 @@ impl Delegations {
             return Ok(None);
         }
         if total < wanted {
-            return Ok(Some(Change::Delegate { lamports: wanted - total }));
+            return Ok(Some(Change::Delegate {
+                lamports: wanted - total,
+            }));
         }
 
-        let own: Vec<_> =
-            self.delegated.iter().filter(|one| one.voter == *voter && one.owner == Owner::Faucet).collect();
+        let own: Vec<_> = self
+            .delegated
+            .iter()
+            .filter(|one| one.voter == *voter && one.owner == Owner::Faucet)
+            .collect();
         let excess = total - wanted;
         let own_total: u64 = own.iter().map(|one| one.lamports).sum();
         ensure!(
@@ -140,12 +154,21 @@ impl Delegations {
             (total - own_total).div_ceil(LAMPORTS_PER_SOL)
         );
 
-        let smallest = own.iter().min_by_key(|one| one.lamports).context("an excess has an account")?;
+        let smallest = own
+            .iter()
+            .min_by_key(|one| one.lamports)
+            .context("an excess has an account")?;
         let account = smallest.address;
         Ok(Some(if smallest.lamports < excess.saturating_add(STEP_MIN) {
-            Change::Deactivate { account, lamports: smallest.lamports }
+            Change::Deactivate {
+                account,
+                lamports: smallest.lamports,
+            }
         } else {
-            Change::SplitAndDeactivate { account, lamports: excess }
+            Change::SplitAndDeactivate {
+                account,
+                lamports: excess,
+            }
         }))
     }
 
@@ -160,9 +183,14 @@ impl Delegations {
     ) -> Vec<Instruction> {
         let mut candidates = (0..).map(|number: u32| {
             let seed = format!("{:.20}-{number}", voter.to_string());
-            (Address::create_with_seed(faucet, &seed, &STAKE_PROGRAM).expect("the seed has at most 31 bytes"), seed)
+            (
+                Address::create_with_seed(faucet, &seed, &STAKE_PROGRAM).expect("the seed has at most 31 bytes"),
+                seed,
+            )
         });
-        let (new, seed) = candidates.find(|(address, _)| !self.addresses.contains(address)).expect("one is unused");
+        let (new, seed) = candidates
+            .find(|(address, _)| !self.addresses.contains(address))
+            .expect("one is unused");
 
         match change {
             Change::Delegate { lamports } => stake::create_account_with_seed_and_delegate_stake(
@@ -205,14 +233,21 @@ pub(super) mod tests {
     pub(crate) fn delegations(stakes: impl IntoIterator<Item = (Address, Owner, u64)>) -> Delegations {
         let mut delegations = Delegations::default();
         for ((voter, owner, lamports), number) in stakes.into_iter().zip(0..) {
-            delegations.delegated.push(Delegated { address: account(number), voter, owner, lamports });
+            delegations.delegated.push(Delegated {
+                address: account(number),
+                voter,
+                owner,
+                lamports,
+            });
         }
         delegations
     }
 
     fn next(stakes: &[(Owner, u64)], wanted: u64) -> Result<Option<Change>, String> {
         let delegations = delegations(stakes.iter().map(|&(owner, lamports)| (VOTER, owner, lamports)));
-        delegations.next_change(&VOTER, wanted).map_err(|error| error.to_string())
+        delegations
+            .next_change(&VOTER, wanted)
+            .map_err(|error| error.to_string())
     }
 
     #[test]
@@ -220,19 +255,38 @@ pub(super) mod tests {
         let sol = |amount| amount * LAMPORTS_PER_SOL;
         let stakes = [(FAUCET, sol(100)), (FAUCET, sol(10))];
         assert_eq!(next(&stakes, sol(110) - 5), Ok(None));
-        assert_eq!(next(&stakes, sol(150)), Ok(Some(Change::Delegate { lamports: sol(40) })));
-        assert_eq!(next(&stakes, 0), Ok(Some(Change::Deactivate { account: account(1), lamports: sol(10) })));
+        assert_eq!(
+            next(&stakes, sol(150)),
+            Ok(Some(Change::Delegate { lamports: sol(40) }))
+        );
+        assert_eq!(
+            next(&stakes, 0),
+            Ok(Some(Change::Deactivate {
+                account: account(1),
+                lamports: sol(10)
+            }))
+        );
         assert_eq!(
             next(&stakes, sol(107)),
-            Ok(Some(Change::SplitAndDeactivate { account: account(1), lamports: sol(3) }))
+            Ok(Some(Change::SplitAndDeactivate {
+                account: account(1),
+                lamports: sol(3)
+            }))
         );
-        assert_eq!((next(&[], 0), next(&[(FAUCET, 5)], 0).unwrap().is_some()), (Ok(None), true));
+        assert_eq!(
+            (next(&[], 0), next(&[(FAUCET, 5)], 0).unwrap().is_some()),
+            (Ok(None), true)
+        );
     }
 
     #[test]
     fn stake_of_another_authority_is_named_before_any_is_removed() {
         let stakes = [(FAUCET, 5 * LAMPORTS_PER_SOL), (Owner::Genesis, 7 * LAMPORTS_PER_SOL)];
-        assert!(next(&stakes, 0).unwrap_err().starts_with("7 SOL of its stake has another authority"));
+        assert!(
+            next(&stakes, 0)
+                .unwrap_err()
+                .starts_with("7 SOL of its stake has another authority")
+        );
         assert!(next(&stakes, 7 * LAMPORTS_PER_SOL).unwrap().is_some());
     }
 
@@ -243,7 +297,13 @@ pub(super) mod tests {
             let stakes = [(FAUCET, lamports), (Owner::Outsider, sol * LAMPORTS_PER_SOL)];
             assert_eq!(next(&stakes, lamports), Ok(None));
             assert_eq!(next(&stakes, 2 * lamports), Ok(Some(Change::Delegate { lamports })));
-            assert_eq!(next(&stakes, 0), Ok(Some(Change::Deactivate { account: account(0), lamports })));
+            assert_eq!(
+                next(&stakes, 0),
+                Ok(Some(Change::Deactivate {
+                    account: account(0),
+                    lamports
+                }))
+            );
         }
     }
 
@@ -251,10 +311,26 @@ pub(super) mod tests {
     fn stake_is_the_faucets_only_if_the_faucet_has_both_authorities() {
         let (faucet, user) = (account(10), account(11));
         let stake = |staker, withdrawer, activation_epoch, lamports| {
-            let meta = Meta { authorized: Authorized { staker, withdrawer }, ..Meta::default() };
+            let meta = Meta {
+                authorized: Authorized { staker, withdrawer },
+                ..Meta::default()
+            };
             let delegation = Delegation::new(&VOTER, lamports, activation_epoch);
-            let state = StakeStateV2::Stake(meta, Stake { delegation, credits_observed: 0 }, StakeFlags::empty());
-            (account(0), Account { data: bincode::serialize(&state).unwrap(), ..Account::default() })
+            let state = StakeStateV2::Stake(
+                meta,
+                Stake {
+                    delegation,
+                    credits_observed: 0,
+                },
+                StakeFlags::empty(),
+            );
+            (
+                account(0),
+                Account {
+                    data: bincode::serialize(&state).unwrap(),
+                    ..Account::default()
+                },
+            )
         };
         let accounts = [
             stake(faucet, faucet, 3, 1),

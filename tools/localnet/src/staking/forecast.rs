@@ -27,14 +27,20 @@ impl Forecast {
     ) -> anyhow::Result<Option<Self>> {
         let stake = client.account(&registration.stake_account(), Commitment::Confirmed)?;
         let delegation = stake.as_ref().and_then(outside_stake::delegation);
-        let Some(delegation) = delegation.filter(|stake| stake.deactivation_epoch == u64::MAX) else { return Ok(None) };
+        let Some(delegation) = delegation.filter(|stake| stake.deactivation_epoch == u64::MAX) else {
+            return Ok(None);
+        };
 
         // The stake is active in the next epoch, whose first block fixes the stakes of a later one.
         let schedule = &genesis.epoch_schedule;
         let active = schedule.get_first_slot_in_epoch(delegation.activation_epoch.saturating_add(1));
         let leads = schedule.get_first_slot_in_epoch(schedule.get_leader_schedule_epoch(active));
         // A vote transaction needs only stake, but a direct vote needs a rank in the epoch's stakes.
-        let votes = if genesis.consensus().sends_votes_directly() { leads } else { active };
+        let votes = if genesis.consensus().sends_votes_directly() {
+            leads
+        } else {
+            active
+        };
         Ok(Some(Self {
             votes,
             leads,
@@ -52,7 +58,8 @@ impl Forecast {
     }
 
     fn time_until(&self, slot: u64) -> Duration {
-        self.slot_time.saturating_mul(u32::try_from(slot.saturating_sub(self.now)).unwrap_or(u32::MAX))
+        self.slot_time
+            .saturating_mul(u32::try_from(slot.saturating_sub(self.now)).unwrap_or(u32::MAX))
     }
 
     fn start(&self, slot: u64) -> String {
@@ -69,7 +76,12 @@ impl fmt::Display for Forecast {
         if self.votes == self.leads {
             write!(f, "votes and can lead {}", self.start(self.leads))
         } else {
-            write!(f, "votes {}, and can lead {}", self.start(self.votes), self.start(self.leads))
+            write!(
+                f,
+                "votes {}, and can lead {}",
+                self.start(self.votes),
+                self.start(self.leads)
+            )
         }
     }
 }

@@ -41,8 +41,10 @@ const POLL_EVERY: Duration = Duration::from_millis(200);
 pub fn whole_sol(text: &str) -> Result<u64, String> {
     match text.parse().map(Sol::whole) {
         Ok(Some(sol)) if sol > 0 => Ok(sol),
-        _ => Err("use a whole number of SOL that the faucet can pay, such as 100; omit --stake for an unstaked node"
-            .to_owned()),
+        _ => Err(
+            "use a whole number of SOL that the faucet can pay, such as 100; omit --stake for an unstaked node"
+                .to_owned(),
+        ),
     }
 }
 
@@ -54,10 +56,17 @@ pub fn add(
     region: Option<Region>,
     change: SetupChange,
 ) -> anyhow::Result<()> {
-    let request = Request::AddWith { sol: Some(sol), region, change };
+    let request = Request::AddWith {
+        sol: Some(sol),
+        region,
+        change,
+    };
     let node: usize = progress::during("adding a node", || control::ask(layout, &request))?.parse()?;
     let cluster = Cluster::read(&layout.cluster())?;
-    say(format_args!("node-{node} was added; its RPC is {}", cluster.nodes[node].rpc));
+    say(format_args!(
+        "node-{node} was added; its RPC is {}",
+        cluster.nodes[node].rpc
+    ));
 
     let registration = Registration::read(layout, node)?.context("the node's stake file has disappeared")?;
     let genesis = files::read_genesis(&layout.genesis())?;
@@ -75,7 +84,10 @@ pub fn add(
         }
     })?;
 
-    say(format_args!("delegated {sol} SOL to its vote account {}", registration.vote_account()));
+    say(format_args!(
+        "delegated {sol} SOL to its vote account {}",
+        registration.vote_account()
+    ));
     say(format_args!("node-{node} {forecast}"));
     if forecast.is_distant() {
         say(called.reworded("to wait less, start a localnet with --fast --slots-per-epoch 128"));
@@ -87,11 +99,19 @@ pub fn add(
 pub fn pending(layout: &Layout, cluster: &Cluster) -> anyhow::Result<Vec<String>> {
     let mut lines = Vec::new();
     for home in 0..cluster.nodes.len() {
-        let Some(registration) = Registration::read(layout, home)? else { continue };
+        let Some(registration) = Registration::read(layout, home)? else {
+            continue;
+        };
         let account = Some(registration.vote_account().to_string());
-        let Some(node) = cluster.nodes.iter().find(|node| node.vote_account == account) else { continue };
+        let Some(node) = cluster.nodes.iter().find(|node| node.vote_account == account) else {
+            continue;
+        };
         let (name, active, sol) = (&node.name, node.stake, registration.sol);
-        match Forecast::fetch(&client(cluster)?, &registration, &files::read_genesis(&layout.genesis())?)? {
+        match Forecast::fetch(
+            &client(cluster)?,
+            &registration,
+            &files::read_genesis(&layout.genesis())?,
+        )? {
             None => lines.push(format!("{name} has no confirmed delegation")),
             Some(forecast) if forecast.is_ahead() || active < sol => {
                 lines.push(format!("{name} has {active} of {sol} SOL active; it {forecast}"));
@@ -108,6 +128,9 @@ fn client(cluster: &Cluster) -> anyhow::Result<Client> {
 
 /// The running node with the most stake, which is the likeliest to be on the confirmed fork.
 fn heaviest(cluster: &Cluster) -> anyhow::Result<&ClusterNode> {
-    let node = (0..cluster.nodes.len()).rev().filter_map(|node| cluster.awake(node)).max_by_key(|node| node.stake);
+    let node = (0..cluster.nodes.len())
+        .rev()
+        .filter_map(|node| cluster.awake(node))
+        .max_by_key(|node| node.stake);
     node.with_context(|| none_awake(cluster))
 }

@@ -49,7 +49,9 @@ impl Registrar {
     fn check(&mut self, layout: &Layout, cluster: &Cluster) -> anyhow::Result<BTreeMap<usize, u64>> {
         let mut stakes = BTreeMap::new();
         for node in 0..cluster.nodes.len() {
-            let Some(registration) = Registration::read(layout, node)? else { continue };
+            let Some(registration) = Registration::read(layout, node)? else {
+                continue;
+            };
             let client = Client::with_timeout(&heaviest(cluster)?.supervisor_rpc(), RPC_TIMEOUT);
             stakes.insert(node, active_sol(&client, &registration)?);
 
@@ -57,8 +59,10 @@ impl Registrar {
                 self.sent.remove(&node);
                 continue;
             };
-            let is_in_flight =
-                self.sent.get(&node).is_some_and(|(last, at)| *last == step && at.elapsed() < RESEND_AFTER);
+            let is_in_flight = self
+                .sent
+                .get(&node)
+                .is_some_and(|(last, at)| *last == step && at.elapsed() < RESEND_AFTER);
             // A node that is still replaying its ledger lacks accounts that exist.
             if is_in_flight || !client.is_healthy() {
                 continue;
@@ -67,7 +71,9 @@ impl Registrar {
             if let Err(error) = send(&client, layout, &registration, step) {
                 self.failures = self.failures.saturating_add(1);
                 if self.failures == WARN_AFTER_FAILURES {
-                    self.warning = Some(format!("cannot delegate to node-{node}: {error:#}; see `sundog explain`"));
+                    self.warning = Some(format!(
+                        "cannot delegate to node-{node}: {error:#}; see `sundog explain`"
+                    ));
                 }
             } else {
                 self.failures = 0;
@@ -79,11 +85,18 @@ impl Registrar {
 }
 
 fn missing_step(client: &Client, registration: &Registration) -> anyhow::Result<Option<Step>> {
-    if client.account(&registration.vote_account(), Commitment::Confirmed)?.is_some() {
+    if client
+        .account(&registration.vote_account(), Commitment::Confirmed)?
+        .is_some()
+    {
         return Ok(None);
     }
     let stake = client.account(&registration.stake_account(), Commitment::Confirmed)?;
-    Ok(Some(if stake.is_none() { Step::Funding } else { Step::Delegation }))
+    Ok(Some(if stake.is_none() {
+        Step::Funding
+    } else {
+        Step::Delegation
+    }))
 }
 
 fn active_sol(client: &Client, registration: &Registration) -> anyhow::Result<u64> {

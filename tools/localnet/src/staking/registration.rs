@@ -65,7 +65,9 @@ impl Registration {
     /// `None` unless the node was added with `--stake`.
     pub(crate) fn read(layout: &Layout, node: usize) -> anyhow::Result<Option<Self>> {
         let path = layout.of_node(node, TERMS);
-        let Some(text) = files::read_if_there(&path, TERMS_BYTES_MAX)? else { return Ok(None) };
+        let Some(text) = files::read_if_there(&path, TERMS_BYTES_MAX)? else {
+            return Ok(None);
+        };
         let terms: Terms =
             serde_json::from_slice(&text).with_context(|| format!("{} is damaged; delete it", path.display()))?;
         let key = |name| files::read_keypair(&layout.of_node(node, name));
@@ -96,14 +98,22 @@ impl Registration {
             &Lockup::default(),
             lamports,
         );
-        instructions.push(transfer(&payer, &self.identity.pubkey(), IDENTITY_SOL * LAMPORTS_PER_SOL));
+        instructions.push(transfer(
+            &payer,
+            &self.identity.pubkey(),
+            IDENTITY_SOL * LAMPORTS_PER_SOL,
+        ));
         Transaction::new_signed_with_payer(&instructions, Some(&payer), &[faucet, &self.stake], blockhash)
     }
 
     /// Creates the vote account, and delegates to it. It can succeed only once, so stake that the user deactivates stays so.
     pub(super) fn delegation(&self, faucet: &Keypair, blockhash: Hash) -> Transaction {
         let (payer, account) = (faucet.pubkey(), self.vote_account());
-        let Terms { vote_lamports, has_bls_key, .. } = self.terms;
+        let Terms {
+            vote_lamports,
+            has_bls_key,
+            ..
+        } = self.terms;
         let mut instructions =
             vote_account::create(&payer, &self.identity.pubkey(), &self.vote, vote_lamports, has_bls_key);
         instructions.push(stake::delegate_stake(&self.stake_account(), &payer, &account));
@@ -120,8 +130,12 @@ impl Terms {
     fn quote(layout: &Layout, cluster: &Cluster, sol: u64) -> anyhow::Result<Self> {
         let (client, genesis) = (client(cluster)?, files::read_genesis(&layout.genesis())?);
         // The stake program stamps a delegation with the shifted Clock, but consensus follows the ledger's epochs.
-        let clock_epoch = genesis.epoch_schedule.get_epoch(client.rpc_slot(Commitment::Confirmed)?.get());
-        let ledger_epoch = genesis.epoch_schedule.get_epoch(client.ledger_slot(Commitment::Confirmed)?.get());
+        let clock_epoch = genesis
+            .epoch_schedule
+            .get_epoch(client.rpc_slot(Commitment::Confirmed)?.get());
+        let ledger_epoch = genesis
+            .epoch_schedule
+            .get_epoch(client.ledger_slot(Commitment::Confirmed)?.get());
         let shift = clock_epoch.saturating_sub(ledger_epoch);
         ensure!(
             shift <= 1,
@@ -142,6 +156,11 @@ impl Terms {
             "the faucet can delegate at most {affordable} SOL; lower --stake, or fund the faucet"
         );
         let stake_lamports = sol * LAMPORTS_PER_SOL + client.rent_minimum(StakeStateV2::size_of())?;
-        Ok(Self { sol, stake_lamports, vote_lamports, has_bls_key: Rules::of(&genesis) != Rules::V3_1 })
+        Ok(Self {
+            sol,
+            stake_lamports,
+            vote_lamports,
+            has_bls_key: Rules::of(&genesis) != Rules::V3_1,
+        })
     }
 }

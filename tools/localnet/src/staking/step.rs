@@ -30,7 +30,11 @@ impl Step<'_> {
 
 /// The vote accounts that are to have no stake of ours. Their operator stops them afterward.
 pub(super) fn leaving(validators: &[Founder]) -> Vec<Address> {
-    validators.iter().filter(|validator| validator.stake == 0).map(|validator| validator.vote.pubkey()).collect()
+    validators
+        .iter()
+        .filter(|validator| validator.stake == 0)
+        .map(|validator| validator.vote.pubkey())
+        .collect()
 }
 
 /// `reached` collects the vote accounts that have had their stake. Rewards may add to it afterward.
@@ -43,7 +47,10 @@ pub(super) fn next<'a>(
     delegations: &Delegations,
     reached: &mut BTreeSet<Address>,
 ) -> anyhow::Result<Step<'a>> {
-    let wanted: Totals = validators.iter().map(|validator| (validator.vote.pubkey(), validator.stake)).collect();
+    let wanted: Totals = validators
+        .iter()
+        .map(|validator| (validator.vote.pubkey(), validator.stake))
+        .collect();
     let allowed = voters.allowed(&wanted, delegations);
 
     let mut additions = Vec::new();
@@ -81,8 +88,9 @@ pub(super) fn next<'a>(
     }
 
     // Silent validators lose their stake first. Otherwise they could hold a third of it until the next step.
-    let Some(&(validator, change)) =
-        removals.iter().min_by_key(|(validator, _)| voters.votes(&validator.vote.pubkey()))
+    let Some(&(validator, change)) = removals
+        .iter()
+        .min_by_key(|(validator, _)| voters.votes(&validator.vote.pubkey()))
     else {
         return Ok(Step::Done);
     };
@@ -112,7 +120,9 @@ mod tests {
             last_votes[dead] = 70;
         }
         let voters = last_voted_for(&last_votes).voting_after(100);
-        let own = totals(&[1_000; 4]).into_iter().map(|(vote, lamports)| (vote, Owner::Faucet, lamports));
+        let own = totals(&[1_000; 4])
+            .into_iter()
+            .map(|(vote, lamports)| (vote, Owner::Faucet, lamports));
         let delegations = delegations(own.chain([(key(3).pubkey(), Owner::Outsider, outside_sol * LAMPORTS_PER_SOL)]));
 
         let founder = |&(number, sol): &(u8, u64)| Founder {

@@ -28,9 +28,16 @@ pub(super) fn create(
     has_bls_key: bool,
 ) -> Vec<Instruction> {
     let account = key.pubkey();
-    let init =
-        VoteInit { node_pubkey: *identity, authorized_voter: account, authorized_withdrawer: account, commission: 0 };
-    let config = CreateVoteAccountConfig { space: VoteStateV4::size_of() as u64, with_seed: None };
+    let init = VoteInit {
+        node_pubkey: *identity,
+        authorized_voter: account,
+        authorized_withdrawer: account,
+        commission: 0,
+    };
+    let config = CreateVoteAccountConfig {
+        space: VoteStateV4::size_of() as u64,
+        with_seed: None,
+    };
     let mut instructions = vote::create_account_with_config(payer, &account, &init, lamports, config);
 
     // Admission takes a BLS key, which the node derives from its authorized voter (protocol/epochs.md#admission).
@@ -41,7 +48,12 @@ pub(super) fn create(
             bls_pubkey: bls.public.to_bytes_compressed(),
             bls_proof_of_possession: proof.to_bytes_compressed(),
         };
-        instructions.push(vote::authorize(&account, &account, &account, VoteAuthorize::VoterWithBLS(voter)));
+        instructions.push(vote::authorize(
+            &account,
+            &account,
+            &account,
+            VoteAuthorize::VoterWithBLS(voter),
+        ));
     }
     instructions
 }

@@ -33,7 +33,10 @@ pub(super) struct Voter {
 
 impl Voters {
     pub(super) fn fetch(client: &Client) -> Result<Self, RequestError> {
-        client.request("getVoteAccounts", &json!([{"commitment": "confirmed", "keepUnstakedDelinquents": true}]))
+        client.request(
+            "getVoteAccounts",
+            &json!([{"commitment": "confirmed", "keepUnstakedDelinquents": true}]),
+        )
     }
 
     pub(super) fn all(&self) -> impl Iterator<Item = &Voter> {
@@ -52,25 +55,36 @@ impl Voters {
 
     /// The same accounts, but only those that have voted for a slot after `slot` count as voting.
     pub(super) fn voting_after(mut self, slot: u64) -> Self {
-        self.delinquent.extend(self.current.extract_if(.., |voter| voter.last_vote <= slot));
+        self.delinquent
+            .extend(self.current.extract_if(.., |voter| voter.last_vote <= slot));
         self
     }
 
     /// Whether every staked validator that is not delinquent has voted for a slot after `slot`.
     pub(super) fn have_all_voted_after(&self, slot: u64) -> bool {
-        self.current.iter().all(|voter| voter.last_vote > slot || voter.activated_stake == 0)
+        self.current
+            .iter()
+            .all(|voter| voter.last_vote > slot || voter.activated_stake == 0)
     }
 
     /// The stake that is active in this epoch.
     pub(super) fn active(&self) -> Totals {
-        self.all().filter_map(|voter| Some((voter.vote_pubkey.parse().ok()?, voter.activated_stake))).collect()
+        self.all()
+            .filter_map(|voter| Some((voter.vote_pubkey.parse().ok()?, voter.activated_stake)))
+            .collect()
     }
 
     /// Refuses keys that the chain pairs differently. Removing the wrong account's stake would seem to succeed.
     pub(super) fn check_keys(&self, validator: &Founder) -> anyhow::Result<()> {
         let (identity, vote) = (validator.identity.pubkey(), validator.vote.pubkey());
-        ensure!(self.find(&identity).is_none(), "{identity} is a vote account; put the identity's file first");
-        match (self.find(&vote), self.all().find(|voter| voter.node_pubkey == identity.to_string())) {
+        ensure!(
+            self.find(&identity).is_none(),
+            "{identity} is a vote account; put the identity's file first"
+        );
+        match (
+            self.find(&vote),
+            self.all().find(|voter| voter.node_pubkey == identity.to_string()),
+        ) {
             (Some(own), _) if own.node_pubkey != identity.to_string() => {
                 bail!(
                     "the vote account {vote} belongs to {}, and not to {identity}; check the two files",
@@ -142,7 +156,11 @@ impl Voters {
     fn split(&self, totals: &Totals, leaving: &[Address]) -> (u64, u64) {
         let (mut voting, mut silent) = (0_u64, 0_u64);
         for (vote, lamports) in totals {
-            let sum = if self.votes(vote) && !leaving.contains(vote) { &mut voting } else { &mut silent };
+            let sum = if self.votes(vote) && !leaving.contains(vote) {
+                &mut voting
+            } else {
+                &mut silent
+            };
             *sum = sum.saturating_add(*lamports);
         }
         (voting, silent)
@@ -163,12 +181,20 @@ pub(super) mod tests {
 
     /// SOL for the vote accounts 0, 1 and so on.
     pub(crate) fn totals(stakes: &[u64]) -> Totals {
-        stakes.iter().zip(0..).map(|(sol, number)| (key(number).pubkey(), sol * LAMPORTS_PER_SOL)).collect()
+        stakes
+            .iter()
+            .zip(0..)
+            .map(|(sol, number)| (key(number).pubkey(), sol * LAMPORTS_PER_SOL))
+            .collect()
     }
 
     /// The faucet's SOL for the vote accounts 0, 1 and so on.
     fn delegated(stakes: &[u64]) -> Delegations {
-        delegations(totals(stakes).into_iter().map(|(vote, lamports)| (vote, Owner::Faucet, lamports)))
+        delegations(
+            totals(stakes)
+                .into_iter()
+                .map(|(vote, lamports)| (vote, Owner::Faucet, lamports)),
+        )
     }
 
     /// The first vote accounts vote.
@@ -185,22 +211,41 @@ pub(super) mod tests {
             last_vote,
             ..Voter::default()
         };
-        Voters { current: slots.iter().zip(0..).map(voter).collect(), delinquent: Vec::new() }
+        Voters {
+            current: slots.iter().zip(0..).map(voter).collect(),
+            delinquent: Vec::new(),
+        }
     }
 
     #[test]
     fn validators_that_do_not_vote_share_a_fifth_of_the_stake_until_they_do() {
         let (wanted, founders) = (totals(&[400, 400, 9_000, 9_000]), [400, 400]);
-        assert_eq!(voters(2).allowed(&wanted, &delegated(&founders)), totals(&[400, 400, 100, 100]));
-        assert_eq!(voters(2).allowed(&wanted, &delegated(&[400, 400, 100])), totals(&[400, 400, 100, 100]));
-        assert_eq!(voters(3).allowed(&wanted, &delegated(&[400, 400, 100, 100])), totals(&[400, 400, 9_000, 100]));
+        assert_eq!(
+            voters(2).allowed(&wanted, &delegated(&founders)),
+            totals(&[400, 400, 100, 100])
+        );
+        assert_eq!(
+            voters(2).allowed(&wanted, &delegated(&[400, 400, 100])),
+            totals(&[400, 400, 100, 100])
+        );
+        assert_eq!(
+            voters(3).allowed(&wanted, &delegated(&[400, 400, 100, 100])),
+            totals(&[400, 400, 9_000, 100])
+        );
         let allowed = voters(0).allowed(&totals(&founders), &delegated(&founders));
-        assert_eq!(allowed, totals(&founders), "nothing is taken from a validator that is down");
+        assert_eq!(
+            allowed,
+            totals(&founders),
+            "nothing is taken from a validator that is down"
+        );
     }
 
     #[test]
     fn a_validator_that_is_down_uses_up_the_share_of_newcomers() {
-        assert_eq!(voters(1).allowed(&totals(&[700, 340, 500]), &delegated(&[700, 340])), totals(&[700, 340, 1]));
+        assert_eq!(
+            voters(1).allowed(&totals(&[700, 340, 500]), &delegated(&[700, 340])),
+            totals(&[700, 340, 1])
+        );
     }
 
     #[test]
@@ -216,7 +261,10 @@ pub(super) mod tests {
     #[test]
     fn a_removal_must_leave_more_than_two_thirds_voting() {
         assert!(voters(2).check_supermajority(&totals(&[0, 201, 100]), &[]).is_ok());
-        let refusal = voters(2).check_supermajority(&totals(&[0, 200, 100]), &[]).unwrap_err().to_string();
+        let refusal = voters(2)
+            .check_supermajority(&totals(&[0, 200, 100]), &[])
+            .unwrap_err()
+            .to_string();
         assert!(refusal.contains("100 of the remaining 300 SOL"), "{refusal}");
         assert!(voters(2).check_supermajority(&totals(&[0, 0]), &[]).is_err());
     }
@@ -224,7 +272,13 @@ pub(super) mod tests {
     #[test]
     fn keys_that_the_chain_pairs_differently_are_refused() {
         let is_accepted = |identity, vote| {
-            voters(2).check_keys(&Founder { identity: key(identity), vote: key(vote), stake: 0 }).is_ok()
+            voters(2)
+                .check_keys(&Founder {
+                    identity: key(identity),
+                    vote: key(vote),
+                    stake: 0,
+                })
+                .is_ok()
         };
         assert!(is_accepted(100, 0) && is_accepted(105, 5));
         assert!(!is_accepted(0, 100) && !is_accepted(100, 1) && !is_accepted(100, 5));

@@ -75,7 +75,9 @@ impl Advisories {
         let time = clock.unix_timestamp.cast_unsigned();
         let now = unix_ms() / 1_000;
 
-        let markers = client.program_accounts(&sundog_cheats::PROGRAM, Commitment::Processed, Some(1)).ok()?;
+        let markers = client
+            .program_accounts(&sundog_cheats::PROGRAM, Commitment::Processed, Some(1))
+            .ok()?;
         let delegations = counted_delegations(&stakes, &markers);
 
         let stake = self.stake_warning(&delegations, &voters(&votes, slot, cluster));
@@ -88,7 +90,9 @@ impl Advisories {
     /// Looks at the stakes as they will be once all warm-ups and cool-downs have ended.
     fn stake_warning(&mut self, delegations: &[Delegation], voters: &BTreeMap<String, bool>) -> Option<String> {
         let total = |is_voting: bool| {
-            let lasting = delegations.iter().filter(|delegation| delegation.deactivation_epoch == u64::MAX);
+            let lasting = delegations
+                .iter()
+                .filter(|delegation| delegation.deactivation_epoch == u64::MAX);
             let chosen =
                 lasting.filter(|delegation| voters.get(&delegation.voter_pubkey.to_string()) == Some(&is_voting));
             chosen.map(|delegation| delegation.stake).fold(0, u64::saturating_add)
@@ -150,7 +154,9 @@ impl StoppedClock {
 /// The warning for `status`, if a localnet's Clock sysvar is in the future.
 pub fn clock_ahead(cluster: &Cluster) -> Option<String> {
     let client = Client::with_timeout(&cluster.own_awake().next()?.rpc, TIMEOUT);
-    let time = super::clock_wait::ledger_clock(&client, Commitment::Processed)?.unix_timestamp.cast_unsigned();
+    let time = super::clock_wait::ledger_clock(&client, Commitment::Processed)?
+        .unix_timestamp
+        .cast_unsigned();
     let lead = time.saturating_sub(unix_ms() / 1_000);
     // A fault may skew the clock on purpose.
     (lead >= LAG_SECONDS_MIN && cluster.network.faults.is_empty()).then(|| clock_lead_warning(lead))
@@ -166,8 +172,12 @@ fn clock_lead_warning(lead_seconds: u64) -> String {
 /// The delegations that consensus counts: all but those that a fork or a cheatcode has marked as detached.
 fn counted_delegations(stakes: &[(Pubkey, Account)], markers: &[(Pubkey, Account)]) -> Vec<Delegation> {
     let markers = BTreeSet::from_iter(markers.iter().map(|(address, _)| address));
-    let counted = stakes.iter().filter(|(address, _)| !markers.contains(&detached::marker(address).0));
-    counted.filter_map(|(_, account)| outside_stake::delegation(account)).collect()
+    let counted = stakes
+        .iter()
+        .filter(|(address, _)| !markers.contains(&detached::marker(address).0));
+    counted
+        .filter_map(|(_, account)| outside_stake::delegation(account))
+        .collect()
 }
 
 /// Whether each vote account in a `getVoteAccounts` response votes. The localnet's own nodes count even while they are
@@ -175,8 +185,14 @@ fn counted_delegations(stakes: &[(Pubkey, Account)], markers: &[(Pubkey, Account
 fn voters(accounts: &VoteAccounts, slot: u64, cluster: &Cluster) -> BTreeMap<String, bool> {
     let recent = slot.saturating_sub(DELINQUENT_SLOTS) + 1..=slot;
     let mut voters = BTreeMap::new();
-    for VoteAccount { vote_pubkey, last_vote, .. } in accounts.all() {
-        let is_own = cluster.nodes.iter().any(|node| node.vote_account.as_ref() == Some(vote_pubkey));
+    for VoteAccount {
+        vote_pubkey, last_vote, ..
+    } in accounts.all()
+    {
+        let is_own = cluster
+            .nodes
+            .iter()
+            .any(|node| node.vote_account.as_ref() == Some(vote_pubkey));
         voters.insert(vote_pubkey.clone(), is_own || recent.contains(last_vote));
     }
     voters
@@ -194,18 +210,27 @@ mod tests {
     #[test]
     fn a_delegation_that_will_halt_the_localnet_is_reported_once() {
         let [own, joined, cloned, closed] = [1, 2, 3, 4].map(|byte| Address::new_from_array([byte; 32]));
-        let node = ClusterNode { vote_account: Some(own.to_string()), ..ClusterNode::default() };
+        let node = ClusterNode {
+            vote_account: Some(own.to_string()),
+            ..ClusterNode::default()
+        };
         let vote = |address: Address, slot: u64| json!({"votePubkey": address.to_string(), "lastVote": slot});
         let response = json!({"current": [vote(joined, 499), vote(cloned, 400_000_000)], "delinquent": [vote(own, 1)]});
         let voters = voters(
             &serde_json::from_value(response).unwrap(),
             500,
-            &Cluster { nodes: vec![node], ..Cluster::default() },
+            &Cluster {
+                nodes: vec![node],
+                ..Cluster::default()
+            },
         );
         let to = |voter, sol: u64| Delegation::new(&voter, sol * LAMPORTS_PER_SOL, 0);
         let mut advisories = Advisories::new(true);
         let mut warning = |added| advisories.stake_warning(&[to(own, 2_000), added], &voters);
-        let leaving = Delegation { deactivation_epoch: 1, ..to(cloned, 5_000) };
+        let leaving = Delegation {
+            deactivation_epoch: 1,
+            ..to(cloned, 5_000)
+        };
         for harmless in [to(cloned, 999), to(joined, 5_000), to(closed, 5_000), leaving] {
             assert_eq!(warning(harmless), None);
             assert!(warning(to(cloned, 1_000)).is_some_and(|line| line.starts_with("warning: 1000 SOL")));
@@ -241,9 +266,20 @@ mod tests {
         let address = Address::new_from_array([1; 32]);
         let state = StakeStateV2::Stake(Default::default(), Default::default(), Default::default());
         let data = bincode::serialize(&state).expect("plain values");
-        let stakes = [(address, Account { lamports: 1, data, owner: stake::ID, ..Account::default() })];
+        let stakes = [(
+            address,
+            Account {
+                lamports: 1,
+                data,
+                owner: stake::ID,
+                ..Account::default()
+            },
+        )];
 
         assert_eq!(counted_delegations(&stakes, &[]).len(), 1);
-        assert_eq!(counted_delegations(&stakes, &[(detached::marker(&address).0, Account::default())]), []);
+        assert_eq!(
+            counted_delegations(&stakes, &[(detached::marker(&address).0, Account::default())]),
+            []
+        );
     }
 }

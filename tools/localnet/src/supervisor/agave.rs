@@ -33,7 +33,10 @@ const REMEDIES: [(&str, &str); 3] = [
         "Agave needs to lock more memory than this system allows; run `sudo prlimit --pid $$ --memlock=unlimited` in \
          this shell and try again",
     ),
-    ("Illegal instruction", "this Agave binary was built for a different CPU; build it on this machine"),
+    (
+        "Illegal instruction",
+        "this Agave binary was built for a different CPU; build it on this machine",
+    ),
 ];
 
 /// Which validators are Agave's.
@@ -47,7 +50,9 @@ pub struct Agave {
 
 /// Reads `PATH` or `PATH=N`.
 pub fn parse(text: &str) -> Result<Agave, String> {
-    let counted = text.rsplit_once('=').and_then(|(path, count)| Some((path, count.trim().parse::<usize>().ok()?)));
+    let counted = text
+        .rsplit_once('=')
+        .and_then(|(path, count)| Some((path, count.trim().parse::<usize>().ok()?)));
     let (path, nodes) = counted.unwrap_or((text, 1));
     if nodes == 0 {
         return Err("the number of nodes must be at least 1; omit it to use the default".into());
@@ -70,7 +75,10 @@ impl Agave {
     /// The rules of the program's release.
     pub fn rules(&self) -> anyhow::Result<Rules> {
         let program = self.program.display();
-        let output = Command::new(&self.program).arg("--version").stdin(Stdio::null()).output();
+        let output = Command::new(&self.program)
+            .arg("--version")
+            .stdin(Stdio::null())
+            .output();
         let output = output.with_context(|| format!("cannot run {program}; pass the path of agave-validator"))?;
         rules_of(&String::from_utf8_lossy(&output.stdout)).with_context(|| {
             format!("`{program} --version` names neither Agave 3.1 nor 4.4; use one of those, or choose with --rules")
@@ -88,7 +96,11 @@ impl Agave {
 fn rules_of(line: &str) -> Option<Rules> {
     let version = line.split_whitespace().nth(1).unwrap_or_default();
     let major = version.split('.').next().and_then(|major| major.parse::<u16>().ok());
-    if major >= Some(4) { version.parse().ok() } else { Some(Rules::V3_1) }
+    if major >= Some(4) {
+        version.parse().ok()
+    } else {
+        Some(Rules::V3_1)
+    }
 }
 
 /// The ports of an Agave node: gossip, JSON-RPC, and a range for all others.
@@ -110,13 +122,19 @@ pub(crate) fn make_ledger(genesis: &Path, ledger: &Path) -> anyhow::Result<()> {
     let bank = Bank::genesis_block(&genesis, accounts)?;
     snapshots::write(&bank, ledger)?;
     // Agave serves this file to others, but does not make it.
-    files::write_whole(&ledger.join("genesis.tar.bz2"), &snapshots::pack_genesis(&genesis.encode())?)?;
+    files::write_whole(
+        &ledger.join("genesis.tar.bz2"),
+        &snapshots::pack_genesis(&genesis.encode())?,
+    )?;
     Ok(files::write_whole(&copy, &genesis.encode())?)
 }
 
 /// What a user can do about the cause in an Agave node's log.
 pub fn remedy(log: &str) -> Option<&'static str> {
-    REMEDIES.iter().find(|(cause, _)| log.contains(cause)).map(|(_, remedy)| *remedy)
+    REMEDIES
+        .iter()
+        .find(|(cause, _)| log.contains(cause))
+        .map(|(_, remedy)| *remedy)
 }
 
 /// The bank hashes in the log of an Agave node, by slot.
@@ -158,7 +176,10 @@ mod tests {
         let [whole, inside] = [&program, &directory.path().to_owned()].map(|path| path.display().to_string());
         let two = parse(&format!("{whole}=2")).expect("it is there");
         assert_eq!(two.nodes, 2);
-        assert_eq!([0, 1, 2, 3, 4].map(|node| two.runs(node, 4)), [false, false, true, true, false]);
+        assert_eq!(
+            [0, 1, 2, 3, 4].map(|node| two.runs(node, 4)),
+            [false, false, true, true, false]
+        );
         assert_eq!(parse(&inside).map(|agave| agave.nodes), Ok(1));
         assert!(parse("/nowhere=2").is_err_and(|why| why.contains("agave-validator")));
         assert!(parse(&format!("{whole}=0")).is_err_and(|why| why.contains("at least 1")));
@@ -166,9 +187,15 @@ mod tests {
 
     #[test]
     fn the_rules_are_those_of_the_version_that_agave_prints() {
-        assert_eq!(rules_of("agave-validator 4.4.0 (src:00000000; feat:3722100051, client:Agave)"), Some(Rules::V4_4));
+        assert_eq!(
+            rules_of("agave-validator 4.4.0 (src:00000000; feat:3722100051, client:Agave)"),
+            Some(Rules::V4_4)
+        );
         assert_eq!(rules_of("agave-validator 3.1.12 (src:00000000)\n"), Some(Rules::V3_1));
-        assert_eq!([rules_of("agave-validator 4.5.0"), rules_of("")], [None, Some(Rules::V3_1)]);
+        assert_eq!(
+            [rules_of("agave-validator 4.5.0"), rules_of("")],
+            [None, Some(Rules::V3_1)]
+        );
     }
 
     #[test]
@@ -189,7 +216,9 @@ mod tests {
         make_genesis(&layout, &plan, Brought::default()).expect("a genesis");
         let ledger = directory.path().join("agave");
         make_ledger(&layout.genesis(), &ledger).expect("a ledger");
-        let [name] = snapshots::Name::all_in(&ledger)[..] else { panic!("one snapshot") };
+        let [name] = snapshots::Name::all_in(&ledger)[..] else {
+            panic!("one snapshot")
+        };
         assert_eq!(name.slot, 0);
         assert!(ledger.join("genesis.bin").exists());
     }

@@ -33,15 +33,24 @@ pub(super) fn version(binary: &Path) -> anyhow::Result<String> {
 /// Checks that `binary` can run a node of this localnet with these further flags.
 pub(super) fn check(binary: &Path, flags: &[String]) -> anyhow::Result<()> {
     let shown = binary.display();
-    ensure!(version(binary)?.starts_with("sundog "), "{shown} is not a `sundog` binary");
-    ensure!(takes(binary, REQUIRED_FLAG)?, "{shown} is too old to run under this supervisor; use a newer build");
+    ensure!(
+        version(binary)?.starts_with("sundog "),
+        "{shown} is not a `sundog` binary"
+    );
+    ensure!(
+        takes(binary, REQUIRED_FLAG)?,
+        "{shown} is too old to run under this supervisor; use a newer build"
+    );
 
     let mut words = vec!["validator", "--print-config"];
     words.extend(flags.iter().map(String::as_str));
     match ask(binary, &words)? {
         Answer { is_success: true, .. } => Ok(()),
         Answer { first_line, .. } => {
-            bail!("{shown} refuses the settings: {}", first_line.trim_start_matches("error: "))
+            bail!(
+                "{shown} refuses the settings: {}",
+                first_line.trim_start_matches("error: ")
+            )
         }
     }
 }
@@ -57,8 +66,13 @@ fn ask(binary: &Path, words: &[&str]) -> anyhow::Result<Answer> {
     // Under the name of another program, Sundog would report that program's version.
     std::os::unix::process::CommandExt::arg0(&mut command, "sundog");
     command.args(words).env_remove(crate::events::VARIABLE);
-    command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output.try_clone()?);
-    let mut child = command.spawn().with_context(|| format!("cannot run {}", binary.display()))?;
+    command
+        .stdin(Stdio::null())
+        .stdout(output.try_clone()?)
+        .stderr(output.try_clone()?);
+    let mut child = command
+        .spawn()
+        .with_context(|| format!("cannot run {}", binary.display()))?;
 
     let deadline = Instant::now() + ANSWER_WAIT;
     let status = loop {
@@ -68,7 +82,11 @@ fn ask(binary: &Path, words: &[&str]) -> anyhow::Result<Answer> {
         if Instant::now() > deadline {
             child.kill()?;
             child.wait()?;
-            bail!("{} did not answer within {} s; is it a `sundog` binary?", binary.display(), ANSWER_WAIT.as_secs());
+            bail!(
+                "{} did not answer within {} s; is it a `sundog` binary?",
+                binary.display(),
+                ANSWER_WAIT.as_secs()
+            );
         }
         std::thread::sleep(POLL_EVERY);
     };
@@ -77,5 +95,8 @@ fn ask(binary: &Path, words: &[&str]) -> anyhow::Result<Answer> {
     output.rewind()?;
     output.take(ANSWER_BYTES_MAX).read_to_end(&mut bytes)?;
     let first_line = quote(String::from_utf8_lossy(&bytes).lines().next().unwrap_or_default());
-    Ok(Answer { is_success: status.success(), first_line })
+    Ok(Answer {
+        is_success: status.success(),
+        first_line,
+    })
 }

@@ -41,7 +41,9 @@ impl ClockWait {
 }
 
 fn lag(client: &Client) -> Option<Duration> {
-    let seconds = ledger_clock(client, Commitment::Confirmed)?.unix_timestamp.cast_unsigned();
+    let seconds = ledger_clock(client, Commitment::Confirmed)?
+        .unix_timestamp
+        .cast_unsigned();
     Some(Duration::from_secs((unix_ms() / 1_000).saturating_sub(seconds)))
 }
 

@@ -27,7 +27,9 @@ fn hash(bytes: &[u8]) -> u64 {
 
 /// Writes a file with the byte flipped, and returns its hash.
 fn flip(path: &Path, mut bytes: Vec<u8>) -> anyhow::Result<u64> {
-    *bytes.get_mut(BYTE).context("the ledger's journal is empty; let the node run for a moment first")? ^= 0xff;
+    *bytes
+        .get_mut(BYTE)
+        .context("the ledger's journal is empty; let the node run for a moment first")? ^= 0xff;
     let mut file = fs::File::options().write(true).open(path)?;
     file.write_all(&bytes[..=BYTE])?;
     file.sync_all()?;
@@ -46,17 +48,21 @@ pub(crate) struct Damage {
 impl Damage {
     /// Notes the tower that `lose N votes` returns to.
     pub(crate) fn remember_tower(&mut self, registry: &Registry, node: usize) -> anyhow::Result<()> {
-        self.old_towers.insert(node, tower_file(registry, node)?.load().ok().flatten());
+        self.old_towers
+            .insert(node, tower_file(registry, node)?.load().ok().flatten());
         Ok(())
     }
 
     /// Makes a byte of a node's ledger wrong, or right again. A ledger that was replaced meanwhile is left alone.
     pub(crate) fn flip_byte(&mut self, registry: &Registry, node: usize, wrong: bool) -> anyhow::Result<()> {
         if wrong {
-            let journal = journal_paths(&registry.layout.of_node(node, "ledger"))?.into_iter().next();
+            let journal = journal_paths(&registry.layout.of_node(node, "ledger"))?
+                .into_iter()
+                .next();
             let journal =
                 journal.with_context(|| format!("node-{node} has no ledger; let it run for a moment first"))?;
-            self.corrupted.insert(node, (journal.clone(), flip(&journal, fs::read(&journal)?)?));
+            self.corrupted
+                .insert(node, (journal.clone(), flip(&journal, fs::read(&journal)?)?));
         } else if let Some((journal, flipped)) = self.corrupted.remove(&node)
             && let Some(bytes) = fs::read(&journal).ok().filter(|bytes| hash(bytes) == flipped)
         {
@@ -76,12 +82,19 @@ impl Damage {
                 tower.save(old)?;
             }
         }
-        Ok(format!("node-{node} has lost its {}; a backup is in {}", word(&what), ledger.display()))
+        Ok(format!(
+            "node-{node} has lost its {}; a backup is in {}",
+            word(&what),
+            ledger.display()
+        ))
     }
 }
 
 fn tower_file(registry: &Registry, node: usize) -> anyhow::Result<TowerFile> {
-    Ok(TowerFile::new(&registry.layout.of_node(node, "ledger"), &registry.cluster.nodes[node].identity.parse()?))
+    Ok(TowerFile::new(
+        &registry.layout.of_node(node, "ledger"),
+        &registry.cluster.nodes[node].identity.parse()?,
+    ))
 }
 
 /// The genesis that a node starts with: under the fault `foreign`, one that was made a second earlier.
@@ -89,8 +102,10 @@ pub(crate) fn genesis_of(registry: &Registry, node: usize) -> anyhow::Result<Pat
     if !registry.cluster.network.has(node, Fault::Foreign) {
         return Ok(registry.layout.genesis());
     }
-    let (mut genesis, file) =
-        (files::read_genesis(&registry.layout.genesis())?, registry.layout.of_node(node, "foreign-genesis.bin"));
+    let (mut genesis, file) = (
+        files::read_genesis(&registry.layout.genesis())?,
+        registry.layout.of_node(node, "foreign-genesis.bin"),
+    );
     genesis.creation_time -= 1;
     files::write_whole(&file, &genesis.encode())?;
     Ok(file)

@@ -27,8 +27,11 @@ pub(crate) struct DiskGuard {
 impl DiskGuard {
     /// Returns a warning when space has become low, and an error when the localnet must stop.
     pub(crate) fn poll(&mut self, layout: &Layout) -> Result<Option<String>, Problem> {
-        let Some((free_bytes, total_bytes)) = disk_space(&layout.dir) else { return Ok(None) };
-        self.check(free_bytes, total_bytes).inspect_err(|_| drop(fs::File::create(layout.dir.join(STOPPED))))
+        let Some((free_bytes, total_bytes)) = disk_space(&layout.dir) else {
+            return Ok(None);
+        };
+        self.check(free_bytes, total_bytes)
+            .inspect_err(|_| drop(fs::File::create(layout.dir.join(STOPPED))))
     }
 
     fn check(&mut self, free_bytes: u64, total_bytes: u64) -> Result<Option<String>, Problem> {
@@ -36,7 +39,10 @@ impl DiskGuard {
         let reserve = full_reserve(total_bytes).min(self.most_free_bytes / 2);
         let problem = |consequence: &str| {
             Problem::new(Code::LowDiskSpace)
-                .text(format_args!("the disk has only {} MiB free, {consequence}; ", free_bytes >> 20))
+                .text(format_args!(
+                    "the disk has only {} MiB free, {consequence}; ",
+                    free_bytes >> 20
+                ))
                 .text("free some space, or start it with ")
                 .flag("--limit-ledger-size")
                 .fixes_it()
@@ -52,7 +58,10 @@ impl DiskGuard {
             return Ok(None);
         }
         self.has_warned = true;
-        Ok(Some(events::warning(&problem(&format!("and the localnet will stop at {} MiB", reserve >> 20)))))
+        Ok(Some(events::warning(&problem(&format!(
+            "and the localnet will stop at {} MiB",
+            reserve >> 20
+        )))))
     }
 }
 
@@ -69,7 +78,10 @@ pub fn low_space_mib(layout: &Layout) -> Option<u64> {
 /// Says so if the guard ended the localnet's last run.
 pub(crate) fn stop_notice(layout: &Layout) -> Option<String> {
     let (free_bytes, _) = disk_space(&layout.dir).filter(|_| layout.dir.join(STOPPED).exists())?;
-    Some(format!("the last run stopped because of low disk space, and the disk now has {} MiB free", free_bytes >> 20))
+    Some(format!(
+        "the last run stopped because of low disk space, and the disk now has {} MiB free",
+        free_bytes >> 20
+    ))
 }
 
 /// The same for a new run, after which it no longer holds.
@@ -94,7 +106,10 @@ mod tests {
 
     #[test]
     fn a_filling_disk_gets_one_warning_and_then_stops_the_localnet() {
-        assert_eq!(reactions(500_000, &[90_000, 5_000, 6_000, 5_000, 20_000, 1_024, 1_023]), ".w...wS");
+        assert_eq!(
+            reactions(500_000, &[90_000, 5_000, 6_000, 5_000, 20_000, 1_024, 1_023]),
+            ".w...wS"
+        );
         assert_eq!(reactions(500, &[500, 49, 11, 9]), ".w.S");
     }
 
@@ -102,7 +117,12 @@ mod tests {
     fn commands_name_a_stop_for_disk_space_until_the_next_start() {
         let directory = tempfile::tempdir().unwrap();
         let layout = Layout::new(directory.path());
-        let is_named = || crate::Cluster::read(&layout.cluster()).unwrap_err().to_string().contains("low disk space");
+        let is_named = || {
+            crate::Cluster::read(&layout.cluster())
+                .unwrap_err()
+                .to_string()
+                .contains("low disk space")
+        };
         assert!(!is_named());
         fs::write(layout.dir.join(STOPPED), "").unwrap();
         assert!(is_named() && take_stop_notice(&layout).is_some());

@@ -26,7 +26,10 @@ impl Faults {
 
     pub(crate) fn check_enabled(&self) -> anyhow::Result<()> {
         let problem = Problem::new(Code::FaultsOff).text("fault injection is off on this localnet; start it with ");
-        ensure!(self.is_enabled, problem.flag_as("--faults", "`sundog localnet --faults`").fixes_it());
+        ensure!(
+            self.is_enabled,
+            problem.flag_as("--faults", "`sundog localnet --faults`").fixes_it()
+        );
         Ok(())
     }
 
@@ -57,7 +60,9 @@ impl Faults {
         self.order += 1;
         let awake = Vec::from_iter(registry.nodes().filter(|node| !registry.is_paused(*node)));
         awake.iter().for_each(|node| self.send(registry, processes, *node));
-        awake.iter().try_for_each(|node| self.wait_for(registry, processes, *node))
+        awake
+            .iter()
+            .try_for_each(|node| self.wait_for(registry, processes, *node))
     }
 
     /// Lets a paused node continue under the rules that it has missed.
@@ -85,7 +90,8 @@ impl Faults {
         // A node reads its lines in order, so the number of the next rules acknowledges the diversion.
         self.order += 1;
         self.send(registry, processes, node);
-        self.wait_for(registry, processes, node).map(|()| format!("node-{node} has the order"))
+        self.wait_for(registry, processes, node)
+            .map(|()| format!("node-{node} has the order"))
     }
 
     fn send(&self, registry: &Registry, processes: &mut Processes, node: usize) {
@@ -118,7 +124,10 @@ impl Faults {
 
 /// Refuses what only the sender can do, if that is an Agave node.
 pub(crate) fn check_link(registry: &Registry, order: &LinkOrder) -> anyhow::Result<()> {
-    for link in order.links(registry.count()).filter(|link| registry.is_agave(link.from)) {
+    for link in order
+        .links(registry.count())
+        .filter(|link| registry.is_agave(link.from))
+    {
         let (node, other) = (link.from, link.to);
         if registry.is_agave(other) {
             bail!(
@@ -129,7 +138,9 @@ pub(crate) fn check_link(registry: &Registry, order: &LinkOrder) -> anyhow::Resu
         if !order.only_blocks() {
             bail!(
                 Problem::new(Code::InvalidArgument)
-                    .text(format!("node-{node} runs Agave, so its outgoing traffic can only be blocked; pass "))
+                    .text(format!(
+                        "node-{node} runs Agave, so its outgoing traffic can only be blocked; pass "
+                    ))
                     .flag("--block")
                     .text(", or set the fault ")
                     .flag("--one-way")
@@ -143,7 +154,10 @@ pub(crate) fn check_link(registry: &Registry, order: &LinkOrder) -> anyhow::Resu
 /// Refuses a partition between two Agave nodes: the nodes themselves enforce it, and these cannot.
 pub(crate) fn check_partition(registry: &Registry, network: &Network) -> anyhow::Result<()> {
     let agave: Vec<usize> = registry.nodes().filter(|node| registry.is_agave(*node)).collect();
-    match agave.windows(2).find(|pair| network.group_of(pair[0]) != network.group_of(pair[1])) {
+    match agave
+        .windows(2)
+        .find(|pair| network.group_of(pair[0]) != network.group_of(pair[1]))
+    {
         Some(pair) => bail!(
             "nodes {} and {} both run Agave and cannot be partitioned from each other; put them in the same group",
             pair[0],

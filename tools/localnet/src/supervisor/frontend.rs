@@ -31,7 +31,10 @@ impl Frontend {
             Output::Lines => Terminal::open(run.called.clone(), std::io::stdout()),
             Output::Quiet | Output::Background => Terminal::silent(run.called.clone()),
         }?;
-        run.notices.iter().chain(&disk_guard::take_stop_notice(&run.layout)).for_each(|line| terminal.warn(line));
+        run.notices
+            .iter()
+            .chain(&disk_guard::take_stop_notice(&run.layout))
+            .for_each(|line| terminal.warn(line));
         Ok((Self { terminal, hub }, requests))
     }
 

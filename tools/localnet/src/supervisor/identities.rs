@@ -29,13 +29,22 @@ pub(super) fn recover(registry: &mut Registry, notify: &dyn Fn(&str)) -> anyhow:
     }
 
     for (home, identity) in vacant.iter().filter(|_| !has_supermajority(online, offline)) {
-        let Some(node) = Roster::read(layout, nodes)?.last_holder(identity) else { continue };
-        roster::assign(layout, node, &files::read_keypair(&layout.of_node(*home, roster::IDENTITY))?)?;
+        let Some(node) = Roster::read(layout, nodes)?.last_holder(identity) else {
+            continue;
+        };
+        roster::assign(
+            layout,
+            node,
+            &files::read_keypair(&layout.of_node(*home, roster::IDENTITY))?,
+        )?;
         notify(&format!(
             "a failover was not finished, and the cluster needs its stake, so node-{node} is {identity} again"
         ));
     }
-    Roster::read(layout, nodes)?.vacancies().iter().for_each(|line| notify(line));
+    Roster::read(layout, nodes)?
+        .vacancies()
+        .iter()
+        .for_each(|line| notify(line));
     registry.refresh_identities(&[])
 }
 
@@ -44,18 +53,29 @@ pub(super) fn set(registry: &mut Registry, node: usize, request: &SetIdentity) -
     let layout = &registry.layout;
     registry.check_exists(node)?;
     ensure!(registry.is_running(node), node_down(node));
-    ensure!(!gateway::owns_node(layout, node), "node-{node} serves --conditions; `sundog localnet add` adds a spare");
+    ensure!(
+        !gateway::owns_node(layout, node),
+        "node-{node} serves --conditions; `sundog localnet add` adds a spare"
+    );
 
     let (roster, keypair) = (Roster::read(layout, registry.count())?, request.identity.keypair());
-    let vote_key = roster.vote_account(&keypair.pubkey()).map(|path| files::read_keypair(&path)).transpose()?;
-    let scope = Scope::Localnet { vote_account: vote_key.as_ref().map(SecretKey::of) };
+    let vote_key = roster
+        .vote_account(&keypair.pubkey())
+        .map(|path| files::read_keypair(&path))
+        .transpose()?;
+    let scope = Scope::Localnet {
+        vote_account: vote_key.as_ref().map(SecretKey::of),
+    };
 
     roster.mark_last_holder(node)?;
 
     // A holder that is down loses the identity first, so that a crash leaves it with one node at most.
     let holder = roster.holder(&keypair.pubkey(), node);
     if let Some(holder) = holder {
-        ensure!(!registry.is_agave(holder), "that identity belongs to node-{holder}, which runs Agave; choose another");
+        ensure!(
+            !registry.is_agave(holder),
+            "that identity belongs to node-{holder}, which runs Agave; choose another"
+        );
         ensure!(
             !registry.is_running(holder),
             "node-{holder} is running with that identity; create an unstaked one with `sundog keygen unstaked.json`, \
@@ -66,8 +86,12 @@ pub(super) fn set(registry: &mut Registry, node: usize, request: &SetIdentity) -
     }
 
     let ledger = layout.of_node(node, "ledger");
-    let response =
-        AdminClient::connect(&ledger).and_then(|client| client.set_identity(&SetIdentity { scope, ..request.clone() }));
+    let response = AdminClient::connect(&ledger).and_then(|client| {
+        client.set_identity(&SetIdentity {
+            scope,
+            ..request.clone()
+        })
+    });
     // Without a response, the node may yet take the identity.
     if let (Some(holder), Ok(Err(_))) = (holder, &response) {
         roster::assign(layout, holder, &keypair)?;

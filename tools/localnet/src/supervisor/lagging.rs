@@ -33,7 +33,12 @@ pub(crate) struct LaggingNode {
 
 impl LaggingNode {
     pub(crate) fn new(node: usize, slots: u8, slot_time: Duration) -> Self {
-        Self { node, slots, delay: slot_time * u32::from(slots), checked: None }
+        Self {
+            node,
+            slots,
+            delay: slot_time * u32::from(slots),
+            checked: None,
+        }
     }
 
     /// Adds this node to the `lags` that are in effect, or removes it, if a check is due.
@@ -78,7 +83,9 @@ impl LaggingNode {
 
 /// Removes the symptoms of an intended lag from a node's state, so that the diagnosis sees only real problems.
 pub(crate) fn excuse(state: &mut State) {
-    state.trouble.take_if(|trouble| matches!(trouble.as_str(), "behind" | "catching up"));
+    state
+        .trouble
+        .take_if(|trouble| matches!(trouble.as_str(), "behind" | "catching up"));
     if state.holds.iter().all(|hold| hold.cause == Cause::Behind) {
         state.holds.clear();
     }
@@ -104,7 +111,10 @@ mod tests {
     #[test]
     fn only_being_behind_is_excused() {
         for (trouble, remains) in [("behind", false), ("silent", true), ("stranded", true)] {
-            let mut state = State { trouble: Some(trouble.to_owned()), ..State::default() };
+            let mut state = State {
+                trouble: Some(trouble.to_owned()),
+                ..State::default()
+            };
             excuse(&mut state);
             assert_eq!(state.trouble.is_some(), remains, "{trouble}");
         }

@@ -136,7 +136,10 @@ impl Launcher {
 
         let mut command = self.command(registry, node, boot)?;
         let setup = registry.setups.of(node);
-        registry.cluster.builds[node] = NodeBuild { version: self.version_of(&setup), setup };
+        registry.cluster.builds[node] = NodeBuild {
+            version: self.version_of(&setup),
+            setup,
+        };
         self.report_overridden_variables(&command, &registry.cluster.builds[node].setup);
         if let Some(rules) = rules {
             command.args(["--faults", "true", "--fault-rules", &rules]);
@@ -152,16 +155,31 @@ impl Launcher {
         let (program, runs) = match agave {
             // A bare name is looked up in `PATH`.
             Some(agave) => (agave.program.clone(), binary::version(&agave.program).is_ok()),
-            None => (setup.binary.clone().unwrap_or_else(|| self.program.clone()), self.version_of(&setup).is_some()),
+            None => (
+                setup.binary.clone().unwrap_or_else(|| self.program.clone()),
+                self.version_of(&setup).is_some(),
+            ),
         };
-        let remedy = if setup.binary.is_some() { ", or restart the node with another --binary" } else { "" };
-        ensure!(runs, "node-{node} needs {}, which is gone or does not run; put it back{remedy}", program.display());
+        let remedy = if setup.binary.is_some() {
+            ", or restart the node with another --binary"
+        } else {
+            ""
+        };
+        ensure!(
+            runs,
+            "node-{node} needs {}, which is gone or does not run; put it back{remedy}",
+            program.display()
+        );
 
         let Registry { layout, .. } = registry;
         for keypair in [roster::identity_file(layout, node), layout.faucet()] {
             files::read_keypair(&keypair)?;
         }
-        ensure!(layout.genesis().is_file(), "{} is gone; put it back", layout.genesis().display());
+        ensure!(
+            layout.genesis().is_file(),
+            "{} is gone; put it back",
+            layout.genesis().display()
+        );
         Ok(())
     }
 
@@ -172,13 +190,19 @@ impl Launcher {
         }
         let modified = fs::metadata(&self.program).and_then(|file| file.modified()).ok()?;
         self.own_version.take_if(|(known, _)| *known != modified);
-        self.own_version.get_or_insert_with(|| (modified, binary::version(&self.program).ok())).1.clone()
+        self.own_version
+            .get_or_insert_with(|| (modified, binary::version(&self.program).ok()))
+            .1
+            .clone()
     }
 
     /// Among the threads of very many busy nodes, the supervisor, `status` and a browser would get a few percent of a CPU.
     fn yield_if_many(&mut self, command: &mut Command, registry: &Registry) {
         let cpus = std::thread::available_parallelism().map_or(1, usize::from);
-        if *self.is_lowered.get_or_insert(registry.cluster.nodes.len() > NODES_PER_CPU_MAX * cpus) {
+        if *self
+            .is_lowered
+            .get_or_insert(registry.cluster.nodes.len() > NODES_PER_CPU_MAX * cpus)
+        {
             priority::start_lowered(command);
         }
     }
@@ -189,8 +213,9 @@ impl Launcher {
         let setup = registry.setups.of(node);
         let mut command = Command::new(setup.binary.as_ref().unwrap_or(&self.program));
         // The localnet outlives a failed node, whose error must not read as its own. It has also resolved its options.
-        for variable in
-            Flag::all().filter_map(|flag| flag.row().variable).chain([events::VARIABLE, systemd::SOCKET_VARIABLE])
+        for variable in Flag::all()
+            .filter_map(|flag| flag.row().variable)
+            .chain([events::VARIABLE, systemd::SOCKET_VARIABLE])
         {
             command.env_remove(variable);
         }
@@ -198,10 +223,16 @@ impl Launcher {
         command.envs(self.fork_source.iter().map(|url| ("SUNDOG_FORK_SOURCE", url)));
         command.env(STARTING_VARIABLE, layout.starting());
 
-        command.args(["validator", "--supervisor-rpc", "--log"]).arg(layout.of_node(node, "validator.log"));
+        command
+            .args(["validator", "--supervisor-rpc", "--log"])
+            .arg(layout.of_node(node, "validator.log"));
         command.arg("--identity").arg(roster::identity_file(layout, node));
         command.arg("--ledger").arg(layout.of_node(node, "ledger"));
-        command.arg("--genesis").arg(damage::genesis_of(registry, node)?).arg("--faucet").arg(layout.faucet());
+        command
+            .arg("--genesis")
+            .arg(damage::genesis_of(registry, node)?)
+            .arg("--faucet")
+            .arg(layout.faucet());
         // Otherwise a node without a ledger would begin one of another chain.
         command.arg("--expected-genesis-hash").arg(&cluster.genesis_hash);
         let roster = Roster::read(layout, registry.count())?;
@@ -215,7 +246,12 @@ impl Launcher {
         command.arg("--bind-address").arg(self.ip.to_string());
         if self.ip.is_unspecified() {
             // The other nodes are on this machine, and none of them sees it from outside.
-            command.args(["--public-address", &reached((self.ip, 0).into()).ip().to_string(), "--port-check", "false"]);
+            command.args([
+                "--public-address",
+                &reached((self.ip, 0).into()).ip().to_string(),
+                "--port-check",
+                "false",
+            ]);
         }
         for (service, flag) in Service::ALL {
             command.arg(flag).arg(self.ports.port(node, service).to_string());
@@ -230,25 +266,37 @@ impl Launcher {
         for flag in flags {
             let name = flag.trim_start_matches('-').split('=').next().unwrap_or_default();
             // An older build has no use for a flag that it does not know.
-            let is_known = setup.binary.as_ref().map_or(Ok(true), |file| binary::takes(file, &flag))?;
+            let is_known = setup
+                .binary
+                .as_ref()
+                .map_or(Ok(true), |file| binary::takes(file, &flag))?;
             if is_known && !setup.settings.contains_key(name) {
                 command.arg(&flag);
             }
         }
         command.args(setup.flags());
 
-        let stranded = if matches!(boot, Boot::Rejoin) { STILL_STRANDED } else { STRANDED };
+        let stranded = if matches!(boot, Boot::Rejoin) {
+            STILL_STRANDED
+        } else {
+            STRANDED
+        };
         command.arg("--stranded-file").arg(layout.of_node(node, stranded));
         command.arg("--port-taken-file").arg(layout.of_node(node, PORT_TAKEN));
         command.arg("--pause-file").arg(layout.of_node(node, WAS_PAUSED));
         command.args(match boot {
             Boot::Normal => Vec::new(),
             Boot::VoteWithoutTower => vec!["--vote-without-tower=true".to_owned()],
-            Boot::Rejoin => {
-                Vec::from_iter(cluster.entrypoint(node).map(|peer| format!("--rejoin-via={}", peer.gossip)))
-            }
+            Boot::Rejoin => Vec::from_iter(
+                cluster
+                    .entrypoint(node)
+                    .map(|peer| format!("--rejoin-via={}", peer.gossip)),
+            ),
             Boot::AwaitSupermajority(slot, hash) => {
-                vec![format!("--wait-for-supermajority={slot}"), format!("--expected-bank-hash={hash}")]
+                vec![
+                    format!("--wait-for-supermajority={slot}"),
+                    format!("--expected-bank-hash={hash}"),
+                ]
             }
         });
         Ok(command)
@@ -271,8 +319,13 @@ impl Launcher {
 
     /// Nodes inherit the user's variables, but their flags take precedence.
     fn report_overridden_variables(&mut self, command: &Command, setup: &NodeSetup) {
-        let flags = command.get_args().filter_map(|word| word.to_str()?.strip_prefix("--")?.split('=').next());
-        for variable in flags.filter(|flag| !setup.settings.contains_key(*flag)).map(variable_of) {
+        let flags = command
+            .get_args()
+            .filter_map(|word| word.to_str()?.strip_prefix("--")?.split('=').next());
+        for variable in flags
+            .filter(|flag| !setup.settings.contains_key(*flag))
+            .map(variable_of)
+        {
             let is_inherited =
                 std::env::var_os(&variable).is_some() && command.get_envs().all(|(name, _)| *name != *variable);
             if is_inherited && self.overridden.insert(variable.clone()) {
@@ -284,11 +337,27 @@ impl Launcher {
 }
 
 /// The flags that every node gets from the plan.
-fn chain_flags(Registry { layout, plan, cluster, .. }: &Registry) -> Vec<String> {
+fn chain_flags(
+    Registry {
+        layout, plan, cluster, ..
+    }: &Registry,
+) -> Vec<String> {
     let mut flags = Vec::from_iter(plan.hard_forks.iter().map(|slot| format!("--hard-fork={slot}")));
     flags.extend(plan.fanout.map(|fanout| format!("--turbine-fanout={fanout}")));
-    flags.extend(cluster.chain.history.slots.map(|slots| format!("--ledger-slots={slots}")));
-    flags.extend(cluster.chain.history.shreds.map(|shreds| format!("--limit-ledger-size={shreds}")));
+    flags.extend(
+        cluster
+            .chain
+            .history
+            .slots
+            .map(|slots| format!("--ledger-slots={slots}")),
+    );
+    flags.extend(
+        cluster
+            .chain
+            .history
+            .shreds
+            .map(|shreds| format!("--limit-ledger-size={shreds}")),
+    );
     flags.extend(cluster.chain.history.mib.map(|mib| format!("--ledger-mib={mib}")));
 
     // A node without a ledger replays from genesis, which gives it all blocks, unless that is slow or the first blocks may
@@ -296,13 +365,26 @@ fn chain_flags(Registry { layout, plan, cluster, .. }: &Registry) -> Vec<String>
     let replayable_slots = REPLAYED_SLOTS_MAX.min(plan.ledger_slots.unwrap_or(u64::MAX) / 2);
     let is_old = layout.roots().iter().any(|root| root.slot.get() > replayable_slots);
     let is_cut = (plan.limit_ledger_size.is_some() || plan.ledger_mib.is_some()) && !plan.untried;
-    flags.push(format!("--fetch-snapshot={}", is_old || is_cut || !plan.hard_forks.is_empty()));
-    flags.extend(layout.checkpoints().iter().map(|checkpoint| format!("--checkpoint={checkpoint}")));
+    flags.push(format!(
+        "--fetch-snapshot={}",
+        is_old || is_cut || !plan.hard_forks.is_empty()
+    ));
+    flags.extend(
+        layout
+            .checkpoints()
+            .iter()
+            .map(|checkpoint| format!("--checkpoint={checkpoint}")),
+    );
     flags
 }
 
 /// The addresses of a node as this machine reaches them, once it has bound them all.
 pub(crate) fn bound_addresses(registry: &Registry, node: usize) -> Option<Bound> {
     let text = fs::read_to_string(registry.layout.of_node(node, BOUND)).ok()?;
-    serde_json::from_str(&text.replace("\"0.0.0.0:", "\"127.0.0.1:").replace("\"[::]:", "\"[::1]:")).ok()
+    serde_json::from_str(
+        &text
+            .replace("\"0.0.0.0:", "\"127.0.0.1:")
+            .replace("\"[::]:", "\"[::1]:"),
+    )
+    .ok()
 }

@@ -136,7 +136,9 @@ impl Localnet {
     /// Fails if any of these nodes could not be started again.
     pub(super) fn check_startable(&mut self, nodes: impl IntoIterator<Item = usize>) -> anyhow::Result<()> {
         for node in nodes {
-            self.launcher.check(&self.registry, node).context("nothing was changed")?;
+            self.launcher
+                .check(&self.registry, node)
+                .context("nothing was changed")?;
         }
         Ok(())
     }

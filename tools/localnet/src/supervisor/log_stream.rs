@@ -34,7 +34,10 @@ impl LogStream {
                 std::thread::sleep(POLL_EVERY);
             }
         };
-        std::thread::Builder::new().name("log stream".into()).spawn(follow).map(drop)
+        std::thread::Builder::new()
+            .name("log stream".into())
+            .spawn(follow)
+            .map(drop)
     }
 
     fn copy_new(&mut self, out: &mut impl Write) -> io::Result<()> {
@@ -63,8 +66,14 @@ mod tests {
     fn each_new_line_is_copied_once_across_a_rotation() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("validator.log");
-        let log =
-            |text: &str| File::options().create(true).append(true).open(&path).unwrap().write_all(text.as_bytes());
+        let log = |text: &str| {
+            File::options()
+                .create(true)
+                .append(true)
+                .open(&path)
+                .unwrap()
+                .write_all(text.as_bytes())
+        };
         let mut early = LogStream::at_end_of(path.clone()).unwrap();
         log("earlier\n").unwrap();
 

@@ -40,13 +40,22 @@ impl NodeProcess {
         // A fixture that kills the localnet deletes its directory next, and a clean shutdown would write to it. So a node
         // must not take the end of its input as an order to stop: the kernel closes that pipe before it sends the signal.
         parent::end_with_parent(command);
-        let file = File::options().create(true).append(true).open(log).context("cannot open the log")?;
+        let file = File::options()
+            .create(true)
+            .append(true)
+            .open(log)
+            .context("cannot open the log")?;
         let log_from = file.metadata().map_or(0, |meta| meta.len());
         // A node prints nothing, so its standard output can be used just to hold the share.
         let child = command.stdin(Stdio::piped()).stdout(share).stderr(file).spawn();
         let child = child.with_context(|| format!("{} cannot be started", command.get_program().display()))?;
         let _watchdog = Watchdog::guard(&child)?;
-        Ok(Self { child, log: log.into(), log_from, _watchdog })
+        Ok(Self {
+            child,
+            log: log.into(),
+            log_from,
+            _watchdog,
+        })
     }
 
     pub fn pid(&self) -> u32 {
@@ -62,14 +71,18 @@ impl NodeProcess {
 
     /// How and why it ended, if it has.
     pub fn ended(&mut self) -> std::io::Result<Option<String>> {
-        let Some(status) = self.child.try_wait()? else { return Ok(None) };
+        let Some(status) = self.child.try_wait()? else {
+            return Ok(None);
+        };
         let last = last_of(&self.log, self.log_from).unwrap_or_default();
         Ok(Some(why(&last, &status.to_string())))
     }
 
     /// Whether it has ended because somebody signaled it. A node exits with 0 after SIGTERM, SIGINT or SIGHUP.
     pub(crate) fn was_signaled(&mut self) -> bool {
-        let Ok(Some(status)) = self.child.try_wait() else { return false };
+        let Ok(Some(status)) = self.child.try_wait() else {
+            return false;
+        };
         status.success() || status.signal().is_some_and(|number| ENDING_SIGNALS.contains(&number))
     }
 
@@ -129,7 +142,9 @@ fn fatal_error(line: &str) -> Option<String> {
         let is_fatal = event["level"] == "ERROR" && event["target"] == "sundog";
         return event["message"].as_str().filter(|_| is_fatal).map(str::to_owned);
     }
-    line.strip_prefix("error: ").or(line.contains(" panicked at ").then_some(line)).map(str::to_owned)
+    line.strip_prefix("error: ")
+        .or(line.contains(" panicked at ").then_some(line))
+        .map(str::to_owned)
 }
 
 /// Sends a signal to a process that this one started and has not waited for, so its id cannot belong to another yet.
@@ -149,7 +164,10 @@ mod tests {
         let why = |life_from| why(&last_of(&log, life_from).expect("read"), "exit status: 1");
         assert_eq!(why(16), "no space (exit status: 1)");
         assert_eq!(why(1_000), "no space (exit status: 1)", "it was put aside since");
-        assert_eq!(why(39), "exit status: 1, and its log shows no cause; was it killed, or is the disk full?");
+        assert_eq!(
+            why(39),
+            "exit status: 1, and its log shows no cause; was it killed, or is the disk full?"
+        );
         let long = "slot\n".repeat(100_000) + "thread 'node' panicked at a.rs:1\n";
         std::fs::write(&log, long).expect("written");
         assert!(why(0).starts_with("thread 'node' panicked at a.rs:1"));

@@ -25,7 +25,10 @@ impl Opening {
     pub(crate) fn begin(registry: &Registry) -> anyhow::Result<Self> {
         let file = registry.layout.starting();
         fs::File::create(&file).with_context(|| format!("cannot create {}; check its disk", file.display()))?;
-        Ok(Self { file, deadline: (!registry.plan.untried).then(|| Instant::now() + RESUME_TIMEOUT) })
+        Ok(Self {
+            file,
+            deadline: (!registry.plan.untried).then(|| Instant::now() + RESUME_TIMEOUT),
+        })
     }
 
     /// Whether the localnet may never become ready, so that apps must see it as it is.

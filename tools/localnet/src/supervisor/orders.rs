@@ -46,11 +46,20 @@ impl Localnet {
         vote_without_tower: bool,
         change: &SetupChange,
     ) -> anyhow::Result<String> {
-        let boot = if vote_without_tower { Boot::VoteWithoutTower } else { Boot::Normal };
+        let boot = if vote_without_tower {
+            Boot::VoteWithoutTower
+        } else {
+            Boot::Normal
+        };
         let done = setups::restart(self, node, boot, change)?;
         // As after any restart, an earlier `kill --for` has nothing left to undo.
-        self.timers
-            .set(&mut self.registry.cluster, &Order { verb: FaultCommand::Act(node, Act::RESTART), span: None })?;
+        self.timers.set(
+            &mut self.registry.cluster,
+            &Order {
+                verb: FaultCommand::Act(node, Act::RESTART),
+                span: None,
+            },
+        )?;
         Ok(done)
     }
 
@@ -76,13 +85,22 @@ impl Localnet {
     }
 
     fn act(&mut self, node: usize, act: Act) -> anyhow::Result<String> {
-        let Self { registry, processes, faults, .. } = self;
+        let Self {
+            registry,
+            processes,
+            faults,
+            ..
+        } = self;
         registry.check_exists(node)?;
         let done = match act {
             Act::Kill | Act::PowerCut { .. } => processes.kill(registry, node).map(|()| "was killed"),
             Act::Stop => processes.stop(registry, node).map(|()| "was stopped"),
             Act::Restart { vote_without_tower } => {
-                let boot = if vote_without_tower { Boot::VoteWithoutTower } else { Boot::Normal };
+                let boot = if vote_without_tower {
+                    Boot::VoteWithoutTower
+                } else {
+                    Boot::Normal
+                };
                 self.restart(node, boot).map(|()| "has started and will catch up")
             }
 
@@ -124,7 +142,8 @@ impl Localnet {
         let mut freed = Vec::new();
         for node in self.registry.nodes() {
             if old.has(node, Fault::Corrupt) != new.has(node, Fault::Corrupt) {
-                self.damage.flip_byte(&self.registry, node, new.has(node, Fault::Corrupt))?;
+                self.damage
+                    .flip_byte(&self.registry, node, new.has(node, Fault::Corrupt))?;
             }
             if old.has(node, Fault::FullDisk) && !new.has(node, Fault::FullDisk) {
                 freed.push(node);
@@ -145,8 +164,15 @@ impl Localnet {
     pub(crate) fn undo(&mut self, verb: &FaultCommand) -> anyhow::Result<String> {
         if let FaultCommand::Act(node, act) = *verb {
             self.registry.check_exists(node)?;
-            let lasts = if act == Act::Pause { self.registry.is_paused(node) } else { !self.registry.is_running(node) };
-            act.opposite().filter(|_| lasts).map(|opposite| self.act(node, opposite)).transpose()?;
+            let lasts = if act == Act::Pause {
+                self.registry.is_paused(node)
+            } else {
+                !self.registry.is_running(node)
+            };
+            act.opposite()
+                .filter(|_| lasts)
+                .map(|opposite| self.act(node, opposite))
+                .transpose()?;
         } else {
             let mut network = self.registry.cluster.network.clone();
             network.undo(verb, self.registry.count());
@@ -157,6 +183,10 @@ impl Localnet {
 
     /// Undoes the verbs whose time is over.
     pub(crate) fn end_what_is_due(&mut self) -> Vec<anyhow::Result<String>> {
-        self.timers.take_due(&mut self.registry.cluster).iter().map(|verb| self.undo(verb)).collect()
+        self.timers
+            .take_due(&mut self.registry.cluster)
+            .iter()
+            .map(|verb| self.undo(verb))
+            .collect()
     }
 }

@@ -19,7 +19,9 @@ pub(super) fn flush_new(registry: &Registry) -> anyhow::Result<()> {
 /// Flushes the fork's cache, and the ledgers of nodes that were killed. No node may be running.
 pub(super) fn flush_stopped(registry: &Registry, fork_cache: Option<&Path>) -> anyhow::Result<()> {
     for ledger in ledger_paths(registry).iter().filter(|ledger| dirty::is_marked(ledger)) {
-        disk::flush_trees(&[ledger]).and_then(|()| dirty::clear(ledger)).with_context(|| cannot_flush(ledger))?;
+        disk::flush_trees(&[ledger])
+            .and_then(|()| dirty::clear(ledger))
+            .with_context(|| cannot_flush(ledger))?;
     }
     if let Some(cache) = fork_cache {
         disk::flush_trees(&[cache]).with_context(|| cannot_flush(cache))?;
@@ -39,10 +41,15 @@ pub(super) fn recover(registry: &Registry, ledgers: &dyn Ledgers, notify: &dyn F
     let mut nodes = Vec::new();
     for node in &registry.cluster.nodes {
         // An added validator's stake is unknown until the chain runs, but it has a tower too.
-        nodes.push((node.identity.parse()?, node.stake.max(node.vote_account.is_some().into())));
+        nodes.push((
+            node.identity.parse()?,
+            node.stake.max(node.vote_account.is_some().into()),
+        ));
     }
     let forks = HardForks::new(&Vec::from_iter(registry.plan.hard_forks.iter().copied().map(Slot::new)));
-    let notices = ledgers.recover(&paths, &nodes, &forks).context("cannot recover the ledgers")?;
+    let notices = ledgers
+        .recover(&paths, &nodes, &forks)
+        .context("cannot recover the ledgers")?;
     notices.iter().for_each(|notice| notify(notice));
 
     // The markers go last, so the next start repeats a recovery that was interrupted.
@@ -50,7 +57,10 @@ pub(super) fn recover(registry: &Registry, ledgers: &dyn Ledgers, notify: &dyn F
 }
 
 fn ledger_paths(registry: &Registry) -> Vec<PathBuf> {
-    registry.nodes().map(|node| registry.layout.of_node(node, "ledger")).collect()
+    registry
+        .nodes()
+        .map(|node| registry.layout.of_node(node, "ledger"))
+        .collect()
 }
 
 fn cannot_flush(path: &Path) -> String {

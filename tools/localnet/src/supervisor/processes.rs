@@ -31,13 +31,19 @@ impl Processes {
         registry.cluster.failed.remove(&node);
         self.news.remove(&node);
         self.signaled.remove(&node);
-        assert!(self.running.insert(node, process).is_none(), "node-{node} has two processes");
+        assert!(
+            self.running.insert(node, process).is_none(),
+            "node-{node} has two processes"
+        );
     }
 
     /// The nodes that should respond: those that run and are neither paused nor kept behind, and those that failed.
     pub(crate) fn awaited(&self, registry: &Registry) -> Vec<usize> {
         let keeps_up = |node| registry.cluster.awake(node).is_some() && registry.profile_lag(node).is_none();
-        registry.nodes().filter(|node| registry.cluster.failed.contains(node) || keeps_up(*node)).collect()
+        registry
+            .nodes()
+            .filter(|node| registry.cluster.failed.contains(node) || keeps_up(*node))
+            .collect()
     }
 
     /// Writes a line to a node's standard input, if it is running.
@@ -49,10 +55,20 @@ impl Processes {
 
     /// Fails if a node has exited without being asked to.
     pub(crate) fn check(&mut self, registry: &mut Registry, node: usize) -> anyhow::Result<()> {
-        let Some(why) = self.running.get_mut(&node).map(NodeProcess::ended).transpose()?.flatten() else {
+        let Some(why) = self
+            .running
+            .get_mut(&node)
+            .map(NodeProcess::ended)
+            .transpose()?
+            .flatten()
+        else {
             return Ok(());
         };
-        if self.running.remove(&node).is_some_and(|mut process| process.was_signaled()) {
+        if self
+            .running
+            .remove(&node)
+            .is_some_and(|mut process| process.was_signaled())
+        {
             self.signaled.insert(node);
         }
         registry.cluster.failed.insert(node);
@@ -60,7 +76,10 @@ impl Processes {
 
         let log = registry.layout.of_node(node, "validator.log");
         let message = format!("node-{node} exited unexpectedly: {why}; its log is {}", log.display());
-        self.news.insert(node, format!("{message}; `sundog localnet restart {node}` brings it back"));
+        self.news.insert(
+            node,
+            format!("{message}; `sundog localnet restart {node}` brings it back"),
+        );
         bail!(message);
     }
 
@@ -109,8 +128,11 @@ impl Processes {
 
     /// Ends all nodes cleanly, at the same time.
     pub(crate) fn stop_all(&mut self, registry: &mut Registry) {
-        let mut processes =
-            Vec::from_iter(registry.nodes().flat_map(|node| self.take(registry, node, "stopped on request")));
+        let mut processes = Vec::from_iter(
+            registry
+                .nodes()
+                .flat_map(|node| self.take(registry, node, "stopped on request")),
+        );
         processes.iter_mut().for_each(NodeProcess::ask_to_end);
 
         let asked = Instant::now();

@@ -51,8 +51,17 @@ impl Registry {
             (Flag::Conditions, run.conditions.is_some()),
             (Flag::Faults, run.has_faults),
         ];
-        let modes = modes.iter().filter(|(_, is_on)| *is_on).map(|(flag, _)| flag.row().name.to_owned()).collect();
-        let chain = Overview { resumed: !plan.untried, modes, slot_ms: plan.slot_ms, history: History::of(&plan) };
+        let modes = modes
+            .iter()
+            .filter(|(_, is_on)| *is_on)
+            .map(|(flag, _)| flag.row().name.to_owned())
+            .collect();
+        let chain = Overview {
+            resumed: !plan.untried,
+            modes,
+            slot_ms: plan.slot_ms,
+            history: History::of(&plan),
+        };
         let mut registry = Self {
             layout: layout.clone(),
             plan,
@@ -111,7 +120,11 @@ impl Registry {
         let (node, mut plan) = (self.count(), self.plan.clone());
         plan.added_in.retain(|(added, _)| *added != node);
         plan.added_in.extend(region.map(|region| (node, region)));
-        if plan == self.plan { Ok(()) } else { self.write_plan(plan) }
+        if plan == self.plan {
+            Ok(())
+        } else {
+            self.write_plan(plan)
+        }
     }
 
     /// Gives a node the setup for its next start, in this run and in later ones.
@@ -132,7 +145,10 @@ impl Registry {
             roster.avoid_duplicate(*node)?;
         }
         for (listed, identity) in self.cluster.nodes.iter_mut().zip(&roster.current) {
-            let vote_key = roster.vote_account(identity).map(|path| files::read_keypair(&path)).transpose()?;
+            let vote_key = roster
+                .vote_account(identity)
+                .map(|path| files::read_keypair(&path))
+                .transpose()?;
             let stake_of = |home| self.plan.stakes.get(home).or(self.added_stakes.get(&home)).copied();
             listed.identity = identity.to_string();
             listed.vote_account = vote_key.map(|key| key.pubkey().to_string());
@@ -156,7 +172,10 @@ impl Registry {
     pub(crate) fn mark_tried(&mut self) {
         if self.plan.untried {
             // If the disk is full, this is retried until there is room.
-            let _ = self.write_plan(Plan { untried: false, ..self.plan.clone() });
+            let _ = self.write_plan(Plan {
+                untried: false,
+                ..self.plan.clone()
+            });
         }
     }
 
@@ -181,7 +200,10 @@ impl Registry {
     }
 
     pub(crate) fn is_agave(&self, node: usize) -> bool {
-        self.plan.agave.as_ref().is_some_and(|agave| agave.runs(node, self.plan.stakes.len()))
+        self.plan
+            .agave
+            .as_ref()
+            .is_some_and(|agave| agave.runs(node, self.plan.stakes.len()))
     }
 
     /// How many slots `--conditions` keeps a node behind at this moment.

@@ -25,7 +25,11 @@ impl Rejoins {
     /// Restarts a stranded node if one is due, and returns what to tell the user.
     pub(crate) fn poll(&mut self, localnet: &mut Localnet) -> Option<String> {
         let is_due = |node: &usize| self.retries.get(node).is_none_or(|(due, _)| Instant::now() >= *due);
-        let node = localnet.registry.nodes().filter(is_due).find(|node| is_stranded(&localnet.registry, *node))?;
+        let node = localnet
+            .registry
+            .nodes()
+            .filter(is_due)
+            .find(|node| is_stranded(&localnet.registry, *node))?;
         let recent = self.retries.get(&node).filter(|(due, _)| due.elapsed() < PAUSE_MAX);
         let pause = recent.map_or(PAUSE_MIN, |(_, pause)| PAUSE_MAX.min(*pause * 2));
 
@@ -35,11 +39,15 @@ impl Rejoins {
             Ok(()) => format!("it was restarted to fetch a recent state; see `sundog localnet logs {node}`"),
             Err(error) => format!("its restart failed: {error:#}"),
         };
-        Some(format!("node-{node} needed blocks that its peers have purged; {outcome}"))
+        Some(format!(
+            "node-{node} needed blocks that its peers have purged; {outcome}"
+        ))
     }
 }
 
 fn is_stranded(registry: &Registry, node: usize) -> bool {
     registry.cluster.awake(node).is_some()
-        && [STRANDED, STILL_STRANDED].iter().any(|file| registry.layout.of_node(node, file).exists())
+        && [STRANDED, STILL_STRANDED]
+            .iter()
+            .any(|file| registry.layout.of_node(node, file).exists())
 }

@@ -29,15 +29,29 @@ const ASK_EVERY: Duration = Duration::from_millis(10);
 const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Saves the ledgers of all nodes.
-pub(super) fn save(Localnet { registry, interrupt, .. }: &Localnet, name: &str) -> anyhow::Result<String> {
+pub(super) fn save(
+    Localnet {
+        registry, interrupt, ..
+    }: &Localnet,
+    name: &str,
+) -> anyhow::Result<String> {
     registry.needs_own_nodes("its ledger cannot be saved")?;
     let fault_point = &stop_on(interrupt.clone());
-    let store = Store { layout: &registry.layout.clone(), disk: Disk { fault_point } };
+    let store = Store {
+        layout: &registry.layout.clone(),
+        disk: Disk { fault_point },
+    };
     store.finish_restore()?;
 
     let clients = clients(registry);
-    let highest =
-        |level| clients.iter().filter_map(|client| client.ledger_slot(level).ok()).max().unwrap_or_default().get();
+    let highest = |level| {
+        clients
+            .iter()
+            .filter_map(|client| client.ledger_slot(level).ok())
+            .max()
+            .unwrap_or_default()
+            .get()
+    };
     let confirmed = highest(Commitment::Confirmed);
     let manifest = Manifest {
         genesis_hash: registry.cluster.genesis_hash.clone(),
@@ -52,23 +66,36 @@ pub(super) fn save(Localnet { registry, interrupt, .. }: &Localnet, name: &str) 
     drop(suspended);
     store.clean_up()?;
     let slot = number_of(confirmed, &clients);
-    Ok(format!("saved {name} at slot {slot}; `sundog localnet restore {name}` returns to it"))
+    Ok(format!(
+        "saved {name} at slot {slot}; `sundog localnet restore {name}` returns to it"
+    ))
 }
 
 /// Rolls all nodes back to a save.
 pub(super) fn restore(localnet: &mut Localnet, name: &str) -> anyhow::Result<String> {
     localnet.check_startable(localnet.registry.nodes())?;
-    let Localnet { registry, processes, interrupt, .. } = localnet;
+    let Localnet {
+        registry,
+        processes,
+        interrupt,
+        ..
+    } = localnet;
     registry.needs_own_nodes("its ledger cannot be restored")?;
     let fault_point = &stop_on(interrupt.clone());
-    let store = Store { layout: &registry.layout.clone(), disk: Disk { fault_point } };
+    let store = Store {
+        layout: &registry.layout.clone(),
+        disk: Disk { fault_point },
+    };
     let manifest = store.manifest(name)?;
     ensure!(
         manifest.genesis_hash == registry.cluster.genesis_hash,
         "{name} is a save of another localnet; save it again"
     );
 
-    let plan = Plan { hard_forks: manifest.hard_forks.clone(), ..registry.plan.clone() };
+    let plan = Plan {
+        hard_forks: manifest.hard_forks.clone(),
+        ..registry.plan.clone()
+    };
     let mut suspended = suspend(registry)?;
     store.commit_restore(name, &manifest, &plan)?;
     registry.plan = plan;
@@ -81,7 +108,9 @@ pub(super) fn restore(localnet: &mut Localnet, name: &str) -> anyhow::Result<Str
         }
     }
 
-    let started = localnet.start(localnet.registry.nodes(), Boot::Normal).and_then(|()| localnet.spread_addresses());
+    let started = localnet
+        .start(localnet.registry.nodes(), Boot::Normal)
+        .and_then(|()| localnet.spread_addresses());
     // Deleting takes time, which the nodes now use to replay.
     let cleaned = store.clean_up();
     started.and(cleaned)?;
@@ -92,7 +121,12 @@ pub(super) fn restore(localnet: &mut Localnet, name: &str) -> anyhow::Result<Str
 }
 
 /// Waits until every node shows all that the saved cluster did, and has confirmed a new block.
-fn wait_beyond(Localnet { registry, interrupt, .. }: &Localnet, saved: &Manifest) -> anyhow::Result<()> {
+fn wait_beyond(
+    Localnet {
+        registry, interrupt, ..
+    }: &Localnet,
+    saved: &Manifest,
+) -> anyhow::Result<()> {
     // A fault may hold the cluster up on purpose.
     if !registry.cluster.network.is_whole() {
         return Ok(());
@@ -101,11 +135,17 @@ fn wait_beyond(Localnet { registry, interrupt, .. }: &Localnet, saved: &Manifest
     let deadline = Instant::now() + READY_TIMEOUT;
     let mut lagging_deadline = Some(Instant::now() + lagging::READY_WAIT);
     let mut clients = clients(registry);
-    let mut clock =
-        registry.settings.clock_catches_up.then(|| ClockWait::new(Duration::from_millis(registry.plan.slot_ms)));
+    let mut clock = registry
+        .settings
+        .clock_catches_up
+        .then(|| ClockWait::new(Duration::from_millis(registry.plan.slot_ms)));
     let is_ready = |client: &Client| {
-        client.ledger_slot(Commitment::Confirmed).is_ok_and(|slot| slot.get() > saved.confirmed)
-            && client.ledger_slot(Commitment::Finalized).is_ok_and(|slot| slot.get() >= saved.finalized)
+        client
+            .ledger_slot(Commitment::Confirmed)
+            .is_ok_and(|slot| slot.get() > saved.confirmed)
+            && client
+                .ledger_slot(Commitment::Finalized)
+                .is_ok_and(|slot| slot.get() >= saved.finalized)
             && client.is_healthy()
     };
 
@@ -114,12 +154,19 @@ fn wait_beyond(Localnet { registry, interrupt, .. }: &Localnet, saved: &Manifest
             Instant::now() < deadline,
             "the ledgers were restored, but the cluster confirms no block; see `sundog localnet status`"
         );
-        ensure!(!interrupt.is_asked(), "the ledgers were restored, and the localnet is stopping");
+        ensure!(
+            !interrupt.is_asked(),
+            "the ledgers were restored, and the localnet is stopping"
+        );
 
         // The nodes that lag on purpose for `--conditions` get only a short time to catch up.
         if lagging_deadline.take_if(|end| Instant::now() > *end).is_some() {
-            let needed = registry.nodes().filter(|node| !gateway::owns_node(&registry.layout, *node));
-            clients = needed.map(|node| Client::with_timeout(&registry.cluster.nodes[node].rpc, ASK_TIMEOUT)).collect();
+            let needed = registry
+                .nodes()
+                .filter(|node| !gateway::owns_node(&registry.layout, *node));
+            clients = needed
+                .map(|node| Client::with_timeout(&registry.cluster.nodes[node].rpc, ASK_TIMEOUT))
+                .collect();
         }
         std::thread::sleep(ASK_EVERY);
     }
@@ -148,13 +195,22 @@ fn suspend(registry: &Registry) -> anyhow::Result<Suspended> {
 }
 
 fn clients(registry: &Registry) -> Vec<Client> {
-    registry.cluster.own_awake().map(|node| Client::with_timeout(&node.rpc, ASK_TIMEOUT)).collect()
+    registry
+        .cluster
+        .own_awake()
+        .map(|node| Client::with_timeout(&node.rpc, ASK_TIMEOUT))
+        .collect()
 }
 
 /// The number that RPC gives a confirmed slot of the ledger.
 fn number_of(slot: u64, clients: &[Client]) -> u64 {
-    let informed = clients
-        .iter()
-        .find(|client| client.ledger_slot(Commitment::Confirmed).is_ok_and(|confirmed| confirmed.get() >= slot));
-    informed.and_then(|client| client.numbering().ok()).unwrap_or_default().number(slot)
+    let informed = clients.iter().find(|client| {
+        client
+            .ledger_slot(Commitment::Confirmed)
+            .is_ok_and(|confirmed| confirmed.get() >= slot)
+    });
+    informed
+        .and_then(|client| client.numbering().ok())
+        .unwrap_or_default()
+        .number(slot)
 }

@@ -90,9 +90,15 @@ impl<'a> Session<'a> {
         localnet.registry.cluster.page = frontend.serve_dashboard(run)?;
         if let Some(listener) = run.ports.faucet(run.persona)? {
             if run.ports.named.get(&Flag::FaucetPort) == Some(&0) {
-                frontend.terminal.warn(&format!("the faucet listens on {}", listener.local_addr()?));
+                frontend
+                    .terminal
+                    .warn(&format!("the faucet listens on {}", listener.local_addr()?));
             }
-            let lamports_max = if run.signs_any_airdrop { u64::MAX } else { faucet::LAMPORTS_MAX };
+            let lamports_max = if run.signs_any_airdrop {
+                u64::MAX
+            } else {
+                faucet::LAMPORTS_MAX
+            };
             faucet::serve(listener, files::read_keypair(&run.layout.faucet())?, lamports_max)?;
         }
 
@@ -126,7 +132,11 @@ impl<'a> Session<'a> {
 
     /// Starts the nodes, and returns when the localnet must stop.
     pub(crate) fn run(mut self) -> anyhow::Result<()> {
-        if self.run.output == Output::LiveView { self.supervise_in_view() } else { self.supervise() }
+        if self.run.output == Output::LiveView {
+            self.supervise_in_view()
+        } else {
+            self.supervise()
+        }
     }
 
     /// Supervises while the live view is shown. Each ends the other.
@@ -142,9 +152,9 @@ impl<'a> Session<'a> {
         let show = || match live::show_with_links(source, "stop", &|| over.is_asked(), &links) {
             Ok(()) if over.is_asked() => {}
             Ok(()) => interrupt.ask(),
-            Err(error) => {
-                tell(format_args!("the live view failed ({error}); the localnet is still running, and Ctrl-C stops it"))
-            }
+            Err(error) => tell(format_args!(
+                "the live view failed ({error}); the localnet is still running, and Ctrl-C stops it"
+            )),
         };
 
         let ran = std::thread::scope(|scope| {
@@ -157,10 +167,19 @@ impl<'a> Session<'a> {
         });
 
         // The events have gone with the view.
-        for node in
-            self.localnet.registry.cluster.failed.iter().map(|node| &self.localnet.registry.cluster.nodes[*node])
+        for node in self
+            .localnet
+            .registry
+            .cluster
+            .failed
+            .iter()
+            .map(|node| &self.localnet.registry.cluster.nodes[*node])
         {
-            tell(format_args!("{} exited unexpectedly: {}", node.name, node.ended.as_deref().unwrap_or_default()));
+            tell(format_args!(
+                "{} exited unexpectedly: {}",
+                node.name,
+                node.ended.as_deref().unwrap_or_default()
+            ));
         }
         ran
     }
@@ -180,7 +199,9 @@ impl<'a> Session<'a> {
         self.localnet.start(self.localnet.registry.nodes(), Boot::Normal)?;
         self.localnet.spread_addresses()?;
         self.localnet.registry.write_cluster()?;
-        NodeBuild::differences(&self.localnet.registry.cluster.builds).iter().for_each(|line| self.terminal.warn(line));
+        NodeBuild::differences(&self.localnet.registry.cluster.builds)
+            .iter()
+            .for_each(|line| self.terminal.warn(line));
         self.terminal.waits_for("waiting for the first confirmed block");
 
         while !self.localnet.interrupt.is_asked() {
@@ -188,7 +209,11 @@ impl<'a> Session<'a> {
                 tell("the output was closed, so the localnet is stopping; redirect it to a file to keep it running");
                 break;
             }
-            if self.run.time_limit.is_some_and(|limit| self.run.started.elapsed() >= limit) {
+            if self
+                .run
+                .time_limit
+                .is_some_and(|limit| self.run.started.elapsed() >= limit)
+            {
                 return self.verdict();
             }
 
@@ -218,7 +243,8 @@ impl<'a> Session<'a> {
             if self.has_lost_its_port() {
                 // The next start then waits for our claim, instead of taking this localnet for a running one.
                 directory::forget(&self.run.layout);
-                self.terminal.warn("a signal ended node-0, which owns the RPC port, so the localnet is stopping");
+                self.terminal
+                    .warn("a signal ended node-0, which owns the RPC port, so the localnet is stopping");
                 break;
             }
             self.report()?;
@@ -233,14 +259,26 @@ impl<'a> Session<'a> {
 
     /// Updates the dashboard and the terminal, and starts the gateway once the nodes are ready.
     fn report(&mut self) -> anyhow::Result<()> {
-        let Localnet { registry, processes, launcher, .. } = self.localnet;
-        launcher.warnings.drain(..).for_each(|warning| self.terminal.warn(&events::warning(&warning)));
+        let Localnet {
+            registry,
+            processes,
+            launcher,
+            ..
+        } = self.localnet;
+        launcher
+            .warnings
+            .drain(..)
+            .for_each(|warning| self.terminal.warn(&events::warning(&warning)));
         self.hub.show(&registry.cluster)?;
         self.unwritten |= self.watch.ready && agave_node::learn_addresses(registry);
-        self.watch.look(&registry.cluster, &processes.awaited(registry), self.terminal);
+        self.watch
+            .look(&registry.cluster, &processes.awaited(registry), self.terminal);
         if self.watch.confirmed {
             registry.mark_tried();
-            self.advisories.check(&registry.cluster).iter().for_each(|line| self.terminal.warn(line));
+            self.advisories
+                .check(&registry.cluster)
+                .iter()
+                .for_each(|line| self.terminal.warn(line));
         }
 
         if !self.has_warned_of_saturation
@@ -255,14 +293,18 @@ impl<'a> Session<'a> {
             self.unwritten |= conditions.keep_lags(self.localnet, self.terminal);
         }
         let is_ready = self.follow_builds()? && self.watch.ready;
-        self.opening.take_if(|opening| is_ready || opening.is_futile(&self.localnet.registry));
+        self.opening
+            .take_if(|opening| is_ready || opening.is_futile(&self.localnet.registry));
         if let Some(ticker) = self.ticker.as_mut().filter(|_| self.watch.ready) {
             ticker.poll(&self.localnet.registry, self.run.started, self.terminal);
         }
         if is_ready && std::mem::take(&mut self.owes_ready) {
             Event::Ready.emit();
             if let Err(error) = systemd::notify(Notification::Ready) {
-                self.terminal.warn(&format!("cannot notify systemd ({error}); check {}", systemd::SOCKET_VARIABLE));
+                self.terminal.warn(&format!(
+                    "cannot notify systemd ({error}); check {}",
+                    systemd::SOCKET_VARIABLE
+                ));
             }
         }
         Ok(())
@@ -270,7 +312,9 @@ impl<'a> Session<'a> {
 
     /// Runs `--watch`, and returns whether the chain has the builds that existed when it began.
     fn follow_builds(&mut self) -> anyhow::Result<bool> {
-        let Some(builds) = &self.run.watched else { return Ok(true) };
+        let Some(builds) = &self.run.watched else {
+            return Ok(true);
+        };
         if self.reloads.is_none() && self.watch.ready {
             self.reloads = Some(Reloads::start(builds, &self.run.layout)?);
         }
@@ -286,20 +330,27 @@ impl<'a> Session<'a> {
         let localnet = &mut *self.localnet;
         let mut restart = None;
         let done = asked.request.order().and_then(|order| match (order, &asked.request) {
-            (_, Request::HardFork { slot }) => {
-                Ok(restart.insert(hard_fork::restart(localnet, self.ledgers, *slot)?).to_string())
-            }
+            (_, Request::HardFork { slot }) => Ok(restart
+                .insert(hard_fork::restart(localnet, self.ledgers, *slot)?)
+                .to_string()),
             (None, Request::Save { name }) => rollback::save(localnet, name),
             (None, Request::Restore { name }) => rollback::restore(localnet, name),
             (None, Request::Divert { node, diversion }) => {
-                localnet.faults.divert(&mut localnet.registry, &mut localnet.processes, *node, *diversion)
+                localnet
+                    .faults
+                    .divert(&mut localnet.registry, &mut localnet.processes, *node, *diversion)
             }
             (None, Request::AddWith { sol, region, change }) => {
                 setups::add(localnet, *sol, *region, change).map(|node| node.to_string())
             }
-            (None, Request::RestartWith { node, vote_without_tower, change }) => {
-                localnet.restart_with(*node, *vote_without_tower, change)
-            }
+            (
+                None,
+                Request::RestartWith {
+                    node,
+                    vote_without_tower,
+                    change,
+                },
+            ) => localnet.restart_with(*node, *vote_without_tower, change),
             (None, Request::SetIdentity { node, request }) => localnet.set_identity(*node, request),
             (None, _) => Ok("the localnet runs".to_owned()),
             (Some(order), Request::Undo { .. }) => localnet.undo(&order.verb),
@@ -379,8 +430,14 @@ impl<'a> Session<'a> {
 
 /// Starts writing register traces, if the environment asks for them.
 fn write_traces(run: &RunSpec, hub: &Arc<Hub>) -> anyhow::Result<Option<Collecting>> {
-    let Some(directory) = collecting::trace_dir()? else { return Ok(None) };
+    let Some(directory) = collecting::trace_dir()? else {
+        return Ok(None);
+    };
     let (hub, is_live) = (Arc::clone(hub), run.output == Output::LiveView);
     let notify = move |warning| if is_live { hub.event(warning) } else { tell(warning) };
-    Ok(Some(Collecting::start(&run.layout, Arc::new(Collector::new(None, Some(directory)).into()), notify)?))
+    Ok(Some(Collecting::start(
+        &run.layout,
+        Arc::new(Collector::new(None, Some(directory)).into()),
+        notify,
+    )?))
 }

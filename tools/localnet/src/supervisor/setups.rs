@@ -37,7 +37,13 @@ fn give_binary(registry: &mut Registry, node: usize, binary: &Path) -> anyhow::R
         sundog_storage::ledger_files::ownership::erase(&ledger)
             .with_context(|| format!("{} cannot be removed", ledger.display()))?;
     }
-    registry.write_setup(node, NodeSetup { binary: Some(binary.to_owned()), ..registry.setups.of(node) })
+    registry.write_setup(
+        node,
+        NodeSetup {
+            binary: Some(binary.to_owned()),
+            ..registry.setups.of(node)
+        },
+    )
 }
 
 /// Restarts a node with a changed setup. If it cannot start with that, it gets its old one back.
@@ -48,7 +54,10 @@ pub(super) fn restart(
     change: &SetupChange,
 ) -> anyhow::Result<String> {
     localnet.registry.check_exists(node)?;
-    ensure!(!localnet.registry.is_agave(node), "node-{node} runs Agave, whose build and settings cannot be changed");
+    ensure!(
+        !localnet.registry.is_agave(node),
+        "node-{node} runs Agave, whose build and settings cannot be changed"
+    );
     let (old, was_running) = (localnet.registry.setups.of(node), localnet.registry.is_running(node));
     let new = checked(localnet, node, change)?;
 
@@ -56,11 +65,19 @@ pub(super) fn restart(
     if let Err(error) = localnet.restart(node, boot) {
         localnet.registry.write_setup(node, old)?;
         let is_back = was_running && localnet.restart(node, boot).is_ok();
-        let state = if is_back { "runs as before" } else { "keeps its former build and settings" };
-        return Err(error.context(format!("node-{node} {state}, because it did not start with the new ones")));
+        let state = if is_back {
+            "runs as before"
+        } else {
+            "keeps its former build and settings"
+        };
+        return Err(error.context(format!(
+            "node-{node} {state}, because it did not start with the new ones"
+        )));
     }
 
-    let build = localnet.registry.cluster.builds[node].name().unwrap_or_else(|| "this build".to_owned());
+    let build = localnet.registry.cluster.builds[node]
+        .name()
+        .unwrap_or_else(|| "this build".to_owned());
     Ok(format!("node-{node} has started with {build}, and will catch up"))
 }
 
@@ -87,7 +104,9 @@ pub(super) fn add(
 fn checked(localnet: &Localnet, node: usize, change: &SetupChange) -> anyhow::Result<NodeSetup> {
     let mut setup = localnet.registry.setups.of(node).changed(change)?;
     let own = localnet.launcher.program();
-    setup.binary.take_if(|binary| binary.canonicalize().is_ok_and(|file| file == own));
+    setup
+        .binary
+        .take_if(|binary| binary.canonicalize().is_ok_and(|file| file == own));
     binary::check(setup.binary.as_deref().unwrap_or(own), &Vec::from_iter(setup.flags()))?;
     Ok(setup)
 }

@@ -19,8 +19,11 @@ pub(crate) struct SlowStake {
 impl SlowStake {
     /// New notices, given the response of `getVoteAccounts` in an epoch.
     pub(crate) fn notices(&mut self, delegations: &[Delegation], votes: &VoteAccounts, epoch: u64) -> Vec<String> {
-        let voters =
-            BTreeMap::from_iter(votes.all().map(|account| (account.vote_pubkey.as_str(), account.activated_stake)));
+        let voters = BTreeMap::from_iter(
+            votes
+                .all()
+                .map(|account| (account.vote_pubkey.as_str(), account.activated_stake)),
+        );
         let with_voter = voters.values().copied().fold(0, u64::saturating_add);
 
         let mut notices = Vec::new();
@@ -55,7 +58,10 @@ fn orphaned_stake(delegations: &[Delegation], voters: &BTreeMap<&str, u64>, epoc
 fn moving_stake(delegations: &[Delegation], epoch: u64) -> [u64; 2] {
     let mut moving = [0_u64; 2];
     for delegation in delegations {
-        let index = match (delegation.activation_epoch == epoch, delegation.deactivation_epoch == epoch) {
+        let index = match (
+            delegation.activation_epoch == epoch,
+            delegation.deactivation_epoch == epoch,
+        ) {
             (true, false) => 0,
             (false, true) => 1,
             _ => continue,
@@ -93,10 +99,21 @@ mod tests {
         let mut slow = SlowStake::default();
         let mut said = |delegations: &[Delegation]| slow.notices(delegations, &votes, 9).concat();
 
-        assert_eq!(said(&[stake(180, 9, u64::MAX), stake(180, 8, 9), stake(500, 9, 9), stake(500, 1, 2)]), "");
+        assert_eq!(
+            said(&[
+                stake(180, 9, u64::MAX),
+                stake(180, 8, 9),
+                stake(500, 9, 9),
+                stake(500, 1, 2)
+            ]),
+            ""
+        );
         for (delegation, verb) in [(stake(100, 9, u64::MAX), "warm up"), (stake(100, 1, 8), "cool down")] {
             let notice = said(&[delegation; 2]);
-            assert!(notice.contains(verb) && notice.ends_with("--stakes that total at least 2223 SOL"), "{notice}");
+            assert!(
+                notice.contains(verb) && notice.ends_with("--stakes that total at least 2223 SOL"),
+                "{notice}"
+            );
             assert_eq!(said(&[delegation; 2]), "");
         }
     }
@@ -108,8 +125,14 @@ mod tests {
         let said = |delegations: &[Delegation]| SlowStake::default().notices(delegations, &votes, 1).concat();
         let loaded = Delegation::new(&Address::default(), 20_000 * LAMPORTS_PER_SOL, u64::MAX);
 
-        assert_eq!(said(&[loaded, Delegation::new(&Address::default(), 500 * LAMPORTS_PER_SOL, 1)]), "");
-        let notice = said(&[Delegation { deactivation_epoch: 1, ..loaded }]);
+        assert_eq!(
+            said(&[loaded, Delegation::new(&Address::default(), 500 * LAMPORTS_PER_SOL, 1)]),
+            ""
+        );
+        let notice = said(&[Delegation {
+            deactivation_epoch: 1,
+            ..loaded
+        }]);
         assert!(notice.contains("cool down") && notice.contains("21000 SOL"), "{notice}");
     }
 }

@@ -51,7 +51,10 @@ impl Terminal {
 
     /// Makes events of the lines, for the live view.
     pub(crate) fn live(called: Invocation, hub: Arc<Hub>) -> std::io::Result<Self> {
-        Ok(Self { hub: Some(hub), ..Self::silent(called)? })
+        Ok(Self {
+            hub: Some(hub),
+            ..Self::silent(called)?
+        })
     }
 
     /// Whether anybody reads lines about what is routine.
@@ -74,7 +77,14 @@ impl Terminal {
             print(&to_print, out, (&spinner, &sees));
             drop(end);
         })?;
-        Ok(Self { called, silent, hub: None, news, closed, _flush: Flush(ended) })
+        Ok(Self {
+            called,
+            silent,
+            hub: None,
+            news,
+            closed,
+            _flush: Flush(ended),
+        })
     }
 
     /// Prints a line, or drops it if too many are waiting.
@@ -164,7 +174,12 @@ mod tests {
         drop(terminal);
         let mut text = String::new();
         reader.read_to_string(&mut text).expect("read");
-        assert!(text.lines().map(str::to_owned).eq((0..100).map(|number| number.to_string())), "{text}");
+        assert!(
+            text.lines()
+                .map(str::to_owned)
+                .eq((0..100).map(|number| number.to_string())),
+            "{text}"
+        );
     }
 
     #[test]

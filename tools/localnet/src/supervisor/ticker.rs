@@ -22,13 +22,20 @@ pub(crate) struct Ticker {
 impl Ticker {
     /// `None` under Sundog's own name.
     pub(crate) fn of(persona: Persona) -> Option<Self> {
-        (persona != Persona::Sundog).then_some(Self { persona, is_done: false, overview: None, polled: None })
+        (persona != Persona::Sundog).then_some(Self {
+            persona,
+            is_done: false,
+            overview: None,
+            polled: None,
+        })
     }
 
     /// Prints the lines that come before the nodes start.
     pub(crate) fn open(&self, registry: &Registry, terminal: &Terminal) {
         if self.persona == Persona::TestValidator {
-            agave_lines::opening(registry.layout.dir.display()).iter().for_each(|line| terminal.say(line));
+            agave_lines::opening(registry.layout.dir.display())
+                .iter()
+                .for_each(|line| terminal.say(line));
         }
     }
 
@@ -42,7 +49,9 @@ impl Ticker {
         let client = Client::with_timeout(&node.supervisor_rpc(), TIMEOUT).as_app();
 
         if self.persona == Persona::Surfpool {
-            self.is_done = agave_lines::surfpool_ready(&client).map(|line| terminal.say(line)).is_ok();
+            self.is_done = agave_lines::surfpool_ready(&client)
+                .map(|line| terminal.say(line))
+                .is_ok();
             return;
         }
         if self.overview.is_none() {
@@ -51,10 +60,17 @@ impl Ticker {
                 Some(gateway) => (&gateway.rpc, &gateway.websocket),
                 None => (&node.rpc, &node.websocket),
             };
-            overview.lines(rpc, websocket).iter().for_each(|line| terminal.say(line));
+            overview
+                .lines(rpc, websocket)
+                .iter()
+                .for_each(|line| terminal.say(line));
             self.overview = Some(overview);
         }
-        if let Some(Ok(status)) = self.overview.as_ref().map(|overview| overview.status(&client, started.elapsed())) {
+        if let Some(Ok(status)) = self
+            .overview
+            .as_ref()
+            .map(|overview| overview.status(&client, started.elapsed()))
+        {
             terminal.say(status);
         }
     }

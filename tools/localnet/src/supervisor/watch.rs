@@ -59,7 +59,9 @@ impl Watch {
         let faucet = files::read_keypair(&layout.faucet())?.pubkey().to_string();
         let genesis = files::read_genesis(&layout.genesis())?;
         let settings = ChainSettings::of(&genesis)?;
-        let clock = settings.clock_catches_up.then(|| ClockWait::new(genesis.slot_duration()));
+        let clock = settings
+            .clock_catches_up
+            .then(|| ClockWait::new(genesis.slot_duration()));
         Ok(Self {
             clock,
             protocol: genesis.consensus(),
@@ -70,7 +72,11 @@ impl Watch {
 
     /// The same for the process that started the nodes.
     pub(super) fn for_supervisor(self) -> Self {
-        Self { url_of: ClusterNode::supervisor_rpc, awaits_gossip: true, ..self }
+        Self {
+            url_of: ClusterNode::supervisor_rpc,
+            awaits_gossip: true,
+            ..self
+        }
     }
 
     /// A watch that has seen nothing yet.
@@ -97,7 +103,11 @@ impl Watch {
 
     /// How long it waits between two looks.
     pub fn interval(&self) -> Duration {
-        if self.ready || self.started.elapsed() > EAGER_FOR { ASK_EVERY } else { ASK_EAGERLY_EVERY }
+        if self.ready || self.started.elapsed() > EAGER_FOR {
+            ASK_EVERY
+        } else {
+            ASK_EAGERLY_EVERY
+        }
     }
 
     /// Tells it that the cluster restarts from an older block, so that later slots come again.
@@ -122,18 +132,28 @@ impl Watch {
         self.asked = Some(Instant::now());
         let urls = Vec::from_iter(cluster.nodes.iter().map(self.url_of));
         if self.clients.iter().map(|(url, _)| url).ne(&urls) {
-            self.clients = urls.iter().map(|url| (url.clone(), Client::with_timeout(url, PATIENCE))).collect();
+            self.clients = urls
+                .iter()
+                .map(|url| (url.clone(), Client::with_timeout(url, PATIENCE)))
+                .collect();
         }
         // Until all were ready once, nodes that have ended count too.
         let runs = |node: &&usize| !self.ready || cluster.nodes[**node].pid.is_some();
         let is_late = !self.ready && self.started.elapsed() > lagging::READY_WAIT;
         let cannot_rejoin = |node: usize| !self.ready && self.layout.of_node(node, STILL_STRANDED).exists();
         let is_needed = |node: &&usize| !(cannot_rejoin(**node) || is_late && gateway::owns_node(&self.layout, **node));
-        let clients: Vec<Client> =
-            awaited.iter().filter(runs).filter(is_needed).map(|node| self.clients[*node].1.clone()).collect();
+        let clients: Vec<Client> = awaited
+            .iter()
+            .filter(runs)
+            .filter(is_needed)
+            .map(|node| self.clients[*node].1.clone())
+            .collect();
         let seconds = self.started.elapsed().as_secs_f64();
-        let began =
-            |client: &Client, commitment| client.ledger_slot(commitment).is_ok_and(|slot| slot.get() > self.first_slot);
+        let began = |client: &Client, commitment| {
+            client
+                .ledger_slot(commitment)
+                .is_ok_and(|slot| slot.get() > self.first_slot)
+        };
         if !self.ready {
             self.confirmed |= clients.iter().any(|client| began(client, Commitment::Confirmed));
             self.ready = self.confirmed
@@ -171,7 +191,10 @@ impl Watch {
             terminal.say("--reads latest: RPC serves confirmed state at `finalized`");
         }
 
-        terminal.say(format_args!("localnet ready after {seconds:.1} s, running {}", self.protocol));
+        terminal.say(format_args!(
+            "localnet ready after {seconds:.1} s, running {}",
+            self.protocol
+        ));
         // The live view shows these all the time.
         if terminal.is_read() {
             for line in Urls::new(cluster).lines(&urls::dashboard(&self.layout, cluster)) {
@@ -190,21 +213,27 @@ impl Watch {
     }
 
     fn print_slots(&mut self, cluster: &Cluster, clients: &[Client], terminal: &Terminal) {
-        let first =
-            clients.iter().find_map(|client| Some((client, client.ledger_slot(Commitment::Processed).ok()?.get())));
+        let first = clients
+            .iter()
+            .find_map(|client| Some((client, client.ledger_slot(Commitment::Processed).ok()?.get())));
         let Some((client, slot)) = first else { return };
         let Some(from) = self.printed.next(slot) else { return };
-        let Ok(leaders) = client.slot_leaders(Slot::new(from), slot - from + 1) else { return };
+        let Ok(leaders) = client.slot_leaders(Slot::new(from), slot - from + 1) else {
+            return;
+        };
         let Ok(numbering) = client.numbering() else { return };
         let number = |level| client.ledger_slot(level).map(|slot| numbering.rpc_slot(slot));
-        let [Ok(finalized), Ok(confirmed)] = [Commitment::Finalized, Commitment::Confirmed].map(number) else { return };
+        let [Ok(finalized), Ok(confirmed)] = [Commitment::Finalized, Commitment::Confirmed].map(number) else {
+            return;
+        };
 
         for (slot, leader) in (from..=slot).zip(leaders) {
             let slot = numbering.number(slot);
             let leader = cluster.nodes.iter().find(|node| node.identity == leader.to_string());
             let name = leader.map_or("?", |node| node.name.as_str());
-            terminal
-                .say(format_args!("slot {slot:>6}  leader {name}  confirmed {confirmed:>6}  finalized {finalized:>6}"));
+            terminal.say(format_args!(
+                "slot {slot:>6}  leader {name}  confirmed {confirmed:>6}  finalized {finalized:>6}"
+            ));
         }
         self.printed = Printed(Some(slot));
     }
@@ -215,7 +244,11 @@ fn lacks_addresses(cluster: &Cluster, clients: &[Client]) -> bool {
     let leaders = Vec::from_iter(cluster.nodes.iter().filter(|node| node.stake > 0 && node.pid.is_some()));
     let knows_all = |client: &Client| {
         let known = client.cluster_nodes().unwrap_or_default();
-        leaders.iter().all(|leader| known.iter().any(|node| node.pubkey == leader.identity && node.tpu_quic.is_some()))
+        leaders.iter().all(|leader| {
+            known
+                .iter()
+                .any(|node| node.pubkey == leader.identity && node.tpu_quic.is_some())
+        })
     };
     cluster.network.is_whole() && !clients.iter().all(knows_all)
 }
@@ -239,7 +272,10 @@ mod tests {
     #[test]
     fn every_slot_gets_one_line_and_few_of_many() {
         assert_eq!(Printed::default().next(7), Some(7));
-        assert_eq!([6, 7, 8, 9].map(|slot| Printed(Some(7)).next(slot)), [None, None, Some(8), Some(8)]);
+        assert_eq!(
+            [6, 7, 8, 9].map(|slot| Printed(Some(7)).next(slot)),
+            [None, None, Some(8), Some(8)]
+        );
         assert_eq!(Printed(Some(7)).next(1_000), Some(950));
     }
 

@@ -51,14 +51,23 @@ pub(crate) fn provider(mut respond: impl FnMut(&str, &Value) -> Response + Send 
     let host = listener.local_addr().expect("bound").to_string();
     std::thread::spawn(move || {
         for mut stream in listener.incoming().flatten().map(BufReader::new) {
-            let head: Vec<String> =
-                stream.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+            let head: Vec<String> = stream
+                .by_ref()
+                .lines()
+                .map_while(Result::ok)
+                .take_while(|line| !line.is_empty())
+                .collect();
             let call = serde_json::Deserializer::from_reader(&mut stream).into_iter().next();
             let (status, body) = respond(&head.join("\n"), &call.expect("a body").expect("JSON"));
             let body = body.to_string();
-            let response =
-                format!("HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-            stream.get_mut().write_all(response.as_bytes()).expect("the client waits");
+            let response = format!(
+                "HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}",
+                body.len()
+            );
+            stream
+                .get_mut()
+                .write_all(response.as_bytes())
+                .expect("the client waits");
         }
     });
     host
@@ -66,12 +75,19 @@ pub(crate) fn provider(mut respond: impl FnMut(&str, &Value) -> Response + Send 
 
 pub(crate) fn lookup(accounts: &BTreeMap<Address, Account>, call: &Value) -> Response {
     let find = |name: &Value| accounts.get(&name.as_str()?.parse::<Address>().ok()?).map(encoded);
-    let found: Vec<_> = call["params"][0].as_array().expect("addresses").iter().map(find).collect();
+    let found: Vec<_> = call["params"][0]
+        .as_array()
+        .expect("addresses")
+        .iter()
+        .map(find)
+        .collect();
     ("200 OK", json!({"result": {"value": found}}))
 }
 
 fn poor_accounts(count: u8) -> BTreeMap<Address, Account> {
-    (1..=count).map(|number| (address(number), Account::new(1, 10, &address(0)))).collect()
+    (1..=count)
+        .map(|number| (address(number), Account::new(1, 10, &address(0))))
+        .collect()
 }
 
 #[test]
@@ -86,7 +102,12 @@ fn rate_limits_and_outages_are_retried_after_the_named_delay() {
     .into_iter();
     let host = provider(move |_, _| responses.next().expect("five calls"));
     let recorder = Recorder::default();
-    assert_eq!(recorder.clone_from_url(&host, "--warp-slot").map(|brought| brought.first_slot), Ok(77));
+    assert_eq!(
+        recorder
+            .clone_from_url(&host, "--warp-slot")
+            .map(|brought| brought.first_slot),
+        Ok(77)
+    );
     assert_eq!(recorder.delays_ms.take(), [7_000, 3_000, 2_000, 4_000]);
 }
 
@@ -102,12 +123,20 @@ fn a_refusal_names_the_status_and_no_secret() {
     for (status, retries) in refusals {
         let host = provider(move |head, _| {
             assert!(head.starts_with("POST /v2/SECRET1?api-key=SECRET2 ") && head.contains("Basic bWU6U0VDUkVUQA=="));
-            (status, json!({"error": {"message": format!("bad password SECRET@ in {head}")}}))
+            (
+                status,
+                json!({"error": {"message": format!("bad password SECRET@ in {head}")}}),
+            )
         });
         let recorder = Recorder::default();
         let url = format!("http://me:SECRET%40@{host}/v2/SECRET1?api-key=SECRET2");
-        let error = recorder.clone_from_url(&url, &format!("--clone {}", address(1))).expect_err("refused");
-        assert!(error.contains(&format!("{host} returned HTTP {}", &status[..3])), "{error}");
+        let error = recorder
+            .clone_from_url(&url, &format!("--clone {}", address(1)))
+            .expect_err("refused");
+        assert!(
+            error.contains(&format!("{host} returned HTTP {}", &status[..3])),
+            "{error}"
+        );
         assert_eq!(recorder.delays_ms.take().len(), retries, "{status}");
         let printed = recorder.lines.take().join("\n") + &error;
         assert!(!printed.contains("SECRET") && !printed.contains("bWU6"), "{printed}");
@@ -117,12 +146,23 @@ fn a_refusal_names_the_status_and_no_secret() {
 #[test]
 fn malformed_urls_and_responses_are_errors_without_secrets() {
     let mut urls = Vec::new();
-    for result in [json!(null), json!(5), json!({"value": [5]}), json!({"value": [{"lamports": "SECRET"}]})] {
+    for result in [
+        json!(null),
+        json!(5),
+        json!({"value": [5]}),
+        json!({"value": [{"lamports": "SECRET"}]}),
+    ] {
         let host = provider(move |_, _| ("200 OK", json!({"result": result})));
-        urls.extend([format!("{host}/?SECRET"), format!("wss://{host}/SECRET"), format!("http://me:SECRET/x@{host}")]);
+        urls.extend([
+            format!("{host}/?SECRET"),
+            format!("wss://{host}/SECRET"),
+            format!("http://me:SECRET/x@{host}"),
+        ]);
     }
     for url in urls {
-        let error = Recorder::default().clone_from_url(&url, &format!("--clone {}", address(1))).expect_err(&url);
+        let error = Recorder::default()
+            .clone_from_url(&url, &format!("--clone {}", address(1)))
+            .expect_err(&url);
         assert!(!error.contains("SECRET"), "{error}");
     }
 }
@@ -142,9 +182,15 @@ fn all_flags_share_full_batches_and_clones_keep_their_lamports() {
     expected.insert(address(230), table(&entries, 0, 120));
     let host = provider(move |_, call| lookup(&served, call));
     let recorder = Recorder::default();
-    assert_eq!(recorder.clone_from_url(&host, &flags).expect("cloned").accounts, expected);
+    assert_eq!(
+        recorder.clone_from_url(&host, &flags).expect("cloned").accounts,
+        expected
+    );
     let calls = ["1 to 23 of 23", "24 to 123 of 162", "124 to 162 of 162"];
-    assert_eq!(recorder.lines.take(), calls.map(|range| format!("cloning accounts {range} from http://{host}")));
+    assert_eq!(
+        recorder.lines.take(),
+        calls.map(|range| format!("cloning accounts {range} from http://{host}"))
+    );
 }
 
 #[test]
@@ -169,7 +215,13 @@ fn an_oversized_batch_is_split_and_an_oversized_download_is_refused() {
     });
     let recorder = Recorder::default();
     let mut download = Download::new(Remote::new(&format!("http://{host}"), &recorder).expect("a URL"), 200);
-    download.fetch(&Vec::from_iter((1..=20).map(address))).expect("they fit");
+    download
+        .fetch(&Vec::from_iter((1..=20).map(address)))
+        .expect("they fit");
     assert_eq!(download.accounts, poor_accounts(20));
-    assert!(download.fetch(&[address(21)]).is_err_and(|why| why.to_string().contains("clone fewer")));
+    assert!(
+        download
+            .fetch(&[address(21)])
+            .is_err_and(|why| why.to_string().contains("clone fewer"))
+    );
 }

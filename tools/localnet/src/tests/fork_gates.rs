@@ -94,14 +94,26 @@ impl Started {
 
     /// The gates that are not as on an ordinary new chain.
     fn switched(&self) -> BTreeSet<&'static str> {
-        let switched = Rules::V4_4.gates().iter().filter(|gate| self.has(&gate.id.to_string()) != gate.is_default);
+        let switched = Rules::V4_4
+            .gates()
+            .iter()
+            .filter(|gate| self.has(&gate.id.to_string()) != gate.is_default);
         switched.map(|gate| gate.name).collect()
     }
 
     #[track_caller]
     fn check(&self, switched: &[&str], said: &str) {
-        assert_eq!(self.switched(), BTreeSet::from_iter(switched.iter().copied()), "{}", self.said);
-        assert!(self.said.contains(said) && !self.said.contains("SECRET"), "{}", self.said);
+        assert_eq!(
+            self.switched(),
+            BTreeSet::from_iter(switched.iter().copied()),
+            "{}",
+            self.said
+        );
+        assert!(
+            self.said.contains(said) && !self.said.contains("SECRET"),
+            "{}",
+            self.said
+        );
         assert!(!said.is_empty() || !self.said.contains("gate"), "{}", self.said);
     }
 }
@@ -118,11 +130,22 @@ impl Rig {
     fn new() -> Self {
         let defaults = Rules::V4_4.gates().iter().filter(|gate| gate.is_default);
         let accounts = defaults.map(|gate| (gate.id, gate_account(Some(0)))).collect();
-        let cluster = Arc::new(Mutex::new(Cluster { accounts, ..Cluster::default() }));
+        let cluster = Arc::new(Mutex::new(Cluster {
+            accounts,
+            ..Cluster::default()
+        }));
         let served = Arc::clone(&cluster);
-        let url = format!("http://{}/SECRET1?key=SECRET2", provider(move |_, call| lock(&served).respond(call)));
+        let url = format!(
+            "http://{}/SECRET1?key=SECRET2",
+            provider(move |_, call| lock(&served).respond(call))
+        );
 
-        let rig = Self { cluster, url, directory: tempfile::tempdir().expect("a directory"), persona: Persona::Sundog };
+        let rig = Self {
+            cluster,
+            url,
+            directory: tempfile::tempdir().expect("a directory"),
+            persona: Persona::Sundog,
+        };
         rig.activate(COMING);
         lock(&rig.cluster).accounts.remove(&id(USUAL));
         rig
@@ -138,7 +161,10 @@ impl Rig {
 
     /// How often a method was called since this was last asked.
     fn take_calls(&self, method: &str) -> usize {
-        lock(&self.cluster).methods.extract_if(.., |called| called == method).count()
+        lock(&self.cluster)
+            .methods
+            .extract_if(.., |called| called == method)
+            .count()
     }
 
     fn path(&self, name: &str) -> String {
@@ -157,19 +183,27 @@ impl Rig {
         fork.expect("--fork is set").into_source()?;
         Registry::open(&run, plan)?.mark_tried();
         let genesis = sundog_storage::files::read_genesis(&run.layout.genesis())?;
-        Ok(Started { genesis, said: [run.warnings, run.notices].concat().join("\n") })
+        Ok(Started {
+            genesis,
+            said: [run.warnings, run.notices].concat().join("\n"),
+        })
     }
 
     fn fork(&self, flags: &[&str]) -> Started {
-        self.try_start(&self.url, &[&["--reset"], flags].concat()).expect("a fork")
+        self.try_start(&self.url, &[&["--reset"], flags].concat())
+            .expect("a fork")
     }
 
     fn pinned(&self, url: &str) -> Started {
-        self.try_start(url, &["--reset", "--fork-cache", &self.path("pinned.jsonl")]).expect("a fork")
+        self.try_start(url, &["--reset", "--fork-cache", &self.path("pinned.jsonl")])
+            .expect("a fork")
     }
 
     fn default_cache(&self, url: &str) -> PathBuf {
-        let fork = parsed(&["--fork", url]).expect("a flag").fork.open(&Layout::new(self.directory.path()), &|_| ());
+        let fork = parsed(&["--fork", url])
+            .expect("a flag")
+            .fork
+            .open(&Layout::new(self.directory.path()), &|_| ());
         fork.expect("it opens").expect("--fork is set").cache_path()
     }
 
@@ -185,7 +219,10 @@ fn a_new_fork_has_its_sources_gates_under_every_name_and_asks_in_two_calls() {
     for persona in [Persona::Sundog, Persona::Surfpool, Persona::TestValidator] {
         let rig = Rig { persona, ..Rig::new() };
         rig.fork(&[]).check(&[COMING, USUAL], "");
-        assert_eq!(["getMultipleAccounts", "getProgramAccounts"].map(|method| rig.take_calls(method)), [2, 0]);
+        assert_eq!(
+            ["getMultipleAccounts", "getProgramAccounts"].map(|method| rig.take_calls(method)),
+            [2, 0]
+        );
     }
 }
 
@@ -193,8 +230,14 @@ fn a_new_fork_has_its_sources_gates_under_every_name_and_asks_in_two_calls() {
 fn only_an_activated_account_of_the_feature_program_is_an_active_gate() {
     let rig = Rig::new();
     for account in [
-        Account { owner: system_program::ID, ..gate_account(Some(7)) },
-        Account { data: vec![1], ..gate_account(Some(7)) },
+        Account {
+            owner: system_program::ID,
+            ..gate_account(Some(7))
+        },
+        Account {
+            data: vec![1],
+            ..gate_account(Some(7))
+        },
         Account::new(1, 0, &system_program::ID),
         gate_account(None),
     ] {
@@ -210,7 +253,12 @@ fn each_active_gate_that_a_fork_cannot_follow_is_named_and_it_still_starts() {
     rig.activate(dependent);
     rig.fork(&[]).check(&[COMING, USUAL, dependent], "");
 
-    let unsupported = Vec::from_iter(Rules::V4_4.gates().iter().filter(|gate| gate.support == Support::Unsupported));
+    let unsupported = Vec::from_iter(
+        Rules::V4_4
+            .gates()
+            .iter()
+            .filter(|gate| gate.support == Support::Unsupported),
+    );
     for gate in &unsupported {
         rig.activate(gate.name);
     }
@@ -219,19 +267,36 @@ fn each_active_gate_that_a_fork_cannot_follow_is_named_and_it_still_starts() {
     for gate in &unsupported {
         fork.check(&[COMING, USUAL], &format!("{} (not supported)", gate.name));
     }
-    fork.check(&[COMING, USUAL], "stricter_abi_and_runtime_constraints (not in Agave 4.4)");
-    fork.check(&[COMING, USUAL], "vote_account_initialize_v2 (needs block_revenue_sharing)");
+    fork.check(
+        &[COMING, USUAL],
+        "stricter_abi_and_runtime_constraints (not in Agave 4.4)",
+    );
+    fork.check(
+        &[COMING, USUAL],
+        "vote_account_initialize_v2 (needs block_revenue_sharing)",
+    );
 
     let chosen = rig.fork(&["--activate-feature", dependent]);
-    assert!(chosen.has(dependent) && !chosen.said.contains(dependent), "{}", chosen.said);
+    assert!(
+        chosen.has(dependent) && !chosen.said.contains(dependent),
+        "{}",
+        chosen.said
+    );
 }
 
 #[test]
 fn a_newer_releases_gates_are_named_by_address_or_else_the_fork_says_that_it_could_not_look() {
     let rig = Rig::new();
     rig.script("getVersion", ("200 OK", json!({"result": {"feature-set": 1}})));
-    let foreign = Account { owner: system_program::ID, ..gate_account(Some(7)) };
-    let others = [(address(1), gate_account(Some(7))), (address(2), gate_account(None)), (address(3), foreign)];
+    let foreign = Account {
+        owner: system_program::ID,
+        ..gate_account(Some(7))
+    };
+    let others = [
+        (address(1), gate_account(Some(7))),
+        (address(2), gate_account(None)),
+        (address(3), foreign),
+    ];
     lock(&rig.cluster).accounts.extend(others);
     let named = format!("feature gates: {} (not in Agave 4.4)", address(1));
     for fork in [rig.fork(&[]), rig.offline()] {
@@ -244,13 +309,25 @@ fn a_newer_releases_gates_are_named_by_address_or_else_the_fork_says_that_it_cou
         json!({"pubkey": address.to_string(), "account": encoded(&gate_account(Some(7)))})
     };
     for (response, why) in [
-        (error("403 No", 403, "no scans for SECRET2"), "getProgramAccounts was refused (no scans for ***)"),
+        (
+            error("403 No", 403, "no scans for SECRET2"),
+            "getProgramAccounts was refused (no scans for ***)",
+        ),
         (("200 OK", json!({"result": 5})), "its response is not a list"),
-        (("200 OK", json!({"result": [5]})), "its response has an invalid account"),
-        (("200 OK", json!({"result": Vec::from_iter((0..257).map(row))})), "it claims more than 256"),
+        (
+            ("200 OK", json!({"result": [5]})),
+            "its response has an invalid account",
+        ),
+        (
+            ("200 OK", json!({"result": Vec::from_iter((0..257).map(row))})),
+            "it claims more than 256",
+        ),
     ] {
         rig.script("getProgramAccounts", response);
-        rig.fork(&[]).check(&[COMING, USUAL], &format!("could not look for any after Agave 4.4: {why}"));
+        rig.fork(&[]).check(
+            &[COMING, USUAL],
+            &format!("could not look for any after Agave 4.4: {why}"),
+        );
     }
 }
 
@@ -262,8 +339,17 @@ fn a_source_with_older_rules_never_changes_the_forks_rules() {
     let fork = rig.fork(&[]);
     assert_eq!(Rules::of(&fork.genesis), Rules::V4_4);
     assert!(!fork.has(USUAL) && fork.has("enable_tx_v1"));
-    assert!(fork.said.contains("lacks some feature gates that are permanent in Agave 4.4"), "{}", fork.said);
-    assert!(fork.said.contains("account_data_direct_mapping (not in Agave 4.4)"), "{}", fork.said);
+    assert!(
+        fork.said
+            .contains("lacks some feature gates that are permanent in Agave 4.4"),
+        "{}",
+        fork.said
+    );
+    assert!(
+        fork.said.contains("account_data_direct_mapping (not in Agave 4.4)"),
+        "{}",
+        fork.said
+    );
 }
 
 #[test]
@@ -293,8 +379,14 @@ fn a_fork_keeps_the_users_consensus_and_slot_time() {
         rig.activate(gate);
     }
     let fork = rig.fork(&[]);
-    fork.check(&[COMING, USUAL], "the source runs Alpenglow, but this fork runs Tower BFT");
-    fork.check(&[COMING, USUAL], "keeps its own slot time and block limits; the source's gates set 250 ms slots");
+    fork.check(
+        &[COMING, USUAL],
+        "the source runs Alpenglow, but this fork runs Tower BFT",
+    );
+    fork.check(
+        &[COMING, USUAL],
+        "keeps its own slot time and block limits; the source's gates set 250 ms slots",
+    );
     assert_eq!(fork.genesis.slot_duration().as_millis(), 400);
 }
 
@@ -303,8 +395,16 @@ fn a_forks_programs_are_checked_under_its_sources_gates() {
     let rig = Rig::new();
     let (key, file) = (address(9).to_string(), rig.path("program.so"));
     // The number is the hash of `sol_sha512`.
-    fs::write(&file, sbpf::elf(&[sbpf::op(0x85, 0, 0, 0, 0x9229_cdcc_u32.cast_signed()), sbpf::EXIT])).expect("a file");
-    let warns = || rig.fork(&["--bpf-program", &key, &file]).said.contains("calls the syscall sol_sha512");
+    fs::write(
+        &file,
+        sbpf::elf(&[sbpf::op(0x85, 0, 0, 0, 0x9229_cdcc_u32.cast_signed()), sbpf::EXIT]),
+    )
+    .expect("a file");
+    let warns = || {
+        rig.fork(&["--bpf-program", &key, &file])
+            .said
+            .contains("calls the syscall sol_sha512")
+    };
     assert!(!warns());
     lock(&rig.cluster).accounts.remove(&id(COMING));
     assert!(warns());
@@ -330,7 +430,10 @@ fn a_failed_or_partial_response_is_never_taken_for_inactive_gates() {
         rig.offline().check(&[], "the source's feature gates are unknown");
     }
 
-    Rig::new().try_start(UNREACHABLE, &[]).expect("a fork").check(&[], "the source's feature gates are unknown");
+    Rig::new()
+        .try_start(UNREACHABLE, &[])
+        .expect("a fork")
+        .check(&[], "the source's feature gates are unknown");
 }
 
 #[test]
@@ -344,7 +447,8 @@ fn a_provider_with_a_small_batch_limit_still_gives_all_gates() {
 fn a_source_without_gate_accounts_leaves_the_default_gates() {
     let rig = Rig::new();
     lock(&rig.cluster).accounts.clear();
-    rig.fork(&[]).check(&[], "the source shows no feature gates, so this fork has mainnet's");
+    rig.fork(&[])
+        .check(&[], "the source shows no feature gates, so this fork has mainnet's");
     assert_eq!(rig.take_calls("getProgramAccounts"), 0);
 }
 
@@ -357,7 +461,10 @@ fn a_stored_fork_keeps_its_gates_without_asking_until_it_is_reset() {
 
     let resumed = rig.try_start(&rig.url, &[]).expect("it resumes");
     resumed.check(&[COMING, USUAL], "");
-    assert_eq!((resumed.genesis.hash(), rig.take_calls("getMultipleAccounts")), (stored, 0));
+    assert_eq!(
+        (resumed.genesis.hash(), rig.take_calls("getMultipleAccounts")),
+        (stored, 0)
+    );
     rig.offline().check(&[COMING, USUAL], "running offline");
     rig.fork(&[]).check(&[COMING], "");
 }
@@ -366,11 +473,17 @@ fn a_stored_fork_keeps_its_gates_without_asking_until_it_is_reset() {
 fn the_default_cache_has_the_last_known_gates_for_a_source_that_fails() {
     let rig = Rig::new();
     fs::write(rig.default_cache(&rig.url), CACHE_WITHOUT_GATES).expect("a file");
-    rig.offline().check(&[], "the source's feature gates are unknown, so this fork has mainnet's");
+    rig.offline().check(
+        &[],
+        "the source's feature gates are unknown, so this fork has mainnet's",
+    );
     rig.fork(&[]).check(&[COMING, USUAL], "");
 
     rig.script("getMultipleAccounts", error("401 No", 0, "bad key"));
-    rig.fork(&[]).check(&[COMING, USUAL], "could not be read, so this fork has those that its cache recorded");
+    rig.fork(&[]).check(
+        &[COMING, USUAL],
+        "could not be read, so this fork has those that its cache recorded",
+    );
     rig.offline().check(&[COMING, USUAL], "running offline");
 }
 
@@ -378,22 +491,34 @@ fn the_default_cache_has_the_last_known_gates_for_a_source_that_fails() {
 fn a_pinned_cache_keeps_the_sources_first_gates_online_and_offline_but_not_the_flags_of_a_run() {
     let rig = Rig::new();
     rig.activate("enable_big_mod_exp_syscall");
-    rig.fork(&["--fork-cache", &rig.path("pinned.jsonl"), "--deactivate-feature", COMING]).check(&[USUAL], "big_mod");
+    rig.fork(&[
+        "--fork-cache",
+        &rig.path("pinned.jsonl"),
+        "--deactivate-feature",
+        COMING,
+    ])
+    .check(&[USUAL], "big_mod");
     rig.activate(USUAL);
     rig.take_calls("getMultipleAccounts");
 
     for url in [&rig.url, UNREACHABLE, &rig.url] {
-        rig.pinned(url).check(&[COMING, USUAL], "enable_big_mod_exp_syscall (not supported)");
+        rig.pinned(url)
+            .check(&[COMING, USUAL], "enable_big_mod_exp_syscall (not supported)");
     }
     assert_eq!(rig.take_calls("getMultipleAccounts"), 0);
-    assert!(!fs::read_to_string(rig.path("pinned.jsonl")).expect("text").contains("SECRET"));
+    assert!(
+        !fs::read_to_string(rig.path("pinned.jsonl"))
+            .expect("text")
+            .contains("SECRET")
+    );
 }
 
 #[test]
 fn a_cache_that_is_pinned_during_a_resume_gets_the_gates_too() {
     let rig = Rig::new();
     rig.fork(&[]);
-    rig.try_start(&rig.url, &["--fork-cache", &rig.path("pinned.jsonl")]).expect("it resumes");
+    rig.try_start(&rig.url, &["--fork-cache", &rig.path("pinned.jsonl")])
+        .expect("it resumes");
     rig.pinned(UNREACHABLE).check(&[COMING, USUAL], "running offline");
 }
 
@@ -404,7 +529,8 @@ fn a_pinned_cache_from_a_release_keeps_the_default_gates_online_and_offline() {
         let rig = Rig::new();
         fs::write(rig.path("pinned.jsonl"), released).expect("a file");
         for url in [UNREACHABLE, &rig.url, &rig.url, UNREACHABLE] {
-            rig.pinned(url).check(&[], "pinned.jsonl began without the source's feature gates");
+            rig.pinned(url)
+                .check(&[], "pinned.jsonl began without the source's feature gates");
         }
 
         fs::remove_file(rig.path("pinned.jsonl")).expect("a file");

@@ -82,17 +82,26 @@ struct Rig {
 
 impl Rig {
     fn new() -> Self {
-        let cluster = Arc::new(Mutex::new(Cluster { slot: SLOT, ..Cluster::default() }));
+        let cluster = Arc::new(Mutex::new(Cluster {
+            slot: SLOT,
+            ..Cluster::default()
+        }));
         let served = Arc::clone(&cluster);
         let host = provider(move |_, call| lock(&served).respond(call));
-        let rig =
-            Self { cluster, host, directory: tempfile::tempdir().expect("a directory"), notices: RefCell::default() };
+        let rig = Self {
+            cluster,
+            host,
+            directory: tempfile::tempdir().expect("a directory"),
+            notices: RefCell::default(),
+        };
         rig.set(1, 10);
         rig
     }
 
     fn set(&self, number: u8, lamports: u64) {
-        lock(&self.cluster).accounts.insert(address(number), Account::new(lamports, 8, &PROGRAM));
+        lock(&self.cluster)
+            .accounts
+            .insert(address(number), Account::new(lamports, 8, &PROGRAM));
     }
 
     fn script(&self, method: &'static str, response: Response) {
@@ -101,7 +110,10 @@ impl Rig {
 
     fn set_rent(&self, rate: u64, years: f64) {
         let sysvar = Account::new_data(1, &(rate, years, 50_u8), &solana_sdk_ids::sysvar::ID).expect("it encodes");
-        self.script("getAccountInfo", ("200 OK", json!({"result": {"value": encoded(&sysvar)}})));
+        self.script(
+            "getAccountInfo",
+            ("200 OK", json!({"result": {"value": encoded(&sysvar)}})),
+        );
     }
 
     fn start_with(&self, line: &[&str]) -> Result<(Source, SourceFacts), String> {
@@ -123,7 +135,9 @@ impl Rig {
 }
 
 fn lamports(source: &Source, number: u8) -> Option<u64> {
-    fetched(source.accounts(&[address(number)])).account.map(|account| account.lamports)
+    fetched(source.accounts(&[address(number)]))
+        .account
+        .map(|account| account.lamports)
 }
 
 /// The only entry of a response.
@@ -145,7 +159,10 @@ fn not_fetched(source: &Source, number: u8) -> String {
 }
 
 fn whole_program() -> Scan {
-    Scan::ProgramAccounts { program: PROGRAM, filters: Vec::new() }
+    Scan::ProgramAccounts {
+        program: PROGRAM,
+        filters: Vec::new(),
+    }
 }
 
 #[test]
@@ -157,12 +174,19 @@ fn a_run_fetches_once_and_again_after_a_reset_of_the_account_its_program_or_the_
     rig.set(1, 11);
     rig.set(2, 20);
     assert_eq!([1, 2].map(|number| lamports(&source, number)), [Some(10), None]);
-    assert_eq!(fetched(source.latest(&[address(1)])).account.map(|it| it.lamports), Some(11));
+    assert_eq!(
+        fetched(source.latest(&[address(1)])).account.map(|it| it.lamports),
+        Some(11)
+    );
 
-    source.apply(Rule::Forget(Selection::new(address(1), false))).expect("applied");
+    source
+        .apply(Rule::Forget(Selection::new(address(1), false)))
+        .expect("applied");
     assert_eq!([1, 2].map(|number| lamports(&source, number)), [Some(11), None]);
     rig.set(1, 12);
-    source.apply(Rule::Forget(Selection::new(PROGRAM, true))).expect("applied");
+    source
+        .apply(Rule::Forget(Selection::new(PROGRAM, true)))
+        .expect("applied");
     assert_eq!([1, 2].map(|number| lamports(&source, number)), [Some(12), Some(20)]);
     rig.set(1, 13);
     source.apply(Rule::StartOver).expect("applied");
@@ -181,21 +205,36 @@ fn a_pinned_cache_keeps_its_data_and_slot_and_serves_only_what_it_has_offline() 
     assert_eq!(source.scan(&whole_program()), Ok(vec![address(1)]));
     lock(&rig.cluster).slot += 1_000;
     rig.set(1, 11);
-    source.apply(Rule::Forget(Selection::new(address(1), false))).expect("applied");
-    assert_eq!(lamports(&source, 1), Some(11), "a reset fetches again, and leaves the file alone");
+    source
+        .apply(Rule::Forget(Selection::new(address(1), false)))
+        .expect("applied");
+    assert_eq!(
+        lamports(&source, 1),
+        Some(11),
+        "a reset fetches again, and leaves the file alone"
+    );
 
     let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
     let hangs_up = listener.local_addr().expect("bound").to_string();
     std::thread::spawn(move || listener.incoming().for_each(drop));
     for host in [&rig.host, UNREACHABLE, &hangs_up] {
         let (source, start) = rig.start_pinned(host).expect("a fork");
-        assert_eq!((start.first_slot(), start.slots_per_epoch()), (Some(SLOT + 5), Some(432_000)));
+        assert_eq!(
+            (start.first_slot(), start.slots_per_epoch()),
+            (Some(SLOT + 5), Some(432_000))
+        );
         assert_eq!(lamports(&source, 1), Some(10));
         assert_eq!(source.scan(&whole_program()), Ok(vec![address(1)]));
-        assert_eq!(rig.notices.take().concat().contains("running offline"), host != rig.host);
+        assert_eq!(
+            rig.notices.take().concat().contains("running offline"),
+            host != rig.host
+        );
         if host != rig.host {
             assert!(not_fetched(&source, 2).contains("unreachable"));
-            let other = Scan::ProgramAccounts { program: address(7), filters: Vec::new() };
+            let other = Scan::ProgramAccounts {
+                program: address(7),
+                filters: Vec::new(),
+            };
             assert!(source.scan(&other).is_err_and(|why| why.contains("unreachable")));
         }
     }
@@ -232,9 +271,15 @@ fn another_clusters_cache_is_refused_if_pinned_and_replaced_otherwise() {
     assert_eq!(lamports(&rig.start(), 1), Some(10));
     rig.start_pinned(&rig.host).expect("a fork");
     lock(&rig.cluster).genesis = 1;
-    assert!(rig.start_pinned(&rig.host).is_err_and(|why| why.contains("belongs to the cluster with genesis hash")));
+    assert!(
+        rig.start_pinned(&rig.host)
+            .is_err_and(|why| why.contains("belongs to the cluster with genesis hash"))
+    );
     rig.start();
-    let files = std::fs::read_dir(rig.directory.path()).expect("a directory").flatten().map(|entry| entry.path());
+    let files = std::fs::read_dir(rig.directory.path())
+        .expect("a directory")
+        .flatten()
+        .map(|entry| entry.path());
     let text: String = files.map(|path| std::fs::read_to_string(path).expect("text")).collect();
     assert!(!text.contains("lamports") && !text.contains(&rig.host), "{text}");
 }
@@ -247,7 +292,10 @@ fn offline_accounts_are_absent_until_they_are_reset_and_their_number_is_limited(
         source.apply(Rule::Offline(selection)).expect("room");
         assert_eq!(lamports(&source, 1), None);
         assert_eq!(fetched(source.latest(&[address(1)])).account, None);
-        assert_eq!(source.scan(&whole_program()).map(|found| found.is_empty()), Ok(selection.includes_owned));
+        assert_eq!(
+            source.scan(&whole_program()).map(|found| found.is_empty()),
+            Ok(selection.includes_owned)
+        );
         source.apply(Rule::Forget(selection)).expect("applied");
         assert_eq!(lamports(&source, 1), Some(10));
     }
@@ -265,7 +313,9 @@ fn a_providers_batch_limit_is_learned_once_from_its_error() {
     lock(&rig.cluster).batch_limit = Some(5);
     let source = rig.start();
     for first in [1, 21] {
-        source.accounts(&Vec::from_iter((first..first + 12).map(address))).expect("accounts");
+        source
+            .accounts(&Vec::from_iter((first..first + 12).map(address)))
+            .expect("accounts");
     }
     assert_eq!(lock(&rig.cluster).batches, [12, 5, 5, 2, 5, 5, 2]);
 }
@@ -278,13 +328,23 @@ fn a_scan_brings_its_accounts_along_and_a_refusal_is_fine_only_for_a_local_progr
     assert_eq!(lamports(&source, 1), Some(10));
     assert_eq!(lock(&rig.cluster).batches, [0; 0]);
 
-    let other = Scan::ProgramAccounts { program: address(7), filters: Vec::new() };
+    let other = Scan::ProgramAccounts {
+        program: address(7),
+        filters: Vec::new(),
+    };
     let row = json!({"pubkey": address(1).to_string()});
     rig.script("getProgramAccounts", ("200 OK", json!({"result": vec![row; 10_001]})));
-    assert!(source.scan(&other).is_err_and(|why| why.contains("10000 accounts and 16 MiB; add filters")));
+    assert!(
+        source
+            .scan(&other)
+            .is_err_and(|why| why.contains("10000 accounts and 16 MiB; add filters"))
+    );
     rig.script("getProgramAccounts", error("401 No", 0, "bad key"));
     assert!(source.scan(&other).is_err_and(|why| why.contains("401")));
-    for refusal in [error("410 Gone", 410, "disabled"), error("200 OK", -32_602, "could not find mint")] {
+    for refusal in [
+        error("410 Gone", 410, "disabled"),
+        error("200 OK", -32_602, "could not find mint"),
+    ] {
         rig.script("getProgramAccounts", refusal);
         assert_eq!(source.scan(&other), Ok(Vec::new()));
     }
@@ -302,13 +362,21 @@ fn a_refused_or_failed_scan_is_an_error_and_is_never_cached() {
         error("500 Error", -32_603, "use getProgramAccountsV2"),
     ] {
         rig.script("getProgramAccounts", refusal);
-        assert!(source.scan(&whole_program()).is_err_and(|why| why.contains("refuses this getProgramAccounts")));
+        assert!(
+            source
+                .scan(&whole_program())
+                .is_err_and(|why| why.contains("refuses this getProgramAccounts"))
+        );
     }
-    for (failure, remedy) in
-        [(error("401 No", -32_600, "who?"), "API key"), (error("200 OK", -32_603, "oops"), "limits")]
-    {
+    for (failure, remedy) in [
+        (error("401 No", -32_600, "who?"), "API key"),
+        (error("200 OK", -32_603, "oops"), "limits"),
+    ] {
         rig.script("getProgramAccounts", failure);
-        assert!(source.scan(&whole_program()).is_err_and(|why| why.contains(remedy)), "{remedy}");
+        assert!(
+            source.scan(&whole_program()).is_err_and(|why| why.contains(remedy)),
+            "{remedy}"
+        );
     }
     lock(&rig.cluster).scripted.clear();
     assert_eq!(source.scan(&whole_program()), Ok(vec![address(1), PROGRAM]));
@@ -318,11 +386,22 @@ fn a_refused_or_failed_scan_is_an_error_and_is_never_cached() {
 fn oversized_and_expensive_responses_are_refused_and_never_cached() {
     let rig = Rig::new();
     // Each block repeats one byte 128 Ki times, for 1 GiB in all.
-    let bomb = [vec![0x28, 0xb5, 0x2f, 0xfd, 0, 0x38], [2, 0, 0x10, 0].repeat(8_191), vec![3, 0, 0x10, 0]].concat();
+    let bomb = [
+        vec![0x28, 0xb5, 0x2f, 0xfd, 0, 0x38],
+        [2, 0, 0x10, 0].repeat(8_191),
+        vec![3, 0, 0x10, 0],
+    ]
+    .concat();
     let with_data = |data: Value| json!([{"lamports": 1, "owner": PROGRAM.to_string(), "executable": false, "rentEpoch": 0, "data": data}]);
     for (value, cause) in [
-        (with_data(json!([BASE64_STANDARD.encode(bomb), "base64+zstd"])), "maximum account size"),
-        (with_data(json!(["A".repeat(14 << 20), "base64"])), "maximum account size"),
+        (
+            with_data(json!([BASE64_STANDARD.encode(bomb), "base64+zstd"])),
+            "maximum account size",
+        ),
+        (
+            with_data(json!(["A".repeat(14 << 20), "base64"])),
+            "maximum account size",
+        ),
         (with_data(json!(["z".repeat(1 << 20), "base58"])), "not in base64"),
         (json!(vec![0; 300_000]), "larger than"),
     ] {
@@ -360,8 +439,15 @@ fn a_fork_starts_at_its_sources_slot_and_epoch_unless_flags_or_absurd_values_pre
     let position = |flags: &[&str]| genesis_position(&rig, flags);
     assert_eq!([position(&[]), position(&["--warp-slot"])], [(SLOT, 925); 2]);
     assert_eq!(position(&["--warp-slot", "64", "--slots-per-epoch", "32"]), (64, 2));
-    rig.script("getEpochSchedule", ("200 OK", json!({"result": {"slotsPerEpoch": 432_000, "warmup": true}})));
-    assert_eq!(position(&[]), (SLOT, 938), "testnet's first 14 epochs have 524,256 slots");
+    rig.script(
+        "getEpochSchedule",
+        ("200 OK", json!({"result": {"slotsPerEpoch": 432_000, "warmup": true}})),
+    );
+    assert_eq!(
+        position(&[]),
+        (SLOT, 938),
+        "testnet's first 14 epochs have 524,256 slots"
+    );
 
     let rig = Rig::new();
     lock(&rig.cluster).slot = u64::MAX;
@@ -393,7 +479,10 @@ fn a_pinned_cache_without_a_rent_learns_it_once_and_keeps_its_slot() {
     let rig = Rig::new();
     let released = json!({"source": {"genesisHash": address(0).to_string(), "slot": 7, "warmup": false}});
     std::fs::write(rig.directory.path().join("pinned.jsonl"), format!("{released}\n")).expect("a file");
-    let start = |host| rig.start_pinned(host).map(|(_, start)| (start.first_slot(), start.lamports_per_byte()));
+    let start = |host| {
+        rig.start_pinned(host)
+            .map(|(_, start)| (start.first_slot(), start.lamports_per_byte()))
+    };
     assert_eq!(start(UNREACHABLE), Ok((Some(7), None)));
     for (rate, host) in [(5_080, rig.host.as_str()), (696, &rig.host), (696, UNREACHABLE)] {
         rig.set_rent(rate, 1.0);
@@ -407,21 +496,33 @@ fn a_fork_reports_its_sources_genesis_hash_only_as_surfpool_and_a_flag_overrides
     lock(&rig.cluster).genesis = 5;
     let alias = |flags: &[&str], as_surfpool| {
         let mut genesis = new_genesis(&rig, flags, as_surfpool);
-        genesis.accounts.remove(&sundog_rpc::genesis_alias::ADDRESS).map(|account| account.data)
+        genesis
+            .accounts
+            .remove(&sundog_rpc::genesis_alias::ADDRESS)
+            .map(|account| account.data)
     };
     assert_eq!([alias(&[], false), alias(&[], true)], [None, Some(vec![5; 32])]);
-    assert_eq!(alias(&["--genesis-hash", &address(6).to_string()], true), Some(vec![6; 32]));
+    assert_eq!(
+        alias(&["--genesis-hash", &address(6).to_string()], true),
+        Some(vec![6; 32])
+    );
 }
 
 #[test]
 fn a_chain_that_imitates_an_alpenglow_cluster_keeps_tower_bft_and_names_the_flag() {
     let rig = Rig::new();
     let notices = |flags: &[&str]| {
-        assert_eq!(new_genesis(&rig, flags, false).is_alpenglow(), flags.contains(&"--alpenglow"));
+        assert_eq!(
+            new_genesis(&rig, flags, false).is_alpenglow(),
+            flags.contains(&"--alpenglow")
+        );
         rig.notices.take().concat().matches("--alpenglow").count()
     };
     let lines: [&[&str]; 3] = [&[], &["--like=mainnet"], &["--like=mainnet", "--alpenglow"]];
-    for (certificate, expected) in [(Value::Null, [0, 1, 0]), (json!({"block": {}, "signature": {}}), [1, 1, 0])] {
+    for (certificate, expected) in [
+        (Value::Null, [0, 1, 0]),
+        (json!({"block": {}, "signature": {}}), [1, 1, 0]),
+    ] {
         rig.script("getAgGenesisCert", ("200 OK", json!({ "result": certificate })));
         assert_eq!(lines.map(notices), expected);
     }

@@ -11,7 +11,10 @@ fn start(directory: &Path, line: &[&str]) -> (GenesisConfig, String) {
     let args = in_directory(directory, line).expect("valid flags");
     let (plan, run) = prepare(args, &|line| said.borrow_mut().push_str(line)).expect("a chain");
     Registry::open(&run, plan).expect("a registry").mark_tried();
-    (sundog_storage::files::read_genesis(&run.layout.genesis()).expect("a genesis"), said.take())
+    (
+        sundog_storage::files::read_genesis(&run.layout.genesis()).expect("a genesis"),
+        said.take(),
+    )
 }
 
 #[test]
@@ -28,7 +31,10 @@ fn a_stored_chain_keeps_its_rent_and_gates_until_it_is_reset() {
     for line in [&["--like=mainnet", "--reset"][..], &[]] {
         let (genesis, said) = start(directory.path(), line);
         assert!(rent_of(&genesis) == 2_575 && genesis.accounts.contains_key(&MAINNET_RENT_GATE));
-        assert!(said.contains("gates as of 2026-10-15, and its rent as of 2026-12"), "{said}");
+        assert!(
+            said.contains("gates as of 2026-10-15, and its rent as of 2026-12"),
+            "{said}"
+        );
     }
     assert!(!start(directory.path(), &["--reset"]).1.contains("mainnet"));
 }

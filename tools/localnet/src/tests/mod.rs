@@ -22,7 +22,10 @@ use solana_address::Address;
 use std::path::Path;
 
 pub(crate) fn in_directory(directory: &Path, line: &[&str]) -> Result<StartArgs, String> {
-    Ok(StartArgs { dir: Some(directory.to_owned()), ..parsed(line)? })
+    Ok(StartArgs {
+        dir: Some(directory.to_owned()),
+        ..parsed(line)?
+    })
 }
 
 /// Takes a start as far as a prepared directory.
@@ -36,8 +39,14 @@ pub(crate) fn prepare(args: StartArgs, notify: &dyn Fn(&str)) -> anyhow::Result<
 /// Writes the files of a localnet that serves RPC on port 21300.
 pub(crate) fn pretend_running(run: &RunSpec) {
     control::listen(&run.layout, control::token(), run.fingerprints.clone()).expect("a port");
-    let node = ClusterNode { rpc: "http://127.0.0.1:21300".to_owned(), ..ClusterNode::default() };
-    let cluster = Cluster { nodes: vec![node], ..Cluster::default() };
+    let node = ClusterNode {
+        rpc: "http://127.0.0.1:21300".to_owned(),
+        ..ClusterNode::default()
+    };
+    let cluster = Cluster {
+        nodes: vec![node],
+        ..Cluster::default()
+    };
     sundog_storage::files::write_json(&run.layout.cluster(), &cluster).expect("written");
 }
 
@@ -46,5 +55,11 @@ const fn address(number: u8) -> Address {
 }
 
 fn encoded(account: &Account) -> Value {
-    json!(encode_ui_account(&Address::default(), account, UiAccountEncoding::Base64, None, None))
+    json!(encode_ui_account(
+        &Address::default(),
+        account,
+        UiAccountEncoding::Base64,
+        None,
+        None
+    ))
 }

@@ -178,13 +178,23 @@ impl Rig {
         let source = provider(move |_, call| match call["method"].as_str() {
             Some("getMultipleAccounts") => lookup(&accounts, call),
             Some("getSlot") => ("200 OK", json!({"result": 77})),
-            _ => ("200 OK", json!({"error": {"code": -32_601, "message": "Method not found"}})),
+            _ => (
+                "200 OK",
+                json!({"error": {"code": -32_601, "message": "Method not found"}}),
+            ),
         });
 
         let ports = PortClaim::take(u16::from_le_bytes([key.as_array()[0], key.as_array()[1]])).unwrap();
-        fs::write(file("geyser"), json!({"grpc": {"address": format!("0.0.0.0:{}", ports.port(0))}}).to_string())
-            .unwrap();
-        let gate = |name| sundog_runtime::rules::gate_address(name, Rules::default()).unwrap().to_string();
+        fs::write(
+            file("geyser"),
+            json!({"grpc": {"address": format!("0.0.0.0:{}", ports.port(0))}}).to_string(),
+        )
+        .unwrap();
+        let gate = |name| {
+            sundog_runtime::rules::gate_address(name, Rules::default())
+                .unwrap()
+                .to_string()
+        };
         let placeholders = vec![
             ("$DIR", directory.path().display().to_string()),
             ("$KEY", key.to_string()),
@@ -207,7 +217,9 @@ impl Rig {
     }
 
     fn fill(&self, text: &str) -> String {
-        self.placeholders.iter().fold(text.to_owned(), |text, (name, value)| text.replace(name, value))
+        self.placeholders
+            .iter()
+            .fold(text.to_owned(), |text, (name, value)| text.replace(name, value))
     }
 
     fn args(&self, line: &str) -> StartArgs {
@@ -235,13 +247,28 @@ impl Rig {
         drop(claim);
 
         let mut genesis = files::read_genesis(&run.layout.genesis())?;
-        let mut shown =
-            format!("rules {} {} rent {} ", Rules::of(&genesis), genesis.consensus(), genesis.rent.minimum_balance(0));
+        let mut shown = format!(
+            "rules {} {} rent {} ",
+            Rules::of(&genesis),
+            genesis.consensus(),
+            genesis.rent.minimum_balance(0)
+        );
         for (address, account) in std::mem::take(&mut genesis.accounts) {
             shown += &format!("{address}={} ", account.lamports);
         }
-        shown += &format!("{:?}", (genesis, registry.settings, &registry.cluster, registry.cluster.chain.lines()));
-        shown += &format!("{:?}", (launcher.command(&registry, 0, Boot::Normal)?, &launcher.fork_cache));
+        shown += &format!(
+            "{:?}",
+            (
+                genesis,
+                registry.settings,
+                &registry.cluster,
+                registry.cluster.chain.lines()
+            )
+        );
+        shown += &format!(
+            "{:?}",
+            (launcher.command(&registry, 0, Boot::Normal)?, &launcher.fork_cache)
+        );
         shown += &format!("dashboard {} waits {waits:?}", run.ports.dashboard()?.local_addr()?);
         shown += &format!("streams {}", run.streams_log);
         shown += &format!("{:?}", (run.output, run.time_limit, &run.ports, &run.watched));
@@ -298,8 +325,13 @@ fn every_option_has_an_effect() {
 fn every_other_option_says_that_it_has_none() {
     let mut rig = Rig::new();
     let mut lines = Vec::from(
-        ["--dynamic-port-range 100", "--url $SOURCE", "--config $DIR/config.yml --mint $KEY", "--log --awaited"]
-            .map(String::from),
+        [
+            "--dynamic-port-range 100",
+            "--url $SOURCE",
+            "--config $DIR/config.yml --mint $KEY",
+            "--log --awaited",
+        ]
+        .map(String::from),
     );
     for flag in Flag::all() {
         if let Kind::Unused(fewest, ..) = flag.row().value {
@@ -309,7 +341,8 @@ fn every_other_option_says_that_it_has_none() {
     for line in lines {
         rig.start(&line).expect(&line);
         assert!(
-            rig.said.starts_with(&format!("{} has no effect", line.split(' ').next().unwrap())),
+            rig.said
+                .starts_with(&format!("{} has no effect", line.split(' ').next().unwrap())),
             "{line}: {}",
             rig.said
         );
@@ -323,7 +356,12 @@ fn a_resume_keeps_an_option_or_names_it_as_left_out() {
         rig.start(&line_with(flag)).unwrap();
         let is_left_out = flag.row().resume == Resume::OneRun;
         assert_eq!(rig.shows(flag, ""), !is_left_out, "{flag}: {}", rig.said);
-        assert_eq!(rig.said.contains(&format!("resuming without {flag} ")), is_left_out, "{flag}: {}", rig.said);
+        assert_eq!(
+            rig.said.contains(&format!("resuming without {flag} ")),
+            is_left_out,
+            "{flag}: {}",
+            rig.said
+        );
 
         if flag.can_be_forgotten() {
             assert!(rig.said.contains(&flag.setting().to_string()), "{flag}: {}", rig.said);
@@ -342,8 +380,14 @@ fn an_existing_localnet_applies_a_new_option_or_says_what_it_takes() {
 
         let run = rig.run.take().unwrap();
         pretend_running(&run);
-        let refusal = unmet::check_running(&rig.args(&line_with(flag)), &rig.environment).unwrap_err().to_string();
-        let name = if flag == Flag::AirdropLamports { Flag::Airdrop } else { flag };
+        let refusal = unmet::check_running(&rig.args(&line_with(flag)), &rig.environment)
+            .unwrap_err()
+            .to_string();
+        let name = if flag == Flag::AirdropLamports {
+            Flag::Airdrop
+        } else {
+            flag
+        };
         assert!(
             refusal.contains(&format!("{name};")) && refusal.contains("--reset") == needs_reset,
             "{flag}: {refusal}"
@@ -351,7 +395,12 @@ fn an_existing_localnet_applies_a_new_option_or_says_what_it_takes() {
         directory::forget(&run.layout);
 
         let applies = rig.shows(flag, &line_with(flag)) && !rig.said.starts_with("error");
-        assert_eq!((applies, rig.said.contains("--reset")), (!needs_reset, needs_reset), "{flag}: {}", rig.said);
+        assert_eq!(
+            (applies, rig.said.contains("--reset")),
+            (!needs_reset, needs_reset),
+            "{flag}: {}",
+            rig.said
+        );
     }
 }
 
@@ -360,11 +409,16 @@ fn a_variable_acts_as_its_flag_and_a_bad_one_is_named_before_anything_is_written
     for (flag, variable) in Flag::all().filter_map(|flag| Some((flag, flag.row().variable?))) {
         let mut rig = Rig::new();
         rig.environment.variables.insert(variable.into(), "many".into());
-        assert!(rig.start("").is_err_and(|why| why.to_string().contains(variable)), "{variable}");
+        assert!(
+            rig.start("").is_err_and(|why| why.to_string().contains(variable)),
+            "{variable}"
+        );
         assert!(!rig.directory.path().join("net").exists());
         assert!(rig.shows(flag, &line_with(flag)), "the flag wins over {variable}");
 
-        rig.environment.variables.insert(variable.into(), example(flag)[0].into());
+        rig.environment
+            .variables
+            .insert(variable.into(), example(flag)[0].into());
         assert!(rig.shows(flag, "--reset"), "{variable}");
         rig.environment.variables.clear();
         assert_eq!(rig.shows(flag, ""), flag.can_be_forgotten(), "{variable}");
@@ -404,41 +458,95 @@ fn a_secret_reaches_no_message_file_or_command_line() {
 #[test]
 fn nodes_are_told_that_they_share_a_machine_unless_the_chain_is_like_mainnet() {
     assert!(Rig::new().start("").unwrap().contains("--shared-machine=true"));
-    assert!(Rig::new().start("--like mainnet").unwrap().contains("--shared-machine=false"));
+    assert!(
+        Rig::new()
+            .start("--like mainnet")
+            .unwrap()
+            .contains("--shared-machine=false")
+    );
 }
 
 #[test]
 fn a_container_is_told_how_to_publish_its_ports() {
-    let environment = Environment { is_container: true, ..Environment::default() };
+    let environment = Environment {
+        is_container: true,
+        ..Environment::default()
+    };
     let notices = |persona, line: &[&str]| {
-        let args = StartArgs { persona, ..in_directory(Path::new("absent"), line).unwrap() };
-        LocalnetSpec::resolve(args, &environment, &Interrupt::default()).unwrap().run.notices.concat()
+        let args = StartArgs {
+            persona,
+            ..in_directory(Path::new("absent"), line).unwrap()
+        };
+        LocalnetSpec::resolve(args, &environment, &Interrupt::default())
+            .unwrap()
+            .run
+            .notices
+            .concat()
     };
     assert!(notices(Persona::TestValidator, &[]).ends_with("pass --bind-address 0.0.0.0"));
     assert!(notices(Persona::TestValidator, &["--quiet"]).ends_with("pass --bind-address 0.0.0.0"));
     assert!(notices(Persona::Surfpool, &[]).ends_with("pass --host 0.0.0.0"));
     assert!(notices(Persona::Sundog, &["--bind-address=0.0.0.0"]).ends_with("pass --dashboard-bind-address 0.0.0.0"));
-    assert_eq!(notices(Persona::Sundog, &["--bind-address=0.0.0.0", "--dashboard-bind-address=0.0.0.0"]), "");
+    assert_eq!(
+        notices(
+            Persona::Sundog,
+            &["--bind-address=0.0.0.0", "--dashboard-bind-address=0.0.0.0"]
+        ),
+        ""
+    );
 }
 
 #[test]
 fn a_notice_says_when_localhost_stops_responding() {
-    for (address, is_told) in [("192.168.0.7", true), ("127.0.0.2", true), ("127.0.0.1", false), ("0.0.0.0", false)] {
+    for (address, is_told) in [
+        ("192.168.0.7", true),
+        ("127.0.0.2", true),
+        ("127.0.0.1", false),
+        ("0.0.0.0", false),
+    ] {
         let args = in_directory(Path::new("absent"), &["--bind-address", address]).unwrap();
         let spec = LocalnetSpec::resolve(args, &Environment::default(), &Interrupt::default()).unwrap();
-        assert_eq!(spec.run.notices.concat().ends_with("pass --bind-address 0.0.0.0"), is_told, "{address}");
+        assert_eq!(
+            spec.run.notices.concat().ends_with("pass --bind-address 0.0.0.0"),
+            is_told,
+            "{address}"
+        );
     }
 }
 
 /// What a start resolves to, without its messages.
 fn resolved(rig: &Rig, persona: Persona, line: &str) -> String {
-    let args = StartArgs { persona, ..rig.args(line) };
+    let args = StartArgs {
+        persona,
+        ..rig.args(line)
+    };
     let LocalnetSpec { chain, run, .. } =
         LocalnetSpec::resolve(args, &rig.environment, &Interrupt::default()).expect(line);
     let brought = chain.genesis.expect("a new chain");
-    let switches = [run.has_faults, run.hides_forks, run.signs_any_airdrop, run.streams_log, chain.resets];
-    let settings = (json!(chain.plan), brought.faucet_lamports, brought.inflation, brought.accounts);
-    format!("{:?}", (settings, switches, run.output, run.ports, run.time_limit, run.fingerprints))
+    let switches = [
+        run.has_faults,
+        run.hides_forks,
+        run.signs_any_airdrop,
+        run.streams_log,
+        chain.resets,
+    ];
+    let settings = (
+        json!(chain.plan),
+        brought.faucet_lamports,
+        brought.inflation,
+        brought.accounts,
+    );
+    format!(
+        "{:?}",
+        (
+            settings,
+            switches,
+            run.output,
+            run.ports,
+            run.time_limit,
+            run.fingerprints
+        )
+    )
 }
 
 proptest::proptest! {

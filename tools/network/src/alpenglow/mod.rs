@@ -71,7 +71,10 @@ pub(crate) struct Votors {
 }
 
 fn block_ref(slot: Slot) -> BlockRef {
-    BlockRef { slot, id: hash_of(slot) }
+    BlockRef {
+        slot,
+        id: hash_of(slot),
+    }
 }
 
 /// A certificate's size includes a bit for every validator, since pending votes would have signed it too.
@@ -88,9 +91,16 @@ impl Votors {
         let member = |(node, stake): (usize, &u64)| {
             let identity = key_of(node);
             let key = *alpenglow::Keypair::derive(&Keypair::new_from_array(identity.to_bytes())).key();
-            Member { vote_account: identity, node: identity, stake: *stake, key }
+            Member {
+                vote_account: identity,
+                node: identity,
+                stake: *stake,
+                key,
+            }
         };
-        let ranks = Arc::new(Ranks::new(world.cluster.stakes.iter().enumerate().map(member).collect()));
+        let ranks = Arc::new(Ranks::new(
+            world.cluster.stakes.iter().enumerate().map(member).collect(),
+        ));
         let mut votors = Self {
             nodes: Vec::new(),
             timeouts: vec![NEVER; world.cluster.nodes()],
@@ -104,14 +114,29 @@ impl Votors {
         };
 
         for node in 0..world.cluster.nodes() {
-            let config = Config { identity: key_of(node), scheme: Scheme::StandIn, first_slot: Slot::ZERO };
+            let config = Config {
+                identity: key_of(node),
+                scheme: Scheme::StandIn,
+                first_slot: Slot::ZERO,
+            };
             let (votor, effects) = Votor::new(config, clock(0), block_ref(Slot::ZERO), History::default());
             let rank = ranks.of_node(&config.identity).expect("every validator is staked");
-            votors.nodes.push(Node { votor, rank, window: None, pending: PendingVotes::default(), inbox: Vec::new() });
+            votors.nodes.push(Node {
+                votor,
+                rank,
+                window: None,
+                pending: PendingVotes::default(),
+                inbox: Vec::new(),
+            });
             if world.cluster.online[node] {
                 let slots = Slot::ZERO..Slot::new(u64::MAX);
                 let slot_time = Duration::from_millis(world.plan.slot_ms.into());
-                let epoch = EpochRanks { slots, ranks: Arc::clone(&ranks), own: Some(rank), slot_time };
+                let epoch = EpochRanks {
+                    slots,
+                    ranks: Arc::clone(&ranks),
+                    own: Some(rank),
+                    slot_time,
+                };
                 votors.input(world, node, Input::Epoch(epoch));
                 votors.input(world, node, Input::Start);
                 votors.apply(world, node, effects);
@@ -133,7 +158,10 @@ impl Votors {
                 if votor.wants_certificate(certificate.claim).is_err() {
                     return;
                 }
-                Input::Certificate { certificate: certificate.clone(), relay: true }
+                Input::Certificate {
+                    certificate: certificate.clone(),
+                    relay: true,
+                }
             }
             Event::Saved(id) => Input::Saved { id: id.into() },
         };
@@ -143,9 +171,19 @@ impl Votors {
     fn count_due_votes(&mut self, world: &mut World<'_>, node: usize) {
         loop {
             let Node { votor, pending, .. } = &mut self.nodes[node];
-            let Some((vote, voters)) = pending.take_due(votor, &self.ballots, &self.ranks) else { return };
+            let Some((vote, voters)) = pending.take_due(votor, &self.ballots, &self.ranks) else {
+                return;
+            };
             for rank in voters {
-                self.input(world, node, Input::Vote { rank, vote, signature: SIGNATURE });
+                self.input(
+                    world,
+                    node,
+                    Input::Vote {
+                        rank,
+                        vote,
+                        signature: SIGNATURE,
+                    },
+                );
             }
         }
     }
@@ -179,11 +217,18 @@ impl Votors {
             match effect {
                 Effect::Sign(vote) => {
                     self.ballot_of(vote, world);
-                    self.input(world, node, Input::Signed { vote, signature: SIGNATURE });
+                    self.input(
+                        world,
+                        node,
+                        Input::Signed {
+                            vote,
+                            signature: SIGNATURE,
+                        },
+                    );
                 }
-                Effect::Save { id, .. } => {
-                    self.calendar.push(world.saved_at(node, id), (node as u16, Event::Saved(id as u32)))
-                }
+                Effect::Save { id, .. } => self
+                    .calendar
+                    .push(world.saved_at(node, id), (node as u16, Event::Saved(id as u32))),
                 Effect::Send(message) => {
                     let packet = packet_of(&message, self.nodes.len());
                     match *message {
@@ -194,7 +239,11 @@ impl Votors {
                 Effect::Ready { slot, .. } => {
                     let window = &mut self.nodes[node].window;
                     if world.leader(slot) == Some(node) && window.is_none_or(|window| window.first < slot) {
-                        *window = Some(Window { first: slot, since: world.now(), next: slot });
+                        *window = Some(Window {
+                            first: slot,
+                            since: world.now(),
+                            next: slot,
+                        });
                     }
                     self.try_lead(world, node);
                 }
@@ -214,10 +263,17 @@ impl Votors {
     }
 
     fn send_vote(&mut self, world: &mut World<'_>, from: usize, vote: Vote, packet: Packet) {
-        let event = Event::Vote { rank: self.nodes[from].rank, ballot: self.ballot_of(vote, world) };
+        let event = Event::Vote {
+            rank: self.nodes[from].rank,
+            ballot: self.ballot_of(vote, world),
+        };
         let slot = vote.slot();
         for to in world.cluster.online_nodes().filter(|to| *to != from) {
-            if let Some(at) = world.links.send(from, to, packet).filter(|_| slot > world.finalized[to]) {
+            if let Some(at) = world
+                .links
+                .send(from, to, packet)
+                .filter(|_| slot > world.finalized[to])
+            {
                 self.calendar.push(at, (to as u16, event));
             }
         }
@@ -230,10 +286,17 @@ impl Votors {
             self.tip = self.tip.max(block.slot);
         }
 
-        let index = self.certificates.iter().rposition(|known| known.certificate.claim == claim).unwrap_or_else(|| {
-            self.certificates.push(Relayed { certificate, first_arrivals: vec![NEVER; world.cluster.nodes()] });
-            self.certificates.len() - 1
-        });
+        let index = self
+            .certificates
+            .iter()
+            .rposition(|known| known.certificate.claim == claim)
+            .unwrap_or_else(|| {
+                self.certificates.push(Relayed {
+                    certificate,
+                    first_arrivals: vec![NEVER; world.cluster.nodes()],
+                });
+                self.certificates.len() - 1
+            });
         let first_arrivals = &mut self.certificates[index].first_arrivals;
         for to in world.cluster.online_nodes().filter(|to| *to != from) {
             if let Some(at) = world.links.send(from, to, packet).filter(|at| *at < first_arrivals[to]) {
@@ -245,7 +308,14 @@ impl Votors {
 
     /// Begins the next block of a node's window, once it has replayed the parent.
     fn try_lead(&mut self, world: &mut World<'_>, node: usize) {
-        let Node { votor, window: Some(window), .. } = &mut self.nodes[node] else { return };
+        let Node {
+            votor,
+            window: Some(window),
+            ..
+        } = &mut self.nodes[node]
+        else {
+            return;
+        };
         let slot = window.next;
         let is_over = slot >= window_of(window.first).end || votor.current() > slot;
         if is_over || votor.history().votes().any(|vote| vote == Vote::Skip(slot)) {
@@ -263,7 +333,12 @@ impl Votors {
             let slots = (window.next.get() - window.first.get()) as Ms;
             // As in the validator, the handover takes at most 28% of a short slot.
             let handover_ms = HANDOVER_MS.min(world.plan.slot_ms * 7 / 25);
-            world.begin_block(node, slot, parent, window.since + slots * world.plan.slot_ms - handover_ms);
+            world.begin_block(
+                node,
+                slot,
+                parent,
+                window.since + slots * world.plan.slot_ms - handover_ms,
+            );
         }
     }
 }
@@ -271,7 +346,14 @@ impl Votors {
 impl Validators for Votors {
     fn on_replayed(&mut self, world: &mut World<'_>, node: usize, slot: Slot) {
         let parent = block_ref(world.blocks.get(slot).parent);
-        self.input(world, node, Input::Block { block: block_ref(slot), parent });
+        self.input(
+            world,
+            node,
+            Input::Block {
+                block: block_ref(slot),
+                parent,
+            },
+        );
         self.count_due_votes(world, node);
         self.try_lead(world, node);
     }

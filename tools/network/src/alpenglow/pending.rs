@@ -27,10 +27,18 @@ pub(super) struct PendingVotes(Vec<Tally>);
 
 impl PendingVotes {
     pub(super) fn add(&mut self, ballot: u32, rank: Rank, ranks: &Ranks) {
-        let index = self.0.iter().rposition(|tally| tally.ballot == ballot).unwrap_or_else(|| {
-            self.0.push(Tally { ballot, stake: 0, voters: Vec::new() });
-            self.0.len() - 1
-        });
+        let index = self
+            .0
+            .iter()
+            .rposition(|tally| tally.ballot == ballot)
+            .unwrap_or_else(|| {
+                self.0.push(Tally {
+                    ballot,
+                    stake: 0,
+                    voters: Vec::new(),
+                });
+                self.0.len() - 1
+            });
         let tally = &mut self.0[index];
         // A repeated vote inflates the stake, which only makes Votor see the votes sooner.
         tally.stake = tally.stake.saturating_add(ranks.members()[usize::from(rank)].stake);
@@ -54,7 +62,9 @@ impl PendingVotes {
             let arrived = counted.saturating_add(tally.stake);
             let forms =
                 |claim: &&Claim| ranks.reaches(arrived, claim.percent()) && votor.wants_certificate(**claim).is_ok();
-            let Some(claim) = claims.iter().find(forms) else { continue };
+            let Some(claim) = claims.iter().find(forms) else {
+                continue;
+            };
 
             tally.voters.sort_unstable_by_key(|rank| Reverse(*rank));
             let mut due = Vec::new();

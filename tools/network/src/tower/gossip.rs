@@ -56,9 +56,16 @@ impl PushGraph {
             if at > arrivals[node] {
                 continue;
             }
-            let pushed = if node == origin { at } else { at + links.rng.gen_range(0..=PUSH_DELAY_MS) };
+            let pushed = if node == origin {
+                at
+            } else {
+                at + links.rng.gen_range(0..=PUSH_DELAY_MS)
+            };
             for &peer in &self.peers[node] {
-                if let Some(arrival) = links.hop(node, peer, pushed).filter(|arrival| *arrival < arrivals[peer]) {
+                if let Some(arrival) = links
+                    .hop(node, peer, pushed)
+                    .filter(|arrival| *arrival < arrivals[peer])
+                {
                     arrivals[peer] = arrival;
                     frontier.push(Reverse((arrival, peer as u32)));
                 }

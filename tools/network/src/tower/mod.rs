@@ -79,7 +79,9 @@ impl Towers {
     pub(crate) fn new(world: &World<'_>) -> Self {
         let cluster = world.cluster;
         let (pools, pool_of) = pools::assign(cluster, world.plan.pools_votes(cluster.nodes()));
-        let stakes = Arc::new(epoch_stakes(pools.iter().map(|pool| (pool.account, pool.stake)).collect()));
+        let stakes = Arc::new(epoch_stakes(
+            pools.iter().map(|pool| (pool.account, pool.stake)).collect(),
+        ));
 
         let mut nodes = Vec::new();
         for (node, pool) in pool_of.into_iter().enumerate() {
@@ -88,18 +90,32 @@ impl Towers {
             let mut consensus = Consensus::new(ConsensusConfig::default(), Some(key_of(node)), genesis, None, signer);
             consensus.handle(
                 clock(0),
-                Input::Epoch { first: Slot::ZERO, stakes: Arc::clone(&stakes) },
+                Input::Epoch {
+                    first: Slot::ZERO,
+                    stakes: Arc::clone(&stakes),
+                },
                 &mut Vec::new(),
             );
             let poh = PohClock::default();
             let next_block = poh.next_block(node, world);
-            nodes.push(Node { consensus, poh, next_block, pool, last_voted: Slot::ZERO, speaks_for_pool: false });
+            nodes.push(Node {
+                consensus,
+                poh,
+                next_block,
+                pool,
+                last_voted: Slot::ZERO,
+                speaks_for_pool: false,
+            });
         }
 
         let accounts = pools.iter().map(|pool| new_account(pool.account, pool.stake)).collect();
         Self {
             nodes,
-            wakes: cluster.online.iter().map(|online| if *online { 0 } else { NEVER }).collect(),
+            wakes: cluster
+                .online
+                .iter()
+                .map(|online| if *online { 0 } else { NEVER })
+                .collect(),
             pools,
             stakes,
             total_stake: cluster.total_stake(),
@@ -111,16 +127,18 @@ impl Towers {
 
     fn input(&mut self, world: &mut World<'_>, node: usize, input: Input) {
         let mut effects = Vec::new();
-        self.nodes[node].consensus.handle(clock(world.now()), input, &mut effects);
+        self.nodes[node]
+            .consensus
+            .handle(clock(world.now()), input, &mut effects);
         self.apply(world, node, effects);
     }
 
     fn apply(&mut self, world: &mut World<'_>, node: usize, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
-                Effect::Save { id, .. } => {
-                    self.calendar.push(world.saved_at(node, id), (node as u16, Event::Saved(id)))
-                }
+                Effect::Save { id, .. } => self
+                    .calendar
+                    .push(world.saved_at(node, id), (node as u16, Event::Saved(id))),
                 Effect::Vote { vote, last_slot, .. } => self.send_vote(world, node, vote, last_slot),
                 Effect::Reset { slot } => {
                     let Node { poh, next_block, .. } = &mut self.nodes[node];
@@ -132,7 +150,9 @@ impl Towers {
                 _ => {}
             }
         }
-        let Node { consensus, next_block, .. } = &self.nodes[node];
+        let Node {
+            consensus, next_block, ..
+        } = &self.nodes[node];
         self.wakes[node] = deadline(consensus.poll_timeout()).min(next_block.map_or(NEVER, |(_, begins)| begins));
     }
 
@@ -147,7 +167,9 @@ impl Towers {
         world.links.charge_everyone(Traffic::Votes, GOSSIP_BYTES_PER_VOTE);
         let current = node.poh.current_slot(world);
         let direct = LEADER_OFFSETS.map(|offset| {
-            let leader = world.leader(current.saturating_add(offset)).filter(|leader| *leader != from)?;
+            let leader = world
+                .leader(current.saturating_add(offset))
+                .filter(|leader| *leader != from)?;
             Some((leader, world.links.send(from, leader, VOTE)?))
         });
         if !node.speaks_for_pool {
@@ -159,13 +181,27 @@ impl Towers {
             arrivals[leader] = arrivals[leader].min(at);
         }
         for (to, at) in arrivals.iter().enumerate().filter(|(_, at)| **at != NEVER) {
-            self.calendar.push(*at, (to as u16, Event::Vote { account: pool.account as u16, slot }));
+            self.calendar.push(
+                *at,
+                (
+                    to as u16,
+                    Event::Vote {
+                        account: pool.account as u16,
+                        slot,
+                    },
+                ),
+            );
         }
         pool.record(slot, vote, arrivals);
     }
 
     fn wake(&mut self, world: &mut World<'_>, node: usize) {
-        let Node { consensus, poh, next_block, .. } = &mut self.nodes[node];
+        let Node {
+            consensus,
+            poh,
+            next_block,
+            ..
+        } = &mut self.nodes[node];
         if let Some((slot, begins)) = next_block.filter(|(_, begins)| *begins <= world.now()) {
             poh.led = slot;
             poh.is_producing = consensus.may_build(poh.parent, slot);
@@ -212,7 +248,16 @@ impl Validators for Towers {
         if node == pool.largest_member
             && let Some(at) = world.links.hop(node, leader, world.now())
         {
-            self.calendar.push(at, (leader as u16, Event::EpochSlots { account: pool.account as u16, slot }));
+            self.calendar.push(
+                at,
+                (
+                    leader as u16,
+                    Event::EpochSlots {
+                        account: pool.account as u16,
+                        slot,
+                    },
+                ),
+            );
         }
 
         // A Tower votes only if its own account exists, even when a pool holds its stake.
@@ -241,9 +286,17 @@ impl Validators for Towers {
                 let input = match event {
                     Event::Vote { account, slot } => {
                         let hash = hash_of(slot);
-                        Input::VoteSeen { vote_account: key_of(account.into()), slot, hash, block_id: hash }
+                        Input::VoteSeen {
+                            vote_account: key_of(account.into()),
+                            slot,
+                            hash,
+                            block_id: hash,
+                        }
                     }
-                    Event::EpochSlots { account, slot } => Input::Announced { node: key_of(account.into()), slot },
+                    Event::EpochSlots { account, slot } => Input::Announced {
+                        node: key_of(account.into()),
+                        slot,
+                    },
                     Event::Saved(id) => Input::Saved { id },
                 };
                 self.input(world, node.into(), input);
@@ -259,7 +312,11 @@ impl Validators for Towers {
 
     /// The heaviest fork, according to the largest validator with the highest root.
     fn tip(&self) -> Slot {
-        let furthest = self.nodes.iter().rev().max_by_key(|node| (node.consensus.root(), node.last_voted > Slot::ZERO));
+        let furthest = self
+            .nodes
+            .iter()
+            .rev()
+            .max_by_key(|node| (node.consensus.root(), node.last_voted > Slot::ZERO));
         furthest.map_or(Slot::ZERO, |node| node.consensus.fork_choice().best_overall().0)
     }
 }

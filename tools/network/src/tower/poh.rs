@@ -15,7 +15,9 @@ pub(super) struct PohClock {
 
 impl PohClock {
     pub(super) fn current_slot(&self, world: &World<'_>) -> Slot {
-        self.parent.next().saturating_add(((world.now() - self.reset_at) / world.plan.slot_ms).into())
+        self.parent
+            .next()
+            .saturating_add(((world.now() - self.reset_at) / world.plan.slot_ms).into())
     }
 
     /// The node's next leader slot, and when it begins.
@@ -27,11 +29,19 @@ impl PohClock {
 
         // The previous leader may still be producing (protocol/poh.md#grace).
         let is_near = (2..=LEADER_WINDOW_SLOTS).contains(&(first.get() - self.parent.get()));
-        let follows_another =
-            [self.parent, first.saturating_sub(1)].iter().all(|slot| world.leader(*slot) != Some(node));
-        let grace = if is_near && follows_another { LEADER_WINDOW_SLOTS / 2 } else { 0 };
+        let follows_another = [self.parent, first.saturating_sub(1)]
+            .iter()
+            .all(|slot| world.leader(*slot) != Some(node));
+        let grace = if is_near && follows_another {
+            LEADER_WINDOW_SLOTS / 2
+        } else {
+            0
+        };
 
         let slot = world.next_leader_slot(node, first.saturating_add(grace).max(self.current_slot(world)))?;
-        Some((slot, self.reset_at + (slot.get() - self.parent.next().get()) as Ms * world.plan.slot_ms))
+        Some((
+            slot,
+            self.reset_at + (slot.get() - self.parent.next().get()) as Ms * world.plan.slot_ms,
+        ))
     }
 }

@@ -33,7 +33,11 @@ pub(super) struct Pool {
 
 /// Returns the pools, and the pool of each node. Unless `shared`, each node has its own.
 pub(super) fn assign(cluster: &Cluster, shared: bool) -> (Vec<Pool>, Vec<usize>) {
-    let stake_max = if shared { cluster.total_stake() / POOL_STAKE_DIVISOR } else { 0 };
+    let stake_max = if shared {
+        cluster.total_stake() / POOL_STAKE_DIVISOR
+    } else {
+        0
+    };
     let kind = |node: usize| (cluster.regions[node], cluster.online[node]);
     let (mut pools, mut pool_of) = (Vec::<Pool>::new(), Vec::new());
     for (node, &stake) in cluster.stakes.iter().enumerate() {
@@ -44,7 +48,12 @@ pub(super) fn assign(cluster: &Cluster, shared: bool) -> (Vec<Pool>, Vec<usize>)
             pool_of.push(index);
         } else {
             pool_of.push(pools.len());
-            pools.push(Pool { account: node, largest_member: node, stake, ..Pool::default() });
+            pools.push(Pool {
+                account: node,
+                largest_member: node,
+                stake,
+                ..Pool::default()
+            });
         }
     }
     (pools, pool_of)
@@ -52,7 +61,13 @@ pub(super) fn assign(cluster: &Cluster, shared: bool) -> (Vec<Pool>, Vec<usize>)
 
 /// A vote account that has not voted.
 pub(super) fn new_account(account: usize, stake: u64) -> VoterState {
-    VoterState { vote_account: key_of(account), stake, lockouts: Vec::new(), root: None, last_timestamp: 0 }
+    VoterState {
+        vote_account: key_of(account),
+        stake,
+        lockouts: Vec::new(),
+        root: None,
+        last_timestamp: 0,
+    }
 }
 
 impl Pool {
@@ -108,11 +123,23 @@ mod tests {
 
     #[test]
     fn a_pool_votes_once_with_its_majority_and_keeps_its_newest_votes() {
-        let mut pool = Pool { stake: 10, ..Pool::default() };
+        let mut pool = Pool {
+            stake: 10,
+            ..Pool::default()
+        };
         let mut tower = Tower::new(Slot::ZERO);
         for slot in (1..=20).map(Slot::new) {
             assert_eq!([5, 1, 4].map(|stake| pool.count(slot, stake)), [false, true, false]);
-            tower.cast(key_of(0), Ballot { slot, hash: Hash::default(), block_id: Hash::default(), switch: false }, 0);
+            tower.cast(
+                key_of(0),
+                Ballot {
+                    slot,
+                    hash: Hash::default(),
+                    block_id: Hash::default(),
+                    switch: false,
+                },
+                0,
+            );
             pool.record(slot, tower.last_vote().unwrap().clone(), Vec::new());
         }
         assert!(pool.sent.iter().map(|sent| sent.slot.get()).eq(13..=20));

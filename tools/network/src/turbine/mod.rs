@@ -96,7 +96,8 @@ impl Turbine {
         let count = self.plan.sets();
         for index in 0..count {
             let id = self.sets.len() as u32;
-            self.calendar.push(now + (ends - now) * (index + 1) / count, (id, Event::Broadcast));
+            self.calendar
+                .push(now + (ends - now) * (index + 1) / count, (id, Event::Broadcast));
             self.sets.push(Some(Box::new(FecSet {
                 id,
                 slot,
@@ -121,7 +122,9 @@ impl Turbine {
     pub(crate) fn step(&mut self, links: &mut Links) -> Vec<Completion> {
         while let Some(events) = self.calendar.take_due(links.now) {
             for (id, event) in events {
-                let Some(mut set) = self.sets[id as usize].take() else { continue };
+                let Some(mut set) = self.sets[id as usize].take() else {
+                    continue;
+                };
                 self.handle(&mut set, event, links);
                 if set.incomplete > 0 {
                     self.sets[id as usize] = Some(set);
@@ -147,7 +150,16 @@ impl Turbine {
             Event::StartRepair => {
                 for &node in self.online.iter().filter(|node| set.needed[**node] > 0) {
                     let at = links.now + links.one_way_ms(set.leader, node);
-                    self.calendar.push(at, (set.id, Event::Repair { node: node as u16, doublings: 0 }));
+                    self.calendar.push(
+                        at,
+                        (
+                            set.id,
+                            Event::Repair {
+                                node: node as u16,
+                                doublings: 0,
+                            },
+                        ),
+                    );
                 }
             }
             Event::Repair { node, doublings } => self.request_missing(set, node, doublings, links),
@@ -165,10 +177,26 @@ impl Turbine {
 
     fn broadcast(&mut self, set: &mut FecSet, links: &mut Links) {
         for shred in 0..self.plan.erasure.total() {
-            let tree = self.trees.draw(set.leader, &self.trees.shred_id(set.slot, set.index, shred));
-            for node in set.next_leader.filter(|next| *next != tree.root()).into_iter().chain([tree.root()]) {
+            let tree = self
+                .trees
+                .draw(set.leader, &self.trees.shred_id(set.slot, set.index, shred));
+            for node in set
+                .next_leader
+                .filter(|next| *next != tree.root())
+                .into_iter()
+                .chain([tree.root()])
+            {
                 if let Some(at) = links.send(set.leader, node, SHRED) {
-                    self.calendar.push(at, (set.id, Event::Shred { node: node as u16, shred }));
+                    self.calendar.push(
+                        at,
+                        (
+                            set.id,
+                            Event::Shred {
+                                node: node as u16,
+                                shred,
+                            },
+                        ),
+                    );
                 }
             }
             for relay in tree.relays() {
@@ -178,10 +206,15 @@ impl Turbine {
         }
 
         set.needed[set.leader] = 0;
-        self.completions.push(Completion { slot: set.slot, node: set.leader, repaired: false });
+        self.completions.push(Completion {
+            slot: set.slot,
+            node: set.leader,
+            repaired: false,
+        });
         set.finish(set.leader);
         if self.plan.repair {
-            self.calendar.push(links.now + REPAIR_AFTER_MS, (set.id, Event::StartRepair));
+            self.calendar
+                .push(links.now + REPAIR_AFTER_MS, (set.id, Event::StartRepair));
         }
         self.calendar.push(links.now + SET_LIFETIME_MS, (set.id, Event::Expire));
     }
@@ -195,7 +228,16 @@ impl Turbine {
             shreds &= shreds - 1;
             for child in self.trees.children(&set.trees[usize::from(shred)], node) {
                 if let Some(at) = links.send(node, child, SHRED).filter(|_| set.held[child] != COMPLETE) {
-                    self.calendar.push(at, (set.id, Event::Shred { node: child as u16, shred }));
+                    self.calendar.push(
+                        at,
+                        (
+                            set.id,
+                            Event::Shred {
+                                node: child as u16,
+                                shred,
+                            },
+                        ),
+                    );
                 }
             }
         }
@@ -206,7 +248,11 @@ impl Turbine {
         let recovers = set.needed[node] == 1;
         set.needed[node] = set.needed[node].saturating_sub(1);
         if recovers {
-            self.completions.push(Completion { slot: set.slot, node, repaired: set.repaired[node] });
+            self.completions.push(Completion {
+                slot: set.slot,
+                node,
+                repaired: set.repaired[node],
+            });
         }
 
         let total = self.plan.erasure.total();
@@ -228,11 +274,25 @@ impl Turbine {
             let drawn = self.online[self.repair_peers.sample(&mut links.rng)];
             let peer = if drawn == requester { set.leader } else { drawn };
             if let Some(at) = links.send(requester, peer, REPAIR_REQUEST) {
-                self.calendar.push(at, (set.id, Event::Request { node, peer: peer as u16, shred }));
+                self.calendar.push(
+                    at,
+                    (
+                        set.id,
+                        Event::Request {
+                            node,
+                            peer: peer as u16,
+                            shred,
+                        },
+                    ),
+                );
             }
         }
-        let retry = Event::Repair { node, doublings: REPAIR_DOUBLINGS_MAX.min(doublings + 1) };
-        self.calendar.push(links.now + (REPAIR_PAUSE_MS << doublings), (set.id, retry));
+        let retry = Event::Repair {
+            node,
+            doublings: REPAIR_DOUBLINGS_MAX.min(doublings + 1),
+        };
+        self.calendar
+            .push(links.now + (REPAIR_PAUSE_MS << doublings), (set.id, retry));
     }
 }
 

@@ -42,24 +42,42 @@ pub(super) struct Trees {
 
 impl Trees {
     pub(super) fn new(plan: &Plan, cluster: &Cluster) -> Self {
-        let stakes = cluster.stakes.iter().enumerate().map(|(node, stake)| (key_of(node), *stake)).collect();
+        let stakes = cluster
+            .stakes
+            .iter()
+            .enumerate()
+            .map(|(node, stake)| (key_of(node), *stake))
+            .collect();
         let cluster = ClusterNodes::new(&stakes, [], false);
 
-        let sample = ShredId { slot: Slot::ZERO, kind: Kind::Data, index: ShredIndex::new(0) };
+        let sample = ShredId {
+            slot: Slot::ZERO,
+            kind: Kind::Data,
+            index: ShredIndex::new(0),
+        };
         let mut order = cluster.draw(&key_of(0), &sample, TreeRng::ChaCha8);
         let (mut child_positions, mut groups) = (Vec::new(), Vec::new());
         while let Some(node) = order.at(groups.len()) {
-            let hop =
-                cluster.retransmit_peers(&mut order, &key_of(node), plan.fanout).expect("the node is in the tree");
+            let hop = cluster
+                .retransmit_peers(&mut order, &key_of(node), plan.fanout)
+                .expect("the node is in the tree");
             if hop.children.is_empty() && !groups.is_empty() {
                 break;
             }
             let start = child_positions.len();
-            child_positions
-                .extend(hop.children.iter().filter_map(|child| order.position_of(node_of(child), stakes.len())));
+            child_positions.extend(
+                hop.children
+                    .iter()
+                    .filter_map(|child| order.position_of(node_of(child), stakes.len())),
+            );
             groups.push(start..child_positions.len());
         }
-        Self { cluster, erasure: plan.erasure, child_positions, groups }
+        Self {
+            cluster,
+            erasure: plan.erasure,
+            child_positions,
+            groups,
+        }
     }
 
     /// Within an FEC set, the data shreds are numbered first.
@@ -70,7 +88,11 @@ impl Trees {
         } else {
             (Kind::Code, self.erasure.total() - data, shred - data)
         };
-        ShredId { slot, kind, index: ShredIndex::new(set * u32::from(per_set) + u32::from(offset)) }
+        ShredId {
+            slot,
+            kind,
+            index: ShredIndex::new(set * u32::from(per_set) + u32::from(offset)),
+        }
     }
 
     pub(super) fn draw(&self, leader: usize, shred: &ShredId) -> Tree {
@@ -84,11 +106,19 @@ impl Trees {
         for (relay, position) in relays.iter().zip(0..) {
             positions[usize::from(*relay)] = position;
         }
-        Tree { relays, positions, children }
+        Tree {
+            relays,
+            positions,
+            children,
+        }
     }
 
     pub(super) fn children(&self, tree: &Tree, node: usize) -> impl Iterator<Item = usize> {
-        let group = self.groups.get(usize::from(tree.positions[node])).cloned().unwrap_or_default();
+        let group = self
+            .groups
+            .get(usize::from(tree.positions[node]))
+            .cloned()
+            .unwrap_or_default();
         tree.children[group].iter().map(|child| usize::from(*child))
     }
 }
@@ -103,14 +133,23 @@ mod tests {
         let with_ties = (0..60).map(|node| Validator::new(1 + node / 3)).collect();
         let cluster = Cluster::new(with_ties, mainnet::geography());
         for (fanout, shred) in [(1, 0), (3, 31), (8, 32), (200, 63)] {
-            let trees = Trees::new(&Plan { fanout, ..Plan::default() }, &cluster);
+            let trees = Trees::new(
+                &Plan {
+                    fanout,
+                    ..Plan::default()
+                },
+                &cluster,
+            );
             let id = trees.shred_id(Slot::new(9), 2, shred);
             let tree = trees.draw(7, &id);
             let mut order = trees.cluster.draw(&key_of(7), &id, TreeRng::ChaCha8);
 
             assert_eq!(trees.cluster.root(&mut order), Some(key_of(tree.root())));
             for node in (0..60).filter(|node| *node != 7) {
-                let real = trees.cluster.retransmit_peers(&mut order, &key_of(node), fanout).unwrap();
+                let real = trees
+                    .cluster
+                    .retransmit_peers(&mut order, &key_of(node), fanout)
+                    .unwrap();
                 assert_eq!(Vec::from_iter(trees.children(&tree, node).map(key_of)), real.children);
             }
         }

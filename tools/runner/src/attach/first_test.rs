@@ -23,8 +23,11 @@ const WEB3JS: Template = Template {
     command: "node --test",
     source: include_str!("../../templates/tests/web3js.mjs"),
 };
-const KIT: Template =
-    Template { library: "@solana/kit", source: include_str!("../../templates/tests/kit.mjs"), ..WEB3JS };
+const KIT: Template = Template {
+    library: "@solana/kit",
+    source: include_str!("../../templates/tests/kit.mjs"),
+    ..WEB3JS
+};
 const SOLANA_PY: Template = Template {
     library: "solana-py",
     file: "sundog_first.py",
@@ -47,7 +50,13 @@ pub(crate) fn advice(root: &Path, runner: Option<&str>) -> String {
         "{NO_REQUEST}\n\nTests that use mocks, LiteSVM or bankrun cannot be searched, but one short test against the \
          cluster is enough."
     );
-    if let Some(Template { library, file, command, source }) = template(root, runner) {
+    if let Some(Template {
+        library,
+        file,
+        command,
+        source,
+    }) = template(root, runner)
+    {
         text += &format!(
             "\nThis one uses {library}. Save it as {file}, and fill in the call:\n\n{source}\n\
              Then run: sundog test -- {command} {file}"
@@ -69,7 +78,10 @@ fn template(root: &Path, runner: Option<&str>) -> Option<&'static Template> {
     if runner.is_some() || root.join("package.json").exists() {
         return Some(&WEB3JS);
     }
-    PYTHON_MANIFESTS.iter().any(|name| root.join(name).exists()).then_some(&SOLANA_PY)
+    PYTHON_MANIFESTS
+        .iter()
+        .any(|name| root.join(name).exists())
+        .then_some(&SOLANA_PY)
 }
 
 fn declared_in(folder: &Path) -> Option<&'static Template> {
@@ -104,8 +116,14 @@ mod tests {
         let web3js = r#"{"dependencies": {"@solana/web3.js": "1"}, "devDependencies": {"@solana/kit": "8"}}"#;
 
         assert_eq!(library(&[("app/package.json", kit)], Some("jest")), Some("@solana/kit"));
-        assert_eq!(library(&[("app/package.json", web3js), ("package.json", kit)], None), Some("@solana/web3.js"));
-        assert_eq!(library(&[("app/package.json", "{}"), ("package.json", kit)], None), Some("@solana/kit"));
+        assert_eq!(
+            library(&[("app/package.json", web3js), ("package.json", kit)], None),
+            Some("@solana/web3.js")
+        );
+        assert_eq!(
+            library(&[("app/package.json", "{}"), ("package.json", kit)], None),
+            Some("@solana/kit")
+        );
         assert_eq!(library(&[("app/package.json", kit)], Some("pytest")), Some("solana-py"));
         assert_eq!(library(&[("app/pyproject.toml", "")], None), Some("solana-py"));
     }

@@ -60,8 +60,14 @@ const FILES: &[(&str, &str)] = embed![
 /// pytest finds the plugin as it finds an installed one. With `PYTEST_PLUGINS`, it would refuse to start wherever
 /// `PYTHONPATH` is replaced.
 const ENTRY_POINT: [(&str, &str); 2] = [
-    ("python/sundog_pytest-0.dist-info/METADATA", "Metadata-Version: 2.1\nName: sundog-pytest\nVersion: 0\n"),
-    ("python/sundog_pytest-0.dist-info/entry_points.txt", "[pytest11]\nsundog_pytest = sundog_pytest\n"),
+    (
+        "python/sundog_pytest-0.dist-info/METADATA",
+        "Metadata-Version: 2.1\nName: sundog-pytest\nVersion: 0\n",
+    ),
+    (
+        "python/sundog_pytest-0.dist-info/entry_points.txt",
+        "[pytest11]\nsundog_pytest = sundog_pytest\n",
+    ),
 ];
 
 /// The variables that tox must not hide from the tests.
@@ -96,7 +102,10 @@ pub(crate) struct Attachment {
 impl Attachment {
     /// Unpacks them in a temporary directory whose `bin` comes first in the app's `PATH`.
     pub(crate) fn unpack(directory: &Path) -> anyhow::Result<Self> {
-        let attachment = Self { directory: directory.to_owned(), is_enabled: true };
+        let attachment = Self {
+            directory: directory.to_owned(),
+            is_enabled: true,
+        };
         for (path, text) in FILES.iter().chain(&ENTRY_POINT) {
             attachment.write(path, text)?;
         }
@@ -111,7 +120,9 @@ impl Attachment {
     fn wrap(&self, program: &str, variable: &str, separator: &str, value: &str) -> anyhow::Result<()> {
         let search_path = std::env::var_os("PATH").unwrap_or_default();
         let mut candidates = std::env::split_paths(&search_path).map(|folder| folder.join(program));
-        let Some(real) = candidates.find(|path| path.is_absolute() && path.is_file()) else { return Ok(()) };
+        let Some(real) = candidates.find(|path| path.is_absolute() && path.is_file()) else {
+            return Ok(());
+        };
 
         let (real, value) = (quoted(&real.to_string_lossy()), quoted(value));
         let search_path = quoted(&search_path.to_string_lossy());
@@ -152,14 +163,21 @@ impl Attachment {
         let mut environment = vec![
             ("TURBO_FORCE", "true".to_owned()),
             ("TURBO_ENV_MODE", "loose".to_owned()),
-            joined("TOX_OVERRIDE", ";", tables.map(|table| format!("{table}.pass_env+={TOX_PASSED}")).join(";")),
+            joined(
+                "TOX_OVERRIDE",
+                ";",
+                tables.map(|table| format!("{table}.pass_env+={TOX_PASSED}")).join(";"),
+            ),
         ];
         if is_quick {
             // The calm run has checked the types.
             environment.push(("TS_NODE_TRANSPILE_ONLY", "true".to_owned()));
             // Node 22 and later keep their compiled modules there for the job's next run.
             if std::env::var_os("NODE_COMPILE_CACHE").is_none() {
-                environment.push(("NODE_COMPILE_CACHE", self.directory.join("compiled").display().to_string()));
+                environment.push((
+                    "NODE_COMPILE_CACHE",
+                    self.directory.join("compiled").display().to_string(),
+                ));
             }
         }
         if self.is_enabled {

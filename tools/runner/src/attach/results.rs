@@ -156,7 +156,13 @@ impl Results {
                 let Some(test) = self.entry(test, bytes) else { return };
                 (test.file, test.status, test.since) = (file, Status::Running, Instant::now());
             }
-            Line::End { test, status, ms, error, is_assertion } => {
+            Line::End {
+                test,
+                status,
+                ms,
+                error,
+                is_assertion,
+            } => {
                 let Some(test) = self.entry(test, bytes) else { return };
                 (test.status, test.since) = (status, Instant::now());
                 (test.error, test.is_assertion) = (error, is_assertion.unwrap_or_default());
@@ -204,14 +210,33 @@ impl Results {
 
     /// Starts the one test that stands for the whole command.
     pub(crate) fn start_only_test(&mut self) {
-        self.add(Line::Start { test: ONLY_TEST.to_owned(), file: None }, 0);
+        self.add(
+            Line::Start {
+                test: ONLY_TEST.to_owned(),
+                file: None,
+            },
+            0,
+        );
     }
 
     pub(crate) fn end_only_test(&mut self, error: Option<String>, duration: Duration) {
-        let status = if error.is_some() { Status::Failed } else { Status::Passed };
+        let status = if error.is_some() {
+            Status::Failed
+        } else {
+            Status::Passed
+        };
         let ms = Some(duration.as_millis() as u64);
         // An exit code does not show that the product threw.
-        self.add(Line::End { test: ONLY_TEST.to_owned(), status, ms, error, is_assertion: Some(true) }, 0);
+        self.add(
+            Line::End {
+                test: ONLY_TEST.to_owned(),
+                status,
+                ms,
+                error,
+                is_assertion: Some(true),
+            },
+            0,
+        );
     }
 
     pub(crate) fn test(&self, id: &str) -> Option<&Test> {
@@ -229,7 +254,9 @@ impl Results {
 
     /// The fewest last parts of an id that name no other test.
     pub(crate) fn short_name<'a>(&self, id: &'a str) -> &'a str {
-        let mut names = id.rmatch_indices(" > ").map(|(at, separator)| &id[at + separator.len()..]);
+        let mut names = id
+            .rmatch_indices(" > ")
+            .map(|(at, separator)| &id[at + separator.len()..]);
         names.find(|name| self.named(name).len() == 1).unwrap_or(id)
     }
 }
@@ -244,13 +271,20 @@ mod tests {
         let start = |id| json!({"event": "start", "test": id});
         let end = json!({"event": "end", "test": "a.js > sol > pays", "status": "failed", "error": "€"});
         let damage = "x".repeat(3 * LINE_BYTES_MAX as usize);
-        let text = format!("{}\n{damage}\n{}\n{end}\n", start("a.js > sol > pays"), start("a.js > spl > pays"));
+        let text = format!(
+            "{}\n{damage}\n{}\n{end}\n",
+            start("a.js > sol > pays"),
+            start("a.js > spl > pays")
+        );
         for size in [1, 7, 64, usize::MAX] {
             let mut results = Results::default();
             for chunk in text.as_bytes().chunks(size) {
                 results.read(chunk).expect("in memory");
             }
-            assert_eq!(Vec::from_iter(results.tests.iter().map(|test| test.status)), [Status::Failed, Status::Running]);
+            assert_eq!(
+                Vec::from_iter(results.tests.iter().map(|test| test.status)),
+                [Status::Failed, Status::Running]
+            );
             assert_eq!(results.short_name("a.js > sol > pays"), "sol > pays");
         }
     }
@@ -266,11 +300,31 @@ mod tests {
     fn full_results_stop_growing_and_say_so() {
         let (mut results, bytes) = (Results::default(), CALL_BYTES_MAX / 4);
         for number in 0..20 {
-            results.add(Line::Start { test: number.to_string(), file: None }, bytes);
-            results.add(Line::Call { call: number.to_string(), result: CallResult::default() }, bytes);
-            results.add(Line::Problem { message: number.to_string() }, bytes);
+            results.add(
+                Line::Start {
+                    test: number.to_string(),
+                    file: None,
+                },
+                bytes,
+            );
+            results.add(
+                Line::Call {
+                    call: number.to_string(),
+                    result: CallResult::default(),
+                },
+                bytes,
+            );
+            results.add(
+                Line::Problem {
+                    message: number.to_string(),
+                },
+                bytes,
+            );
         }
-        assert_eq!((results.tests.len(), results.calls.len(), results.problems.len()), (8, 4, PROBLEMS_MAX));
+        assert_eq!(
+            (results.tests.len(), results.calls.len(), results.problems.len()),
+            (8, 4, PROBLEMS_MAX)
+        );
         assert!(results.has_overflowed);
     }
 }

@@ -23,14 +23,18 @@ pub(super) fn parse(words: &[String]) -> anyhow::Result<FlagLine> {
 pub(super) fn combine(suite: &FlagLine, user: &FlagLine, notify: &mut dyn FnMut(String)) -> anyhow::Result<FlagLine> {
     let mut flags = suite.clone();
     for flag in flags.flags().filter(|flag| flag.row().from_suite == UnderTest::Dropped) {
-        notify(format!("the suite starts a validator with {flag}, which has no effect under `sundog test`"));
+        notify(format!(
+            "the suite starts a validator with {flag}, which has no effect under `sundog test`"
+        ));
     }
     flags.retain(|flag| flag.row().from_suite.is_passed());
 
     // A mistake in the suite's flags must not be blamed on the user's.
     flags.slot_time()?;
     for name in flags.merge(user) {
-        notify(format!("--{name} does not apply to the suite's own validator, whose flags conflict with it"));
+        notify(format!(
+            "--{name} does not apply to the suite's own validator, whose flags conflict with it"
+        ));
     }
     Ok(flags)
 }
@@ -45,9 +49,13 @@ pub(super) fn allows_short_slots(flags: &FlagLine) -> anyhow::Result<bool> {
 pub(super) fn fit_cluster_to_slots(flags: &mut FlagLine, notify: &mut dyn FnMut(String)) -> anyhow::Result<()> {
     let slot_ms = flags.slot_time()?.as_millis();
     if slot_ms < SHORTEST_SLOT_MS.into()
-        && !flags.flags().any(|flag| matches!(flag, Flag::Validators | Flag::Stakes | Flag::Agave))
+        && !flags
+            .flags()
+            .any(|flag| matches!(flag, Flag::Validators | Flag::Stakes | Flag::Agave))
     {
-        notify(format!("the suite asks for {slot_ms} ms slots, so its cluster has one validator"));
+        notify(format!(
+            "the suite asks for {slot_ms} ms slots, so its cluster has one validator"
+        ));
         flags.set("validators", 1);
     }
     Ok(())
@@ -67,7 +75,9 @@ pub(super) fn complete(flags: &mut FlagLine, slot_ms: Option<u64>, lifetime: Lif
 /// The value of `--blockhash-blocks`, if the cluster needs and allows it.
 fn blockhash_blocks(flags: &FlagLine, lifetime: Lifetime) -> anyhow::Result<Option<u64>> {
     let blocks = lifetime.blocks + lifetime.time.as_millis().div_ceil(flags.slot_time()?.as_millis()) as u64;
-    let is_fixed = flags.flags().any(|flag| matches!(flag, Flag::Instant | Flag::Agave | Flag::BlockhashBlocks));
+    let is_fixed = flags
+        .flags()
+        .any(|flag| matches!(flag, Flag::Instant | Flag::Agave | Flag::BlockhashBlocks));
     Ok((blocks > BLOCKHASH_BLOCKS && !is_fixed).then_some(blocks))
 }
 
@@ -82,8 +92,11 @@ mod tests {
 
     #[test]
     fn a_suite_with_very_short_slots_gets_one_validator_unless_it_chose() {
-        for (text, is_single) in [("--ticks-per-slot 4", true), ("--fast", false), ("--slot-ms 25 --stakes 2,1", false)]
-        {
+        for (text, is_single) in [
+            ("--ticks-per-slot 4", true),
+            ("--fast", false),
+            ("--slot-ms 25 --stakes 2,1", false),
+        ] {
             let mut flags = line(text);
             fit_cluster_to_slots(&mut flags, &mut drop).expect("valid");
             assert_eq!(flags.has("validators"), is_single, "{text}");
@@ -109,19 +122,33 @@ mod tests {
     #[test]
     fn the_users_paths_do_not_depend_on_the_suites_directory() {
         let flags = parse(&["--account", "-", "fixtures/a.json"].map(str::to_owned)).expect("valid");
-        let path = std::path::absolute("fixtures/a.json").expect("a path").display().to_string();
+        let path = std::path::absolute("fixtures/a.json")
+            .expect("a path")
+            .display()
+            .to_string();
         assert_eq!(flags.words(), ["--account", "-", &path]);
     }
 
     #[test]
     fn slots_are_short_unless_they_were_chosen_or_epochs_are_short() {
-        let lines = ["", "--slots-per-epoch 432000", "--slots-per-epoch 32", "--ticks-per-slot 16"];
-        assert_eq!(lines.map(|text| allows_short_slots(&line(text)).expect("valid")), [true, true, false, false]);
+        let lines = [
+            "",
+            "--slots-per-epoch 432000",
+            "--slots-per-epoch 32",
+            "--ticks-per-slot 16",
+        ];
+        assert_eq!(
+            lines.map(|text| allows_short_slots(&line(text)).expect("valid")),
+            [true, true, false, false]
+        );
     }
 
     #[test]
     fn a_blockhash_gets_more_blocks_only_where_150_are_too_few() {
-        let lifetime = Lifetime { blocks: 40, time: Duration::from_secs(30) };
+        let lifetime = Lifetime {
+            blocks: 40,
+            time: Duration::from_secs(30),
+        };
         let lines = ["--slot-ms 50", "--fast", "", "--fast --instant"];
         assert_eq!(
             lines.map(|text| blockhash_blocks(&line(text), lifetime).expect("valid")),

@@ -34,8 +34,11 @@ pub(super) struct Lease {
 
 impl Lease {
     pub(crate) fn is_over(&self) -> bool {
-        let is_open =
-            |mut owner: &UnixStream| owner.read(&mut [0]).is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
+        let is_open = |mut owner: &UnixStream| {
+            owner
+                .read(&mut [0])
+                .is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
+        };
         let has_lost_port = lock(&self.relays).iter().any(|relay| relay.has_ended());
         self.end.is_asked() || has_lost_port || !self.owner.as_ref().is_none_or(is_open)
     }
@@ -74,7 +77,10 @@ impl Leases {
         loop {
             let mut held = lock(&self.0);
             let Some((other, what)) = held.iter().find_map(|other| Some((other, lease.conflict(other)?))) else {
-                ensure!(held.len() < CLUSTERS_MAX, "{CLUSTERS_MAX} validators are running; run fewer tests at once");
+                ensure!(
+                    held.len() < CLUSTERS_MAX,
+                    "{CLUSTERS_MAX} validators are running; run fewer tests at once"
+                );
                 held.push(Arc::clone(&lease));
                 return Ok(Held { lease, leases: self });
             };
@@ -95,7 +101,11 @@ impl Leases {
 
     /// Ends the matching clusters, and waits for them. Returns whether there were any.
     pub(crate) fn end(&self, matches: impl Fn(&Lease) -> bool) -> bool {
-        let ended = lock(&self.0).iter().filter(|lease| matches(lease)).inspect(|lease| lease.end.ask()).count();
+        let ended = lock(&self.0)
+            .iter()
+            .filter(|lease| matches(lease))
+            .inspect(|lease| lease.end.ask())
+            .count();
         while self.any(|lease| matches(lease) && lease.is_over()) {
             std::thread::sleep(POLL_INTERVAL);
         }

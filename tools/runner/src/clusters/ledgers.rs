@@ -27,7 +27,11 @@ pub(super) struct Ledgers {
 
 impl Ledgers {
     pub(crate) fn new(scratch: &Path) -> Self {
-        Self { scratch: scratch.to_owned(), stopped: VecDeque::new(), cleanup: Cleanup::new(scratch) }
+        Self {
+            scratch: scratch.to_owned(),
+            stopped: VecDeque::new(),
+            cleanup: Cleanup::new(scratch),
+        }
     }
 
     pub(crate) fn create(&self) -> anyhow::Result<TempDir> {
@@ -46,15 +50,26 @@ impl Ledgers {
         if resets && existing.genesis().exists() {
             hosted::erase_ledger(&existing)?;
         } else if continues(&existing) {
-            let copied = Command::new("cp").arg("-RP").arg(named.join(".")).arg(ledger.path()).status()?;
+            let copied = Command::new("cp")
+                .arg("-RP")
+                .arg(named.join("."))
+                .arg(ledger.path())
+                .status()?;
             ensure!(copied.success(), "cannot copy the ledger in {place}; is the disk full?");
-            notify(format!("each run resumes a copy of the ledger in {place}; delete it to start from genesis"));
+            notify(format!(
+                "each run resumes a copy of the ledger in {place}; delete it to start from genesis"
+            ));
         } else if existing.genesis().exists() {
-            notify(format!("Sundog cannot resume the ledger in {place}, so each run starts from genesis"));
+            notify(format!(
+                "Sundog cannot resume the ledger in {place}, so each run starts from genesis"
+            ));
         } else if linked.starts_with(&self.scratch) && !resets {
-            notify(format!("{place} starts from genesis again: only the last {STOPPED_MAX} stopped ledgers are kept"));
+            notify(format!(
+                "{place} starts from genesis again: only the last {STOPPED_MAX} stopped ledgers are kept"
+            ));
         }
-        self.link(named, ledger.path()).with_context(|| format!("cannot write to {place}; check its permissions"))?;
+        self.link(named, ledger.path())
+            .with_context(|| format!("cannot write to {place}; check its permissions"))?;
         Ok(ledger)
     }
 
@@ -116,12 +131,20 @@ mod tests {
     fn only_what_a_run_created_is_removed_afterwards() {
         let root = tempfile::tempdir().expect("a directory");
         let (mut ledgers, old) = (Ledgers::new(root.path()), root.path().join("old"));
-        fs::create_dir(&old).and_then(|()| fs::write(old.join("faucet-keypair.json"), "mine")).expect("written");
+        fs::create_dir(&old)
+            .and_then(|()| fs::write(old.join("faucet-keypair.json"), "mine"))
+            .expect("written");
         for named in ["old", "it's new/a", "it's new/b"] {
             cycle(&mut ledgers, &root.path().join(named), true);
         }
         drop(ledgers);
-        assert_eq!([root.path(), &old].map(|path| fs::read_dir(path).expect("a directory").count()), [1, 1]);
-        assert_eq!(fs::read_to_string(old.join("faucet-keypair.json")).expect("kept"), "mine");
+        assert_eq!(
+            [root.path(), &old].map(|path| fs::read_dir(path).expect("a directory").count()),
+            [1, 1]
+        );
+        assert_eq!(
+            fs::read_to_string(old.join("faucet-keypair.json")).expect("kept"),
+            "mine"
+        );
     }
 }

@@ -39,7 +39,10 @@ impl Difference {
             Self::Rent => vec![format!("--lamports-per-byte={}", Like::Mainnet.dated_rent().0)],
             Self::Consensus => Vec::from_iter(Like::Mainnet.runs_alpenglow().then(|| "--alpenglow".to_owned())),
             Self::BlockhashLifetime if let Some(slot) = users_slot => {
-                vec![format!("--blockhash-blocks={}", blockhash_time()?.as_millis().div_ceil(slot.as_millis()))]
+                vec![format!(
+                    "--blockhash-blocks={}",
+                    blockhash_time()?.as_millis().div_ceil(slot.as_millis())
+                )]
             }
             Self::BlockhashLifetime => {
                 vec![
@@ -61,7 +64,10 @@ pub(crate) fn blockhash_time() -> anyhow::Result<Duration> {
 
 /// The runner's slots are shorter than mainnet's, so a blockhash gets the same time in more blocks.
 pub(super) fn lifetime(differences: &[Difference]) -> anyhow::Result<Option<Lifetime>> {
-    let time = differences.contains(&Difference::BlockhashLifetime).then(blockhash_time).transpose()?;
+    let time = differences
+        .contains(&Difference::BlockhashLifetime)
+        .then(blockhash_time)
+        .transpose()?;
     Ok(time.map(|time| Lifetime { blocks: 0, time }))
 }
 
@@ -103,14 +109,25 @@ mod tests {
 
     #[test]
     fn a_cluster_gets_mainnets_rent_consensus_and_thirty_seconds_unless_the_user_chose_otherwise() {
-        assert_eq!(like_mainnet(""), "--slot-ms=50 --blockhash-blocks=600 --lamports-per-byte=2575 --alpenglow");
+        assert_eq!(
+            like_mainnet(""),
+            "--slot-ms=50 --blockhash-blocks=600 --lamports-per-byte=2575 --alpenglow"
+        );
         let chosen = like_mainnet("--rules=3.1 --lamports-per-byte=5080 --blockhash-blocks=900");
-        assert!(!chosen.contains("alpenglow") && !chosen.contains("2575") && !chosen.contains("600"), "{chosen}");
+        assert!(
+            !chosen.contains("alpenglow") && !chosen.contains("2575") && !chosen.contains("600"),
+            "{chosen}"
+        );
     }
 
     #[test]
     fn the_flags_that_repeat_a_blockhash_lifetime_fit_the_users_slots() {
-        let flags = |users_slot| Difference::BlockhashLifetime.flags(users_slot).expect("valid").join(" ");
+        let flags = |users_slot| {
+            Difference::BlockhashLifetime
+                .flags(users_slot)
+                .expect("valid")
+                .join(" ")
+        };
         assert_eq!(flags(None), "--slot-ms=200 --blockhash-blocks=150");
         assert_eq!(flags(Some(Duration::from_millis(100))), "--blockhash-blocks=300");
     }

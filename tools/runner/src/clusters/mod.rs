@@ -131,7 +131,9 @@ impl<'a> Clusters<'a> {
         let bin = scratch.join("bin");
         std::fs::create_dir_all(&bin)?;
         let stand_ins = stand_ins::install(scratch).inspect_err(|error| {
-            tell(format_args!("a validator that the suite starts will get no faults ({error}); try a shorter TMPDIR"));
+            tell(format_args!(
+                "a validator that the suite starts will get no faults ({error}); try a shorter TMPDIR"
+            ));
         });
 
         let ports = Ports::bind(rpc_port, ports::USUAL, scratch)?;
@@ -176,7 +178,10 @@ impl<'a> Clusters<'a> {
 
     fn start_collecting(&self, layout: &Layout) -> std::io::Result<Option<Collecting>> {
         let notify: fn(String) = if self.is_collector_quiet { drop } else { tell };
-        self.collector.clone().map(|collector| Collecting::start(layout, collector, notify)).transpose()
+        self.collector
+            .clone()
+            .map(|collector| Collecting::start(layout, collector, notify))
+            .transpose()
     }
 
     /// The slot time of the slowest cluster that the app used in its last run, or else of the default cluster.
@@ -198,7 +203,11 @@ impl<'a> Clusters<'a> {
             let (ending, mut seen) = Run::new(self, plan, lifetime, speed).host(app)?;
             if !self.habits.spawns && !seen.habits.spawns && stand_ins::has_started(&self.scratch) {
                 // The suite was done before its validator had begun, so it took the default cluster for that.
-                seen.habits = Habits { spawns: true, replaces_default: true, ..seen.habits };
+                seen.habits = Habits {
+                    spawns: true,
+                    replaces_default: true,
+                    ..seen.habits
+                };
                 lock(&self.ports).release_usual();
             }
 
@@ -210,9 +219,17 @@ impl<'a> Clusters<'a> {
 
             if !must_repeat {
                 // A run that needed no cluster has missed nothing.
-                let empty = Record { is_complete: true, ..Record::default() };
+                let empty = Record {
+                    is_complete: true,
+                    ..Record::default()
+                };
                 let record = seen.record.unwrap_or(empty);
-                return Ok(Hosted { ending, record, warnings: seen.warnings, can_fork: seen.can_fork });
+                return Ok(Hosted {
+                    ending,
+                    record,
+                    warnings: seen.warnings,
+                    can_fork: seen.can_fork,
+                });
             }
         }
     }
@@ -228,9 +245,13 @@ impl<'a> Clusters<'a> {
 
         // `anchor test`, for one, does not start its validator while the port is open.
         let (port, output) = (ports::USUAL[0], ending.output.to_lowercase());
-        let wants_port = output.lines().any(|line| line.contains(&port.to_string()) && line.contains("in use"));
+        let wants_port = output
+            .lines()
+            .any(|line| line.contains(&port.to_string()) && line.contains("in use"));
         if has_failed && wants_port && !self.habits.uses_default && lock(&self.ports).release_usual() {
-            tell(format_args!("the suite needs port {port} to be free; repeating the run without it"));
+            tell(format_args!(
+                "the suite needs port {port} to be free; repeating the run without it"
+            ));
             return true;
         }
         has_failed && seen.has_starved && lock(&self.pace).slow_down()
@@ -244,7 +265,11 @@ impl<'a> Clusters<'a> {
 }
 
 fn is_new(notices: &mut BTreeSet<String>, notice: &str) -> bool {
-    if notices.len() < NOTICES_MAX { notices.insert(notice.to_owned()) } else { !notices.contains(notice) }
+    if notices.len() < NOTICES_MAX {
+        notices.insert(notice.to_owned())
+    } else {
+        !notices.contains(notice)
+    }
 }
 
 #[cfg(test)]
@@ -254,7 +279,11 @@ mod tests {
     #[test]
     fn only_notices_beyond_the_limit_repeat() {
         let mut notices = BTreeSet::new();
-        let mut count_new = || (0..=NOTICES_MAX).filter(|number| is_new(&mut notices, &number.to_string())).count();
+        let mut count_new = || {
+            (0..=NOTICES_MAX)
+                .filter(|number| is_new(&mut notices, &number.to_string()))
+                .count()
+        };
         assert_eq!([count_new(), count_new()], [NOTICES_MAX + 1, 1]);
     }
 }

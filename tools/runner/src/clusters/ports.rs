@@ -39,7 +39,9 @@ pub(super) struct Ports {
 /// The RPC and WebSocket ports that the suite asked for. Port 0 asks for none.
 pub(super) fn asked_by(spawn: &Spawn) -> Vec<u16> {
     let rpc = Some(spawn.rpc_port).filter(|port| *port != 0);
-    rpc.into_iter().chain(spawn.websocket_port.or_else(|| rpc?.checked_add(1))).collect()
+    rpc.into_iter()
+        .chain(spawn.websocket_port.or_else(|| rpc?.checked_add(1)))
+        .collect()
 }
 
 impl Ports {
@@ -48,10 +50,20 @@ impl Ports {
         std::fs::create_dir_all(&directory)?;
         let named = rpc_port.filter(|port| *port != 0);
         let main = match named {
-            Some(port) => [port, port.checked_add(1).context("the WebSocket needs the port above --rpc-port")?],
+            Some(port) => [
+                port,
+                port.checked_add(1)
+                    .context("the WebSocket needs the port above --rpc-port")?,
+            ],
             None => usual,
         };
-        let mut ports = Self { gateway: free_ports(&main)?, main, are_named: named.is_some(), relay: None, directory };
+        let mut ports = Self {
+            gateway: free_ports(&main)?,
+            main,
+            are_named: named.is_some(),
+            relay: None,
+            directory,
+        };
 
         if rpc_port != Some(0) {
             ports.hold_main()?;
@@ -63,7 +75,10 @@ impl Ports {
     /// The RPC and WebSocket URLs for the app's environment.
     pub(crate) fn urls(&self) -> [String; 2] {
         if self.are_named {
-            [format!("http://{LOCALHOST}:{}", self.main[0]), format!("ws://{LOCALHOST}:{}", self.main[1])]
+            [
+                format!("http://{LOCALHOST}:{}", self.main[0]),
+                format!("ws://{LOCALHOST}:{}", self.main[1]),
+            ]
         } else {
             [self.gateway.rpc_url(), self.gateway.websocket_url()]
         }
@@ -71,7 +86,11 @@ impl Ports {
 
     /// Opens the main ports again if the suite has ended their owner.
     pub(crate) fn restore(&mut self) -> anyhow::Result<()> {
-        if self.relay.as_ref().is_some_and(|relay| relay.has_ended()) { self.hold_main() } else { Ok(()) }
+        if self.relay.as_ref().is_some_and(|relay| relay.has_ended()) {
+            self.hold_main()
+        } else {
+            Ok(())
+        }
     }
 
     /// Leaves the usual ports to a suite that expects them to be closed between its validators. Returns whether they
@@ -173,7 +192,12 @@ mod tests {
 
     impl Relay {
         pub(crate) fn open(ip: IpAddr, ports: &[u16], _: &[u16]) -> anyhow::Result<Self> {
-            Ok(Self { _listeners: ports.iter().map(|port| TcpListener::bind((ip, *port))).collect::<Result<_, _>>()? })
+            Ok(Self {
+                _listeners: ports
+                    .iter()
+                    .map(|port| TcpListener::bind((ip, *port)))
+                    .collect::<Result<_, _>>()?,
+            })
         }
 
         pub(crate) const fn has_ended(&self) -> bool {
@@ -184,15 +208,26 @@ mod tests {
     #[test]
     fn the_usual_ports_are_taken_if_they_are_free_and_no_port_was_chosen() {
         sundog_terminal::mute();
-        let (scratch, claim) = (tempfile::tempdir().expect("a directory"), PortClaim::take(67).expect("free ports"));
+        let (scratch, claim) = (
+            tempfile::tempdir().expect("a directory"),
+            PortClaim::take(67).expect("free ports"),
+        );
         let usual = [claim.port(0), claim.port(1)];
         let bind = |rpc_port| Ports::bind(rpc_port, usual, scratch.path()).expect("free ports");
         let [chosen, first, second] = [Some(0), None, None].map(bind);
         assert_eq!([&chosen, &first, &second].map(|ports| ports.held().len()), [2, 4, 2]);
-        assert!(usual.iter().all(|port| scratch.path().join(format!("ports/{port}")).exists()));
+        assert!(
+            usual
+                .iter()
+                .all(|port| scratch.path().join(format!("ports/{port}")).exists())
+        );
 
         let has_ipv6 = TcpListener::bind((Ipv6Addr::LOCALHOST, 0)).is_ok();
-        let ip = if has_ipv6 { Ipv6Addr::LOCALHOST.into() } else { LOCALHOST };
+        let ip = if has_ipv6 {
+            Ipv6Addr::LOCALHOST.into()
+        } else {
+            LOCALHOST
+        };
         let _client = TcpStream::connect((ip, first.gateway.ports()[0])).expect("it listens");
         assert!(first.gateway.has_client().expect("a poll"));
         first.gateway.drop_clients();

@@ -189,7 +189,11 @@ impl<'a> Run<'a> {
     }
 
     fn lease_default(&self) -> anyhow::Result<Held<'_>> {
-        self.leases.take(Lease { is_default: true, is_main: true, ..Lease::default() })
+        self.leases.take(Lease {
+            is_default: true,
+            is_main: true,
+            ..Lease::default()
+        })
     }
 
     fn is_canceled(&self, lease: &Lease) -> bool {
@@ -216,7 +220,12 @@ impl<'a> Run<'a> {
             if self.speed != Speed::RealTime || lock(&self.clusters.pace).accepts(&cluster, self.clusters.interrupt) {
                 let listeners = lock(&self.clusters.ports).gateway.try_clone()?;
                 return self.serve(
-                    Started { localnet: &mut localnet, listeners, slot_ms, instant_slot },
+                    Started {
+                        localnet: &mut localnet,
+                        listeners,
+                        slot_ms,
+                        instant_slot,
+                    },
                     lease,
                     on_ready,
                 );
@@ -226,8 +235,15 @@ impl<'a> Run<'a> {
 
     /// The runner's slot time for this run, unless the user chose one.
     fn slot_ms(&self) -> anyhow::Result<Option<u64>> {
-        let least = if self.plan.needs_mainnet_pace() { mainnet::slot_time()?.as_millis() as u64 } else { 0 };
-        Ok(self.speed.slot_ms(lock(&self.clusters.pace).slot_ms()).map(|slot_ms| slot_ms.max(least)))
+        let least = if self.plan.needs_mainnet_pace() {
+            mainnet::slot_time()?.as_millis() as u64
+        } else {
+            0
+        };
+        Ok(self
+            .speed
+            .slot_ms(lock(&self.clusters.pace).slot_ms())
+            .map(|slot_ms| slot_ms.max(least)))
     }
 
     /// Adds this run's choices for a new genesis. If blocks are made on demand, returns the time that each stands for.
@@ -245,12 +261,14 @@ impl<'a> Run<'a> {
         match Request::read(stream) {
             Some(Request::Start(spawn)) => self.host_spawn(&spawn, stream).inspect_err(|error| {
                 // Suites often discard the validator's output.
-                self.clusters.notify(format!("the suite's {} did not start: {error:#}", spawn.program));
+                self.clusters
+                    .notify(format!("the suite's {} did not start: {error:#}", spawn.program));
             }),
             Some(Request::Stop { ledger, port }) => {
                 let has_port = |lease: &Lease| port.is_none_or(|port| lease.ports.contains(&port));
-                let was_running =
-                    self.leases.end(|lease| !lease.is_default && lease.ledger == ledger && has_port(lease));
+                let was_running = self
+                    .leases
+                    .end(|lease| !lease.is_default && lease.ledger == ledger && has_port(lease));
                 ensure!(was_running, "the suite has no such validator running");
                 Ok(())
             }
@@ -267,9 +285,19 @@ impl<'a> Run<'a> {
         }
 
         stream.set_nonblocking(true)?;
-        let owner = if spawn.is_daemon { None } else { Some(stream.try_clone()?) };
+        let owner = if spawn.is_daemon {
+            None
+        } else {
+            Some(stream.try_clone()?)
+        };
         let (ports, ledger) = (ports::asked_by(spawn), spawn.ledger.clone());
-        let held = self.leases.take(Lease { is_main, ports, ledger, owner, ..Lease::default() })?;
+        let held = self.leases.take(Lease {
+            is_main,
+            ports,
+            ledger,
+            owner,
+            ..Lease::default()
+        })?;
         if self.is_canceled(&held.lease) {
             return Ok(());
         }
@@ -297,16 +325,33 @@ impl<'a> Run<'a> {
         }
         let mut localnet = self.start(&flags, ledger.path(), Some(spawn), lease)?;
 
-        let ip = if spawn.ip.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { spawn.ip };
+        let ip = if spawn.ip.is_unspecified() {
+            Ipv4Addr::LOCALHOST.into()
+        } else {
+            spawn.ip
+        };
         let url = |scheme, port| format!("{scheme}://{}", SocketAddr::new(ip, port));
         let (rpc, websocket) = match lease.ports[..] {
             [rpc, websocket] => (url("http", rpc), url("ws", websocket)),
             _ => (listeners.rpc_url(), listeners.websocket_url()),
         };
-        self.serve(Started { localnet: &mut localnet, listeners, slot_ms, instant_slot }, lease, &|cluster| {
-            Reply::Ready { rpc: rpc.clone(), websocket: websocket.clone(), node: cluster.nodes[0].rpc.clone() }
+        self.serve(
+            Started {
+                localnet: &mut localnet,
+                listeners,
+                slot_ms,
+                instant_slot,
+            },
+            lease,
+            &|cluster| {
+                Reply::Ready {
+                    rpc: rpc.clone(),
+                    websocket: websocket.clone(),
+                    node: cluster.nodes[0].rpc.clone(),
+                }
                 .send(stream);
-        })?;
+            },
+        )?;
 
         if spawn.ledger.is_some() && !self.end.is_asked() {
             localnet.close();
@@ -337,7 +382,9 @@ impl<'a> Run<'a> {
     ) -> anyhow::Result<HostedLocalnet> {
         let mut command = HostedLocalnet::command(flags, self.plan.lags().len(), spawn)?;
         // It must outlive the app's processes, but not the scratch directory.
-        command.env_remove(sundog_localnet::process_group::MARKER).env(scratch::MARKER, &self.clusters.scratch);
+        command
+            .env_remove(sundog_localnet::process_group::MARKER)
+            .env(scratch::MARKER, &self.clusters.scratch);
         // It is killed at the end, and would lose its last traces, so this process writes them.
         if std::env::var_os(TRACE_VARIABLE).is_some() {
             command.env_remove(TRACE_VARIABLE);
@@ -345,7 +392,11 @@ impl<'a> Run<'a> {
         let localnet = HostedLocalnet::start(command, Layout::new(ledger), &|| self.is_canceled(lease))?;
 
         // The temporary path would make the same notice look new in each run.
-        let shown = lease.ledger.as_deref().unwrap_or(Path::new("localnet")).to_string_lossy();
+        let shown = lease
+            .ledger
+            .as_deref()
+            .unwrap_or(Path::new("localnet"))
+            .to_string_lossy();
         for line in localnet.output().lines() {
             self.clusters.notify(line.replace(&*ledger.to_string_lossy(), &shown));
         }
@@ -354,7 +405,12 @@ impl<'a> Run<'a> {
 
     /// Runs a cluster's gateway until the lease or the run ends, and adds its record to the run's.
     fn serve(&self, started: Started<'_>, lease: &Arc<Lease>, on_ready: &dyn Fn(&Cluster)) -> anyhow::Result<()> {
-        let Started { localnet, listeners, slot_ms, instant_slot } = started;
+        let Started {
+            localnet,
+            listeners,
+            slot_ms,
+            instant_slot,
+        } = started;
         let watched = Arc::clone(lease);
         let listeners = listeners.closed_when(move || watched.is_over());
         let cluster = Cluster::read(&localnet.layout.cluster())?;

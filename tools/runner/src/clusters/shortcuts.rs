@@ -22,7 +22,13 @@ pub(crate) enum Speed {
 impl Speed {
     /// The slot time to use in place of the one that the usual cluster keeps up with.
     pub(super) fn slot_ms(self, usual: Option<u64>) -> Option<u64> {
-        usual.map(|slot_ms| if self == Self::Instant { SHORTEST_SLOT_MS } else { slot_ms })
+        usual.map(|slot_ms| {
+            if self == Self::Instant {
+                SHORTEST_SLOT_MS
+            } else {
+                slot_ms
+            }
+        })
     }
 }
 
@@ -51,8 +57,12 @@ pub(super) fn add_flags(flags: &mut FlagLine, speed: Speed, plan: &Plan) -> anyh
     if is_instant && !flags.has("instant") && !flags.has("blockhash-blocks") {
         flags.set("blockhash-blocks", 150);
     }
-    flags.merge(&FlagLine::parse(&Vec::from_iter(words.iter().map(ToString::to_string)))?);
-    let slot_time = (is_instant && flags.has("instant")).then(|| flags.slot_time()).transpose()?;
+    flags.merge(&FlagLine::parse(&Vec::from_iter(
+        words.iter().map(ToString::to_string),
+    ))?);
+    let slot_time = (is_instant && flags.has("instant"))
+        .then(|| flags.slot_time())
+        .transpose()?;
 
     // A lag lasts for its slots' time, so it would grow with them.
     if slot_time == Some(Duration::from_millis(SHORTEST_SLOT_MS)) && flags.has("slot-ms") && plan.lags().is_empty() {

@@ -11,9 +11,14 @@ pub(crate) fn render(findings: &Findings<'_>) -> String {
 
     let mut rows = Vec::new();
     for cause in findings.comparison.causes.iter().take(CAUSES_SHOWN) {
-        let changes = changes(&cause.transactions[0]).into_iter().map(|(what, how)| format!("{what} {how}"));
+        let changes = changes(&cause.transactions[0])
+            .into_iter()
+            .map(|(what, how)| format!("{what} {how}"));
         let mut row = vec![cause.instructions.join(", "), cause.transactions.len().to_string()];
-        row.extend([Vec::from_iter(changes).join("; "), findings.place(cause).unwrap_or_default()]);
+        row.extend([
+            Vec::from_iter(changes).join("; "),
+            findings.place(cause).unwrap_or_default(),
+        ]);
         row.extend(findings.file.is_none().then(|| cause.gates.join(", ")));
         rows.push(row);
     }
@@ -22,15 +27,30 @@ pub(crate) fn render(findings: &Findings<'_>) -> String {
     blocks.extend(table(&heads, rows));
 
     let rows = findings.unit_rows().into_iter().map(Vec::from).collect();
-    blocks.extend(table(&["instruction", "calls", "compute units before", "after", "largest growth"], rows));
+    blocks.extend(table(
+        &[
+            "instruction",
+            "calls",
+            "compute units before",
+            "after",
+            "largest growth",
+        ],
+        rows,
+    ));
     blocks.extend(findings.notes().iter().map(|note| escaped(note)));
     blocks.join("\n\n")
 }
 
 fn table(heads: &[&str], rows: Vec<Vec<String>>) -> Option<String> {
-    let mut lines = vec![format!("| {} |", heads.join(" | ")), format!("|{}", "---|".repeat(heads.len()))];
+    let mut lines = vec![
+        format!("| {} |", heads.join(" | ")),
+        format!("|{}", "---|".repeat(heads.len())),
+    ];
     for row in &rows {
-        lines.push(format!("| {} |", Vec::from_iter(row.iter().map(|cell| escaped(cell))).join(" | ")));
+        lines.push(format!(
+            "| {} |",
+            Vec::from_iter(row.iter().map(|cell| escaped(cell))).join(" | ")
+        ));
     }
     (!rows.is_empty()).then(|| lines.join("\n"))
 }
@@ -57,6 +77,9 @@ mod tests {
     #[test]
     fn a_value_cannot_leave_its_cell() {
         let rows = vec![vec!["a|b\n<img> [x](y) _z_ max_fee\u{1b}".to_owned()]];
-        assert_eq!(table(&["h"], rows).unwrap(), "| h |\n|---|\n| a\\|b \\<img> \\[x\\](y) \\_z_ max_fee  |");
+        assert_eq!(
+            table(&["h"], rows).unwrap(),
+            "| h |\n|---|\n| a\\|b \\<img> \\[x\\](y) \\_z_ max_fee  |"
+        );
     }
 }

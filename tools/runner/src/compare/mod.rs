@@ -78,20 +78,34 @@ struct Json<'a> {
 
 fn percent(text: &str) -> Result<f64, &'static str> {
     let number = text.strip_suffix('%').unwrap_or(text).parse::<f64>().ok();
-    number.filter(|number| number.is_finite() && *number >= 0.0).ok_or("pass a number of 0 or more")
+    number
+        .filter(|number| number.is_finite() && *number >= 0.0)
+        .ok_or("pass a number of 0 or more")
 }
 
 /// Runs `sundog compare`.
 pub fn compare(args: &CompareArgs) -> ExitCode {
     exit_code_of(|interrupt| {
         // A bad file must not cost a whole run.
-        let build = args.program.as_deref().map(|path| read_build(path, args.program_id)).transpose()?;
+        let build = args
+            .program
+            .as_deref()
+            .map(|path| read_build(path, args.program_id))
+            .transpose()?;
         let comparison = run_suite(args, build.as_ref(), interrupt)?;
 
-        let findings = Findings { comparison: &comparison, file: args.program.as_deref(), limit: args.max_growth };
+        let findings = Findings {
+            comparison: &comparison,
+            file: args.program.as_deref(),
+            limit: args.max_growth,
+        };
         let over_limit = findings.over_limit();
         if args.json {
-            say_json(&Json { comparison: &comparison, max_growth: args.max_growth, over_limit: over_limit.clone() });
+            say_json(&Json {
+                comparison: &comparison,
+                max_growth: args.max_growth,
+                over_limit: over_limit.clone(),
+            });
         } else if args.markdown {
             say(markdown::render(&findings));
         } else if comparison.transactions > 0 {
@@ -100,16 +114,24 @@ pub fn compare(args: &CompareArgs) -> ExitCode {
 
         let mut code = 0;
         if comparison.changed > 0 {
-            tell(format_args!("error: the result of {} changed", counted(comparison.changed, "transaction")));
+            tell(format_args!(
+                "error: the result of {} changed",
+                counted(comparison.changed, "transaction")
+            ));
             code = CHANGED;
         }
         if let Some(limit) = args.max_growth.filter(|_| !over_limit.is_empty()) {
             let names = without_controls(&over_limit.join(", "));
-            tell(format_args!("error: compute units grew by more than --max-growth {limit} in {names}"));
+            tell(format_args!(
+                "error: compute units grew by more than --max-growth {limit} in {names}"
+            ));
             code = CHANGED;
         }
         for why in &comparison.incomplete {
-            tell(format_args!("error: the comparison is incomplete: {}", without_controls(why)));
+            tell(format_args!(
+                "error: the comparison is incomplete: {}",
+                without_controls(why)
+            ));
             code = BROKEN;
         }
         Ok(code)
@@ -126,15 +148,20 @@ fn run_suite(args: &CompareArgs, build: Option<&Build>, interrupt: &Interrupt) -
     let workspace = args.suite.workspace();
     let fresh = || Comparer::new(&workspace, build.cloned());
     let comparer = Arc::new(Mutex::new(fresh()));
-    let (ending, collector) = args.suite.run(args.json || args.markdown, interrupt, &mut |trace_dir| {
-        // A run that had to be repeated does not count.
-        *lock(&comparer) = fresh();
-        let comparer = Arc::clone(&comparer);
-        Collector::new(None, trace_dir).with_observer(Box::new(move |node, page| lock(&comparer).read_page(node, page)))
-    })?;
+    let (ending, collector) = args
+        .suite
+        .run(args.json || args.markdown, interrupt, &mut |trace_dir| {
+            // A run that had to be repeated does not count.
+            *lock(&comparer) = fresh();
+            let comparer = Arc::clone(&comparer);
+            Collector::new(None, trace_dir)
+                .with_observer(Box::new(move |node, page| lock(&comparer).read_page(node, page)))
+        })?;
 
     let mut comparison = lock(&comparer).finish();
     comparison.incomplete.extend_from_slice(collector.warnings());
-    comparison.incomplete.extend(ending.failure.map(|why| format!("the tests failed ({why})")));
+    comparison
+        .incomplete
+        .extend(ending.failure.map(|why| format!("the tests failed ({why})")));
     Ok(comparison)
 }

@@ -14,11 +14,23 @@ pub(crate) fn render(findings: &Findings<'_>) -> String {
     let mut lines = vec![findings.headline()];
     for (index, cause) in findings.comparison.causes.iter().take(CAUSES_SHOWN).enumerate() {
         let (count, first) = (counted(cause.transactions.len(), "transaction"), &cause.transactions[0]);
-        let place = findings.place(cause).map(|place| format!(" at {place}")).unwrap_or_default();
-        lines.extend([String::new(), format!("{}. {}{place}, in {count}", index + 1, cause.instructions.join(", "))]);
+        let place = findings
+            .place(cause)
+            .map(|place| format!(" at {place}"))
+            .unwrap_or_default();
+        lines.extend([
+            String::new(),
+            format!("{}. {}{place}, in {count}", index + 1, cause.instructions.join(", ")),
+        ]);
 
         let mut rows = Vec::from_iter(cause.gates.iter().map(|gate| ("gate", (*gate).to_owned())));
-        rows.extend(cause.location.as_ref().and_then(|location| location.text.clone()).map(|text| ("line", text)));
+        rows.extend(
+            cause
+                .location
+                .as_ref()
+                .and_then(|location| location.text.clone())
+                .map(|text| ("line", text)),
+        );
         rows.extend(changes(first));
         rows.push(("example", example(first)));
         lines.extend(rows.iter().map(|(label, text)| format!("  {label:<8}  {text}")));
@@ -28,7 +40,13 @@ pub(crate) fn render(findings: &Findings<'_>) -> String {
     let rows = findings.unit_rows();
     if !rows.is_empty() {
         let [calls, before, after] = ["calls", "before", "after"].map(|head| Column::right(head, 0));
-        let columns = [Column::left("compute units", 0), calls, before, after, Column::left("largest growth", 0)];
+        let columns = [
+            Column::left("compute units", 0),
+            calls,
+            before,
+            after,
+            Column::left("largest growth", 0),
+        ];
         lines.extend(Table::new(columns, rows).lines(usize::MAX));
         lines.push(String::new());
     } else if !findings.comparison.units.is_empty() {

@@ -21,13 +21,21 @@ pub(crate) struct Findings<'a> {
 
 impl<'a> Findings<'a> {
     pub(crate) fn headline(&self) -> String {
-        let Comparison { transactions, changed, program, .. } = self.comparison;
+        let Comparison {
+            transactions,
+            changed,
+            program,
+            ..
+        } = self.comparison;
         let change = match (self.file, program) {
             (Some(file), Some(program)) => format!("from {} to the suite's build of {}", file.display(), program.name),
             (Some(file), None) => format!("from {} to the suite's build", file.display()),
             (None, _) => "under the upcoming feature gates".to_owned(),
         };
-        format!("{changed} of {} changed {change}", counted(*transactions, "transaction"))
+        format!(
+            "{changed} of {} changed {change}",
+            counted(*transactions, "transaction")
+        )
     }
 
     fn is_over_limit(&self, units: &Units) -> bool {
@@ -42,12 +50,26 @@ impl<'a> Findings<'a> {
     /// For each instruction whose units changed: its name, calls, mean units before and after, and largest growth.
     pub(crate) fn unit_rows(&self) -> Vec<[String; 5]> {
         let mut rows = Vec::new();
-        for units in self.comparison.units.iter().filter(|units| units.before != units.after || units.growth_max > 0.0)
+        for units in self
+            .comparison
+            .units
+            .iter()
+            .filter(|units| units.before != units.after || units.growth_max > 0.0)
         {
             let [before, after] = [units.before, units.after].map(|total| (total / units.calls).to_string());
-            let mark = if self.is_over_limit(units) { ", over the limit" } else { "" };
+            let mark = if self.is_over_limit(units) {
+                ", over the limit"
+            } else {
+                ""
+            };
             let growth = format!("{:+.2}%{mark}", units.growth_max);
-            rows.push([units.instruction.clone(), units.calls.to_string(), before, after, growth]);
+            rows.push([
+                units.instruction.clone(),
+                units.calls.to_string(),
+                before,
+                after,
+                growth,
+            ]);
         }
         rows
     }
@@ -56,7 +78,11 @@ impl<'a> Findings<'a> {
         let location = cause.location.as_ref()?;
         let place = match (&location.file, location.line) {
             (Some(file), Some(line)) => format!("{file}:{line}"),
-            _ => format!("{} in {}", location.function.as_ref().or(location.address.as_ref())?, location.program),
+            _ => format!(
+                "{} in {}",
+                location.function.as_ref().or(location.address.as_ref())?,
+                location.program
+            ),
         };
         let other_build = self.file.filter(|_| location.is_before);
         Some(other_build.map_or(place.clone(), |file| format!("{place} of {}", file.display())))
@@ -66,11 +92,17 @@ impl<'a> Findings<'a> {
     pub(crate) fn notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
         if let Some(hidden @ 1..) = self.comparison.causes.len().checked_sub(CAUSES_SHOWN) {
-            notes.push(format!("This leaves out {}; --json lists all.", counted(hidden, "cause")));
+            notes.push(format!(
+                "This leaves out {}; --json lists all.",
+                counted(hidden, "cause")
+            ));
         }
         if let Some(gates) = &self.comparison.gates {
             let tried = counted(gates.tried.len(), "gate");
-            notes.push(format!("Tried {tried} together, which mainnet had not activated on {}.", gates.mainnet_date));
+            notes.push(format!(
+                "Tried {tried} together, which mainnet had not activated on {}.",
+                gates.mainnet_date
+            ));
             for untried in &gates.not_tried {
                 notes.push(format!("Not tried: {} ({}).", untried.gates.join(", "), untried.reason));
             }
@@ -93,7 +125,10 @@ pub(crate) fn changes(difference: &Difference) -> Vec<(&'static str, String)> {
     }
 
     for account in difference.accounts.iter().take(ACCOUNTS_SHOWN) {
-        changes.push(("account", format!("{} {}", account.address, account.changes.text().unwrap_or_default())));
+        changes.push((
+            "account",
+            format!("{} {}", account.address, account.changes.text().unwrap_or_default()),
+        ));
     }
     if let Some(hidden @ 1..) = difference.accounts.len().checked_sub(ACCOUNTS_SHOWN) {
         changes.push(("account", format!("and {hidden} more")));

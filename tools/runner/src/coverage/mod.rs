@@ -58,7 +58,10 @@ pub struct CoverageArgs {
 pub fn coverage(args: &CoverageArgs) -> ExitCode {
     exit_code_of(|interrupt| {
         let workspace = args.suite.workspace();
-        let directory = args.report.as_deref().map_or_else(|| workspace.target().join("coverage"), meant);
+        let directory = args
+            .report
+            .as_deref()
+            .map_or_else(|| workspace.target().join("coverage"), meant);
         // A bad path must not cost a whole run.
         files::make_directory(&directory)?;
         files::check_replaceable(&[directory.join(PAGE_FILE), directory.join(LCOV_FILE)], PAGE_TITLE)?;
@@ -79,7 +82,10 @@ pub fn coverage(args: &CoverageArgs) -> ExitCode {
         let objections = match verdict::emptiness(&coverage, &workspace.build_command()) {
             Some(objection) => vec![objection],
             None => {
-                tell(format_args!("wrote {} and {LCOV_FILE}", directory.join(PAGE_FILE).display()));
+                tell(format_args!(
+                    "wrote {} and {LCOV_FILE}",
+                    directory.join(PAGE_FILE).display()
+                ));
                 args.thresholds.objections(&coverage)
             }
         };
@@ -100,10 +106,16 @@ fn measure(args: &CoverageArgs, workspace: &Workspace, interrupt: &Interrupt) ->
     // A long suite must not run before the user hears of this. It is no error, since the tests may build the programs.
     let survey = Survey::of(workspace);
     for (name, why) in &survey.unmeasurable {
-        tell(without_controls(&format!("warning: unless the tests build {name} again, it cannot be measured: {why}")));
+        tell(without_controls(&format!(
+            "warning: unless the tests build {name} again, it cannot be measured: {why}"
+        )));
     }
 
-    let executions = if args.traces { Executions::ClustersAndTraces } else { Executions::Clusters };
+    let executions = if args.traces {
+        Executions::ClustersAndTraces
+    } else {
+        Executions::Clusters
+    };
     let mut prepare = |trace_dir| Collector::new(Some(workspace.clone()), trace_dir).after(&survey);
     let (ending, collector) = args.suite.collect(executions, args.json, interrupt, &mut prepare)?;
     Ok((ending, collector.finish()))
@@ -113,5 +125,8 @@ fn measure(args: &CoverageArgs, workspace: &Workspace, interrupt: &Interrupt) ->
 fn write_files(directory: &Path, coverage: &Coverage) -> anyhow::Result<()> {
     files::make_directory(directory)?;
     files::write_whole(&directory.join(PAGE_FILE), page::render(coverage).as_bytes())?;
-    Ok(files::write_whole(&directory.join(LCOV_FILE), coverage.lcov().as_bytes())?)
+    Ok(files::write_whole(
+        &directory.join(LCOV_FILE),
+        coverage.lcov().as_bytes(),
+    )?)
 }

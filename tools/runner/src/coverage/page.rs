@@ -13,7 +13,10 @@ pub(crate) fn render(coverage: &Coverage) -> String {
         rows += &summary_row(index, file);
         sources += &source(index, file);
     }
-    let warnings = coverage.warnings.iter().map(|text| format!("<p><b>Warning:</b> {}</p>\n", escape(text)));
+    let warnings = coverage
+        .warnings
+        .iter()
+        .map(|text| format!("<p><b>Warning:</b> {}</p>\n", escape(text)));
 
     format!(
         include_str!("page.html"),
@@ -75,7 +78,10 @@ fn untested_copies(file: &FileCoverage, line: u32) -> String {
 
     let mut callers = Vec::new();
     for decision in decisions.iter().filter(|decision| decision.hits.contains(&0)) {
-        let caller = decision.caller.as_ref().map(|(path, line)| format!("{}:{line}", escape(path)));
+        let caller = decision
+            .caller
+            .as_ref()
+            .map(|(path, line)| format!("{}:{line}", escape(path)));
         callers.extend(caller.filter(|caller| !callers.contains(caller)));
     }
     if callers.len() > CALLERS_SHOWN {
@@ -85,5 +91,8 @@ fn untested_copies(file: &FileCoverage, line: u32) -> String {
     if callers.is_empty() {
         return String::new();
     }
-    format!("<small>not fully tested when called from {}</small>", callers.join(", "))
+    format!(
+        "<small>not fully tested when called from {}</small>",
+        callers.join(", ")
+    )
 }

@@ -88,8 +88,15 @@ impl SuiteArgs {
         let collector = clusters.collect_quietly();
 
         let limit = Duration::from_secs(self.timeout.unwrap_or(TIMEOUT_SECONDS_MAX));
-        let output: &mut dyn Write = if keeps_stdout { &mut io::stderr() } else { &mut io::stdout() };
-        let lifetime = Lifetime { blocks: 0, time: BLOCKHASH_TIME };
+        let output: &mut dyn Write = if keeps_stdout {
+            &mut io::stderr()
+        } else {
+            &mut io::stdout()
+        };
+        let lifetime = Lifetime {
+            blocks: 0,
+            time: BLOCKHASH_TIME,
+        };
         let hosted = clusters.host(&Plan::CALM, lifetime, Speed::RealTime, &mut |environment, is_void| {
             // A run that had to be repeated does not count.
             *lock(&collector) = prepare(trace_dir.clone());
@@ -102,7 +109,11 @@ impl SuiteArgs {
                 environment.push((TRACE_VARIABLE, directory.display().to_string()));
             }
 
-            let launch = Launch { words: &self.command, environment: &environment, limit };
+            let launch = Launch {
+                words: &self.command,
+                environment: &environment,
+                limit,
+            };
             app::run(&launch, interrupt, &mut || is_void(), Some(&mut *output))
         })?;
 

@@ -11,7 +11,11 @@ fn half_tested(lines: u32) -> Coverage {
     for directory in ["src", "target/deploy"] {
         fs::create_dir_all(root.path().join(directory)).unwrap();
     }
-    fs::write(root.path().join("src/vault.rs"), format!("{}\n", "x".repeat(90)).repeat(99)).unwrap();
+    fs::write(
+        root.path().join("src/vault.rs"),
+        format!("{}\n", "x".repeat(90)).repeat(99),
+    )
+    .unwrap();
     let elf = include_bytes!("../../../../docs/examples/vault/vault.so");
     fs::write(root.path().join("target/deploy/vault.so"), elf).unwrap();
 
@@ -27,14 +31,21 @@ fn half_tested(lines: u32) -> Coverage {
 fn codes(coverage: &Coverage, flags: &str) -> Vec<u8> {
     let command = Thresholds::augment_args(Command::new("coverage").no_binary_name(true));
     let thresholds = Thresholds::from_arg_matches(&command.get_matches_from(flags.split_whitespace())).unwrap();
-    thresholds.objections(coverage).into_iter().map(|(code, _)| code).collect()
+    thresholds
+        .objections(coverage)
+        .into_iter()
+        .map(|(code, _)| code)
+        .collect()
 }
 
 #[test]
 fn each_threshold_has_its_own_share_and_needs_a_complete_result() {
     let mut coverage = half_tested(4);
     assert_eq!(codes(&coverage, "--fail-under 100 --fail-under-branches 50%"), [0u8; 0]);
-    assert_eq!(codes(&coverage, "--fail-under 100 --fail-under-branches 50.1"), [FAILED]);
+    assert_eq!(
+        codes(&coverage, "--fail-under 100 --fail-under-branches 50.1"),
+        [FAILED]
+    );
 
     coverage.files[0].decisions.clear();
     assert_eq!(codes(&coverage, "--fail-under 100 --fail-under-branches 0"), [BROKEN]);
@@ -48,7 +59,11 @@ fn each_threshold_has_its_own_share_and_needs_a_complete_result() {
 fn the_summary_quotes_the_start_of_the_first_twenty_lines_and_the_page_marks_them_all() {
     let coverage = half_tested(23);
     let summary = text::summary(&coverage);
-    assert_eq!(summary.matches(&format!("1/2  {}…\n", "x".repeat(80))).count(), 20, "{summary}");
+    assert_eq!(
+        summary.matches(&format!("1/2  {}…\n", "x".repeat(80))).count(),
+        20,
+        "{summary}"
+    );
     assert!(summary.contains("\nand 3 more, which the page lists\n"), "{summary}");
     assert_eq!(page::render(&coverage).matches("<td>✕ 1/2").count(), 23);
 }

@@ -26,20 +26,35 @@ fn partial_lines(coverage: &Coverage) -> String {
                 left_out += 1;
                 continue;
             }
-            let text = file.text.lines().nth(line.saturating_sub(1) as usize).unwrap_or_default();
-            rows.push([format!("{}:{line}", file.path), taken(file.branches_at(line)), quote(text)]);
+            let text = file
+                .text
+                .lines()
+                .nth(line.saturating_sub(1) as usize)
+                .unwrap_or_default();
+            rows.push([
+                format!("{}:{line}", file.path),
+                taken(file.branches_at(line)),
+                quote(text),
+            ]);
         }
     }
     if rows.is_empty() {
         return String::new();
     }
 
-    let columns = [Column::left("line", 0), Column::right("branches", 0), Column::left("source", 0)];
+    let columns = [
+        Column::left("line", 0),
+        Column::right("branches", 0),
+        Column::left("source", 0),
+    ];
     let mut lines = Table::new(columns, rows).lines(usize::MAX);
     if left_out > 0 {
         lines.push(format!("and {left_out} more, which the page lists"));
     }
-    format!("These lines ran, but never took one of their branches:\n{}\n\n", lines.join("\n"))
+    format!(
+        "These lines ran, but never took one of their branches:\n{}\n\n",
+        lines.join("\n")
+    )
 }
 
 fn quote(source: &str) -> String {
@@ -80,11 +95,19 @@ fn table(coverage: &Coverage) -> String {
 pub(crate) fn headline(coverage: &Coverage) -> String {
     let (share, branches) = (coverage.share(), coverage.branch_share());
     let transactions = counted(coverage.transactions, "transaction");
-    let lines = format!("{transactions} ran {} of {} ({share})", share.covered, counted(share.lines, "line"));
+    let lines = format!(
+        "{transactions} ran {} of {} ({share})",
+        share.covered,
+        counted(share.lines, "line")
+    );
     if branches.branches == 0 {
         return lines;
     }
-    format!("{lines} and took {} of {} ({branches})", branches.covered, counted(branches.branches, "branch"))
+    format!(
+        "{lines} and took {} of {} ({branches})",
+        branches.covered,
+        counted(branches.branches, "branch")
+    )
 }
 
 pub(crate) fn taken(share: BranchShare) -> String {
@@ -92,7 +115,11 @@ pub(crate) fn taken(share: BranchShare) -> String {
 }
 
 pub(crate) fn stretch(&(first, last): &(u32, u32)) -> String {
-    if first == last { first.to_string() } else { format!("{first}-{last}") }
+    if first == last {
+        first.to_string()
+    } else {
+        format!("{first}-{last}")
+    }
 }
 
 pub(crate) fn json(coverage: &Coverage, ending: &Ending) -> Value {

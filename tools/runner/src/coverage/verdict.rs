@@ -21,7 +21,9 @@ pub(crate) type Objection = (u8, String);
 
 fn percent(text: &str) -> Result<f64, &'static str> {
     let number = text.strip_suffix('%').unwrap_or(text).parse().ok();
-    number.filter(|number| (0.0..=100.0).contains(number)).ok_or("pass a number from 0 to 100")
+    number
+        .filter(|number| (0.0..=100.0).contains(number))
+        .ok_or("pass a number from 0 to 100")
 }
 
 /// Why a run has no result at all. `build_command` builds the workspace with line tables.
@@ -47,7 +49,10 @@ impl Thresholds {
     pub(crate) fn objections(&self, coverage: &Coverage) -> Vec<Objection> {
         let (lines, branches) = (coverage.share(), coverage.branch_share());
         let incomplete = |flag| {
-            (BROKEN, format!("{flag} cannot be checked, because the result is incomplete; the warnings above say why"))
+            (
+                BROKEN,
+                format!("{flag} cannot be checked, because the result is incomplete; the warnings above say why"),
+            )
         };
 
         let mut objections = Vec::new();
@@ -55,14 +60,20 @@ impl Thresholds {
             if !coverage.is_complete {
                 objections.push(incomplete("--fail-under"));
             } else if lines.percent() < minimum {
-                objections.push((FAILED, format!("{lines} of the lines ran, which is below --fail-under {minimum}")));
+                objections.push((
+                    FAILED,
+                    format!("{lines} of the lines ran, which is below --fail-under {minimum}"),
+                ));
             }
         }
         if let Some(minimum) = self.fail_under_branches {
             if !coverage.is_complete {
                 objections.push(incomplete("--fail-under-branches"));
             } else if branches.branches == 0 {
-                objections.push((BROKEN, "these programs have no branches; remove --fail-under-branches".to_owned()));
+                objections.push((
+                    BROKEN,
+                    "these programs have no branches; remove --fail-under-branches".to_owned(),
+                ));
             } else if branches.percent() < minimum {
                 let why = format!("{branches} of the branches were taken, which is below --fail-under-branches");
                 objections.push((FAILED, format!("{why} {minimum}")));

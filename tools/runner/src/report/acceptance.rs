@@ -13,7 +13,9 @@ use sundog_terminal::say;
 
 /// Accepts a check's verdict if an entry covers it, and returns whether one does.
 pub(crate) fn accept(check: &mut Check, accepted: &Accepted) -> bool {
-    let Some(entry) = accepted.covering(check) else { return false };
+    let Some(entry) = accepted.covering(check) else {
+        return false;
+    };
     check.state = State::Accepted(Vec::from_iter(entry.reason.split_whitespace()).join(" "));
     check.is_finding = false;
     true
@@ -21,8 +23,20 @@ pub(crate) fn accept(check: &mut Check, accepted: &Accepted) -> bool {
 
 /// Writes the findings to the file, with the leads that are listed under them, and accepts them in the report.
 pub(crate) fn accept_all(report: &mut Report, accepted: &mut Accepted) -> anyhow::Result<()> {
-    let mut found = Vec::from_iter(report.checks().filter(|check| check.is_finding || check.state == State::Likely));
-    found.sort_by_key(|check| (&check.place.file, &check.place.function, &check.verdict, &check.callers, &check.fault));
+    let mut found = Vec::from_iter(
+        report
+            .checks()
+            .filter(|check| check.is_finding || check.state == State::Likely),
+    );
+    found.sort_by_key(|check| {
+        (
+            &check.place.file,
+            &check.place.function,
+            &check.verdict,
+            &check.callers,
+            &check.fault,
+        )
+    });
 
     // Nobody should accept a finding without having seen it.
     report.findings.bug_lines().iter().for_each(say);
@@ -30,7 +44,10 @@ pub(crate) fn accept_all(report: &mut Report, accepted: &mut Accepted) -> anyhow
     if added == 0 {
         say(format_args!("there is no new finding to add to {path}"));
     } else {
-        say(format_args!("\nadded {} to {path}; write down the reasons, and commit it", counted(added, "finding")));
+        say(format_args!(
+            "\nadded {} to {path}; write down the reasons, and commit it",
+            counted(added, "finding")
+        ));
     }
     let untried = report.coverage.untried();
     if untried > 0 {
@@ -49,7 +66,9 @@ pub(crate) fn honor(report: &mut Report, accepted: &Accepted) {
     let (mut excused, mut standing) = (Vec::new(), Vec::new());
     for run in &mut report.runs {
         let Some(check) = &mut run.check else { continue };
-        let Some((verdict, line)) = check.verdict.clone() else { continue };
+        let Some((verdict, line)) = check.verdict.clone() else {
+            continue;
+        };
         if check.is_finding {
             if accept(check, accepted) {
                 run.failure = check.is_denied.then(|| DENIED.to_owned());
@@ -76,7 +95,11 @@ pub(crate) fn note_fixed(report: &mut Report, accepted: &Accepted, untried: &[(S
         let is_gone = || place.is_gone() || entry.callers.iter().any(|caller| is_caller_gone(caller));
         let is_harmless = |(verdict, _): &(Verdict, String)| *verdict != entry.verdict && !verdict.fails(false);
         for fault in &entry.faults {
-            let runs = Vec::from_iter(checks.iter().filter(|check| check.fault == *fault && entry.is_about(check)));
+            let runs = Vec::from_iter(
+                checks
+                    .iter()
+                    .filter(|check| check.fault == *fault && entry.is_about(check)),
+            );
             let was_tried = !runs.is_empty() || bears_mainnet && is_mainnets(fault);
             if untried.iter().any(|(label, at)| label == fault && *at == place)
                 || !runs.iter().all(|check| check.verdict.as_ref().is_none_or(is_harmless))
@@ -87,9 +110,9 @@ pub(crate) fn note_fixed(report: &mut Report, accepted: &Accepted, untried: &[(S
             let label = if was_tried { "fixed" } else { "line gone" };
             let (verdict, path) = (entry.verdict.name(), accepted.path.display());
             let Place { file, code, .. } = &place;
-            report
-                .fixed
-                .insert(format!("{label}: {verdict} under {fault} at `{code}` in {file}; remove it from {path}"));
+            report.fixed.insert(format!(
+                "{label}: {verdict} under {fault} at `{code}` in {file}; remove it from {path}"
+            ));
         }
     }
 }

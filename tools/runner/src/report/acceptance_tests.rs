@@ -25,7 +25,10 @@ const TIP: &str = "tips.js: tip";
 const REFUND: &str = "async function refund(\n  bill: Bill,\n): Promise<void> {\n  await send(bill);\n}\n";
 
 fn site(line: usize) -> Site {
-    Site { line: format!("pay.js:{line}"), method: "sendTransaction".to_owned() }
+    Site {
+        line: format!("pay.js:{line}"),
+        method: "sendTransaction".to_owned(),
+    }
 }
 
 fn place() -> Place {
@@ -33,7 +36,11 @@ fn place() -> Place {
 }
 
 fn finding(verdict: Verdict, fault: &str) -> Finding {
-    let lines = [Line::Result("landed".into()), Line::Other("told     504".into()), Line::Fix("poll".into())];
+    let lines = [
+        Line::Result("landed".into()),
+        Line::Other("told     504".into()),
+        Line::Fix("poll".into()),
+    ];
     Finding {
         verdict,
         is_note: false,
@@ -51,7 +58,10 @@ fn finding(verdict: Verdict, fault: &str) -> Finding {
 /// A finished search with these runs, all at one site.
 fn report(runs: &[(&str, Option<Verdict>, State)]) -> Report {
     sundog_terminal::mute();
-    let mut report = Report { is_finished: true, ..Report::new("sundog test".to_owned(), None) };
+    let mut report = Report {
+        is_finished: true,
+        ..Report::new("sundog test".to_owned(), None)
+    };
     for (fault, verdict, state) in runs.iter().cloned() {
         let bug = verdict.filter(|verdict| verdict.fails(false) && state == State::Settled);
         if let Some(bug) = bug {
@@ -59,11 +69,24 @@ fn report(runs: &[(&str, Option<Verdict>, State)]) -> Report {
         }
         let verdict = verdict.map(|verdict| (verdict, site(3).line));
         let (callers, is_finding) = ([TIP.to_owned()].into(), bug.is_some());
-        let check =
-            Check { fault: fault.to_owned(), place: place(), callers, verdict, is_finding, is_denied: false, state };
+        let check = Check {
+            fault: fault.to_owned(),
+            place: place(),
+            callers,
+            verdict,
+            is_finding,
+            is_denied: false,
+            state,
+        };
         let (check, cause) = (Some(check), vec![format!("repeat   sundog test --inject {fault}")]);
         let failure = bug.map(|bug| bug.name().to_owned());
-        report.add(Run { name: format!("{fault} at {}", site(3)), failure, check, cause, ..Run::default() });
+        report.add(Run {
+            name: format!("{fault} at {}", site(3)),
+            failure,
+            check,
+            cause,
+            ..Run::default()
+        });
     }
     report
 }
@@ -73,16 +96,28 @@ fn failing(fault: &str, verdict: Verdict) -> Report {
 }
 
 fn load(path: &Path) -> anyhow::Result<Accepted> {
-    Accepted::load(&AcceptArgs { accept: true, accepted: Some(path.to_owned()) })
+    Accepted::load(&AcceptArgs {
+        accept: true,
+        accepted: Some(path.to_owned()),
+    })
 }
 
 #[test]
 fn a_place_survives_moved_lines_and_tells_equal_lines_apart() {
     let moved = format!("// New.\n{REFUND}{}", PAY.replace("  ", "\t"));
-    assert_eq!((place().function.as_str(), place().code.as_str()), ("pay", "await send(bill);"));
+    assert_eq!(
+        (place().function.as_str(), place().code.as_str()),
+        ("pay", "await send(bill);")
+    );
     assert_eq!(Place::within(&site(9), &moved), place());
     assert_eq!(Place::within(&site(5), &moved).function, "refund");
-    assert_eq!(Place::within(&site(11), &moved), Place { twins_before: 1, ..place() });
+    assert_eq!(
+        Place::within(&site(11), &moved),
+        Place {
+            twins_before: 1,
+            ..place()
+        }
+    );
 
     let python = "class Till(Base):\n    async def sell(self):\n# Why.\n        with lock(self):\n            send()\n";
     assert_eq!(Place::within(&site(5), python).function, "sell");
@@ -92,18 +127,40 @@ fn a_place_survives_moved_lines_and_tells_equal_lines_apart() {
 #[test]
 fn the_end_of_a_long_call_keeps_its_place_when_another_call_with_that_end_is_added() {
     for (call, code) in [
-        ("await rpc.NAME(tx, {\n    encoding,\n  }).send();", "await rpc.sendTransaction(tx, { … }).send();"),
-        ("await rpc\n    .NAME(tx, {\n      encoding,\n    })\n    .send();", ".sendTransaction(tx, { … .send();"),
-        ("await rpc.NAME(tx)\n    // Why.\n    .send();", "await rpc.sendTransaction(tx) … .send();"),
+        (
+            "await rpc.NAME(tx, {\n    encoding,\n  }).send();",
+            "await rpc.sendTransaction(tx, { … }).send();",
+        ),
+        (
+            "await rpc\n    .NAME(tx, {\n      encoding,\n    })\n    .send();",
+            ".sendTransaction(tx, { … .send();",
+        ),
+        (
+            "await rpc.NAME(tx)\n    // Why.\n    .send();",
+            "await rpc.sendTransaction(tx) … .send();",
+        ),
     ] {
         let last_of = |methods: &[&str]| {
-            let calls = String::from_iter(methods.iter().map(|method| format!("  {}\n", call.replace("NAME", method))));
-            Place::within(&site(1 + calls.lines().count()), &format!("async function pay() {{\n{calls}}}\n"))
+            let calls = String::from_iter(
+                methods
+                    .iter()
+                    .map(|method| format!("  {}\n", call.replace("NAME", method))),
+            );
+            Place::within(
+                &site(1 + calls.lines().count()),
+                &format!("async function pay() {{\n{calls}}}\n"),
+            )
         };
         let alone = last_of(&["sendTransaction"]);
         assert_eq!((alone.function.as_str(), alone.code.as_str()), ("pay", code));
         assert_eq!(last_of(&["simulateTransaction", "sendTransaction"]), alone);
-        assert_eq!(last_of(&["sendTransaction", "sendTransaction"]), Place { twins_before: 1, ..alone });
+        assert_eq!(
+            last_of(&["sendTransaction", "sendTransaction"]),
+            Place {
+                twins_before: 1,
+                ..alone
+            }
+        );
     }
 }
 
@@ -132,7 +189,10 @@ callers = ["tips.js: tip"]
 reason = ""
 "#;
     let text = fs::read_to_string(&path).expect("written");
-    assert!(text.starts_with('#') && text.ends_with(entry) && text.matches("[[").count() == 1, "{text}");
+    assert!(
+        text.starts_with('#') && text.ends_with(entry) && text.matches("[[").count() == 1,
+        "{text}"
+    );
 }
 
 #[test]
@@ -140,7 +200,9 @@ fn reasons_and_comments_survive_however_the_file_was_saved() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("accepted.toml");
     accept_all(&mut failing("drop", FalseFailure), &mut load(&path).expect("empty")).expect("written");
-    let text = fs::read_to_string(&path).expect("written").replace("reason = \"\"\n", "reason = \"café\" # Ask Kim.");
+    let text = fs::read_to_string(&path)
+        .expect("written")
+        .replace("reason = \"\"\n", "reason = \"café\" # Ask Kim.");
 
     let crlf = text.replace('\n', "\r\n");
     let marked = format!("\u{feff}{crlf}");
@@ -154,7 +216,13 @@ fn reasons_and_comments_survive_however_the_file_was_saved() {
 
         accept_all(&mut failing("drop", PaidTwice), &mut accepted).expect("written");
         assert!(fs::read_to_string(&path).expect("UTF-8").starts_with(kept));
-        let reasons = Vec::from_iter(load(&path).expect("valid").entries.into_iter().map(|entry| entry.reason));
+        let reasons = Vec::from_iter(
+            load(&path)
+                .expect("valid")
+                .entries
+                .into_iter()
+                .map(|entry| entry.reason),
+        );
         assert_eq!(reasons, ["café", ""]);
     }
 
@@ -169,7 +237,10 @@ fn reasons_and_comments_survive_however_the_file_was_saved() {
 fn a_bad_file_is_named_with_its_mistake_and_never_overwritten() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("accepted.toml");
-    let missing = Accepted::load(&AcceptArgs { accept: false, accepted: Some(path.clone()) });
+    let missing = Accepted::load(&AcceptArgs {
+        accept: false,
+        accepted: Some(path.clone()),
+    });
     assert!(missing.is_err_and(|error| error.to_string().contains("does not exist")));
 
     let mut accepted = load(&path).expect("empty");
@@ -183,7 +254,10 @@ fn a_bad_file_is_named_with_its_mistake_and_never_overwritten() {
         (format!("{good}#{}", " ".repeat((1 << 20) - good.len() - 1)), "is full"),
     ] {
         fs::write(&path, &bad).expect("saved");
-        let error = format!("{:#}", accept_all(&mut failing("delay", PaidTwice), &mut accepted).expect_err(why));
+        let error = format!(
+            "{:#}",
+            accept_all(&mut failing("delay", PaidTwice), &mut accepted).expect_err(why)
+        );
         assert!(error.contains("accepted.toml") && error.contains(why), "{error}");
         assert!(fs::read_to_string(&path).expect("a file") == bad);
     }
@@ -191,14 +265,24 @@ fn a_bad_file_is_named_with_its_mistake_and_never_overwritten() {
 
 #[test]
 fn an_entry_covers_only_its_own_verdict_fault_and_place() {
-    let accepted = Accepted { entries: vec![Entry::new(FalseFailure, "drop", place())], ..Accepted::default() };
+    let accepted = Accepted {
+        entries: vec![Entry::new(FalseFailure, "drop", place())],
+        ..Accepted::default()
+    };
     let fails = |mut report: Report| {
         honor(&mut report, &accepted);
         (report.has_failures(), report.findings.counts().0)
     };
     assert_eq!(fails(failing("drop", FalseFailure)), (false, 0));
     assert_eq!(fails(failing("drop", PaidTwice)), (true, 1));
-    assert_eq!(fails(report(&["drop", "delay"].map(|fault| (fault, Some(FalseFailure), State::Settled)))), (true, 1));
+    assert_eq!(
+        fails(report(&["drop", "delay"].map(|fault| (
+            fault,
+            Some(FalseFailure),
+            State::Settled
+        )))),
+        (true, 1)
+    );
 
     let mut twin = failing("drop", FalseFailure);
     twin.runs[0].check.as_mut().expect("a check").place.twins_before = 1;
@@ -238,12 +322,17 @@ fn a_new_entry_covers_only_its_callers_and_an_old_one_covers_all() {
 fn a_caller_is_named_by_its_function_and_its_entry_is_reported_once_it_is_gone() {
     let directory = tempfile::tempdir().expect("a directory");
     let [pay, caller] = ["pay.js", "refund.js"].map(|name| directory.path().join(name).display().to_string());
-    fs::write(&pay, PAY).and_then(|()| fs::write(&caller, REFUND)).expect("saved");
+    fs::write(&pay, PAY)
+        .and_then(|()| fs::write(&caller, REFUND))
+        .expect("saved");
     let mut entry = Entry::new(PaidTwice, "drop", Place { file: pay, ..place() });
     entry.callers = caller_names([format!("{caller}:4").as_str()]);
     assert_eq!(entry.callers, [format!("{caller}: refund")].into());
 
-    let accepted = Accepted { entries: vec![entry], ..Accepted::default() };
+    let accepted = Accepted {
+        entries: vec![entry],
+        ..Accepted::default()
+    };
     for (source, lines) in [(REFUND, 0), (PAY, 1)] {
         fs::write(&caller, source).expect("saved");
         let mut report = report(&[]);
@@ -255,24 +344,44 @@ fn a_caller_is_named_by_its_function_and_its_entry_is_reported_once_it_is_gone()
 #[test]
 fn an_unsettled_lead_passes_neither_the_search_nor_junit_nor_a_merge() {
     let open = report(&[("drop", None, State::Settled), ("delay", Some(PaidTwice), State::Lead)]);
-    assert!(open.doubt().is_some_and(|doubt| doubt.ends_with("sundog test --inject delay")));
+    assert!(
+        open.doubt()
+            .is_some_and(|doubt| doubt.ends_with("sundog test --inject delay"))
+    );
     assert!(junit::render(&open).contains(r#"errors="1" failures="0""#));
     let directory = tempfile::tempdir().expect("a directory");
-    Report { shard: "1/1".parse().ok(), ..open }.write(directory.path()).expect("written");
+    Report {
+        shard: "1/1".parse().ok(),
+        ..open
+    }
+    .write(directory.path())
+    .expect("written");
     assert!(merge(&parse([directory.path().to_str().expect("UTF-8")]).expect("valid")).is_err());
 
     // A lead that only resembles an accepted finding is as open.
-    let mut alike = report(&[("drop", Some(PaidTwice), State::Settled), ("delay", Some(PaidTwice), State::Likely)]);
+    let mut alike = report(&[
+        ("drop", Some(PaidTwice), State::Settled),
+        ("delay", Some(PaidTwice), State::Likely),
+    ]);
     assert_eq!(alike.doubt(), None);
-    honor(&mut alike, &Accepted { entries: vec![Entry::new(PaidTwice, "drop", place())], ..Accepted::default() });
+    honor(
+        &mut alike,
+        &Accepted {
+            entries: vec![Entry::new(PaidTwice, "drop", place())],
+            ..Accepted::default()
+        },
+    );
     assert!(alike.doubt().is_some());
 }
 
 #[test]
 fn a_merge_accepts_the_findings_of_a_shard_that_does_not_mark_them() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut stored =
-        serde_json::to_value(Report { shard: "1/1".parse().ok(), ..failing("drop", PaidTwice) }).expect("JSON");
+    let mut stored = serde_json::to_value(Report {
+        shard: "1/1".parse().ok(),
+        ..failing("drop", PaidTwice)
+    })
+    .expect("JSON");
     let check = stored["runs"][0]["check"].as_object_mut().expect("a check");
     check.retain(|name, _| !["callers", "is_finding"].contains(&name.as_str()));
     fs::write(directory.path().join("shard-1-of-1.json"), stored.to_string()).expect("saved");
@@ -280,7 +389,10 @@ fn a_merge_accepts_the_findings_of_a_shard_that_does_not_mark_them() {
     let [reports, file] =
         [directory.path().to_owned(), directory.path().join("a.toml")].map(|path| path.display().to_string());
     merge(&parse([reports.as_str(), "--accept", "--accepted", &file]).expect("valid")).expect("accepted");
-    assert_eq!(load(Path::new(&file)).expect("valid").entries, [Entry::new(PaidTwice, "drop", place())]);
+    assert_eq!(
+        load(Path::new(&file)).expect("valid").entries,
+        [Entry::new(PaidTwice, "drop", place())]
+    );
 }
 
 #[test]
@@ -290,9 +402,20 @@ fn a_lead_stays_in_view_when_the_finding_that_listed_it_is_accepted() {
         ("slow", Some(FalseFailure), State::Likely),
         ("delay", Some(PaidTwice), State::Settled),
     ]);
-    let is_shown = |report: &Report| report.conclusion().iter().any(|line| line.starts_with("not repeated: false"));
+    let is_shown = |report: &Report| {
+        report
+            .conclusion()
+            .iter()
+            .any(|line| line.starts_with("not repeated: false"))
+    };
     assert!(!is_shown(&report));
-    honor(&mut report, &Accepted { entries: vec![Entry::new(FalseFailure, "drop", place())], ..Accepted::default() });
+    honor(
+        &mut report,
+        &Accepted {
+            entries: vec![Entry::new(FalseFailure, "drop", place())],
+            ..Accepted::default()
+        },
+    );
     assert!(is_shown(&report));
 }
 
@@ -300,15 +423,27 @@ fn a_lead_stays_in_view_when_the_finding_that_listed_it_is_accepted() {
 fn an_entry_is_fixed_only_if_all_its_runs_were_harmless_or_its_line_is_gone() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = directory.path().join("pay.js");
-    let place = Place { file: file.display().to_string(), ..place() };
-    let accepted = Accepted { entries: vec![Entry::new(FalseFailure, "drop", place.clone())], ..Accepted::default() };
+    let place = Place {
+        file: file.display().to_string(),
+        ..place()
+    };
+    let accepted = Accepted {
+        entries: vec![Entry::new(FalseFailure, "drop", place.clone())],
+        ..Accepted::default()
+    };
     let said = |verdicts: &[Option<Verdict>], untried: &[(String, Place)]| {
-        let mut report = report(&Vec::from_iter(verdicts.iter().map(|verdict| ("drop", *verdict, State::Settled))));
+        let mut report = report(&Vec::from_iter(
+            verdicts.iter().map(|verdict| ("drop", *verdict, State::Settled)),
+        ));
         for check in report.runs.iter_mut().filter_map(|run| run.check.as_mut()) {
             check.place = place.clone();
         }
         note_fixed(&mut report, &accepted, untried, true);
-        report.fixed.first().and_then(|line| line.split(':').next().map(str::to_owned)).unwrap_or_default()
+        report
+            .fixed
+            .first()
+            .and_then(|line| line.split(':').next().map(str::to_owned))
+            .unwrap_or_default()
     };
 
     fs::write(&file, PAY).expect("saved");
@@ -320,10 +455,19 @@ fn an_entry_is_fixed_only_if_all_its_runs_were_harmless_or_its_line_is_gone() {
     fs::write(&file, REFUND).expect("saved");
     assert_eq!(said(&[], &[]), "line gone");
     // A gRPC stream has no call site, and another shard may have tried it.
-    assert!(!Place::of(&Site { line: "(unknown line)".to_owned(), ..site(0) }).is_gone());
+    assert!(
+        !Place::of(&Site {
+            line: "(unknown line)".to_owned(),
+            ..site(0)
+        })
+        .is_gone()
+    );
 
     fs::write(&file, PAY).expect("saved");
-    let accepted = Accepted { entries: vec![Entry::new(FalseFailure, "mainnet-rent", place)], ..Accepted::default() };
+    let accepted = Accepted {
+        entries: vec![Entry::new(FalseFailure, "mainnet-rent", place)],
+        ..Accepted::default()
+    };
     for bears_mainnet in [false, true] {
         let mut report = report(&[]);
         note_fixed(&mut report, &accepted, &[], bears_mainnet);
@@ -334,10 +478,21 @@ fn an_entry_is_fixed_only_if_all_its_runs_were_harmless_or_its_line_is_gone() {
 #[test]
 fn a_merge_accepts_the_findings_of_all_shards_and_then_fails_only_for_new_ones() {
     let directory = tempfile::tempdir().expect("a directory");
-    let (reports, file) = (directory.path().display().to_string(), directory.path().join("accepted.toml"));
+    let (reports, file) = (
+        directory.path().display().to_string(),
+        directory.path().join("accepted.toml"),
+    );
     let passes = |second: Verdict, flags: &[&str]| {
-        for (shard, report) in [("1/2", failing("drop", FalseFailure)), ("2/2", failing("delay", second))] {
-            Report { shard: shard.parse().ok(), ..report }.write(directory.path()).expect("written");
+        for (shard, report) in [
+            ("1/2", failing("drop", FalseFailure)),
+            ("2/2", failing("delay", second)),
+        ] {
+            Report {
+                shard: shard.parse().ok(),
+                ..report
+            }
+            .write(directory.path())
+            .expect("written");
         }
         merge(&parse([&[reports.as_str()], flags].concat()).expect("valid")).is_ok()
     };
@@ -350,7 +505,14 @@ fn a_merge_accepts_the_findings_of_all_shards_and_then_fails_only_for_new_ones()
 
 #[test]
 fn a_run_without_findings_refuses_either_flag() {
-    let refusal = |accept, file: Option<&str>| AcceptArgs { accept, accepted: file.map(Into::into) }.refuse().err();
+    let refusal = |accept, file: Option<&str>| {
+        AcceptArgs {
+            accept,
+            accepted: file.map(Into::into),
+        }
+        .refuse()
+        .err()
+    };
     assert!(refusal(false, None).is_none());
     assert!(refusal(true, None).is_some_and(|error| error.to_string().ends_with("remove --accept")));
     assert!(refusal(false, Some("a.toml")).is_some_and(|error| error.to_string().ends_with("remove --accepted")));
@@ -367,7 +529,10 @@ fn junit_has_one_case_for_each_fault_and_site_with_its_final_verdict() {
         ("slow", Some(FalseFailure), State::Accepted("<later>".to_owned())),
         ("quota", None, State::Settled),
     ]));
-    assert!(xml.contains(r#"tests="4" skipped="2" errors="0" failures="1""#), "{xml}");
+    assert!(
+        xml.contains(r#"tests="4" skipped="2" errors="0" failures="1""#),
+        "{xml}"
+    );
     let cases = Vec::from_iter(xml.split("<testcase").skip(1));
     assert!(cases[0].contains(r#"<failure message="paid twice">"#));
     assert!(cases[1].contains(r#"<skipped message="not repeated: paid twice">"#));
@@ -378,10 +543,22 @@ fn junit_has_one_case_for_each_fault_and_site_with_its_final_verdict() {
 fn a_stored_finding_has_its_fields_and_the_printed_lines_and_is_read_from_either() {
     let finding = finding(FalseFailure, "drop");
     let mut stored = serde_json::to_value(&finding).expect("JSON");
-    let lines = ["test     pays", "result   landed", "told     504", "fix      poll", "repeat   sundog test"];
-    assert_eq!((&stored["cause"], &stored["test"]), (&serde_json::json!(lines), &serde_json::json!("pays")));
+    let lines = [
+        "test     pays",
+        "result   landed",
+        "told     504",
+        "fix      poll",
+        "repeat   sundog test",
+    ];
+    assert_eq!(
+        (&stored["cause"], &stored["test"]),
+        (&serde_json::json!(lines), &serde_json::json!("pays"))
+    );
     for unread in ["nothing", "explanation"] {
         stored.as_object_mut().expect("an object").remove(unread);
-        assert_eq!(serde_json::from_value::<Finding>(stored.clone()).expect("valid"), finding);
+        assert_eq!(
+            serde_json::from_value::<Finding>(stored.clone()).expect("valid"),
+            finding
+        );
     }
 }

@@ -41,7 +41,10 @@ impl AcceptArgs {
     /// For a run that has no findings, on which these flags would have no effect.
     pub(crate) fn refuse(&self) -> anyhow::Result<()> {
         let flag = if self.accept { "--accept" } else { "--accepted" };
-        ensure!(!self.accept && self.accepted.is_none(), "only a suite's findings can be accepted; remove {flag}");
+        ensure!(
+            !self.accept && self.accepted.is_none(),
+            "only a suite's findings can be accepted; remove {flag}"
+        );
         Ok(())
     }
 }
@@ -68,7 +71,13 @@ pub(crate) struct Entry {
 
 impl Entry {
     pub(crate) fn new(verdict: Verdict, fault: &str, place: Place) -> Self {
-        let Place { file, function, code, twins_before, method } = place;
+        let Place {
+            file,
+            function,
+            code,
+            twins_before,
+            method,
+        } = place;
         let (faults, occurrence) = (vec![fault.to_owned()], (twins_before > 0).then_some(twins_before + 1));
         Self {
             verdict,
@@ -84,8 +93,21 @@ impl Entry {
     }
 
     pub(crate) fn place(&self) -> Place {
-        let Self { file, function, code, occurrence, method, .. } = self.clone();
-        Place { file, function, code, twins_before: occurrence.unwrap_or(1).saturating_sub(1), method }
+        let Self {
+            file,
+            function,
+            code,
+            occurrence,
+            method,
+            ..
+        } = self.clone();
+        Place {
+            file,
+            function,
+            code,
+            twins_before: occurrence.unwrap_or(1).saturating_sub(1),
+            method,
+        }
     }
 
     fn has_fault(&self, fault: &str) -> bool {
@@ -122,25 +144,35 @@ impl Accepted {
             "{} does not exist; create it with --accept, or remove --accepted",
             path.display()
         );
-        Ok(Self { entries: parse(&path, &read(&path)?)?, path })
+        Ok(Self {
+            entries: parse(&path, &read(&path)?)?,
+            path,
+        })
     }
 
     /// Any other verdict, fault or caller is another bug.
     pub(crate) fn covering(&self, check: &Check) -> Option<&Entry> {
         let (verdict, _) = check.verdict.as_ref()?;
-        self.entries.iter().find(|entry| entry.verdict == *verdict && entry.is_about(check))
+        self.entries
+            .iter()
+            .find(|entry| entry.verdict == *verdict && entry.is_about(check))
     }
 
     /// The site's place, if an entry is about this fault there. `lines` are where the test enters the product.
     pub(crate) fn place_of(&self, fault: &str, site: &Site, lines: &[String]) -> Option<Place> {
         let file = file_and_line(site).0;
-        let mut near = self.entries.iter().filter(|entry| entry.file == file && entry.has_fault(fault)).peekable();
+        let mut near = self
+            .entries
+            .iter()
+            .filter(|entry| entry.file == file && entry.has_fault(fault))
+            .peekable();
         near.peek()?;
 
         // An entry names the awaiting function only if that was to blame.
         let (place, callers) = (Place::of(site), caller_names(lines.iter().map(String::as_str)));
         let is_related = |entry: &Entry| entry.callers.is_subset(&callers) || callers.is_subset(&entry.callers);
-        near.any(|entry| is_related(entry) && entry.place() == place).then_some(place)
+        near.any(|entry| is_related(entry) && entry.place() == place)
+            .then_some(place)
     }
 
     /// Appends what the file lacks, replaces it in one step, and returns how many entries that took.
@@ -149,14 +181,26 @@ impl Accepted {
         let saved = read(&self.path)?;
         self.entries = parse(&self.path, &saved)?;
         let mut new: Vec<Entry> = Vec::new();
-        for check @ Check { fault, place, callers, verdict, .. } in found.iter().copied() {
-            let Some((verdict, _)) = verdict.as_ref().filter(|_| self.covering(check).is_none()) else { continue };
+        for check @ Check {
+            fault,
+            place,
+            callers,
+            verdict,
+            ..
+        } in found.iter().copied()
+        {
+            let Some((verdict, _)) = verdict.as_ref().filter(|_| self.covering(check).is_none()) else {
+                continue;
+            };
             let is_same =
                 |entry: &Entry| entry.verdict == *verdict && entry.callers == *callers && entry.place() == *place;
             match new.iter_mut().find(|entry| is_same(entry)) {
                 Some(entry) if entry.has_fault(fault) => {}
                 Some(entry) => entry.faults.push(fault.clone()),
-                None => new.push(Entry { callers: callers.clone(), ..Entry::new(*verdict, fault, place.clone()) }),
+                None => new.push(Entry {
+                    callers: callers.clone(),
+                    ..Entry::new(*verdict, fault, place.clone())
+                }),
             }
         }
         let count = new.len();
@@ -166,12 +210,20 @@ impl Accepted {
 
         // The file is written back as UTF-8, which must not damage the user's reasons and comments.
         let Text { text, is_lossy } = Text::decode(&saved);
-        ensure!(!is_lossy, "{} is not UTF-8; save it as UTF-8 in your editor", self.path.display());
+        ensure!(
+            !is_lossy,
+            "{} is not UTF-8; save it as UTF-8 in your editor",
+            self.path.display()
+        );
         let kept = if text.is_empty() { HEADER } else { &text };
         let text = format!("{kept}\n{}", toml::to_string(&Contents { finding: new })?);
         let ending = if saved.contains(&b'\r') { "\r\n" } else { "\n" };
         let bytes = text.replace('\n', ending).into_bytes();
-        ensure!(bytes.len() as u64 <= FILE_BYTES_MAX, "{} is full; remove its fixed entries", self.path.display());
+        ensure!(
+            bytes.len() as u64 <= FILE_BYTES_MAX,
+            "{} is full; remove its fixed entries",
+            self.path.display()
+        );
         self.entries = parse(&self.path, &bytes)?;
 
         let target = meant(&self.path);
@@ -190,20 +242,31 @@ pub(super) fn is_mainnets(fault: &str) -> bool {
 
 fn read(path: &Path) -> anyhow::Result<Vec<u8>> {
     let path = meant(path);
-    Ok(if path.exists() { files::read_bytes(&path, FILE_BYTES_MAX)? } else { Vec::new() })
+    Ok(if path.exists() {
+        files::read_bytes(&path, FILE_BYTES_MAX)?
+    } else {
+        Vec::new()
+    })
 }
 
 fn parse(path: &Path, bytes: &[u8]) -> anyhow::Result<Vec<Entry>> {
-    let contents: Contents = Text::decode(bytes).toml().map_err(anyhow::Error::msg).with_context(|| {
-        format!(
-            "{} is not a valid list of accepted findings; correct it, or delete it and use --accept",
-            path.display()
-        )
-    })?;
+    let contents: Contents = Text::decode(bytes)
+        .toml()
+        .map_err(anyhow::Error::msg)
+        .with_context(|| {
+            format!(
+                "{} is not a valid list of accepted findings; correct it, or delete it and use --accept",
+                path.display()
+            )
+        })?;
     for label in contents.finding.iter().flat_map(|entry| &entry.faults) {
         for name in label.split('+') {
             let is_kind = serde_json::from_value::<Kind>(name.trim_end_matches("/member").into()).is_ok();
-            ensure!(is_kind || is_mainnets(name), "{} names the unknown fault `{name}`; correct it", path.display());
+            ensure!(
+                is_kind || is_mainnets(name),
+                "{} names the unknown fault `{name}`; correct it",
+                path.display()
+            );
         }
     }
     Ok(contents.finding)

@@ -19,7 +19,10 @@ pub(crate) struct Cause {
 
 impl Cause {
     pub(crate) fn new(test: &str, lines: impl IntoIterator<Item = Line>) -> Self {
-        let mut cause = Self { test: test.to_owned(), ..Self::default() };
+        let mut cause = Self {
+            test: test.to_owned(),
+            ..Self::default()
+        };
         for line in lines {
             match line {
                 Line::Result(text) => cause.result = Some(text),
@@ -55,12 +58,20 @@ pub(super) mod stored {
     }
 
     pub(crate) fn serialize<S: Serializer>(cause: &Cause, serializer: S) -> Result<S::Ok, S::Error> {
-        Stored { test: cause.test.clone(), cause: cause.lines(), explanation: Some(cause.clone()) }
-            .serialize(serializer)
+        Stored {
+            test: cause.test.clone(),
+            cause: cause.lines(),
+            explanation: Some(cause.clone()),
+        }
+        .serialize(serializer)
     }
 
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Cause, D::Error> {
-        let Stored { test, mut cause, explanation } = Stored::deserialize(deserializer)?;
+        let Stored {
+            test,
+            mut cause,
+            explanation,
+        } = Stored::deserialize(deserializer)?;
         cause.retain(|line| *line != format!("test     {test}"));
         Ok(explanation.unwrap_or_else(|| Cause::new(&test, cause.into_iter().map(Line::from))))
     }

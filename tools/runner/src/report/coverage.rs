@@ -15,7 +15,10 @@ pub(crate) struct Site {
 impl Site {
     pub(crate) fn of(request: &Event) -> Self {
         let line = request.origin.as_ref().and_then(|origin| origin.site.clone());
-        Self { line: line.unwrap_or_else(|| "(unknown line)".to_owned()), method: request.method.clone() }
+        Self {
+            line: line.unwrap_or_else(|| "(unknown line)".to_owned()),
+            method: request.method.clone(),
+        }
     }
 }
 
@@ -70,10 +73,19 @@ pub(crate) struct Coverage(Vec<SiteCoverage>);
 
 impl Coverage {
     pub(crate) fn at(&mut self, site: &Site) -> &mut SiteCoverage {
-        let index = self.0.binary_search_by(|known| known.site.cmp(site)).unwrap_or_else(|index| {
-            self.0.insert(index, SiteCoverage { site: site.clone(), ..SiteCoverage::default() });
-            index
-        });
+        let index = self
+            .0
+            .binary_search_by(|known| known.site.cmp(site))
+            .unwrap_or_else(|index| {
+                self.0.insert(
+                    index,
+                    SiteCoverage {
+                        site: site.clone(),
+                        ..SiteCoverage::default()
+                    },
+                );
+                index
+            });
         &mut self.0[index]
     }
 
@@ -89,7 +101,11 @@ impl Coverage {
     /// How many faults were tried, and how many were planned.
     pub(crate) fn totals(&self) -> (usize, usize) {
         let tried: usize = self.0.iter().map(|each| each.tried.len()).sum();
-        let left: usize = self.0.iter().map(|each| each.not_reached.len() + each.not_tried.len()).sum();
+        let left: usize = self
+            .0
+            .iter()
+            .map(|each| each.not_reached.len() + each.not_tried.len())
+            .sum();
         (tried, tried + left)
     }
 
@@ -132,7 +148,13 @@ impl Coverage {
 
         let reached = self.0.iter().filter(|each| !each.tried.is_empty()).count();
         let sites = counted(self.0.len(), "call site");
-        lines.insert(0, format!("coverage: {tried} of {}, at {reached} of {sites}", counted(planned, "fault")));
+        lines.insert(
+            0,
+            format!(
+                "coverage: {tried} of {}, at {reached} of {sites}",
+                counted(planned, "fault")
+            ),
+        );
         lines
     }
 }

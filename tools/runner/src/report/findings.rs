@@ -82,7 +82,18 @@ impl Finding {
         let (is_note, faults) = (!verdict.fails(is_strict), [fault.to_owned()].into());
         let (callers, likely_sites) = Default::default();
         let (is_shared, has_advice, is_quoted) = Default::default();
-        Self { verdict, is_note, is_shared, has_advice, is_quoted, site, cause, faults, callers, likely_sites }
+        Self {
+            verdict,
+            is_note,
+            is_shared,
+            has_advice,
+            is_quoted,
+            site,
+            cause,
+            faults,
+            callers,
+            likely_sites,
+        }
     }
 
     /// Lower is worse.
@@ -93,12 +104,22 @@ impl Finding {
     /// The note that is left of it if it does not repeat.
     pub(crate) fn unrepeated(mut self, why: &str) -> Self {
         self.cause.result = Some(format!("one run showed `{}`, but {why}", self.verdict.name()));
-        Self { verdict: Verdict::NotRepeated, is_note: true, is_shared: false, has_advice: false, ..self }
+        Self {
+            verdict: Verdict::NotRepeated,
+            is_note: true,
+            is_shared: false,
+            has_advice: false,
+            ..self
+        }
     }
 
     fn is_same(&self, other: &Self) -> bool {
         let shows = |note: &Self| (note.has_advice, note.is_quoted);
-        let has_same_cause = if self.is_note { shows(self) == shows(other) } else { self.is_alike(other) };
+        let has_same_cause = if self.is_note {
+            shows(self) == shows(other)
+        } else {
+            self.is_alike(other)
+        };
         self.site.line == other.site.line && self.rank() == other.rank() && has_same_cause
     }
 
@@ -120,7 +141,9 @@ impl Findings {
                 self.0[index].callers.extend(finding.callers);
                 self.0[index].likely_sites.extend(finding.likely_sites);
             }
-            None => self.0.insert(self.0.partition_point(|known| known.rank() <= finding.rank()), finding),
+            None => self
+                .0
+                .insert(self.0.partition_point(|known| known.rank() <= finding.rank()), finding),
         }
     }
 
@@ -132,7 +155,11 @@ impl Findings {
 
     /// Takes one fault away from a finding, which goes when it has none left.
     pub(crate) fn withdraw(&mut self, verdict: Verdict, line: &str, fault: &str) {
-        for known in self.0.iter_mut().filter(|known| known.verdict == verdict && known.site.line == line) {
+        for known in self
+            .0
+            .iter_mut()
+            .filter(|known| known.verdict == verdict && known.site.line == line)
+        {
             known.faults.remove(fault);
         }
         self.0.retain(|known| !known.faults.is_empty());
@@ -155,7 +182,9 @@ impl Findings {
     /// Mentions the line of an unconfirmed finding under the same bug. Returns whether that is listed.
     pub(crate) fn add_likely_site(&mut self, finding: &Finding) -> bool {
         let is_new = !self.has(finding);
-        let Some(known) = self.0.iter_mut().find(|known| known.is_alike(finding)) else { return false };
+        let Some(known) = self.0.iter_mut().find(|known| known.is_alike(finding)) else {
+            return false;
+        };
         known.likely_sites.extend(is_new.then(|| finding.site.line.clone()));
         true
     }
@@ -170,7 +199,12 @@ impl Findings {
     pub(crate) fn lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for note in self.0.iter().filter(|finding| finding.is_note) {
-            lines.push(format!("note: {} at {} ({})", note.verdict.name(), note.site.line, listed(&note.faults)));
+            lines.push(format!(
+                "note: {} at {} ({})",
+                note.verdict.name(),
+                note.site.line,
+                listed(&note.faults)
+            ));
             if note.has_advice || note.is_quoted || matches!(note.verdict, Verdict::Unclear | Verdict::NotRepeated) {
                 let mut shown = Vec::from_iter(note.cause.result.clone().map(Line::Result));
                 if note.has_advice {
@@ -206,7 +240,10 @@ impl Findings {
                 lines.push(format!("  also at  {}, in {}", other.site.line, other.cause.test));
             }
             if !first.likely_sites.is_empty() {
-                lines.push(format!("  likely   {} (seen once, not repeated)", listed(&first.likely_sites)));
+                lines.push(format!(
+                    "  likely   {} (seen once, not repeated)",
+                    listed(&first.likely_sites)
+                ));
             }
         }
         lines

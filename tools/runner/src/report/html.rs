@@ -22,7 +22,10 @@ td:last-child { white-space: normal; overflow-wrap: anywhere }
 .fault .bar { background: var(--bad) }";
 
 pub(super) fn render(report: &Report) -> String {
-    let shard = report.shard.map(|shard| format!(" (shard {shard})")).unwrap_or_default();
+    let shard = report
+        .shard
+        .map(|shard| format!(" (shard {shard})"))
+        .unwrap_or_default();
     let unfinished = if report.is_finished { "" } else { ", not finished" };
     let runs: String = report.runs.iter().map(render_run).collect();
     let conclusion = match report.conclusion().join("\n").trim() {
@@ -40,13 +43,20 @@ pub(super) fn render(report: &Report) -> String {
 }
 
 fn render_run(run: &Run) -> String {
-    let open = if run.failure.is_some() || !run.warnings.is_empty() { " open" } else { "" };
+    let open = if run.failure.is_some() || !run.warnings.is_empty() {
+        " open"
+    } else {
+        ""
+    };
     let verdict = match &run.failure {
         Some(why) => format!("<span class=\"failed\">failed: {}</span>", escape(why)),
         None => escape(run.excuse().as_deref().unwrap_or("passed")),
     };
-    let mut html =
-        format!("<details{open}><summary><b>{}</b> {verdict}, {:.1} s</summary>\n", escape(&run.name), run.seconds);
+    let mut html = format!(
+        "<details{open}><summary><b>{}</b> {verdict}, {:.1} s</summary>\n",
+        escape(&run.name),
+        run.seconds
+    );
     if !run.cause.is_empty() {
         html += &format!("<pre>{}</pre>\n", escape(&run.cause.join("\n")));
     }
@@ -73,13 +83,20 @@ fn render_row(row: &Row, start_ms: u64, end_ms: u64) -> String {
     let (left, width) = (percent(start_ms, row.began_ms), percent(row.began_ms, row.ended_ms));
     let mut request = escape(&row.method);
     if let Some(subject) = &row.subject {
-        request += &format!(" <code title=\"{}\">{}</code>", escape(subject), escape(&short(subject)));
+        request += &format!(
+            " <code title=\"{}\">{}</code>",
+            escape(subject),
+            escape(&short(subject))
+        );
     }
     if row.times > 1 {
         request += &format!(" ×{}", row.times);
     }
     let (class, fault) = match &row.fault {
-        Some((name, truth)) => (" class=\"fault\"", format!("<br><b>{}</b>: {}", escape(name), escape(truth))),
+        Some((name, truth)) => (
+            " class=\"fault\"",
+            format!("<br><b>{}</b>: {}", escape(name), escape(truth)),
+        ),
         None => ("", String::new()),
     };
     format!(

@@ -14,7 +14,11 @@ pub(super) fn render(report: &Report) -> String {
 
     // The file of a killed command must not look like a pass.
     let unfinished = (!report.is_finished).then(|| "did not finish".to_owned());
-    let errors = [("remaining runs", unfinished), ("coverage", report.shortfall()), ("unsettled runs", report.doubt())];
+    let errors = [
+        ("remaining runs", unfinished),
+        ("coverage", report.shortfall()),
+        ("unsettled runs", report.doubt()),
+    ];
     for (name, why) in errors {
         let Some(why) = why else { continue };
         let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
@@ -22,7 +26,10 @@ pub(super) fn render(report: &Report) -> String {
         suite.add_test_case(case(name, status));
     }
 
-    quick_junit::Report::unnamed().add_test_suite(suite).to_string().expect("writing to memory does not fail")
+    quick_junit::Report::unnamed()
+        .add_test_suite(suite)
+        .to_string()
+        .expect("writing to memory does not fail")
 }
 
 fn case(name: &str, status: TestCaseStatus) -> TestCase {
@@ -38,12 +45,19 @@ fn case_of(run: &Run, seconds: f64) -> TestCase {
         (None, None) => (TestCaseStatus::success(), None),
     };
     if let Some(why) = why {
-        status.set_message(without_controls(&why)).set_description(without_controls(&run.cause.join("\n")));
+        status
+            .set_message(without_controls(&why))
+            .set_description(without_controls(&run.cause.join("\n")));
     }
 
-    let warnings: String = run.warnings.iter().map(|warning| format!("warning: {warning}\n")).collect();
+    let warnings: String = run
+        .warnings
+        .iter()
+        .map(|warning| format!("warning: {warning}\n"))
+        .collect();
     let mut case = case(&run.name, status);
-    case.set_time(duration(seconds)).set_system_out(without_controls(&(warnings + &run.output)));
+    case.set_time(duration(seconds))
+        .set_system_out(without_controls(&(warnings + &run.output)));
     case
 }
 
@@ -58,8 +72,11 @@ fn decisive_runs(report: &Report) -> Vec<(&Run, f64)> {
     let mut decisive: Vec<(&Run, f64)> = Vec::new();
     let mut indexes = BTreeMap::new();
     for run in &report.runs {
-        let index =
-            if run.check.is_some() { *indexes.entry(&run.name).or_insert(decisive.len()) } else { decisive.len() };
+        let index = if run.check.is_some() {
+            *indexes.entry(&run.name).or_insert(decisive.len())
+        } else {
+            decisive.len()
+        };
         if index == decisive.len() {
             decisive.push((run, 0.0));
         }
@@ -78,7 +95,12 @@ fn coverage(report: &Report) -> Vec<Property> {
     if planned == 0 {
         return Vec::new();
     }
-    let values =
-        [("faults_tried", tried), ("faults_planned", planned), ("coverage_percent", report.coverage.percent())];
-    values.map(|(name, value)| Property::new(name, value.to_string())).into()
+    let values = [
+        ("faults_tried", tried),
+        ("faults_planned", planned),
+        ("coverage_percent", report.coverage.percent()),
+    ];
+    values
+        .map(|(name, value)| Property::new(name, value.to_string()))
+        .into()
 }

@@ -72,7 +72,11 @@ pub fn merge(args: &MergeArgs) -> anyhow::Result<()> {
         }
     }
     conclusion.iter().for_each(say);
-    say(format_args!("{}\nreport: {}", report.summary(), report.path(&args.directory, "html").display()));
+    say(format_args!(
+        "{}\nreport: {}",
+        report.summary(),
+        report.path(&args.directory, "html").display()
+    ));
     ensure!(
         incomplete.is_empty(),
         "these shards are missing or did not finish: {}; run them again",
@@ -113,7 +117,12 @@ fn shard_files(directory: &Path, descends: bool) -> anyhow::Result<Vec<PathBuf>>
 /// One report of all runs, and the shards that are missing or unfinished.
 fn join(mut reports: Vec<Report>) -> anyhow::Result<(Report, Vec<String>)> {
     reports.sort_by_key(|report| report.shard.map(|shard| shard.index));
-    let Some(Report { command, shard: Some(first), .. }) = reports.first().cloned() else {
+    let Some(Report {
+        command,
+        shard: Some(first),
+        ..
+    }) = reports.first().cloned()
+    else {
         bail!("it has no shard reports; pass the directory of `--shard I/N --report DIR`");
     };
     let (mut merged, mut finished, mut previous) = (Report::new(command, None), Vec::new(), None);
@@ -122,7 +131,10 @@ fn join(mut reports: Vec<Report>) -> anyhow::Result<(Report, Vec<String>)> {
         let Some(shard) = report.shard.filter(|shard| is_sibling(shard.count)) else {
             bail!("its reports come from different commands or shard counts; remove the old ones");
         };
-        ensure!(previous.replace(shard) != Some(shard), "shard {shard} is there twice; remove one");
+        ensure!(
+            previous.replace(shard) != Some(shard),
+            "shard {shard} is there twice; remove one"
+        );
         finished.extend(report.is_finished.then_some(shard.index));
         merged.min_coverage = merged.min_coverage.max(report.min_coverage);
         merged.fixed.extend(report.fixed);
@@ -147,8 +159,16 @@ mod tests {
     use crate::report::Run;
 
     fn shard(text: &str, failure: Option<&str>) -> Report {
-        let run = Run { name: text.to_owned(), failure: failure.map(str::to_owned), ..Run::default() };
-        Report { is_finished: true, runs: vec![run], ..Report::new("sundog test".into(), text.parse().ok()) }
+        let run = Run {
+            name: text.to_owned(),
+            failure: failure.map(str::to_owned),
+            ..Run::default()
+        };
+        Report {
+            is_finished: true,
+            runs: vec![run],
+            ..Report::new("sundog test".into(), text.parse().ok())
+        }
     }
 
     #[test]
@@ -157,20 +177,52 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let after = |report: Report, folder: &str| {
             report.write(&directory.path().join(folder)).expect("written");
-            merge(&MergeArgs { directory: directory.path().to_owned(), acceptance: AcceptArgs::default() })
-                .err()
-                .map(|error| format!("{error:#}"))
+            merge(&MergeArgs {
+                directory: directory.path().to_owned(),
+                acceptance: AcceptArgs::default(),
+            })
+            .err()
+            .map(|error| format!("{error:#}"))
         };
         let refuses =
             |error: Option<String>, why: &str| assert!(error.as_ref().is_some_and(|e| e.contains(why)), "{error:?}");
-        refuses(after(Report { shard: None, ..shard("1/2", None) }, ""), "no shard reports");
+        refuses(
+            after(
+                Report {
+                    shard: None,
+                    ..shard("1/2", None)
+                },
+                "",
+            ),
+            "no shard reports",
+        );
         refuses(after(shard("2/2", None), "artifact"), "did not finish: 1/2");
-        refuses(after(Report { is_finished: false, ..shard("1/2", None) }, ""), "did not finish: 1/2");
+        refuses(
+            after(
+                Report {
+                    is_finished: false,
+                    ..shard("1/2", None)
+                },
+                "",
+            ),
+            "did not finish: 1/2",
+        );
         refuses(after(shard("1/2", Some("exit code 1")), ""), "some runs failed");
-        refuses(after(Report { command: "other".into(), ..shard("1/2", None) }, ""), "different commands");
+        refuses(
+            after(
+                Report {
+                    command: "other".into(),
+                    ..shard("1/2", None)
+                },
+                "",
+            ),
+            "different commands",
+        );
         assert_eq!(after(shard("1/2", None), ""), None);
         assert!(
-            std::fs::read_to_string(directory.path().join("report.xml")).expect("written").contains(r#"tests="2""#)
+            std::fs::read_to_string(directory.path().join("report.xml"))
+                .expect("written")
+                .contains(r#"tests="2""#)
         );
         refuses(after(shard("2/2", None), "copy"), "there twice");
     }

@@ -97,7 +97,11 @@ impl Run {
             failure: trial.failure.clone(),
             cause,
             warnings: trial.warnings.iter().map(ToString::to_string).collect(),
-            output: if trial.failure.is_some() { trial.output.clone() } else { String::new() },
+            output: if trial.failure.is_some() {
+                trial.output.clone()
+            } else {
+                String::new()
+            },
             timeline: timeline(&trial.record),
             check: None,
         }
@@ -114,9 +118,16 @@ fn timeline(record: &Record) -> Vec<Row> {
     const LOOP_LENGTH: usize = 3;
     let mut rows: Vec<Row> = Vec::new();
     for event in &record.events {
-        let fault = event.fault.as_ref().map(|fault| (fault.to_string(), truth(record, event, fault)));
+        let fault = event
+            .fault
+            .as_ref()
+            .map(|fault| (fault.to_string(), truth(record, event, fault)));
         let (ended_ms, response) = (event.ended.micros / 1_000, event.response.clone());
-        let mut recent = rows.iter_mut().rev().take(LOOP_LENGTH).take_while(|row| row.fault.is_none());
+        let mut recent = rows
+            .iter_mut()
+            .rev()
+            .take(LOOP_LENGTH)
+            .take_while(|row| row.fault.is_none());
         let same =
             recent.find(|row| row.method == event.method && row.subject == event.subject && row.node == event.node);
         if let Some(row) = same.filter(|_| fault.is_none()) {
@@ -125,14 +136,28 @@ fn timeline(record: &Record) -> Vec<Row> {
         }
         let (began_ms, slot, node) = (event.began.micros / 1_000, event.began.slot, event.node);
         let (method, subject) = (event.method.clone(), event.subject.clone());
-        rows.push(Row { began_ms, ended_ms, slot, method, subject, times: 1, node, response, fault });
+        rows.push(Row {
+            began_ms,
+            ended_ms,
+            slot,
+            method,
+            subject,
+            times: 1,
+            node,
+            response,
+            fault,
+        });
     }
     rows.split_off(rows.len().saturating_sub(ROWS_MAX))
 }
 
 impl Report {
     pub(crate) fn new(command: String, shard: Option<Shard>) -> Self {
-        Self { command, shard, ..Self::default() }
+        Self {
+            command,
+            shard,
+            ..Self::default()
+        }
     }
 
     pub(crate) fn add(&mut self, mut run: Run) {
@@ -160,9 +185,16 @@ impl Report {
 
     /// The coverage, the accepted findings, the notes and the findings, between blank lines.
     pub(crate) fn conclusion(&self) -> Vec<String> {
-        let accepted = acceptance::excused_lines(self).into_iter().chain(self.fixed.iter().cloned()).collect();
+        let accepted = acceptance::excused_lines(self)
+            .into_iter()
+            .chain(self.fixed.iter().cloned())
+            .collect();
         let lines = [self.coverage.lines(), accepted, self.findings.lines()].concat();
-        if lines.is_empty() { lines } else { [vec![String::new()], lines, vec![String::new()]].concat() }
+        if lines.is_empty() {
+            lines
+        } else {
+            [vec![String::new()], lines, vec![String::new()]].concat()
+        }
     }
 
     fn checks(&self) -> impl Iterator<Item = &Check> {
@@ -174,8 +206,16 @@ impl Report {
         if self.checks().any(|check| check.is_finding) {
             return None;
         }
-        let open = Vec::from_iter(self.runs.iter().filter(|run| run.check.as_ref().is_some_and(Check::is_open)));
-        let repeat = open.first()?.cause.iter().rfind(|line| matches!(Line::from(line.to_string()), Line::Repeat(_)));
+        let open = Vec::from_iter(
+            self.runs
+                .iter()
+                .filter(|run| run.check.as_ref().is_some_and(Check::is_open)),
+        );
+        let repeat = open
+            .first()?
+            .cause
+            .iter()
+            .rfind(|line| matches!(Line::from(line.to_string()), Line::Repeat(_)));
         Some(format!(
             "{} looked like a bug, and no rerun confirmed or refuted that; raise --budget, or settle {} alone:\n  {}",
             counted(open.len(), "run"),
@@ -188,7 +228,9 @@ impl Report {
     pub(crate) fn shortfall(&self) -> Option<String> {
         let percent = self.coverage.percent();
         let least = self.min_coverage.filter(|least| percent < usize::from(*least))?;
-        Some(format!("the coverage of {percent}% is below --min-coverage {least}; raise --budget, or use --shard"))
+        Some(format!(
+            "the coverage of {percent}% is below --min-coverage {least}; raise --budget, or use --shard"
+        ))
     }
 
     pub(crate) fn summary(&self) -> String {
@@ -300,7 +342,10 @@ mod tests {
     fn junit_counts_failures_and_an_unfinished_report() {
         let mut report = Report::new("sundog test".into(), None);
         report.add(Run::default());
-        report.add(Run { failure: Some("exit code 1".into()), ..Run::default() });
+        report.add(Run {
+            failure: Some("exit code 1".into()),
+            ..Run::default()
+        });
         assert!(junit::render(&report).contains(r#"tests="3" skipped="0" errors="1" failures="1""#));
         report.is_finished = true;
         assert!(junit::render(&report).contains(r#"tests="2" skipped="0" errors="0" failures="1""#));
@@ -308,7 +353,11 @@ mod tests {
 
     #[test]
     fn a_thin_search_shows_in_the_last_line_and_can_fail_the_junit_report() {
-        let mut report = Report { is_finished: true, min_coverage: Some(50), ..Report::new(String::new(), None) };
+        let mut report = Report {
+            is_finished: true,
+            min_coverage: Some(50),
+            ..Report::new(String::new(), None)
+        };
         let site = report.coverage.at(&coverage::Site::default());
         site.note_tried("drop");
         site.note_not_reached("stale");
@@ -322,7 +371,13 @@ mod tests {
     #[test]
     fn polls_share_a_row_and_timelines_are_bounded() {
         let mut record = record(&vec![asked("a"); 2 * ROWS_MAX], &[]);
-        assert_eq!(timeline(&record).iter().map(|row| row.times as usize).collect::<Vec<_>>(), [2 * ROWS_MAX]);
+        assert_eq!(
+            timeline(&record)
+                .iter()
+                .map(|row| row.times as usize)
+                .collect::<Vec<_>>(),
+            [2 * ROWS_MAX]
+        );
         for (number, event) in record.events.iter_mut().enumerate() {
             event.method = number.to_string();
         }
@@ -331,7 +386,11 @@ mod tests {
         let mut report = Report::new(String::new(), None);
         for (failure, kept) in [(None, CLEAN_TIMELINES_MAX), (Some(String::new()), TIMELINES_MAX)] {
             for _ in 0..=TIMELINES_MAX {
-                report.add(Run { failure: failure.clone(), timeline: vec![Row::default()], ..Run::default() });
+                report.add(Run {
+                    failure: failure.clone(),
+                    timeline: vec![Row::default()],
+                    ..Run::default()
+                });
             }
             assert_eq!(report.runs.iter().filter(|run| !run.timeline.is_empty()).count(), kept);
         }

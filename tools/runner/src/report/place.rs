@@ -12,8 +12,9 @@ const SOURCE_BYTES_MAX: u64 = 32 << 20;
 const CODE_CHARS_MAX: usize = 160;
 const CALLER_SEPARATOR: &str = ": ";
 /// A line that starts with one of these opens a block, but no function.
-const KEYWORDS: [&str; 11] =
-    ["if", "elif", "else", "for", "while", "with", "switch", "catch", "except", "class", "return"];
+const KEYWORDS: [&str; 11] = [
+    "if", "elif", "else", "for", "while", "with", "switch", "catch", "except", "class", "return",
+];
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Place {
@@ -35,46 +36,78 @@ impl Place {
     /// Without its source, a site is known only by its line's number.
     pub(crate) fn within(site: &Site, source: &str) -> Self {
         let (file, number) = file_and_line(site);
-        let place = Self { file: file.to_owned(), method: site.method.clone(), ..Self::default() };
+        let place = Self {
+            file: file.to_owned(),
+            method: site.method.clone(),
+            ..Self::default()
+        };
         let lines = Vec::from_iter(source.lines());
         let Some(index) = number.checked_sub(1).filter(|index| *index < lines.len()) else {
-            return Self { code: format!("line {number}"), ..place };
+            return Self {
+                code: format!("line {number}"),
+                ..place
+            };
         };
 
-        let place = Self { function: function_around(&lines, index), code: code_at(&lines, index), ..place };
-        Self { twins_before: place.count_in(&lines[..index]), ..place }
+        let place = Self {
+            function: function_around(&lines, index),
+            code: code_at(&lines, index),
+            ..place
+        };
+        Self {
+            twins_before: place.count_in(&lines[..index]),
+            ..place
+        }
     }
 
     /// Whether its file no longer has this line. That cannot be known of a place that never had a source.
     pub(crate) fn is_gone(&self) -> bool {
-        let had_source = self.code.strip_prefix("line ").is_none_or(|number| number.parse::<usize>().is_err());
+        let had_source = self
+            .code
+            .strip_prefix("line ")
+            .is_none_or(|number| number.parse::<usize>().is_err());
         had_source && self.count_in(&Vec::from_iter(read_source(&self.file).lines())) <= self.twins_before
     }
 
     fn count_in(&self, lines: &[&str]) -> usize {
         let equal = (0..lines.len()).filter(|index| code_at(lines, *index) == self.code);
-        equal.filter(|index| function_around(lines, *index) == self.function).count()
+        equal
+            .filter(|index| function_around(lines, *index) == self.function)
+            .count()
     }
 }
 
 /// Names the functions that have these lines, such as `src/tips.js: tip`. A line outside any goes by its code.
 pub(crate) fn caller_names<'a>(lines: impl IntoIterator<Item = &'a str>) -> BTreeSet<String> {
     let name = |line: &str| {
-        let Place { file, function, code, .. } = Place::of(&Site { line: line.to_owned(), method: String::new() });
-        format!("{file}{CALLER_SEPARATOR}{}", if function.is_empty() { code } else { function })
+        let Place {
+            file, function, code, ..
+        } = Place::of(&Site {
+            line: line.to_owned(),
+            method: String::new(),
+        });
+        format!(
+            "{file}{CALLER_SEPARATOR}{}",
+            if function.is_empty() { code } else { function }
+        )
     };
     lines.into_iter().map(name).collect()
 }
 
 /// Whether a caller's file no longer has its name.
 pub(super) fn is_caller_gone(caller: &str) -> bool {
-    let Some((file, name)) = caller.split_once(CALLER_SEPARATOR) else { return false };
+    let Some((file, name)) = caller.split_once(CALLER_SEPARATOR) else {
+        return false;
+    };
     !name.starts_with("line ") && !read_source(file).contains(name.split(" … ").next().unwrap_or(name))
 }
 
 /// The number is 0 if the site has none.
 pub(super) fn file_and_line(site: &Site) -> (&str, usize) {
-    let parts = site.line.rsplit_once(':').and_then(|(file, number)| Some((file, number.parse().ok()?)));
+    let parts = site
+        .line
+        .rsplit_once(':')
+        .and_then(|(file, number)| Some((file, number.parse().ok()?)));
     parts.unwrap_or((&site.line, 0))
 }
 
@@ -92,8 +125,13 @@ fn code_at(lines: &[&str], index: usize) -> String {
     if !line.trim_start().starts_with([')', '}', ']', '.']) {
         return code_of(line);
     }
-    let start = lines[..index].iter().rfind(|above| indentation(above) <= indentation(line) && may_open(above));
-    start.map_or_else(|| code_of(line), |start| format!("{} … {}", code_of(start), code_of(line)))
+    let start = lines[..index]
+        .iter()
+        .rfind(|above| indentation(above) <= indentation(line) && may_open(above));
+    start.map_or_else(
+        || code_of(line),
+        |start| format!("{} … {}", code_of(start), code_of(line)),
+    )
 }
 
 fn indentation(line: &str) -> usize {
@@ -114,11 +152,15 @@ fn function_around(lines: &[&str], index: usize) -> String {
         }
         depth = indentation(line);
 
-        let Some((head, _)) = line.split_once('(') else { continue };
+        let Some((head, _)) = line.split_once('(') else {
+            continue;
+        };
         let head = head.split(['<', ':']).next().unwrap_or(head);
         let mut words = head.split(|letter: char| !letter.is_alphanumeric() && !"_$".contains(letter));
         if !words.clone().any(|word| KEYWORDS.contains(&word)) {
-            function = words.rfind(|word| !["", "async", "function"].contains(word)).unwrap_or(function);
+            function = words
+                .rfind(|word| !["", "async", "function"].contains(word))
+                .unwrap_or(function);
         }
     }
     code_of(function)

@@ -11,8 +11,14 @@ use sundog_gateway::{fault::Kind, plan::Plan, scope::Scope};
 /// The most experiments in one run. The search learns nothing from any of them until the run has ended.
 pub(super) const EXPERIMENTS_MAX: usize = 16;
 /// The faults that can outlast their test.
-const LASTING: [Kind; 6] =
-    [Kind::Silence, Kind::Disconnect, Kind::Congestion, Kind::Fork, Kind::Skip, Kind::UnrootedTable];
+const LASTING: [Kind; 6] = [
+    Kind::Silence,
+    Kind::Disconnect,
+    Kind::Congestion,
+    Kind::Fork,
+    Kind::Skip,
+    Kind::UnrootedTable,
+];
 
 /// How much longer than in the calm run a test may take before it has hung. These exceed the longest confirmation
 /// timeouts of web3.js and solana-py.
@@ -33,7 +39,10 @@ impl Batch {
     pub(crate) fn pack(queue: &mut Queue, suite: &Suite<'_>, may_be_costly: bool) -> Option<Self> {
         let first =
             queue.take(|next| (may_be_costly || !next.is_costly()) && suite.has_time_for(suite.least_time(next)))?;
-        let mut batch = Self { speed: suite.speed_for(&first), experiments: vec![first] };
+        let mut batch = Self {
+            speed: suite.speed_for(&first),
+            experiments: vec![first],
+        };
         while batch.experiments.len() < EXPERIMENTS_MAX
             && let Some(next) = queue.take(|experiment| batch.admits(experiment, suite))
         {
@@ -65,16 +74,30 @@ impl Batch {
         };
         suits_speed
             && !adds_node
-            && !self.experiments.iter().any(|member| endangers(member, next) || endangers(next, member))
+            && !self
+                .experiments
+                .iter()
+                .any(|member| endangers(member, next) || endangers(next, member))
     }
 
     /// The run that carries out these experiments.
     pub(crate) fn setup(&self, suite: &Suite<'_>, trials: &Trials<'_>) -> Setup {
-        let patience = if suite.calm.results.runner.as_deref() == Some("pytest") { PYTHON_PATIENCE } else { PATIENCE };
-        let slowdown = if self.experiments[0].needs_mainnet_pace() { MAINNET_SLOWDOWN_MAX } else { 1 };
+        let patience = if suite.calm.results.runner.as_deref() == Some("pytest") {
+            PYTHON_PATIENCE
+        } else {
+            PATIENCE
+        };
+        let slowdown = if self.experiments[0].needs_mainnet_pace() {
+            MAINNET_SLOWDOWN_MAX
+        } else {
+            1
+        };
         let mut ids = BTreeSet::new();
         let mut watched = Vec::new();
-        for Experiment { test, after, faults, .. } in &self.experiments {
+        for Experiment {
+            test, after, faults, ..
+        } in &self.experiments
+        {
             ids.extend(after.iter().chain([test]).map(String::as_str));
             ids.extend(suite.dependencies.needed_by(test));
 
@@ -84,7 +107,13 @@ impl Batch {
         }
 
         let plan = self.plan().with_fee_history(suite.calm.record.reads_fees());
-        Setup { plan, selection: suite.select(&ids), watched, deadline: suite.deadline, speed: self.speed }
+        Setup {
+            plan,
+            selection: suite.select(&ids),
+            watched,
+            deadline: suite.deadline,
+            speed: self.speed,
+        }
     }
 
     pub(crate) fn plan(&self) -> Plan {
@@ -100,7 +129,10 @@ impl Batch {
         }
 
         // Each length of a lag would take a node.
-        let lags = faults.iter().filter(|fault| fault.kind == Kind::Stale).map(|fault| fault.length);
+        let lags = faults
+            .iter()
+            .filter(|fault| fault.kind == Kind::Stale)
+            .map(|fault| fault.length);
         let longest = lags.max().unwrap_or_default();
         for fault in faults.iter_mut().filter(|fault| fault.kind == Kind::Stale) {
             fault.length = longest;
@@ -111,14 +143,20 @@ impl Batch {
     /// Whether another test's fault may explain how this experiment went.
     pub(crate) fn has_disturbed(&self, experiment: &Experiment, trial: &Trial, suite: &Suite<'_>) -> bool {
         let went_as_usual = |id: &str| trial.has_passed(id) && have_same_effects(suite.calm, trial, id);
-        let mut suspects = self.experiments.iter().filter(|other| may_disturb(other, experiment, &suite.dependencies));
+        let mut suspects = self
+            .experiments
+            .iter()
+            .filter(|other| may_disturb(other, experiment, &suite.dependencies));
         suspects.any(|other| !went_as_usual(&other.test))
     }
 }
 
 fn may_disturb(earlier: &Experiment, later: &Experiment, dependencies: &Dependencies<'_>) -> bool {
     if earlier.has_any(&LASTING) {
-        dependencies.earlier(&later.test).iter().any(|test| test.id == earlier.test)
+        dependencies
+            .earlier(&later.test)
+            .iter()
+            .any(|test| test.id == earlier.test)
     } else {
         dependencies.needed_by(&later.test).contains(earlier.test.as_str())
     }

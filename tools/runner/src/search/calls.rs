@@ -22,20 +22,29 @@ impl<'a> Call<'a> {
         let mut tests: BTreeMap<&str, Vec<Self>> = BTreeMap::new();
         let (mut indexes, mut signatures) = (BTreeMap::new(), BTreeSet::new());
         for event in &trial.record.events {
-            let Some(origin) = event.origin.as_deref() else { continue };
+            let Some(origin) = event.origin.as_deref() else {
+                continue;
+            };
             let Some(test) = origin.product_test() else { continue };
 
             let calls = tests.entry(test).or_default();
             let index = *indexes.entry((test, &origin.call)).or_insert(calls.len());
             if index == calls.len() {
                 let result = origin.call.as_ref().and_then(|id| trial.results.calls.get(id));
-                calls.push(Self { result, ..Self::default() });
+                calls.push(Self {
+                    result,
+                    ..Self::default()
+                });
             }
 
             calls[index].requests.push(event);
             calls[index].faulted.extend(event.fault.is_some().then_some(event));
             if let Some(transaction) = event.transaction()
-                && trial.record.landed.get(&transaction.signature).is_some_and(|landing| landing.succeeded)
+                && trial
+                    .record
+                    .landed
+                    .get(&transaction.signature)
+                    .is_some_and(|landing| landing.succeeded)
                 && !event.contents.is_only_tip()
                 && signatures.insert(&transaction.signature)
             {
@@ -63,7 +72,10 @@ impl<'a> Call<'a> {
     }
 
     pub(crate) fn last_send(&self) -> Option<&'a Event> {
-        self.requests.iter().copied().rfind(|event| event.transaction().is_some() && !event.contents.is_only_tip())
+        self.requests
+            .iter()
+            .copied()
+            .rfind(|event| event.transaction().is_some() && !event.contents.is_only_tip())
     }
 
     /// Whether it looked at the chain after sending.
@@ -91,7 +103,10 @@ impl<'a> Tally<'a> {
         let mut tallies: BTreeMap<&str, Self> = BTreeMap::new();
         let mut earlier: BTreeMap<u64, &Event> = BTreeMap::new();
         for send in calls.into_iter().flat_map(|call| &call.landed) {
-            for Effect { name, data, accounts, .. } in &send.contents.effects {
+            for Effect {
+                name, data, accounts, ..
+            } in &send.contents.effects
+            {
                 let tally = tallies.entry(name).or_default();
                 tally.count += 1;
                 // A retry may have a new timestamp in its data, or a new reference among its accounts.
@@ -111,7 +126,11 @@ impl<'a> Tally<'a> {
 pub(crate) fn have_same_effects(first: &Trial, second: &Trial, test: &str) -> bool {
     let [first, second] = [first, second].map(|trial| {
         let calls = Call::by_test(trial).remove(test).unwrap_or_default();
-        Vec::from_iter(Tally::by_name(&calls).into_iter().map(|(name, tally)| (name, tally.count)))
+        Vec::from_iter(
+            Tally::by_name(&calls)
+                .into_iter()
+                .map(|(name, tally)| (name, tally.count)),
+        )
     });
     first == second
 }

@@ -7,8 +7,11 @@ use crate::attach::results::CallResult;
 use std::collections::BTreeSet;
 
 /// The stock clients' errors that name a transaction, and state that it has not landed and never will.
-const DENIALS: [&str; 3] =
-    ["TransactionExpiredBlockheightExceededError", "TransactionExpiredNonceInvalidError", "SendTransactionError"];
+const DENIALS: [&str; 3] = [
+    "TransactionExpiredBlockheightExceededError",
+    "TransactionExpiredNonceInvalidError",
+    "SendTransactionError",
+];
 
 /// The names of fields whose label is the outcome.
 const STATUS_WORDS: &str = "status state outcome result stage phase estado statut stato zustand";
@@ -105,7 +108,9 @@ fn changed_paths<'a>(result: &'a CallResult, calm: &'a CallResult) -> BTreeSet<&
 
 /// Whether only a second calm run can tell if one of its labels is random.
 pub(super) fn has_unknown_label(calm: &CallResult) -> bool {
-    calm.shape.iter().any(|(path, token)| is_label(token) && !states_outcome(path) && !is_bookkeeping(path))
+    calm.shape
+        .iter()
+        .any(|(path, token)| is_label(token) && !states_outcome(path) && !is_bookkeeping(path))
 }
 
 /// Marks the labels and flags that differ in another calm run, so that no verdict rests on them.
@@ -159,19 +164,35 @@ pub(super) fn affirmation(result: &CallResult) -> Option<Affirmation> {
             _ => return None,
         };
         let is_done = is_about_payment(path) && !is_bookkeeping(path) && has_word(said, DONE_WORDS);
-        is_done.then(|| if has_word(said, GENERIC_WORDS) { Affirmation::Success } else { Affirmation::Landed })
+        is_done.then(|| {
+            if has_word(said, GENERIC_WORDS) {
+                Affirmation::Success
+            } else {
+                Affirmation::Landed
+            }
+        })
     };
     result.shape.iter().filter_map(of_field).max()
 }
 
 /// The words of a failure whose caller has the signature, unless it leaves the outcome open.
 pub(super) fn worded_denial(result: &CallResult, error: &str) -> Option<String> {
-    let labels = Vec::from_iter(result.shape.iter().filter(|(path, token)| is_label(token) && !is_bookkeeping(path)));
+    let labels = Vec::from_iter(
+        result
+            .shape
+            .iter()
+            .filter(|(path, token)| is_label(token) && !is_bookkeeping(path)),
+    );
     let is_open_label = |token| has_word(token, OPEN_WORDS) && !has_word(token, "not never no");
     let sentence = format!(" {} ", words(error).join(" "));
-    let is_open = result.shape.iter().any(|(path, token)| token == "true" && has_word(name(path), OPEN_WORDS))
+    let is_open = result
+        .shape
+        .iter()
+        .any(|(path, token)| token == "true" && has_word(name(path), OPEN_WORDS))
         || labels.iter().any(|(_, token)| is_open_label(token))
-        || OPEN_PHRASES.split(", ").any(|phrase| sentence.contains(&format!(" {phrase} ")));
+        || OPEN_PHRASES
+            .split(", ")
+            .any(|phrase| sentence.contains(&format!(" {phrase} ")));
 
     // A dependency's own error is about its request. Those that deny a transaction have their own types.
     if is_open || result.is_passed_on {
@@ -223,19 +244,27 @@ fn name(path: &str) -> &str {
 }
 
 fn states_outcome(path: &str) -> bool {
-    [STATUS_WORDS, DONE_WORDS, OPEN_WORDS, FAILURE_WORDS].iter().any(|known| has_word(name(path), known))
+    [STATUS_WORDS, DONE_WORDS, OPEN_WORDS, FAILURE_WORDS]
+        .iter()
+        .any(|known| has_word(name(path), known))
 }
 
 fn is_about_payment(path: &str) -> bool {
-    words(name(path)).iter().all(|word| states_outcome(word) || has_word(word, SUBJECT_WORDS))
+    words(name(path))
+        .iter()
+        .all(|word| states_outcome(word) || has_word(word, SUBJECT_WORDS))
 }
 
 fn is_bookkeeping(path: &str) -> bool {
-    words(name(path)).last().is_some_and(|last| has_word(last, BOOKKEEPING_WORDS))
+    words(name(path))
+        .last()
+        .is_some_and(|last| has_word(last, BOOKKEEPING_WORDS))
 }
 
 fn has_word(text: &str, known: &str) -> bool {
-    words(text).iter().any(|word| known.split(' ').any(|candidate| candidate == word))
+    words(text)
+        .iter()
+        .any(|word| known.split(' ').any(|candidate| candidate == word))
 }
 
 /// The words of a sentence, or of a name in camel or snake case, in lowercase.

@@ -18,7 +18,9 @@ impl<'a> Dependencies<'a> {
         let mut writers: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
         let mut last_writers: BTreeMap<&String, &str> = BTreeMap::new();
         for (event, fact) in calm.record.facts() {
-            let Some(test) = event.origin.as_ref().and_then(|origin| origin.test.as_deref()) else { continue };
+            let Some(test) = event.origin.as_ref().and_then(|origin| origin.test.as_deref()) else {
+                continue;
+            };
             let used = match fact {
                 Fact::Read { address, .. } => std::slice::from_ref(address),
                 Fact::Sent { transaction, .. } => &transaction.writes,
@@ -26,11 +28,18 @@ impl<'a> Dependencies<'a> {
             };
 
             let earlier = used.iter().filter_map(|address| last_writers.get(address).copied());
-            writers.entry(test).or_default().extend(earlier.filter(|writer| *writer != test));
+            writers
+                .entry(test)
+                .or_default()
+                .extend(earlier.filter(|writer| *writer != test));
             // Sharing a fee payer does not tie tests together.
             last_writers.extend(used.iter().skip(1).map(|address| (address, test)));
         }
-        Self { tests: &calm.results.tests, writers, entangled: BTreeSet::new() }
+        Self {
+            tests: &calm.results.tests,
+            writers,
+            entangled: BTreeSet::new(),
+        }
     }
 
     pub(crate) fn entangle(&mut self, test: &str) {

@@ -76,7 +76,8 @@ impl Experiment {
             if fits(self) {
                 return true;
             }
-            self.alternatives.push((std::mem::take(&mut self.test), std::mem::take(&mut self.faults)));
+            self.alternatives
+                .push((std::mem::take(&mut self.test), std::mem::take(&mut self.faults)));
             (self.test, self.faults) = self.alternatives.remove(0);
         }
         false
@@ -89,21 +90,30 @@ impl Experiment {
             return None;
         }
 
-        let mut longer = Self { alternatives: Vec::new(), ..self.clone() };
+        let mut longer = Self {
+            alternatives: Vec::new(),
+            ..self.clone()
+        };
         longer.faults.last_mut().filter(|lag| lag.length < LAG_MAX)?.length = LAG_MAX;
         Some(longer)
     }
 
     /// Whether the app really experienced every fault. Only then does a run without a finding count as coverage.
     pub(crate) fn was_met(&self, record: &Record) -> bool {
-        let met = record.events.iter().filter(|event| record.has_met(event) && !self.has_failed_to_hide(event));
+        let met = record
+            .events
+            .iter()
+            .filter(|event| record.has_met(event) && !self.has_failed_to_hide(event));
         met.count() >= self.faults.len()
     }
 
     /// Whether a lag was meant to hide the product's write from this read, and did not.
     const fn has_failed_to_hide(&self, read: &Event) -> bool {
         read.lag_hid_nothing
-            && matches!(self.priority, Priority::OwnWrite | Priority::FalseEvidence | Priority::ReadAfterWrite)
+            && matches!(
+                self.priority,
+                Priority::OwnWrite | Priority::FalseEvidence | Priority::ReadAfterWrite
+            )
     }
 
     pub(crate) fn has_any(&self, kinds: &[Kind]) -> bool {
@@ -137,8 +147,13 @@ impl Experiment {
 
     /// The names of its faults.
     pub(crate) fn label(&self) -> String {
-        let name =
-            |fault: &Fault| format!("{}{}", fault.kind.name(), if fault.member.is_some() { "/member" } else { "" });
+        let name = |fault: &Fault| {
+            format!(
+                "{}{}",
+                fault.kind.name(),
+                if fault.member.is_some() { "/member" } else { "" }
+            )
+        };
         self.faults.iter().map(name).collect::<Vec<_>>().join("+")
     }
 }
@@ -153,7 +168,11 @@ mod tests {
     fn a_lag_that_aims_at_a_write_counts_only_if_it_hid_something() {
         let mut record = record(&[read(1, Confirmed)], &[]);
         let fault: Fault = "stale-24@getBalance:1.1".parse().expect("a fault");
-        let of = |priority| Experiment { priority, faults: vec![fault.clone()], ..Experiment::default() };
+        let of = |priority| Experiment {
+            priority,
+            faults: vec![fault.clone()],
+            ..Experiment::default()
+        };
         let met = |record: &Record| [Priority::OwnWrite, Priority::Transport].map(|aim| of(aim).was_met(record));
         assert_eq!(met(&record), [false, false]);
 

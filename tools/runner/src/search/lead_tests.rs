@@ -47,7 +47,10 @@ fn a_lead_that_does_not_repeat_or_gets_no_time_is_only_a_note() {
 
 #[test]
 fn a_rerun_that_misses_the_fault_never_acquits_and_leaves_it_untried() {
-    let elsewhere = Site { line: "other.js:1".to_owned(), ..Site::default() };
+    let elsewhere = Site {
+        line: "other.js:1".to_owned(),
+        ..Site::default()
+    };
     for hit in [None, Some(&elsewhere)] {
         let (mut leads, mut report) = (Leads::default(), report());
         leads.add(lead(PAYS, PAYS_TWICE));
@@ -60,7 +63,10 @@ fn a_rerun_that_misses_the_fault_never_acquits_and_leaves_it_untried() {
                 reruns.push(is_idle);
             }
         }
-        assert_eq!((reruns, report.findings.counts()), (vec![false, false, true, true], (0, 0)));
+        assert_eq!(
+            (reruns, report.findings.counts()),
+            (vec![false, false, true, true], (0, 0))
+        );
 
         leads.close(&mut report);
         assert!(report.findings.lines()[1].contains("`paid twice`, but no rerun reached its fault"));
@@ -74,11 +80,19 @@ fn report_of(runs: &[(&str, &str)], is_confirmed: bool, is_accepted: bool) -> Re
     let args: TestArgs = parse(["--", "test"]).expect("valid");
     let (calm, mut logbook) = (run(PAYS), Logbook::open(&args).expect("no files"));
     let site = Site::of(&calm.record.events[0]);
-    logbook.accepted.entries.extend(is_accepted.then(|| Entry::new(FalseFailure, "gateway-timeout", Place::of(&site))));
+    logbook
+        .accepted
+        .entries
+        .extend(is_accepted.then(|| Entry::new(FalseFailure, "gateway-timeout", Place::of(&site))));
 
     for (fault, steps) in runs {
         let faults = vec![format!("{fault}@sendTransaction:1").parse().expect("a fault")];
-        let experiment = Experiment { test: "t0".to_owned(), faults, site: site.clone(), ..Experiment::default() };
+        let experiment = Experiment {
+            test: "t0".to_owned(),
+            faults,
+            site: site.clone(),
+            ..Experiment::default()
+        };
         let mut trial = run(steps);
         trial.record.is_complete = true;
         logbook.report.coverage.at(&site).note_planned(fault);
@@ -90,7 +104,11 @@ fn report_of(runs: &[(&str, &str)], is_confirmed: bool, is_accepted: bool) -> Re
 
 #[test]
 fn a_fault_counts_as_tried_only_once_its_lead_is_settled() {
-    let tried = |is_confirmed| report_of(&[("gateway-timeout", GIVES_UP)], is_confirmed, false).coverage.totals();
+    let tried = |is_confirmed| {
+        report_of(&[("gateway-timeout", GIVES_UP)], is_confirmed, false)
+            .coverage
+            .totals()
+    };
     assert_eq!([false, true].map(tried), [(0, 1), (1, 1)]);
 }
 
@@ -98,9 +116,17 @@ fn a_fault_counts_as_tried_only_once_its_lead_is_settled() {
 fn an_accepted_finding_needs_no_rerun_and_excuses_no_other_verdict_or_fault() {
     let accepted = report_of(&[("gateway-timeout", GIVES_UP)], false, true);
     assert_eq!((accepted.has_failures(), accepted.coverage.totals()), (false, (1, 1)));
-    assert!(accepted.conclusion().iter().any(|line| line.starts_with("accepted: false failure")));
+    assert!(
+        accepted
+            .conclusion()
+            .iter()
+            .any(|line| line.starts_with("accepted: false failure"))
+    );
 
-    for other in [("gateway-timeout", PAYS_TWICE), ("lost-response", "pay 5 lost-response, throw, crash")] {
+    for other in [
+        ("gateway-timeout", PAYS_TWICE),
+        ("lost-response", "pay 5 lost-response, throw, crash"),
+    ] {
         let report = report_of(&[other], true, true);
         assert!(report.has_failures() && report.findings.counts() == (1, 0), "{other:?}");
     }
@@ -109,12 +135,22 @@ fn an_accepted_finding_needs_no_rerun_and_excuses_no_other_verdict_or_fault() {
 #[test]
 fn code_that_never_resends_gets_a_note_of_its_own_with_a_fix_and_a_command() {
     let refused = ("rate-limit", "pay 5 rate-limit lost, throw, crash");
-    let report = report_of(&[refused, ("drop", "pay 5 drop lost, status, throw expired, crash")], true, false);
+    let report = report_of(
+        &[refused, ("drop", "pay 5 drop lost, status, throw expired, crash")],
+        true,
+        false,
+    );
     let lines = report.findings.lines();
     assert_eq!(
         lines[..2],
-        ["note: truthful error at pay.js:1 (rate-limit)", "note: truthful error at pay.js:1 (drop)"]
+        [
+            "note: truthful error at pay.js:1 (rate-limit)",
+            "note: truthful error at pay.js:1 (drop)"
+        ]
     );
-    assert!(lines[2].contains("sent only once") && lines[3].starts_with("  fix      resend"), "{lines:?}");
+    assert!(
+        lines[2].contains("sent only once") && lines[3].starts_with("  fix      resend"),
+        "{lines:?}"
+    );
     assert!(lines[4].ends_with("--test t0 --inject drop@sendTransaction:1 -- test") && !report.has_failures());
 }

@@ -32,7 +32,10 @@ pub(super) struct Lead {
 
 impl Lead {
     fn kind(&self) -> (String, Option<Verdict>) {
-        (self.experiment.label(), self.finding.as_ref().map(|finding| finding.verdict))
+        (
+            self.experiment.label(),
+            self.finding.as_ref().map(|finding| finding.verdict),
+        )
     }
 }
 
@@ -47,7 +50,13 @@ pub(super) struct Leads {
 impl Leads {
     pub(crate) fn add(&mut self, lead: Lead) {
         self.open.push(lead);
-        self.open.sort_by_key(|lead| (lead.finding.is_none(), lead.finding.as_ref().map(Finding::rank), lead.duration));
+        self.open.sort_by_key(|lead| {
+            (
+                lead.finding.is_none(),
+                lead.finding.as_ref().map(Finding::rank),
+                lead.duration,
+            )
+        });
     }
 
     /// The worst lead that promises a new bug. With nothing else to do, one that promises a new line will do.
@@ -80,14 +89,19 @@ impl Leads {
     /// Takes in a rerun, whose last fault `hit` a site or none. Only one that met the lead's fault can acquit it.
     pub(crate) fn settle(&mut self, lead: Lead, hit: Option<&Site>, has_repeated: bool, report: &mut Report) {
         if hit != Some(&lead.site) && !(has_repeated && hit.is_none()) {
-            return self.add(Lead { misses: lead.misses + 1, ..lead });
+            return self.add(Lead {
+                misses: lead.misses + 1,
+                ..lead
+            });
         }
 
         report.mark(lead.run, State::Settled);
         if !has_repeated {
             self.fruitless.push(lead.kind());
             if let Some(finding) = lead.finding {
-                report.findings.add(finding.unrepeated("it did not happen again alone and in real time"));
+                report
+                    .findings
+                    .add(finding.unrepeated("it did not happen again alone and in real time"));
             }
         }
     }
@@ -96,7 +110,11 @@ impl Leads {
     pub(crate) fn close(self, report: &mut Report) {
         let mut unsettled = Vec::new();
         for lead in self.open {
-            if lead.finding.as_ref().is_some_and(|finding| report.findings.add_likely_site(finding)) {
+            if lead
+                .finding
+                .as_ref()
+                .is_some_and(|finding| report.findings.add_likely_site(finding))
+            {
                 report.mark(lead.run, State::Likely);
                 report.coverage.at(&lead.site).note_tried(&lead.experiment.label());
             } else {

@@ -101,12 +101,18 @@ impl<'a, 'b> Search<'a, 'b> {
     /// Plans and runs the experiments. The budget includes the calm run.
     pub(crate) fn run(mut self, trials: &mut Trials<'a>) -> anyhow::Result<()> {
         let Suite { args, calm, .. } = self.suite;
-        let budget = args.budget.map_or(BUDGET_MIN.max(CALM_RUNS * calm.app_duration), Duration::from_secs);
+        let budget = args
+            .budget
+            .map_or(BUDGET_MIN.max(CALM_RUNS * calm.app_duration), Duration::from_secs);
         self.suite.deadline = Some(Instant::now() + budget.saturating_sub(calm.duration + SHUTDOWN));
         self.costly_time = budget * 2 / 5;
 
         let planned = self.plan()?;
-        say(format_args!("{} planned, for up to {} s", counted(planned, "run"), budget.as_secs()));
+        say(format_args!(
+            "{} planned, for up to {} s",
+            counted(planned, "run"),
+            budget.as_secs()
+        ));
         if planned == 0 {
             return Ok(());
         }
@@ -117,7 +123,10 @@ impl<'a, 'b> Search<'a, 'b> {
         if !self.queue.is_empty() || !self.deferred.is_empty() {
             say("the time ran out; to try the rest, raise --budget or use --shard");
         }
-        anyhow::ensure!(self.judged > 0, "no fault reached the product in time, so nothing was checked");
+        anyhow::ensure!(
+            self.judged > 0,
+            "no fault reached the product in time, so nothing was checked"
+        );
 
         // The tests that --test leaves out may still have the bug.
         if args.test.is_empty() {
@@ -141,7 +150,11 @@ impl<'a, 'b> Search<'a, 'b> {
     /// Runs the one experiment of `--test NAME --inject FAULTS`.
     pub(crate) fn repeat(self, trials: &mut Trials<'a>, test: &str) -> anyhow::Result<()> {
         let args = self.suite.args;
-        let experiment = Experiment { test: test.to_owned(), faults: args.inject.clone(), ..Experiment::default() };
+        let experiment = Experiment {
+            test: test.to_owned(),
+            faults: args.inject.clone(),
+            ..Experiment::default()
+        };
         let trial = self.run_alone(trials, &experiment, Selection::of(args))?;
         trial.ensure_complete()?;
         anyhow::ensure!(
@@ -152,7 +165,10 @@ impl<'a, 'b> Search<'a, 'b> {
         let outcome = self.outcome(&experiment, &trial, &args.test_flags());
         let is_judged = outcome.hit.is_some() || outcome.fails();
         outcome.keep(self.logbook, true);
-        anyhow::ensure!(is_judged, "the product did not notice the fault, so nothing was checked; run it again");
+        anyhow::ensure!(
+            is_judged,
+            "the product did not notice the fault, so nothing was checked; run it again"
+        );
         self.finish()
     }
 
@@ -198,7 +214,11 @@ impl<'a, 'b> Search<'a, 'b> {
         for experiment in experiments {
             let label = experiment.label();
             self.logbook.report.coverage.at(&experiment.site).note_planned(&label);
-            if let Some(place) = self.logbook.accepted.place_of(&label, &experiment.site, &experiment.entries) {
+            if let Some(place) = self
+                .logbook
+                .accepted
+                .place_of(&label, &experiment.site, &experiment.entries)
+            {
                 self.unchecked.push((label, place));
                 self.deferred.push(experiment);
             } else {
@@ -218,7 +238,9 @@ impl<'a, 'b> Search<'a, 'b> {
 
     /// Tries the likeliest faults before it is known which shortcuts work.
     fn open(&mut self, job: &mut Trials<'a>, rehearsal: &mut Rehearsal<'a, 'b>) -> anyhow::Result<()> {
-        let Some(batch) = Batch::pack(&mut self.queue, &self.suite, false) else { return Ok(()) };
+        let Some(batch) = Batch::pack(&mut self.queue, &self.suite, false) else {
+            return Ok(());
+        };
         show_progress(&batch.experiments[0].label());
         let setup = batch.setup(&self.suite, job);
         let trial = rehearsal.accompany(&self.suite, job, &setup)?;
@@ -229,7 +251,9 @@ impl<'a, 'b> Search<'a, 'b> {
         let mut rehearsal = Rehearsal::new(&self.suite, first)?;
         self.open(first, &mut rehearsal)?;
         for breakage in rehearsal.try_mainnet(&self.suite, first)? {
-            Outcome::of_breakage(&self.suite, breakage).honoring(&self.logbook.accepted).keep(self.logbook, true);
+            Outcome::of_breakage(&self.suite, breakage)
+                .honoring(&self.logbook.accepted)
+                .keep(self.logbook, true);
         }
         self.bears_mainnet = rehearsal.bears_mainnet;
 
@@ -253,8 +277,14 @@ impl<'a, 'b> Search<'a, 'b> {
             if is_decisive || !report.findings.has_products_own() {
                 self.suite.deadline = deadline.map(|deadline| deadline + overtime);
             }
-            let unlisted = self.leads.next_unlisted(&report.findings, |duration| self.suite.has_time_for(duration));
-            let Some(index) = self.next_lead(false).or(minor_lead).or(unlisted.filter(|_| is_decisive)) else {
+            let unlisted = self
+                .leads
+                .next_unlisted(&report.findings, |duration| self.suite.has_time_for(duration));
+            let Some(index) = self
+                .next_lead(false)
+                .or(minor_lead)
+                .or(unlisted.filter(|_| is_decisive))
+            else {
                 return Ok(());
             };
             let lead = self.leads.remove(index);
@@ -263,7 +293,9 @@ impl<'a, 'b> Search<'a, 'b> {
     }
 
     fn next_lead(&self, is_idle: bool) -> Option<usize> {
-        self.leads.next(&self.logbook.report.findings, is_idle, |duration| self.suite.has_time_for(duration))
+        self.leads.next(&self.logbook.report.findings, is_idle, |duration| {
+            self.suite.has_time_for(duration)
+        })
     }
 
     /// Keeps the jobs busy until a lead is due or nothing is left. All of them are idle when it returns.
@@ -305,8 +337,11 @@ impl<'a, 'b> Search<'a, 'b> {
 
         // Beside two cheap runs, one job tries the costly kinds from the start.
         let is_early = running.len() < 2 && self.suite.has_time_for(self.costly_time);
-        let cheap =
-            if is_held_up || is_early && !has_lead { Batch::pack(&mut self.queue, &self.suite, false) } else { None };
+        let cheap = if is_held_up || is_early && !has_lead {
+            Batch::pack(&mut self.queue, &self.suite, false)
+        } else {
+            None
+        };
         if cheap.is_some() || has_lead {
             return cheap;
         }
@@ -329,7 +364,9 @@ impl<'a, 'b> Search<'a, 'b> {
             }
 
             let outcome = self.outcome(experiment, &part, &self.suite.whole_suite_flags(&experiment.test));
-            if let Some(longer) = experiment.with_longer_lag(&part.record).filter(|_| !outcome.fails() || part.has_hung)
+            if let Some(longer) = experiment
+                .with_longer_lag(&part.record)
+                .filter(|_| !outcome.fails() || part.has_hung)
             {
                 self.queue.put_back(longer);
                 continue;
@@ -345,24 +382,36 @@ impl<'a, 'b> Search<'a, 'b> {
             if status == Some(Status::Failed) && part.record.faults().is_empty() && !is_disturbed {
                 self.suite.dependencies.entangle(&experiment.test);
             }
-            self.queue.put_back(Experiment { misses: experiment.misses + 1, ..experiment.clone() });
+            self.queue.put_back(Experiment {
+                misses: experiment.misses + 1,
+                ..experiment.clone()
+            });
         }
         self.logbook.save()
     }
 
     fn accept(&mut self, experiment: &Experiment, trial: &Trial, outcome: Outcome) {
         if outcome.hit.as_ref() != Some(&experiment.site) {
-            self.logbook.report.coverage.at(&experiment.site).note_not_reached(&experiment.label());
+            self.logbook
+                .report
+                .coverage
+                .at(&experiment.site)
+                .note_not_reached(&experiment.label());
         } else if let Some(place) =
-            self.logbook.accepted.place_of(&experiment.label(), &experiment.site, &experiment.entries)
-            && let Some(index) =
-                self.unchecked.iter().position(|(label, at)| *label == experiment.label() && *at == place)
+            self.logbook
+                .accepted
+                .place_of(&experiment.label(), &experiment.site, &experiment.entries)
+            && let Some(index) = self
+                .unchecked
+                .iter()
+                .position(|(label, at)| *label == experiment.label() && *at == place)
         {
             self.unchecked.swap_remove(index);
         }
         if outcome.hit.is_some() {
             self.judged += 1;
-            self.queue.learn(experiment, outcome.finding.as_ref().map(|finding| finding.verdict));
+            self.queue
+                .learn(experiment, outcome.finding.as_ref().map(|finding| finding.verdict));
         }
 
         if outcome.finding.is_none() {
@@ -370,13 +419,23 @@ impl<'a, 'b> Search<'a, 'b> {
             self.enqueue(pairs);
         }
         if outcome.fails() {
-            let duration = trial.results.test(&experiment.test).map_or(Duration::ZERO, |test| test.app_time());
+            let duration = trial
+                .results
+                .test(&experiment.test)
+                .map_or(Duration::ZERO, |test| test.app_time());
             let site = outcome.hit.as_ref().unwrap_or(&experiment.site).clone();
             let (finding, run) = (outcome.bug().cloned(), self.logbook.report.runs.len());
             if self.suite.args.acceptance.accept {
                 self.queue.favor(&site);
             }
-            self.leads.add(Lead { experiment: experiment.clone(), finding, duration, site, run, misses: 0 });
+            self.leads.add(Lead {
+                experiment: experiment.clone(),
+                finding,
+                duration,
+                site,
+                run,
+                misses: 0,
+            });
         }
         outcome.keep(self.logbook, false);
     }
@@ -397,12 +456,17 @@ impl<'a, 'b> Search<'a, 'b> {
         };
 
         let outcome = self.outcome(&lead.experiment, &trial, &flags);
-        if let Some(experiment) = lead.experiment.with_longer_lag(&trial.record).filter(|_| !outcome.fails()) {
+        if let Some(experiment) = lead
+            .experiment
+            .with_longer_lag(&trial.record)
+            .filter(|_| !outcome.fails())
+        {
             self.leads.add(Lead { experiment, ..lead });
             return Ok(());
         }
         let hit = outcome.hit.as_ref().filter(|_| lead.experiment.was_met(&trial.record));
-        self.leads.settle(lead, hit, outcome.bug().is_some(), &mut self.logbook.report);
+        self.leads
+            .settle(lead, hit, outcome.bug().is_some(), &mut self.logbook.report);
         outcome.keep(self.logbook, true);
         self.logbook.save()
     }
@@ -413,7 +477,16 @@ impl<'a, 'b> Search<'a, 'b> {
         experiment: &Experiment,
         selection: Selection,
     ) -> anyhow::Result<Trial> {
-        let batch = Batch { experiments: vec![experiment.clone()], speed: Speed::RealTime };
-        trials.run(&Setup { selection, ..batch.setup(&self.suite, trials) }, &[])
+        let batch = Batch {
+            experiments: vec![experiment.clone()],
+            speed: Speed::RealTime,
+        };
+        trials.run(
+            &Setup {
+                selection,
+                ..batch.setup(&self.suite, trials)
+            },
+            &[],
+        )
     }
 }

@@ -40,15 +40,17 @@ impl Outcome {
         let mut faulted = trial.record.events.iter().filter(|event| event.fault.is_some());
         let last_faulted = faulted.nth(experiment.faults.len() - 1).filter(|_| counts);
         let hit = last_faulted.map(Site::of);
-        let requests = last_faulted.into_iter().chain(judgment.as_ref().map(|judgment| judgment.request));
+        let requests = last_faulted
+            .into_iter()
+            .chain(judgment.as_ref().map(|judgment| judgment.request));
         let callers = caller_names(requests.filter_map(|request| request.origin.as_ref()?.entry.as_deref()));
         let is_denied = suite.args.deny_warnings && !trial.warnings.is_empty();
 
         let mut cause = Cause::new(
             &experiment.test,
-            fault_lines(&trial.record)
-                .into_iter()
-                .chain([suite.args.repeat_line(&format!("{flags} {}", inject_flag(&experiment.faults)))]),
+            fault_lines(&trial.record).into_iter().chain([suite
+                .args
+                .repeat_line(&format!("{flags} {}", inject_flag(&experiment.faults)))]),
         );
         if is_denied {
             cause.story.extend(warning_lines(trial));
@@ -59,22 +61,61 @@ impl Outcome {
         });
 
         let site = hit.as_ref().unwrap_or(&experiment.site);
-        let verdict = finding.as_ref().map(|finding| (finding.verdict, finding.site.line.clone()));
+        let verdict = finding
+            .as_ref()
+            .map(|finding| (finding.verdict, finding.site.line.clone()));
         let (fault, place) = (experiment.label(), Place::of(site));
-        let check = Check { fault, place, callers, verdict, is_denied, ..Check::default() };
+        let check = Check {
+            fault,
+            place,
+            callers,
+            verdict,
+            is_denied,
+            ..Check::default()
+        };
         let printed = finding.as_ref().map_or(&cause, |finding| &finding.cause).lines();
-        let run = Run { failure: None, ..Run::of(&format!("{} at {site}", check.fault), trial, printed) };
-        Self { hit, finding, check, run }
+        let run = Run {
+            failure: None,
+            ..Run::of(&format!("{} at {site}", check.fault), trial, printed)
+        };
+        Self {
+            hit,
+            finding,
+            check,
+            run,
+        }
     }
 
     /// A difference of mainnet is no planned fault, so it adds nothing to the coverage.
     pub(crate) fn of_breakage(suite: &Suite<'_>, breakage: Breakage) -> Self {
-        let Breakage { label, site, verdict, cause, trial } = breakage;
+        let Breakage {
+            label,
+            site,
+            verdict,
+            cause,
+            trial,
+        } = breakage;
         let (fault, place) = (label.to_owned(), Place::of(&site));
-        let check = Check { fault, place, verdict: Some((verdict, site.line.clone())), ..Check::default() };
-        let run = Run { failure: None, ..Run::of(&format!("{label} at {site}"), &trial, cause.lines()) };
-        let finding = Finding { has_advice: true, ..Finding::new(verdict, site, label, cause, suite.args.strict) };
-        Self { hit: None, finding: Some(finding), check, run }
+        let check = Check {
+            fault,
+            place,
+            verdict: Some((verdict, site.line.clone())),
+            ..Check::default()
+        };
+        let run = Run {
+            failure: None,
+            ..Run::of(&format!("{label} at {site}"), &trial, cause.lines())
+        };
+        let finding = Finding {
+            has_advice: true,
+            ..Finding::new(verdict, site, label, cause, suite.args.strict)
+        };
+        Self {
+            hit: None,
+            finding: Some(finding),
+            check,
+            run,
+        }
     }
 
     /// Excuses its finding if the team has accepted it.
@@ -91,13 +132,18 @@ impl Outcome {
 
     /// Its finding, unless that is only a note or is accepted.
     pub(crate) fn bug(&self) -> Option<&Finding> {
-        self.finding.as_ref().filter(|finding| !finding.is_note && !self.is_accepted())
+        self.finding
+            .as_ref()
+            .filter(|finding| !finding.is_note && !self.is_accepted())
     }
 
     /// Whether the verdict comes from the test's result, as opposed to the chain and the call's.
     pub(crate) fn rests_on_test(&self) -> bool {
         let verdict = self.finding.as_ref().map(|finding| finding.verdict);
-        matches!(verdict, Some(Verdict::FailedOnValidData | Verdict::Hung | Verdict::Unclear | Verdict::TestFailed))
+        matches!(
+            verdict,
+            Some(Verdict::FailedOnValidData | Verdict::Hung | Verdict::Unclear | Verdict::TestFailed)
+        )
     }
 
     pub(crate) fn fails(&self) -> bool {
@@ -118,7 +164,10 @@ impl Outcome {
     pub(crate) fn keep(mut self, logbook: &mut Logbook<'_>, is_confirmed: bool) {
         let is_lead = self.fails() && !is_confirmed;
         let name = format!("{}{}", self.name(), if is_lead { "?" } else { "" });
-        say(format_args!("{name:<21} {:>5.1} s  {}", self.run.seconds, self.run.name));
+        say(format_args!(
+            "{name:<21} {:>5.1} s  {}",
+            self.run.seconds, self.run.name
+        ));
 
         let report = &mut logbook.report;
         match &self.hit {
@@ -141,23 +190,37 @@ impl Outcome {
                 _ => {}
             }
         }
-        report.add(Run { check: Some(self.check), ..self.run });
+        report.add(Run {
+            check: Some(self.check),
+            ..self.run
+        });
     }
 }
 
 /// It is truthful to report that a lost transaction expired, but sending it again would have landed it.
 pub(super) fn advise_resending(mut finding: Finding, judgment: &Judgment<'_>, record: &Record) -> Finding {
-    let Some(lost) = judgment.cause.transaction() else { return finding };
-    let is_dropped = judgment.cause.fault.as_ref().is_some_and(|fault| fault.kind == Kind::Drop);
-    let sends =
-        record.events.iter().filter(|event| event.transaction().is_some_and(|sent| sent.signature == lost.signature));
+    let Some(lost) = judgment.cause.transaction() else {
+        return finding;
+    };
+    let is_dropped = judgment
+        .cause
+        .fault
+        .as_ref()
+        .is_some_and(|fault| fault.kind == Kind::Drop);
+    let sends = record
+        .events
+        .iter()
+        .filter(|event| event.transaction().is_some_and(|sent| sent.signature == lost.signature));
     if finding.verdict == Verdict::TruthfulError
         && is_dropped
         && sends.count() == 1
         && !record.landed.contains_key(&lost.signature)
     {
         finding.has_advice = true;
-        finding.cause.result = Some(format!("the transaction was lost, and sent only once; {}", judgment.detail));
+        finding.cause.result = Some(format!(
+            "the transaction was lost, and sent only once; {}",
+            judgment.detail
+        ));
     }
     finding
 }
@@ -177,5 +240,10 @@ pub(super) fn finding_of(
     let caller = judgment.request.origin.as_ref().and_then(|origin| origin.entry.clone());
     let callers = caller.into_iter().filter(|caller| *caller != site.line).collect();
     let finding = Finding::new(judgment.verdict, site, &experiment.label(), cause, is_strict);
-    Finding { is_shared: judgment.is_shared, is_quoted: judgment.is_quoted, callers, ..finding }
+    Finding {
+        is_shared: judgment.is_shared,
+        is_quoted: judgment.is_quoted,
+        callers,
+        ..finding
+    }
 }

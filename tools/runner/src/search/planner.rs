@@ -45,13 +45,24 @@ pub(crate) struct Planner<'a> {
 
 impl<'a> Planner<'a> {
     pub(crate) const fn new(profile: &'a Profile, can_fork: bool) -> Self {
-        Self { profile, can_fork, callers: BTreeMap::new(), calm_sites: BTreeSet::new(), total: 0, planned: Vec::new() }
+        Self {
+            profile,
+            can_fork,
+            callers: BTreeMap::new(),
+            calm_sites: BTreeSet::new(),
+            total: 0,
+            planned: Vec::new(),
+        }
     }
 
     /// Plans for the tests that passed the calm run.
     pub(crate) fn plan(&mut self, calm: &Trial, is_wanted: impl Fn(&str) -> bool) -> Vec<Experiment> {
         let (stories, writes) = (Stories::by_test(calm), Writes::of(&calm.record));
-        let mut tests: Vec<_> = calm.results.with_status(Status::Passed).filter(|test| is_wanted(&test.id)).collect();
+        let mut tests: Vec<_> = calm
+            .results
+            .with_status(Status::Passed)
+            .filter(|test| is_wanted(&test.id))
+            .collect();
         // A site goes to the first test that reaches it: the quickest one that does not expect an error.
         let calls_of = |id: &str| stories.get(id).map_or(&[][..], |stories| &stories.calls);
         tests.sort_by_cached_key(|test| (calls_of(&test.id).iter().any(Call::has_failed), test.duration));
@@ -65,7 +76,9 @@ impl<'a> Planner<'a> {
             self.plan_streams(&test.id, calm);
         }
         for experiment in &mut self.planned {
-            experiment.alternatives.retain(|(test, _)| !calls_of(test).iter().any(Call::has_failed));
+            experiment
+                .alternatives
+                .retain(|(test, _)| !calls_of(test).iter().any(Call::has_failed));
         }
         std::mem::take(&mut self.planned)
     }
@@ -79,7 +92,12 @@ impl<'a> Planner<'a> {
                 is_running = is_only_test || origin.test.as_deref() == Some(test);
             } else if is_running && request.method == "grpc" {
                 self.add(
-                    Target { test, request, send: None, awaiter: None },
+                    Target {
+                        test,
+                        request,
+                        send: None,
+                        awaiter: None,
+                    },
                     Kind::StreamDrop,
                     Priority::ChainCondition,
                 );
@@ -94,7 +112,12 @@ impl<'a> Planner<'a> {
         let mut own = stories.sent_by(index).filter(|story| story.has_succeeded).peekable();
 
         for request in stories.calls[index].requests.iter().copied() {
-            let target = Target { test, request, send, awaiter: None };
+            let target = Target {
+                test,
+                request,
+                send,
+                awaiter: None,
+            };
             self.calm_sites.insert(Site::of(request));
             if request.transaction().is_none() {
                 self.plan_read(target, writes);
@@ -104,7 +127,15 @@ impl<'a> Planner<'a> {
                 self.plan_send(Target { awaiter, ..target }, is_checked);
                 // Only code that follows a transaction can be expected to notice its failure.
                 if is_checked || !story.mentions.is_empty() {
-                    self.add(Target { awaiter, send: None, ..target }, Kind::FailOnChain, Priority::FailedTransaction);
+                    self.add(
+                        Target {
+                            awaiter,
+                            send: None,
+                            ..target
+                        },
+                        Kind::FailOnChain,
+                        Priority::FailedTransaction,
+                    );
                 }
                 send = Some(request);
             }
@@ -121,7 +152,10 @@ impl<'a> Planner<'a> {
         let creates = |name| contents.effects.iter().any(|effect| effect.name == name);
         let conditions = [
             (Kind::Delay, true),
-            (Kind::FrontRun, creates(Effect::TOKEN_ACCOUNT_CREATION) || creates(Effect::CREATION)),
+            (
+                Kind::FrontRun,
+                creates(Effect::TOKEN_ACCOUNT_CREATION) || creates(Effect::CREATION),
+            ),
             (Kind::UnrootedTable, contents.has_lookup_tables),
             // Only a product that waits for its transaction can be misled by these.
             (Kind::Fork, is_checked && self.can_fork),
@@ -142,12 +176,34 @@ impl<'a> Planner<'a> {
 
     fn plan_read(&mut self, target: Target<'_>, writes: &Writes<'_>) {
         let is_confirming = target.send.is_some();
-        self.add(target, Kind::RateLimit, if is_confirming { Priority::Confirmation } else { Priority::Transport });
+        self.add(
+            target,
+            Kind::RateLimit,
+            if is_confirming {
+                Priority::Confirmation
+            } else {
+                Priority::Transport
+            },
+        );
         // web3.js retries after a rate limit by itself, so only another error reaches the code that waits.
-        self.add(target, Kind::BadGateway, if is_confirming { Priority::Confirmation } else { Priority::Variant });
+        self.add(
+            target,
+            Kind::BadGateway,
+            if is_confirming {
+                Priority::Confirmation
+            } else {
+                Priority::Variant
+            },
+        );
 
-        let own_write = writes.last_seen_by(target.request, None).filter(|write| write.test == target.test);
-        let priority = if is_confirming { Priority::OwnWrite } else { Priority::ReadAfterWrite };
+        let own_write = writes
+            .last_seen_by(target.request, None)
+            .filter(|write| write.test == target.test);
+        let priority = if is_confirming {
+            Priority::OwnWrite
+        } else {
+            Priority::ReadAfterWrite
+        };
         match own_write.zip(self.fault(target.request, Kind::Stale)) {
             Some((write, stale)) => self.push(target, vec![write.hidden_by(stale)], priority, None),
             None => self.add(target, Kind::Stale, Priority::Transport),
@@ -155,10 +211,17 @@ impl<'a> Planner<'a> {
         // To a call whose transaction was lost, an older state of its account can look like a change.
         if let Some(send) = target.send
             && let Some(write) = writes.last_seen_by(target.request, Some(send))
-            && let Some((drop, stale)) = self.fault(send, Kind::Drop).zip(self.fault(target.request, Kind::Stale))
+            && let Some((drop, stale)) = self
+                .fault(send, Kind::Drop)
+                .zip(self.fault(target.request, Kind::Stale))
         {
             let after = (write.test != target.test).then_some(write.test);
-            self.push(target, vec![drop, write.hidden_by(stale)], Priority::FalseEvidence, after);
+            self.push(
+                target,
+                vec![drop, write.hidden_by(stale)],
+                Priority::FalseEvidence,
+                after,
+            );
         }
 
         self.add(target, Kind::Silence, Priority::LostNotification);
@@ -177,23 +240,43 @@ impl<'a> Planner<'a> {
 
     /// Plans a second fault for each request with which the product recovered from a fault on a send.
     pub(crate) fn plan_pairs(&mut self, first: &Experiment, trial: &Trial) -> Vec<Experiment> {
-        let [fault @ Fault { kind: Kind::GatewayTimeout | Kind::Drop | Kind::LostAuction, .. }] =
-            first.faults.as_slice()
+        let [
+            fault @ Fault {
+                kind: Kind::GatewayTimeout | Kind::Drop | Kind::LostAuction,
+                ..
+            },
+        ] = first.faults.as_slice()
         else {
             return Vec::new();
         };
         let stories = Stories::of(trial, &first.test);
         for (index, call) in stories.calls.iter().enumerate() {
-            let mut requests = call.requests.iter().copied().skip_while(|request| request.fault.is_none());
+            let mut requests = call
+                .requests
+                .iter()
+                .copied()
+                .skip_while(|request| request.fault.is_none());
             let send = requests.next();
-            let awaiters = stories.sent_by(index).filter_map(|story| stories.awaiter(story)).filter(|_| send.is_some());
+            let awaiters = stories
+                .sent_by(index)
+                .filter_map(|story| stories.awaiter(story))
+                .filter(|_| send.is_some());
             let requests = requests.chain(awaiters.flat_map(|call| stories.calls[call].requests.iter().copied()));
 
             for request in requests.filter(|request| request.position.as_ref() != Some(&fault.trigger)) {
                 // Code that only an error reaches is the least tested.
                 let is_recovery = !self.calm_sites.contains(&Site::of(request));
-                let priority = if is_recovery { Priority::ChainCondition } else { Priority::Variant };
-                let target = Target { test: &first.test, request, send, awaiter: None };
+                let priority = if is_recovery {
+                    Priority::ChainCondition
+                } else {
+                    Priority::Variant
+                };
+                let target = Target {
+                    test: &first.test,
+                    request,
+                    send,
+                    awaiter: None,
+                };
                 for kind in [Kind::Stale, Kind::RateLimit] {
                     if let Some(second) = self.fault(request, kind) {
                         self.push(target, vec![fault.clone(), second], priority, None);
@@ -222,7 +305,11 @@ impl<'a> Planner<'a> {
         if self.total == EXPERIMENTS_MAX {
             return;
         }
-        let (site, test, after) = (Site::of(target.request), target.test.to_owned(), after.map(str::to_owned));
+        let (site, test, after) = (
+            Site::of(target.request),
+            target.test.to_owned(),
+            after.map(str::to_owned),
+        );
         let origin = target.request.origin.as_deref();
         let library = origin
             .and_then(|origin| origin.client.as_ref().or(origin.transport.as_ref()))
@@ -246,8 +333,15 @@ impl<'a> Planner<'a> {
             ..Experiment::default()
         };
 
-        let is_durable = target.send.into_iter().chain([target.request]).any(|send| send.contents.has_durable_nonce);
-        let callers = self.callers.entry((site, experiment.label(), priority, is_durable)).or_default();
+        let is_durable = target
+            .send
+            .into_iter()
+            .chain([target.request])
+            .any(|send| send.contents.has_durable_nonce);
+        let callers = self
+            .callers
+            .entry((site, experiment.label(), priority, is_durable))
+            .or_default();
         if let Some(number) = callers.get(&caller) {
             let index = (number + self.planned.len()).checked_sub(self.total);
             if let Some(known) = index.map(|index| &mut self.planned[index]) {
@@ -293,8 +387,12 @@ impl<'a> Writes<'a> {
     fn of(record: &'a Record) -> Self {
         let mut writes: BTreeMap<&str, Vec<_>> = BTreeMap::new();
         for event in &record.events {
-            let Some(transaction) = event.transaction() else { continue };
-            let Some(landing) = record.landed.get(&transaction.signature) else { continue };
+            let Some(transaction) = event.transaction() else {
+                continue;
+            };
+            let Some(landing) = record.landed.get(&transaction.signature) else {
+                continue;
+            };
             for subject in transaction.writes.iter().chain([&transaction.signature]) {
                 writes.entry(subject).or_default().push((event, landing.slot));
             }
@@ -313,13 +411,18 @@ impl<'a> Writes<'a> {
                 }
                 _ => continue,
             };
-            let Some(writes) = self.0.get(subject.as_str()) else { continue };
+            let Some(writes) = self.0.get(subject.as_str()) else {
+                continue;
+            };
             let earlier = writes.partition_point(|(send, _)| send.began < before.unwrap_or(read).began);
             if let Some((send, slot)) = writes[..earlier].iter().rfind(|(_, slot)| *slot <= as_of)
                 && let Some(test) = send.origin.as_deref().and_then(|origin| origin.product_test())
                 && as_of - slot + LAG_MARGIN <= u64::from(LAG_MAX)
             {
-                return Some(Write { test, slots_ago: as_of - slot });
+                return Some(Write {
+                    test,
+                    slots_ago: as_of - slot,
+                });
             }
         }
         None

@@ -24,7 +24,12 @@ enum Round {
 type Lesson = (String, String, bool, String);
 
 fn lesson_of(experiment: &Experiment) -> Lesson {
-    (experiment.label(), experiment.site.method.clone(), experiment.follows_send, experiment.library.clone())
+    (
+        experiment.label(),
+        experiment.site.method.clone(),
+        experiment.follows_send,
+        experiment.library.clone(),
+    )
 }
 
 /// The planner's limit bounds its collections.
@@ -58,7 +63,12 @@ impl Queue {
     }
 
     pub(crate) fn learn(&mut self, experiment: &Experiment, verdict: Option<Verdict>) {
-        *self.results.entry(lesson_of(experiment)).or_default().entry(verdict).or_default() += 1;
+        *self
+            .results
+            .entry(lesson_of(experiment))
+            .or_default()
+            .entry(verdict)
+            .or_default() += 1;
     }
 
     /// Removes the most promising experiment that fits. A kind's debut is kept for its likeliest site.
@@ -101,7 +111,13 @@ impl Queue {
 
     fn rank(&self, experiment: &Experiment) -> (Round, bool, Priority, usize, bool) {
         let is_on_read = !experiment.faults[0].trigger.is_first_send();
-        (self.round(experiment), experiment.is_costly(), experiment.priority, self.times_taken(experiment), is_on_read)
+        (
+            self.round(experiment),
+            experiment.is_costly(),
+            experiment.priority,
+            self.times_taken(experiment),
+            is_on_read,
+        )
     }
 }
 
@@ -120,15 +136,25 @@ mod tests {
     #[test]
     fn a_lost_notification_is_among_the_first_five_faults_and_is_not_put_off_as_costly() {
         let record = record(&[sent("a", true), asked("a"), read(3, Confirmed)], &[("a", 1)]);
-        let mut calm = Trial { record, ..Trial::default() };
+        let mut calm = Trial {
+            record,
+            ..Trial::default()
+        };
         let methods = ["sendTransaction", "signatureSubscribe", "getBalance"];
         for (event, method) in calm.record.events.iter_mut().zip(methods) {
             let origin = json!({"test": "t", "role": "product", "site": "pay.js:1", "call": "1"});
             event.origin = serde_json::from_value(origin).ok().map(Arc::new);
-            event.position = Some(Trigger { transaction: 1, method: method.to_owned(), nth: 1 });
+            event.position = Some(Trigger {
+                transaction: 1,
+                method: method.to_owned(),
+                nth: 1,
+            });
             event.method = method.to_owned();
         }
-        for line in [json!({"event": "start", "test": "t"}), json!({"event": "end", "test": "t", "status": "passed"})] {
+        for line in [
+            json!({"event": "start", "test": "t"}),
+            json!({"event": "end", "test": "t", "status": "passed"}),
+        ] {
             calm.results.read(format!("{line}\n").as_bytes()).expect("in memory");
         }
 

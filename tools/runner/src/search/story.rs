@@ -102,13 +102,20 @@ impl<'a> Stories<'a> {
         let (mut stories, mut by_call) = (Vec::<Story<'a>>::new(), vec![Vec::new(); calls.len()]);
         let mut by_signature = BTreeMap::<&str, usize>::new();
         for Mention { call, request } in requests.iter().copied() {
-            let Some(sent) = request.transaction().filter(|_| !request.contents.is_only_tip()) else { continue };
-            let Entry::Vacant(entry) = by_signature.entry(&sent.signature) else { continue };
+            let Some(sent) = request.transaction().filter(|_| !request.contents.is_only_tip()) else {
+                continue;
+            };
+            let Entry::Vacant(entry) = by_signature.entry(&sent.signature) else {
+                continue;
+            };
             by_call[call].push(*entry.insert(stories.len()));
             stories.push(Story {
                 send: request,
                 sender: call,
-                has_succeeded: record.landed.get(&sent.signature).is_some_and(|landing| landing.succeeded),
+                has_succeeded: record
+                    .landed
+                    .get(&sent.signature)
+                    .is_some_and(|landing| landing.succeeded),
                 mentions: Vec::new(),
                 test: interests.get(sent.signature.as_str()).copied().unwrap_or_default(),
             });
@@ -128,7 +135,11 @@ impl<'a> Stories<'a> {
             indexes.sort_unstable();
             indexes.dedup();
         }
-        Self { calls, stories, by_call }
+        Self {
+            calls,
+            stories,
+            by_call,
+        }
     }
 
     /// The transactions that a call sent first.
@@ -164,21 +175,29 @@ impl<'a> Stories<'a> {
 
     /// The first call to find out about a transaction, unless that is its sender or the test's own code.
     pub(crate) fn awaiter(&self, story: &Story<'a>) -> Option<usize> {
-        let first = story.mentions.iter().find(|mention| can_learn(mention.request) || mention.call == story.sender)?;
-        let is_ahead_of_test = story.test.learned_at.is_none_or(|learned| first.request.began < learned);
+        let first = story
+            .mentions
+            .iter()
+            .find(|mention| can_learn(mention.request) || mention.call == story.sender)?;
+        let is_ahead_of_test = story
+            .test
+            .learned_at
+            .is_none_or(|learned| first.request.began < learned);
         (first.call != story.sender && is_ahead_of_test).then_some(first.call)
     }
 
     /// A test may poll through the product, so every call of the awaiting function counts.
     fn is_awaited_by(&self, story: &Story<'a>, call: usize) -> bool {
-        self.awaiter(story).is_some_and(|first| self.calls[first].entry() == self.calls[call].entry())
+        self.awaiter(story)
+            .is_some_and(|first| self.calls[first].entry() == self.calls[call].entry())
     }
 
     /// Whether a call is its function's last word on the transactions that it follows.
     pub(crate) fn is_last_word(&self, call: usize) -> bool {
         let is_repeat =
             |mention: &Mention<'_>| mention.call > call && self.calls[mention.call].entry() == self.calls[call].entry();
-        self.followed_by(call).all(|story| !story.mentions.iter().any(is_repeat))
+        self.followed_by(call)
+            .all(|story| !story.mentions.iter().any(is_repeat))
     }
 
     /// The calls that dealt with a call's transactions before it did.
@@ -186,7 +205,13 @@ impl<'a> Stories<'a> {
         let mut calls = Vec::new();
         for story in self.followed_by(call) {
             calls.push(story.sender);
-            calls.extend(story.mentions.iter().map(|mention| mention.call).filter(|other| *other < call));
+            calls.extend(
+                story
+                    .mentions
+                    .iter()
+                    .map(|mention| mention.call)
+                    .filter(|other| *other < call),
+            );
         }
         calls.sort_unstable();
         calls.dedup();
@@ -198,9 +223,14 @@ impl<'a> Stories<'a> {
         let by_order = |call| Call::counterpart(&self.calls, call, &other.calls);
         let last_word = |story: &Story<'_>| {
             let mentions = other.sent_by(by_order(story.sender)?).flat_map(|story| &story.mentions);
-            mentions.map(|mention| mention.call).rfind(|index| other.calls[*index].entry() == self.calls[call].entry())
+            mentions
+                .map(|mention| mention.call)
+                .rfind(|index| other.calls[*index].entry() == self.calls[call].entry())
         };
-        self.followed_by(call).next().and_then(last_word).or_else(|| by_order(call))
+        self.followed_by(call)
+            .next()
+            .and_then(last_word)
+            .or_else(|| by_order(call))
     }
 }
 

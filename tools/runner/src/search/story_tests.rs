@@ -30,21 +30,69 @@ fn a_claim_gets_one_verdict_whichever_call_makes_it_and_whatever_the_test_notice
             "return result.ok=true result.tries_more=3",
             FalseSuccess,
         ),
-        ("result=true", "fail-on-chain failed", "status", "return result=true", FalseSuccess),
-        ("result=null", "fail-on-chain failed", "status", "return result=null", FalseSuccess),
-        ("result.ok=true", "drop lost", "poll", "return result.ok=true", FalseSuccess),
-        ("result.rounds=1", "drop lost", "poll", "return result.rounds=7", FalseSuccess),
-        ("result=true", "fail-on-chain failed", "status", "throw it failed", TruthfulError),
+        (
+            "result=true",
+            "fail-on-chain failed",
+            "status",
+            "return result=true",
+            FalseSuccess,
+        ),
+        (
+            "result=null",
+            "fail-on-chain failed",
+            "status",
+            "return result=null",
+            FalseSuccess,
+        ),
+        (
+            "result.ok=true",
+            "drop lost",
+            "poll",
+            "return result.ok=true",
+            FalseSuccess,
+        ),
+        (
+            "result.rounds=1",
+            "drop lost",
+            "poll",
+            "return result.rounds=7",
+            FalseSuccess,
+        ),
+        (
+            "result=true",
+            "fail-on-chain failed",
+            "status",
+            "throw it failed",
+            TruthfulError,
+        ),
         ("result=true", "", "poll rate-limit", "throw result=false", FalseFailure),
-        ("result=true", "delay", "poll, poll", "throw type=TransactionExpiredBlockheightExceededError", FalseFailure),
+        (
+            "result=true",
+            "delay",
+            "poll, poll",
+            "throw type=TransactionExpiredBlockheightExceededError",
+            FalseFailure,
+        ),
     ];
     for (usual, send, wait, ending, verdict) in cases {
         let calm = joined_and_split("", "status", &format!("return {usual}, pass"));
-        for test in ["pass", "fail", "read by-test, fail", "read in:balance, return result=0, fail"] {
+        for test in [
+            "pass",
+            "fail",
+            "read by-test, fail",
+            "read in:balance, return result=0, fail",
+        ] {
             let wait = wait.replace(',', " in:confirm,");
-            for (calm, faulted) in calm.iter().zip(joined_and_split(send, &wait, &format!("{ending}, {test}"))) {
+            for (calm, faulted) in calm
+                .iter()
+                .zip(joined_and_split(send, &wait, &format!("{ending}, {test}")))
+            {
                 let (calm, trial) = (run(calm), run(&faulted));
-                assert_eq!(judge(&calm, &trial, "t0").map(|judgment| judgment.verdict), Some(verdict), "{faulted}");
+                assert_eq!(
+                    judge(&calm, &trial, "t0").map(|judgment| judgment.verdict),
+                    Some(verdict),
+                    "{faulted}"
+                );
             }
         }
     }
@@ -56,7 +104,10 @@ fn the_call_that_was_told_of_the_failure_is_named() {
     let [_, trial] =
         joined_and_split("fail-on-chain failed", "status", "return result=true, fail").map(|steps| run(&steps));
     let judgment = judge(&calm, &trial, "t0").expect("a finding");
-    assert_eq!([judgment.request, judgment.cause].map(|event| Site::of(event).line), ["status.js:1", "pay.js:1"]);
+    assert_eq!(
+        [judgment.request, judgment.cause].map(|event| Site::of(event).line),
+        ["status.js:1", "pay.js:1"]
+    );
 }
 
 #[test]
@@ -91,31 +142,50 @@ fn calls_that_only_look_at_a_transaction_are_innocent() {
         ("history in:list, return result=list_of_1", None),
         ("subscribe in:track, return result=null waited=0, notified", None),
         ("status late in:track, return result=null", None),
-        ("status in:confirm, return result=true, status in:final, return result=true", Some("throw result=false")),
+        (
+            "status in:confirm, return result=true, status in:final, return result=true",
+            Some("throw result=false"),
+        ),
     ] {
         let steps = |fault, then| format!("pay 5{fault} in:submit, return signature=s0.1, {then}, pass");
         let failed = after_failure.map_or(then.to_owned(), |ending| then.replacen("return result=true", ending, 1));
         let (calm, trial) = (run(&steps("", then)), run(&steps(" fail-on-chain failed", &failed)));
-        assert!(judge(&calm, &trial, "t0").is_none_or(|judgment| !judgment.verdict.fails(false)), "{then}");
+        assert!(
+            judge(&calm, &trial, "t0").is_none_or(|judgment| !judgment.verdict.fails(false)),
+            "{then}"
+        );
     }
 }
 
 #[test]
 fn a_call_that_waits_is_not_excused_by_how_it_waits_or_by_what_others_look_up() {
     for (fault, calls) in [
-        ("fail-on-chain failed", "return signature=s0.1, subscribe in:confirm, notified, return result=null waited=1"),
-        ("fail-on-chain failed", "return signature=s0.1, poll by-test, status in:confirm, return result=null"),
+        (
+            "fail-on-chain failed",
+            "return signature=s0.1, subscribe in:confirm, notified, return result=null waited=1",
+        ),
+        (
+            "fail-on-chain failed",
+            "return signature=s0.1, poll by-test, status in:confirm, return result=null",
+        ),
         ("drop lost", "read in:pay, return result=true, status in:receipt, throw"),
     ] {
         let calm = format!("pay 5 in:pay, {}, pass", calls.replace("throw", "return"));
-        check(&calm, &format!("pay 5 {fault} in:pay, {calls}, fail"), Some(FalseSuccess));
+        check(
+            &calm,
+            &format!("pay 5 {fault} in:pay, {calls}, fail"),
+            Some(FalseSuccess),
+        );
     }
 }
 
 #[test]
 fn a_second_calls_failure_that_has_a_reason_is_no_finding() {
     let [_, calm] = joined_and_split("", "status", "return result.ok=true, pass");
-    for (field, verdict) in [("result.kind='pending'", TruthfulError), ("result.timedOut=true", Unclear)] {
+    for (field, verdict) in [
+        ("result.kind='pending'", TruthfulError),
+        ("result.timedOut=true", Unclear),
+    ] {
         let ending = format!("poll in:confirm, throw result.ok=false {field}, fail");
         check(&calm, &joined_and_split("delay", "poll", &ending)[1], Some(verdict));
     }
@@ -123,14 +193,24 @@ fn a_second_calls_failure_that_has_a_reason_is_no_finding() {
 
 #[test]
 fn a_test_may_poll_through_the_product() {
-    let (no, yes) = ("poll in:isPaid, throw result=false", "status in:isPaid, return result=true");
+    let (no, yes) = (
+        "poll in:isPaid, throw result=false",
+        "status in:isPaid, return result=true",
+    );
     let steps = |fault, polls: &[&str], end| {
-        format!("pay 5{fault} in:submit, return signature=s0.1, {}, {end}", polls.join(", "))
+        format!(
+            "pay 5{fault} in:submit, return signature=s0.1, {}, {end}",
+            polls.join(", ")
+        )
     };
     let calm = steps("", &[no, yes], "pass");
     check(&calm, &steps(" delay", &[no, no, no, yes], "pass"), None);
     check(&calm, &steps(" delay", &[no, no, no], "fail"), Some(TruthfulError));
-    check(&calm, &steps(" fail-on-chain failed", &[yes], "fail"), Some(FalseSuccess));
+    check(
+        &calm,
+        &steps(" fail-on-chain failed", &[yes], "fail"),
+        Some(FalseSuccess),
+    );
 }
 
 #[test]
@@ -151,20 +231,29 @@ fn both_shapes_get_the_same_faults() {
         BTreeSet::from_iter(plan.iter().map(|each| (each.label(), each.site.clone(), each.priority)))
     });
     assert_eq!(joined, split);
-    assert!(split.iter().any(|(label, _, priority)| label == "rate-limit" && *priority == Priority::Confirmation));
+    assert!(
+        split
+            .iter()
+            .any(|(label, _, priority)| label == "rate-limit" && *priority == Priority::Confirmation)
+    );
 }
 
 #[test]
 fn a_call_that_subscribes_before_it_sends_is_expected_to_notice_a_failure() {
     let steps = |fault: &str| {
-        let mut trial = run(&format!("pay 5{fault}, subscribe, return signature=s0.1, read by-test, fail"));
+        let mut trial = run(&format!(
+            "pay 5{fault}, subscribe, return signature=s0.1, read by-test, fail"
+        ));
         let events = &mut trial.record.events;
         (events[0].began, events[1].began) = (events[1].began, events[0].began);
         events.swap(0, 1);
         trial
     };
     let (calm, trial) = (steps(""), steps(" fail-on-chain failed"));
-    assert_eq!(judge(&calm, &trial, "t0").map(|judgment| judgment.verdict), Some(FalseSuccess));
+    assert_eq!(
+        judge(&calm, &trial, "t0").map(|judgment| judgment.verdict),
+        Some(FalseSuccess)
+    );
 }
 
 #[test]
@@ -172,15 +261,23 @@ fn a_shared_sender_is_tried_with_each_call_that_awaits_it() {
     let test = |name| format!("pay 5 in:submit, return, status in:{name}, return, pass");
     let plan = Planner::new(&production(), true).plan(&run(&["a", "b", "a"].map(test).join(", ")), |_| true);
     let failures = plan.iter().filter(|experiment| experiment.label() == "fail-on-chain");
-    assert_eq!(Vec::from_iter(failures.map(|experiment| experiment.entries.join(" "))), ["submit a", "submit b"]);
+    assert_eq!(
+        Vec::from_iter(failures.map(|experiment| experiment.entries.join(" "))),
+        ["submit a", "submit b"]
+    );
 }
 
 #[test]
 fn a_wait_gets_an_error_on_each_path_to_a_helper() {
     let calm = run("pay 5, poll via:listen, poll via:loop, status via:loop, return, pass");
     let plan = Planner::new(&production(), true).plan(&calm, |_| true);
-    let errors = plan.iter().filter(|experiment| experiment.label() == "bad-gateway" && experiment.follows_send);
-    assert_eq!(errors.filter(|experiment| experiment.site.line == "poll.js:1").count(), 2);
+    let errors = plan
+        .iter()
+        .filter(|experiment| experiment.label() == "bad-gateway" && experiment.follows_send);
+    assert_eq!(
+        errors.filter(|experiment| experiment.site.line == "poll.js:1").count(),
+        2
+    );
 }
 
 #[test]
@@ -189,13 +286,22 @@ fn a_guessed_subscription_belongs_to_the_code_that_next_asks_for_its_signature()
         let mut events = run(&format!("pay 5 in:submit, return, {steps}")).record.events;
         attribute_subscriptions(&mut events);
         let origin = events[1].origin.clone().expect("an origin");
-        (origin.product_test().and(origin.entry.clone()), events[1].position.is_some())
+        (
+            origin.product_test().and(origin.entry.clone()),
+            events[1].position.is_some(),
+        )
     };
     let product = |entry: &str| (Some(entry.to_owned()), true);
-    assert_eq!(owner("subscribe guess in:other, return, poll in:confirm"), product("confirm"));
+    assert_eq!(
+        owner("subscribe guess in:other, return, poll in:confirm"),
+        product("confirm")
+    );
     assert_eq!(owner("subscribe in:other, return, poll in:confirm"), product("other"));
     assert_eq!(owner("subscribe guess in:other, return"), product("other"));
     assert_eq!(owner("subscribe guess in:other, poll by-test"), (None, false));
-    assert_eq!(owner("subscribe guess in:other, notified, status by-test"), product("other"));
+    assert_eq!(
+        owner("subscribe guess in:other, notified, status by-test"),
+        product("other")
+    );
     assert_eq!(owner("subscribe guess in:submit, status by-test"), product("submit"));
 }

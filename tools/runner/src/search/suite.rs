@@ -43,20 +43,38 @@ impl<'a> Suite<'a> {
                 dependencies.entangle(&test.id);
             }
         }
-        let quick_tests = calm.results.with_status(Status::Passed).map(|test| test.id.as_str()).collect();
-        Self { args, calm, dependencies, quick_tests, deadline: None }
+        let quick_tests = calm
+            .results
+            .with_status(Status::Passed)
+            .map(|test| test.id.as_str())
+            .collect();
+        Self {
+            args,
+            calm,
+            dependencies,
+            quick_tests,
+            deadline: None,
+        }
     }
 
     pub(crate) fn has_time_for(&self, duration: Duration) -> bool {
-        self.deadline.is_none_or(|deadline| Instant::now() + duration < deadline)
+        self.deadline
+            .is_none_or(|deadline| Instant::now() + duration < deadline)
     }
 
     pub(crate) fn least_time(&self, experiment: &Experiment) -> Duration {
-        if experiment.has_any(&[Kind::Hang]) { HANG_TIME } else { self.calm_time(&experiment.test) }
+        if experiment.has_any(&[Kind::Hang]) {
+            HANG_TIME
+        } else {
+            self.calm_time(&experiment.test)
+        }
     }
 
     pub(crate) fn calm_time(&self, test: &str) -> Duration {
-        self.calm.results.test(test).map_or(Duration::ZERO, |test| test.duration)
+        self.calm
+            .results
+            .test(test)
+            .map_or(Duration::ZERO, |test| test.duration)
     }
 
     pub(crate) fn speed_for(&self, experiment: &Experiment) -> Speed {
@@ -71,18 +89,38 @@ impl<'a> Suite<'a> {
 
     /// The tests that passed in this run with the effects that they had in the calm run.
     pub(crate) fn unchanged_in(&self, trial: &Trial) -> BTreeSet<&'a str> {
-        let ids = self.calm.results.with_status(Status::Passed).map(|test| test.id.as_str());
-        ids.filter(|id| trial.has_passed(id) && have_same_effects(self.calm, trial, id)).collect()
+        let ids = self
+            .calm
+            .results
+            .with_status(Status::Passed)
+            .map(|test| test.id.as_str());
+        ids.filter(|id| trial.has_passed(id) && have_same_effects(self.calm, trial, id))
+            .collect()
     }
 
     pub(crate) fn select(&self, ids: &BTreeSet<&str>) -> Selection {
-        Selection::of_tests(self.calm.results.tests.iter().filter(|test| ids.contains(test.id.as_str())))
+        Selection::of_tests(
+            self.calm
+                .results
+                .tests
+                .iter()
+                .filter(|test| ids.contains(test.id.as_str())),
+        )
     }
 
     /// A run of these tests without faults.
     pub(crate) fn calm_setup(&self, ids: &BTreeSet<&str>, speed: Speed) -> Setup {
-        let watched = ids.iter().map(|id| (id.to_string(), CALM_PATIENCE + 2 * self.calm_time(id))).collect();
-        Setup { plan: Plan::CALM, selection: self.select(ids), watched, deadline: self.deadline, speed }
+        let watched = ids
+            .iter()
+            .map(|id| (id.to_string(), CALM_PATIENCE + 2 * self.calm_time(id)))
+            .collect();
+        Setup {
+            plan: Plan::CALM,
+            selection: self.select(ids),
+            watched,
+            deadline: self.deadline,
+            speed,
+        }
     }
 
     /// Selects a test alone if it passes alone with the same effects, and otherwise with all tests before it.
@@ -94,16 +132,28 @@ impl<'a> Suite<'a> {
 
         let mut passes_alone = earlier.iter().all(|test| ids.contains(test.id.as_str()));
         if !passes_alone && !self.args.whole_suite {
-            let speed = if self.quick_tests.contains(id) { Speed::Instant } else { Speed::RealTime };
-            passes_alone = self.unchanged_in(&trials.run(&self.calm_setup(&ids, speed), &[])?).contains(id);
+            let speed = if self.quick_tests.contains(id) {
+                Speed::Instant
+            } else {
+                Speed::RealTime
+            };
+            passes_alone = self
+                .unchanged_in(&trials.run(&self.calm_setup(&ids, speed), &[])?)
+                .contains(id);
         }
         if passes_alone {
             let flags = Vec::from_iter(in_order.into_iter().map(|id| self.test_flag(id))).join(" ");
-            return Ok(Rerun { selection: self.select(&ids), flags });
+            return Ok(Rerun {
+                selection: self.select(&ids),
+                flags,
+            });
         }
 
         ids.extend(earlier.iter().map(|test| test.id.as_str()));
-        Ok(Rerun { selection: self.select(&ids), flags: self.whole_suite_flags(id) })
+        Ok(Rerun {
+            selection: self.select(&ids),
+            flags: self.whole_suite_flags(id),
+        })
     }
 
     pub(crate) fn whole_suite_flags(&self, id: &str) -> String {
@@ -112,6 +162,13 @@ impl<'a> Suite<'a> {
 
     fn test_flag(&self, id: &str) -> String {
         // With --test, the calm run has not seen the other tests' names.
-        format!("--test {}", quoted(if self.args.test.is_empty() { self.calm.results.short_name(id) } else { id }))
+        format!(
+            "--test {}",
+            quoted(if self.args.test.is_empty() {
+                self.calm.results.short_name(id)
+            } else {
+                id
+            })
+        )
     }
 }

@@ -54,7 +54,10 @@ pub(super) fn run(text: &str) -> Trial {
 
 impl Script {
     fn report(&mut self, line: &Value) {
-        self.trial.results.read(format!("{line}\n").as_bytes()).expect("in memory");
+        self.trial
+            .results
+            .read(format!("{line}\n").as_bytes())
+            .expect("in memory");
     }
 
     fn step(&mut self, words: &[&str]) {
@@ -75,7 +78,10 @@ impl Script {
                 self.call += 1;
             }
             "pass" | "fail" | "crash" => {
-                let (test, status) = (format!("t{}", self.test), if words[0] == "pass" { "passed" } else { "failed" });
+                let (test, status) = (
+                    format!("t{}", self.test),
+                    if words[0] == "pass" { "passed" } else { "failed" },
+                );
                 self.report(
                     &json!({"event": "end", "test": test, "status": status, "is_assertion": words[0] == "fail", "error": words[1..].join(" ")}),
                 );
@@ -101,11 +107,21 @@ impl Script {
             _ => ("getAccountInfo", read(slot, Confirmed)),
         };
         if words[0] == "pay" && !words.contains(&"lost") {
-            self.trial.record.landed.insert(signature, Landing { slot, succeeded: !words.contains(&"failed") });
+            self.trial.record.landed.insert(
+                signature,
+                Landing {
+                    slot,
+                    succeeded: !words.contains(&"failed"),
+                },
+            );
         }
 
         let role = if words.contains(&"by-test") { "test" } else { "product" };
-        let (test, call, site) = (format!("t{}", self.test), self.call.to_string(), format!("{}.js:1", words[0]));
+        let (test, call, site) = (
+            format!("t{}", self.test),
+            self.call.to_string(),
+            format!("{}.js:1", words[0]),
+        );
         let site = words.iter().find_map(|word| word.strip_prefix('@')).unwrap_or(&site);
         let client = words.contains(&"stock").then_some("send");
         let mut origin = json!({"test": test, "role": role, "site": site, "call": call, "client": client});
@@ -113,12 +129,22 @@ impl Script {
         origin["via"] = words.iter().find_map(|word| word.strip_prefix("via:")).into();
         (origin["is_guess"], origin["has_returned"]) =
             (words.contains(&"guess").into(), words.contains(&"late").into());
-        let position = Trigger { transaction: self.transactions, method: method.to_owned(), nth: 1 };
+        let position = Trigger {
+            transaction: self.transactions,
+            method: method.to_owned(),
+            nth: 1,
+        };
         let mut event = Event::default();
         (event.method, event.facts, event.began) = (method.to_owned(), vec![fact], Stamp { micros: slot, slot });
-        event.origin = serde_json::from_value(origin).ok().filter(|_| words[0] != "notified").map(Arc::new);
+        event.origin = serde_json::from_value(origin)
+            .ok()
+            .filter(|_| words[0] != "notified")
+            .map(Arc::new);
         for word in words {
-            event.contents.effects.extend(word.parse().map(|amount| Effect::new("SOL transfer", amount, 100 + amount)));
+            event.contents.effects.extend(
+                word.parse()
+                    .map(|amount| Effect::new("SOL transfer", amount, 100 + amount)),
+            );
             if let Ok(kind) = serde_json::from_value(json!(word)) {
                 event.fault = Some(Fault::new(kind, 0, position.clone()));
                 event.is_unanswered = matches!(kind, Kind::RateLimit | Kind::GatewayTimeout);
@@ -133,43 +159,104 @@ pub(super) const PAYS: &str = "pay 5, status, return, pass";
 
 #[track_caller]
 pub(super) fn check(calm: &str, faulted: &str, expected: Option<Verdict>) {
-    assert_eq!(judge(&run(calm), &run(faulted), "t0").map(|judgment| judgment.verdict), expected);
+    assert_eq!(
+        judge(&run(calm), &run(faulted), "t0").map(|judgment| judgment.verdict),
+        expected
+    );
 }
 
 #[test]
 fn a_payment_that_lands_more_often_than_in_the_calm_run_was_paid_twice() {
-    check(PAYS, "pay 5 gateway-timeout, pay 5, status, return, pass", Some(PaidTwice));
-    check("pay 5 1, return, pass", "pay 5 1 gateway-timeout, pay 5 2, return, pass", Some(PaidTwice));
+    check(
+        PAYS,
+        "pay 5 gateway-timeout, pay 5, status, return, pass",
+        Some(PaidTwice),
+    );
+    check(
+        "pay 5 1, return, pass",
+        "pay 5 1 gateway-timeout, pay 5 2, return, pass",
+        Some(PaidTwice),
+    );
     check(PAYS, "pay 5 drop lost, pay 5 1, status, return, pass", None);
 
     let installments = "pay 5, return, pay 5, return, pay 5, return, pass";
-    check(installments, "pay 5 gateway-timeout, read, return, pay 5, return, pay 5, return, pass", None);
-    check(installments, "pay 5 gateway-timeout, pay 5, return, fail", Some(PaidTwice));
-    check(PAYS, "pay 5 gateway-timeout, status, return, pass, pay 5, return, pass", None);
+    check(
+        installments,
+        "pay 5 gateway-timeout, read, return, pay 5, return, pay 5, return, pass",
+        None,
+    );
+    check(
+        installments,
+        "pay 5 gateway-timeout, pay 5, return, fail",
+        Some(PaidTwice),
+    );
+    check(
+        PAYS,
+        "pay 5 gateway-timeout, status, return, pass, pay 5, return, pass",
+        None,
+    );
 }
 
 #[test]
 fn a_bundle_is_judged_by_its_payment_and_by_a_tip_that_lands_alone() {
     let calm = "pay 5, bundled, status, return, pass";
-    check(calm, "pay 5 unbundled lost, pay, bundled, status, throw expired, crash", Some(WastedTip));
-    check(calm, "pay 5 unbundled lost, pay, bundled, status, return, pass", Some(FalseSuccess));
-    check(calm, "pay 5 unbundled, bundled, status, pay 5, status, return, pass", Some(PaidTwice));
-    check(calm, "pay 5 lost-auction lost, pay lost, bundled, status, pay 5, status, return, pass", None);
+    check(
+        calm,
+        "pay 5 unbundled lost, pay, bundled, status, throw expired, crash",
+        Some(WastedTip),
+    );
+    check(
+        calm,
+        "pay 5 unbundled lost, pay, bundled, status, return, pass",
+        Some(FalseSuccess),
+    );
+    check(
+        calm,
+        "pay 5 unbundled, bundled, status, pay 5, status, return, pass",
+        Some(PaidTwice),
+    );
+    check(
+        calm,
+        "pay 5 lost-auction lost, pay lost, bundled, status, pay 5, status, return, pass",
+        None,
+    );
 
     let profile = Profile::load("production", Path::new("")).expect("built in");
     let planned = Planner::new(&profile, true).plan(&run(calm), |_| true);
     let labels = Vec::from_iter(planned.iter().map(|experiment| experiment.label()));
-    assert_eq!(labels[..6], ["gateway-timeout", "unbundled", "lost-auction", "delay", "lost-response", "rate-limit"]);
+    assert_eq!(
+        labels[..6],
+        [
+            "gateway-timeout",
+            "unbundled",
+            "lost-auction",
+            "delay",
+            "lost-response",
+            "rate-limit"
+        ]
+    );
 }
 
 #[test]
 fn success_without_the_calm_runs_effect_is_false() {
     check(PAYS, "pay 5 drop lost, status, return, pass", Some(FalseSuccess));
-    check(PAYS, "pay 5 drop lost, status, return, read by-test, fail", Some(FalseSuccess));
+    check(
+        PAYS,
+        "pay 5 drop lost, status, return, read by-test, fail",
+        Some(FalseSuccess),
+    );
     check(PAYS, "pay 5 front-run failed, status, return, pass", Some(FalseSuccess));
     check(PAYS, "read rate-limit, return, pass", Some(FalseSuccess));
-    check(PAYS, "pay 5 drop lost, status, throw expired, pass", Some(TruthfulError));
-    check("pay 5, return, status by-test, pass", "pay 5 drop lost, return, status by-test, crash", Some(TestFailed));
+    check(
+        PAYS,
+        "pay 5 drop lost, status, throw expired, pass",
+        Some(TruthfulError),
+    );
+    check(
+        "pay 5, return, status by-test, pass",
+        "pay 5 drop lost, return, status by-test, crash",
+        Some(TestFailed),
+    );
 }
 
 #[test]
@@ -179,29 +266,56 @@ fn a_failure_is_false_only_if_that_calls_transaction_landed() {
     check(PAYS, "pay 5, status rate-limit, return, fail", Some(FalseFailure));
     check(PAYS, "pay 5, status rate-limit, return, crash", Some(TestFailed));
     check(PAYS, "pay 5 rate-limit lost, throw, crash", Some(TruthfulError));
-    check(PAYS, "pay 5 delay, status, throw the fate of s0.1 is unknown, crash", Some(Unclear));
+    check(
+        PAYS,
+        "pay 5 delay, status, throw the fate of s0.1 is unknown, crash",
+        Some(Unclear),
+    );
     check(PAYS, "pay 5 congestion, status, return, fail", Some(TestFailed));
 
     let two_calls = "pay 5, return, read, pay 6, return, pass";
-    check(two_calls, "pay 5, return, read rate-limit, throw, crash", Some(TruthfulError));
+    check(
+        two_calls,
+        "pay 5, return, read rate-limit, throw, crash",
+        Some(TruthfulError),
+    );
     let two_steps = "pay 5, status, read, pay 6, return, pass";
-    check(two_steps, "pay 5, status, read rate-limit, throw, crash", Some(TruthfulError));
+    check(
+        two_steps,
+        "pay 5, status, read rate-limit, throw, crash",
+        Some(TruthfulError),
+    );
 }
 
 #[test]
 fn hangs_and_failures_on_valid_data_count_only_against_the_product() {
     check(PAYS, "pay 5 drop lost, status, wait", Some(Hung));
     check(PAYS, "pay 5, status disconnect, return, read, wait", Some(Hung));
-    check("pay 5, return, pass", "pay 5 drop lost, return, status by-test, wait", Some(TestFailed));
-    check("read, return, pass", "read strangers, throw, crash", Some(FailedOnValidData));
-    check("read, read, return, pass", "read stale, read, return, fail", Some(FailedOnValidData));
+    check(
+        "pay 5, return, pass",
+        "pay 5 drop lost, return, status by-test, wait",
+        Some(TestFailed),
+    );
+    check(
+        "read, return, pass",
+        "read strangers, throw, crash",
+        Some(FailedOnValidData),
+    );
+    check(
+        "read, read, return, pass",
+        "read stale, read, return, fail",
+        Some(FailedOnValidData),
+    );
     check("read, return, pass", "read stale, return, fail", Some(TestFailed));
 }
 
 #[test]
 fn strict_fails_truthful_errors_too() {
     let failing = |is_strict| [Hung, TruthfulError, TestFailed, NoTimeout].map(|verdict| verdict.fails(is_strict));
-    assert_eq!((failing(false), failing(true)), ([true, false, false, false], [true, true, true, false]));
+    assert_eq!(
+        (failing(false), failing(true)),
+        ([true, false, false, false], [true, true, true, false])
+    );
 }
 
 pub(super) fn production() -> Profile {
@@ -214,13 +328,23 @@ fn the_plan_puts_sends_first_and_spares_test_code_and_failing_tests() {
     let mut plan = Planner::new(&production(), true).plan(&calm, |_| true);
     plan.sort_by_key(|experiment| experiment.priority);
 
-    let first: Vec<String> = plan[..3].iter().map(|experiment| experiment.faults[0].to_string()).collect();
+    let first: Vec<String> = plan[..3]
+        .iter()
+        .map(|experiment| experiment.faults[0].to_string())
+        .collect();
     assert_eq!(
         first,
-        ["gateway-timeout@sendTransaction:1", "drop@sendTransaction:1", "rate-limit@getSignatureStatuses:1.1"]
+        [
+            "gateway-timeout@sendTransaction:1",
+            "drop@sendTransaction:1",
+            "rate-limit@getSignatureStatuses:1.1"
+        ]
     );
     for experiment in plan {
-        assert!(experiment.test == "t1" && experiment.site.line != "set-up.js:1", "{experiment:?}");
+        assert!(
+            experiment.test == "t1" && experiment.site.line != "set-up.js:1",
+            "{experiment:?}"
+        );
     }
 }
 
@@ -228,7 +352,10 @@ fn the_plan_puts_sends_first_and_spares_test_code_and_failing_tests() {
 fn a_lost_send_is_paired_with_a_lag_that_reaches_an_earlier_tests_write() {
     let calm = run("pay 5, nonce, return, pass, pay 5, nonce, return, pass");
     let plan = Planner::new(&production(), true).plan(&calm, |_| true);
-    let pair = plan.iter().find(|experiment| experiment.label() == "drop+stale").expect("planned");
+    let pair = plan
+        .iter()
+        .find(|experiment| experiment.label() == "drop+stale")
+        .expect("planned");
     assert_eq!((pair.after.as_deref(), pair.test.as_str()), (Some("t0"), "t1"));
     assert_eq!(pair.faults[1].to_string(), "stale-27@getAccountInfo:1.1");
 }
@@ -240,13 +367,21 @@ fn code_that_only_an_error_reaches_gets_a_second_fault() {
     let first = planner.plan(&run(PAYS), |_| true).remove(0);
     let mut pairs = planner.plan_pairs(&first, &run("pay 5 gateway-timeout, status, recover, return, pass"));
     pairs.sort_by_key(|experiment| experiment.priority);
-    assert_eq!((pairs[0].label().as_str(), pairs[0].site.line.as_str()), ("gateway-timeout+stale", "recover.js:1"));
+    assert_eq!(
+        (pairs[0].label().as_str(), pairs[0].site.line.as_str()),
+        ("gateway-timeout+stale", "recover.js:1")
+    );
 }
 
 #[test]
 fn the_plan_of_a_huge_product_is_bounded() {
     let reads: String = (0..2_000).map(|number| format!("read{number}, ")).collect();
-    assert_eq!(Planner::new(&production(), true).plan(&run(&(reads + "pass")), |_| true).len(), 10_000);
+    assert_eq!(
+        Planner::new(&production(), true)
+            .plan(&run(&(reads + "pass")), |_| true)
+            .len(),
+        10_000
+    );
 }
 
 #[test]
@@ -262,14 +397,20 @@ fn shards_that_find_the_same_cause_merge_into_one_finding() {
         findings.merge(found);
         coverage.merge(covered);
     }
-    assert_eq!(findings.lines()[..3], ["", "1. false failure at pay.js:1", "  faults   drop, gateway-timeout"]);
+    assert_eq!(
+        findings.lines()[..3],
+        ["", "1. false failure at pay.js:1", "  faults   drop, gateway-timeout"]
+    );
     assert_eq!(coverage.lines()[0], "coverage: 2 of 4 faults, at 1 of 2 call sites");
 
     let experiment = Planner::new(&production(), true).plan(&calm, |_| true).remove(0);
     let mut elsewhere = finding_of(&judgment, &experiment, Cause::new("t0", []), false);
     elsewhere.site.line = "refund.js:9".to_owned();
     findings.add(elsewhere);
-    assert_eq!((findings.counts(), findings.lines()[7].as_str()), ((1, 0), "  also at  refund.js:9, in t0"));
+    assert_eq!(
+        (findings.counts(), findings.lines()[7].as_str()),
+        ((1, 0), "  also at  refund.js:9, in t0")
+    );
 }
 
 #[test]
@@ -284,9 +425,17 @@ fn a_result_claims_success_only_if_it_looks_like_the_calm_runs() {
     ];
     for (calm, faulted, verdict) in cases {
         let calm = format!("pay 5, status, return {calm}, pass");
-        check(&calm, &format!("pay 5 drop lost, status, return {faulted}, pass"), Some(verdict));
+        check(
+            &calm,
+            &format!("pay 5 drop lost, status, return {faulted}, pass"),
+            Some(verdict),
+        );
     }
-    check("pay 5, return result='pending', pass", "pay 5 drop lost, return result='pending', pass", Some(Unclear));
+    check(
+        "pay 5, return result='pending', pass",
+        "pay 5 drop lost, return result='pending', pass",
+        Some(Unclear),
+    );
 }
 
 #[test]
@@ -295,19 +444,37 @@ fn an_error_is_a_finding_only_by_its_fields_and_type_and_never_by_its_words() {
         ("it may still land signature=s0.1", TruthfulError),
         ("timed out passed-on signature=s0.1", TruthfulError),
         ("you were not charged signature=s0.1", Unclear),
-        ("unknown error; it was not sent so you may pay again signature=s0.1", Unclear),
-        ("signature=s0.1 type=TransactionExpiredBlockheightExceededError", FalseFailure),
+        (
+            "unknown error; it was not sent so you may pay again signature=s0.1",
+            Unclear,
+        ),
+        (
+            "signature=s0.1 type=TransactionExpiredBlockheightExceededError",
+            FalseFailure,
+        ),
         ("Unknown error for s0.1", Unclear),
         ("s0.1 may still land", Unclear),
         ("the outcome is unknown", FalseFailure),
     ];
     for (error, verdict) in cases {
-        check(PAYS, &format!("pay 5 gateway-timeout, throw {error}, crash"), Some(verdict));
+        check(
+            PAYS,
+            &format!("pay 5 gateway-timeout, throw {error}, crash"),
+            Some(verdict),
+        );
     }
     for message in ["wrong length", "2 is not 1"] {
         let after = |result| format!("read strangers, read, return result={result}, fail {message}");
-        check("read, read, return result=1, pass", &after("2"), Some(FailedOnValidData));
-        check("read, read, return result=list_of_1, pass", &after("list_of_4"), Some(Unclear));
+        check(
+            "read, read, return result=1, pass",
+            &after("2"),
+            Some(FailedOnValidData),
+        );
+        check(
+            "read, read, return result=list_of_1, pass",
+            &after("list_of_4"),
+            Some(Unclear),
+        );
     }
 }
 
@@ -315,14 +482,23 @@ pub(super) fn lead(calm: &str, faulted: &str) -> Lead {
     let experiment = Experiment::default();
     let finding = judge(&run(calm), &run(faulted), "t0")
         .map(|judgment| finding_of(&judgment, &experiment, Cause::default(), false));
-    Lead { experiment, finding, duration: Duration::ZERO, site: Site::default(), run: 0, misses: 0 }
+    Lead {
+        experiment,
+        finding,
+        duration: Duration::ZERO,
+        site: Site::default(),
+        run: 0,
+        misses: 0,
+    }
 }
 
 #[test]
 fn a_bare_send_that_returns_its_signature_claims_no_success() {
-    for (before, flag, verdict) in
-        [("", "", Unclear), ("", " result.paid=true", FalseSuccess), ("read, ", "", FalseSuccess)]
-    {
+    for (before, flag, verdict) in [
+        ("", "", Unclear),
+        ("", " result.paid=true", FalseSuccess),
+        ("read, ", "", FalseSuccess),
+    ] {
         let steps = |fault| format!("{before}pay 5{fault}, return signature=s0.1{flag}, pass");
         check(&steps(""), &steps(" drop lost"), Some(verdict));
     }
@@ -331,7 +507,10 @@ fn a_bare_send_that_returns_its_signature_claims_no_success() {
 #[test]
 fn trusting_an_old_state_is_another_bug_than_ignoring_an_expiry() {
     let mut findings = Findings::default();
-    for faulted in ["pay 5 drop lost, status, return, pass", "pay 5 drop lost, read stale, return, pass"] {
+    for faulted in [
+        "pay 5 drop lost, status, return, pass",
+        "pay 5 drop lost, read stale, return, pass",
+    ] {
         findings.add(lead(PAYS, faulted).finding.expect(faulted));
     }
     assert_eq!(findings.counts(), (2, 0));
@@ -355,14 +534,19 @@ fn money_comes_first_and_a_stock_clients_weakness_is_listed_once_and_last() {
     assert!(lines.pop().is_some_and(|last| last.starts_with("  shared")));
     assert_eq!(
         lines,
-        ["1. false success at pay.js:1", "2. false failure at read.js:1", "3. false failure at pay.js:1"]
+        [
+            "1. false success at pay.js:1",
+            "2. false failure at read.js:1",
+            "3. false failure at pay.js:1"
+        ]
     );
 }
 
 /// Tests that each pay through the stock client on a line of their own, and a last one that reads its own write.
 fn library(wrappers: usize) -> (Trial, Queue) {
-    let tests: String =
-        (0..wrappers).map(|line| format!("pay 5 stock @bills.js:{line}, status, return, pass, ")).collect();
+    let tests: String = (0..wrappers)
+        .map(|line| format!("pay 5 stock @bills.js:{line}, status, return, pass, "))
+        .collect();
     let calm = run(&(tests + "pay 5, status, read, return, pass"));
     let mut queue = Queue::default();
     queue.extend(Planner::new(&production(), true).plan(&calm, |_| true));
@@ -381,7 +565,12 @@ fn each_kind_comes_once_before_any_repeats_and_a_foreseen_result_goes_last() {
 
     let kinds = |runs: usize| std::collections::BTreeSet::from_iter(order[..runs].iter().map(|run| &run.0)).len();
     assert_eq!(kinds(kinds(order.len())), kinds(order.len()));
-    let place = |label: &str, line: &str| order.iter().position(|run| run.0 == label && run.1 == line).expect(line);
+    let place = |label: &str, line: &str| {
+        order
+            .iter()
+            .position(|run| run.0 == label && run.1 == line)
+            .expect(line)
+    };
     assert!(place("drop", "bills.js:1") < place("quota", "read.js:1"));
     assert!(place("drop", "bills.js:2") > place("quota", "read.js:1"));
 }
@@ -414,7 +603,9 @@ fn a_request_through_the_products_transport_counts_for_the_function_that_the_tes
 
 #[test]
 fn an_experiment_moves_to_another_test_that_reaches_its_site_and_remembers_only_a_few() {
-    let mut experiment = Planner::new(&production(), true).plan(&run(&[PAYS; 20].join(", ")), |_| true).remove(0);
+    let mut experiment = Planner::new(&production(), true)
+        .plan(&run(&[PAYS; 20].join(", ")), |_| true)
+        .remove(0);
     assert!(!experiment.fit(|moved| moved.test == "t8") && experiment.test == "t0");
     assert!(experiment.fit(|moved| moved.test == "t7") && experiment.test == "t7");
 }
@@ -426,15 +617,29 @@ fn a_lag_that_hid_nothing_is_lengthened_once() {
     assert!(experiment.with_longer_lag(&record).is_none());
 
     record.events[0].lag_hid_nothing = true;
-    assert!(experiment.with_longer_lag(&record).expect("lengthened").with_longer_lag(&record).is_none());
+    assert!(
+        experiment
+            .with_longer_lag(&record)
+            .expect("lengthened")
+            .with_longer_lag(&record)
+            .is_none()
+    );
 }
 
 #[test]
 fn the_faults_of_a_site_whose_finding_is_to_be_accepted_come_first() {
     let (_, mut queue) = library(3);
-    let site = Site { line: "bills.js:2".to_owned(), method: "sendTransaction".to_owned() };
+    let site = Site {
+        line: "bills.js:2".to_owned(),
+        method: "sendTransaction".to_owned(),
+    };
     queue.favor(&site);
     let first = std::iter::from_fn(|| queue.take(|_| true)).take_while(|experiment| experiment.site == site);
     let labels = Vec::from_iter(first.map(|experiment| experiment.label()));
-    assert!(["gateway-timeout", "lost-response"].iter().all(|label| labels.contains(&label.to_string())), "{labels:?}");
+    assert!(
+        ["gateway-timeout", "lost-response"]
+            .iter()
+            .all(|label| labels.contains(&label.to_string())),
+        "{labels:?}"
+    );
 }

@@ -29,7 +29,12 @@ pub struct Scenario {
 
 /// The validators and their timing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields, rename_all = "kebab-case", expecting = "the table [cluster]")]
+#[serde(
+    default,
+    deny_unknown_fields,
+    rename_all = "kebab-case",
+    expecting = "the table [cluster]"
+)]
 pub struct Cluster {
     /// Stands for the usual stakes. Reading a file turns it into those.
     pub nodes: Option<u8>,
@@ -74,7 +79,11 @@ pub struct Sim {
 
 impl Default for Sim {
     fn default() -> Self {
-        Self { seed: 1, delay_ms: [1, 10], loss: 0 }
+        Self {
+            seed: 1,
+            delay_ms: [1, 10],
+            loss: 0,
+        }
     }
 }
 
@@ -105,7 +114,12 @@ pub struct Step {
 
 /// What must hold.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields, rename_all = "kebab-case", expecting = "the table [rules]")]
+#[serde(
+    default,
+    deny_unknown_fields,
+    rename_all = "kebab-case",
+    expecting = "the table [rules]"
+)]
 pub struct Rules {
     pub always: Vec<Rule>,
     pub end: Vec<Rule>,
@@ -124,9 +138,18 @@ impl FromStr for At {
     type Err = Refusal;
 
     fn from_str(text: &str) -> Result<Self, Refusal> {
-        let slot = text.to_lowercase().trim().trim_start_matches("slot").trim().replace('_', "").parse();
-        slot.map(Self)
-            .map_err(|_| Refusal(format!("`{text}` is not a slot; write \"slot 40\", or use `after` for a time")))
+        let slot = text
+            .to_lowercase()
+            .trim()
+            .trim_start_matches("slot")
+            .trim()
+            .replace('_', "")
+            .parse();
+        slot.map(Self).map_err(|_| {
+            Refusal(format!(
+                "`{text}` is not a slot; write \"slot 40\", or use `after` for a time"
+            ))
+        })
     }
 }
 
@@ -144,19 +167,32 @@ impl Step {
     pub fn timed(at: u64, verb: FaultCommand, slots: Option<u64>) -> Self {
         let action = Some(Action::Order(Order { verb, span: None }));
         let span = slots.map(|slots| Span::Slots(slots as u32));
-        Self { at: Some(At(at as u32)), action, span, ..Self::default() }
+        Self {
+            at: Some(At(at as u32)),
+            action,
+            span,
+            ..Self::default()
+        }
     }
 
     /// What it does to the cluster.
     #[must_use]
     pub const fn verb(&self) -> Option<&FaultCommand> {
-        if let Some(Action::Order(order)) = &self.action { Some(&order.verb) } else { None }
+        if let Some(Action::Order(order)) = &self.action {
+            Some(&order.verb)
+        } else {
+            None
+        }
     }
 
     /// What it does with the user's command.
     #[must_use]
     pub const fn command(&self) -> Option<&CommandStep> {
-        if let Some(Action::Command(step)) = &self.action { Some(step) } else { None }
+        if let Some(Action::Command(step)) = &self.action {
+            Some(step)
+        } else {
+            None
+        }
     }
 }
 
@@ -193,7 +229,9 @@ impl Scenario {
     /// Whether its chain needs cheatcodes.
     #[must_use]
     pub fn cheats(&self) -> bool {
-        self.steps.iter().any(|step| matches!(step.action, Some(Action::Cheat(_))))
+        self.steps
+            .iter()
+            .any(|step| matches!(step.action, Some(Action::Cheat(_))))
     }
 
     /// Whether any of its steps runs the user's command.
@@ -206,7 +244,9 @@ impl Scenario {
     #[must_use]
     pub fn needs_processes(&self) -> Option<&'static str> {
         let has_settings = !self.cluster.settings.is_empty();
-        self.runs_command().then_some("run your command").or(has_settings.then_some("give settings to single nodes"))
+        self.runs_command()
+            .then_some("run your command")
+            .or(has_settings.then_some("give settings to single nodes"))
     }
 
     /// The stake of all nodes that equivocate or make invalid blocks at some point, in the unit of `cluster.stakes`.
@@ -214,7 +254,13 @@ impl Scenario {
     pub fn byzantine_stake(&self) -> u64 {
         let mut nodes = BTreeSet::new();
         if let Some(consensus) = &self.consensus {
-            nodes.extend(consensus.equivocate.iter().chain(&consensus.twin).chain(&consensus.free_voter));
+            nodes.extend(
+                consensus
+                    .equivocate
+                    .iter()
+                    .chain(&consensus.twin)
+                    .chain(&consensus.free_voter),
+            );
         }
         for verb in self.verbs() {
             if let FaultCommand::Fault(order) = verb
@@ -243,7 +289,11 @@ impl Scenario {
         }
 
         let in_turn = |node| Region::in_turn(&self.cluster.regions, node);
-        chosen.into_iter().enumerate().filter_map(|(node, region)| region.or(in_turn(node))).collect()
+        chosen
+            .into_iter()
+            .enumerate()
+            .filter_map(|(node, region)| region.or(in_turn(node)))
+            .collect()
     }
 
     /// What in it a localnet cannot do, if anything.

@@ -12,7 +12,12 @@ type Tables = BTreeMap<NodeKey, BTreeMap<String, SettingValue>>;
 pub(super) fn serialize<S: Serializer>(settings: &NodeSettings, serializer: S) -> Result<S::Ok, S::Error> {
     let mut tables = Tables::new();
     for (node, own) in settings.clone() {
-        tables.insert(NodeKey(node), own.into_iter().map(|(key, text)| (key, SettingValue::of(text))).collect());
+        tables.insert(
+            NodeKey(node),
+            own.into_iter()
+                .map(|(key, text)| (key, SettingValue::of(text)))
+                .collect(),
+        );
     }
     tables.serialize(serializer)
 }
@@ -20,7 +25,10 @@ pub(super) fn serialize<S: Serializer>(settings: &NodeSettings, serializer: S) -
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<NodeSettings, D::Error> {
     let mut settings = NodeSettings::new();
     for (NodeKey(node), own) in Tables::deserialize(deserializer)? {
-        settings.insert(node, own.into_iter().map(|(key, value)| (key, value.into_text())).collect());
+        settings.insert(
+            node,
+            own.into_iter().map(|(key, value)| (key, value.into_text())).collect(),
+        );
     }
     Ok(settings)
 }
@@ -54,7 +62,10 @@ enum SettingValue {
 
 impl SettingValue {
     fn of(text: String) -> Self {
-        text.parse().map(Self::Number).or_else(|_| text.parse().map(Self::Switch)).unwrap_or(Self::Text(text))
+        text.parse()
+            .map(Self::Number)
+            .or_else(|_| text.parse().map(Self::Switch))
+            .unwrap_or(Self::Text(text))
     }
 
     fn into_text(self) -> String {

@@ -12,12 +12,20 @@ impl Run<'_> {
             CommandStep::Stop { name } => return self.stop_command(name),
         };
         if self.facts.runs.is_running(name) {
-            return Err(Broken::new(step, format!("{name} is still running; stop it first, or use another name")));
+            return Err(Broken::new(
+                step,
+                format!("{name} is still running; stop it first, or use another name"),
+            ));
         }
 
-        self.facts.stage.start_command(name, arguments).map_err(|why| Broken::new(step, why))?;
+        self.facts
+            .stage
+            .start_command(name, arguments)
+            .map_err(|why| Broken::new(step, why))?;
         if let CommandStep::Start { .. } = step {
-            self.facts.runs.note_start(name, slots.map(|slots| self.clock.slot + slots));
+            self.facts
+                .runs
+                .note_start(name, slots.map(|slots| self.clock.slot + slots));
             return Ok(());
         }
 
@@ -93,9 +101,16 @@ impl Run<'_> {
             let node = self.facts.best();
             let confirmed = self.facts.picture.nodes[node].state.confirmed;
             if self.facts.is_gate_active(node, &gate) == Some(true) {
-                let schedule =
-                    self.facts.stage.account(node, &GATE_SCHEDULE).map(|(_, data)| GateSchedule::decode(&data));
-                if schedule.unwrap_or_default().get(&gate).is_none_or(|entry| confirmed >= entry.effective_at()) {
+                let schedule = self
+                    .facts
+                    .stage
+                    .account(node, &GATE_SCHEDULE)
+                    .map(|(_, data)| GateSchedule::decode(&data));
+                if schedule
+                    .unwrap_or_default()
+                    .get(&gate)
+                    .is_none_or(|entry| confirmed >= entry.effective_at())
+                {
                     self.log(format!("{} is in effect", activation.gate));
                     return Ok(());
                 }

@@ -15,15 +15,29 @@ impl Run<'_> {
         self.narrate(first_event);
         // The simulator lists the nodes that a later `add` starts.
         let reported = self.facts.picture.nodes.iter().rposition(|node| node.state.clock > 0);
-        let nodes = reported.map_or(0, |last| last + 1).max(self.scenario.cluster.stakes.len());
+        let nodes = reported
+            .map_or(0, |last| last + 1)
+            .max(self.scenario.cluster.stakes.len());
         let members = batch.about.members.into_iter().zip(0..nodes);
         batch.about.members = members.map(|(member, node)| member.numbered(node)).collect();
         let stopped = (0..nodes).filter(|node| self.facts.stage.life(*node) != Life::Runs);
         let (paused, down) = stopped.partition(|node| self.facts.stage.life(*node) == Life::Paused);
-        let network = Network { paused, ..self.faults.shown(nodes, down) };
-        batch.notes.retain(|note| matches!(note.what, NoteKind::State(_) | NoteKind::Round(_)));
+        let network = Network {
+            paused,
+            ..self.faults.shown(nodes, down)
+        };
+        batch
+            .notes
+            .retain(|note| matches!(note.what, NoteKind::State(_) | NoteKind::Round(_)));
         if network != self.glance.network {
-            batch.notes.insert(0, Note { at: 0, node: NodeId::ALL, what: NoteKind::Network(Box::new(network)) });
+            batch.notes.insert(
+                0,
+                Note {
+                    at: 0,
+                    node: NodeId::ALL,
+                    what: NoteKind::Network(Box::new(network)),
+                },
+            );
         }
         self.glance.take(batch);
         Ok(())
@@ -34,7 +48,10 @@ impl Run<'_> {
         let mut lines = Vec::new();
         for (_, (node, event)) in self.facts.picture.words.range(first_event..) {
             let Some(code) = event.code else { continue };
-            let is_routine = matches!(code, Code::Hold(Cause::Starting) | Code::SlotsSkipped | Code::VotingResumed);
+            let is_routine = matches!(
+                code,
+                Code::Hold(Cause::Starting) | Code::SlotsSkipped | Code::VotingResumed
+            );
             if !is_routine && self.narrated.insert((*node, code)) {
                 lines.push(format!("node-{node} {}", event.text));
             }
@@ -47,8 +64,15 @@ impl Run<'_> {
     /// Ends the log with the diagnosis. A rule that broke during a halt gets it too, since the halt is the likely cause.
     pub(super) fn diagnose(&mut self) {
         let diagnosis = self.glance.diagnosis();
-        format!("{diagnosis:#}").lines().for_each(|line| self.log(line.to_owned()));
-        if let Some(Broken { why, .. }) = self.report.broken.as_mut().filter(|_| diagnosis.state == Condition::Halted) {
+        format!("{diagnosis:#}")
+            .lines()
+            .for_each(|line| self.log(line.to_owned()));
+        if let Some(Broken { why, .. }) = self
+            .report
+            .broken
+            .as_mut()
+            .filter(|_| diagnosis.state == Condition::Halted)
+        {
             *why += &format!("; {diagnosis}");
         }
     }

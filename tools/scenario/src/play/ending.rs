@@ -44,7 +44,11 @@ impl Run<'_> {
             for notes in batch.notes.chunk_by(|a, b| a.at / step_ms == b.at / step_ms) {
                 let passed = Duration::from_millis(notes[0].at.saturating_sub(*first_ms.get_or_insert(notes[0].at)));
                 let now = (began + passed).clamp(self.clock.mark.1, self.facts.stage.now());
-                self.take(Batch { about: batch.about.clone(), notes: notes.to_vec(), ..batch })?;
+                self.take(Batch {
+                    about: batch.about.clone(),
+                    notes: notes.to_vec(),
+                    ..batch
+                })?;
                 self.clock.advance(self.facts.clock(), now, self.scenario.slot());
                 self.check_always()?;
             }
@@ -78,15 +82,21 @@ impl Run<'_> {
         let is_expected = self.scenario.expects_halt();
         let mut confirms = self.confirms_within(STALL_SLOTS)?;
         if !confirms && !is_expected && self.may_resume() {
-            self.log(format!("nothing is confirmed; waiting up to {PATIENCE_SLOTS} slots for lockouts to expire"));
+            self.log(format!(
+                "nothing is confirmed; waiting up to {PATIENCE_SLOTS} slots for lockouts to expire"
+            ));
             confirms = self.confirms_within(PATIENCE_SLOTS)?;
         }
         if !confirms {
-            return self.halted(is_expected, "").map_err(|broken| Broken::new(NO_HALT, broken.why));
+            return self
+                .halted(is_expected, "")
+                .map_err(|broken| Broken::new(NO_HALT, broken.why));
         }
         if !self.finalizes_within(if is_expected { STALL_SLOTS } else { PATIENCE_SLOTS })? {
             let detail = format!(", but nothing was finalized after slot {}", self.finalized());
-            return self.halted(is_expected, &detail).map_err(|broken| Broken::new(NO_HALT, broken.why));
+            return self
+                .halted(is_expected, &detail)
+                .map_err(|broken| Broken::new(NO_HALT, broken.why));
         }
         self.report.note(NO_HALT, Verdict::Held);
         Ok(())
@@ -114,10 +124,16 @@ impl Run<'_> {
     /// Runs on as long as `period` requires, and returns the time to measure, in milliseconds.
     pub(super) fn finish_period(&mut self, period: Period) -> Result<u64, Broken> {
         let ended = self.gauge.now();
-        let Period::Decided { min_ms } = period else { return Ok(ended) };
+        let Period::Decided { min_ms } = period else {
+            return Ok(ended);
+        };
         // Skipped slots are counted with the next finalized block, so the period must include that one.
         let period = |gauge: &Gauge| gauge.first_finalized_from(ended).unwrap_or(ended).max(min_ms);
-        let patience = if self.report.has_allowed_halt() { 0 } else { PATIENCE_SLOTS };
+        let patience = if self.report.has_allowed_halt() {
+            0
+        } else {
+            PATIENCE_SLOTS
+        };
         let deadline = self.facts.stage.now()
             + Duration::from_millis(min_ms.saturating_sub(ended))
             + self.scenario.slot() * patience as u32;
@@ -133,7 +149,12 @@ impl Run<'_> {
     /// Whether a supermajority is running, or a fault is still due to end.
     fn may_resume(&self) -> bool {
         let stakes = &self.scenario.cluster.stakes;
-        let running: u64 = self.facts.running().into_iter().filter_map(|node| stakes.get(node)).sum();
+        let running: u64 = self
+            .facts
+            .running()
+            .into_iter()
+            .filter_map(|node| stakes.get(node))
+            .sum();
         let total: u64 = stakes.iter().sum();
         self.scenario.consensus_kind().quorum().is_met(running, total) || !self.timers.waiting().is_empty()
     }
@@ -141,7 +162,14 @@ impl Run<'_> {
     /// Waits until any node confirms a block that does not exist yet.
     fn confirms_within(&mut self, slots: u64) -> Result<bool, Broken> {
         self.look()?;
-        let newest = self.facts.picture.nodes.iter().map(|node| node.state.tip).max().unwrap_or_default();
+        let newest = self
+            .facts
+            .picture
+            .nodes
+            .iter()
+            .map(|node| node.state.tip)
+            .max()
+            .unwrap_or_default();
         let end = self.clock.slot + slots;
         while self.confirmed() <= newest + IN_FLIGHT_SLOTS {
             if self.clock.slot >= end {
@@ -158,7 +186,12 @@ impl Run<'_> {
 
     /// Reports a halt, which fails the run unless it is allowed.
     pub(super) fn halted(&mut self, is_allowed: bool, detail: &str) -> Result<(), Broken> {
-        let reason = self.facts.stage.halt_reason().map(|reason| format!(" ({reason})")).unwrap_or_default();
+        let reason = self
+            .facts
+            .stage
+            .halt_reason()
+            .map(|reason| format!(" ({reason})"))
+            .unwrap_or_default();
         let why = format!("the last confirmed slot is {}{detail}{reason}", self.confirmed());
         if !is_allowed {
             return Err(Broken::halted(&why));

@@ -79,12 +79,26 @@ struct Run<'a> {
 /// Plays a scenario until its end or its first broken rule. `tell` gets each line of the report's log at once.
 pub fn play(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u64, &str), period: Period) -> Report {
     let client = Client::new(stage.faucet());
-    let clock = Clock { slot: 0, mark: (stage.first_slot(), Duration::ZERO, 0) };
-    let of_steps = scenario.steps.iter().flat_map(|step| step.when.iter().chain(&step.expect));
-    let rules =
-        of_steps.chain(&scenario.rules.end).chain(&scenario.rules.always).filter(|rule| rule.fact != Fact::Invariant);
+    let clock = Clock {
+        slot: 0,
+        mark: (stage.first_slot(), Duration::ZERO, 0),
+    };
+    let of_steps = scenario
+        .steps
+        .iter()
+        .flat_map(|step| step.when.iter().chain(&step.expect));
+    let rules = of_steps
+        .chain(&scenario.rules.end)
+        .chain(&scenario.rules.always)
+        .filter(|rule| rule.fact != Fact::Invariant);
     let runs = Runs::new(rules.clone());
-    let facts = Facts { picture: Picture::new(scenario.nodes()), client, stage, lagging: BTreeSet::new(), runs };
+    let facts = Facts {
+        picture: Picture::new(scenario.nodes()),
+        client,
+        stage,
+        lagging: BTreeSet::new(),
+        runs,
+    };
     let mut run = Run {
         scenario,
         facts,
@@ -104,9 +118,18 @@ pub fn play(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u64, &str)
     };
     run.facts.client.pays_both = rules.clone().any(|rule| rule.fact == Fact::ScansConsistent);
     let invariants = [NO_TWO_ROOTS, NO_BROKEN_LOCKOUT, NO_NODE_FAILS];
-    let implied = scenario.runs_command().then_some(NO_COMMAND_FAILS).into_iter().chain(invariants);
+    let implied = scenario
+        .runs_command()
+        .then_some(NO_COMMAND_FAILS)
+        .into_iter()
+        .chain(invariants);
     let rules = rules.map(Rule::to_string).chain(implied.map(str::to_owned));
-    run.report.rules = rules.map(|rule| Check { rule, verdict: Verdict::Unchecked }).collect();
+    run.report.rules = rules
+        .map(|rule| Check {
+            rule,
+            verdict: Verdict::Unchecked,
+        })
+        .collect();
     let period_ms = match run.all().and_then(|()| run.finish_period(period)) {
         Ok(period_ms) => {
             invariants.iter().for_each(|rule| run.report.note(rule, Verdict::Held));
@@ -129,19 +152,37 @@ pub fn play(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u64, &str)
 
 impl Run<'_> {
     fn all(&mut self) -> Result<(), Broken> {
-        let Scenario { steps, slots, rules, .. } = self.scenario;
-        if let Some(what) = self.scenario.needs_processes().filter(|_| !self.facts.stage.runs_in_real_time()) {
-            return Err(Broken::new("the scenario starts", format!("the simulator cannot {what}; use a localnet")));
+        let Scenario {
+            steps, slots, rules, ..
+        } = self.scenario;
+        if let Some(what) = self
+            .scenario
+            .needs_processes()
+            .filter(|_| !self.facts.stage.runs_in_real_time())
+        {
+            return Err(Broken::new(
+                "the scenario starts",
+                format!("the simulator cannot {what}; use a localnet"),
+            ));
         }
         let named = |broken: Broken| {
-            if broken.rule == "confirmed" { Broken::new("the cluster starts", broken.why) } else { broken }
+            if broken.rule == "confirmed" {
+                Broken::new("the cluster starts", broken.why)
+            } else {
+                broken
+            }
         };
-        self.wait_for(&"confirmed".parse().expect("it is a rule")).map_err(named)?;
+        self.wait_for(&"confirmed".parse().expect("it is a rule"))
+            .map_err(named)?;
         // Transfers are always under way, and a percentile is one of the whole run.
-        let (sums, always): (Vec<_>, Vec<_>) =
-            rules.always.iter().partition(|rule| matches!(rule.fact, Fact::LoadLands { .. } | Fact::RpcBelow(_)));
+        let (sums, always): (Vec<_>, Vec<_>) = rules
+            .always
+            .iter()
+            .partition(|rule| matches!(rule.fact, Fact::LoadLands { .. } | Fact::RpcBelow(_)));
         let always = always.into_iter().filter(|rule| rule.fact != Fact::Invariant);
-        self.always = always.map(|rule| Always::new(rule, self.since(), self.scenario.slot())).collect();
+        self.always = always
+            .map(|rule| Always::new(rule, self.since(), self.scenario.slot()))
+            .collect();
         self.loaded = Some(self.facts.stage.now());
         steps.iter().try_for_each(|step| self.step(step))?;
         let last_timer = self.timers.waiting().iter().map(|(end, _)| *end).max();
@@ -153,7 +194,11 @@ impl Run<'_> {
         rules.end.iter().chain(sums).try_for_each(|rule| self.expect(rule))?;
         self.finish_commands()?;
         self.settle_always()?;
-        if rules.end.iter().any(|rule| rule.fact == Fact::Recovers) { Ok(()) } else { self.check_progress() }
+        if rules.end.iter().any(|rule| rule.fact == Fact::Recovers) {
+            Ok(())
+        } else {
+            self.check_progress()
+        }
     }
 
     fn step(&mut self, step: &Step) -> Result<(), Broken> {
@@ -184,7 +229,10 @@ impl Run<'_> {
             Action::Command(step) => self.command(step, slots),
             Action::Cheat(cheating) => {
                 let node = self.facts.best();
-                let sent = self.facts.client.cheat(self.facts.stage, node, cheating, self.report.log.len() as u64);
+                let sent = self
+                    .facts
+                    .client
+                    .cheat(self.facts.stage, node, cheating, self.report.log.len() as u64);
                 sent.map(|answer| self.log(answer)).map_err(refused)?;
                 match cheating {
                     Cheating::ActivateFeature(activation) if activation.waits() => self.await_gate(activation),
@@ -193,7 +241,10 @@ impl Run<'_> {
             }
             Action::Sign(how) => {
                 if how.nonce && self.facts.client.nonce.is_none() {
-                    self.facts.client.open_nonce(self.facts.stage, how.node).map_err(refused)?;
+                    self.facts
+                        .client
+                        .open_nonce(self.facts.stage, how.node)
+                        .map_err(refused)?;
                     let end = self.clock.slot + PATIENCE_SLOTS;
                     while !self.facts.client.read_nonce(self.facts.stage, how.node) {
                         if self.clock.slot > end {
@@ -204,8 +255,16 @@ impl Run<'_> {
                 }
                 self.facts.client.sign(self.facts.stage, how).map_err(refused)
             }
-            Action::Send { name, node, retries, skip_preflight } => {
-                let how = Sending { retries: *retries, skip_preflight: *skip_preflight };
+            Action::Send {
+                name,
+                node,
+                retries,
+                skip_preflight,
+            } => {
+                let how = Sending {
+                    retries: *retries,
+                    skip_preflight: *skip_preflight,
+                };
                 self.facts
                     .client
                     .send(self.facts.stage, name, *node, how)
@@ -233,8 +292,13 @@ impl Run<'_> {
         }
         let before = self.faults.clone();
         let refused = |why| Broken::new(verb, why);
-        self.timers.set(verb, slots.map(|slots| self.clock.slot + slots)).map_err(refused)?;
-        self.faults.apply(verb, self.failed.len()).and_then(|()| self.facts.stage.act(verb)).map_err(refused)?;
+        self.timers
+            .set(verb, slots.map(|slots| self.clock.slot + slots))
+            .map_err(refused)?;
+        self.faults
+            .apply(verb, self.failed.len())
+            .and_then(|()| self.facts.stage.act(verb))
+            .map_err(refused)?;
         if *verb != FaultCommand::Heal || self.faults != before {
             self.gauge.faults_changed();
         }
@@ -331,15 +395,21 @@ impl Run<'_> {
     }
 
     fn check_always(&mut self) -> Result<(), Broken> {
-        self.always.iter_mut().try_for_each(|always| always.check(&mut self.facts, self.clock.slot))
+        self.always
+            .iter_mut()
+            .try_for_each(|always| always.check(&mut self.facts, self.clock.slot))
     }
 
     fn note_failures(&mut self) -> Result<(), Broken> {
         for node in 0..self.failed.len() {
             let life = self.facts.stage.life(node);
             let was_noted = std::mem::replace(&mut self.failed[node], matches!(life, Life::Failed(_)));
-            let (Life::Failed(why), false) = (life, was_noted) else { continue };
-            if ![Fault::FullDisk, Fault::Corrupt, Fault::Foreign].into_iter().any(|fault| self.faults.has(node, fault))
+            let (Life::Failed(why), false) = (life, was_noted) else {
+                continue;
+            };
+            if ![Fault::FullDisk, Fault::Corrupt, Fault::Foreign]
+                .into_iter()
+                .any(|fault| self.faults.has(node, fault))
             {
                 return Err(Broken::new(NO_NODE_FAILS, format!("node-{node} exited: {why}")));
             }
@@ -353,18 +423,31 @@ impl Run<'_> {
     fn use_cluster(&mut self) {
         let (now, best, mut nodes) = (self.facts.stage.now(), self.facts.best(), self.facts.running());
         self.facts.client.follow(self.facts.stage, best);
-        let Some((load, last)) = self.scenario.load.as_ref().zip(self.loaded.as_mut()) else { return };
+        let Some((load, last)) = self.scenario.load.as_ref().zip(self.loaded.as_mut()) else {
+            return;
+        };
         let from = std::mem::replace(last, now).max(now.saturating_sub(self.scenario.slot() + Duration::from_secs(1)));
         let [sent, due] = [from, now].map(|time| (time * load.rate.into()).as_secs() as usize);
         nodes.retain(|node| load.nodes.is_empty() || load.nodes.contains(node));
-        if let Some(turn) = (self.clock.slot as usize).checked_rem(nodes.len()).filter(|_| due > sent) {
+        if let Some(turn) = (self.clock.slot as usize)
+            .checked_rem(nodes.len())
+            .filter(|_| due > sent)
+        {
             self.facts.client.load(self.facts.stage, nodes[turn], due - sent);
         }
     }
 
     fn since(&self) -> Since {
-        let nodes = self.before_command.as_ref().unwrap_or(&self.facts.picture.nodes).clone();
-        Since { slot: self.clock.slot, nodes, event: self.event }
+        let nodes = self
+            .before_command
+            .as_ref()
+            .unwrap_or(&self.facts.picture.nodes)
+            .clone();
+        Since {
+            slot: self.clock.slot,
+            nodes,
+            event: self.event,
+        }
     }
 
     fn log(&mut self, line: String) {

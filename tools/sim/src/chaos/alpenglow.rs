@@ -14,7 +14,13 @@ pub fn alpenglow_scenario(config: &ChaosConfig) -> Scenario {
     let stakes = scenario.cluster.stakes.clone();
     let mut byzantine = BTreeSet::new();
     scenario.steps.retain(|step| {
-        let Some(Action::Order(Order { verb: FaultCommand::Fault(one), .. })) = &step.action else { return true };
+        let Some(Action::Order(Order {
+            verb: FaultCommand::Fault(one),
+            ..
+        })) = &step.action
+        else {
+            return true;
+        };
         if !one.fault.is_lie() || byzantine.contains(&one.node) {
             return true;
         }

@@ -13,6 +13,9 @@ pub fn make_instant(scenario: &mut Scenario) {
     scenario.cluster.instant = true;
     if scenario.consensus.is_none() {
         let rng = &mut ChaCha8Rng::seed_from_u64(!scenario.sim.seed);
-        scenario.load = Some(Load { rate: *RATES.choose(rng).expect("there are rates"), nodes: Vec::new() });
+        scenario.load = Some(Load {
+            rate: *RATES.choose(rng).expect("there are rates"),
+            nodes: Vec::new(),
+        });
     }
 }

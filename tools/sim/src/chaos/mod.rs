@@ -38,7 +38,11 @@ pub struct ChaosConfig {
 
 impl Default for ChaosConfig {
     fn default() -> Self {
-        Self { seed: 1, nodes: None, slots: 100 }
+        Self {
+            seed: 1,
+            nodes: None,
+            slots: 100,
+        }
     }
 }
 
@@ -87,7 +91,10 @@ pub fn play(scenario: &Scenario) -> (ChaosOutcome, Report, World) {
     let mut stage = SimStage::new(scenario);
     let report = stage.play(scenario, &|_, _| {}, Period::Scenario);
     let SimStage { world, recovery, .. } = stage;
-    let blocks = world.hosts.iter().flat_map(|host| host.observed.blocks.iter().chain(&host.observed.lost));
+    let blocks = world
+        .hosts
+        .iter()
+        .flat_map(|host| host.observed.blocks.iter().chain(&host.observed.lost));
     let count = |is: fn(&&FaultCommand) -> bool| scenario.verbs().filter(is).count() as u64;
     let outcome = ChaosOutcome {
         seed: scenario.sim.seed,
@@ -112,7 +119,9 @@ pub fn play(scenario: &Scenario) -> (ChaosOutcome, Report, World) {
 }
 
 const fn leader_fault(command: &FaultCommand) -> Option<&'static str> {
-    let FaultCommand::Fault(NodeFault { fault, .. }) = command else { return None };
+    let FaultCommand::Fault(NodeFault { fault, .. }) = command else {
+        return None;
+    };
     Some(match fault {
         Fault::Equivocate { .. } => "two versions",
         Fault::Spoil { how: Flaw::Hash } => "wrong entry hash",

@@ -31,6 +31,13 @@ impl Default for GossipWorldConfig {
             delay_max: Duration::from_millis(120),
             ..Network::default()
         };
-        Self { seed: 1, nodes: 100, network, tracked: None, start_within: Duration::from_secs(1), tune: |_| {} }
+        Self {
+            seed: 1,
+            nodes: 100,
+            network,
+            tracked: None,
+            start_within: Duration::from_secs(1),
+            tune: |_| {},
+        }
     }
 }

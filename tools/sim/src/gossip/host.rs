@@ -28,7 +28,15 @@ impl GossipHost {
     /// A node that does not run yet.
     pub(super) fn new(keypair: Arc<Keypair>, stake: u64, since: Now) -> Self {
         let (superseded, traffic, voted) = (None, Traffic::default(), Vec::new());
-        Self { gossip: None, stake, since, superseded, traffic, keypair, voted }
+        Self {
+            gossip: None,
+            stake,
+            since,
+            superseded,
+            traffic,
+            keypair,
+            voted,
+        }
     }
 
     /// Its identity.

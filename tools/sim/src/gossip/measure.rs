@@ -95,9 +95,18 @@ impl Plan {
     /// The world to measure.
     pub fn world(&self) -> GossipWorldConfig {
         let usual = GossipWorldConfig::default();
-        let network = Network { loss_ppm: self.loss_percent * 10_000, ..usual.network };
+        let network = Network {
+            loss_ppm: self.loss_percent * 10_000,
+            ..usual.network
+        };
         let tracked = (self.nodes > FULL_MAX).then_some(TRACKED);
-        GossipWorldConfig { seed: self.seed, nodes: self.nodes, network, tracked, ..usual }
+        GossipWorldConfig {
+            seed: self.seed,
+            nodes: self.nodes,
+            network,
+            tracked,
+            ..usual
+        }
     }
 
     /// The default durations for this many nodes.
@@ -108,7 +117,15 @@ impl Plan {
             _ if nodes <= FULL_MAX => (16, 10, 8),
             _ => (6, 14, 9),
         };
-        Self { seed, nodes, loss_percent, churn_percent, voters, warm_s, window_s }
+        Self {
+            seed,
+            nodes,
+            loss_percent,
+            churn_percent,
+            voters,
+            warm_s,
+            window_s,
+        }
     }
 
     /// Runs the measurement in a world of this many nodes.
@@ -121,14 +138,20 @@ impl Plan {
         let fresh = Spread::of(world, settle);
         world.tally = Tally::default();
         world.probes.clear();
-        world.hosts.iter_mut().for_each(|host| host.traffic = Traffic::default());
+        world
+            .hosts
+            .iter_mut()
+            .for_each(|host| host.traffic = Traffic::default());
         let window = Duration::from_secs(self.window_s);
         world.churn(self.nodes * self.churn_percent / 100, window.saturating_sub(AWAY), AWAY);
         world.run_voting(window, &voters);
         let tally = &world.tally;
         let news = (tally.news_pushed + tally.news_pulled).max(1) as f64;
         Row {
-            plan: Self { voters: voters.len(), ..*self },
+            plan: Self {
+                voters: voters.len(),
+                ..*self
+            },
             origins: world.origins().len(),
             fresh,
             settled: Spread::of(world, TAIL),
@@ -153,7 +176,11 @@ impl Plan {
     fn copies(&self, world: &GossipWorld) -> BTreeMap<&'static str, f64> {
         let renewed = world.origins().len() as f64 * self.window_s as f64 / REFRESH_S;
         let copies = |(kind, name): (usize, &&'static str)| {
-            let published = if *name == "ContactInfo" { renewed } else { world.tally.published[kind] as f64 };
+            let published = if *name == "ContactInfo" {
+                renewed
+            } else {
+                world.tally.published[kind] as f64
+            };
             let copies = world.tally.pushed[kind] as f64 / published / (self.nodes - 1) as f64;
             (published > 0.0).then_some((*name, copies))
         };
@@ -164,7 +191,11 @@ impl Plan {
     fn bytes(&self, world: &GossipWorld, of: fn(&Traffic) -> &[u64; CLASSES.len()]) -> BTreeMap<&'static str, f64> {
         let per = (self.nodes as u64 * self.window_s) as f64;
         let total = |class| world.hosts.iter().map(|host| of(&host.traffic)[class]).sum::<u64>() as f64;
-        CLASSES.iter().enumerate().map(|(class, name)| (*name, total(class) / per)).collect_map()
+        CLASSES
+            .iter()
+            .enumerate()
+            .map(|(class, name)| (*name, total(class) / per))
+            .collect_map()
     }
 }
 

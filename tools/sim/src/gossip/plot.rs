@@ -34,16 +34,31 @@ pub fn plot(rows: &[Row]) -> String {
     let sizes = rows.iter().map(|row| row.plan.nodes).collect_set();
     let losses = rows.iter().map(|row| row.plan.loss_percent).collect_set();
     for (number, row) in rows.iter().enumerate() {
-        let Plan { nodes, loss_percent, churn_percent, .. } = row.plan;
+        let Plan {
+            nodes,
+            loss_percent,
+            churn_percent,
+            ..
+        } = row.plan;
         let colour = COLOURS[sizes.range(..nodes).count() % COLOURS.len()];
         let dash = DASHES[losses.range(..loss_percent).count() % DASHES.len()];
         let width = WIDTHS[usize::from(churn_percent > 0)];
         let stroke = format!("fill=\"none\" stroke=\"{colour}\" stroke-width=\"{width}\" stroke-dasharray=\"{dash}\"");
-        let points = row.settled.curve.iter().take(ROUNDS * POINTS + 1).enumerate().map(|(point, share)| {
-            let (x, y) = spot(point as f64 / POINTS as f64, *share);
-            format!("{x:.1},{y:.1}")
-        });
-        let _ = writeln!(text, "<polyline {stroke} points=\"{}\"/>", points.collect::<Vec<_>>().join(" "));
+        let points = row
+            .settled
+            .curve
+            .iter()
+            .take(ROUNDS * POINTS + 1)
+            .enumerate()
+            .map(|(point, share)| {
+                let (x, y) = spot(point as f64 / POINTS as f64, *share);
+                format!("{x:.1},{y:.1}")
+            });
+        let _ = writeln!(
+            text,
+            "<polyline {stroke} points=\"{}\"/>",
+            points.collect::<Vec<_>>().join(" ")
+        );
         let y = FRAME.1 + 10.0 + 18.0 * number as f64;
         let (left, right) = (FRAME.2 + 14.0, FRAME.2 + 44.0);
         let _ = writeln!(text, "<path {stroke} d=\"M{left} {y}H{right}\"/>");
@@ -59,7 +74,10 @@ fn axes(text: &mut String) {
     for tenth in (0..=10).step_by(2) {
         let share = f64::from(tenth) / 10.0;
         let (_, y) = spot(0.0, share);
-        let _ = writeln!(text, "<path stroke=\"{GREY}\" stroke-opacity=\"0.4\" d=\"M{left} {y:.1}H{right}\"/>");
+        let _ = writeln!(
+            text,
+            "<path stroke=\"{GREY}\" stroke-opacity=\"0.4\" d=\"M{left} {y:.1}H{right}\"/>"
+        );
         let _ = writeln!(
             text,
             "<text x=\"{}\" y=\"{:.1}\" text-anchor=\"end\">{} %</text>",
@@ -70,8 +88,15 @@ fn axes(text: &mut String) {
     }
     for round in (0..=ROUNDS).step_by(5) {
         let (x, _) = spot(round as f64, 0.0);
-        let _ = writeln!(text, "<path stroke=\"{GREY}\" stroke-opacity=\"0.4\" d=\"M{x:.1} {top}V{bottom}\"/>");
-        let _ = writeln!(text, "<text x=\"{x:.1}\" y=\"{}\" text-anchor=\"middle\">{round}</text>", bottom + 18.0);
+        let _ = writeln!(
+            text,
+            "<path stroke=\"{GREY}\" stroke-opacity=\"0.4\" d=\"M{x:.1} {top}V{bottom}\"/>"
+        );
+        let _ = writeln!(
+            text,
+            "<text x=\"{x:.1}\" y=\"{}\" text-anchor=\"middle\">{round}</text>",
+            bottom + 18.0
+        );
     }
     let middle = f64::midpoint(left, right);
     let _ = writeln!(
@@ -83,7 +108,10 @@ fn axes(text: &mut String) {
 
 fn spot(rounds: f64, share: f64) -> (f64, f64) {
     let (left, top, right, bottom) = FRAME;
-    (left + (right - left) * rounds / ROUNDS as f64, bottom - (bottom - top) * share)
+    (
+        left + (right - left) * rounds / ROUNDS as f64,
+        bottom - (bottom - top) * share,
+    )
 }
 
 #[cfg(test)]
@@ -93,8 +121,18 @@ mod tests {
 
     #[test]
     fn every_row_has_a_line_and_its_name() {
-        let row = measure(&Plan { warm_s: 2, window_s: 6, ..Plan::usual(1, 10, 0, 0) });
-        let lossy = Row { plan: Plan { loss_percent: 30, ..row.plan }, ..row.clone() };
+        let row = measure(&Plan {
+            warm_s: 2,
+            window_s: 6,
+            ..Plan::usual(1, 10, 0, 0)
+        });
+        let lossy = Row {
+            plan: Plan {
+                loss_percent: 30,
+                ..row.plan
+            },
+            ..row.clone()
+        };
         let picture = plot(&[row, lossy]);
         assert_eq!(picture.matches("<polyline").count(), 2);
         assert!(picture.contains("10 nodes, 30 %, 0 %"));

@@ -5,8 +5,10 @@ use crate::page::{Column, TableMarkers, percent};
 use sundog_queries::text::grouped;
 
 /// Where the table goes in a document.
-pub const MARKERS: TableMarkers =
-    TableMarkers { begin: "<!-- sundog sim gossip: begin -->", end: "<!-- sundog sim gossip: end -->" };
+pub const MARKERS: TableMarkers = TableMarkers {
+    begin: "<!-- sundog sim gossip: begin -->",
+    end: "<!-- sundog sim gossip: end -->",
+};
 
 /// Its columns.
 pub const COLUMNS: [Column<Row>; 23] = [

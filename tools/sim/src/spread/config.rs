@@ -34,7 +34,15 @@ impl Default for SpreadConfig {
             delay_max: Duration::from_millis(120),
             ..Network::default()
         };
-        Self { seed: 1, nodes: 20, fanout: 200, network, repair: true, job: Duration::ZERO, note_copies: false }
+        Self {
+            seed: 1,
+            nodes: 20,
+            fanout: 200,
+            network,
+            repair: true,
+            job: Duration::ZERO,
+            note_copies: false,
+        }
     }
 }
 

@@ -89,7 +89,12 @@ pub fn measure(plan: &Plan) -> Row {
     let sent = living.clone().map(|host| host.traffic.bytes);
     let requests = living.map(|host| host.traffic.requests).sum::<u64>();
     let arrived = world.hops.iter().sum::<u64>();
-    let hops = world.hops.iter().enumerate().map(|(hops, count)| hops as u64 * count).sum::<u64>();
+    let hops = world
+        .hops
+        .iter()
+        .enumerate()
+        .map(|(hops, count)| hops as u64 * count)
+        .sum::<u64>();
     let set_bytes = SHREDS_NEEDED * DATA_SHRED_SIZE as u64;
     Row {
         plan: *plan,
@@ -109,12 +114,27 @@ pub fn measure(plan: &Plan) -> Row {
 
 impl Run {
     fn of(plan: &Plan, repair: bool) -> Self {
-        let Plan { seed, nodes, fanout, .. } = *plan;
+        let Plan {
+            seed, nodes, fanout, ..
+        } = *plan;
         let usual = SpreadConfig::default();
-        let network = Network { loss_ppm: plan.loss_percent * 10_000, ..usual.network };
-        let mut world = SpreadWorld::new(SpreadConfig { seed, nodes, fanout, network, repair, ..usual });
+        let network = Network {
+            loss_ppm: plan.loss_percent * 10_000,
+            ..usual.network
+        };
+        let mut world = SpreadWorld::new(SpreadConfig {
+            seed,
+            nodes,
+            fanout,
+            network,
+            repair,
+            ..usual
+        });
         world.kill(nodes * plan.dead_percent / 100, (1..=plan.slots).map(Slot::new));
-        let mut run = Self { world, published: BTreeMap::new() };
+        let mut run = Self {
+            world,
+            published: BTreeMap::new(),
+        };
         for slot in 1..=plan.slots {
             run.begin(slot);
             run.lead(Slot::new(slot), plan.sets);
@@ -134,7 +154,12 @@ impl Run {
         if self.published.contains_key(&voted) {
             self.world.input_all(|| Input::Wanted(vec![voted]));
         }
-        let root = self.published.keys().copied().take_while(|slot| self.world.complete_everywhere(*slot)).last();
+        let root = self
+            .published
+            .keys()
+            .copied()
+            .take_while(|slot| self.world.complete_everywhere(*slot))
+            .last();
         if let Some(root) = root {
             self.world.set_root(root);
         }
@@ -142,7 +167,12 @@ impl Run {
 
     fn lead(&mut self, slot: Slot, sets: usize) {
         let parent = slot.saturating_sub(1);
-        for set in self.world.block(Block { slot, parent, sets, version: 0 }) {
+        for set in self.world.block(Block {
+            slot,
+            parent,
+            sets,
+            version: 0,
+        }) {
             self.world.run_for(SLOT / sets as u32);
             self.world.publish(set);
         }

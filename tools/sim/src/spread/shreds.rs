@@ -28,7 +28,10 @@ pub(crate) struct StoredShreds {
 impl StoredShreds {
     /// A ledger without shreds.
     pub(crate) fn new(shared: Arc<SharedShreds>) -> Self {
-        Self { shared, sets: Mutex::default() }
+        Self {
+            shared,
+            sets: Mutex::default(),
+        }
     }
 
     /// Stores data shreds. Coding shreds are left out, since no node asks for them. A second version of a set replaces
@@ -43,7 +46,9 @@ impl StoredShreds {
                 (*held, *stored_bits) = (root, 0);
             }
             *stored_bits |= 1 << (shred.leaf_index() as u32 % SET);
-            books.entry((shred.slot(), shred.index(), root)).or_insert_with(|| shred.payload().clone());
+            books
+                .entry((shred.slot(), shred.index(), root))
+                .or_insert_with(|| shred.payload().clone());
         }
     }
 
@@ -60,7 +65,8 @@ impl ShredSource for StoredShreds {
         let offset = index.get() % SET;
         let (root, stored_bits) = *lock(&self.sets).get(&(slot, FecSetIndex::new(index.get() - offset)))?;
         let held = stored_bits & 1 << offset != 0;
-        held.then(|| lock(&self.shared).get(&(slot, index, root)).cloned()).flatten()
+        held.then(|| lock(&self.shared).get(&(slot, index, root)).cloned())
+            .flatten()
     }
 
     fn highest_data_shred(&self, slot: Slot) -> Option<Bytes> {

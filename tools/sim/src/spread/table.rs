@@ -5,8 +5,10 @@ use crate::page::{Column, TableMarkers, percent};
 use sundog_queries::text::grouped;
 
 /// Where the table goes in a document.
-pub const MARKERS: TableMarkers =
-    TableMarkers { begin: "<!-- sundog sim turbine: begin -->", end: "<!-- sundog sim turbine: end -->" };
+pub const MARKERS: TableMarkers = TableMarkers {
+    begin: "<!-- sundog sim turbine: begin -->",
+    end: "<!-- sundog sim turbine: end -->",
+};
 
 /// Its columns.
 pub const COLUMNS: [Column<Row>; 16] = [
@@ -24,7 +26,9 @@ pub const COLUMNS: [Column<Row>; 16] = [
     ("100 %", |row| milliseconds(row.ms[3])),
     ("kB sent, mean", |row| format!("{:.0}", row.bytes_mean as f64 / 1e3)),
     ("max", |row| grouped(row.bytes_max / 1_000)),
-    ("times the bound", |row| format!("{:.2}", row.bytes_mean as f64 / row.bytes_bound.max(1) as f64)),
+    ("times the bound", |row| {
+        format!("{:.2}", row.bytes_mean as f64 / row.bytes_bound.max(1) as f64)
+    }),
     ("repair requests", |row| format!("{:.1}", row.requests_mean)),
 ];
 

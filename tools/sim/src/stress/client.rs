@@ -83,13 +83,17 @@ impl Client {
     }
 
     pub(super) fn send_call(&mut self, world: &mut World, host: usize, call: HeavyCall) {
-        let Some(bank) = confirmed_bank(world, host) else { return };
+        let Some(bank) = confirmed_bank(world, host) else {
+            return;
+        };
         let transaction = self.sign(call, &bank);
         self.offer(world, host, Kind::Call(call), &transaction);
     }
 
     pub(super) fn send_transfer(&mut self, world: &mut World, host: usize) {
-        let Some(bank) = confirmed_bank(world, host) else { return };
+        let Some(bank) = confirmed_bank(world, host) else {
+            return;
+        };
         self.signed += 1;
         let transaction = payments::transfer(&self.payer, &self.payer.pubkey(), self.signed, bank.last_blockhash());
         self.offer(world, host, Kind::Transfer, &transaction);
@@ -97,16 +101,25 @@ impl Client {
 
     /// Sends a transaction whose fate is not followed.
     pub(super) fn send_instructions(&self, world: &mut World, host: usize, instructions: &[Instruction]) {
-        let Some(bank) = confirmed_bank(world, host) else { return };
+        let Some(bank) = confirmed_bank(world, host) else {
+            return;
+        };
         let transaction = payments::signed(&self.payer, instructions, bank.last_blockhash());
         let last_valid = bank.last_valid_block_height(&bank.last_blockhash());
         world.offer(host, encode_transaction(&transaction).into(), (last_valid, None));
     }
 
     pub(super) fn send_bundle(&mut self, world: &mut World, host: usize, call: HeavyCall) {
-        let Some(bank) = confirmed_bank(world, host) else { return };
+        let Some(bank) = confirmed_bank(world, host) else {
+            return;
+        };
         let mut bundle = Vec::from_iter((0..BUNDLED_CALLS).map(|_| self.sign(call, &bank)));
-        let tip = payments::transfer(&self.payer, &TIP_ACCOUNTS[0], TIP_LAMPORTS + self.signed, bank.last_blockhash());
+        let tip = payments::transfer(
+            &self.payer,
+            &TIP_ACCOUNTS[0],
+            TIP_LAMPORTS + self.signed,
+            bank.last_blockhash(),
+        );
         let signature = tip.signatures[0];
         bundle.push(tip);
 
@@ -117,7 +130,9 @@ impl Client {
     /// Settles the transactions whose fate is known by now. Those of a host that `is_obstructed` may expire.
     pub(super) fn poll(&mut self, world: &World, is_obstructed: &dyn Fn(usize) -> bool) {
         let views = world.hosts.iter().filter_map(|host| host.observed.view.as_ref());
-        let Some(newest) = views.map(|view| &view.confirmed).max_by_key(|bank| bank.slot()) else { return };
+        let Some(newest) = views.map(|view| &view.confirmed).max_by_key(|bank| bank.slot()) else {
+            return;
+        };
 
         for mut sent in std::mem::take(&mut self.pending) {
             let Sent { host, signature, .. } = sent;
@@ -134,7 +149,8 @@ impl Client {
                     || self.busy - sent.busy_before >= world.config.slot * BUSY_SLOTS_MIN;
                 let was_crowded_out = sent.kind != Kind::Transfer && was_full;
                 if !was_crowded_out && !sent.was_cut_off {
-                    self.wronged.get_or_insert(format!("{signature} expired on node-{host} with nothing in its way"));
+                    self.wronged
+                        .get_or_insert(format!("{signature} expired on node-{host} with nothing in its way"));
                 }
             } else {
                 self.pending.push(sent);
@@ -197,7 +213,11 @@ impl Client {
 /// The bank whose blockhash a client signs with. A node that is down or unhealthy accepts no transaction.
 pub(super) fn confirmed_bank(world: &World, host: usize) -> Option<Arc<Bank>> {
     let host = &world.hosts[host];
-    let view = host.observed.view.as_ref().filter(|view| host.is_up() && view.health() == Health::Ok)?;
+    let view = host
+        .observed
+        .view
+        .as_ref()
+        .filter(|view| host.is_up() && view.health() == Health::Ok)?;
     Some(Arc::clone(&view.confirmed))
 }
 
@@ -206,18 +226,40 @@ fn quorum_slowdown(world: &World) -> u32 {
     let stakes = &world.config.stakes;
     let total: u64 = stakes.iter().sum();
     let is_enough = |slowdown: &u32| {
-        let fast_hosts = world.hosts.iter().zip(stakes).filter(|(host, _)| host.cpu.slowdown <= *slowdown);
-        world.genesis.consensus().quorum().is_met(fast_hosts.map(|(_, stake)| *stake).sum::<u64>(), total)
+        let fast_hosts = world
+            .hosts
+            .iter()
+            .zip(stakes)
+            .filter(|(host, _)| host.cpu.slowdown <= *slowdown);
+        world
+            .genesis
+            .consensus()
+            .quorum()
+            .is_met(fast_hosts.map(|(_, stake)| *stake).sum::<u64>(), total)
     };
-    world.hosts.iter().map(|host| host.cpu.slowdown).filter(is_enough).min().unwrap_or(1)
+    world
+        .hosts
+        .iter()
+        .map(|host| host.cpu.slowdown)
+        .filter(is_enough)
+        .min()
+        .unwrap_or(1)
 }
 
 /// Whether the node that accepted a transaction has reported that it ran out of time.
 fn has_expired(world: &World, sent: &Sent) -> bool {
     if let Kind::Bundle(ticket) = sent.kind {
-        let status = world.hosts[sent.host].observed.view.as_ref().and_then(|view| view.bundles.get(&ticket));
+        let status = world.hosts[sent.host]
+            .observed
+            .view
+            .as_ref()
+            .and_then(|view| view.bundles.get(&ticket));
         // A leader rejects a bundle whose blockhash has expired.
         return matches!(status, Some(Status::Expired { .. } | Status::Rejected { .. }));
     }
-    world.checkers.clients.as_ref().is_some_and(|checker| checker.expired.contains(&(sent.host, sent.signature)))
+    world
+        .checkers
+        .clients
+        .as_ref()
+        .is_some_and(|checker| checker.expired.contains(&(sent.host, sent.signature)))
 }

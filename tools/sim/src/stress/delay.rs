@@ -37,16 +37,34 @@ impl DelayWatch {
         let now = world.engine.now();
         let until = now.after(plan.slot_time() * plan.minority_alone_until());
         let observer = plan.healthy_host();
-        let confirmed =
-            world.hosts[observer].observed.view.as_ref().map(|view| view.confirmed.slot()).unwrap_or_default();
+        let confirmed = world.hosts[observer]
+            .observed
+            .view
+            .as_ref()
+            .map(|view| view.confirmed.slot())
+            .unwrap_or_default();
         let (watched, worst_excess) = (until.since(now), Duration::ZERO);
         let confirmed = (confirmed, now);
-        Self { observer, until, confirmed, is_split: false, has_split: false, watched, worst_excess, complaint: None }
+        Self {
+            observer,
+            until,
+            confirmed,
+            is_split: false,
+            has_split: false,
+            watched,
+            worst_excess,
+            complaint: None,
+        }
     }
 
     pub(super) fn check(&mut self, plan: &Plan, world: &World) {
         let now = world.engine.now();
-        let Some(view) = world.hosts[self.observer].observed.view.as_ref().filter(|_| !now.reached(self.until)) else {
+        let Some(view) = world.hosts[self.observer]
+            .observed
+            .view
+            .as_ref()
+            .filter(|_| !now.reached(self.until))
+        else {
             return;
         };
         let (slot, since) = self.confirmed;
@@ -60,11 +78,15 @@ impl DelayWatch {
 
         let is_minority = |slot: Slot| {
             let leader = view.leaders.leader(slot);
-            plan.minority.iter().any(|host| Some(world.hosts[*host].identity.pubkey()) == leader)
+            plan.minority
+                .iter()
+                .any(|host| Some(world.hosts[*host].identity.pubkey()) == leader)
         };
         let waited = now.since(since);
         let passed = waited.div_duration_f64(plan.slot_time()) as u64;
-        let idle = (1..=passed + 1).filter(|ahead| is_minority(slot.saturating_add(*ahead))).count() as u32;
+        let idle = (1..=passed + 1)
+            .filter(|ahead| is_minority(slot.saturating_add(*ahead)))
+            .count() as u32;
 
         let if_dead = plan.slot_time() * (idle + DEAD_SLOTS) + VOTING_TIME;
         self.worst_excess = self.worst_excess.max(waited.saturating_sub(if_dead));
@@ -84,5 +106,7 @@ fn are_votes_split(plan: &Plan, world: &World) -> bool {
     let checker = &world.checkers.tower;
     let healthy = (0..world.hosts.len()).filter(|host| !plan.minority.contains(host));
     let votes = Vec::from_iter(healthy.filter_map(|host| checker.voted(host)));
-    votes.iter().any(|one| votes.iter().any(|other| !checker.tree.one_line(*one, *other)))
+    votes
+        .iter()
+        .any(|one| votes.iter().any(|other| !checker.tree.one_line(*one, *other)))
 }

@@ -16,7 +16,11 @@ pub enum Disruption {
     /// Every job on these hosts takes `factor` times as long.
     Slow { hosts: Vec<usize>, factor: u32 },
     /// These hosts run and stall together, for random times with these averages.
-    Starve { hosts: Vec<usize>, run_ms: u64, stall_ms: u64 },
+    Starve {
+        hosts: Vec<usize>,
+        run_ms: u64,
+        stall_ms: u64,
+    },
     /// These hosts are cut off from the others.
     Partition { hosts: Vec<usize> },
     /// A node is killed, and restarted at the end.
@@ -98,10 +102,23 @@ impl Disruption {
             Self::Partition { .. } => "partition",
             Self::Absence { .. } => "crash",
             Self::Dawdle { .. } => "dawdling leader",
-            Self::Fault { fault: Fault::Equivocate { .. }, .. } => "duplicate blocks",
-            Self::Fault { fault: Fault::Spoil { .. }, .. } => "invalid blocks",
-            Self::Fault { fault: Fault::Withhold { .. }, .. } | Self::LateStart { .. } => "withholding",
-            Self::Fault { fault: Fault::FullDisk | Fault::SlowDisk { .. }, .. } => "disk fault",
+            Self::Fault {
+                fault: Fault::Equivocate { .. },
+                ..
+            } => "duplicate blocks",
+            Self::Fault {
+                fault: Fault::Spoil { .. },
+                ..
+            } => "invalid blocks",
+            Self::Fault {
+                fault: Fault::Withhold { .. },
+                ..
+            }
+            | Self::LateStart { .. } => "withholding",
+            Self::Fault {
+                fault: Fault::FullDisk | Fault::SlowDisk { .. },
+                ..
+            } => "disk fault",
             Self::Fault { .. } => "other fault",
             Self::DoubleVotes { .. } => "double votes",
             Self::Twin { .. } => "twin",
@@ -143,19 +160,30 @@ impl Disruption {
     }
 
     pub(super) const fn harms_network(&self) -> bool {
-        matches!(self, Self::Partition { .. } | Self::Twin { .. } | Self::Loss { .. } | Self::Cut { .. })
+        matches!(
+            self,
+            Self::Partition { .. } | Self::Twin { .. } | Self::Loss { .. } | Self::Cut { .. }
+        )
     }
 
     /// Whether it only takes CPU time.
     pub(super) const fn is_work(&self) -> bool {
-        matches!(self, Self::Burst { .. } | Self::Bundle { .. } | Self::Slow { .. } | Self::Starve { .. })
+        matches!(
+            self,
+            Self::Burst { .. } | Self::Bundle { .. } | Self::Slow { .. } | Self::Starve { .. }
+        )
     }
 
     /// The host that it makes Byzantine.
     pub(super) const fn byzantine_host(&self) -> Option<usize> {
         match self {
             Self::DoubleVotes { host } | Self::Twin { host, .. } => Some(*host),
-            Self::Fault { host, fault: Fault::Withhold { what: Withheld::Shreds | Withheld::Votes } } => Some(*host),
+            Self::Fault {
+                host,
+                fault: Fault::Withhold {
+                    what: Withheld::Shreds | Withheld::Votes,
+                },
+            } => Some(*host),
             Self::Fault { host, fault } if fault.is_lie() => Some(*host),
             _ => None,
         }
@@ -172,16 +200,32 @@ impl fmt::Display for Disruption {
             Self::Burst { host, count, call } => write!(f, "node-{host} receives {count} × {}", describe(call)),
             Self::Bundle { host, call } => write!(f, "node-{host} receives a bundle of 4 × {}", describe(call)),
             Self::Slow { hosts, factor } => write!(f, "nodes {hosts:?} take {factor} times as long"),
-            Self::Starve { hosts, run_ms, stall_ms } => {
-                write!(f, "nodes {hosts:?} run for about {run_ms} ms between stalls of {stall_ms} ms")
+            Self::Starve {
+                hosts,
+                run_ms,
+                stall_ms,
+            } => {
+                write!(
+                    f,
+                    "nodes {hosts:?} run for about {run_ms} ms between stalls of {stall_ms} ms"
+                )
             }
             Self::Partition { hosts } => write!(f, "nodes {hosts:?} are partitioned from the others"),
             Self::Absence { host } => write!(f, "node-{host} is down"),
             Self::Dawdle { host, batch_ms } => write!(f, "node-{host} dawdles for {batch_ms} ms in each batch"),
-            Self::Fault { host, fault } => f.write_str(&NodeFault { node: *host, fault: fault.clone() }.sentence()),
+            Self::Fault { host, fault } => f.write_str(
+                &NodeFault {
+                    node: *host,
+                    fault: fault.clone(),
+                }
+                .sentence(),
+            ),
             Self::DoubleVotes { host } => write!(f, "node-{host} votes for every node's own fork"),
             Self::Twin { host, twin, side } => {
-                write!(f, "node-{twin} is a twin of node-{host}, which is partitioned off with nodes {side:?}")
+                write!(
+                    f,
+                    "node-{twin} is a twin of node-{host}, which is partitioned off with nodes {side:?}"
+                )
             }
             Self::LateStart { host } => write!(f, "node-{host} skips the first slot of each window"),
             Self::Departure { host } => write!(f, "node-{host} leaves for good"),
@@ -193,7 +237,10 @@ impl fmt::Display for Disruption {
             Self::Join { host } => write!(f, "node-{host} joins"),
             Self::ForeignState { host } => write!(f, "node-{host} will be offered a state from another fork"),
             Self::Rotation { host, temporary } => {
-                write!(f, "node-{host} changes its identity, and node-{temporary} leads for the old one")
+                write!(
+                    f,
+                    "node-{host} changes its identity, and node-{temporary} leads for the old one"
+                )
             }
             Self::Overload { host } => write!(f, "node-{host} is overloaded, and verifies no gossip"),
             Self::Delegation { host, sol } => write!(f, "node-{host} has {sol} SOL more delegated to it"),

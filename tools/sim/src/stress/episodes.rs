@@ -73,7 +73,9 @@ impl<'a> EpisodeRunner<'a> {
     }
 
     pub(super) fn has_dawdler(&self) -> bool {
-        self.active.iter().any(|index| matches!(self.plan.episodes[*index].trouble, Disruption::Dawdle { .. }))
+        self.active
+            .iter()
+            .any(|index| matches!(self.plan.episodes[*index].trouble, Disruption::Dawdle { .. }))
     }
 
     /// Whether a fault can keep a transaction that this host has accepted from landing. Work is no excuse, and neither is
@@ -109,7 +111,9 @@ impl<'a> EpisodeRunner<'a> {
                 self.restore_overlapping(world);
             }
 
-            let over = self.origin.after(self.plan.slot_time() * (episode.start + episode.length));
+            let over = self
+                .origin
+                .after(self.plan.slot_time() * (episode.start + episode.length));
             let mut after = |average_ms: u64| now.after(Duration::from_millis(self.rng.gen_range(1..=2 * average_ms)));
             let (due, following) = match (&episode.trouble, change) {
                 (_, Change::End) => continue,
@@ -117,7 +121,8 @@ impl<'a> EpisodeRunner<'a> {
                 (Disruption::Starve { run_ms, .. }, Change::Run) => (after(*run_ms), Change::Begin),
                 _ => (over, Change::End),
             };
-            self.agenda.insert((due.min(over), index), if due < over { following } else { Change::End });
+            self.agenda
+                .insert((due.min(over), index), if due < over { following } else { Change::End });
         }
 
         if let Some(voter) = &mut self.double_voter {
@@ -236,18 +241,35 @@ fn command(disruption: &Disruption, hosts: usize) -> Option<FaultCommand> {
         // A node that starts leads only once it has seen most of the stake, so the twin gets the larger side.
         Disruption::Twin { host, ref side, .. } => partition([side, &[host][..]].concat()),
         Disruption::Loss { percent, jitter_ms } => {
-            let link_faults = LinkFaults { loss_percent: percent.into(), jitter_ms, ..LinkFaults::default() };
+            let link_faults = LinkFaults {
+                loss_percent: percent.into(),
+                jitter_ms,
+                ..LinkFaults::default()
+            };
             FaultCommand::Link(LinkOrder::one_way(None, None, link_faults))
         }
         Disruption::Cut { from, to } => FaultCommand::Link(LinkOrder::one_way(
             Some(from),
             Some(to),
-            LinkFaults { block: true, ..LinkFaults::default() },
+            LinkFaults {
+                block: true,
+                ..LinkFaults::default()
+            },
         )),
         // Simulated workers have no queue, so gossip would never wait for them.
         Disruption::Overload { host } => {
-            let blocked = LinkOrder::one_way(None, Some(host), LinkFaults { block: true, ..LinkFaults::default() });
-            FaultCommand::Link(LinkOrder { protocols: vec![Flow::Gossip], ..blocked })
+            let blocked = LinkOrder::one_way(
+                None,
+                Some(host),
+                LinkFaults {
+                    block: true,
+                    ..LinkFaults::default()
+                },
+            );
+            FaultCommand::Link(LinkOrder {
+                protocols: vec![Flow::Gossip],
+                ..blocked
+            })
         }
         Disruption::Fault { host, ref fault } => fault.clone().of(host),
         Disruption::LateStart { host } => Fault::Skip.of(host),

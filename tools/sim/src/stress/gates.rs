@@ -29,7 +29,9 @@ pub fn requestable_gates() -> Vec<&'static str> {
 
 /// Sends the cheat through the node at `host`.
 pub(super) fn request(world: &mut World, host: usize, name: &str) {
-    let Some(bank) = client::confirmed_bank(world, host) else { return };
+    let Some(bank) = client::confirmed_bank(world, host) else {
+        return;
+    };
     let gate = gate_address(name, Rules::V4_4).expect("a plan names only known gates");
     let payload = Payload::Apply(vec![Cheat::ActivateFeature { gate, travel: false }]);
 
@@ -42,10 +44,14 @@ pub(super) fn request(world: &mut World, host: usize, name: &str) {
 /// Whether a node has finalized the activation of one of the plan's gates.
 pub(super) fn is_any_in_effect(plan: &Plan, world: &World) -> bool {
     let views = world.hosts.iter().filter_map(|host| host.observed.view.as_ref());
-    let Some(root) = views.map(|view| &view.finalized).max_by_key(|bank| bank.slot()) else { return false };
+    let Some(root) = views.map(|view| &view.finalized).max_by_key(|bank| bank.slot()) else {
+        return false;
+    };
 
     plan.disruptions().any(|disruption| {
-        let Disruption::Gate { name } = disruption else { return false };
+        let Disruption::Gate { name } = disruption else {
+            return false;
+        };
         let gate = gate_address(name, Rules::V4_4).expect("a plan names only known gates");
         root.account(&gate).as_ref().and_then(activation).is_some()
     })

@@ -48,7 +48,11 @@ pub struct Finding {
 impl Finding {
     /// A finding whose cause is the wording of its detail.
     pub(super) fn new(rule: Rule, detail: String) -> Self {
-        Self { rule, cause: Cause::of_message(&detail), detail }
+        Self {
+            rule,
+            cause: Cause::of_message(&detail),
+            detail,
+        }
     }
 
     pub(super) fn caused_by(self, cause: Cause) -> Self {

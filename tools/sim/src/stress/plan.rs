@@ -98,7 +98,11 @@ impl Plan {
 
     /// Adds a disruption that begins after `start` slot lengths, and lasts for `length` of them.
     pub fn add(&mut self, start: u32, length: u32, disruption: Disruption) {
-        self.episodes.push(Episode { start, length, trouble: disruption });
+        self.episodes.push(Episode {
+            start,
+            length,
+            trouble: disruption,
+        });
     }
 
     pub(super) fn disruptions(&self) -> impl Iterator<Item = &Disruption> {
@@ -114,13 +118,24 @@ impl Plan {
     /// The same plan with only the episodes at these indexes.
     #[must_use]
     pub fn with_episodes(&self, indexes: &[usize]) -> Self {
-        let kept = self.episodes.iter().enumerate().filter(|(index, _)| indexes.contains(index));
-        Self { episodes: kept.map(|(_, episode)| episode.clone()).collect(), ..self.clone() }
+        let kept = self
+            .episodes
+            .iter()
+            .enumerate()
+            .filter(|(index, _)| indexes.contains(index));
+        Self {
+            episodes: kept.map(|(_, episode)| episode.clone()).collect(),
+            ..self.clone()
+        }
     }
 
     /// The length of a slot on a healthy host. Only Tower BFT hashes.
     pub(super) fn slot_time(&self) -> Duration {
-        Duration::from_millis(if self.alpenglow { self.slot_ms } else { self.slot_ms.max(self.hashing_ms) })
+        Duration::from_millis(if self.alpenglow {
+            self.slot_ms
+        } else {
+            self.slot_ms.max(self.hashing_ms)
+        })
     }
 
     pub(super) const fn has_all_faults(&self) -> bool {
@@ -128,28 +143,37 @@ impl Plan {
     }
 
     pub(super) fn changes_stake(&self) -> bool {
-        self.disruptions().any(|disruption| matches!(disruption, Disruption::Delegation { .. }))
+        self.disruptions()
+            .any(|disruption| matches!(disruption, Disruption::Delegation { .. }))
     }
 
     pub(super) fn activates_gates(&self) -> bool {
-        self.disruptions().any(|disruption| matches!(disruption, Disruption::Gate { .. }))
+        self.disruptions()
+            .any(|disruption| matches!(disruption, Disruption::Gate { .. }))
     }
 
     /// Whether a node joins a cluster whose addresses change. If its one entrypoint were an address that moves before the
     /// first contact, no client could ever find a peer, so such clusters use names.
     pub(super) fn needs_entrypoint_names(&self) -> bool {
-        self.disruptions().any(|disruption| matches!(disruption, Disruption::Join { .. } | Disruption::Rotation { .. }))
-            && self.disruptions().any(|disruption| matches!(disruption, Disruption::Move { .. }))
+        self.disruptions()
+            .any(|disruption| matches!(disruption, Disruption::Join { .. } | Disruption::Rotation { .. }))
+            && self
+                .disruptions()
+                .any(|disruption| matches!(disruption, Disruption::Move { .. }))
     }
 
     /// The validator that is Byzantine. The faults of its twin are its own.
     pub(super) fn byzantine_host(&self) -> Option<usize> {
-        self.disruptions().filter_map(Disruption::byzantine_host).find(|host| self.stakes[*host] > 0)
+        self.disruptions()
+            .filter_map(Disruption::byzantine_host)
+            .find(|host| self.stakes[*host] > 0)
     }
 
     /// The host that the client uses.
     pub(super) fn healthy_host(&self) -> usize {
-        (0..self.stakes.len()).find(|host| !self.minority.contains(host)).unwrap_or_default()
+        (0..self.stakes.len())
+            .find(|host| !self.minority.contains(host))
+            .unwrap_or_default()
     }
 
     /// Whether a host is a twin or joins, and so is off until its episode.
@@ -172,11 +196,22 @@ impl Plan {
             _ => disruption.harms_network() || disruption.hosts().iter().any(|host| !self.minority.contains(host)),
         };
         let is_minoritys = |episode: &&Episode| !episode.trouble.hosts().is_empty() && !harms_others(&episode.trouble);
-        let last = self.episodes.iter().filter(is_minoritys).map(|episode| episode.start + episode.length).max();
+        let last = self
+            .episodes
+            .iter()
+            .filter(is_minoritys)
+            .map(|episode| episode.start + episode.length)
+            .max();
         let others = self.episodes.iter().filter(|episode| harms_others(&episode.trouble));
 
-        let until = others.map(|episode| episode.start).fold(last.unwrap_or_default(), u32::min);
-        if self.separate_hosts && self.keeps_pace() { until } else { 0 }
+        let until = others
+            .map(|episode| episode.start)
+            .fold(last.unwrap_or_default(), u32::min);
+        if self.separate_hosts && self.keeps_pace() {
+            until
+        } else {
+            0
+        }
     }
 
     /// Whether only lockouts can delay the first new root, so that the deadline of the chaos search applies.
@@ -225,7 +260,9 @@ impl Plan {
                 Disruption::Burst { call, .. } => longest = longest.max(call.first_time(1)),
                 Disruption::Bundle { call, .. } => longest = longest.max(call.first_time(BUNDLED_CALLS)),
                 Disruption::Slow { hosts, factor } if !self.separate_hosts => {
-                    hosts.iter().for_each(|host| factors[*host] = factors[*host].max(*factor));
+                    hosts
+                        .iter()
+                        .for_each(|host| factors[*host] = factors[*host].max(*factor));
                 }
                 _ => return None,
             }
@@ -233,7 +270,12 @@ impl Plan {
 
         // A fast leader fills two blocks before any vote can tell it that a follower is slower.
         let slot = self.slot_time();
-        let longest = longest + if self.alpenglow { Duration::ZERO } else { Duration::from_millis(self.hashing_ms) };
+        let longest = longest
+            + if self.alpenglow {
+                Duration::ZERO
+            } else {
+                Duration::from_millis(self.hashing_ms)
+            };
         let (fastest, slowest) = (*factors.iter().min()?, *factors.iter().max()?);
         let first_blocks = 2 * slot * slowest / fastest;
         Some(first_blocks.max((slot + longest * slowest) * LATENCY_SLOTS))
@@ -242,11 +284,19 @@ impl Plan {
     pub(super) fn draw_load(&mut self, rng: &mut ChaCha8Rng) {
         let host = rng.gen_range(0..self.stakes.len());
         let units = pick(rng, &[5_000, 50_000, 350_000, UNITS_MAX, UNITS_MAX]);
-        let call = HeavyCall { units, requested: pick(rng, &[units, UNITS_MAX]), is_large: rng.gen_bool(0.25) };
+        let call = HeavyCall {
+            units,
+            requested: pick(rng, &[units, UNITS_MAX]),
+            is_large: rng.gen_bool(0.25),
+        };
         let disruption = if rng.gen_bool(0.2) {
             Disruption::Bundle { host, call }
         } else {
-            Disruption::Burst { host, count: pick(rng, &[1, 20, 40, 100]), call }
+            Disruption::Burst {
+                host,
+                count: pick(rng, &[1, 20, 40, 100]),
+                call,
+            }
         };
         self.add(rng.gen_range(0..60), 0, disruption);
     }
@@ -265,9 +315,16 @@ impl Plan {
         let length = rng.gen_range(100..300);
         for hosts in groups {
             let disruption = if starves {
-                Disruption::Starve { hosts, run_ms: pick(rng, &[30, 80, 400]), stall_ms: pick(rng, &[100, 500, 1_200]) }
+                Disruption::Starve {
+                    hosts,
+                    run_ms: pick(rng, &[30, 80, 400]),
+                    stall_ms: pick(rng, &[100, 500, 1_200]),
+                }
             } else {
-                Disruption::Slow { hosts, factor: pick(rng, &[3, 10, 30]) }
+                Disruption::Slow {
+                    hosts,
+                    factor: pick(rng, &[3, 10, 30]),
+                }
             };
             self.add(start, length, disruption);
         }
@@ -304,18 +361,31 @@ pub(super) fn pick<T: Clone>(rng: &mut ChaCha8Rng, choices: &[T]) -> T {
 
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "stakes {:?}, {} ms slots, {} slots per epoch", self.stakes, self.slot_ms, self.slots_per_epoch)?;
+        write!(
+            f,
+            "stakes {:?}, {} ms slots, {} slots per epoch",
+            self.stakes, self.slot_ms, self.slots_per_epoch
+        )?;
         if let Some(slots) = self.ledger_slots {
             write!(f, ", {slots} slots of history")?;
         }
 
         if self.has_all_faults() {
-            let machines = if self.separate_hosts { "separate hosts" } else { "one machine" };
+            let machines = if self.separate_hosts {
+                "separate hosts"
+            } else {
+                "one machine"
+            };
             write!(f, ", {machines}, {} ms of hashes in a slot", self.hashing_ms)?;
         }
 
         let seconds = |slots: u32| (self.slot_time() * slots).as_secs_f64();
-        for Episode { start, length, trouble: disruption } in &self.episodes {
+        for Episode {
+            start,
+            length,
+            trouble: disruption,
+        } in &self.episodes
+        {
             write!(f, "\n{:>6.1} s  {disruption}", seconds(*start))?;
             if *length > 0 {
                 write!(f, ", for {:.1} s", seconds(*length))?;

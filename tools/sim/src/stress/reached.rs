@@ -15,12 +15,18 @@ const COMMON: [(&str, Probe); 9] = [
     ("bulk sync", |_, view| view.catching_up.is_some()),
     ("stranded", |_, view| view.stranded.is_some()),
     ("no leader schedule", |_, view| view.leaderless.is_some()),
-    ("slow slots", |_, view| view.holds.iter().any(|hold| hold.cause == Cause::SlowSlots)),
-    ("lost tower", |_, view| view.holds.iter().any(|hold| hold.cause == Cause::LostTower)),
+    ("slow slots", |_, view| {
+        view.holds.iter().any(|hold| hold.cause == Cause::SlowSlots)
+    }),
+    ("lost tower", |_, view| {
+        view.holds.iter().any(|hold| hold.cause == Cause::LostTower)
+    }),
     ("node exited", |host, _| host.has_failed()),
 ];
 const TOWER: [(&str, Probe); 4] = [
-    ("dumped by ancestor hashes", |_, view| view.counters.lost_by_ancestors > 0),
+    ("dumped by ancestor hashes", |_, view| {
+        view.counters.lost_by_ancestors > 0
+    }),
     ("version given up", |_, view| view.counters.versions_given_up > 0),
     ("unpropagated block", |_, view| view.counters.unpropagated > 0),
     ("stale vote", |_, view| view.counters.stale_votes > 0),
@@ -38,7 +44,10 @@ pub(super) struct Reached {
 
 impl Reached {
     pub(super) const fn new(is_tower: bool) -> Self {
-        Self { is_tower, paths: BTreeMap::new() }
+        Self {
+            is_tower,
+            paths: BTreeMap::new(),
+        }
     }
 
     pub(super) fn note(&mut self, path: &'static str, is_reached: bool) {
@@ -51,7 +60,10 @@ impl Reached {
         for (path, probe) in COMMON.iter().chain(own) {
             self.note(
                 path,
-                world.hosts.iter().any(|host| host.observed.view.as_ref().is_some_and(|view| probe(host, view))),
+                world
+                    .hosts
+                    .iter()
+                    .any(|host| host.observed.view.as_ref().is_some_and(|view| probe(host, view))),
             );
         }
     }
@@ -64,7 +76,11 @@ impl Reached {
             self.note("permitted halt", world.checkers.permitted_halt.is_some());
             all = world.coverage.branches();
         }
-        all.extend(self.paths.into_iter().map(|(path, is_reached)| (path.to_owned(), is_reached)));
+        all.extend(
+            self.paths
+                .into_iter()
+                .map(|(path, is_reached)| (path.to_owned(), is_reached)),
+        );
         all
     }
 }

@@ -50,7 +50,12 @@ impl Rotation {
             let last_valid = bank.last_valid_block_height(&blockhash);
             world.offer(rpc_host, encode_transaction(&update.into()).into(), (last_valid, None));
         }
-        Self { host, temporary, identity: Arc::new(identity), restarted_in: None }
+        Self {
+            host,
+            temporary,
+            identity: Arc::new(identity),
+            restarted_in: None,
+        }
     }
 
     pub(super) const fn has_restarted(&self) -> bool {
@@ -75,7 +80,10 @@ impl Rotation {
         let validator = &mut world.hosts[self.host];
         let old = std::mem::replace(&mut validator.identity, Arc::clone(&self.identity));
         if let Some(bytes) = validator.tower.take() {
-            validator.other_towers.push(SavedVotes { identity: old.pubkey(), bytes });
+            validator.other_towers.push(SavedVotes {
+                identity: old.pubkey(),
+                bytes,
+            });
         }
         world.undo(&stop);
 
@@ -89,17 +97,33 @@ impl Rotation {
     pub(super) fn missing_duty(&self, world: &World) -> Option<String> {
         let since = self.restarted_in?;
         let Self { host, temporary, .. } = *self;
-        if world.hosts[host].observed.voted.last().is_none_or(|slot| *slot <= since) {
-            return Some(format!("node-{host} has not voted since it changed its identity in slot {since}"));
+        if world.hosts[host]
+            .observed
+            .voted
+            .last()
+            .is_none_or(|slot| *slot <= since)
+        {
+            return Some(format!(
+                "node-{host} has not voted since it changed its identity in slot {since}"
+            ));
         }
 
         let old = world.hosts[temporary].identity.pubkey();
         let observed = &world.hosts[temporary].observed;
-        let has_led = observed.blocks.range(since.next()..).any(|(slot, _)| observed.started.get(slot) == Some(&old));
+        let has_led = observed
+            .blocks
+            .range(since.next()..)
+            .any(|(slot, _)| observed.started.get(slot) == Some(&old));
         let leaders = &world.hosts[host].observed.view.as_ref()?.leaders;
-        if has_led || leaders.next_slot_of(&old, world.clock_slot(), LOOKAHEAD_SLOTS).is_none() {
+        if has_led
+            || leaders
+                .next_slot_of(&old, world.clock_slot(), LOOKAHEAD_SLOTS)
+                .is_none()
+        {
             return None;
         }
-        Some(format!("node-{temporary} has made no block for the old identity of node-{host} since slot {since}"))
+        Some(format!(
+            "node-{temporary} has made no block for the old identity of node-{host} since slot {since}"
+        ))
     }
 }

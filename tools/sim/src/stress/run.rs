@@ -43,7 +43,11 @@ const SKIPPED_PERCENT_MAX: u64 = 10;
 pub fn run(plan: &Plan) -> StressOutcome {
     panic::catch_unwind(|| Run::start(plan).play()).unwrap_or_else(|panic| {
         let finding = Finding::new(Rule::Safety, format!("a panic: {}", panic_message(&*panic)));
-        StressOutcome { seed: plan.seed, violations: vec![finding], ..StressOutcome::default() }
+        StressOutcome {
+            seed: plan.seed,
+            violations: vec![finding],
+            ..StressOutcome::default()
+        }
     })
 }
 
@@ -56,7 +60,11 @@ fn new_world(plan: &Plan) -> World {
         slot,
         slots_per_epoch: plan.slots_per_epoch,
         leaders_ahead: Some(leaders_ahead(plan.slots_per_epoch, slot)),
-        network: Network { delay_min: Duration::from_micros(100), delay_max: Duration::from_millis(2), loss_ppm: 0 },
+        network: Network {
+            delay_min: Duration::from_micros(100),
+            delay_max: Duration::from_millis(2),
+            loss_ppm: 0,
+        },
         on_violation: OnViolation::Stop,
         ..WorldConfig::default()
     };
@@ -109,7 +117,12 @@ impl<'a> Run<'a> {
             .extend(plan.disruptions().filter_map(Disruption::byzantine_host));
         world.checkers.tower.counts_leaders_votes = true;
         let has_started = |host: &Host| {
-            !host.is_up() || host.observed.view.as_ref().is_some_and(|view| view.confirmed.slot().get() >= CALM_SLOTS)
+            !host.is_up()
+                || host
+                    .observed
+                    .view
+                    .as_ref()
+                    .is_some_and(|view| view.confirmed.slot().get() >= CALM_SLOTS)
         };
         world.run_until(RECOVERY_TIME, |world| world.hosts.iter().all(has_started));
 
@@ -175,7 +188,12 @@ impl<'a> Run<'a> {
         self.reached.look(&self.world);
         self.delay.check(self.plan, &self.world);
         self.readiness.check(&self.world);
-        if let Some(host) = self.episodes.rotation.as_mut().and_then(|rotation| rotation.poll(&mut self.world)) {
+        if let Some(host) = self
+            .episodes
+            .rotation
+            .as_mut()
+            .and_then(|rotation| rotation.poll(&mut self.world))
+        {
             self.client.disconnect(host);
         }
         let has_changed = self.plan.changes_stake() && delegation::follow_stakes(&mut self.world);
@@ -183,7 +201,8 @@ impl<'a> Run<'a> {
 
         for host in 0..self.world.hosts.len() {
             if state_sync::is_stranded(&self.world, host) && self.episodes.deceived.remove(&host) {
-                self.rejoins.offer_foreign_state(&mut self.world, host, new_world(self.plan));
+                self.rejoins
+                    .offer_foreign_state(&mut self.world, host, new_world(self.plan));
             }
             if self.rejoins.rejoin_if_stranded(&mut self.world, host) || !self.world.hosts[host].is_up() {
                 self.client.disconnect(host);
@@ -198,7 +217,11 @@ impl<'a> Run<'a> {
 
     /// With all faults, transfers go on for as long as the disruptions do. A dawdling leader needs one for each block.
     fn is_transfer_due(&self) -> bool {
-        let pause = if self.episodes.has_dawdler() { Duration::ZERO } else { self.plan.slot_time() * TRANSFER_SLOTS };
+        let pause = if self.episodes.has_dawdler() {
+            Duration::ZERO
+        } else {
+            self.plan.slot_time() * TRANSFER_SLOTS
+        };
         let is_idle = self.client.is_done() && self.world.engine.now().since(self.client.last_sent) >= pause;
         is_idle && self.plan.has_all_faults() && self.episodes.next_change().is_some()
     }
@@ -207,7 +230,9 @@ impl<'a> Run<'a> {
     fn stuck_host(&self, goal: Slot) -> Option<usize> {
         let is_stuck = |host: &Host| host.root().min(host.observed.finalized) <= goal;
         let must_finalize = |host: &usize| self.plan.stays(*host) && !self.world.checkers.distrusted.contains(host);
-        (0..self.world.hosts.len()).filter(must_finalize).find(|host| is_stuck(&self.world.hosts[*host]))
+        (0..self.world.hosts.len())
+            .filter(must_finalize)
+            .find(|host| is_stuck(&self.world.hosts[*host]))
     }
 
     /// What a validator that has changed its identity has yet to do.
@@ -224,7 +249,10 @@ impl<'a> Run<'a> {
             return Some(Finding::new(Rule::Safety, violation.to_string()).caused_by(Cause::of_violation(violation)));
         }
 
-        let byzantine = self.plan.byzantine_host().map(|byzantine| self.world.hosts[byzantine].identity.pubkey());
+        let byzantine = self
+            .plan
+            .byzantine_host()
+            .map(|byzantine| self.world.hosts[byzantine].identity.pubkey());
         let is_byzantine_slot = |slot| {
             self.world
                 .hosts
@@ -233,17 +261,32 @@ impl<'a> Run<'a> {
         };
         let signed_twice = self.world.signed_twice().iter().find(|slot| !is_byzantine_slot(slot));
         let detail = signed_twice.map(|slot| format!("an honest leader signed two blocks in slot {slot}"));
-        let first_byzantine = self.world.checkers.distrusted.first().copied().unwrap_or(self.world.hosts.len());
-        Some(Finding::new(Rule::Safety, detail.or_else(|| find_root_conflict(&self.world.hosts[..first_byzantine]))?))
+        let first_byzantine = self
+            .world
+            .checkers
+            .distrusted
+            .first()
+            .copied()
+            .unwrap_or(self.world.hosts.len());
+        Some(Finding::new(
+            Rule::Safety,
+            detail.or_else(|| find_root_conflict(&self.world.hosts[..first_byzantine]))?,
+        ))
     }
 
     fn finality(&self, goal: Slot) -> Option<Finding> {
         let World { hosts, checkers, .. } = &self.world;
-        let stuck = self.stuck_host(goal).filter(|_| checkers.permitted_halt.is_none()).map(|host| {
-            let holds = hosts[host].observed.view.iter().flat_map(|view| &view.holds);
-            let why = String::from_iter(holds.map(|hold| format!("; it {}", hold.text)));
-            format!("the root of node-{host} is {}, and slot {goal} was never finalized{why}", hosts[host].root())
-        });
+        let stuck = self
+            .stuck_host(goal)
+            .filter(|_| checkers.permitted_halt.is_none())
+            .map(|host| {
+                let holds = hosts[host].observed.view.iter().flat_map(|view| &view.holds);
+                let why = String::from_iter(holds.map(|hold| format!("; it {}", hold.text)));
+                format!(
+                    "the root of node-{host} is {}, and slot {goal} was never finalized{why}",
+                    hosts[host].root()
+                )
+            });
         let missing_duty = self.missing_duty().filter(|_| checkers.permitted_halt.is_none());
         let detail = stuck.or(self.late_recovery.clone()).or(missing_duty)?;
         Some(Finding::new(Rule::Finality, detail).caused_by(Cause::Stuck(checkers.blocker(hosts))))
@@ -253,23 +296,45 @@ impl<'a> Run<'a> {
     fn evaluate(mut self, goal: Slot) -> StressOutcome {
         let mut violations = Vec::from_iter(self.safety().into_iter().chain(self.finality(goal)));
         let checker = self.world.checkers.clients.take().expect("the run has set it");
-        self.reached.note("new identity", self.episodes.rotation.as_ref().is_some_and(Rotation::has_restarted));
-        self.reached.note("gate in effect", gates::is_any_in_effect(self.plan, &self.world));
-        self.reached.note("far behind and not ready", self.readiness.has_admitted);
-        let Self { plan, world, client, rejoins, delay, readiness, mut reached, first, .. } = self;
+        self.reached.note(
+            "new identity",
+            self.episodes.rotation.as_ref().is_some_and(Rotation::has_restarted),
+        );
+        self.reached
+            .note("gate in effect", gates::is_any_in_effect(self.plan, &self.world));
+        self.reached
+            .note("far behind and not ready", self.readiness.has_admitted);
+        let Self {
+            plan,
+            world,
+            client,
+            rejoins,
+            delay,
+            readiness,
+            mut reached,
+            first,
+            ..
+        } = self;
         let chains = world.hosts.iter().map(|host| host.rooted_chain(host.root()));
         let chain = chains.max_by_key(Vec::len).unwrap_or_default();
         let slots = chain.last().map_or(0, |last| last.get().saturating_sub(first.get()));
         let skipped = slots - chain.iter().filter(|slot| **slot > first).count() as u64;
 
-        let skipped_max = if plan.stakes.len() == 1 { 0 } else { slots * SKIPPED_PERCENT_MAX / 100 };
+        let skipped_max = if plan.stakes.len() == 1 {
+            0
+        } else {
+            slots * SKIPPED_PERCENT_MAX / 100
+        };
         let skips = (plan.is_even() && skipped > skipped_max).then(|| format!("{skipped} of {slots} were skipped"));
         let slowest = client.slowest_transfer;
         let late = plan.latency_max().filter(|limit| slowest > *limit);
         let late = late.map(|limit| format!("one took {slowest:.1?}, and the limit is {limit:.1?}"));
 
         let verdicts = [
-            (Rule::Landing, client.complaint().filter(|_| world.checkers.permitted_halt.is_none())),
+            (
+                Rule::Landing,
+                client.complaint().filter(|_| world.checkers.permitted_halt.is_none()),
+            ),
             (Rule::Skips, skips),
             (Rule::Latency, late),
             (Rule::Processed, checker.stale_view),
@@ -277,7 +342,11 @@ impl<'a> Run<'a> {
             (Rule::Delay, delay.complaint),
             (Rule::Readiness, readiness.complaint),
         ];
-        violations.extend(verdicts.into_iter().filter_map(|(rule, detail)| Some(Finding::new(rule, detail?))));
+        violations.extend(
+            verdicts
+                .into_iter()
+                .filter_map(|(rule, detail)| Some(Finding::new(rule, detail?))),
+        );
 
         reached.note("state sync", rejoins.done > 0);
         reached.note("foreign state refused", rejoins.refused > 0);
@@ -302,5 +371,10 @@ impl<'a> Run<'a> {
 }
 
 fn highest_block(world: &World) -> Slot {
-    world.hosts.iter().filter_map(|host| host.observed.blocks.keys().next_back().copied()).max().unwrap_or_default()
+    world
+        .hosts
+        .iter()
+        .filter_map(|host| host.observed.blocks.keys().next_back().copied())
+        .max()
+        .unwrap_or_default()
 }

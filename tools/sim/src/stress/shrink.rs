@@ -7,7 +7,11 @@ use super::{outcome::Finding, plan::Plan, run::run};
 #[must_use]
 pub fn shrink(plan: &Plan, finding: &Finding, goes_on: &dyn Fn() -> bool) -> Vec<usize> {
     fewest(plan.episodes.len(), |kept| {
-        goes_on() && run(&plan.with_episodes(kept)).violations.iter().any(|found| found.is_like(finding))
+        goes_on()
+            && run(&plan.with_episodes(kept))
+                .violations
+                .iter()
+                .any(|found| found.is_like(finding))
     })
 }
 

@@ -32,8 +32,13 @@ impl Rejoins {
         if !is_stranded(world, index) {
             return false;
         }
-        let banks = world.hosts.iter().filter_map(|peer| Some(Arc::clone(&peer.observed.view.as_ref()?.finalized)));
-        let Some(bank) = banks.max_by_key(|bank| bank.slot()).filter(|bank| is_usable(bank)) else { return false };
+        let banks = world
+            .hosts
+            .iter()
+            .filter_map(|peer| Some(Arc::clone(&peer.observed.view.as_ref()?.finalized)));
+        let Some(bank) = banks.max_by_key(|bank| bank.slot()).filter(|bank| is_usable(bank)) else {
+            return false;
+        };
 
         let has_rejoined = offer_state(world, index, &bank).is_ok();
         self.done += u32::from(has_rejoined);
@@ -42,12 +47,22 @@ impl Rejoins {
 
     /// Offers a stranded node a state that the same validators finalize in an `other` world, which is still at time zero.
     pub(super) fn offer_foreign_state(&mut self, world: &mut World, index: usize, mut other: World) {
-        let root = world.hosts[index].ledger().root().expect("memory does not fail").unwrap_or_default();
+        let root = world.hosts[index]
+            .ledger()
+            .root()
+            .expect("memory does not fail")
+            .unwrap_or_default();
         if root < FORKED_BY {
             return;
         }
 
-        let finalized = |other: &World| other.hosts[0].observed.view.as_ref().map(|view| Arc::clone(&view.finalized));
+        let finalized = |other: &World| {
+            other.hosts[0]
+                .observed
+                .view
+                .as_ref()
+                .map(|view| Arc::clone(&view.finalized))
+        };
         other.run_until(FORK_TIME, |other| finalized(other).is_some());
         let Some(first) = finalized(&other) else { return };
         let faucet = World::faucet(other.config.seed);
@@ -55,10 +70,14 @@ impl Rejoins {
         other.submit(0, vec![encode_transaction(&transfer).into()]);
         let is_newer = |bank: &Arc<Bank>| bank.slot() > root && is_usable(bank);
         other.run_until(FORK_TIME, |other| finalized(other).as_ref().is_some_and(is_newer));
-        let Some(foreign) = finalized(&other).filter(is_newer) else { return };
+        let Some(foreign) = finalized(&other).filter(is_newer) else {
+            return;
+        };
 
         if offer_state(world, index, &foreign).is_ok() {
-            self.complaint = Some(format!("node-{index} left its root {root} for a state from another fork"));
+            self.complaint = Some(format!(
+                "node-{index} left its root {root} for a state from another fork"
+            ));
         } else {
             self.refused += 1;
         }
@@ -103,7 +122,9 @@ fn import(bank: &Bank, genesis: &GenesisConfig) -> Result<Arc<MemoryStore>, Box<
     let mut accounts = Vec::new();
     let written = snapshot::write_parts(bank, snapshot::PART_BYTES, &mut |_, bytes| accounts.write_all(bytes))?;
     let parts = snapshot::parts(bank, &written);
-    let files = snapshot::files(bank.slot().get()).into_iter().zip([parts.bank, parts.statuses, accounts]);
+    let files = snapshot::files(bank.slot().get())
+        .into_iter()
+        .zip([parts.bank, parts.statuses, accounts]);
 
     let store = Arc::new(MemoryStore::new());
     let mut import = Import::of_genesis(store.clone(), genesis);

@@ -49,13 +49,25 @@ mod tests {
 
     #[test]
     fn a_cause_ignores_nodes_and_slots_but_not_the_check_that_failed() {
-        let twice = |node, slot| Cause::of_violation(&Violation::VotedTwice { node, slot: Slot::new(slot) });
-        let no_tower = Violation::NoTower { node: 1, voted: Slot::new(7), slots: Vec::new() };
+        let twice = |node, slot| {
+            Cause::of_violation(&Violation::VotedTwice {
+                node,
+                slot: Slot::new(slot),
+            })
+        };
+        let no_tower = Violation::NoTower {
+            node: 1,
+            voted: Slot::new(7),
+            slots: Vec::new(),
+        };
         assert_eq!(twice(1, 7), twice(0, 90));
         assert_ne!(twice(1, 7), Cause::of_violation(&no_tower));
 
         let cause = Cause::of_message("node-1 cast skip 7 and then finalize 7");
-        assert_eq!(cause, Cause::of_message("node-0 cast skip 112 and then finalize 112; it had restarted"));
+        assert_eq!(
+            cause,
+            Cause::of_message("node-0 cast skip 112 and then finalize 112; it had restarted")
+        );
         assert_ne!(cause, Cause::of_message("node-1 cast skip 7 and then notarize 7"));
     }
 }

@@ -51,10 +51,23 @@ impl Chain {
     pub(super) fn of(voters: impl Iterator<Item = (Pubkey, u64)>) -> Self {
         let state = |(vote_account, stake)| {
             let (lockouts, root, last_timestamp) = (Vec::new(), None, 0);
-            VoterState { vote_account, stake, lockouts, root, last_timestamp }
+            VoterState {
+                vote_account,
+                stake,
+                lockouts,
+                root,
+                last_timestamp,
+            }
         };
         let voters = Arc::new(voters.map(state).collect());
-        Self::new((Slot::ZERO, Hash::new_from_array([1; 32])), Made { leader: 0, voters, sound: true })
+        Self::new(
+            (Slot::ZERO, Hash::new_from_array([1; 32])),
+            Made {
+                leader: 0,
+                voters,
+                sound: true,
+            },
+        )
     }
 
     /// Makes a block with each voter's newest vote that may land in it, of those by voter, newest last. Its bank hash is
@@ -68,7 +81,10 @@ impl Chain {
         hash.update([draft.version, u8::from(draft.sound)]);
         for (voter, votes) in votes.iter().enumerate() {
             let state = &parent.notes.voters[voter];
-            let Some(cast_vote) = votes.iter().rev().find(|cast_vote| self.lands(cast_vote, draft.parent, state))
+            let Some(cast_vote) = votes
+                .iter()
+                .rev()
+                .find(|cast_vote| self.lands(cast_vote, draft.parent, state))
             else {
                 continue;
             };
@@ -79,7 +95,15 @@ impl Chain {
             hash.update(cast_vote.number.to_le_bytes());
         }
         let key = (draft.slot, Hash::new_from_array(hash.finalize().into()));
-        self.add(key, draft.parent, Made { leader: draft.leader, voters, sound: draft.sound })
+        self.add(
+            key,
+            draft.parent,
+            Made {
+                leader: draft.leader,
+                voters,
+                sound: draft.sound,
+            },
+        )
     }
 
     /// Whether a vote may land in a block built on `parent`, given the voter's on-chain `state`
@@ -94,19 +118,29 @@ impl Chain {
         if !is_tower(&vote.slots) || vote.slots.iter().any(|(slot, _)| *slot <= root) {
             return false;
         }
-        state.lockouts.iter().filter(|(slot, _)| *slot > root).all(|&(old, old_count)| {
-            match vote.slots.iter().find(|(slot, _)| *slot >= old) {
-                Some(&(slot, count)) if slot == old => count >= old_count,
-                next => next.is_some_and(|(slot, _)| last_locked_out(old, old_count) < *slot),
-            }
-        })
+        state
+            .lockouts
+            .iter()
+            .filter(|(slot, _)| *slot > root)
+            .all(
+                |&(old, old_count)| match vote.slots.iter().find(|(slot, _)| *slot >= old) {
+                    Some(&(slot, count)) if slot == old => count >= old_count,
+                    next => next.is_some_and(|(slot, _)| last_locked_out(old, old_count) < *slot),
+                },
+            )
     }
 
     /// Whether every slot of the vote is on the fork of `tip`, and the last one is for the right version of its block.
     fn stands_on(&self, cast_vote: &CastVote, tip: BlockId) -> bool {
         let mut at = tip;
         let mut left = MAX_LANDING_BLOCKS;
-        let slots = cast_vote.vote.slots.iter().rev().map(|(slot, _)| *slot).chain(cast_vote.vote.root);
+        let slots = cast_vote
+            .vote
+            .slots
+            .iter()
+            .rev()
+            .map(|(slot, _)| *slot)
+            .chain(cast_vote.vote.root);
         for (index, slot) in slots.enumerate() {
             while self[at].slot.get() > slot && left > 0 {
                 at = self[at].parent;

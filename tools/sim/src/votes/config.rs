@@ -33,6 +33,13 @@ pub struct VotesConfig {
 
 impl Default for VotesConfig {
     fn default() -> Self {
-        Self { seed: 1, nodes: None, slots: 200, liars: None, torn_ledgers: false, without: None }
+        Self {
+            seed: 1,
+            nodes: None,
+            slots: 200,
+            liars: None,
+            torn_ledgers: false,
+            without: None,
+        }
     }
 }

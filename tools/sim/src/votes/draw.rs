@@ -25,7 +25,10 @@ const SPLIT_EVERY: u64 = 16;
 pub fn scenario(config: &VotesConfig) -> Scenario {
     let mut scenario = split_scenario(config);
     if config.seed % SPLIT_EVERY != SPLIT_EVERY - 1 {
-        let leaders = scenario.consensus.iter_mut().flat_map(|consensus| consensus.equivocate.drain(..));
+        let leaders = scenario
+            .consensus
+            .iter_mut()
+            .flat_map(|consensus| consensus.equivocate.drain(..));
         let steps = leaders.map(|leader| Step::timed(1, Fault::Equivocate { to: Vec::new() }.of(leader), None));
         scenario.steps.splice(..0, steps);
     }
@@ -39,14 +42,24 @@ pub fn split_scenario(config: &VotesConfig) -> Scenario {
     let rng = &mut ChaCha8Rng::seed_from_u64(config.seed);
     let nodes = config.nodes.unwrap_or_else(|| rng.gen_range(4..=6));
     let amount = config.liars.unwrap_or_else(|| {
-        *[ByzantineStake::None, ByzantineStake::Few, ByzantineStake::Many].choose(rng).expect("some")
+        *[ByzantineStake::None, ByzantineStake::Few, ByzantineStake::Many]
+            .choose(rng)
+            .expect("some")
     });
     let validators = validators(rng, nodes, amount);
-    let [twin, free_voter] = [ByzantineBehavior::Twin, ByzantineBehavior::Free]
-        .map(|behavior| validators.iter().position(|validator| validator.behavior == Some(behavior)));
-    let leaders = (0..=(config.slots * 8) / WINDOW).map(|_| by_stake(rng, &validators)).collect();
+    let [twin, free_voter] = [ByzantineBehavior::Twin, ByzantineBehavior::Free].map(|behavior| {
+        validators
+            .iter()
+            .position(|validator| validator.behavior == Some(behavior))
+    });
+    let leaders = (0..=(config.slots * 8) / WINDOW)
+        .map(|_| by_stake(rng, &validators))
+        .collect();
     let delay_ms = [20, *[60, 150, 150, 300, 700].choose(rng).expect("some")];
-    let (loss, disk_ms) = (*[0, 0, 2, 10].choose(rng).expect("some"), *[5, 20, 200].choose(rng).expect("some"));
+    let (loss, disk_ms) = (
+        *[0, 0, 2, 10].choose(rng).expect("some"),
+        *[5, 20, 200].choose(rng).expect("some"),
+    );
     let hosts = nodes + usize::from(twin.is_some());
     let mut steps = draw::outages(rng, hosts, CALM_START..config.slots, 70);
     steps.extend((0..hosts).flat_map(|host| host_faults(rng, host, config.slots)));
@@ -57,8 +70,19 @@ pub fn split_scenario(config: &VotesConfig) -> Scenario {
             slot_ms: 400,
             ..Cluster::default()
         },
-        sim: Sim { seed: config.seed, delay_ms, loss },
-        consensus: Some(Consensus { leaders, disk_ms, equivocate, twin, free_voter, without: config.without }),
+        sim: Sim {
+            seed: config.seed,
+            delay_ms,
+            loss,
+        },
+        consensus: Some(Consensus {
+            leaders,
+            disk_ms,
+            equivocate,
+            twin,
+            free_voter,
+            without: config.without,
+        }),
         ..draw::ending_at(config.slots, steps)
     }
 }
@@ -76,7 +100,14 @@ fn host_faults(rng: &mut ChaCha8Rng, host: usize, end: u64) -> Vec<Step> {
     }
     if rng.gen_bool(0.3) {
         let (from, delay_ms) = (rng.gen_range(CALM_START..end), rng.gen_range(200..2_500_u64) as u32);
-        let slow = LinkOrder::one_way(Some(host), None, LinkFaults { delay_ms, ..LinkFaults::default() });
+        let slow = LinkOrder::one_way(
+            Some(host),
+            None,
+            LinkFaults {
+                delay_ms,
+                ..LinkFaults::default()
+            },
+        );
         steps.push(Step::timed(from, FaultCommand::Link(slow), Some(rng.gen_range(4..40))));
     }
     steps
@@ -105,13 +136,25 @@ fn validators(rng: &mut ChaCha8Rng, nodes: usize, amount: ByzantineStake) -> Vec
     let forking = rng.gen_bool(0.4);
     let mut validators: Vec<ValidatorSpec> = shares
         .into_iter()
-        .map(|share| ValidatorSpec { stake: left * share / all, behavior: None, forks: forking && rng.gen_bool(0.4) })
+        .map(|share| ValidatorSpec {
+            stake: left * share / all,
+            behavior: None,
+            forks: forking && rng.gen_bool(0.4),
+        })
         .collect();
     // Gives the remainder of the division to the first validator, so that the stakes add up to exactly the total.
     validators[0].stake += left - validators.iter().map(|validator| validator.stake).sum::<u64>();
     if byzantine_stake > 0 {
-        let behavior = if rng.gen_bool(0.5) { ByzantineBehavior::Twin } else { ByzantineBehavior::Free };
-        validators.push(ValidatorSpec { stake: byzantine_stake, behavior: Some(behavior), forks: true });
+        let behavior = if rng.gen_bool(0.5) {
+            ByzantineBehavior::Twin
+        } else {
+            ByzantineBehavior::Free
+        };
+        validators.push(ValidatorSpec {
+            stake: byzantine_stake,
+            behavior: Some(behavior),
+            forks: true,
+        });
     }
     validators
 }

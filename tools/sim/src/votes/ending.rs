@@ -24,9 +24,17 @@ impl VotesWorld {
     fn apart_until(&self, slot: u64) -> Option<u64> {
         let voted = self.honest().filter_map(|host| self.hosts[host].voted);
         let common = self.chain[voted.reduce(|a, b| self.chain.fork_point(a, b)).unwrap_or(0)].slot;
-        let towers = self.honest().filter_map(|host| self.hosts[host].machine.as_ref()).map(|machine| machine.tower());
-        let apart = towers.flat_map(|tower| tower.lockouts().votes()).filter(|vote| vote.slot > common);
-        let until = apart.map(|vote| vote.last_locked_out().get()).filter(|until| *until > slot).max();
+        let towers = self
+            .honest()
+            .filter_map(|host| self.hosts[host].machine.as_ref())
+            .map(|machine| machine.tower());
+        let apart = towers
+            .flat_map(|tower| tower.lockouts().votes())
+            .filter(|vote| vote.slot > common);
+        let until = apart
+            .map(|vote| vote.last_locked_out().get())
+            .filter(|until| *until > slot)
+            .max();
         until.map(|until| until.min(slot + LONGEST_SLOTS))
     }
 
@@ -34,13 +42,23 @@ impl VotesWorld {
     pub(super) fn end_faults(&mut self, slot: u64) {
         let root = self.honest().map(|host| self.root_of(host)).max().unwrap_or_default();
         let lockout = self.apart_until(slot).map_or(0, |until| until - slot);
-        self.recovery = Some((slot, Recovery { root, slots: None, promised: lockout, promised_since: lockout }));
+        self.recovery = Some((
+            slot,
+            Recovery {
+                root,
+                slots: None,
+                promised: lockout,
+                promised_since: lockout,
+            },
+        ));
     }
 
     /// Whether the run is over: every honest host has a new root, the cluster has halted, or the deadline has passed.
     /// After a stall, the time counts from its end.
     pub(super) fn is_over(&mut self, slot: u64) -> bool {
-        let Some((healed, mut recovery)) = self.recovery else { return false };
+        let Some((healed, mut recovery)) = self.recovery else {
+            return false;
+        };
         let roots: Vec<Slot> = self.honest().map(|host| self.root_of(host)).collect();
         if roots.iter().min() > Some(&recovery.root) {
             self.outcome.recovered_in = Some(slot - healed);
@@ -51,13 +69,20 @@ impl VotesWorld {
         let asked = passed > recovery.explained() || slot.is_multiple_of(LOOKED_SLOTS.into());
         if !self.plan.is_honest() {
             let stored_parent = |voter: usize, slot| self.hosts[voter].stored_parent(&self.chain, slot);
-            self.watch.update(passed, || self.checker.halt(|voter| self.hosts[voter].machine.as_ref(), stored_parent));
+            self.watch.update(passed, || {
+                self.checker
+                    .halt(|voter| self.hosts[voter].machine.as_ref(), stored_parent)
+            });
         }
         if asked {
             // A host that does not know yet that the faults are over may vote on its own fork once more, which doubles
             // its lockout. Hosts may also part again when they first vote after a long one.
-            let until = self.apart_until(slot).map(|until| (until - healed).min(recovery.promised + LONGEST_SLOTS));
-            let until = until.max(self.watch.is_stalled().then_some(passed.min(STALLS_MAX_SLOTS))).unwrap_or_default();
+            let until = self
+                .apart_until(slot)
+                .map(|until| (until - healed).min(recovery.promised + LONGEST_SLOTS));
+            let until = until
+                .max(self.watch.is_stalled().then_some(passed.min(STALLS_MAX_SLOTS)))
+                .unwrap_or_default();
             recovery.promised_since = recovery.promised_since.max(until);
         }
         let (late, stuck) = (passed > recovery.allowed(), passed > recovery.explained());
@@ -116,9 +141,17 @@ mod tests {
     /// A world without Byzantine validators and without leaders that equivocate. Its faults end at slot 100, with
     /// root 0.
     fn healed() -> VotesWorld {
-        let honest_world =
-            |seed| VotesWorld::new(VotesConfig { seed, liars: Some(ByzantineStake::None), ..VotesConfig::default() });
-        let mut world = (0..).map(honest_world).find(|world| world.plan.is_honest()).expect("one of many");
+        let honest_world = |seed| {
+            VotesWorld::new(VotesConfig {
+                seed,
+                liars: Some(ByzantineStake::None),
+                ..VotesConfig::default()
+            })
+        };
+        let mut world = (0..)
+            .map(honest_world)
+            .find(|world| world.plan.is_honest())
+            .expect("one of many");
         world.end_faults(100);
         world
     }
@@ -127,7 +160,13 @@ mod tests {
     fn root(world: &mut VotesWorld, host: usize) {
         let votes = vec![Vec::new(); world.plan.validators.len()];
         let first = world.chain.versions(Slot::new(1)).next();
-        let draft = Draft { slot: Slot::new(1), parent: 0, leader: 0, version: 0, sound: true };
+        let draft = Draft {
+            slot: Slot::new(1),
+            parent: 0,
+            leader: 0,
+            version: 0,
+            sound: true,
+        };
         world.hosts[host].root = first.unwrap_or_else(|| world.chain.make(draft, &votes));
     }
 
@@ -140,7 +179,15 @@ mod tests {
         assert!(world.is_over(165));
         let roots = vec![Slot::ZERO; world.hosts.len()];
         let (healed, by, root) = (Slot::new(100), Slot::new(164), Slot::ZERO);
-        assert_eq!(world.checker.broken, Some(Violation::Stuck { healed, by, root, roots }));
+        assert_eq!(
+            world.checker.broken,
+            Some(Violation::Stuck {
+                healed,
+                by,
+                root,
+                roots
+            })
+        );
     }
 
     #[test]

@@ -30,7 +30,8 @@ impl VotesWorld {
         this.dead = this.dead.split_off(&slot.next());
         this.proven = this.proven.split_off(&slot.next());
         if self.is_honest(host) {
-            self.checker.hear(|checker| checker.root(host, slot, self.chain[block].hash));
+            self.checker
+                .hear(|checker| checker.root(host, slot, self.chain[block].hash));
         }
     }
 
@@ -40,13 +41,19 @@ impl VotesWorld {
             return;
         }
         self.checker.hear(|checker| checker.vote(host, &vote));
-        let said = vote.last_slot().and_then(|slot| self.chain.find((Slot::new(slot), vote.hash)));
+        let said = vote
+            .last_slot()
+            .and_then(|slot| self.chain.find((Slot::new(slot), vote.hash)));
         let Some(block) = said else { return };
         self.hosts[host].voted = Some(block);
         self.outcome.votes += 1;
         self.outcome.switches += u64::from(vote.switch);
-        let cast_vote =
-            Arc::new(CastVote { voter: self.hosts[host].validator, vote, block, number: self.outcome.votes as u32 });
+        let cast_vote = Arc::new(CastVote {
+            voter: self.hosts[host].validator,
+            vote,
+            block,
+            number: self.outcome.votes as u32,
+        });
         if let Some(writer) = &mut self.journal_writer {
             writer.record_vote(self.engine.now(), host, &self.hosts[host], &cast_vote);
         }
@@ -72,8 +79,21 @@ impl VotesWorld {
         if slot > self.chain[this.root].slot && !this.have.contains(&cast_vote.block) {
             this.wanted.insert(cast_vote.block);
         }
-        let VoteOnWire { vote_account, hash, block_id, .. } = cast_vote.vote;
-        self.input(host, Input::VoteSeen { vote_account, slot, hash, block_id });
+        let VoteOnWire {
+            vote_account,
+            hash,
+            block_id,
+            ..
+        } = cast_vote.vote;
+        self.input(
+            host,
+            Input::VoteSeen {
+                vote_account,
+                slot,
+                hash,
+                block_id,
+            },
+        );
     }
 
     /// A host learns everything that a neighbour has heard, and which of the host's own blocks the neighbour has, since
@@ -82,7 +102,11 @@ impl VotesWorld {
         for cast_vote in self.hosts[from].received.concat() {
             self.receive_vote(to, &cast_vote);
         }
-        let proven: Vec<Slot> = self.hosts[from].proven.difference(&self.hosts[to].proven).copied().collect();
+        let proven: Vec<Slot> = self.hosts[from]
+            .proven
+            .difference(&self.hosts[to].proven)
+            .copied()
+            .collect();
         for slot in proven {
             self.prove(to, slot);
         }
@@ -133,18 +157,41 @@ mod tests {
 
     #[test]
     fn a_divergence_report_is_a_false_alarm_only_from_an_honest_node() {
-        let mut world = VotesWorld::new(VotesConfig { liars: Some(ByzantineStake::Many), ..VotesConfig::default() });
+        let mut world = VotesWorld::new(VotesConfig {
+            liars: Some(ByzantineStake::Many),
+            ..VotesConfig::default()
+        });
         let (honest, byzantine): (Vec<usize>, Vec<usize>) =
             (0..world.hosts.len()).partition(|host| world.is_honest(*host));
         let hash = Hash::default();
         let slot = Slot::new(7);
-        let found = Divergence { slot, ours: hash, theirs: hash, stake: 40, total: 100, voters: Vec::new() };
+        let found = Divergence {
+            slot,
+            ours: hash,
+            theirs: hash,
+            stake: 40,
+            total: 100,
+            voters: Vec::new(),
+        };
         let diverged = Effect::Diverged(found);
         world.carry_out(byzantine[0], vec![diverged.clone()]);
-        let abandoned = Effect::Abandoned { slot: Slot::new(7), hash, root: Slot::new(8) };
+        let abandoned = Effect::Abandoned {
+            slot: Slot::new(7),
+            hash,
+            root: Slot::new(8),
+        };
         world.carry_out(honest[0], vec![abandoned]);
-        assert_eq!(world.checker.broken, None, "what a machine sees others do is no alarm about itself");
+        assert_eq!(
+            world.checker.broken, None,
+            "what a machine sees others do is no alarm about itself"
+        );
         world.carry_out(honest[0], vec![diverged]);
-        assert_eq!(world.checker.broken, Some(Violation::FalseAlarm { node: honest[0], slot: Slot::new(7) }));
+        assert_eq!(
+            world.checker.broken,
+            Some(Violation::FalseAlarm {
+                node: honest[0],
+                slot: Slot::new(7)
+            })
+        );
     }
 }

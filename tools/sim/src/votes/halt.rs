@@ -39,13 +39,20 @@ impl HaltWatch {
 
     /// Why the cluster has halted, once a stall has lasted as long as a recovery may take.
     pub(crate) fn halt(&self) -> Option<HaltCause> {
-        self.stalled.filter(|(since, _)| self.last_forecast - since >= SLOTS_MORE).map(|(_, why)| why)
+        self.stalled
+            .filter(|(since, _)| self.last_forecast - since >= SLOTS_MORE)
+            .map(|(_, why)| why)
     }
 }
 
 /// The violation of a cluster that `healed` in this slot, and still has these `roots` after its deadline.
 pub(crate) fn stuck(recovery: &Recovery, healed: Slot, roots: Vec<Slot>) -> Violation {
-    Violation::Stuck { healed, by: healed.saturating_add(recovery.explained()), root: recovery.root, roots }
+    Violation::Stuck {
+        healed,
+        by: healed.saturating_add(recovery.explained()),
+        root: recovery.root,
+        roots,
+    }
 }
 
 #[cfg(test)]

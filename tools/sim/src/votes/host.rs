@@ -104,7 +104,9 @@ impl Host {
     pub(super) fn remember(&mut self, cast_vote: &Arc<CastVote>) -> bool {
         let votes = &mut self.received[cast_vote.voter];
         let key = |cast_vote: &Arc<CastVote>| (cast_vote.vote.last_slot(), cast_vote.number);
-        let Err(index) = votes.binary_search_by_key(&key(cast_vote), key) else { return false };
+        let Err(index) = votes.binary_search_by_key(&key(cast_vote), key) else {
+            return false;
+        };
         votes.insert(index, Arc::clone(cast_vote));
         // If there are too many, the oldest goes: this one, if it is older than all others.
         votes.len() <= HEARD_MAX || votes.remove(0).number != cast_vote.number
@@ -124,7 +126,10 @@ impl Host {
 
     /// The version of a slot that it has, executed or not.
     pub(super) fn stored(&self, chain: &Chain, slot: Slot) -> Option<BlockId> {
-        self.executed.get(&slot).copied().or_else(|| chain.versions(slot).find(|version| self.have.contains(version)))
+        self.executed
+            .get(&slot)
+            .copied()
+            .or_else(|| chain.versions(slot).find(|version| self.have.contains(version)))
     }
 
     /// The slot that its block in `slot` is built on.
@@ -136,7 +141,9 @@ impl Host {
     /// through whichever versions are stored. It ends at a slot that is executed.
     pub(super) fn gap(&self, chain: &Chain, mut block: BlockId) -> Option<BlockId> {
         while chain[block].slot > chain[self.root].slot && !self.executed.contains_key(&chain[block].slot) {
-            let Some(stored) = self.stored(chain, chain[block].slot) else { return Some(block) };
+            let Some(stored) = self.stored(chain, chain[block].slot) else {
+                return Some(block);
+            };
             block = chain[stored].parent;
         }
         None

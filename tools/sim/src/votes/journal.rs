@@ -30,8 +30,15 @@ impl JournalWriter {
         let mut observers = Vec::new();
         for (host, &validator) in plan.hosts.iter().enumerate() {
             // Two instances of a validator have one identity, and its stake must count only once.
-            let stake = if host == validator { plan.validators[validator].stake } else { 0 };
-            members.push(Member { id: node_id(host), ..Member::new(&keys[validator].pubkey(), stake).numbered(host) });
+            let stake = if host == validator {
+                plan.validators[validator].stake
+            } else {
+                0
+            };
+            members.push(Member {
+                id: node_id(host),
+                ..Member::new(&keys[validator].pubkey(), stake).numbered(host)
+            });
             observers.push(Observer {
                 vote_observer: VoteObserver::new(node_id(host)),
                 confirmed: 0,
@@ -39,14 +46,20 @@ impl JournalWriter {
             });
         }
 
-        let mut writer = Self { journal: crate::journal::start(seed, now.unix_ms, members), observers, total_stake };
+        let mut writer = Self {
+            journal: crate::journal::start(seed, now.unix_ms, members),
+            observers,
+            total_stake,
+        };
         for (host, &validator) in plan.hosts.iter().enumerate() {
             let text = match plan.validators[validator].behavior {
                 Some(ByzantineBehavior::Twin) => "is Byzantine: one of two instances with the same identity",
                 Some(ByzantineBehavior::Free) => "is Byzantine: it votes on every fork",
                 None => continue,
             };
-            writer.record(now, host, |vote_observer| vote_observer.note(NoteKind::Event(Event::plain(text))));
+            writer.record(now, host, |vote_observer| {
+                vote_observer.note(NoteKind::Event(Event::plain(text)))
+            });
         }
         writer
     }
@@ -54,15 +67,25 @@ impl JournalWriter {
     /// Records which links are cut and which hosts are down.
     pub(super) fn record_network(&mut self, now: Now, hosts: &[Host], cuts: &Cuts) {
         let down = (0..hosts.len()).filter(|host| hosts[*host].machine.is_none()).collect();
-        self.journal.set_network(now.unix_ms, Network { down, ..cuts.shown(hosts.len()) });
+        self.journal.set_network(
+            now.unix_ms,
+            Network {
+                down,
+                ..cuts.shown(hosts.len())
+            },
+        );
     }
 
     /// Records the current batch of the leader schedule and the next one.
     pub(super) fn record_leaders(&mut self, now: Now, slot: u64, plan: &Plan) {
         let batch_start = slot - slot % LEADERS_AT_ONCE;
         for from in [batch_start, batch_start + LEADERS_AT_ONCE] {
-            let leaders = (from..from + LEADERS_AT_ONCE).map(|slot| node_id(plan.leader(slot))).collect();
-            self.record(now, 0, |vote_observer| vote_observer.note(NoteKind::Leaders { from, leaders }));
+            let leaders = (from..from + LEADERS_AT_ONCE)
+                .map(|slot| node_id(plan.leader(slot)))
+                .collect();
+            self.record(now, 0, |vote_observer| {
+                vote_observer.note(NoteKind::Leaders { from, leaders })
+            });
         }
     }
 
@@ -74,9 +97,20 @@ impl JournalWriter {
 
             let tip = consensus.reset_block().0.get();
             let confirmed = chain[observer.confirmed].slot.get();
-            let state = State { clock, tip, confirmed, finalized: observer.finalized.get(), ..State::default() };
-            let totals = Totals { blocks: chain.line(observer.confirmed).count() as u64, transactions: 0 };
-            self.record(now, index, |vote_observer| vote_observer.reached(state, totals, consensus.decision()));
+            let state = State {
+                clock,
+                tip,
+                confirmed,
+                finalized: observer.finalized.get(),
+                ..State::default()
+            };
+            let totals = Totals {
+                blocks: chain.line(observer.confirmed).count() as u64,
+                transactions: 0,
+            };
+            self.record(now, index, |vote_observer| {
+                vote_observer.reached(state, totals, consensus.decision())
+            });
         }
     }
 
@@ -85,11 +119,18 @@ impl JournalWriter {
         let parent = chain.key(chain[block].parent);
 
         self.record(now, chain[block].notes.leader, |vote_observer| {
-            vote_observer.note(NoteKind::Block { key: key.into(), parent: parent.into(), transactions: 0, last: None });
+            vote_observer.note(NoteKind::Block {
+                key: key.into(),
+                parent: parent.into(),
+                transactions: 0,
+                last: None,
+            });
             vote_observer.made(key.0, parent.0);
             if chain.versions(key.0).count() > 1 {
-                vote_observer
-                    .note(NoteKind::Event(Event::plain(format!("produced a duplicate block in slot {}", key.0))));
+                vote_observer.note(NoteKind::Event(Event::plain(format!(
+                    "produced a duplicate block in slot {}",
+                    key.0
+                ))));
             }
         });
     }

@@ -18,7 +18,11 @@ pub(super) struct Pace {
 
 impl Pace {
     pub(super) fn new(ends_blocks_early: bool, hosts: usize) -> Self {
-        Self { ends_blocks_early, confirmed: vec![Slot::ZERO; hosts], saved: Duration::ZERO }
+        Self {
+            ends_blocks_early,
+            confirmed: vec![Slot::ZERO; hosts],
+            saved: Duration::ZERO,
+        }
     }
 
     /// Notes how long the last slot took.

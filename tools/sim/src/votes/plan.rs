@@ -71,9 +71,12 @@ impl Plan {
     pub(super) fn new(scenario: &Scenario) -> Self {
         let alone = scenario.consensus.clone().unwrap_or_default();
         let behavior = |validator| {
-            [(alone.twin, ByzantineBehavior::Twin), (alone.free_voter, ByzantineBehavior::Free)]
-                .into_iter()
-                .find(|(byzantine, _)| *byzantine == Some(validator))
+            [
+                (alone.twin, ByzantineBehavior::Twin),
+                (alone.free_voter, ByzantineBehavior::Free),
+            ]
+            .into_iter()
+            .find(|(byzantine, _)| *byzantine == Some(validator))
         };
         let validator = |(validator, stake): (usize, &u64)| ValidatorSpec {
             stake: *stake,
@@ -84,13 +87,15 @@ impl Plan {
         let mut steps = BTreeMap::<u64, Vec<Step>>::new();
         for (step, command) in scenario.steps.iter().zip(scenario.verbs()) {
             let at = step.at.map_or(1, |at| at.0.max(1).into());
-            steps.entry(at).or_default().extend(steps_of(command, hosts.len(), true));
+            steps
+                .entry(at)
+                .or_default()
+                .extend(steps_of(command, hosts.len(), true));
             if let Some(span) = step.span {
-                steps.entry(at + span.slots(scenario.slot()).max(1)).or_default().extend(steps_of(
-                    command,
-                    hosts.len(),
-                    false,
-                ));
+                steps
+                    .entry(at + span.slots(scenario.slot()).max(1))
+                    .or_default()
+                    .extend(steps_of(command, hosts.len(), false));
             }
         }
         // Within a slot: the network first, then host by host.
@@ -104,7 +109,12 @@ impl Plan {
             [Without::Switch, Without::Lockout, Without::Threshold].map(|check| alone.without != Some(check));
         Self {
             slots: scenario.slots.unwrap_or_default().into(),
-            checks: Checks { switch, lockout, threshold, ..Checks::default() },
+            checks: Checks {
+                switch,
+                lockout,
+                threshold,
+                ..Checks::default()
+            },
             torn_ledgers: false,
             leader_ids_from: 0,
             validators: scenario.cluster.stakes.iter().enumerate().map(validator).collect(),
@@ -113,14 +123,19 @@ impl Plan {
             network: Network::of(&scenario.sim),
             save_ms: alone.disk_ms.into(),
             leaders: alone.leaders,
-            has_equivocate_step: scenario.verbs().any(|command| matches!(command, FaultCommand::Fault(_))),
+            has_equivocate_step: scenario
+                .verbs()
+                .any(|command| matches!(command, FaultCommand::Fault(_))),
         }
     }
 
     /// Whether nobody misbehaves, in votes or in blocks.
     pub(super) fn is_honest(&self) -> bool {
         !self.has_equivocate_step
-            && self.validators.iter().all(|validator| validator.behavior.is_none() && !validator.forks)
+            && self
+                .validators
+                .iter()
+                .all(|validator| validator.behavior.is_none() && !validator.forks)
     }
 
     /// The leader of a slot.
@@ -133,13 +148,16 @@ impl Plan {
 fn steps_of(command: &FaultCommand, hosts: usize, begins: bool) -> Vec<Step> {
     match command {
         FaultCommand::Partition(groups) => {
-            let numbered =
-                groups.iter().zip(1..).flat_map(|(hosts, group)| hosts.iter().map(move |host| (*host, group)));
+            let numbered = groups
+                .iter()
+                .zip(1..)
+                .flat_map(|(hosts, group)| hosts.iter().map(move |host| (*host, group)));
             vec![Step::Partition(numbered.filter(|_| begins).collect_map())]
         }
-        FaultCommand::Link(order) if order.treatment.block => {
-            order.links(hosts).map(|link| Step::Cut(link.from, link.to, begins)).collect()
-        }
+        FaultCommand::Link(order) if order.treatment.block => order
+            .links(hosts)
+            .map(|link| Step::Cut(link.from, link.to, begins))
+            .collect(),
         FaultCommand::Link(order) => order
             .links(hosts)
             .map(|link| Step::Slow(link.from, u64::from(begins) * u64::from(link.treatment.delay_ms)))

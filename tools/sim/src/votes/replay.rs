@@ -29,7 +29,11 @@ impl VotesWorld {
             return;
         }
         this.wanted.remove(&block);
-        if self.chain.versions(slot).any(|other| other != block && this.has_shreds_of(other)) {
+        if self
+            .chain
+            .versions(slot)
+            .any(|other| other != block && this.has_shreds_of(other))
+        {
             self.prove(host, slot);
         }
         self.vote_freely(host, block);
@@ -66,7 +70,10 @@ impl VotesWorld {
     /// Executes those of the blocks that can be executed, and the stored blocks on top of them, lower slots first.
     /// After a start, the block that was voted for last therefore comes before any that could be voted for next.
     pub(super) fn replay(&mut self, host: usize, blocks: &[BlockId]) {
-        let mut open = blocks.iter().map(|block| (self.chain[*block].slot, *block)).collect_set();
+        let mut open = blocks
+            .iter()
+            .map(|block| (self.chain[*block].slot, *block))
+            .collect_set();
         while let Some((_, block)) = open.pop_first() {
             if self.execute(host, block) {
                 // Blocks on another version of this one are tried, too, and found to be dead.
@@ -90,7 +97,12 @@ impl VotesWorld {
         let Some(here) = this.executed.get(&parent.0) else {
             let missing = self.chain.line(made.parent).find(|block| !this.have.contains(block));
             let gap = missing.and_then(|missing| this.gap(&self.chain, missing));
-            this.wanted.extend(missing.into_iter().chain(gap).filter(|missing| self.chain[*missing].slot > root));
+            this.wanted.extend(
+                missing
+                    .into_iter()
+                    .chain(gap)
+                    .filter(|missing| self.chain[*missing].slot > root),
+            );
             return false;
         };
         // A block on the wrong parent cannot be executed, nor can one that breaks the rules.
@@ -120,7 +132,8 @@ impl VotesWorld {
             epoch_stakes: Arc::clone(&self.stakes),
         };
         self.note(host, (block as u64) << 8);
-        self.checker.hear(|checker| checker.executed(host, slot, content(hash), hash));
+        self.checker
+            .hear(|checker| checker.executed(host, slot, content(hash), hash));
         if leader != host {
             self.send(host, leader, 1, Message::Has(slot));
         }
@@ -133,7 +146,9 @@ impl VotesWorld {
         let now = self.engine.now();
         let this = &mut self.hosts[host];
         let own = this.machine.as_mut().and_then(|machine| machine.resend(now));
-        let Some(block) = own.and_then(|slot| this.executed.get(&slot).copied()) else { return };
+        let Some(block) = own.and_then(|slot| this.executed.get(&slot).copied()) else {
+            return;
+        };
         for to in (0..self.hosts.len()).filter(|to| *to != host) {
             if !self.loses() {
                 self.send(host, to, 1, Message::Blocks(vec![block]));
@@ -183,12 +198,17 @@ impl SlotStates for Known<'_> {
     }
 
     fn duplicate_confirmed(&self, slot: Slot) -> Option<(Hash, Option<Hash>)> {
-        let stored =
-            self.host.stored(self.chain, slot).filter(|_| self.world.slot() >= self.world.plan.leader_ids_from);
-        let Some(stored) = stored else { return self.machine.chosen_version(slot) };
+        let stored = self
+            .host
+            .stored(self.chain, slot)
+            .filter(|_| self.world.slot() >= self.world.plan.leader_ids_from);
+        let Some(stored) = stored else {
+            return self.machine.chosen_version(slot);
+        };
         let stored = &self.chain[stored];
         let leader = self.world.keys[self.world.hosts[stored.notes.leader].validator].pubkey();
-        self.machine.chosen_version_of_stored(slot, &leader, content(stored.hash))
+        self.machine
+            .chosen_version_of_stored(slot, &leader, content(stored.hash))
     }
 
     fn is_duplicate_confirmed(&self, slot: Slot, hash: Hash) -> bool {
@@ -202,7 +222,9 @@ impl SlotStates for Known<'_> {
     fn our_block(&self, slot: Slot) -> OurBlock {
         let mut block = OurBlock::default();
         block.bank_hash = self.host.executed.get(&slot).map(|block| self.chain[*block].hash);
-        let Some(stored) = self.host.stored(self.chain, slot) else { return block };
+        let Some(stored) = self.host.stored(self.chain, slot) else {
+            return block;
+        };
 
         let (parent, parent_hash) = self.chain.key(self.chain[stored].parent);
         block.block_id = Some(content(self.chain[stored].hash));
@@ -217,15 +239,24 @@ impl VotesWorld {
     fn decide<T: Default>(&mut self, host: usize, rule: impl FnOnce(&mut DuplicateRepair, Now, &Known<'_>) -> T) -> T {
         let mut versions = std::mem::take(&mut self.hosts[host].versions);
         let this = &self.hosts[host];
-        let known = this.machine.as_ref().map(|machine| Known { world: self, chain: &self.chain, host: this, machine });
-        let decided = known.map(|known| rule(&mut versions, self.engine.now(), &known)).unwrap_or_default();
+        let known = this.machine.as_ref().map(|machine| Known {
+            world: self,
+            chain: &self.chain,
+            host: this,
+            machine,
+        });
+        let decided = known
+            .map(|known| rule(&mut versions, self.engine.now(), &known))
+            .unwrap_or_default();
         self.hosts[host].versions = versions;
         decided
     }
 
     /// The votes chose another version of a slot than the one that a host has.
     pub(super) fn other_version(&mut self, host: usize, slot: Slot, hash: Hash) {
-        let action = self.decide(host, |repair, now, known| repair.on_duplicate_confirmed(now, slot, hash, known));
+        let action = self.decide(host, |repair, now, known| {
+            repair.on_duplicate_confirmed(now, slot, hash, known)
+        });
         self.obey(host, action);
     }
 
@@ -233,7 +264,11 @@ impl VotesWorld {
     /// others about blocks that cannot be executed.
     pub(super) fn check_versions(&mut self, host: usize) {
         let this = &self.hosts[host];
-        let newest = this.received.iter().filter_map(|votes| votes.last()?.vote.last_slot()).map(Slot::new);
+        let newest = this
+            .received
+            .iter()
+            .filter_map(|votes| votes.last()?.vote.last_slot())
+            .map(Slot::new);
         let lacking = |slot: &Slot| !this.executed.contains_key(slot) && !this.dead.contains(slot);
         let chosen = this.machine.as_ref().and_then(Consensus::newest_chosen);
         let voted = newest.chain(chosen).filter(lacking).collect_set();
@@ -248,7 +283,9 @@ impl VotesWorld {
         let dead = self.hosts[host].dead.clone();
         if let Some(slot) = self.decide(host, |repair, now, _| repair.next_ancestor_request(now, dead)) {
             let hashes = self.settled_below(host, slot);
-            let action = self.decide(host, |repair, now, known| repair.on_ancestor_hashes(now, &hashes, known));
+            let action = self.decide(host, |repair, now, known| {
+                repair.on_ancestor_hashes(now, &hashes, known)
+            });
             self.obey(host, action);
         }
     }
@@ -261,9 +298,15 @@ impl VotesWorld {
     }
 
     fn obey(&mut self, host: usize, action: Option<RepairAction>) {
-        action.as_ref().inspect(|action| tracing::trace!(host, slot = self.slot(), ?action, "throws a block away"));
+        action
+            .as_ref()
+            .inspect(|action| tracing::trace!(host, slot = self.slot(), ?action, "throws a block away"));
         let (slot, proven) = match action {
-            Some(RepairAction::Replace { slot, block_id, is_proven: proven }) => {
+            Some(RepairAction::Replace {
+                slot,
+                block_id,
+                is_proven: proven,
+            }) => {
                 self.outcome.replaced += 1;
                 let is_chosen = |version: &BlockId| Some(content(self.chain[*version].hash)) == block_id;
                 let chosen = self.chain.versions(slot).find(is_chosen);
@@ -292,23 +335,38 @@ impl VotesWorld {
     fn throw_away(&mut self, host: usize, slot: Slot) -> Option<BlockId> {
         let (this, chain) = (&mut self.hosts[host], &self.chain);
         let lost = this.stored(chain, slot)?;
-        let on_lost = this.executed.range(slot.next()..).filter(|(_, block)| chain.descends(**block, lost));
+        let on_lost = this
+            .executed
+            .range(slot.next()..)
+            .filter(|(_, block)| chain.descends(**block, lost));
         let gone: Vec<(Slot, BlockId)> = on_lost.map(|(at, block)| (*at, *block)).chain([(slot, lost)]).collect();
         for (at, block) in gone {
             this.executed.remove(&at);
             this.have.remove(&block);
             this.fetches.remove(&at);
         }
-        let left = this.have.iter().filter(|block| chain[**block].slot > slot).map(|block| chain[*block].parent);
+        let left = this
+            .have
+            .iter()
+            .filter(|block| chain[**block].slot > slot)
+            .map(|block| chain[*block].parent);
         let missing = left.filter(|parent| !this.have.contains(parent));
         this.wanted.extend(missing);
         this.dead.remove(&slot);
         for child in this.dead.range(slot..).copied().collect::<Vec<_>>() {
             let this = &mut self.hosts[host];
-            let parent = this.stored(&self.chain, child).map(|block| self.chain[self.chain[block].parent].slot);
+            let parent = this
+                .stored(&self.chain, child)
+                .map(|block| self.chain[self.chain[block].parent].slot);
             if parent.is_some_and(|parent| !this.executed.contains_key(&parent)) {
                 this.dead.remove(&child);
-                self.input(host, Input::Forgotten { slot: child, proven: false });
+                self.input(
+                    host,
+                    Input::Forgotten {
+                        slot: child,
+                        proven: false,
+                    },
+                );
             }
         }
         Some(lost)
@@ -340,9 +398,15 @@ impl VotesWorld {
             let agree: u64 = asked.iter().filter(|peer| is_settled(**peer, *block)).map(stake).sum();
             agree * 2 > all
         };
-        let Some(block) = self.chain.versions(slot).find(agreed) else { return Vec::new() };
+        let Some(block) = self.chain.versions(slot).find(agreed) else {
+            return Vec::new();
+        };
         let root = self.chain[self.hosts[host].root].slot;
-        self.chain.line(block).map(|block| self.chain.key(block)).take_while(|(slot, _)| *slot > root).collect()
+        self.chain
+            .line(block)
+            .map(|block| self.chain.key(block))
+            .take_while(|(slot, _)| *slot > root)
+            .collect()
     }
 }
 
@@ -372,7 +436,13 @@ mod tests {
         let versions = [0, 1].map(|version| {
             let mut parent = 0;
             [1, 2, 3].map(|slot| {
-                let draft = Draft { slot: Slot::new(slot), parent, leader: 1, version, sound: true };
+                let draft = Draft {
+                    slot: Slot::new(slot),
+                    parent,
+                    leader: 1,
+                    version,
+                    sound: true,
+                };
                 parent = world.chain.make(draft, &votes);
                 parent
             })
@@ -397,7 +467,10 @@ mod tests {
     #[test]
     fn a_leaders_own_vote_frees_the_stranded_node_of_seed_931176() {
         let play = |leader_ids_from| {
-            let mut world = VotesWorld::new(VotesConfig { seed: 931_176, ..VotesConfig::default() });
+            let mut world = VotesWorld::new(VotesConfig {
+                seed: 931_176,
+                ..VotesConfig::default()
+            });
             world.plan.leader_ids_from = leader_ids_from;
             let slot = world.play();
             (world.blocker(), world.into_outcome(slot))
@@ -408,7 +481,10 @@ mod tests {
         assert_eq!(blocker, Blocker::WrongParent);
 
         let (_, freed) = play(260);
-        assert!(freed.violation.is_none() && freed.recovered_in.is_some() && freed.slots < 360, "{freed:?}");
+        assert!(
+            freed.violation.is_none() && freed.recovered_in.is_some() && freed.slots < 360,
+            "{freed:?}"
+        );
     }
 
     #[test]
@@ -420,6 +496,9 @@ mod tests {
         world.hosts[0].wanted.clear();
         world.throw_away(0, Slot::new(1));
         let host = &world.hosts[0];
-        assert_eq!((&host.wanted, &host.dead), (&BTreeSet::from([versions[1][1]]), &BTreeSet::new()));
+        assert_eq!(
+            (&host.wanted, &host.dead),
+            (&BTreeSet::from([versions[1][1]]), &BTreeSet::new())
+        );
     }
 }

@@ -15,7 +15,9 @@ impl VotesWorld {
         let leader = self.chain[block].notes.leader;
         for to in 0..self.hosts.len() {
             // Turbine leaves the leader out, but the duplicate proof comes back over the same two hops.
-            let Some((delay, relay)) = self.fastest_path(leader, to) else { continue };
+            let Some((delay, relay)) = self.fastest_path(leader, to) else {
+                continue;
+            };
             match delay.checked_sub(SLOT) {
                 Some(left) => self.engine.push(left, to, Event::Message(relay, Message::Shred(block))),
                 None => self.receive_shred(to, block),
@@ -44,7 +46,11 @@ impl VotesWorld {
         let slot = self.chain[block].slot;
         let this = &mut self.hosts[host];
         this.partial.insert(block);
-        if self.chain.versions(slot).any(|other| other != block && this.has_shreds_of(other)) {
+        if self
+            .chain
+            .versions(slot)
+            .any(|other| other != block && this.has_shreds_of(other))
+        {
             self.prove(host, slot);
         }
     }
@@ -64,14 +70,23 @@ mod tests {
             (0..3).for_each(|host| world.start(host));
             fault(&mut world);
             for version in [0, 1] {
-                let draft = Draft { slot: Slot::new(1), parent: 0, leader: 0, version, sound: true };
+                let draft = Draft {
+                    slot: Slot::new(1),
+                    parent: 0,
+                    leader: 0,
+                    version,
+                    sound: true,
+                };
                 let block = world.chain.make(draft, &[]);
                 world.broadcast_shreds(block);
             }
             [1, 2].map(|host| world.hosts[host].proven.contains(&Slot::new(1)))
         };
         assert_eq!(proven(|_| {}), [true, true]);
-        assert_eq!(proven(|world| world.engine.cuts.groups = [(2, 1)].into()), [true, false]);
+        assert_eq!(
+            proven(|world| world.engine.cuts.groups = [(2, 1)].into()),
+            [true, false]
+        );
         assert_eq!(proven(|world| world.hosts[0].slow = SLOT), [false, false]);
     }
 }

@@ -18,8 +18,16 @@ impl VotesWorld {
     /// Notes that a host has started from its root and its tower file.
     pub(super) fn transcribe_start(&mut self, host: usize) {
         let this = &mut self.hosts[host];
-        let saved = this.saved(&self.keys[this.validator]).and_then(|tower| tower.lockouts.last_voted());
-        writeln!(this.transcript.text, "start {} {}", self.chain[this.root].slot, saved.unwrap_or_default()).unwrap();
+        let saved = this
+            .saved(&self.keys[this.validator])
+            .and_then(|tower| tower.lockouts.last_voted());
+        writeln!(
+            this.transcript.text,
+            "start {} {}",
+            self.chain[this.root].slot,
+            saved.unwrap_or_default()
+        )
+        .unwrap();
     }
 
     /// Notes a vote among the effects of an input, before the other effects cause further inputs.
@@ -29,7 +37,10 @@ impl VotesWorld {
         }
 
         let this = &mut self.hosts[host];
-        let slot = this.machine.as_ref().and_then(|machine| machine.tower().lockouts().last_voted());
+        let slot = this
+            .machine
+            .as_ref()
+            .and_then(|machine| machine.tower().lockouts().last_voted());
         writeln!(this.transcript.text, "vote {}", slot.expect("it has voted")).unwrap();
     }
 
@@ -43,7 +54,10 @@ impl VotesWorld {
         let (kind, details) = match input {
             Input::Frozen(block) => ("block", self.describe_block(block)),
             Input::VoteSeen { vote_account, slot, .. } => {
-                let voter = voters.iter().position(|voter| voter.vote_account == *vote_account).expect("a voter");
+                let voter = voters
+                    .iter()
+                    .position(|voter| voter.vote_account == *vote_account)
+                    .expect("a voter");
                 ("gossip", format!(" {voter} {slot}"))
             }
             Input::Announced { node, slot } => {
@@ -78,7 +92,9 @@ impl VotesWorld {
 
 /// Writes each vote relative to the one above it, so that successive towers compress well.
 fn describe_tower(tower: &VoterState) -> String {
-    let Some(&(mut above, mut confirmations)) = tower.lockouts.last() else { return String::new() };
+    let Some(&(mut above, mut confirmations)) = tower.lockouts.last() else {
+        return String::new();
+    };
     let mut text = above.to_string();
     for &(slot, count) in tower.lockouts.iter().rev().skip(1) {
         write!(text, ",{}", above - slot).unwrap();
@@ -95,7 +111,10 @@ fn describe_tower(tower: &VoterState) -> String {
 
 /// Plays a chaos seed without its duplicate blocks, and returns the history of each honest node.
 fn histories(seed: u64) -> Vec<String> {
-    let mut scenario = split_scenario(&VotesConfig { seed, ..VotesConfig::default() });
+    let mut scenario = split_scenario(&VotesConfig {
+        seed,
+        ..VotesConfig::default()
+    });
     let consensus = scenario.consensus.as_mut().expect("a consensus-only scenario");
     consensus.equivocate.clear();
     if consensus.twin.is_some() {
@@ -114,9 +133,16 @@ fn histories(seed: u64) -> Vec<String> {
     };
     let stakes: Vec<String> = world.outcome.stakes.iter().map(u64::to_string).collect();
     let history = |host: usize| {
-        format!("history {seed} {host} {ending} {}\n{}", stakes.join(" "), world.hosts[host].transcript.text)
+        format!(
+            "history {seed} {host} {ending} {}\n{}",
+            stakes.join(" "),
+            world.hosts[host].transcript.text
+        )
     };
-    (0..world.hosts.len()).filter(|host| world.is_honest(*host)).map(history).collect()
+    (0..world.hosts.len())
+        .filter(|host| world.is_honest(*host))
+        .map(history)
+        .collect()
 }
 
 #[test]
@@ -128,7 +154,10 @@ fn a_seed_exports_the_inputs_of_its_honest_nodes() {
     for seed in seeds.split_whitespace() {
         for (node, history) in histories(seed.parse().expect("a seed")).iter().enumerate() {
             assert_eq!(history.lines().nth(1), Some("start 0 0"));
-            assert!(history.contains("\nvote ") && !history.contains("\nother "), "seed {seed}, node {node}");
+            assert!(
+                history.contains("\nvote ") && !history.contains("\nother "),
+                "seed {seed}, node {node}"
+            );
             if let Some(directory) = &directory {
                 std::fs::write(Path::new(directory).join(format!("{seed}-{node}.txt")), history).unwrap();
             }

@@ -33,7 +33,10 @@ use sundog_types::{
 };
 
 /// When virtual time starts.
-const START: Now = Now { mono_us: 0, unix_ms: 1_700_000_000_000 };
+const START: Now = Now {
+    mono_us: 0,
+    unix_ms: 1_700_000_000_000,
+};
 /// All events happen at multiples of this time.
 const GRAIN: Duration = Duration::from_millis(1);
 /// How often a leader checks whether it can end its slot early.
@@ -115,12 +118,21 @@ pub(crate) fn play_for_cause(scenario: &Scenario) -> (VotesOutcome, Coverage, Op
 #[must_use]
 pub fn play_with_journal(scenario: &Scenario) -> (VotesOutcome, sundog_telemetry::Batch) {
     let mut world = VotesWorld::of(scenario);
-    world.journal_writer =
-        Some(JournalWriter::new(scenario.sim.seed, START, &world.plan, &world.keys, world.stakes.total()));
+    world.journal_writer = Some(JournalWriter::new(
+        scenario.sim.seed,
+        START,
+        &world.plan,
+        &world.keys,
+        world.stakes.total(),
+    ));
     let slot = world.play();
 
     let violation = world.checker.broken.as_ref().map(ToString::to_string);
-    let notes = world.journal_writer.take().expect("it was set above").end(world.engine.now(), violation);
+    let notes = world
+        .journal_writer
+        .take()
+        .expect("it was set above")
+        .end(world.engine.now(), violation);
     (world.into_outcome(slot), notes)
 }
 
@@ -137,14 +149,27 @@ impl VotesWorld {
         let keys = keypairs(plan.validators.len(), &mut rng);
         let voter = |(number, validator): (u8, &ValidatorSpec)| {
             let account = Pubkey::new_from_array([number; 32]);
-            Voter { account, stake: validator.stake, honest: validator.behavior.is_none() }
+            Voter {
+                account,
+                stake: validator.stake,
+                honest: validator.behavior.is_none(),
+            }
         };
         let voters: Vec<Voter> = (1..).zip(&plan.validators).map(voter).collect();
         let stake = |(voter, key): (&Voter, &Keypair)| {
             let node = key.pubkey();
-            (voter.account, VoteStake { node, authorized_voter: node, stake: voter.stake })
+            (
+                voter.account,
+                VoteStake {
+                    node,
+                    authorized_voter: node,
+                    stake: voter.stake,
+                },
+            )
         };
-        let stakes = EpochStakes { by_vote_account: voters.iter().zip(&keys).map(stake).collect_map() };
+        let stakes = EpochStakes {
+            by_vote_account: voters.iter().zip(&keys).map(stake).collect_map(),
+        };
         let byzantine = plan.validators.iter().find(|validator| validator.behavior.is_some());
         let chain = Chain::of(voters.iter().map(|voter| (voter.account, voter.stake)));
         Self {
@@ -157,7 +182,11 @@ impl VotesWorld {
                 lie: byzantine.and_then(|validator| validator.behavior),
                 ..VotesOutcome::default()
             },
-            hosts: plan.hosts.iter().map(|validator| Host::new(*validator, plan.validators.len())).collect(),
+            hosts: plan
+                .hosts
+                .iter()
+                .map(|validator| Host::new(*validator, plan.validators.len()))
+                .collect(),
             stakes: Arc::new(stakes),
             recovery: None,
             watch: HaltWatch::default(),
@@ -198,7 +227,9 @@ impl VotesWorld {
         }
         let began = self.engine.now();
         let leader = self.plan.leader(slot);
-        self.run_looking(SLOT, HURRY_EVERY, |world| world.pace.confirmed[leader].get() + 1 >= slot);
+        self.run_looking(SLOT, HURRY_EVERY, |world| {
+            world.pace.confirmed[leader].get() + 1 >= slot
+        });
         self.pace.end_slot(self.engine.now().since(began));
     }
 
@@ -218,12 +249,25 @@ impl VotesWorld {
             return;
         }
         let (slot, hash) = self.chain.key(this.root);
-        let (key, account) = (&self.keys[this.validator], self.chain[0].notes.voters[this.validator].vote_account);
-        let checks = if behavior.is_none() { self.plan.checks } else { Checks::default() };
-        let config = ConsensusConfig { checks, ..ConsensusConfig::default() };
+        let (key, account) = (
+            &self.keys[this.validator],
+            self.chain[0].notes.voters[this.validator].vote_account,
+        );
+        let checks = if behavior.is_none() {
+            self.plan.checks
+        } else {
+            Checks::default()
+        };
+        let config = ConsensusConfig {
+            checks,
+            ..ConsensusConfig::default()
+        };
         let voter = (behavior != Some(ByzantineBehavior::Free)).then_some(account);
         let (saved, signer) = (this.saved(key), Arc::new(Unsigned(key.pubkey())));
-        let root_fork = RootFork::new((slot, hash), self.chain.line(this.root).map(|block| self.chain.key(block).0));
+        let root_fork = RootFork::new(
+            (slot, hash),
+            self.chain.line(this.root).map(|block| self.chain.key(block).0),
+        );
         this.machine = Some(Consensus::new(config, voter, root_fork, saved, signer));
         this.executed.insert(slot, this.root);
         let children: Vec<BlockId> = self.chain.children(this.root).collect();
@@ -350,26 +394,45 @@ impl VotesWorld {
         let Some(machine) = &this.machine else { return };
         let reset = machine.reset_block();
         let parent = this.executed.get(&reset.0).copied();
-        let Some(parent) = parent.filter(|parent| self.chain.key(*parent) == reset) else { return };
+        let Some(parent) = parent.filter(|parent| self.chain.key(*parent) == reset) else {
+            return;
+        };
         if reset.0.get() >= slot || this.made >= Some(slot) || !machine.may_build(reset.0, Slot::new(slot)) {
             return;
         }
         this.made = Some(slot);
         // The two machines of a twin make different versions.
         let version = 2 * u8::from(host >= self.plan.validators.len());
-        let draft = Draft { slot: Slot::new(slot), parent, leader: host, version, sound: true };
+        let draft = Draft {
+            slot: Slot::new(slot),
+            parent,
+            leader: host,
+            version,
+            sound: true,
+        };
         let as_shreds = self.equivocating.contains(&self.hosts[host].validator);
         let may_equivocate = self.recovery.is_none() && (as_shreds || self.validator(host).forks);
         let second = may_equivocate && self.rng.gen_range(0..100) < FORKS_PERCENT;
         let first = self.build(draft);
         let other = second.then(|| {
             let older = self.chain[parent].parent;
-            let parent = if self.rng.gen_bool(0.3) && older >= self.hosts[host].root { older } else { parent };
+            let parent = if self.rng.gen_bool(0.3) && older >= self.hosts[host].root {
+                older
+            } else {
+                parent
+            };
             let sound = self.rng.gen_bool(0.8);
-            self.build(Draft { parent, version: version + 1, sound, ..draft })
+            self.build(Draft {
+                parent,
+                version: version + 1,
+                sound,
+                ..draft
+            })
         });
         if as_shreds && (second || self.validator(host).behavior == Some(ByzantineBehavior::Twin)) {
-            std::iter::once(first).chain(other).for_each(|block| self.broadcast_shreds(block));
+            std::iter::once(first)
+                .chain(other)
+                .for_each(|block| self.broadcast_shreds(block));
         }
         for to in (0..self.hosts.len()).filter(|to| *to != host) {
             let block = other.filter(|_| self.rng.gen_bool(0.5)).unwrap_or(first);
@@ -383,7 +446,8 @@ impl VotesWorld {
     fn build(&mut self, draft: Draft) -> BlockId {
         let block = self.chain.make(draft, &self.hosts[draft.leader].received);
         let (slot, hash) = self.chain.key(block);
-        self.checker.hear(|checker| checker.block(slot, hash, self.chain.key(draft.parent)));
+        self.checker
+            .hear(|checker| checker.block(slot, hash, self.chain.key(draft.parent)));
         tracing::trace!(%slot, %hash, parent = ?self.chain.key(draft.parent), draft.leader, draft.sound, "block");
         self.outcome.blocks += 1;
         if let Some(writer) = &mut self.journal_writer {

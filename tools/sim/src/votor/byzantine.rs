@@ -15,7 +15,15 @@ impl World {
         if !self.hosts[byzantine].equivocated_slots.insert(slot) {
             return;
         }
-        let from_slot = self.parents.range(BlockRef { slot, ..BlockRef::default() }..).map(|(block, _)| *block);
+        let from_slot = self
+            .parents
+            .range(
+                BlockRef {
+                    slot,
+                    ..BlockRef::default()
+                }..,
+            )
+            .map(|(block, _)| *block);
         let blocks: Vec<BlockRef> = from_slot.take_while(|block| block.slot == slot).collect();
         for to in 0..self.hosts.len() {
             let block = blocks.choose(&mut self.rng).copied();
@@ -29,7 +37,12 @@ impl World {
             let late = self.lateness(600);
             for vote in votes {
                 self.run_check(|checker| checker.vote(byzantine, vote));
-                self.send(byzantine, to, late, Event::Message(byzantine, Box::new(Message::Vote(vote, SIGNATURE))));
+                self.send(
+                    byzantine,
+                    to,
+                    late,
+                    Event::Message(byzantine, Box::new(Message::Vote(vote, SIGNATURE))),
+                );
             }
         }
     }
@@ -37,7 +50,15 @@ impl World {
     /// Makes up to two blocks, perhaps on a wrong parent, and shows each to some nodes, some of them late. Returns the
     /// one to go on from.
     pub(super) fn equivocate(&mut self, byzantine: usize, slot: Slot, parent: BlockRef) -> BlockRef {
-        let earlier = self.parents.range(..BlockRef { slot, ..BlockRef::default() }).map(|(block, _)| *block);
+        let earlier = self
+            .parents
+            .range(
+                ..BlockRef {
+                    slot,
+                    ..BlockRef::default()
+                },
+            )
+            .map(|(block, _)| *block);
         let wrong: Vec<BlockRef> = earlier.rev().take(8).collect();
         let versions = [(); 2].map(|()| {
             let other = wrong.choose(&mut self.rng).copied().filter(|_| self.rng.gen_bool(0.25));
@@ -53,6 +74,10 @@ impl World {
     }
 
     fn lateness(&mut self, most_ms: u64) -> Duration {
-        Duration::from_millis(if self.rng.gen_bool(0.3) { self.rng.gen_range(0..most_ms) } else { 0 })
+        Duration::from_millis(if self.rng.gen_bool(0.3) {
+            self.rng.gen_range(0..most_ms)
+        } else {
+            0
+        })
     }
 }

@@ -34,7 +34,11 @@ pub(crate) struct Checker {
 type Verdict = Result<(), Violation>;
 
 fn demand(holds: bool, rule: &'static str, why: impl FnOnce() -> String) -> Verdict {
-    if holds { Ok(()) } else { Err(Violation::Alpenglow { rule, why: why() }) }
+    if holds {
+        Ok(())
+    } else {
+        Err(Violation::Alpenglow { rule, why: why() })
+    }
 }
 
 impl Checker {
@@ -64,7 +68,10 @@ impl Checker {
     /// Forgets all votes, because the operators agreed to go on from this slot.
     pub(crate) fn restarted(&mut self, slot: Slot) {
         if slot > self.start {
-            *self = Self { stakes: std::mem::take(&mut self.stakes), ..Self::new(&[], slot) };
+            *self = Self {
+                stakes: std::mem::take(&mut self.stakes),
+                ..Self::new(&[], slot)
+            };
         }
     }
 
@@ -83,11 +90,20 @@ impl Checker {
             return Ok(());
         }
         if !self.byzantine.contains(&node) {
-            let own: Vec<Vote> =
-                self.in_slot(slot).filter(|(_, voters)| voters.contains(&node)).map(|(vote, _)| *vote).collect();
-            let clash = own.iter().find(|earlier| contradicts(**earlier, vote) || contradicts(vote, **earlier));
+            let own: Vec<Vote> = self
+                .in_slot(slot)
+                .filter(|(_, voters)| voters.contains(&node))
+                .map(|(vote, _)| *vote)
+                .collect();
+            let clash = own
+                .iter()
+                .find(|earlier| contradicts(**earlier, vote) || contradicts(vote, **earlier));
             demand(clash.is_none(), NO_CONFLICT, || {
-                format!("node-{node} cast {} and then {}", words(clash.copied().unwrap_or(vote)), words(vote))
+                format!(
+                    "node-{node} cast {} and then {}",
+                    words(clash.copied().unwrap_or(vote)),
+                    words(vote)
+                )
             })?;
             demand(self.is_justified(node, vote), JUSTIFIED, || {
                 self.log_votes_around(slot);
@@ -104,13 +120,22 @@ impl Checker {
     /// If it makes two forks final.
     pub(crate) fn record(&mut self, node: usize, vote: Vote) -> Verdict {
         let slot = vote.slot();
-        self.votes.entry(slot).or_default().entry(vote).or_default().insert(node);
-        let Some(block) = self.blocks_in(slot).find(|block| self.can_finalize(*block)) else { return Ok(()) };
+        self.votes
+            .entry(slot)
+            .or_default()
+            .entry(vote)
+            .or_default()
+            .insert(node);
+        let Some(block) = self.blocks_in(slot).find(|block| self.can_finalize(*block)) else {
+            return Ok(());
+        };
         if self.share(slot, self.byzantine.iter().copied()) >= 20.0 {
             return Ok(());
         }
-        let has_rival =
-            self.can_skip(slot) || self.blocks_in(slot).any(|other| other != block && self.can_build_on(other));
+        let has_rival = self.can_skip(slot)
+            || self
+                .blocks_in(slot)
+                .any(|other| other != block && self.can_build_on(other));
         demand(!has_rival, NO_TWO_ROOTS, || {
             format!("slot {slot} has votes to finalize a block, and to go on without it")
         })?;
@@ -139,7 +164,11 @@ impl Checker {
             Claim::Skip(slot) => self.can_skip(slot),
         };
         demand(is_backed, BACKED, || {
-            format!("node-{node} sent a {} certificate for slot {} with too few votes", claim.name(), claim.slot())
+            format!(
+                "node-{node} sent a {} certificate for slot {} with too few votes",
+                claim.name(),
+                claim.slot()
+            )
         })
     }
 
@@ -192,13 +221,21 @@ impl Checker {
     /// Logs the votes from the start of a slot's window to the end of the next.
     pub(super) fn log_votes_around(&self, slot: Slot) {
         let first = Slot::new(slot.get() / 4 * 4);
-        for (vote, voters) in self.votes.range(first..first.saturating_add(8)).flat_map(|(_, votes)| votes) {
+        for (vote, voters) in self
+            .votes
+            .range(first..first.saturating_add(8))
+            .flat_map(|(_, votes)| votes)
+        {
             tracing::debug!(?vote, ?voters, parent = ?self.parent_of(*vote));
         }
     }
 
     fn parent_of(&self, vote: Vote) -> Option<&BlockRef> {
-        if let Vote::Notarize(block) = vote { self.parents.get(&block) } else { None }
+        if let Vote::Notarize(block) = vote {
+            self.parents.get(&block)
+        } else {
+            None
+        }
     }
 
     /// Whether a block descends, within its window, from a duplicate block that these nodes can never certify. A notarize
@@ -206,7 +243,9 @@ impl Checker {
     fn is_orphaned(&self, block: BlockRef, online: &[usize], is_certified: &impl Fn(BlockRef) -> bool) -> bool {
         let ancestors = std::iter::successors(Some(block), |block| self.parents.get(block).copied()).skip(1);
         let in_window = ancestors.take_while(|ancestor| ancestor.slot.get() / 4 == block.slot.get() / 4);
-        in_window.take_while(|ancestor| !is_certified(*ancestor)).any(|ancestor| self.has_lost(ancestor, online))
+        in_window
+            .take_while(|ancestor| !is_certified(*ancestor))
+            .any(|ancestor| self.has_lost(ancestor, online))
     }
 
     /// Whether a block has a rival, and can never be certified. Either it is too weak for fallback votes, or the nodes
@@ -240,7 +279,12 @@ impl Checker {
                 let skipped = (parent.slot.get() + 1..slot.get()).all(|slot| self.can_skip(Slot::new(slot)));
                 let follows =
                     parent.slot.next() == slot && (has_cast(Vote::Notarize(*parent)) || self.can_finalize(*parent));
-                notarized(block) >= 60.0 || if begins_window { skipped && self.can_build_on(*parent) } else { follows }
+                notarized(block) >= 60.0
+                    || if begins_window {
+                        skipped && self.can_build_on(*parent)
+                    } else {
+                        follows
+                    }
             }),
             Vote::Finalize(_) => own.is_some_and(|block| notarized(block) >= 60.0),
             Vote::NotarizeFallback(block) => {
@@ -263,15 +307,30 @@ impl Checker {
     }
 
     fn voters(&self, vote: Vote) -> impl Iterator<Item = usize> {
-        self.votes.get(&vote.slot()).and_then(|votes| votes.get(&vote)).into_iter().flatten().copied()
+        self.votes
+            .get(&vote.slot())
+            .and_then(|votes| votes.get(&vote))
+            .into_iter()
+            .flatten()
+            .copied()
     }
 
     fn blocks_in(&self, slot: Slot) -> impl Iterator<Item = BlockRef> {
-        self.in_slot(slot).filter_map(|(vote, _)| if let Vote::Notarize(block) = vote { Some(*block) } else { None })
+        self.in_slot(slot).filter_map(|(vote, _)| {
+            if let Vote::Notarize(block) = vote {
+                Some(*block)
+            } else {
+                None
+            }
+        })
     }
 
     fn stakes_at(&self, slot: Slot) -> &[u64] {
-        self.stakes.range(..=slot).next_back().expect("there is an epoch from the first slot on").1
+        self.stakes
+            .range(..=slot)
+            .next_back()
+            .expect("there is an epoch from the first slot on")
+            .1
     }
 
     /// In percent of the stake in the slot's epoch.
@@ -284,7 +343,10 @@ impl Checker {
     fn backing(&self, votes: &[Vote]) -> f64 {
         let has_cast = |node: &usize| {
             votes.iter().any(|vote| {
-                self.votes.get(&vote.slot()).and_then(|all| all.get(vote)).is_some_and(|voters| voters.contains(node))
+                self.votes
+                    .get(&vote.slot())
+                    .and_then(|all| all.get(vote))
+                    .is_some_and(|voters| voters.contains(node))
             })
         };
         let slot = votes[0].slot();
@@ -308,7 +370,9 @@ impl Checker {
     /// A chain with an unknown link gets the benefit of the doubt.
     fn descends(&self, new: BlockRef, old: BlockRef) -> bool {
         let mut chain = std::iter::successors(Some(new), |block| self.parents.get(block).copied());
-        chain.find(|block| block.slot <= old.slot).is_none_or(|block| block == old)
+        chain
+            .find(|block| block.slot <= old.slot)
+            .is_none_or(|block| block == old)
     }
 }
 
@@ -349,19 +413,32 @@ mod tests {
     use sundog_types::Hash;
 
     fn block(slot: u64) -> BlockRef {
-        BlockRef { slot: Slot::new(slot), id: Hash::default() }
+        BlockRef {
+            slot: Slot::new(slot),
+            id: Hash::default(),
+        }
     }
 
     fn rule(verdict: Verdict) -> &'static str {
-        if let Err(Violation::Alpenglow { rule, .. }) = verdict { rule } else { "none" }
+        if let Err(Violation::Alpenglow { rule, .. }) = verdict {
+            rule
+        } else {
+            "none"
+        }
     }
 
     #[test]
     fn only_a_split_between_two_blocks_with_stake_offline_is_a_deadlock() {
-        let other = Vote::Notarize(BlockRef { id: Hash::from([1; 32]), ..block(1) });
+        let other = Vote::Notarize(BlockRef {
+            id: Hash::from([1; 32]),
+            ..block(1)
+        });
         let is_deadlocked = |stakes: [u64; 3], second: Vote| {
             let mut checker = Checker::new(&stakes, Slot::ZERO);
-            checker.vote(0, Vote::Notarize(block(1))).and_then(|()| checker.vote(1, second)).unwrap();
+            checker
+                .vote(0, Vote::Notarize(block(1)))
+                .and_then(|()| checker.vote(1, second))
+                .unwrap();
             checker.is_deadlocked_at(Slot::new(1), &[0, 1])
         };
         assert!(is_deadlocked([39, 22, 39], other));
@@ -372,12 +449,17 @@ mod tests {
 
     #[test]
     fn votes_for_a_child_are_a_deadlock_only_if_its_parent_has_lost() {
-        let loser = BlockRef { id: Hash::from([1; 32]), ..block(4) };
+        let loser = BlockRef {
+            id: Hash::from([1; 32]),
+            ..block(4)
+        };
         let is_deadlocked = |parent: BlockRef| {
             let mut checker = Checker::new(&[40, 38, 22], Slot::ZERO);
             checker.block(block(5), parent);
             let votes = [(0, loser), (1, block(4)), (2, block(4)), (0, block(5))];
-            votes.into_iter().for_each(|(node, block)| checker.record(node, Vote::Notarize(block)).unwrap());
+            votes
+                .into_iter()
+                .for_each(|(node, block)| checker.record(node, Vote::Notarize(block)).unwrap());
             checker.record(1, Vote::Finalize(Slot::new(4))).unwrap();
             checker.record(1, Vote::Skip(Slot::new(5))).unwrap();
             checker.is_deadlocked_at(Slot::new(5), &[0, 1])
@@ -388,7 +470,10 @@ mod tests {
 
     #[test]
     fn a_block_loses_to_a_notarized_rival_only_once_finalize_votes_leave_it_no_quorum() {
-        let loser = BlockRef { id: Hash::from([1; 32]), ..block(4) };
+        let loser = BlockRef {
+            id: Hash::from([1; 32]),
+            ..block(4)
+        };
         let online = [0, 1, 2];
         let mut checker = Checker::new(&[40, 18, 20, 22], Slot::ZERO);
         for (node, block) in [loser, block(4), block(4), block(4)].into_iter().enumerate() {
@@ -414,13 +499,24 @@ mod tests {
                 (0, Vote::Notarize(block(5))),
                 (1, Vote::Skip(Slot::new(5))),
             ];
-            votes.into_iter().for_each(|(node, vote)| checker.record(node, vote).unwrap());
+            votes
+                .into_iter()
+                .for_each(|(node, vote)| checker.record(node, vote).unwrap());
             checker.is_deadlocked_at(Slot::new(5), &[0, 1])
         };
-        let rival = Vote::Notarize(BlockRef { id: Hash::from([1; 32]), ..block(4) });
+        let rival = Vote::Notarize(BlockRef {
+            id: Hash::from([1; 32]),
+            ..block(4)
+        });
         assert!(is_deadlocked([37, 24, 39], rival));
-        assert!(!is_deadlocked([40, 21, 39], rival), "the parent must get fallback votes");
-        assert!(!is_deadlocked([37, 24, 39], Vote::Skip(Slot::new(4))), "the leader made only one block");
+        assert!(
+            !is_deadlocked([40, 21, 39], rival),
+            "the parent must get fallback votes"
+        );
+        assert!(
+            !is_deadlocked([37, 24, 39], Vote::Skip(Slot::new(4))),
+            "the leader made only one block"
+        );
     }
 
     /// Block 4 has 61 %, but only with the Byzantine node 0 and the offline node 1. Node 2 voted for its rival, skipped
@@ -428,7 +524,10 @@ mod tests {
     fn with_a_parent_that_absent_nodes_voted_for() -> Checker {
         let mut checker = Checker::new(&[19, 13, 39, 29], Slot::ZERO);
         checker.block(block(5), block(4));
-        let rival = BlockRef { id: Hash::from([1; 32]), ..block(4) };
+        let rival = BlockRef {
+            id: Hash::from([1; 32]),
+            ..block(4)
+        };
         for (node, block) in [(0, block(4)), (1, block(4)), (2, rival), (3, block(4)), (3, block(5))] {
             checker.record(node, Vote::Notarize(block)).unwrap();
         }
@@ -461,7 +560,15 @@ mod tests {
     fn a_split_excuses_a_halt_only_in_the_slot_that_blocks() {
         let mut checker = Checker::new(&[39, 22, 39], Slot::ZERO);
         checker.record(0, Vote::Notarize(block(2))).unwrap();
-        checker.record(1, Vote::Notarize(BlockRef { id: Hash::from([1; 32]), ..block(2) })).unwrap();
+        checker
+            .record(
+                1,
+                Vote::Notarize(BlockRef {
+                    id: Hash::from([1; 32]),
+                    ..block(2)
+                }),
+            )
+            .unwrap();
         let is_excused = |claims: &[Claim]| {
             checker.is_deadlocked_at(blocking_slot(Slot::ZERO, &claims.iter().copied().collect()), &[0, 1])
         };
@@ -470,7 +577,10 @@ mod tests {
         assert!(is_excused(&[Claim::Notarize(block(1))]));
         assert!(!is_excused(&[]), "the cluster is stuck before the split");
         assert!(!is_excused(&[skip_1, skip_2]), "the split slot was skipped");
-        assert!(!is_excused(&[skip_1, Claim::NotarizeFallback(block(2))]), "one of its blocks was certified");
+        assert!(
+            !is_excused(&[skip_1, Claim::NotarizeFallback(block(2))]),
+            "one of its blocks was certified"
+        );
     }
 
     #[test]
@@ -484,7 +594,13 @@ mod tests {
         assert_eq!(rule(checker.vote(0, Vote::Notarize(block(4)))), JUSTIFIED);
         assert_eq!(rule(checker.certificate(0, Claim::Notarize(block(1)))), BACKED);
         (1..4).for_each(|node| checker.vote(node, Vote::Notarize(block(1))).unwrap());
-        assert_eq!((rule(checker.finalized(0, block(1))), rule(checker.finalized(0, block(4)))), ("none", BACKED));
+        assert_eq!(
+            (
+                rule(checker.finalized(0, block(1))),
+                rule(checker.finalized(0, block(4)))
+            ),
+            ("none", BACKED)
+        );
         (0..3).for_each(|node| checker.record(node, Vote::Notarize(block(4))).unwrap());
         assert_eq!(rule(checker.record(3, Vote::Notarize(block(4)))), NO_TWO_ROOTS);
     }

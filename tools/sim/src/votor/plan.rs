@@ -17,15 +17,24 @@ pub fn scenario(seed: u64, nodes: Option<usize>, slots: u64) -> Scenario {
     let mut draw_share = |most: u64| *[0, most, most, rng.gen_range(1..=most)].choose(rng).expect("some");
     let byzantine_stake = draw_share(19);
     let offline = draw_share(20);
-    let mut stakes: Vec<u64> = [byzantine_stake, offline].into_iter().filter(|stake| *stake > 0).collect();
+    let mut stakes: Vec<u64> = [byzantine_stake, offline]
+        .into_iter()
+        .filter(|stake| *stake > 0)
+        .collect();
     let first_correct = stakes.len();
     stakes.resize(nodes, 1);
     for _ in stakes.iter().sum::<u64>()..TOTAL {
-        stakes[rng.gen_range(first_correct..nodes).min(rng.gen_range(first_correct..nodes))] += 1;
+        stakes[rng
+            .gen_range(first_correct..nodes)
+            .min(rng.gen_range(first_correct..nodes))] += 1;
     }
     let mut steps = draw::outages(rng, nodes, 0..slots, 30);
     if offline > 0 {
-        steps.push(Step::timed(rng.gen_range(0..slots), FaultCommand::Act(first_correct - 1, Act::Kill), None));
+        steps.push(Step::timed(
+            rng.gen_range(0..slots),
+            FaultCommand::Act(first_correct - 1, Act::Kill),
+            None,
+        ));
     }
     let blackout = rng.gen_bool(0.2).then(|| rng.gen_range(0..slots));
     for node in first_correct..nodes {
@@ -41,9 +50,22 @@ pub fn scenario(seed: u64, nodes: Option<usize>, slots: u64) -> Scenario {
     let equivocate = Vec::from_iter((byzantine_stake > 0).then_some(0));
     let delay_ms = [1, *[10, 100, 250].choose(rng).expect("some")];
     let mut scenario = Scenario {
-        cluster: Cluster { stakes, slot_ms: 400, ..Cluster::default() },
-        sim: Sim { seed, delay_ms, loss: *[0, 0, 5, 15].choose(rng).expect("some") },
-        consensus: Some(Consensus { leaders, disk_ms: rng.gen_range(1..150), equivocate, ..Consensus::default() }),
+        cluster: Cluster {
+            stakes,
+            slot_ms: 400,
+            ..Cluster::default()
+        },
+        sim: Sim {
+            seed,
+            delay_ms,
+            loss: *[0, 0, 5, 15].choose(rng).expect("some"),
+        },
+        consensus: Some(Consensus {
+            leaders,
+            disk_ms: rng.gen_range(1..150),
+            equivocate,
+            ..Consensus::default()
+        }),
         ..draw::ending_at(slots, steps)
     };
     scenario.rules.protocol = Some(Protocol::Alpenglow);

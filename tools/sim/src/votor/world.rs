@@ -37,7 +37,9 @@ const HURRIED_SHARE: f64 = 0.8;
 
 /// A key for each of the most nodes that a scenario has. Deriving them would be most of a run's work.
 static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
-    (0..200).map(|node| *alpenglow::Keypair::derive(&Keypair::new_from_array([node; 32])).key()).collect()
+    (0..200)
+        .map(|node| *alpenglow::Keypair::derive(&Keypair::new_from_array([node; 32])).key())
+        .collect()
 });
 
 pub(super) enum Event {
@@ -134,12 +136,20 @@ impl World {
             key: KEYS[node],
         };
         let mut checker = Checker::new(stakes, Slot::ZERO);
-        plan.equivocate.iter().for_each(|byzantine| checker.distrust(*byzantine));
+        plan.equivocate
+            .iter()
+            .for_each(|byzantine| checker.distrust(*byzantine));
         let byzantine_stake = plan.equivocate.iter().map(|byzantine| stakes[*byzantine]).sum();
         let mut world = Self {
             engine: Engine::new(START, scenario.sim.seed, Network::of(&scenario.sim), Duration::ZERO),
             rng: ChaCha8Rng::seed_from_u64(scenario.sim.seed),
-            hosts: stakes.iter().map(|_| Host { held: [BlockRef::default()].into(), ..Host::default() }).collect(),
+            hosts: stakes
+                .iter()
+                .map(|_| Host {
+                    held: [BlockRef::default()].into(),
+                    ..Host::default()
+                })
+                .collect(),
             parents: BTreeMap::new(),
             ranks: Arc::new(Ranks::new(stakes.iter().enumerate().map(member).collect())),
             plan,
@@ -167,7 +177,10 @@ impl World {
                 self.outcome.crashes += u64::from(self.hosts[*host].votor.take().is_some());
                 self.engine.forget(*host);
             }
-            (_, true) => self.faults.apply(command, self.hosts.len()).expect("the scenario was checked"),
+            (_, true) => self
+                .faults
+                .apply(command, self.hosts.len())
+                .expect("the scenario was checked"),
             (_, false) => self.faults.undo(command, self.hosts.len()),
         }
     }
@@ -179,21 +192,46 @@ impl World {
             return;
         }
         let me = identity(number);
-        let history = host.file.as_ref().map(|file| History::decode(file, &me).expect("the node wrote it"));
-        let config = Config { identity: me, scheme: Scheme::StandIn, first_slot: Slot::ZERO };
+        let history = host
+            .file
+            .as_ref()
+            .map(|file| History::decode(file, &me).expect("the node wrote it"));
+        let config = Config {
+            identity: me,
+            scheme: Scheme::StandIn,
+            first_slot: Slot::ZERO,
+        };
         let (votor, effects) = Votor::new(config, self.engine.now(), host.root, history.unwrap_or_default());
         host.votor = Some(votor);
         host.fetching.clear();
         host.certified.clear();
-        let replayed: Vec<BlockRef> = host.held.iter().filter(|block| block.slot > host.root.slot).copied().collect();
+        let replayed: Vec<BlockRef> = host
+            .held
+            .iter()
+            .filter(|block| block.slot > host.root.slot)
+            .copied()
+            .collect();
         let own = self.ranks.of_node(&me).filter(|_| !is_byzantine);
         let slots = Slot::ZERO..Slot::new(u64::MAX);
         self.input(
             number,
-            Input::Epoch(EpochRanks { slots, ranks: Arc::clone(&self.ranks), own, slot_time: self.slot }),
+            Input::Epoch(EpochRanks {
+                slots,
+                ranks: Arc::clone(&self.ranks),
+                own,
+                slot_time: self.slot,
+            }),
         );
         self.settle(number, effects);
-        replayed.into_iter().for_each(|block| self.input(number, Input::Block { block, parent: self.parents[&block] }));
+        replayed.into_iter().for_each(|block| {
+            self.input(
+                number,
+                Input::Block {
+                    block,
+                    parent: self.parents[&block],
+                },
+            )
+        });
         self.input(number, Input::Start);
     }
 
@@ -215,8 +253,16 @@ impl World {
         self.outcome.recovered_in = done.then_some(passed);
         let online: u64 = correct.iter().map(|host| self.outcome.stakes[*host]).sum();
 
-        let finalized = correct.iter().map(|host| self.finalized(*host)).max().unwrap_or_default();
-        let held = correct.iter().flat_map(|host| &self.hosts[*host].certified).copied().collect_set();
+        let finalized = correct
+            .iter()
+            .map(|host| self.finalized(*host))
+            .max()
+            .unwrap_or_default();
+        let held = correct
+            .iter()
+            .flat_map(|host| &self.hosts[*host].certified)
+            .copied()
+            .collect_set();
         let blocking = blocking_slot(finalized, &held);
         if !done && self.outcome.standstill.is_none() && self.checker.is_deadlocked_with(blocking, &correct, &held) {
             // The one halt that the protocol permits. It must end when the offline stake returns.
@@ -236,13 +282,28 @@ impl World {
     }
 
     fn finalized(&self, host: usize) -> Slot {
-        self.hosts[host].votor.as_ref().map_or(self.hosts[host].root.slot, |votor| votor.finalized().slot)
+        self.hosts[host]
+            .votor
+            .as_ref()
+            .map_or(self.hosts[host].root.slot, |votor| votor.finalized().slot)
     }
 
     fn finish(self) -> VotesOutcome {
         let roots = (0..self.hosts.len()).map(|host| self.finalized(host).get()).collect();
-        let history = u64::from_le_bytes(*self.engine.history().to_bytes().first_chunk().expect("a hash is longer"));
-        VotesOutcome { roots, history, blocks: self.parents.len() as u64, ..self.outcome }
+        let history = u64::from_le_bytes(
+            *self
+                .engine
+                .history()
+                .to_bytes()
+                .first_chunk()
+                .expect("a hash is longer"),
+        );
+        VotesOutcome {
+            roots,
+            history,
+            blocks: self.parents.len() as u64,
+            ..self.outcome
+        }
     }
 
     fn is_byzantine(&self, host: usize) -> bool {
@@ -256,7 +317,10 @@ impl World {
     }
 
     fn reaches(&self, from: usize, to: usize) -> bool {
-        let is_cut = self.faults.treatment(from, to, Flow::Votes).is_some_and(|link_faults| link_faults.block);
+        let is_cut = self
+            .faults
+            .treatment(from, to, Flow::Votes)
+            .is_some_and(|link_faults| link_faults.block);
         self.hosts[from].votor.is_some() && self.hosts[to].votor.is_some() && !is_cut
     }
 
@@ -267,7 +331,10 @@ impl World {
     }
 
     pub(super) fn make_block(&mut self, slot: Slot, parent: BlockRef) -> BlockRef {
-        let block = BlockRef { slot, id: Hash::new_from_array(self.rng.r#gen()) };
+        let block = BlockRef {
+            slot,
+            id: Hash::new_from_array(self.rng.r#gen()),
+        };
         self.parents.insert(block, parent);
         self.checker.block(block, parent);
         block
@@ -275,10 +342,18 @@ impl World {
 
     fn replay(&mut self, host: usize, block: BlockRef) {
         let chain = std::iter::successors(Some(block), |block| self.parents.get(block).copied());
-        let new: Vec<BlockRef> = chain.take_while(|block| !self.hosts[host].held.contains(block)).collect();
+        let new: Vec<BlockRef> = chain
+            .take_while(|block| !self.hosts[host].held.contains(block))
+            .collect();
         for block in new.into_iter().rev() {
             self.hosts[host].held.insert(block);
-            self.input(host, Input::Block { block, parent: self.parents[&block] });
+            self.input(
+                host,
+                Input::Block {
+                    block,
+                    parent: self.parents[&block],
+                },
+            );
         }
     }
 
@@ -289,7 +364,10 @@ impl World {
             return;
         }
         let has_it = |peer: &usize| !self.is_byzantine(*peer) && self.hosts[*peer].held.contains(&block);
-        if let Some(peer) = (0..self.hosts.len()).filter(has_it).find(|peer| self.reaches(host, *peer)) {
+        if let Some(peer) = (0..self.hosts.len())
+            .filter(has_it)
+            .find(|peer| self.reaches(host, *peer))
+        {
             self.send(peer, host, Duration::ZERO, Event::Block(block));
         }
         self.engine.push(FETCH_EVERY, host, Event::Fetch(block));
@@ -336,13 +414,19 @@ impl World {
         }
         for to in (0..self.hosts.len()).filter(|to| *to != host) {
             if !self.is_byzantine(host) || self.rng.gen_bool(0.3) {
-                self.send(host, to, Duration::ZERO, Event::Message(host, Box::new(message.clone())));
+                self.send(
+                    host,
+                    to,
+                    Duration::ZERO,
+                    Event::Message(host, Box::new(message.clone())),
+                );
             }
         }
     }
 
     fn receive(&mut self, host: usize, from: usize, message: Message) {
-        self.engine.add_to_history([host as u64, from as u64, message.slot().get()], &[]);
+        self.engine
+            .add_to_history([host as u64, from as u64, message.slot().get()], &[]);
         match message {
             Message::Vote(vote, signature) => {
                 let rank = self.ranks.of_node(&identity(from)).expect("every node has stake");
@@ -356,7 +440,13 @@ impl World {
             }
             Message::Certificate(certificate) => {
                 self.hosts[host].certified.insert(certificate.claim);
-                self.input(host, Input::Certificate { certificate, relay: true });
+                self.input(
+                    host,
+                    Input::Certificate {
+                        certificate,
+                        relay: true,
+                    },
+                );
             }
         }
     }
@@ -392,7 +482,13 @@ impl Play for World {
                     self.engine.push(HURRY_EVERY, host, event);
                 }
             }
-            Event::Signed(vote) => self.input(host, Input::Signed { vote, signature: SIGNATURE }),
+            Event::Signed(vote) => self.input(
+                host,
+                Input::Signed {
+                    vote,
+                    signature: SIGNATURE,
+                },
+            ),
             Event::Saved(id, bytes) => {
                 self.hosts[host].file = Some(bytes);
                 self.input(host, Input::Saved { id });

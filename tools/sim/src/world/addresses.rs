@@ -24,7 +24,11 @@ impl Locations {
 
     /// The host at a location, among so many `hosts`.
     pub(crate) fn host_at(&self, location: usize, hosts: usize) -> Option<usize> {
-        let newcomer = self.moved.iter().find(|(_, at)| **at == location).map(|(host, _)| *host);
+        let newcomer = self
+            .moved
+            .iter()
+            .find(|(_, at)| **at == location)
+            .map(|(host, _)| *host);
         newcomer.or((location < hosts && !self.moved.contains_key(&location)).then_some(location))
     }
 
@@ -48,7 +52,11 @@ pub(crate) struct Dns {
 impl Dns {
     pub(crate) fn new(groups: &[&[usize]], cache_lifetime: Duration) -> Self {
         let name = |(index, hosts): (usize, &&[usize])| (format!("entrypoint-{index}:8000"), hosts.to_vec());
-        Self { records: groups.iter().enumerate().map(name).collect(), cache_lifetime, ..Self::default() }
+        Self {
+            records: groups.iter().enumerate().map(name).collect(),
+            cache_lifetime,
+            ..Self::default()
+        }
     }
 
     pub(crate) fn is_in_use(&self) -> bool {
@@ -57,7 +65,10 @@ impl Dns {
 
     /// Forgets what a host's earlier process had resolved.
     pub(crate) fn restart_client(&mut self, host: usize) {
-        self.clients.insert(host, EntrypointNames::new(Vec::new(), self.records.keys().cloned().collect()));
+        self.clients.insert(
+            host,
+            EntrypointNames::new(Vec::new(), self.records.keys().cloned().collect()),
+        );
     }
 
     /// Does the lookups of a node that are due, as the shell does. Returns its entrypoints if they have changed.
@@ -72,7 +83,8 @@ impl Dns {
         for name in names.take_due(client.now, client.peers) {
             if self.cache.get(&name).is_none_or(|(_, expiry)| now.reached(*expiry)) {
                 let addresses = self.records[&name].iter().filter_map(|host| listening[*host]).collect();
-                self.cache.insert(name.clone(), (addresses, now.after(self.cache_lifetime)));
+                self.cache
+                    .insert(name.clone(), (addresses, now.after(self.cache_lifetime)));
             }
             has_changed |= names.set_result(client.now, &name, &self.cache[&name].0);
         }

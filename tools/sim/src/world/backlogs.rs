@@ -20,7 +20,10 @@ impl Backlogs {
     }
 
     pub(super) fn push(&mut self, path: Path, now: Now, shred: Bytes, priority: Priority) {
-        self.0.entry(path).or_insert_with(|| Backlog::new(STALE_AFTER)).push(now, shred, priority);
+        self.0
+            .entry(path)
+            .or_insert_with(|| Backlog::new(STALE_AFTER))
+            .push(now, shred, priority);
     }
 
     /// Takes the shred that leaves next. If there is none, the backlog ends.

@@ -80,7 +80,10 @@ impl World {
     pub fn relocate(&mut self, host: usize, location: usize) {
         assert!(!self.hosts[host].is_up(), "node-{host} must be down to move");
         let occupant = self.locations.host_at(location, self.hosts.len());
-        assert!(occupant.is_none_or(|other| other == host), "location {location} is taken");
+        assert!(
+            occupant.is_none_or(|other| other == host),
+            "location {location} is taken"
+        );
         self.locations.set(host, location);
     }
 
@@ -115,7 +118,9 @@ impl World {
 
     /// Resumes a paused or stalled process.
     pub fn resume(&mut self, host: usize) {
-        let Some(pause) = self.hosts[host].faults.pause.take() else { return };
+        let Some(pause) = self.hosts[host].faults.pause.take() else {
+            return;
+        };
         if let Some(node) = self.hosts[host].node.as_mut().filter(|_| pause.is_deliberate) {
             node.note_pause();
         }
@@ -140,7 +145,13 @@ impl World {
 
             // The saboteur implements most faults, but it cannot reach the clocks or the CPU.
             self.update_saboteur(host);
-            let pace = |fault: &Fault| if let Fault::Pace { percent } = fault { Some(*percent) } else { None };
+            let pace = |fault: &Fault| {
+                if let Fault::Pace { percent } = fault {
+                    Some(*percent)
+                } else {
+                    None
+                }
+            };
             self.poh_rate(host, after.faults.iter().find_map(pace).unwrap_or(100).into());
             self.hosts[host].faults.clock.wall_error_ms = after.skew_ms();
             if before.cpu_factor() != after.cpu_factor() {
@@ -159,8 +170,10 @@ impl World {
 
     /// Gives a running node the faults that the table lists for it.
     pub(super) fn update_saboteur(&mut self, host: usize) {
-        let node_faults =
-            self.faults.table.conduct(host, self.hosts.iter().map(|host| host.identity.pubkey().to_string()));
+        let node_faults = self
+            .faults
+            .table
+            .conduct(host, self.hosts.iter().map(|host| host.identity.pubkey().to_string()));
         let host = &mut self.hosts[host];
         if let Some(node) = &mut host.node {
             host.faults.saboteur.set(node, node_faults);

@@ -40,7 +40,8 @@ impl Play for World {
         match event {
             Event::Input(input) => {
                 // SHA-256 over every packet would take an eighth of a run.
-                self.engine.add_to_history([host as u64, xxh3_64(super::event::history_bytes(&input))], &[]);
+                self.engine
+                    .add_to_history([host as u64, xxh3_64(super::event::history_bytes(&input))], &[]);
                 if let Input::Shred { bytes, .. } | Input::RepairResponse { bytes, .. } = &input
                     && let Some(node) = &mut self.hosts[host].node
                 {
@@ -52,7 +53,11 @@ impl Play for World {
                 self.hosts[host].tower = Some(bytes);
                 self.input(host, Input::Durable { id });
             }
-            Event::LinkReady { to } => self.send_backlog(Path { from: host, to, flow: Flow::Turbine }),
+            Event::LinkReady { to } => self.send_backlog(Path {
+                from: host,
+                to,
+                flow: Flow::Turbine,
+            }),
         }
     }
 
@@ -82,10 +87,17 @@ impl Play for World {
 
             match effect {
                 Effect::SendUdp { socket, to, bytes } => self.send_udp(host, socket, to, bytes),
-                Effect::SendShred { addresses, shred, priority, .. } => {
-                    self.route_shred(host, addresses, shred, priority)
-                }
-                Effect::SendTransactions { to, address, transactions } => {
+                Effect::SendShred {
+                    addresses,
+                    shred,
+                    priority,
+                    ..
+                } => self.route_shred(host, addresses, shred, priority),
+                Effect::SendTransactions {
+                    to,
+                    address,
+                    transactions,
+                } => {
                     if let Some(to) = self.find_host(&to, address) {
                         self.send_transactions(host, to, transactions);
                     }
@@ -149,7 +161,9 @@ impl World {
     }
 
     fn route_shred(&mut self, host: usize, route: Route, shred: Bytes, priority: Priority) {
-        let Some((to, _)) = route.tvu_quic.and_then(|address| self.resolve(address)) else { return };
+        let Some((to, _)) = route.tvu_quic.and_then(|address| self.resolve(address)) else {
+            return;
+        };
 
         // The forged shreds of a flood would look like an equivocation by their slot's leader.
         if !self.hosts[host].faults.is_flooding() {
@@ -159,7 +173,14 @@ impl World {
     }
 
     fn send_shred(&mut self, host: usize, to: usize, bytes: Bytes, priority: Priority) {
-        let (path, now) = (Path { from: host, to, flow: Flow::Turbine }, self.engine.now());
+        let (path, now) = (
+            Path {
+                from: host,
+                to,
+                flow: Flow::Turbine,
+            },
+            self.engine.now(),
+        );
         let had_backlog = self.backlogs.has(path);
         if !had_backlog && self.faults.queue(path, now) <= backlogs::QUEUE {
             return self.transmit_shred(path, bytes);
@@ -175,7 +196,9 @@ impl World {
     fn send_backlog(&mut self, path: Path) {
         let now = self.engine.now();
         while self.faults.queue(path, now) <= backlogs::QUEUE {
-            let Some(shred) = self.backlogs.pop(path, now) else { return };
+            let Some(shred) = self.backlogs.pop(path, now) else {
+                return;
+            };
             self.transmit_shred(path, shred);
         }
 
@@ -208,7 +231,10 @@ impl World {
         // The destination port decides how the receiver interprets the bytes.
         let Some((to, port)) = self.resolve(to) else { return };
         let path = |flow| Path { from: host, to, flow };
-        let vote = |bytes| Input::Transactions { source: Source::Vote, packets: vec![bytes] };
+        let vote = |bytes| Input::Transactions {
+            source: Source::Vote,
+            packets: vec![bytes],
+        };
         match port {
             Port::Gossip => self.send(path(Flow::Gossip), bytes, |bytes| Input::Gossip { from, bytes }),
             Port::Repair => self.send(path(Flow::Repair), bytes, |bytes| Input::RepairResponse { from, bytes }),
@@ -224,14 +250,25 @@ impl World {
 
         let Some(to) = to else { return };
         let from = self.hosts[host].identity.pubkey();
-        self.send(Path { from: host, to, flow: Flow::Votes }, bytes, |bytes| Input::Vote { from, bytes });
+        self.send(
+            Path {
+                from: host,
+                to,
+                flow: Flow::Votes,
+            },
+            bytes,
+            |bytes| Input::Vote { from, bytes },
+        );
     }
 
     /// Sends a datagram. Each copy that arrives becomes an `input` of the receiver.
     fn send(&mut self, path: Path, bytes: Bytes, input: impl Fn(Bytes) -> Input) {
-        let delays = self.faults.datagram_delays(path, bytes.len(), self.engine.now(), &mut self.rng);
+        let delays = self
+            .faults
+            .datagram_delays(path, bytes.len(), self.engine.now(), &mut self.rng);
         for delay in delays.into_iter().flatten() {
-            self.engine.send_late(delay, path.from, path.to, Event::Input(input(bytes.clone())));
+            self.engine
+                .send_late(delay, path.from, path.to, Event::Input(input(bytes.clone())));
         }
     }
 
@@ -279,15 +316,35 @@ impl World {
                 };
 
                 let [client_end, server_end] = self.sync_links.open(host, to, due);
-                self.deliver(host, delay, Input::Sync(Opened { link: client_end, peer, address, dialed: true }));
+                self.deliver(
+                    host,
+                    delay,
+                    Input::Sync(Opened {
+                        link: client_end,
+                        peer,
+                        address,
+                        dialed: true,
+                    }),
+                );
 
                 let peer = self.hosts[host].identity.pubkey();
                 let address = self.locations.address(host, Port::ServeRepair);
-                self.deliver(to, delay, Input::Sync(Opened { link: server_end, peer, address, dialed: false }));
+                self.deliver(
+                    to,
+                    delay,
+                    Input::Sync(Opened {
+                        link: server_end,
+                        peer,
+                        address,
+                        dialed: false,
+                    }),
+                );
             }
             Effect::Send { link, frame } => {
                 let fault = self.hosts[host].faults.sync_fault;
-                let Some(frame) = fault.map_or(Some(frame.clone()), |fault| fault.tamper(frame)) else { return };
+                let Some(frame) = fault.map_or(Some(frame.clone()), |fault| fault.tamper(frame)) else {
+                    return;
+                };
                 self.sync_links.send(link, frame, due, &mut self.engine);
             }
             Effect::Close { link } => self.sync_links.close(link, &mut self.engine),
@@ -298,8 +355,16 @@ impl World {
     /// Whether two hosts can hold a connection of this protocol, which takes both directions.
     pub(super) fn can_connect(&self, one: usize, other: usize, flow: Flow) -> bool {
         self.engine.cuts.connects(one, other)
-            && !self.faults.breaks_connections(Path { from: one, to: other, flow })
-            && !self.faults.breaks_connections(Path { from: other, to: one, flow })
+            && !self.faults.breaks_connections(Path {
+                from: one,
+                to: other,
+                flow,
+            })
+            && !self.faults.breaks_connections(Path {
+                from: other,
+                to: one,
+                flow,
+            })
     }
 
     /// The host and socket behind an address, if this world has that host.
@@ -310,7 +375,9 @@ impl World {
 
     /// The host at an address, if it has the identity that a QUIC handshake expects.
     fn find_host(&self, identity: &Pubkey, address: SocketAddr) -> Option<usize> {
-        self.resolve(address).map(|(host, _)| host).filter(|host| self.hosts[*host].identity.pubkey() == *identity)
+        self.resolve(address)
+            .map(|(host, _)| host)
+            .filter(|host| self.hosts[*host].identity.pubkey() == *identity)
     }
 
     /// Gives a node the current addresses of its entrypoints, if they have names.
@@ -320,9 +387,17 @@ impl World {
         }
 
         let now = self.engine.now();
-        let listens = |host: usize| self.hosts[host].is_up().then(|| self.locations.address(host, Port::Gossip));
+        let listens = |host: usize| {
+            self.hosts[host]
+                .is_up()
+                .then(|| self.locations.address(host, Port::Gossip))
+        };
         let listening = Vec::from_iter((0..self.hosts.len()).map(listens));
-        let client = Client { host, now: self.hosts[host].faults.clock.read(now), peers };
+        let client = Client {
+            host,
+            now: self.hosts[host].faults.clock.read(now),
+            peers,
+        };
         if let Some(addresses) = self.dns.poll(client, now, &listening)
             && let Some(node) = &mut self.hosts[host].node
         {

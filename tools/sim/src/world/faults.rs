@@ -30,20 +30,29 @@ pub(super) struct ActiveFaults {
 
 impl ActiveFaults {
     pub(super) fn new(regions: Vec<Region>) -> Self {
-        Self { table: Network::default(), regions, busy_until: BTreeMap::new() }
+        Self {
+            table: Network::default(),
+            regions,
+            busy_until: BTreeMap::new(),
+        }
     }
 
     /// The faults of a path, together with the distance between its hosts.
     pub(super) fn of(&self, path: Path) -> Option<LinkFaults> {
         let faults = self.table.treatment(path.from, path.to, path.flow);
-        let Some((from, to)) = self.regions.get(path.from).zip(self.regions.get(path.to)) else { return faults };
+        let Some((from, to)) = self.regions.get(path.from).zip(self.regions.get(path.to)) else {
+            return faults;
+        };
         Some(faults.unwrap_or_default().between(*from, *to))
     }
 
     /// How long a packet would wait for a rate-limited path.
     pub(super) fn queue(&self, path: Path, now: Now) -> Duration {
         let is_limited = self.of(path).is_some_and(|faults| faults.rate_kbit.is_some());
-        self.busy_until.get(&path).filter(|_| is_limited).map_or(Duration::ZERO, |until| until.since(now))
+        self.busy_until
+            .get(&path)
+            .filter(|_| is_limited)
+            .map_or(Duration::ZERO, |until| until.since(now))
     }
 
     /// Draws the extra delay of a datagram and of its duplicate. Each is `None` if that copy does not arrive.
@@ -57,15 +66,23 @@ impl ActiveFaults {
 
         let is_duplicated = rng.gen_bool(fault.duplicate_percent / 100.0);
         let original = self.delay(path, bytes, now, rng);
-        let duplicate = if is_duplicated { self.delay(path, bytes, now, rng) } else { None };
+        let duplicate = if is_duplicated {
+            self.delay(path, bytes, now, rng)
+        } else {
+            None
+        };
         [original, duplicate]
     }
 
     /// Draws the extra delay of this many bytes. Returns `None` if the path is rate-limited and its queue is full.
     pub(super) fn delay(&mut self, path: Path, bytes: usize, now: Now, rng: &mut ChaCha8Rng) -> Option<Duration> {
-        let Some(fault) = self.of(path) else { return Some(Duration::ZERO) };
+        let Some(fault) = self.of(path) else {
+            return Some(Duration::ZERO);
+        };
         let latency = Duration::from_millis((fault.delay_ms + rng.gen_range(0..=fault.jitter_ms)).into());
-        let Some(rate_kbit) = fault.rate_kbit else { return Some(latency) };
+        let Some(rate_kbit) = fault.rate_kbit else {
+            return Some(latency);
+        };
 
         let busy_until = self.busy_until.entry(path).or_default();
         let wait = busy_until.since(now);

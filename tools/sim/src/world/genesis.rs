@@ -21,9 +21,16 @@ pub(super) fn build(config: &WorldConfig, setup: Setup, hosts: &[Host]) -> Genes
     localnet.first_slot = config.first_slot;
     localnet.hashes_per_tick = Some(HASHES_PER_TICK.into());
 
-    let rules = GenesisRules { lamports_per_byte: setup.lamports_per_byte, ..GenesisRules::default() };
+    let rules = GenesisRules {
+        lamports_per_byte: setup.lamports_per_byte,
+        ..GenesisRules::default()
+    };
     let rules = rules.with_voters(hosts.iter().map(|host| &*host.vote));
-    let rules = if setup.alpenglow.is_some() { rules.with_alpenglow() } else { rules };
+    let rules = if setup.alpenglow.is_some() {
+        rules.with_alpenglow()
+    } else {
+        rules
+    };
     let mut genesis = localnet.build(&rules).expect("a world's genesis is consistent");
 
     if setup.heavy_programs {
@@ -34,8 +41,13 @@ pub(super) fn build(config: &WorldConfig, setup: Setup, hosts: &[Host]) -> Genes
     if setup.cheatcodes {
         genesis.accounts.extend(sundog_cheats::genesis_accounts(&faucet));
     }
-    let settings = ChainSettings { instant: setup.instant, ..ChainSettings::default() };
-    genesis.accounts.extend(settings.to_account().map(|account| (ChainSettings::ADDRESS, account)));
+    let settings = ChainSettings {
+        instant: setup.instant,
+        ..ChainSettings::default()
+    };
+    genesis
+        .accounts
+        .extend(settings.to_account().map(|account| (ChainSettings::ADDRESS, account)));
     genesis
 }
 

@@ -20,12 +20,19 @@ pub(super) fn prepare(
         let mut survey = survey.expect("a simulated disk holds what a node wrote");
         survey.was_running = running.contains(&index);
         // An operator could have asked only a running node for its confirmed slot.
-        survey.confirmed =
-            host.observed.view.as_ref().filter(|_| survey.was_running).map(|view| view.confirmed.slot().get());
+        survey.confirmed = host
+            .observed
+            .view
+            .as_ref()
+            .filter(|_| survey.was_running)
+            .map(|view| view.confirmed.slot().get());
         surveys.push(survey);
     }
 
-    let newest = hosts.iter().filter_map(|host| host.observed.view.as_ref()).max_by_key(|view| view.confirmed.slot());
+    let newest = hosts
+        .iter()
+        .filter_map(|host| host.observed.view.as_ref())
+        .max_by_key(|view| view.confirmed.slot());
     let timeline = newest.map(|view| view.timeline()).unwrap_or_default();
     let fork = HardFork::plan_numbered(&surveys, consensus, requested_slot, &|slot| timeline.rpc_slot(slot))?;
     let fork_slot = Slot::new(fork.slot);
@@ -39,7 +46,11 @@ pub(super) fn prepare(
         }
 
         // Later slots will get new blocks, which must not count as conflicts with the old ones.
-        let newest_kept = if has_block { fork_slot } else { Slot::new(surveys[index].root.unwrap_or_default()) };
+        let newest_kept = if has_block {
+            fork_slot
+        } else {
+            Slot::new(surveys[index].root.unwrap_or_default())
+        };
         host.observed.blocks.retain(|slot, _| *slot <= newest_kept);
         host.observed.parents.retain(|slot, _| *slot <= newest_kept);
 

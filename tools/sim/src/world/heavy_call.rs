@@ -35,7 +35,11 @@ impl HeavyCall {
     /// A call of the small program, which requests what it uses.
     #[must_use]
     pub const fn new(units: u32) -> Self {
-        Self { units, requested: units, is_large: false }
+        Self {
+            units,
+            requested: units,
+            is_large: false,
+        }
     }
 
     /// How long a host at full speed takes to load the program and run `count` such calls.
@@ -55,18 +59,43 @@ impl HeavyCall {
         let program_id = if self.is_large { LARGE } else { SMALL };
         let data = [rounds, number].map(u64::to_le_bytes).concat();
         let [limit, _] = payments::budget(self.requested, 0);
-        payments::signed(payer, &[limit, Instruction { program_id, accounts: Vec::new(), data }], blockhash)
+        payments::signed(
+            payer,
+            &[
+                limit,
+                Instruction {
+                    program_id,
+                    accounts: Vec::new(),
+                    data,
+                },
+            ],
+            blockhash,
+        )
     }
 }
 
 pub(super) fn programs() -> [(Pubkey, Account); 2] {
-    let code = [&[sbpf::load(0, 1, DATA_OFFSET)], &sbpf::repeat(0, &[])[..], &[sbpf::EXIT]].concat();
+    let code = [
+        &[sbpf::load(0, 1, DATA_OFFSET)],
+        &sbpf::repeat(0, &[])[..],
+        &[sbpf::EXIT],
+    ]
+    .concat();
     let small = sbpf::elf(&code);
     let mut large = small.clone();
     large.resize(LARGE_BYTES, 0);
 
     [(SMALL, small), (LARGE, large)].map(|(address, data)| {
         let lamports = minimum_lamports(data.len());
-        (address, Account { lamports, data, owner: bpf_loader::ID, executable: true, rent_epoch: u64::MAX })
+        (
+            address,
+            Account {
+                lamports,
+                data,
+                owner: bpf_loader::ID,
+                executable: true,
+                rent_epoch: u64::MAX,
+            },
+        )
     })
 }

@@ -23,8 +23,16 @@ impl JournalWriter {
     pub(super) fn new(config: &WorldConfig, hosts: &[Host]) -> Self {
         let member = |index: usize| Member::new(&hosts[index].identity.pubkey(), config.stakes[index]).numbered(index);
         let journal = crate::journal::start(config.seed, UNIX_START_MS, (0..hosts.len()).map(member).collect());
-        let observers = hosts.iter().map(|host| Observer::new(&host.identity.pubkey())).collect();
-        Self { journal, marks: Marks::default(), observers, locations: Region::shown(&config.regions) }
+        let observers = hosts
+            .iter()
+            .map(|host| Observer::new(&host.identity.pubkey()))
+            .collect();
+        Self {
+            journal,
+            marks: Marks::default(),
+            observers,
+            locations: Region::shown(&config.regions),
+        }
     }
 
     pub(super) fn record_effect(&mut self, now: Now, host: usize, effect: &Effect) {
@@ -43,7 +51,11 @@ impl JournalWriter {
     pub(super) fn record_network(&mut self, now: Now, hosts: &[Host], faults: &sundog_faults::Network, cuts: &Cuts) {
         // `faults` has what commands such as `partition` have broken. Links that a test cuts directly are only in `cuts`.
         let count = hosts.len();
-        let mut network = if faults.is_whole() { cuts.shown(count) } else { faults.shown(count, Vec::new()) };
+        let mut network = if faults.is_whole() {
+            cuts.shown(count)
+        } else {
+            faults.shown(count, Vec::new())
+        };
 
         network.down = (0..count).filter(|host| !hosts[*host].is_up()).collect();
         network.paused = (0..count).filter(|host| hosts[*host].faults.pause.is_some()).collect();

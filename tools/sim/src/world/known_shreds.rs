@@ -21,7 +21,8 @@ pub(super) struct KnownShreds {
 
 impl KnownShreds {
     pub(super) fn insert(&mut self, set: &FecSet) {
-        self.sets.insert((set.data[0].slot(), set.data[0].fec_set_index()), set.clone());
+        self.sets
+            .insert((set.data[0].slot(), set.data[0].fec_set_index()), set.clone());
         if self.sets.len() > SETS_MAX {
             self.sets.pop_first();
         }

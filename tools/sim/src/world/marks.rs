@@ -41,7 +41,10 @@ impl Marks {
     /// The steps of a transaction on one node, oldest first.
     #[must_use]
     pub fn of(&self, host: usize, signature: &Signature) -> Vec<Mark> {
-        let steps = self.steps.iter().filter(|(owner, mark)| *owner == host && mark.is_of(signature));
+        let steps = self
+            .steps
+            .iter()
+            .filter(|(owner, mark)| *owner == host && mark.is_of(signature));
         steps.map(|(_, mark)| mark.clone()).collect()
     }
 }

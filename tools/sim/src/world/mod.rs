@@ -85,10 +85,17 @@ impl World {
     #[must_use]
     pub fn new(config: WorldConfig) -> Self {
         let setup = config.setup;
-        let start = Now { mono_us: 0, unix_ms: UNIX_START_MS };
+        let start = Now {
+            mono_us: 0,
+            unix_ms: UNIX_START_MS,
+        };
         let mut rng = ChaCha8Rng::seed_from_u64(config.seed);
         let nodes = config.stakes.len();
-        let hosts: Vec<Host> = config.stakes.iter().map(|stake| Host::new(*stake, setup, &mut rng)).collect();
+        let hosts: Vec<Host> = config
+            .stakes
+            .iter()
+            .map(|stake| Host::new(*stake, setup, &mut rng))
+            .collect();
         let genesis = Arc::new(genesis::build(&config, setup, &hosts));
         let cheat_authority = setup.cheatcodes.then(|| Self::faucet(config.seed).pubkey());
 
@@ -187,7 +194,11 @@ impl World {
             }
             if let Some(violation) = self.violation() {
                 if self.config.on_violation == OnViolation::Panic {
-                    panic!("seed {} at {} ms: {violation}", self.config.seed, self.engine.now().mono_us / 1_000);
+                    panic!(
+                        "seed {} at {} ms: {violation}",
+                        self.config.seed,
+                        self.engine.now().mono_us / 1_000
+                    );
                 }
                 return false;
             }
@@ -213,7 +224,11 @@ impl World {
     /// Hands transactions to a node as its RPC does, even if its queue is full.
     pub fn submit(&mut self, host: usize, packets: Vec<Bytes>) {
         for packet in packets {
-            let input = Input::Submit { packet, last_valid_block_height: None, retries_max: None };
+            let input = Input::Submit {
+                packet,
+                last_valid_block_height: None,
+                retries_max: None,
+            };
             self.hosts[host].process.submitted += 1;
             self.deliver(host, Duration::ZERO, input);
         }
@@ -230,7 +245,15 @@ impl World {
         });
         if is_accepted {
             process.submitted += 1;
-            self.deliver(host, Duration::ZERO, Input::Submit { packet, last_valid_block_height, retries_max });
+            self.deliver(
+                host,
+                Duration::ZERO,
+                Input::Submit {
+                    packet,
+                    last_valid_block_height,
+                    retries_max,
+                },
+            );
         }
         is_accepted
     }
@@ -238,15 +261,29 @@ impl World {
     /// Hands a bundle to a node as its RPC does, and returns its ticket. From now on, a block that holds only part of it
     /// stops the run with a panic.
     pub fn submit_bundle(&mut self, host: usize, tip_lamports: u64, bundle: &[VersionedTransaction]) -> u64 {
-        let ticket = self.checkers.bundles.watch(bundle.iter().map(|each| each.signatures[0]).collect()) as u64;
+        let ticket = self
+            .checkers
+            .bundles
+            .watch(bundle.iter().map(|each| each.signatures[0]).collect()) as u64;
 
-        let packets = bundle.iter().map(|each| Bytes::from(encode_transaction(each))).collect();
+        let packets = bundle
+            .iter()
+            .map(|each| Bytes::from(encode_transaction(each)))
+            .collect();
         let packet = Message::submission(ticket, tip_lamports, packets).encode();
 
         let bank = self.hosts[host].observed.view.as_ref().map(|view| &view.confirmed);
         let blockhashes = bundle.iter().map(|each| each.message.recent_blockhash());
         let last_valid_block_height = blockhashes.filter_map(|hash| bank?.last_valid_block_height(hash)).min();
-        self.deliver(host, Duration::ZERO, Input::Submit { packet, last_valid_block_height, retries_max: None });
+        self.deliver(
+            host,
+            Duration::ZERO,
+            Input::Submit {
+                packet,
+                last_valid_block_height,
+                retries_max: None,
+            },
+        );
         ticket
     }
 
@@ -256,7 +293,10 @@ impl World {
     /// # Panics
     /// If there is not one number for each node.
     pub fn expect_stakes(&mut self, epoch: u64, stakes: &[u64]) {
-        self.checkers.set_stakes(Slot::new(epoch.saturating_mul(self.config.slots_per_epoch)), stakes.to_vec());
+        self.checkers.set_stakes(
+            Slot::new(epoch.saturating_mul(self.config.slots_per_epoch)),
+            stakes.to_vec(),
+        );
     }
 
     /// The first consensus invariant that a node violated.
@@ -274,13 +314,22 @@ impl World {
     /// The current slot of the node that is furthest ahead.
     #[must_use]
     pub fn clock_slot(&self) -> Slot {
-        self.hosts.iter().filter_map(|host| host.clock_slot(self.engine.now())).max().unwrap_or_default()
+        self.hosts
+            .iter()
+            .filter_map(|host| host.clock_slot(self.engine.now()))
+            .max()
+            .unwrap_or_default()
     }
 
     /// The lowest root among the running nodes.
     #[must_use]
     pub fn rooted_everywhere(&self) -> Slot {
-        self.hosts.iter().filter(|host| host.is_up()).map(Host::root).min().unwrap_or_default()
+        self.hosts
+            .iter()
+            .filter(|host| host.is_up())
+            .map(Host::root)
+            .min()
+            .unwrap_or_default()
     }
 
     /// The running hash of everything delivered so far.
@@ -297,7 +346,12 @@ impl World {
             virtual_ms: self.engine.now().mono_us / 1_000,
             delivered: self.engine.delivered(),
             history: self.history().to_string(),
-            nodes: self.hosts.iter().zip(&self.config.stakes).map(|(host, stake)| outcome::of(host, *stake)).collect(),
+            nodes: self
+                .hosts
+                .iter()
+                .zip(&self.config.stakes)
+                .map(|(host, stake)| outcome::of(host, *stake))
+                .collect(),
             conflict: outcome::find_root_conflict(&self.hosts),
             violation: self.violation().map(ToString::to_string),
         }
@@ -310,12 +364,17 @@ impl World {
 
     /// Takes the transaction steps recorded since [`Self::start_journal`].
     pub fn take_marks(&mut self) -> Marks {
-        self.journal_writer.as_mut().map(|writer| std::mem::take(&mut writer.marks)).unwrap_or_default()
+        self.journal_writer
+            .as_mut()
+            .map(|writer| std::mem::take(&mut writer.marks))
+            .unwrap_or_default()
     }
 
     /// Stops recording, and returns the notes since [`Self::start_journal`]. They end with the `broken` rule, if any.
     pub fn end_journal(&mut self, broken: Option<String>) -> sundog_telemetry::Batch {
-        let Some(writer) = self.journal_writer.take() else { return sundog_telemetry::Batch::default() };
+        let Some(writer) = self.journal_writer.take() else {
+            return sundog_telemetry::Batch::default();
+        };
         crate::journal::end(writer.journal, self.engine.now().unix_ms, broken)
     }
 }

@@ -44,7 +44,13 @@ pub struct Outcome {
 pub(super) fn of(host: &Host, stake: u64) -> NodeOutcome {
     let root = host.root();
     let skipped = root.get().saturating_sub(host.rooted_chain(root).len() as u64);
-    NodeOutcome { stake, blocks: host.observed.blocks.len(), dead: host.observed.dead.len(), root: root.get(), skipped }
+    NodeOutcome {
+        stake,
+        blocks: host.observed.blocks.len(),
+        dead: host.observed.dead.len(),
+        root: root.get(),
+        skipped,
+    }
 }
 
 /// Looks for two nodes that rooted conflicting blocks. It relies on what they reported, not on their own checks.
@@ -56,7 +62,9 @@ pub(crate) fn find_root_conflict(hosts: &[Host]) -> Option<String> {
             let hash = host.observed.blocks.get(slot).copied();
             let (first, first_hash) = *roots.entry(*slot).or_insert((index, hash));
             if first_hash.is_some() && hash.is_some() && first_hash != hash {
-                return Some(format!("slot {slot}: node-{first} rooted {first_hash:?}, node-{index} {hash:?}"));
+                return Some(format!(
+                    "slot {slot}: node-{first} rooted {first_hash:?}, node-{index} {hash:?}"
+                ));
             }
         }
     }
@@ -67,7 +75,9 @@ pub(crate) fn find_root_conflict(hosts: &[Host]) -> Option<String> {
         let Some(oldest) = chain.first() else { continue };
         for (slot, (peer, _)) in roots.range(*oldest..=host.root()) {
             if chain.binary_search(slot).is_err() {
-                return Some(format!("slot {slot}: node-{peer} rooted it, and it is not on the chain of node-{index}"));
+                return Some(format!(
+                    "slot {slot}: node-{peer} rooted it, and it is not on the chain of node-{index}"
+                ));
             }
         }
     }

@@ -15,7 +15,12 @@ impl World {
         let healed_at = self.engine.now();
         let root = self.hosts.iter().map(Host::root).max().unwrap_or_default();
         let lockout = self.slots_until(self.checkers.tower.locked_out_until());
-        let mut recovery = Recovery { root, slots: None, promised: lockout, promised_since: lockout };
+        let mut recovery = Recovery {
+            root,
+            slots: None,
+            promised: lockout,
+            promised_since: lockout,
+        };
         let mut watch = HaltWatch::default();
         self.checkers.permitted_halt = None;
 
@@ -50,11 +55,22 @@ impl World {
     /// The number of slots until the slowest running node has passed the end of a lockout.
     fn slots_until(&self, lockout_end: u64) -> u64 {
         // A node that was down for long resumes where it stopped, so its fork still has to pass the slots in between.
-        let reached = |host: &Host| host.clock_slot(self.engine.now()).max(host.observed.voted.last().copied());
-        let slowest = self.hosts.iter().filter(|host| host.is_up()).filter_map(reached).min().unwrap_or_default();
+        let reached = |host: &Host| {
+            host.clock_slot(self.engine.now())
+                .max(host.observed.voted.last().copied())
+        };
+        let slowest = self
+            .hosts
+            .iter()
+            .filter(|host| host.is_up())
+            .filter_map(reached)
+            .min()
+            .unwrap_or_default();
 
         // A longer lockout is on the supermajority's fork, so nobody waits for it to expire.
-        lockout_end.min(self.clock_slot().get() + LONGEST_SLOTS).saturating_sub(slowest.get())
+        lockout_end
+            .min(self.clock_slot().get() + LONGEST_SLOTS)
+            .saturating_sub(slowest.get())
     }
 }
 
@@ -70,6 +86,9 @@ mod tests {
     #[test]
     fn a_partial_slot_counts_as_a_whole_one() {
         let slot = Duration::from_millis(400);
-        assert_eq!([0, 1, 400, 401].map(|ms| slots_in(Duration::from_millis(ms), slot)), [0, 1, 1, 2]);
+        assert_eq!(
+            [0, 1, 400, 401].map(|ms| slots_in(Duration::from_millis(ms), slot)),
+            [0, 1, 1, 2]
+        );
     }
 }

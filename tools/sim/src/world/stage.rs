@@ -65,7 +65,12 @@ impl SimStage {
             world.kill(host);
         }
         world.start_journal();
-        Self { world, recovery: None, next_host, next_note: 0 }
+        Self {
+            world,
+            recovery: None,
+            next_host,
+            next_note: 0,
+        }
     }
 
     /// Plays the scenario that it was created for, and reports its progress through `tell`. The report has the seed and
@@ -73,7 +78,12 @@ impl SimStage {
     pub fn play(&mut self, scenario: &Scenario, tell: &dyn Fn(u64, &str), period: Period) -> Report {
         let report = sundog_scenario::play(scenario, self, tell, period);
         let history = Some(self.world.history().to_string());
-        Report { on: "sim", seed: Some(self.world.config.seed), history, ..report }
+        Report {
+            on: "sim",
+            seed: Some(self.world.config.seed),
+            history,
+            ..report
+        }
     }
 
     /// The failure of a recovery, naming the nodes that stopped voting over a bank hash mismatch.
@@ -90,7 +100,11 @@ impl SimStage {
 
     /// The state that a node's RPC would serve. `None` if the node is down or paused.
     fn view(&self, node: usize) -> Option<&View> {
-        self.world.hosts[node].observed.view.as_deref().filter(|_| self.life(node) == Life::Runs)
+        self.world.hosts[node]
+            .observed
+            .view
+            .as_deref()
+            .filter(|_| self.life(node) == Life::Runs)
     }
 }
 
@@ -103,13 +117,30 @@ impl Stage for SimStage {
 
         // After a hard fork, an honest leader may produce a discarded slot again.
         let has_hard_fork = self.world.hosts.iter().any(|host| !host.restart.hard_forks.is_empty());
-        let is_byzantine = |slot| self.world.hosts.iter().any(|host| host.byzantine_slots().contains(slot));
-        if let Some(slot) = self.world.signed_twice().iter().find(|slot| !has_hard_fork && !is_byzantine(slot)) {
-            return Err(Broken::new("no two versions by an honest leader", format!("slot {slot} was signed twice")));
+        let is_byzantine = |slot| {
+            self.world
+                .hosts
+                .iter()
+                .any(|host| host.byzantine_slots().contains(slot))
+        };
+        if let Some(slot) = self
+            .world
+            .signed_twice()
+            .iter()
+            .find(|slot| !has_hard_fork && !is_byzantine(slot))
+        {
+            return Err(Broken::new(
+                "no two versions by an honest leader",
+                format!("slot {slot} was signed twice"),
+            ));
         }
 
-        let batch =
-            self.world.journal_writer.as_ref().map(|writer| writer.journal.since(self.next_note)).unwrap_or_default();
+        let batch = self
+            .world
+            .journal_writer
+            .as_ref()
+            .map(|writer| writer.journal.since(self.next_note))
+            .unwrap_or_default();
         self.next_note = batch.next;
         Ok(batch)
     }
@@ -150,14 +181,21 @@ impl Stage for SimStage {
 
     fn life(&self, node: usize) -> Life {
         match &self.world.hosts[node] {
-            Host { node: None, process, .. } => process.failure.clone().map_or(Life::Down, Life::Failed),
+            Host {
+                node: None, process, ..
+            } => process.failure.clone().map_or(Life::Down, Life::Failed),
             host if host.faults.pause.is_some() => Life::Paused,
             _ => Life::Runs,
         }
     }
 
     fn count(&mut self, node: usize, metric: &str, label: Option<&str>) -> Option<u64> {
-        let mut values = self.view(node)?.families().into_iter().find(|family| family.name == metric)?.values;
+        let mut values = self
+            .view(node)?
+            .families()
+            .into_iter()
+            .find(|family| family.name == metric)?
+            .values;
         if let Some(label) = label {
             values.retain(|value| value.labels.iter().any(|pair| pair.1 == label));
         }
@@ -173,7 +211,10 @@ impl Stage for SimStage {
 
     fn blockhash(&mut self, node: usize) -> Option<(Hash, u64)> {
         let bank = &self.view(node)?.confirmed;
-        Some((bank.last_blockhash(), bank.last_valid_block_height(&bank.last_blockhash())?))
+        Some((
+            bank.last_blockhash(),
+            bank.last_valid_block_height(&bank.last_blockhash())?,
+        ))
     }
 
     fn height(&mut self, node: usize) -> Option<u64> {
@@ -201,18 +242,35 @@ impl Stage for SimStage {
             (&view.confirmed, Level::Confirmed),
             (&view.processed, Level::Processed),
         ];
-        let level = |signature| banks.iter().find_map(|(bank, level)| bank.signature_status(signature).map(|_| *level));
+        let level = |signature| {
+            banks
+                .iter()
+                .find_map(|(bank, level)| bank.signature_status(signature).map(|_| *level))
+        };
         Some(signatures.iter().map(level).collect())
     }
 
     fn send(&mut self, node: usize, transaction: &VersionedTransaction, how: Sending) -> Result<(), Refusal> {
-        let Some(view) = self.view(node) else { refuse!("node-{node} is not running") };
+        let Some(view) = self.view(node) else {
+            refuse!("node-{node} is not running")
+        };
 
         // Like RPC, simulate the transaction first, and reject it if this preflight fails.
-        let refused = |error| StatusMeta { status: Err(error), ..StatusMeta::default() };
-        let simulate = || view.confirmed.simulate(transaction.clone(), None).outcome.unwrap_or_else(refused);
+        let refused = |error| StatusMeta {
+            status: Err(error),
+            ..StatusMeta::default()
+        };
+        let simulate = || {
+            view.confirmed
+                .simulate(transaction.clone(), None)
+                .outcome
+                .unwrap_or_else(refused)
+        };
         if let Some(meta) = (!how.skip_preflight).then(simulate).filter(|meta| meta.status.is_err()) {
-            let simulated = ExecutedTransaction { transaction: transaction.clone(), meta };
+            let simulated = ExecutedTransaction {
+                transaction: transaction.clone(),
+                meta,
+            };
             let failure = Failure::rejected(self.world.engine.now().unix_ms, simulated);
             let error = failure.why.clone();
             if let Some(writer) = &mut self.world.journal_writer {
@@ -221,7 +279,9 @@ impl Stage for SimStage {
             refuse!("Transaction simulation failed: {error}");
         }
 
-        let last_valid = view.confirmed.last_valid_block_height(transaction.message.recent_blockhash());
+        let last_valid = view
+            .confirmed
+            .last_valid_block_height(transaction.message.recent_blockhash());
         let packet = encode_transaction(transaction);
         if !self.world.offer(node, packet.into(), (last_valid, how.retries)) {
             refuse!("the node's transaction queue is full");
@@ -244,7 +304,12 @@ mod tests {
 
     #[test]
     fn a_late_root_always_fails_and_a_missing_one_unless_the_halt_is_permitted() {
-        let recovery = |slots| Recovery { root: Slot::new(3), slots, promised: 2, promised_since: 6 };
+        let recovery = |slots| Recovery {
+            root: Slot::new(3),
+            slots,
+            promised: 2,
+            promised_since: 6,
+        };
         let stuck = |slots, may_halt| is_stuck(&recovery(slots), may_halt);
         assert!(!stuck(Some(70), false), "6 slots of lockout, and 64 more");
         assert!(stuck(Some(71), false) && stuck(Some(71), true));

@@ -29,8 +29,24 @@ impl SyncLinks {
         let server_id = LinkId::new(self.next_id + 1);
         self.next_id += 2;
 
-        self.ends.insert(client_id, End { host: client, remote_host: server, remote_id: server_id, last_arrival: due });
-        self.ends.insert(server_id, End { host: server, remote_host: client, remote_id: client_id, last_arrival: due });
+        self.ends.insert(
+            client_id,
+            End {
+                host: client,
+                remote_host: server,
+                remote_id: server_id,
+                last_arrival: due,
+            },
+        );
+        self.ends.insert(
+            server_id,
+            End {
+                host: server,
+                remote_host: client,
+                remote_id: client_id,
+                last_arrival: due,
+            },
+        );
         [client_id, server_id]
     }
 
@@ -38,7 +54,15 @@ impl SyncLinks {
     pub(super) fn send(&mut self, link: LinkId, bytes: Bytes, due: Now, engine: &mut Engine<Event>) {
         let Some(end) = self.ends.get_mut(&link) else { return };
         end.last_arrival = end.last_arrival.max(due);
-        deliver(engine, end.last_arrival, end.remote_host, Input::Frame { link: end.remote_id, bytes });
+        deliver(
+            engine,
+            end.last_arrival,
+            end.remote_host,
+            Input::Frame {
+                link: end.remote_id,
+                bytes,
+            },
+        );
     }
 
     /// Closes a connection. Both nodes learn of it once the frames from this end have arrived.
@@ -53,7 +77,12 @@ impl SyncLinks {
     }
 
     pub(super) fn close_all_of(&mut self, host: usize, engine: &mut Engine<Event>) {
-        let links: Vec<LinkId> = self.ends.iter().filter(|(_, end)| end.host == host).map(|(id, _)| *id).collect();
+        let links: Vec<LinkId> = self
+            .ends
+            .iter()
+            .filter(|(_, end)| end.host == host)
+            .map(|(id, _)| *id)
+            .collect();
         for link in links {
             self.close(link, engine);
         }
@@ -67,5 +96,9 @@ impl SyncLinks {
 }
 
 fn deliver(engine: &mut Engine<Event>, at: Now, host: usize, input: Input) {
-    engine.push(at.since(engine.now()), host, Event::Input(sundog_node::Input::Sync(input)));
+    engine.push(
+        at.since(engine.now()),
+        host,
+        Event::Input(sundog_node::Input::Sync(input)),
+    );
 }

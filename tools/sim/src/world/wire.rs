@@ -39,12 +39,19 @@ impl Wire {
     /// Records a shred that a node sends.
     pub(super) fn record_shred(&mut self, at: Now, from: usize, bytes: &Bytes) {
         if let Some(kept) = &mut self.kept {
-            kept.push(Sent { at, from, bytes: bytes.clone() });
+            kept.push(Sent {
+                at,
+                from,
+                bytes: bytes.clone(),
+            });
         }
         let Ok(shred) = View::read(bytes) else { return };
 
         // All shreds of an FEC set share one signature, so a second signature means a second block.
-        let signature = *self.signed.entry((shred.slot(), shred.fec_set_index())).or_insert(shred.signature());
+        let signature = *self
+            .signed
+            .entry((shred.slot(), shred.fec_set_index()))
+            .or_insert(shred.signature());
         if signature != shred.signature() {
             self.signed_twice.insert(shred.slot());
         }
@@ -56,7 +63,9 @@ impl Wire {
 
     /// Records the duplicate proofs in a gossip message.
     pub(super) fn record_gossip(&mut self, bytes: &[u8]) {
-        let Some(accusations) = &mut self.accusations else { return };
+        let Some(accusations) = &mut self.accusations else {
+            return;
+        };
         if let Ok(Protocol::PushMessage(_, values) | Protocol::PullResponse(_, values)) = Protocol::decode(bytes) {
             for value in &values {
                 if let CrdsData::DuplicateShred(_, chunk) = value.data() {
@@ -69,6 +78,8 @@ impl Wire {
     /// The number of FEC sets of a slot from which at least one shred has been sent.
     #[must_use]
     pub fn sets(&self, slot: Slot) -> usize {
-        self.signed.range((slot, FecSetIndex::new(0))..=(slot, FecSetIndex::new(u32::MAX))).count()
+        self.signed
+            .range((slot, FecSetIndex::new(0))..=(slot, FecSetIndex::new(u32::MAX)))
+            .count()
     }
 }

@@ -15,7 +15,10 @@ const WORK_US_MIN: u64 = 20;
 /// Runs a job. All nodes share `work`, so each signature is verified and each FEC set is decoded only once.
 pub(super) fn run(job: Job, work: &mut Work) -> Done {
     match job {
-        Job::VerifyShreds { id, items } => Done::Turbine(Verified { id, valid: work.verify(&items) }),
+        Job::VerifyShreds { id, items } => Done::Turbine(Verified {
+            id,
+            valid: work.verify(&items),
+        }),
         // A set of fewer shreds is restored from its padding, and gets no coding shreds.
         Job::Recover(job) if job.shreds.len() >= SHREDS_PER_KIND => {
             let (id, outcome) = work.recover(job);
@@ -34,6 +37,8 @@ pub(super) fn draw_duration(done: &Done, config: &WorldConfig, rng: &mut ChaCha8
     };
     let execution = config.transaction * u32::try_from(transactions).unwrap_or(u32::MAX);
 
-    let work_us_max = u64::try_from(config.work_max.as_micros()).unwrap_or(u64::MAX).max(WORK_US_MIN + 1);
+    let work_us_max = u64::try_from(config.work_max.as_micros())
+        .unwrap_or(u64::MAX)
+        .max(WORK_US_MIN + 1);
     Duration::from_micros(rng.gen_range(WORK_US_MIN..work_us_max)) + execution
 }

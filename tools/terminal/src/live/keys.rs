@@ -40,7 +40,10 @@ impl View {
         if !key.is_press() || key.modifiers.intersects(KeyModifiers::CONTROL | KeyModifiers::ALT) {
             return (key.is_press() && key.code == KeyCode::Char('c')).then_some(Wish::Quit);
         }
-        let (node, last) = (self.chosen.unwrap_or_default(), self.glance.about.members.len().saturating_sub(1));
+        let (node, last) = (
+            self.chosen.unwrap_or_default(),
+            self.glance.about.members.len().saturating_sub(1),
+        );
         self.status.clear();
         match key.code {
             // Whoever closes the help does not mean to stop the cluster.
@@ -93,8 +96,20 @@ mod tests {
 
     #[test]
     fn a_key_that_closes_the_help_does_nothing_else_and_orders_go_one_at_a_time() {
-        let mut view = View { acts: true, ..View::default() };
+        let mut view = View {
+            acts: true,
+            ..View::default()
+        };
         let wishes = ['?', 'q', 'k', 'r', 'q'].map(|key| view.press(KeyCode::Char(key).into()));
-        assert_eq!(wishes, [None, None, Some(Wish::Order(json!({"verb": "kill", "node": 0}))), None, Some(Wish::Quit)]);
+        assert_eq!(
+            wishes,
+            [
+                None,
+                None,
+                Some(Wish::Order(json!({"verb": "kill", "node": 0}))),
+                None,
+                Some(Wish::Quit)
+            ]
+        );
     }
 }

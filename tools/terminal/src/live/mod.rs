@@ -79,7 +79,17 @@ pub fn show_with_links(
 #[must_use]
 pub fn text(glance: Glance, columns: usize) -> String {
     let rows = glance.about.members.len() + 20;
-    Text::from(lines::cluster(&View { glance, ..View::default() }, columns, rows)).to_string().trim_end().to_owned()
+    Text::from(lines::cluster(
+        &View {
+            glance,
+            ..View::default()
+        },
+        columns,
+        rows,
+    ))
+    .to_string()
+    .trim_end()
+    .to_owned()
 }
 
 fn run(
@@ -89,14 +99,28 @@ fn run(
     is_over: &dyn Fn() -> bool,
     links: &dyn Fn() -> Vec<String>,
 ) -> io::Result<()> {
-    let remote = if let Source::Page(remote) = &source { Some(remote.clone()) } else { None };
+    let remote = if let Source::Page(remote) = &source {
+        Some(remote.clone())
+    } else {
+        None
+    };
     let acts = remote.as_ref().is_some_and(|remote| remote.token.is_some());
-    let mut view = View { quit, acts, link: remote.as_ref().map(Remote::link), chosen: Some(0), ..View::default() };
+    let mut view = View {
+        quit,
+        acts,
+        link: remote.as_ref().map(Remote::link),
+        chosen: Some(0),
+        ..View::default()
+    };
     let (tell, news) = sync_channel(NEWS_MAX);
     let notes = tell.clone();
-    thread::Builder::new().name("follow".into()).spawn(move || follow(source, &notes))?;
+    thread::Builder::new()
+        .name("follow".into())
+        .spawn(move || follow(source, &notes))?;
     let (typed, inputs) = sync_channel(0);
-    thread::Builder::new().name("keys".into()).spawn(move || read_input(&typed))?;
+    thread::Builder::new()
+        .name("keys".into())
+        .spawn(move || read_input(&typed))?;
 
     while !is_over() {
         if view.links.is_empty() {
@@ -113,17 +137,30 @@ fn run(
         }
         terminal.draw(|frame| {
             let area = frame.area();
-            frame.render_widget(Text::from(lines::screen(&view, area.width.into(), area.height.into())), area);
+            frame.render_widget(
+                Text::from(lines::screen(&view, area.width.into(), area.height.into())),
+                area,
+            );
         })?;
-        let Some(Event::Key(key)) = inputs.recv_timeout(EVERY).unwrap_or(Ok(None))? else { continue };
+        let Some(Event::Key(key)) = inputs.recv_timeout(EVERY).unwrap_or(Ok(None))? else {
+            continue;
+        };
         match (view.press(key), remote.clone(), tell.clone()) {
             (Some(Wish::Quit), ..) => break,
             (Some(Wish::Open(link)), ..) => {
-                view.status = if open(&link) { link } else { format!("no browser; open {link}") }
+                view.status = if open(&link) {
+                    link
+                } else {
+                    format!("no browser; open {link}")
+                }
             }
             (Some(Wish::Order(order)), Some(remote), tell) => {
                 // What succeeds shows among the events.
-                let act = move || Some(remote.act(&order)).filter(|done| !done.ok).map(|done| done.message);
+                let act = move || {
+                    Some(remote.act(&order))
+                        .filter(|done| !done.ok)
+                        .map(|done| done.message)
+                };
                 thread::Builder::new().spawn(move || tell.send(News::Done(act().unwrap_or_default())).is_ok())?;
             }
             _ => {}
@@ -146,7 +183,9 @@ fn read_input(inputs: &SyncSender<io::Result<Option<Event>>>) {
 fn follow(mut source: Source, news: &SyncSender<News>) {
     loop {
         let notes = source.notes().map_err(|error| error.to_string());
-        let pause = notes.as_ref().map_or(10 * EVERY, |batch| if batch.more { Duration::ZERO } else { EVERY });
+        let pause = notes
+            .as_ref()
+            .map_or(10 * EVERY, |batch| if batch.more { Duration::ZERO } else { EVERY });
         if news.send(News::Notes(notes, source.numbering())).is_err() {
             return;
         }
@@ -165,6 +204,13 @@ pub fn open(link: &str) -> bool {
         "xdg-open"
     };
     let mut command = Command::new(env::var_os("BROWSER").unwrap_or_else(|| usual.into()));
-    let started = command.arg(link).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-    started.and_then(|mut browser| thread::Builder::new().spawn(move || browser.wait())).is_ok()
+    let started = command
+        .arg(link)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn();
+    started
+        .and_then(|mut browser| thread::Builder::new().spawn(move || browser.wait()))
+        .is_ok()
 }

@@ -67,7 +67,9 @@ impl SlotRepair {
 
 impl Default for DuplicateRepair {
     fn default() -> Self {
-        Self { slots: BoundedMap::new(SLOTS_MAX, Evict::Highest) }
+        Self {
+            slots: BoundedMap::new(SLOTS_MAX, Evict::Highest),
+        }
     }
 }
 
@@ -86,8 +88,12 @@ impl DuplicateRepair {
         }
 
         let ours = chain.our_block(slot);
-        let confirmed = chain.duplicate_confirmed(slot).filter(|(confirmed, _)| *confirmed == bank_hash);
-        let block_id = confirmed.and_then(|(_, block_id)| block_id).filter(|id| !self.is_unavailable(slot, *id));
+        let confirmed = chain
+            .duplicate_confirmed(slot)
+            .filter(|(confirmed, _)| *confirmed == bank_hash);
+        let block_id = confirmed
+            .and_then(|(_, block_id)| block_id)
+            .filter(|id| !self.is_unavailable(slot, *id));
 
         if let Some(block_id) = block_id.filter(|id| ours.block_id == Some(*id)) {
             // We replayed the right block with the wrong result. That is a bank hash mismatch, which repair cannot fix.
@@ -219,8 +225,16 @@ impl DuplicateRepair {
     ///
     /// We need the peers when there is no block id to trace from: votes may carry none, or may be too old to be around.
     pub fn next_ancestor_request(&mut self, now: Now, stuck: impl IntoIterator<Item = Slot>) -> Option<Slot> {
-        let dumped = self.slots.iter().filter(|(_, repair)| repair.needs_ancestor_hashes).map(|(slot, _)| *slot);
-        let is_due = |slot: &Slot| self.slots.get(slot).is_none_or(|repair| repair.may_request_ancestors(now));
+        let dumped = self
+            .slots
+            .iter()
+            .filter(|(_, repair)| repair.needs_ancestor_hashes)
+            .map(|(slot, _)| *slot);
+        let is_due = |slot: &Slot| {
+            self.slots
+                .get(slot)
+                .is_none_or(|repair| repair.may_request_ancestors(now))
+        };
         let slot = stuck.into_iter().take(SLOTS_MAX).chain(dumped).find(is_due)?;
 
         let repair = self.slots.get_or_insert_with(slot, SlotRepair::default)?;
@@ -266,8 +280,12 @@ impl DuplicateRepair {
                 repair.unavailable.clear();
             }
 
-            let Some((wanted_id, started_at)) = repair.in_progress else { return true };
-            let has_arrived = ours.block_id.is_some_and(|id| wanted_id.is_none_or(|wanted| wanted == id));
+            let Some((wanted_id, started_at)) = repair.in_progress else {
+                return true;
+            };
+            let has_arrived = ours
+                .block_id
+                .is_some_and(|id| wanted_id.is_none_or(|wanted| wanted == id));
             if has_arrived || ours.bank_hash.is_some() {
                 repair.in_progress = None;
             } else if now.since(started_at) >= REPAIR_TIMEOUT {
@@ -290,11 +308,15 @@ impl DuplicateRepair {
     }
 
     fn is_repairing_without_id(&self, slot: Slot) -> bool {
-        self.slots.get(&slot).is_some_and(|repair| matches!(repair.in_progress, Some((None, _))))
+        self.slots
+            .get(&slot)
+            .is_some_and(|repair| matches!(repair.in_progress, Some((None, _))))
     }
 
     fn is_unavailable(&self, slot: Slot, block_id: Hash) -> bool {
-        self.slots.get(&slot).is_some_and(|repair| repair.unavailable.contains(&block_id))
+        self.slots
+            .get(&slot)
+            .is_some_and(|repair| repair.unavailable.contains(&block_id))
     }
 
     /// Starts the clock on replacing a block, which must be above the root.
@@ -302,13 +324,19 @@ impl DuplicateRepair {
         if let Some(repair) = self.slots.get_or_insert_with(slot, SlotRepair::default) {
             repair.in_progress = Some((block_id, now));
         }
-        RepairAction::Replace { slot, block_id, is_proven }
+        RepairAction::Replace {
+            slot,
+            block_id,
+            is_proven,
+        }
     }
 }
 
 /// Whether our frozen block is duplicate-confirmed. Votes are signed, so they outweigh whatever peers claim.
 fn is_backed_by_votes(slot: Slot, bank_hash: Hash, chain: &impl SlotStates) -> bool {
-    let has_direct_votes = chain.duplicate_confirmed(slot).is_some_and(|(confirmed, _)| confirmed == bank_hash);
+    let has_direct_votes = chain
+        .duplicate_confirmed(slot)
+        .is_some_and(|(confirmed, _)| confirmed == bank_hash);
     has_direct_votes || (slot > chain.root() && chain.is_duplicate_confirmed(slot, bank_hash))
 }
 
@@ -351,7 +379,12 @@ mod tests {
             for number in 1..=whole {
                 let bank_hash = (number <= executed).then(|| bank(number, 0));
                 let parent = Some((slot(number - 1), id(number - 1, 0)));
-                let block = OurBlock { bank_hash, block_id: Some(id(number, 0)), parent, ..OurBlock::default() };
+                let block = OurBlock {
+                    bank_hash,
+                    block_id: Some(id(number, 0)),
+                    parent,
+                    ..OurBlock::default()
+                };
                 world.blocks.insert(slot(number), block);
             }
             world
@@ -359,7 +392,8 @@ mod tests {
 
         /// The votes choose a version, and name its block id.
         fn choose(&mut self, number: u64, version: u8) {
-            self.chosen.insert(slot(number), (bank(number, version), Some(id(number, version))));
+            self.chosen
+                .insert(slot(number), (bank(number, version), Some(id(number, version))));
         }
     }
 
@@ -374,12 +408,18 @@ mod tests {
 
         fn is_duplicate_confirmed(&self, slot: Slot, hash: Hash) -> bool {
             let is_here = |slot, hash| self.our_block(slot).bank_hash == Some(hash);
-            is_here(slot, hash) && self.chosen.range(slot..).any(|(above, (hash, _))| is_here(*above, *hash))
+            is_here(slot, hash)
+                && self
+                    .chosen
+                    .range(slot..)
+                    .any(|(above, (hash, _))| is_here(*above, *hash))
         }
 
         fn latest_confirmed_descendant(&self, slot: Slot) -> Option<Slot> {
             let mut above = self.chosen.range(slot.next()..);
-            above.rfind(|(above, (hash, _))| self.our_block(**above).bank_hash == Some(*hash)).map(|(above, _)| *above)
+            above
+                .rfind(|(above, (hash, _))| self.our_block(**above).bank_hash == Some(*hash))
+                .map(|(above, _)| *above)
         }
 
         fn our_block(&self, slot: Slot) -> OurBlock {
@@ -388,7 +428,11 @@ mod tests {
     }
 
     fn replace(number: u64, block_id: Option<Hash>, is_proven: bool) -> Option<RepairAction> {
-        Some(RepairAction::Replace { slot: slot(number), block_id, is_proven })
+        Some(RepairAction::Replace {
+            slot: slot(number),
+            block_id,
+            is_proven,
+        })
     }
 
     #[test]
@@ -417,7 +461,11 @@ mod tests {
         world.choose(5, 0);
         world.blocks.get_mut(&slot(5)).expect("whole").is_dead = true;
         let action = repair.on_duplicate_confirmed(START, slot(5), bank(5, 0), &world);
-        assert_eq!(action, Some(RepairAction::Refetch(slot(5))), "its parent is the one that it names");
+        assert_eq!(
+            action,
+            Some(RepairAction::Refetch(slot(5))),
+            "its parent is the one that it names"
+        );
         world.blocks.get_mut(&slot(5)).expect("whole").parent = Some((slot(4), id(4, 1)));
         let action = repair.on_duplicate_confirmed(START, slot(5), bank(5, 0), &world);
         assert_eq!(action, replace(4, Some(id(4, 1)), true));
@@ -426,10 +474,23 @@ mod tests {
     /// A trace from slot 8 has fetched slot 5, which is dead because another version of slot 4 is executed here.
     fn with_a_traced_block_that_is_dead() -> (DuplicateRepair, World) {
         let (mut repair, mut world) = (DuplicateRepair::default(), World::new(4, 8));
-        let fetched = OurBlock { parent: Some((slot(4), id(4, 1))), is_dead: true, ..world.our_block(slot(5)) };
+        let fetched = OurBlock {
+            parent: Some((slot(4), id(4, 1))),
+            is_dead: true,
+            ..world.our_block(slot(5))
+        };
         world.choose(8, 0);
-        world.blocks.insert(slot(5), OurBlock { is_mixed: true, ..OurBlock::default() });
-        assert_eq!(repair.trace_ancestors(START, slot(8), &world), replace(5, Some(id(5, 0)), true));
+        world.blocks.insert(
+            slot(5),
+            OurBlock {
+                is_mixed: true,
+                ..OurBlock::default()
+            },
+        );
+        assert_eq!(
+            repair.trace_ancestors(START, slot(8), &world),
+            replace(5, Some(id(5, 0)), true)
+        );
         world.blocks.insert(slot(5), fetched);
         (repair, world)
     }
@@ -439,7 +500,10 @@ mod tests {
         for (hash, block_id) in [(bank(5, 0), None), (bank(5, 1), Some(id(5, 1)))] {
             let (mut repair, mut world) = with_a_traced_block_that_is_dead();
             world.chosen.insert(slot(5), (hash, block_id));
-            assert_eq!(repair.on_duplicate_confirmed(START, slot(5), hash, &world), replace(4, Some(id(4, 1)), true));
+            assert_eq!(
+                repair.on_duplicate_confirmed(START, slot(5), hash, &world),
+                replace(4, Some(id(4, 1)), true)
+            );
         }
     }
 
@@ -448,7 +512,10 @@ mod tests {
         let (mut repair, mut world) = with_a_traced_block_that_is_dead();
         world.blocks.get_mut(&slot(4)).expect("whole").block_id = Some(id(4, 1));
         world.choose(5, 1);
-        assert_eq!(repair.on_duplicate_confirmed(START, slot(5), bank(5, 1), &world), replace(5, Some(id(5, 1)), true));
+        assert_eq!(
+            repair.on_duplicate_confirmed(START, slot(5), bank(5, 1), &world),
+            replace(5, Some(id(5, 1)), true)
+        );
     }
 
     #[test]
@@ -456,26 +523,55 @@ mod tests {
         let (mut repair, mut world) = (DuplicateRepair::default(), World::new(4, 5));
         world.chosen.insert(slot(5), (bank(5, 0), None));
         world.blocks.get_mut(&slot(5)).expect("whole").is_dead = true;
-        assert_eq!(repair.on_duplicate_confirmed(START, slot(5), bank(5, 0), &world), replace(5, None, true));
+        assert_eq!(
+            repair.on_duplicate_confirmed(START, slot(5), bank(5, 0), &world),
+            replace(5, None, true)
+        );
         assert_eq!(repair.next_ancestor_request(START, []), None);
         assert_eq!(repair.expire_repairs(at(10), &World::new(4, 4)), [slot(5)]);
 
-        assert_eq!(repair.on_duplicate_confirmed(at(11), slot(5), bank(5, 0), &world), replace(5, None, true));
-        assert_eq!([11, 99].map(|seconds| repair.next_ancestor_request(at(seconds), [])), [Some(slot(5)), None]);
+        assert_eq!(
+            repair.on_duplicate_confirmed(at(11), slot(5), bank(5, 0), &world),
+            replace(5, None, true)
+        );
+        assert_eq!(
+            [11, 99].map(|seconds| repair.next_ancestor_request(at(seconds), [])),
+            [Some(slot(5)), None]
+        );
     }
 
     #[test]
     fn a_trace_follows_whole_blocks_to_the_first_that_differs_or_is_mixed_and_never_to_the_root() {
         let (mut repair, mut world) = (DuplicateRepair::default(), World::new(3, 8));
         world.choose(8, 0);
-        assert_eq!(repair.trace_ancestors(START, slot(8), &world), None, "3 is executed as it is named");
+        assert_eq!(
+            repair.trace_ancestors(START, slot(8), &world),
+            None,
+            "3 is executed as it is named"
+        );
         let mut mixed = world.clone();
-        mixed.blocks.insert(slot(6), OurBlock { is_mixed: true, ..OurBlock::default() });
-        assert_eq!(repair.trace_ancestors(START, slot(8), &mixed), replace(6, Some(id(6, 0)), true));
+        mixed.blocks.insert(
+            slot(6),
+            OurBlock {
+                is_mixed: true,
+                ..OurBlock::default()
+            },
+        );
+        assert_eq!(
+            repair.trace_ancestors(START, slot(8), &mixed),
+            replace(6, Some(id(6, 0)), true)
+        );
         mixed.blocks.insert(slot(6), OurBlock::default());
         let mut repair = DuplicateRepair::default();
-        assert_eq!(repair.trace_ancestors(START, slot(8), &mixed), None, "it is still to come");
-        assert_eq!(repair.on_duplicate_confirmed(START, slot(6), bank(6, 0), &mixed), replace(6, None, true));
+        assert_eq!(
+            repair.trace_ancestors(START, slot(8), &mixed),
+            None,
+            "it is still to come"
+        );
+        assert_eq!(
+            repair.on_duplicate_confirmed(START, slot(6), bank(6, 0), &mixed),
+            replace(6, None, true)
+        );
         assert_eq!(
             repair.trace_ancestors(START, slot(8), &mixed),
             replace(6, Some(id(6, 0)), true),
@@ -483,7 +579,10 @@ mod tests {
         );
         assert_eq!(repair.trace_ancestors(START, slot(8), &mixed), None, "it is fetched");
         world.blocks.get_mut(&slot(3)).expect("whole").block_id = Some(id(3, 1));
-        assert_eq!(repair.trace_ancestors(START, slot(8), &world), replace(3, Some(id(3, 0)), true));
+        assert_eq!(
+            repair.trace_ancestors(START, slot(8), &world),
+            replace(3, Some(id(3, 0)), true)
+        );
         let mut rooted = World::new(0, 8);
         rooted.choose(8, 0);
         rooted.blocks.get_mut(&slot(2)).expect("whole").block_id = Some(id(2, 1));
@@ -496,11 +595,21 @@ mod tests {
         let (mut repair, mut world) = (DuplicateRepair::default(), World::new(4, 6));
         let own = world.clone();
         world.choose(4, 1);
-        assert_eq!(repair.on_duplicate_confirmed(START, slot(4), bank(4, 1), &world), replace(4, Some(id(4, 1)), true));
-        let rival = OurBlock { bank_hash: Some(bank(4, 1)), block_id: Some(id(4, 1)), ..own.our_block(slot(4)) };
+        assert_eq!(
+            repair.on_duplicate_confirmed(START, slot(4), bank(4, 1), &world),
+            replace(4, Some(id(4, 1)), true)
+        );
+        let rival = OurBlock {
+            bank_hash: Some(bank(4, 1)),
+            block_id: Some(id(4, 1)),
+            ..own.our_block(slot(4))
+        };
         world.blocks.insert(slot(4), rival);
         world.choose(6, 0);
-        assert_eq!(repair.trace_ancestors(START, slot(6), &world), replace(4, Some(id(4, 0)), true));
+        assert_eq!(
+            repair.trace_ancestors(START, slot(6), &world),
+            replace(4, Some(id(4, 0)), true)
+        );
         world.blocks = own.blocks;
         assert_eq!(repair.on_duplicate_confirmed(START, slot(4), bank(4, 1), &world), None);
     }
@@ -509,9 +618,15 @@ mod tests {
     fn with_a_chosen_block_on_a_rival() -> World {
         let mut world = World::new(9, 9);
         let parent = Some((slot(4), id(4, 1)));
-        world
-            .blocks
-            .insert(slot(6), OurBlock { block_id: Some(id(6, 0)), parent, is_dead: true, ..OurBlock::default() });
+        world.blocks.insert(
+            slot(6),
+            OurBlock {
+                block_id: Some(id(6, 0)),
+                parent,
+                is_dead: true,
+                ..OurBlock::default()
+            },
+        );
         world.choose(6, 0);
         world
     }
@@ -521,7 +636,11 @@ mod tests {
         for (own, action) in [(5, replace(4, Some(id(4, 1)), true)), (7, None)] {
             let mut world = with_a_chosen_block_on_a_rival();
             world.choose(own, 0);
-            assert_eq!(DuplicateRepair::default().trace_ancestors(START, slot(6), &world), action, "{own}");
+            assert_eq!(
+                DuplicateRepair::default().trace_ancestors(START, slot(6), &world),
+                action,
+                "{own}"
+            );
             assert_eq!(
                 DuplicateRepair::default().on_duplicate_confirmed(START, slot(6), bank(6, 0), &world),
                 action,
@@ -543,13 +662,27 @@ mod tests {
     fn an_older_trace_does_not_undo_a_newer_one() {
         let (mut repair, mut world) = (DuplicateRepair::default(), with_a_chosen_block_on_a_rival());
         let own = world.our_block(slot(4));
-        world.blocks.insert(slot(4), OurBlock { bank_hash: Some(bank(4, 1)), block_id: Some(id(4, 1)), ..own });
+        world.blocks.insert(
+            slot(4),
+            OurBlock {
+                bank_hash: Some(bank(4, 1)),
+                block_id: Some(id(4, 1)),
+                ..own
+            },
+        );
         world.blocks.insert(
             slot(8),
-            OurBlock { block_id: Some(id(8, 0)), parent: Some((slot(4), id(4, 0))), ..OurBlock::default() },
+            OurBlock {
+                block_id: Some(id(8, 0)),
+                parent: Some((slot(4), id(4, 0))),
+                ..OurBlock::default()
+            },
         );
         world.choose(8, 0);
-        assert_eq!(repair.trace_ancestors(START, slot(8), &world), replace(4, Some(id(4, 0)), true));
+        assert_eq!(
+            repair.trace_ancestors(START, slot(8), &world),
+            replace(4, Some(id(4, 0)), true)
+        );
         world.blocks.insert(slot(4), own);
         assert_eq!(repair.trace_ancestors(START, slot(6), &world), None);
     }
@@ -560,8 +693,14 @@ mod tests {
         world.choose(4, 0);
         let mut synced = |number: u64| repair.on_synced_block(START, slot(number), Some(id(number, 1)), &world);
         assert_eq!(synced(2), SyncVerdict::AlreadyRooted);
-        assert_eq!((synced(3), synced(4)), (SyncVerdict::PeerIsWrong, SyncVerdict::PeerIsWrong));
-        assert_eq!(Some(synced(5)), replace(5, Some(id(5, 1)), false).map(SyncVerdict::Replace));
+        assert_eq!(
+            (synced(3), synced(4)),
+            (SyncVerdict::PeerIsWrong, SyncVerdict::PeerIsWrong)
+        );
+        assert_eq!(
+            Some(synced(5)),
+            replace(5, Some(id(5, 1)), false).map(SyncVerdict::Replace)
+        );
         assert_eq!((synced(6), synced(7)), (SyncVerdict::Accept, SyncVerdict::Accept));
     }
 
@@ -570,8 +709,10 @@ mod tests {
         let (mut repair, mut world) = (DuplicateRepair::default(), World::new(6, 7));
         world.choose(4, 0);
         let mut agreed = |hashes: &[(u64, u8)], world: &World| {
-            let hashes: Vec<_> =
-                hashes.iter().map(|(number, version)| (slot(*number), bank(*number, *version))).collect();
+            let hashes: Vec<_> = hashes
+                .iter()
+                .map(|(number, version)| (slot(*number), bank(*number, *version)))
+                .collect();
             repair.on_ancestor_hashes(START, &hashes, world)
         };
         assert_eq!(agreed(&[(6, 0), (5, 0), (4, 0)], &world), None, "all is as it is here");
@@ -588,27 +729,48 @@ mod tests {
     fn stuck_slots_are_asked_about_from_the_lowest_on_and_ever_more_seldom() {
         let mut repair = DuplicateRepair::default();
         let mut ask = |seconds| {
-            std::iter::from_fn(|| repair.next_ancestor_request(at(seconds), [7, 8, 9].map(Slot::new)).map(Slot::get))
-                .collect::<Vec<_>>()
+            std::iter::from_fn(|| {
+                repair
+                    .next_ancestor_request(at(seconds), [7, 8, 9].map(Slot::new))
+                    .map(Slot::get)
+            })
+            .collect::<Vec<_>>()
         };
-        assert_eq!([0, 4, 5, 10, 15].map(&mut ask), [vec![7, 8, 9], vec![], vec![7, 8, 9], vec![], vec![7, 8, 9]]);
+        assert_eq!(
+            [0, 4, 5, 10, 15].map(&mut ask),
+            [vec![7, 8, 9], vec![], vec![7, 8, 9], vec![], vec![7, 8, 9]]
+        );
     }
 
     #[test]
     fn a_version_that_nobody_brings_is_given_up_and_not_fetched_or_traced_by_its_id_again() {
         let (mut repair, mut world) = (DuplicateRepair::default(), World::new(5, 5));
         world.choose(4, 1);
-        assert!(repair.on_duplicate_confirmed(START, slot(4), bank(4, 1), &world).is_some());
+        assert!(
+            repair
+                .on_duplicate_confirmed(START, slot(4), bank(4, 1), &world)
+                .is_some()
+        );
         world.blocks.clear();
         assert_eq!(repair.expire_repairs(at(9), &world), []);
         let mut came = repair.clone();
-        assert_eq!(came.expire_repairs(at(10), &World::new(3, 4)), [slot(4)], "another version does not count");
+        assert_eq!(
+            came.expire_repairs(at(10), &World::new(3, 4)),
+            [slot(4)],
+            "another version does not count"
+        );
         assert_eq!(repair.expire_repairs(at(10), &world), [slot(4)]);
         assert_eq!(repair.expire_repairs(at(99), &world), [], "once");
         assert_eq!(repair.trace_ancestors(at(99), slot(4), &world), None);
-        assert_eq!(repair.on_duplicate_confirmed(at(99), slot(4), bank(4, 1), &world), replace(4, None, true));
         assert_eq!(
-            (repair.expire_repairs(at(108), &world), repair.expire_repairs(at(109), &world)),
+            repair.on_duplicate_confirmed(at(99), slot(4), bank(4, 1), &world),
+            replace(4, None, true)
+        );
+        assert_eq!(
+            (
+                repair.expire_repairs(at(108), &world),
+                repair.expire_repairs(at(109), &world)
+            ),
             (vec![], vec![slot(4)])
         );
         repair.set_root(slot(4));
@@ -637,7 +799,10 @@ mod tests {
         let stuck = || (3..3 + 2 * SLOTS_MAX as u64).map(Slot::new);
         while repair.next_ancestor_request(START, stuck()).is_some() {}
         assert_eq!(
-            (repair.slots.len(), repair.slots.first_key_value().map(|(slot, _)| slot.get())),
+            (
+                repair.slots.len(),
+                repair.slots.first_key_value().map(|(slot, _)| slot.get())
+            ),
             (SLOTS_MAX, Some(3))
         );
         let mut world = World::default();
@@ -657,14 +822,24 @@ mod tests {
         world.blocks.get_mut(&slot(5)).expect("it is whole").parent = Some((slot(4), id(4, 1)));
         world.choose(4, 0);
         world.choose(5, 0);
-        assert_eq!(repair.trace_ancestors(START, slot(5), &world), replace(4, Some(id(4, 1)), true));
+        assert_eq!(
+            repair.trace_ancestors(START, slot(5), &world),
+            replace(4, Some(id(4, 1)), true)
+        );
         world.blocks.remove(&slot(4));
         assert_eq!(repair.expire_repairs(at(10), &world), [slot(4)]);
         world.blocks.insert(slot(4), loser);
         world.choose(6, 0);
         assert_eq!(repair.trace_ancestors(at(39), slot(6), &world), None, "it is too early");
         repair.expire_repairs(at(40), &world);
-        assert_eq!(repair.trace_ancestors(at(40), slot(5), &world), None, "these votes were already followed");
-        assert_eq!(repair.trace_ancestors(at(40), slot(6), &world), replace(4, Some(id(4, 1)), true));
+        assert_eq!(
+            repair.trace_ancestors(at(40), slot(5), &world),
+            None,
+            "these votes were already followed"
+        );
+        assert_eq!(
+            repair.trace_ancestors(at(40), slot(6), &world),
+            replace(4, Some(id(4, 1)), true)
+        );
     }
 }

@@ -48,7 +48,13 @@ pub(crate) type Counts = BTreeMap<Kind, u64>;
 /// Replays a history and adds it to the counts. Returns the first difference that is not documented.
 pub(crate) fn compare(history: &History, counts: &mut Counts) -> Result<(), String> {
     let node = Node::new(history);
-    let mut comparison = Comparison { node, agave: None, agave_root: Slot::ZERO, behind_since: None, counts };
+    let mut comparison = Comparison {
+        node,
+        agave: None,
+        agave_root: Slot::ZERO,
+        behind_since: None,
+        counts,
+    };
     for (number, step) in history.steps.iter().enumerate() {
         let result = match step {
             Step::Start { root, saved_vote } => {
@@ -113,7 +119,9 @@ impl Comparison<'_> {
         let agave = self.agave.expect("Agave decides after every input");
         let (expected, differences) = self.apply_differences(ours, agave, has_voted);
         if new.is_some() {
-            differences.into_iter().for_each(|difference| self.count(Kind::Excused(difference)));
+            differences
+                .into_iter()
+                .for_each(|difference| self.count(Kind::Excused(difference)));
         }
 
         if ours == expected {
@@ -124,7 +132,9 @@ impl Comparison<'_> {
 
         // Later blocks hold the recorded votes, so the rest of the history would mean nothing.
         if has_voted != is_vote_next {
-            return Err(format!("Agave decided {agave:?}, but we no longer vote after the same input"));
+            return Err(format!(
+                "Agave decided {agave:?}, but we no longer vote after the same input"
+            ));
         }
         Ok(())
     }
@@ -178,7 +188,9 @@ impl Comparison<'_> {
 
     /// Whether the forks that only our higher root has pruned hold the stake that our switch check lacks.
     fn lacks_pruned_lockouts(&self, ours: Switch, agave: Switch) -> bool {
-        let Switch::Failed { stake, total } = ours else { return false };
+        let Switch::Failed { stake, total } = ours else {
+            return false;
+        };
         let at_most = || stake + self.node.stake_locked_on_pruned_forks(self.agave_root);
         match agave {
             Switch::Failed { stake: more, .. } => stake < more && more <= at_most(),
@@ -192,7 +204,11 @@ impl Comparison<'_> {
         let is_behind = match (ours.switch, agave.switch) {
             (Switch::Failed { .. }, Switch::Proven) => ours.heaviest == agave.heaviest,
             (Switch::Failed { stake, .. }, Switch::Failed { stake: more, .. }) => {
-                stake < more && Outcome { switch: agave.switch, ..ours } == agave
+                stake < more
+                    && Outcome {
+                        switch: agave.switch,
+                        ..ours
+                    } == agave
             }
             _ => false,
         };
@@ -223,7 +239,11 @@ impl Comparison<'_> {
         }
 
         let ours = self.node.machine.tower().lockouts();
-        if *ours == expected { Ok(()) } else { Err(format!("Agave's tower is {agave:?}, and ours is {ours:?}")) }
+        if *ours == expected {
+            Ok(())
+        } else {
+            Err(format!("Agave's tower is {agave:?}, and ours is {ours:?}"))
+        }
     }
 
     fn count_decision(&mut self, agave: Outcome) {

@@ -8,7 +8,10 @@ mod recording;
 use comparison::{Counts, Difference, Kind, compare};
 use std::{fs::File, io::Write as _, path::PathBuf};
 
-const SAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/fixtures/vectors/tower_histories.zst");
+const SAMPLE: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../tests/fixtures/vectors/tower_histories.zst"
+);
 
 /// What the sample must cover. A difference that no longer occurs must leave the comparison and the docs.
 const COVERED: [Kind; 14] = [
@@ -45,8 +48,16 @@ fn we_vote_and_reset_like_agave() {
         }
     }
 
-    assert!(failures.is_empty(), "{} histories differ from Agave:\n{}", failures.len(), failures.join("\n"));
+    assert!(
+        failures.is_empty(),
+        "{} histories differ from Agave:\n{}",
+        failures.len(),
+        failures.join("\n")
+    );
     for kind in COVERED {
-        assert!(requested.is_some() || counts.contains_key(&kind), "the sample has no {kind:?}");
+        assert!(
+            requested.is_some() || counts.contains_key(&kind),
+            "the sample has no {kind:?}"
+        );
     }
 }

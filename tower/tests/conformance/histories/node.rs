@@ -35,12 +35,28 @@ impl Node {
         let (mut stakes, mut genesis) = (EpochStakes::default(), Vec::new());
         for (validator, &stake) in history.stakes.iter().enumerate() {
             let key = account(validator);
-            stakes.by_vote_account.insert(key, VoteStake { node: key, authorized_voter: key, stake });
-            genesis.push(VoterState { vote_account: key, stake, lockouts: Vec::new(), root: None, last_timestamp: 0 });
+            stakes.by_vote_account.insert(
+                key,
+                VoteStake {
+                    node: key,
+                    authorized_voter: key,
+                    stake,
+                },
+            );
+            genesis.push(VoterState {
+                vote_account: key,
+                stake,
+                lockouts: Vec::new(),
+                root: None,
+                last_timestamp: 0,
+            });
         }
 
         // Agave makes the validator with the most stake the leader of slot 0.
-        let has_most_stake = history.stakes.iter().all(|stake| *stake <= history.stakes[history.node]);
+        let has_most_stake = history
+            .stakes
+            .iter()
+            .all(|stake| *stake <= history.stakes[history.node]);
         Self {
             machine: machine(history.node, (Slot::ZERO, hash_of(0)).into(), None),
             now: Now::default(),
@@ -65,15 +81,28 @@ impl Node {
     /// Delivers an input, and returns whether the machine cast a vote.
     pub(crate) fn deliver(&mut self, after: Duration, event: &Event) -> bool {
         let input = match *event {
-            Event::Block { slot, parent, leader, ref landed } => {
-                Input::Frozen(self.block(slot, parent, leader, landed))
-            }
+            Event::Block {
+                slot,
+                parent,
+                leader,
+                ref landed,
+            } => Input::Frozen(self.block(slot, parent, leader, landed)),
             Event::Gossip { voter, slot } => {
                 let hash = hash_of(slot.get());
-                Input::VoteSeen { vote_account: account(voter), slot, hash, block_id: hash }
+                Input::VoteSeen {
+                    vote_account: account(voter),
+                    slot,
+                    hash,
+                    block_id: hash,
+                }
             }
-            Event::Has { voter, slot } => Input::Announced { node: account(voter), slot },
-            Event::Saved => Input::Saved { id: self.saving.take().unwrap_or_default() },
+            Event::Has { voter, slot } => Input::Announced {
+                node: account(voter),
+                slot,
+            },
+            Event::Saved => Input::Saved {
+                id: self.saving.take().unwrap_or_default(),
+            },
         };
 
         let mut effects = Vec::new();
@@ -87,7 +116,10 @@ impl Node {
             match effect {
                 Effect::Save { id, .. } => {
                     let tower = self.machine.tower();
-                    self.towers.insert(tower.lockouts().last_voted().expect("it has voted"), SavedTower::of(tower));
+                    self.towers.insert(
+                        tower.lockouts().last_voted().expect("it has voted"),
+                        SavedTower::of(tower),
+                    );
                     self.saving = Some(id);
                     has_voted = true;
                 }
@@ -124,7 +156,11 @@ impl Node {
         for (_, states) in self.vote_accounts.iter().filter(|(slot, _)| is_pruned(**slot)) {
             for state in states {
                 let tower = Lockouts::from_parts(&state.lockouts, state.root);
-                if tower.votes().iter().any(|vote| vote.binds_at(self.previous_vote) && is_pruned(vote.slot)) {
+                if tower
+                    .votes()
+                    .iter()
+                    .any(|vote| vote.binds_at(self.previous_vote) && is_pruned(vote.slot))
+                {
                     locked_out.insert(state.vote_account, state.stake);
                 }
             }
@@ -149,7 +185,12 @@ impl Node {
             Verdict::Abstain(why) => panic!("Agave has no such reason: {why:?}"),
         };
         let (reset, _) = self.machine.reset_block();
-        Some(Outcome { heaviest: decision.best.0, reset: Some(reset), switch: decision.switch, vote })
+        Some(Outcome {
+            heaviest: decision.best.0,
+            reset: Some(reset),
+            switch: decision.switch,
+            vote,
+        })
     }
 
     fn fork(&self, tip: Slot) -> impl Iterator<Item = Slot> {
@@ -186,7 +227,13 @@ impl Node {
 
 /// The default settings are the ones that should match Agave: every check is on, and lockouts are not kept short.
 fn machine(validator: usize, root_fork: RootFork, saved: Option<SavedTower>) -> Consensus {
-    Consensus::new(ConsensusConfig::default(), Some(account(validator)), root_fork, saved, Arc::new(Unsigned))
+    Consensus::new(
+        ConsensusConfig::default(),
+        Some(account(validator)),
+        root_fork,
+        saved,
+        Arc::new(Unsigned),
+    )
 }
 
 /// No tower file is read back, so signing them would only cost time.

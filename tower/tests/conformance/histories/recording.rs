@@ -20,16 +20,31 @@ pub(crate) enum Step {
     /// The node starts from a root, with the tower that it saved for a vote.
     Start { root: Slot, saved_vote: Slot },
     /// An input arrives some time after the one before. `agave` is `None` if Agave's decision stays the same.
-    Input { after: Duration, event: Event, agave: Option<Outcome> },
+    Input {
+        after: Duration,
+        event: Event,
+        agave: Option<Outcome>,
+    },
     /// The node has voted, and Agave's tower is this after the same vote.
     Vote(Lockouts),
 }
 
 /// An input. Validators are known by their index.
 pub(crate) enum Event {
-    Block { slot: Slot, parent: Slot, leader: usize, landed: Vec<(usize, Lockouts)> },
-    Gossip { voter: usize, slot: Slot },
-    Has { voter: usize, slot: Slot },
+    Block {
+        slot: Slot,
+        parent: Slot,
+        leader: usize,
+        landed: Vec<(usize, Lockouts)>,
+    },
+    Gossip {
+        voter: usize,
+        slot: Slot,
+    },
+    Has {
+        voter: usize,
+        slot: Slot,
+    },
     Saved,
 }
 
@@ -60,21 +75,36 @@ pub(crate) fn parse(text: &str) -> Vec<History> {
         if let ["history", seed, node, ending, stakes @ ..] = &words[..] {
             let stakes = stakes.iter().map(|stake| number(stake)).collect();
             let is_divided = *ending == "divided";
-            histories.push(History { seed: number(seed), node: index(node), is_divided, stakes, steps: Vec::new() });
+            histories.push(History {
+                seed: number(seed),
+                node: index(node),
+                is_divided,
+                stakes,
+                steps: Vec::new(),
+            });
             continue;
         }
 
         let History { stakes, steps, .. } = histories.last_mut().expect("a header comes first");
         match &words[..] {
-            ["start", root, saved_vote] => steps.push(Step::Start { root: slot(root), saved_vote: slot(saved_vote) }),
+            ["start", root, saved_vote] => steps.push(Step::Start {
+                root: slot(root),
+                saved_vote: slot(saved_vote),
+            }),
             ["vote", tower] => steps.push(Step::Vote(lockouts(tower))),
             ["agave", decision @ ..] => {
-                let Some(Step::Input { agave, .. }) = steps.last_mut() else { panic!("no input before `{line}`") };
+                let Some(Step::Input { agave, .. }) = steps.last_mut() else {
+                    panic!("no input before `{line}`")
+                };
                 *agave = Some(outcome(decision, stakes.iter().sum()));
             }
             [kind, after_ms, details @ ..] => {
                 let after = Duration::from_millis(number(after_ms));
-                steps.push(Step::Input { after, event: event(kind, details), agave: None });
+                steps.push(Step::Input {
+                    after,
+                    event: event(kind, details),
+                    agave: None,
+                });
             }
             _ => panic!("unknown line `{line}`"),
         }
@@ -90,27 +120,48 @@ fn event(kind: &str, details: &[&str]) -> Event {
                 let (voter, tower) = tower.split_once('=').expect("VOTER=TOWER");
                 landed.push((index(voter), lockouts(tower)));
             }
-            Event::Block { slot: slot(block), parent: slot(parent), leader: index(leader), landed }
+            Event::Block {
+                slot: slot(block),
+                parent: slot(parent),
+                leader: index(leader),
+                landed,
+            }
         }
-        ("gossip", [voter, voted]) => Event::Gossip { voter: index(voter), slot: slot(voted) },
-        ("has", [voter, block]) => Event::Has { voter: index(voter), slot: slot(block) },
+        ("gossip", [voter, voted]) => Event::Gossip {
+            voter: index(voter),
+            slot: slot(voted),
+        },
+        ("has", [voter, block]) => Event::Has {
+            voter: index(voter),
+            slot: slot(block),
+        },
         ("saved", []) => Event::Saved,
         _ => panic!("unknown input `{kind}`"),
     }
 }
 
 fn outcome(words: &[&str], total: u64) -> Outcome {
-    let [heaviest, reset, switch, verdict @ ..] = words else { panic!("a short decision: {words:?}") };
+    let [heaviest, reset, switch, verdict @ ..] = words else {
+        panic!("a short decision: {words:?}")
+    };
     let switch = match *switch {
         "same" => Switch::SameFork,
         "proof" => Switch::Proven,
-        failed => Switch::Failed { stake: number(failed.strip_prefix("failed=").expect("a switch")), total },
+        failed => Switch::Failed {
+            stake: number(failed.strip_prefix("failed=").expect("a switch")),
+            total,
+        },
     };
     let vote = match verdict[0].strip_prefix("vote=") {
         Some(voted) => Ok(slot(voted)),
         None => Err(verdict.iter().map(|word| refusal(word)).min().expect("a reason")),
     };
-    Outcome { heaviest: slot(heaviest), reset: (*reset != "-").then(|| slot(reset)), switch, vote }
+    Outcome {
+        heaviest: slot(heaviest),
+        reset: (*reset != "-").then(|| slot(reset)),
+        switch,
+        vote,
+    }
 }
 
 fn refusal(word: &str) -> Refusal {
@@ -119,13 +170,17 @@ fn refusal(word: &str) -> Refusal {
         "locked_out" => Refusal::LockedOut,
         "switch" => Refusal::Switch,
         "propagation" => Refusal::Propagation,
-        _ => Refusal::Threshold { stake: number(word.strip_prefix("threshold=").expect("a reason")) },
+        _ => Refusal::Threshold {
+            stake: number(word.strip_prefix("threshold=").expect("a reason")),
+        },
     }
 }
 
 /// Reads a tower whose votes are each written relative to the one above.
 fn lockouts(text: &str) -> Lockouts {
-    let (votes, root_gap) = text.split_once('/').map_or((text, None), |(votes, gap)| (votes, Some(number(gap))));
+    let (votes, root_gap) = text
+        .split_once('/')
+        .map_or((text, None), |(votes, gap)| (votes, Some(number(gap))));
     let mut votes = votes.split(',');
     let (mut slot, mut confirmations) = (number(votes.next().expect("a vote")), 1);
 

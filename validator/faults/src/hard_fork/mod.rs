@@ -45,7 +45,10 @@ pub struct StoppedNode {
 impl StoppedNode {
     fn block(&self, slot: u64) -> Option<Block> {
         let is_here = self.root == Some(slot) || self.parents.contains_key(&slot);
-        is_here.then(|| Block { slot, id: self.ids.get(&slot).copied() })
+        is_here.then(|| Block {
+            slot,
+            id: self.ids.get(&slot).copied(),
+        })
     }
 
     fn holds(&self, block: Block) -> bool {
@@ -97,7 +100,10 @@ impl HardFork {
             None => confirmed.last().copied().unwrap_or(cluster.root),
         };
         let (slot, holders) = (block.slot, cluster.holders(block));
-        let kept = holders.iter().flat_map(|holder| nodes[*holder].fork(slot)).collect_set();
+        let kept = holders
+            .iter()
+            .flat_map(|holder| nodes[*holder].fork(slot))
+            .collect_set();
         let mut lost = BTreeMap::new();
         for block in confirmed.difference(&kept) {
             lost.insert(block.slot, cluster.holders(*block).first().copied());
@@ -107,17 +113,27 @@ impl HardFork {
         }
         if !holders.iter().any(|holder| nodes[*holder].was_running) {
             let slot = cluster.number(slot);
-            refuse!("no running node has the block of slot {slot}; first {}", start_command(&holders[..1]));
+            refuse!(
+                "no running node has the block of slot {slot}; first {}",
+                start_command(&holders[..1])
+            );
         }
         let awaited = cluster.awaited(&holders);
-        Ok(Self { slot, holders, lost, awaited })
+        Ok(Self {
+            slot,
+            holders,
+            lost,
+            awaited,
+        })
     }
 }
 
 /// Tells the user to start these nodes.
 #[must_use]
 pub fn start_command(nodes: &[usize]) -> String {
-    let steps = nodes.iter().map(|node| format!("node-{node} with `sundog localnet restart {node}`"));
+    let steps = nodes
+        .iter()
+        .map(|node| format!("node-{node} with `sundog localnet restart {node}`"));
     format!("start {}", Vec::from_iter(steps).join(" and "))
 }
 
@@ -159,7 +175,9 @@ impl<'a> Cluster<'a> {
         by_root.compact_sort_by_key(|node| node.root);
         // Later entries win, so the newest ledger decides.
         let stakes = by_root.iter().flat_map(|node| &node.stakes).collect_map();
-        let stakes = (0..nodes.len()).map(|node| stakes.get(&node).map_or(0, |stake| **stake)).collect();
+        let stakes = (0..nodes.len())
+            .map(|node| stakes.get(&node).map_or(0, |stake| **stake))
+            .collect();
         let mut blocks = BTreeSet::new();
         for node in nodes.iter().filter(|node| node.holds(root)) {
             let mut descendants = [root.slot].into_iter().collect_set();
@@ -170,7 +188,14 @@ impl<'a> Cluster<'a> {
                 }
             }
         }
-        Ok(Self { nodes, consensus, numbering, stakes, root, blocks })
+        Ok(Self {
+            nodes,
+            consensus,
+            numbering,
+            stakes,
+            root,
+            blocks,
+        })
     }
 
     fn number(&self, slot: u64) -> RpcSlot {
@@ -186,7 +211,9 @@ impl<'a> Cluster<'a> {
     }
 
     fn holders(&self, block: Block) -> Vec<usize> {
-        (0..self.nodes.len()).filter(|node| self.nodes[*node].holds(block)).collect()
+        (0..self.nodes.len())
+            .filter(|node| self.nodes[*node].holds(block))
+            .collect()
     }
 
     /// Whether these nodes have enough stake to confirm a block.
@@ -203,7 +230,9 @@ impl<'a> Cluster<'a> {
     /// The fork that ends at a slot, as a node saw it. A killed node may have voted for a block that it never wrote, so
     /// the other ledgers fill in.
     fn fork(&self, node: &StoppedNode, slot: u64) -> Option<BTreeSet<Block>> {
-        let ledger = std::iter::once(node).chain(self.nodes).find(|ledger| ledger.block(slot).is_some())?;
+        let ledger = std::iter::once(node)
+            .chain(self.nodes)
+            .find(|ledger| ledger.block(slot).is_some())?;
         Some(ledger.fork(slot).collect_set())
     }
 
@@ -211,8 +240,17 @@ impl<'a> Cluster<'a> {
     /// confirmed. If its votes are lost, any block that it could have voted for.
     fn supported(&self, node: &StoppedNode) -> BTreeSet<Block> {
         match &node.votes {
-            Some(votes) => votes.iter().rev().find_map(|slot| self.fork(node, *slot)).unwrap_or_default(),
-            None => self.blocks.iter().copied().filter(|block| node.root.is_none() || node.holds(*block)).collect_set(),
+            Some(votes) => votes
+                .iter()
+                .rev()
+                .find_map(|slot| self.fork(node, *slot))
+                .unwrap_or_default(),
+            None => self
+                .blocks
+                .iter()
+                .copied()
+                .filter(|block| node.root.is_none() || node.holds(*block))
+                .collect_set(),
         }
     }
 
@@ -228,7 +266,9 @@ impl<'a> Cluster<'a> {
         // A stale tower file, or stake that has moved since the root, can hide a confirmation that a node saw.
         for node in self.nodes {
             let Some(slot) = node.confirmed else { continue };
-            let fork = self.fork(node, slot).unwrap_or_else(|| [Block { slot, id: None }].into());
+            let fork = self
+                .fork(node, slot)
+                .unwrap_or_else(|| [Block { slot, id: None }].into());
             confirmed.extend(fork.into_iter().filter(|block| block.slot > self.root.slot));
         }
         confirmed
@@ -250,10 +290,18 @@ impl<'a> Cluster<'a> {
         } else {
             "too little stake has a block there".to_owned()
         };
-        let slots =
-            Vec::from_iter(possible.iter().take(NAMED_MAX).map(|block| self.number(block.slot).to_string())).join(", ");
+        let slots = Vec::from_iter(
+            possible
+                .iter()
+                .take(NAMED_MAX)
+                .map(|block| self.number(block.slot).to_string()),
+        )
+        .join(", ");
         if slots.is_empty() {
-            refuse!("the nodes cannot roll back to slot {slot}, because {why}; {}", self.catch_up(self.root));
+            refuse!(
+                "the nodes cannot roll back to slot {slot}, because {why}; {}",
+                self.catch_up(self.root)
+            );
         }
         refuse!("the nodes cannot roll back to slot {slot}, because {why}; the latest possible slots are {slots}")
     }
@@ -262,7 +310,11 @@ impl<'a> Cluster<'a> {
     fn check_default(&self, block: Block, lost: Option<&u64>) -> Result<(), Refusal> {
         let slot = self.number(block.slot);
         if !self.can_restart_at(block) {
-            let otherwise = if block == self.root { "" } else { ", or pass an earlier slot to roll it back" };
+            let otherwise = if block == self.root {
+                ""
+            } else {
+                ", or pass an earlier slot to roll it back"
+            };
             refuse!(
                 "slot {slot} may have been confirmed, but too little stake has its block; {}{otherwise}",
                 self.catch_up(block)
@@ -297,7 +349,9 @@ impl<'a> Cluster<'a> {
     fn awaited(&self, holders: &[usize]) -> Vec<usize> {
         let mut stopped: Vec<usize> = self.stopped().collect();
         stopped.compact_sort_by_key(|node| (!holders.contains(node), std::cmp::Reverse(self.stakes[*node])));
-        let mut online: Vec<usize> = (0..self.nodes.len()).filter(|node| self.nodes[*node].was_running).collect();
+        let mut online: Vec<usize> = (0..self.nodes.len())
+            .filter(|node| self.nodes[*node].was_running)
+            .collect();
         let mut awaited = Vec::new();
         for node in stopped {
             let percent = self.stake(online.iter().copied()) * 100 / self.total_stake();

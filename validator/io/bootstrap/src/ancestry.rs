@@ -18,7 +18,9 @@ pub(super) fn verify(
 ) -> Result<(), AncestryError> {
     let ask = |peer: &SocketAddr| {
         let client = Client::with_timeout(&format!("http://{peer}"), PAGE_TIMEOUT);
-        verify_ancestry(anchors, offer.block(), &mut |after, last| roots::headers(&client, after, last))
+        verify_ancestry(anchors, offer.block(), &mut |after, last| {
+            roots::headers(&client, after, last)
+        })
     };
     let mut others = peers[first + 1..].iter().chain(&peers[..first]);
     match ask(&peers[first]) {

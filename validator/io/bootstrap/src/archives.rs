@@ -35,7 +35,11 @@ impl ArchiveName {
             _ => return None,
         };
         hash.parse::<Hash>().ok()?;
-        Some(Self { slot: slot.parse().ok()?, base, is_zstd: format == FORMATS[0] })
+        Some(Self {
+            slot: slot.parse().ok()?,
+            base,
+            is_zstd: format == FORMATS[0],
+        })
     }
 }
 
@@ -58,22 +62,38 @@ impl Snapshot {
     /// Looks in the places where Agave does: each of these directories, and its `remote` subdirectory.
     pub(super) fn find(directories: &[PathBuf]) -> Result<Option<Self>, FetchError> {
         let mut archives = Vec::new();
-        for directory in directories.iter().flat_map(|directory| [directory.clone(), directory.join(DOWNLOADS)]) {
-            let unreadable = || format!("cannot look for snapshots in {}; check its permissions", directory.display());
+        for directory in directories
+            .iter()
+            .flat_map(|directory| [directory.clone(), directory.join(DOWNLOADS)])
+        {
+            let unreadable = || {
+                format!(
+                    "cannot look for snapshots in {}; check its permissions",
+                    directory.display()
+                )
+            };
             archives.extend(archives_in(&directory).with_context(unreadable)?);
         }
 
         let newest_on = |base: Option<u64>| {
             let candidates = archives.iter().filter(|archive| archive.name.base == base);
-            candidates.max_by_key(|archive| (archive.name.slot, archive.name.is_zstd)).cloned()
+            candidates
+                .max_by_key(|archive| (archive.name.slot, archive.name.is_zstd))
+                .cloned()
         };
         let Some(full) = newest_on(None) else {
             // An incremental archive is useless alone, but it shows that the operator expects an existing chain.
             return Ok(archives.pop().map(|newest| Self { newest, base: None }));
         };
         Ok(Some(match newest_on(Some(full.name.slot)) {
-            Some(incremental) => Self { newest: incremental, base: Some(full) },
-            None => Self { newest: full, base: None },
+            Some(incremental) => Self {
+                newest: incremental,
+                base: Some(full),
+            },
+            None => Self {
+                newest: full,
+                base: None,
+            },
         }))
     }
 
@@ -88,7 +108,10 @@ impl Snapshot {
     /// Makes a ledger whose root is this snapshot. The archives stay where they are.
     pub(super) fn make_ledger(&self, ledger: &Path, genesis: &GenesisConfig) -> Result<(), FetchError> {
         if let (Some(base), None) = (self.newest.name.base, &self.base) {
-            return Err(FetchError::NoFullArchive { incremental: self.path().into(), base });
+            return Err(FetchError::NoFullArchive {
+                incremental: self.path().into(),
+                base,
+            });
         }
         let archives = Vec::from_iter(self.base.iter().chain([&self.newest]));
         if let Some(other) = archives.iter().find(|archive| !archive.name.is_zstd) {
@@ -105,7 +128,10 @@ impl Snapshot {
             }
             Ok(import.finish()?)
         });
-        made.map_err(|error| FetchError::Archive { path: current.into(), why: error.to_string() })
+        made.map_err(|error| FetchError::Archive {
+            path: current.into(),
+            why: error.to_string(),
+        })
     }
 }
 
@@ -118,7 +144,10 @@ fn archives_in(directory: &Path) -> io::Result<Vec<Archive>> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         if let Some(name) = entry.file_name().to_str().and_then(ArchiveName::parse) {
-            archives.push(Archive { name, path: entry.path() });
+            archives.push(Archive {
+                name,
+                path: entry.path(),
+            });
         }
     }
     Ok(archives)
@@ -132,7 +161,11 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         fs::create_dir(directory.path().join(DOWNLOADS)).unwrap();
         for name in names {
-            fs::write(directory.path().join(name.replace('#', &Hash::default().to_string())), "").unwrap();
+            fs::write(
+                directory.path().join(name.replace('#', &Hash::default().to_string())),
+                "",
+            )
+            .unwrap();
         }
         let found = Snapshot::find(&[directory.path().into(), directory.path().join("missing")]).unwrap()?;
         Some((found.slot(), found.base.map(|base| base.name.slot)))
@@ -140,16 +173,26 @@ mod tests {
 
     #[test]
     fn the_newest_full_archive_is_paired_with_its_newest_incremental_one() {
-        assert_eq!(newest_of(&["snapshot-9-#.tar.zst", "remote/snapshot-10-#.tar.zst"]), Some((10, None)));
-        let incrementals = ["incremental-snapshot-10-20-#.tar.zst", "remote/incremental-snapshot-10-30-#.tar.zst"];
+        assert_eq!(
+            newest_of(&["snapshot-9-#.tar.zst", "remote/snapshot-10-#.tar.zst"]),
+            Some((10, None))
+        );
+        let incrementals = [
+            "incremental-snapshot-10-20-#.tar.zst",
+            "remote/incremental-snapshot-10-30-#.tar.zst",
+        ];
         let others = ["snapshot-10-#.tar.zst", "incremental-snapshot-5-40-#.tar.zst"];
         assert_eq!(newest_of(&[incrementals, others].concat()), Some((30, Some(10))));
     }
 
     #[test]
     fn unfinished_downloads_and_similar_names_are_not_archives() {
-        let names =
-            ["tmp-snapshot-9-#.tar.zst", "snapshot-9-#.tar.zst.part", "snapshot-9-notes.tar.zst", "genesis.tar.bz2"];
+        let names = [
+            "tmp-snapshot-9-#.tar.zst",
+            "snapshot-9-#.tar.zst.part",
+            "snapshot-9-notes.tar.zst",
+            "genesis.tar.bz2",
+        ];
         assert_eq!(newest_of(&names), None);
     }
 }

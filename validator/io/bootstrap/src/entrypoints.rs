@@ -168,7 +168,11 @@ fn needs_cluster(settings: &Settings) -> bool {
 }
 
 fn has_genesis(settings: &Settings) -> bool {
-    settings.genesis.is_some() || settings.ledger.as_deref().is_some_and(|ledger| genesis_in(ledger).exists())
+    settings.genesis.is_some()
+        || settings
+            .ledger
+            .as_deref()
+            .is_some_and(|ledger| genesis_in(ledger).exists())
 }
 
 #[cfg(test)]
@@ -179,27 +183,42 @@ mod tests {
     const UNRESOLVABLE: &str = "down..invalid:8000";
 
     fn founder() -> Settings {
-        Settings { genesis: Some("genesis.bin".into()), ..Settings::default() }
+        Settings {
+            genesis: Some("genesis.bin".into()),
+            ..Settings::default()
+        }
     }
 
     #[test]
     fn a_node_with_a_genesis_starts_with_the_names_that_resolve_or_with_none() {
         let resolved = |names: &[&str]| {
             let entrypoints = Some(names.iter().map(|name| name.parse().expect(name)).collect());
-            let mut settings = Settings { entrypoints, ..founder() };
+            let mut settings = Settings {
+                entrypoints,
+                ..founder()
+            };
             let mut entrypoints = Entrypoints::new(&settings);
             entrypoints.resolve_for_start(&mut settings).expect("it can run alone");
             settings.entrypoint_addresses()
         };
-        assert_eq!(resolved(&[UNRESOLVABLE, "localhost:8010"]), [SocketAddr::from(([127, 0, 0, 1], 8_010))]);
+        assert_eq!(
+            resolved(&[UNRESOLVABLE, "localhost:8010"]),
+            [SocketAddr::from(([127, 0, 0, 1], 8_010))]
+        );
         assert_eq!(resolved(&[UNRESOLVABLE]), []);
     }
 
     #[test]
     fn a_node_waits_only_for_what_it_cannot_start_without() {
         assert!(needs_cluster(&Settings::default()));
-        assert!(needs_cluster(&Settings { fetch_snapshot: Some(true), ..founder() }));
-        assert!(!needs_cluster(&Settings { bind_address: Some([0; 4].into()), ..founder() }));
+        assert!(needs_cluster(&Settings {
+            fetch_snapshot: Some(true),
+            ..founder()
+        }));
+        assert!(!needs_cluster(&Settings {
+            bind_address: Some([0; 4].into()),
+            ..founder()
+        }));
     }
 
     #[tokio::test(flavor = "multi_thread")]
@@ -209,7 +228,11 @@ mod tests {
         tokio::spawn(sundog_net::ip_echo::serve(echo, 7, std::sync::Arc::default()));
 
         let entrypoints = Some(vec![name.parse().expect("a name")]);
-        let settings = Settings { entrypoints, bind_address: Some([0; 4].into()), ..founder() };
+        let settings = Settings {
+            entrypoints,
+            bind_address: Some([0; 4].into()),
+            ..founder()
+        };
         let found = tokio::task::block_in_place(|| Entrypoints::new(&settings).public_address(&settings));
         assert!(found.expect("the echo reports it").is_loopback());
     }

@@ -38,7 +38,10 @@ pub fn prepare(
 ) -> Result<GenesisConfig, FetchError> {
     let fetched = genesis_in(ledger);
     let mut cluster = None;
-    let known = settings.genesis.clone().or_else(|| fetched.exists().then(|| fetched.clone()));
+    let known = settings
+        .genesis
+        .clone()
+        .or_else(|| fetched.exists().then(|| fetched.clone()));
     let genesis = match known {
         Some(file) => files::read_genesis(&file)?,
         None => {
@@ -70,13 +73,19 @@ pub fn prepare(
     // The node's own archives may be of the fork that its operator has just discarded, so its peers come first. Without
     // peers, a start from genesis would begin a second chain.
     let own = || Snapshot::find(&[snapshots::directory(ledger)]);
-    let snapshot = if given.is_some() { given } else { own()?.filter(|_| is_alone(&entrypoints)) };
+    let snapshot = if given.is_some() {
+        given
+    } else {
+        own()?.filter(|_| is_alone(&entrypoints))
+    };
     snapshot.map_or(Ok(()), |snapshot| snapshot.make_ledger(ledger, &genesis))?;
     Ok(genesis)
 }
 
 fn is_alone(entrypoints: &[SocketAddr]) -> bool {
-    entrypoints.iter().all(|entrypoint| ip_echo::ask(*entrypoint, &[], &[]).is_err())
+    entrypoints
+        .iter()
+        .all(|entrypoint| ip_echo::ask(*entrypoint, &[], &[]).is_err())
 }
 
 /// Fetches a state in place of an archive from which the node could not catch up.

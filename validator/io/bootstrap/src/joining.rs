@@ -55,7 +55,12 @@ pub enum JoinError {
          entrypoint's cluster has a different genesis, use that cluster's --genesis and an empty --ledger, or an \
          --entrypoint in this node's cluster"
     )]
-    Entrypoint { entrypoint: SocketAddr, theirs: u16, ours: u16, genesis: Hash },
+    Entrypoint {
+        entrypoint: SocketAddr,
+        theirs: u16,
+        ours: u16,
+        genesis: Hash,
+    },
     /// Ports cannot be reached from outside.
     #[error(
         "{ports} cannot be reached from outside: nothing arrived from {entrypoint}; open them in the firewall or \
@@ -86,10 +91,17 @@ pub fn check_expected(settings: &Settings, genesis: Hash, ours: u16) -> Result<(
     if let Some(expected) = &settings.expected_genesis_hash
         && *expected != genesis.to_string()
     {
-        return Err(JoinError::Genesis { ours: genesis, expected: expected.clone() });
+        return Err(JoinError::Genesis {
+            ours: genesis,
+            expected: expected.clone(),
+        });
     }
     match settings.expected_shred_version {
-        Some(expected) if expected != ours => Err(JoinError::Expected { genesis, ours, expected }),
+        Some(expected) if expected != ours => Err(JoinError::Expected {
+            genesis,
+            ours,
+            expected,
+        }),
         _ => Ok(()),
     }
 }
@@ -105,7 +117,10 @@ pub async fn introduce(
     shred_version: u16,
     find_address: impl FnOnce() -> Result<IpAddr, JoinError>,
 ) -> anyhow::Result<IpAddr> {
-    let (listener, bind) = (tokio::net::TcpListener::from_std(sockets.ip_echo.try_clone()?)?, settings.bind_address());
+    let (listener, bind) = (
+        tokio::net::TcpListener::from_std(sockets.ip_echo.try_clone()?)?,
+        settings.bind_address(),
+    );
     let echo = tokio::spawn(ip_echo::serve(listener, shred_version, Arc::default()));
     let public = tokio::task::block_in_place(|| check_ports(settings, sockets, bind).and_then(|()| find_address()));
     echo.abort();
@@ -158,20 +173,31 @@ fn check_ports(settings: &Settings, sockets: &Sockets, bind: IpAddr) -> Result<(
         ("repair-port", &sockets.repair),
         ("serve-repair-port", &sockets.serve_repair),
     ];
-    let tcp =
-        [("gossip-port", port(sockets.ip_echo.local_addr())), ("serve-repair-port", port(sockets.sync.local_addr()))];
+    let tcp = [
+        ("gossip-port", port(sockets.ip_echo.local_addr())),
+        ("serve-repair-port", port(sockets.sync.local_addr())),
+    ];
     let own = sockets.gossip.local_addr().ok();
-    for entrypoint in settings.entrypoint_addresses().iter().filter(|address| Some(**address) != own) {
+    for entrypoint in settings
+        .entrypoint_addresses()
+        .iter()
+        .filter(|address| Some(**address) != own)
+    {
         match ip_echo::unreachable(*entrypoint, &Ports { tcp: &tcp, udp: &udp }) {
             Ok(unreached) if unreached.is_empty() => {
                 tracing::info!(%entrypoint, "all ports are reachable");
                 return Ok(());
             }
             Ok(unreached) => {
-                return Err(JoinError::Unreachable { entrypoint: *entrypoint, ports: named(&unreached) });
+                return Err(JoinError::Unreachable {
+                    entrypoint: *entrypoint,
+                    ports: named(&unreached),
+                });
             }
             Err(error) => {
-                let hint = bind_hint(*entrypoint).map(|hint| format!("; {hint}")).unwrap_or_default();
+                let hint = bind_hint(*entrypoint)
+                    .map(|hint| format!("; {hint}"))
+                    .unwrap_or_default();
                 tracing::warn!(%entrypoint, "skipped the port check: {error}{hint}");
             }
         }
@@ -180,7 +206,11 @@ fn check_ports(settings: &Settings, sockets: &Sockets, bind: IpAddr) -> Result<(
 }
 
 fn named(unreached: &[Unreached]) -> String {
-    unreached.iter().map(Unreached::to_string).collect::<Vec<_>>().join(", ")
+    unreached
+        .iter()
+        .map(Unreached::to_string)
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 /// Asks every entrypoint in the background which chain it is on, until it answers, since it may start later than this
@@ -195,7 +225,12 @@ pub struct ChainChecks {
 impl ChainChecks {
     /// Must be called within a runtime. The checks go on when the result is dropped.
     pub fn start(entrypoints: &[SocketAddr], chain: Chain, fail: &Sender<anyhow::Error>, faults: &Faults) -> Self {
-        let mut checks = Self { chain, fail: fail.clone(), faults: faults.clone(), running: Vec::new() };
+        let mut checks = Self {
+            chain,
+            fail: fail.clone(),
+            faults: faults.clone(),
+            running: Vec::new(),
+        };
         checks.add(entrypoints, false);
         checks
     }
@@ -203,7 +238,10 @@ impl ChainChecks {
     /// Follows a change of addresses. A node of another cluster may have got an old one, so those are not asked any more.
     /// A new one on another chain gets only a warning, because DNS must not be able to end a running node.
     pub fn set_entrypoints(&mut self, entrypoints: &[SocketAddr]) {
-        for (_, check) in self.running.extract_if(.., |(address, _)| !entrypoints.contains(address)) {
+        for (_, check) in self
+            .running
+            .extract_if(.., |(address, _)| !entrypoints.contains(address))
+        {
             check.abort();
         }
         self.add(entrypoints, true);
@@ -215,8 +253,13 @@ impl ChainChecks {
             if self.running.iter().any(|(address, _)| *address == entrypoint) {
                 continue;
             }
-            let check =
-                check_chain(entrypoint, self.chain, Arc::clone(&agreed), self.fail.clone(), self.faults.clone());
+            let check = check_chain(
+                entrypoint,
+                self.chain,
+                Arc::clone(&agreed),
+                self.fail.clone(),
+                self.faults.clone(),
+            );
             self.running.push((entrypoint, tokio::spawn(check).abort_handle()));
         }
     }
@@ -259,7 +302,12 @@ fn judge(entrypoint: SocketAddr, answer: Answer, chain: Chain) -> Result<bool, J
     match answer.shred_version.filter(|version| *version != 0) {
         None => Ok(false),
         Some(theirs) if theirs == ours => Ok(true),
-        Some(theirs) => Err(JoinError::Entrypoint { entrypoint, theirs, ours, genesis: chain.genesis }),
+        Some(theirs) => Err(JoinError::Entrypoint {
+            entrypoint,
+            theirs,
+            ours,
+            genesis: chain.genesis,
+        }),
     }
 }
 
@@ -297,7 +345,10 @@ mod tests {
     };
 
     fn settings() -> Settings {
-        Settings { entrypoints: Some(Vec::new()), ..Settings::default() }
+        Settings {
+            entrypoints: Some(Vec::new()),
+            ..Settings::default()
+        }
     }
 
     fn free_sockets() -> Sockets {
@@ -308,26 +359,51 @@ mod tests {
     fn another_genesis_or_shred_version_than_expected_is_refused_by_name() {
         let check = |settings: &Settings| check_expected(settings, CHAIN.genesis, 7).map_err(|e| e.to_string());
         assert_eq!(check(&settings()), Ok(()));
-        let hash = |hash: String| Settings { expected_genesis_hash: Some(hash), ..settings() };
+        let hash = |hash: String| Settings {
+            expected_genesis_hash: Some(hash),
+            ..settings()
+        };
         assert_eq!(check(&hash(CHAIN.genesis.to_string())), Ok(()));
         let error = check(&hash(Hash::default().to_string())).unwrap_err();
-        assert!(error.starts_with("genesis mismatch") && error.contains("--genesis"), "{error}");
-        let version = |version| Settings { expected_shred_version: Some(version), ..settings() };
+        assert!(
+            error.starts_with("genesis mismatch") && error.contains("--genesis"),
+            "{error}"
+        );
+        let version = |version| Settings {
+            expected_shred_version: Some(version),
+            ..settings()
+        };
         assert_eq!(check(&version(7)), Ok(()));
         let error = check(&version(8)).unwrap_err();
-        assert!(error.starts_with("shred version mismatch") && error.contains("hard fork"), "{error}");
+        assert!(
+            error.starts_with("shred version mismatch") && error.contains("hard fork"),
+            "{error}"
+        );
     }
 
     #[test]
     fn an_entrypoint_on_another_chain_is_told_from_one_that_does_not_say() {
-        let told =
-            |shred_version| judge(([10, 0, 0, 1], 8_000).into(), Answer { public_ip: HERE, shred_version }, CHAIN);
+        let told = |shred_version| {
+            judge(
+                ([10, 0, 0, 1], 8_000).into(),
+                Answer {
+                    public_ip: HERE,
+                    shred_version,
+                },
+                CHAIN,
+            )
+        };
         assert!(matches!(told(Some(7)), Ok(true)));
         assert!(matches!(told(None), Ok(false)) && matches!(told(Some(0)), Ok(false)));
         let error = told(Some(8)).unwrap_err().to_string();
-        for part in
-            ["10.0.0.1:8000", "8, but this node has 7", "a different genesis", "hard fork", "--genesis", "--entrypoint"]
-        {
+        for part in [
+            "10.0.0.1:8000",
+            "8, but this node has 7",
+            "a different genesis",
+            "hard fork",
+            "--genesis",
+            "--entrypoint",
+        ] {
             assert!(error.contains(part), "{part} is missing in {error}");
         }
     }
@@ -337,17 +413,34 @@ mod tests {
         let every = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
         let error = public_address(&settings(), every).unwrap_err().to_string();
         assert!(error.contains("--public-address"), "{error}");
-        let given = Settings { public_address: Some([198, 51, 100, 7].into()), ..settings() };
-        assert_eq!(public_address(&given, every).expect("given"), IpAddr::from([198, 51, 100, 7]));
+        let given = Settings {
+            public_address: Some([198, 51, 100, 7].into()),
+            ..settings()
+        };
+        assert_eq!(
+            public_address(&given, every).expect("given"),
+            IpAddr::from([198, 51, 100, 7])
+        );
         assert_eq!(public_address(&settings(), HERE).expect("bound"), HERE);
     }
 
     #[test]
     fn on_one_machine_ports_are_not_checked() {
         let sockets = free_sockets();
-        let nobody = Settings { entrypoints: Some(vec![Entrypoint::Address((HERE, 9).into())]), ..settings() };
+        let nobody = Settings {
+            entrypoints: Some(vec![Entrypoint::Address((HERE, 9).into())]),
+            ..settings()
+        };
         check_ports(&nobody, &sockets, HERE).expect("not checked");
-        check_ports(&Settings { port_check: Some(true), ..nobody }, &sockets, HERE).expect("nobody answers");
+        check_ports(
+            &Settings {
+                port_check: Some(true),
+                ..nobody
+            },
+            &sockets,
+            HERE,
+        )
+        .expect("nobody answers");
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -358,8 +451,11 @@ mod tests {
         let echo = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let entrypoint = echo.local_addr().expect("bound");
         tokio::spawn(ip_echo::serve(echo, 7, Arc::default()));
-        let settings =
-            Settings { entrypoints: Some(vec![Entrypoint::Address(entrypoint)]), port_check: Some(true), ..settings() };
+        let settings = Settings {
+            entrypoints: Some(vec![Entrypoint::Address(entrypoint)]),
+            port_check: Some(true),
+            ..settings()
+        };
         let checked = tokio::task::spawn_blocking(move || check_ports(&settings, &sockets, HERE));
         let error = checked.await.expect("no panic").unwrap_err().to_string();
         let named = format!("UDP port {port} (--tvu-port) cannot be reached");

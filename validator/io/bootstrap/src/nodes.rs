@@ -63,27 +63,58 @@ impl Nodes {
         let (mut found, mut own) = (Vec::new(), Vec::new());
         while found.is_empty() && Instant::now() < deadline {
             spy.listen(SETTLE);
-            let reasons: Option<Vec<_>> = entrypoints.iter().map(|entrypoint| spy.misadvertised(*entrypoint)).collect();
+            let reasons: Option<Vec<_>> = entrypoints
+                .iter()
+                .map(|entrypoint| spy.misadvertised(*entrypoint))
+                .collect();
             if let Some(why) = reasons.and_then(|reasons| reasons.into_iter().next()) {
-                return Err(SpyError::Route { entrypoint: entrypoints[0], source: io::Error::other(why) }.into());
+                return Err(SpyError::Route {
+                    entrypoint: entrypoints[0],
+                    source: io::Error::other(why),
+                }
+                .into());
             }
 
             let mut sightings = spy.sightings();
             // So that newcomers do not all ask the same few.
             rand::seq::SliceRandom::shuffle(&mut sightings[..], &mut rand::thread_rng());
             sightings.compact_sort_by_key(|node| !node.addresses.gossip.is_some_and(|at| entrypoints.contains(&at)));
-            found = sightings.iter().filter_map(|node| node.addresses.rpc).take(ASKED_MAX).collect();
+            found = sightings
+                .iter()
+                .filter_map(|node| node.addresses.rpc)
+                .take(ASKED_MAX)
+                .collect();
             sightings.retain(|node| node.version.client == CLIENT_ID);
-            own = sightings.iter().filter_map(|node| node.addresses.rpc).take(ASKED_MAX).collect();
+            own = sightings
+                .iter()
+                .filter_map(|node| node.addresses.rpc)
+                .take(ASKED_MAX)
+                .collect();
         }
         if found.is_empty() {
-            let entrypoints = entrypoints.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-            return Err(FetchError::Nobody { entrypoints, silence: spy.silence() });
+            let entrypoints = entrypoints
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>()
+                .join(", ");
+            return Err(FetchError::Nobody {
+                entrypoints,
+                silence: spy.silence(),
+            });
         }
-        let config =
-            ureq::Agent::config_builder().timeout_connect(Some(PATIENCE)).timeout_recv_response(Some(PATIENCE));
-        let config = config.http_status_as_error(false).max_redirects(0).max_redirects_will_error(false);
-        Ok(Self { agent: config.build().into(), found, own, shred_version: spy.shred_version() })
+        let config = ureq::Agent::config_builder()
+            .timeout_connect(Some(PATIENCE))
+            .timeout_recv_response(Some(PATIENCE));
+        let config = config
+            .http_status_as_error(false)
+            .max_redirects(0)
+            .max_redirects_will_error(false);
+        Ok(Self {
+            agent: config.build().into(),
+            found,
+            own,
+            shred_version: spy.shred_version(),
+        })
     }
 
     /// Whether the nodes that answer have all removed the first blocks of the chain.
@@ -94,7 +125,9 @@ impl Nodes {
     /// Whether they have all removed the blocks that follow a slot.
     pub(super) fn lack_blocks_after(&self, slot: u64) -> bool {
         let first = |node| {
-            Client::new(&format!("http://{node}")).request::<u64>("getFirstAvailableBlock", &serde_json::json!([])).ok()
+            Client::new(&format!("http://{node}"))
+                .request::<u64>("getFirstAvailableBlock", &serde_json::json!([]))
+                .ok()
         };
         let mut answers = self.found.iter().filter_map(first).peekable();
         answers.peek().is_some() && answers.all(|first| first > slot.saturating_add(1))
@@ -133,7 +166,13 @@ impl Nodes {
 
     fn genesis_archive(&self, node: SocketAddr) -> Result<impl Read + use<>, Useless> {
         let request = sundog_net::proxy::get(&self.agent, &format!("http://{node}/genesis.tar.bz2"));
-        content(request.config().timeout_recv_response(Some(COMPRESSION_TIMEOUT)).build().call()?)
+        content(
+            request
+                .config()
+                .timeout_recv_response(Some(COMPRESSION_TIMEOUT))
+                .build()
+                .call()?,
+        )
     }
 
     /// The content at an address.
@@ -145,7 +184,10 @@ impl Nodes {
     fn newest(&self, node: SocketAddr, path: &str) -> Option<(String, ArchiveName)> {
         let response = self.request(node, path).ok()?;
         let to = response.headers().get("location")?.to_str().ok()?;
-        Some((format!("/{}", to.trim_start_matches('/')), ArchiveName::parse(to.rsplit('/').next()?)?))
+        Some((
+            format!("/{}", to.trim_start_matches('/')),
+            ArchiveName::parse(to.rsplit('/').next()?)?,
+        ))
     }
 
     /// What the nodes offer, the newest first.
@@ -154,7 +196,12 @@ impl Nodes {
             let (full, base) = self.newest(*node, "/snapshot.tar.bz2")?;
             let newer = self.newest(*node, "/incremental-snapshot.tar.bz2");
             let (newer, name) = newer.filter(|(_, name)| name.base == Some(base.slot)).unzip();
-            Some(Offer { node: *node, full, newer, slot: name.unwrap_or(base).slot })
+            Some(Offer {
+                node: *node,
+                full,
+                newer,
+                slot: name.unwrap_or(base).slot,
+            })
         };
         let mut offers: Vec<Offer> = self.found.iter().filter_map(offer).collect();
         offers.compact_sort_by_key(|offer| std::cmp::Reverse(offer.slot));
@@ -164,7 +211,13 @@ impl Nodes {
     /// Fills an empty ledger from the newest snapshot that is usable. If nobody has one, as in a young cluster, the ledger
     /// stays empty, and the node starts from genesis. The accounts must add up to the bank hash that the snapshot states.
     pub(super) fn snapshot(&self, ledger: &Path, genesis: &GenesisConfig) {
-        for Offer { node, full, newer, slot } in self.offers() {
+        for Offer {
+            node,
+            full,
+            newer,
+            slot,
+        } in self.offers()
+        {
             tracing::info!(%node, slot, path = full, "fetching a snapshot");
             let made = new_ledger::make(ledger, |store| {
                 let mut import = Import::of_genesis(store, genesis);
@@ -212,8 +265,20 @@ mod tests {
     fn impatient() -> (TcpListener, SocketAddr, Nodes) {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let node = listener.local_addr().unwrap();
-        let agent = ureq::Agent::config_builder().timeout_recv_response(Some(Duration::from_millis(10))).build().into();
-        (listener, node, Nodes { agent, found: vec![node], own: Vec::new(), shred_version: 0 })
+        let agent = ureq::Agent::config_builder()
+            .timeout_recv_response(Some(Duration::from_millis(10)))
+            .build()
+            .into();
+        (
+            listener,
+            node,
+            Nodes {
+                agent,
+                found: vec![node],
+                own: Vec::new(),
+                shred_version: 0,
+            },
+        )
     }
 
     #[test]
@@ -221,18 +286,29 @@ mod tests {
         let (listener, node, nodes) = impatient();
         std::thread::spawn(move || {
             let (mut stream, _) = listener.accept().unwrap();
-            BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
+            BufReader::new(&stream)
+                .lines()
+                .map_while(Result::ok)
+                .find(String::is_empty);
             std::thread::sleep(Duration::from_millis(200));
-            stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 7\r\n\r\narchive").unwrap();
+            stream
+                .write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 7\r\n\r\narchive")
+                .unwrap();
         });
-        assert_eq!(io::read_to_string(nodes.genesis_archive(node).unwrap()).unwrap(), "archive");
+        assert_eq!(
+            io::read_to_string(nodes.genesis_archive(node).unwrap()).unwrap(),
+            "archive"
+        );
     }
 
     #[test]
     fn a_silent_node_is_not_given_time_to_compress() {
         let (_listener, node, nodes) = impatient();
         let started = Instant::now();
-        assert!(matches!(nodes.genesis_of(node, None), Err(Useless::Unreachable(ureq::Error::Timeout(_)))));
+        assert!(matches!(
+            nodes.genesis_of(node, None),
+            Err(Useless::Unreachable(ureq::Error::Timeout(_)))
+        ));
         assert!(started.elapsed() < COMPRESSION_TIMEOUT);
     }
 }

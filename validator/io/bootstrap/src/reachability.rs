@@ -23,8 +23,15 @@ pub struct OnLoopback {
 /// # Errors
 /// If they cannot, and the node needs them to start.
 pub fn check(settings: &Settings) -> Result<(), OnLoopback> {
-    let Some(problem) = on_loopback(settings, is_this_machine) else { return Ok(()) };
-    if settings.genesis.is_none() && !settings.ledger.as_deref().is_some_and(|ledger| genesis_in(ledger).exists()) {
+    let Some(problem) = on_loopback(settings, is_this_machine) else {
+        return Ok(());
+    };
+    if settings.genesis.is_none()
+        && !settings
+            .ledger
+            .as_deref()
+            .is_some_and(|ledger| genesis_in(ledger).exists())
+    {
         return Err(problem);
     }
     tracing::warn!("{problem}");
@@ -38,11 +45,20 @@ fn on_loopback(settings: &Settings, is_here: impl Fn(IpAddr) -> bool) -> Option<
         return None;
     }
 
-    let addresses = [("--bind-address", Some(settings.bind_address())), ("--public-address", settings.public_address)];
-    let (flag, loopback) =
-        addresses.into_iter().find_map(|(flag, ip)| Some((flag, ip.filter(IpAddr::is_loopback)?)))?;
+    let addresses = [
+        ("--bind-address", Some(settings.bind_address())),
+        ("--public-address", settings.public_address),
+    ];
+    let (flag, loopback) = addresses
+        .into_iter()
+        .find_map(|(flag, ip)| Some((flag, ip.filter(IpAddr::is_loopback)?)))?;
     let own = route_to(entrypoint).map_or_else(|| "with an address of this machine".to_owned(), |ip| ip.to_string());
-    Some(OnLoopback { entrypoint, loopback, flag, own })
+    Some(OnLoopback {
+        entrypoint,
+        loopback,
+        flag,
+        own,
+    })
 }
 
 /// The likeliest reason why an entrypoint does not respond, if it is on another machine.
@@ -59,7 +75,11 @@ pub(crate) fn is_this_machine(ip: IpAddr) -> bool {
 
 /// Connecting a UDP socket sends nothing. It only asks the system for a route.
 fn route_to(address: SocketAddr) -> Option<IpAddr> {
-    let any: IpAddr = if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    let any: IpAddr = if address.is_ipv4() {
+        Ipv4Addr::UNSPECIFIED.into()
+    } else {
+        Ipv6Addr::UNSPECIFIED.into()
+    };
     let socket = UdpSocket::bind((any, 0)).ok()?;
     socket.connect(address).ok()?;
     Some(socket.local_addr().ok()?.ip())
@@ -81,7 +101,10 @@ mod tests {
 
     /// The address of the second entrypoint counts as this machine's, and every other as remote.
     fn advice(entrypoints: usize, bind: [u8; 4], public: Option<[u8; 4]>) -> Option<String> {
-        let all = [SocketAddr::from(([127, 0, 0, 2], 8_000)), SocketAddr::from(([127, 0, 0, 3], 8_000))];
+        let all = [
+            SocketAddr::from(([127, 0, 0, 2], 8_000)),
+            SocketAddr::from(([127, 0, 0, 3], 8_000)),
+        ];
         let settings = Settings {
             entrypoints: Some(all.map(Entrypoint::Address)[..entrypoints].to_vec()),
             bind_address: Some(bind.into()),
@@ -95,7 +118,18 @@ mod tests {
     fn a_loopback_address_is_reported_with_its_flag_only_if_every_entrypoint_is_remote() {
         let (loopback, any) = ([127, 0, 0, 1], [0; 4]);
         assert!(advice(1, loopback, None).unwrap().contains("; pass --bind-address "));
-        assert!(advice(1, any, Some(loopback)).unwrap().contains("; pass --public-address "));
-        assert_eq!([advice(0, loopback, None), advice(2, loopback, None), advice(1, any, None)], [None, None, None]);
+        assert!(
+            advice(1, any, Some(loopback))
+                .unwrap()
+                .contains("; pass --public-address ")
+        );
+        assert_eq!(
+            [
+                advice(0, loopback, None),
+                advice(2, loopback, None),
+                advice(1, any, None)
+            ],
+            [None, None, None]
+        );
     }
 }

@@ -47,7 +47,9 @@ pub fn run(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, peers: &
 /// Moves the ledger forward to an archive that is newer than its root.
 pub(super) fn from_archive(given: &Snapshot, ledger: &Path, genesis: &GenesisConfig) -> Result<(), FetchError> {
     // The caller opens the ledger next, and reports or repairs its damage.
-    let Ok(store) = FjallStore::open(ledger).map(Arc::new) else { return Ok(()) };
+    let Ok(store) = FjallStore::open(ledger).map(Arc::new) else {
+        return Ok(());
+    };
     let old = Ledger::new(Arc::<FjallStore>::clone(&store));
     let root = old.root().map_err(anyhow::Error::new)?;
     if root.is_some_and(|root| root.get() >= given.slot()) {
@@ -62,7 +64,10 @@ pub(super) fn from_archive(given: &Snapshot, ledger: &Path, genesis: &GenesisCon
             && let Err(conflict) = check_descent(&*stored_root(store.clone())?, &*stored_root(new.clone())?)
         {
             let why = format!("{conflict}; if the archive is right, run `sundog ledger renew`");
-            bail!(FetchError::Archive { path: given.path().into(), why });
+            bail!(FetchError::Archive {
+                path: given.path().into(),
+                why
+            });
         }
         carry_over(&old, new)?;
 
@@ -86,8 +91,13 @@ fn fetch(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, peers: &[S
     sync.continue_from(&root);
     sync.hard_forks = old.restarts()?.forks;
 
-    let Ok(nodes) = Nodes::find(peers, SEARCH) else { bail!("no peer serves JSON-RPC, which state sync needs") };
-    ensure!(!nodes.own.is_empty(), "no peer runs Sundog; `sundog ledger renew` lets it start from an Agave snapshot");
+    let Ok(nodes) = Nodes::find(peers, SEARCH) else {
+        bail!("no peer serves JSON-RPC, which state sync needs")
+    };
+    ensure!(
+        !nodes.own.is_empty(),
+        "no peer runs Sundog; `sundog ledger renew` lets it start from an Agave snapshot"
+    );
     loop {
         match (sync.round(&nodes.own)?, sync.conflict) {
             (Round::Done, _) => break,

@@ -115,17 +115,26 @@ impl Spy {
         let first = *entrypoints.first().ok_or(SpyError::NoEntrypoint)?;
         let local = is_local(first.ip());
         let (socket, mut address) = bind(first)?;
-        let answer = entrypoints.iter().find_map(|entrypoint| ip_echo::ask(*entrypoint, &[], &[]).ok());
+        let answer = entrypoints
+            .iter()
+            .find_map(|entrypoint| ip_echo::ask(*entrypoint, &[], &[]).ok());
         let shred_version = answer.and_then(|answer| answer.shred_version).unwrap_or(0);
         if let Some(answer) = answer.filter(|answer| !is_local(answer.public_ip)) {
             address.set_ip(answer.public_ip);
         }
         let clock = Clock::start();
         let now = clock.now();
-        let addresses = Addresses { gossip: Some(address), ..Addresses::default() };
+        let addresses = Addresses {
+            gossip: Some(address),
+            ..Addresses::default()
+        };
         let mut config = GossipConfig::new(
             shred_version,
-            Contact { addresses, version: version(Rules::default()), outset_us: now.unix_ms.saturating_mul(1_000) },
+            Contact {
+                addresses,
+                version: version(Rules::default()),
+                outset_us: now.unix_ms.saturating_mul(1_000),
+            },
         );
         config.entrypoints = entrypoints.to_vec();
         config.allow_private = local;
@@ -133,7 +142,9 @@ impl Spy {
         if !local {
             config.pull_items_min = PUBLIC_PULL_ITEMS_MIN;
         }
-        let remote = entrypoints.iter().filter(|entrypoint| !is_this_machine(entrypoint.ip()));
+        let remote = entrypoints
+            .iter()
+            .filter(|entrypoint| !is_this_machine(entrypoint.ip()));
         let signer = Arc::new(Identity::new(Keypair::new()));
         let identity = signer.identity();
         // A fresh Ed25519 secret is 32 bytes from the system's generator.
@@ -142,7 +153,11 @@ impl Spy {
             socket,
             clock,
             gossip: Gossip::new(config, signer, seed, now)?,
-            space: if local { AddressSpace::Private } else { AddressSpace::Public },
+            space: if local {
+                AddressSpace::Private
+            } else {
+                AddressSpace::Public
+            },
             identity,
             address,
             echoed: answer.is_some(),
@@ -204,7 +219,8 @@ impl Spy {
                 if let Some(is_on_loopback) = self.remote.get_mut(&from) {
                     *is_on_loopback |= advertises_loopback(packet.message());
                 }
-                self.gossip.handle(now, Input::Packet { from, packet }, &mut self.effects);
+                self.gossip
+                    .handle(now, Input::Packet { from, packet }, &mut self.effects);
                 self.carry_out();
             }
             Err(why) => self.gossip.metrics_mut().dropped[why] += 1,
@@ -280,18 +296,25 @@ impl Spy {
 
     /// Why an entrypoint is of no use to this machine although it responds.
     pub(crate) fn misadvertised(&self, entrypoint: SocketAddr) -> Option<String> {
-        self.remote.get(&entrypoint).is_some_and(|is_on_loopback| *is_on_loopback).then(|| {
-            format!(
-                "it advertises a loopback address, which only its own machine can reach; restart it with \
+        self.remote
+            .get(&entrypoint)
+            .is_some_and(|is_on_loopback| *is_on_loopback)
+            .then(|| {
+                format!(
+                    "it advertises a loopback address, which only its own machine can reach; restart it with \
                  --bind-address {}, and without a --public-address on loopback",
-                entrypoint.ip()
-            )
-        })
+                    entrypoint.ip()
+                )
+            })
     }
 
     /// A hint for an entrypoint on another machine that does not respond at all.
     pub(crate) fn bind_hint(&self) -> Option<String> {
-        self.remote.keys().next().filter(|_| !self.echoed).and_then(|entrypoint| bind_hint(*entrypoint))
+        self.remote
+            .keys()
+            .next()
+            .filter(|_| !self.echoed)
+            .and_then(|entrypoint| bind_hint(*entrypoint))
     }
 
     /// What is known about why no node is seen, as a sentence for people.
@@ -299,11 +322,18 @@ impl Spy {
         if let Some(trouble) = &self.trouble {
             return trouble.to_string();
         }
-        if let Some(why) = self.remote.keys().find_map(|entrypoint| self.misadvertised(*entrypoint)) {
+        if let Some(why) = self
+            .remote
+            .keys()
+            .find_map(|entrypoint| self.misadvertised(*entrypoint))
+        {
             return why;
         }
         let metrics = self.gossip.metrics();
-        let most = DropReason::ALL.iter().map(|why| (metrics.dropped[*why], why.name())).max();
+        let most = DropReason::ALL
+            .iter()
+            .map(|why| (metrics.dropped[*why], why.name()))
+            .max();
         match (metrics.packets, most) {
             (0, Some((0, _)) | None) if self.echoed => {
                 "its TCP port responds but nothing arrived over UDP; allow UDP between it and this machine".to_owned()
@@ -311,7 +341,8 @@ impl Spy {
             (0, Some((0, _)) | None) => {
                 let checks =
                     "check that a node is running there, that this is its gossip address, and that UDP is not blocked";
-                self.bind_hint().map_or_else(|| checks.to_owned(), |hint| format!("{checks}; {hint}"))
+                self.bind_hint()
+                    .map_or_else(|| checks.to_owned(), |hint| format!("{checks}; {hint}"))
             }
             (_, Some((count, why))) if count > 0 => {
                 format!("packets arrived but none was usable, and most were dropped as {why}; try another entrypoint")
@@ -328,15 +359,27 @@ fn carries_values(datagram: &[u8]) -> bool {
 
 /// A socket that can reach `first`, and the address that others see it at, unless something on the way changes it.
 fn bind(first: SocketAddr) -> Result<(UdpSocket, SocketAddr), SpyError> {
-    let unspecified: IpAddr = if first.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    let unspecified: IpAddr = if first.is_ipv4() {
+        Ipv4Addr::UNSPECIFIED.into()
+    } else {
+        Ipv6Addr::UNSPECIFIED.into()
+    };
     let fails = |ip| move |source| SpyError::Socket { ip, source };
     // Connecting sends nothing; it only asks the system for the route.
     let way = UdpSocket::bind((unspecified, 0)).map_err(fails(unspecified))?;
     let connected = way.connect(first).and_then(|()| way.local_addr());
     let advised = |error: io::Error| {
-        io::Error::new(error.kind(), format!("{error}; check the address and this machine's network"))
+        io::Error::new(
+            error.kind(),
+            format!("{error}; check the address and this machine's network"),
+        )
     };
-    let ip = connected.map_err(|error| SpyError::Route { entrypoint: first, source: advised(error) })?.ip();
+    let ip = connected
+        .map_err(|error| SpyError::Route {
+            entrypoint: first,
+            source: advised(error),
+        })?
+        .ip();
     let at = if ip.is_loopback() { ip } else { unspecified };
     let socket = UdpSocket::bind((at, 0)).map_err(fails(at))?;
     let port = socket.local_addr().map_err(fails(at))?.port();
@@ -368,7 +411,10 @@ mod tests {
             }
             // The other may still need an answer.
             spy.listen(Duration::from_millis(500));
-            spy.sightings().into_iter().map(|s| (s.identity, s.is_spy())).collect::<Vec<_>>()
+            spy.sightings()
+                .into_iter()
+                .map(|s| (s.identity, s.is_spy()))
+                .collect::<Vec<_>>()
         };
         let first = thread::spawn(move || until_seen(&mut first, two));
         assert_eq!(until_seen(&mut second, one), [(one, true)]);
@@ -380,7 +426,11 @@ mod tests {
         let (_nobody, silent) = somewhere();
         let mut spy = Spy::join(&[silent]).expect("a free port");
         spy.listen(Duration::from_millis(300));
-        assert!(spy.sightings().is_empty() && spy.silence().contains("UDP is not blocked"), "{}", spy.silence());
+        assert!(
+            spy.sightings().is_empty() && spy.silence().contains("UDP is not blocked"),
+            "{}",
+            spy.silence()
+        );
         assert!(matches!(Spy::join(&[]), Err(SpyError::NoEntrypoint)));
     }
 
@@ -398,7 +448,11 @@ mod tests {
     #[test]
     fn only_addresses_of_this_machine_or_house_are_local() {
         let local = |text: &str| is_local(text.parse().expect("an address"));
-        assert!(["127.0.0.1", "10.1.2.3", "192.168.0.9", "172.16.0.1", "::1", "fd00::1"].into_iter().all(local));
+        assert!(
+            ["127.0.0.1", "10.1.2.3", "192.168.0.9", "172.16.0.1", "::1", "fd00::1"]
+                .into_iter()
+                .all(local)
+        );
         assert!(!["8.8.8.8", "2001:db8::1", "172.32.0.1"].into_iter().any(local));
     }
 
@@ -412,6 +466,9 @@ mod tests {
             Protocol::PullResponse(from, Vec::new()),
             Protocol::PingMessage(Ping::new([0; 32], &signer)),
         ];
-        assert_eq!(messages.map(|message| carries_values(&message.encode())), [true, true, false]);
+        assert_eq!(
+            messages.map(|message| carries_values(&message.encode())),
+            [true, true, false]
+        );
     }
 }

@@ -98,8 +98,17 @@ impl<'a> StateSync<'a> {
             staged: ledger.join("joining"),
             genesis: Bank::genesis_block(genesis, Arc::new(RootedAccounts::new(Arc::new(MemoryStore::new()))))?,
             checkpoints: settings.checkpoints(),
-            anchors: settings.checkpoints().iter().filter_map(Anchor::from_checkpoint).collect(),
-            hard_forks: settings.hard_forks.iter().flatten().map(|slot| (Slot::new(*slot), 1)).collect(),
+            anchors: settings
+                .checkpoints()
+                .iter()
+                .filter_map(Anchor::from_checkpoint)
+                .collect(),
+            hard_forks: settings
+                .hard_forks
+                .iter()
+                .flatten()
+                .map(|slot| (Slot::new(*slot), 1))
+                .collect(),
             old_root: None,
             known_stakes: None,
             conflict: None,
@@ -148,8 +157,15 @@ impl<'a> StateSync<'a> {
         files::make_directory(&self.staged)?;
         let ((answers, answered), clock, before) =
             (flume::bounded(addresses.len()), Clock::start(), self.fetched.len());
-        let clients = addresses.iter().map(|address| Roots::new(&format!("http://{address}"))).collect();
-        let peers = Peers { addresses, clients, answers };
+        let clients = addresses
+            .iter()
+            .map(|address| Roots::new(&format!("http://{address}")))
+            .collect();
+        let peers = Peers {
+            addresses,
+            clients,
+            answers,
+        };
         (0..addresses.len()).for_each(|peer| peers.ask(peer, |client| Ok(Answer::Roots(client.slots()?))));
         let (mut download, mut effects) = (Download::new(clock.now(), addresses.len()), Vec::new());
         loop {
@@ -168,7 +184,11 @@ impl<'a> StateSync<'a> {
                     Effect::Complete { peer, .. } => download.handle(clock.now(), (peer, Input::Failed), &mut effects),
                     Effect::GiveUp => {
                         let stuck = self.lacking.take().map_or(Round::Nothing, Round::Unprovable);
-                        return Ok(if self.fetched.len() > before { Round::Progress } else { stuck });
+                        return Ok(if self.fetched.len() > before {
+                            Round::Progress
+                        } else {
+                            stuck
+                        });
                     }
                     Effect::AskOffer { peer, slot } => self.ask_offer(&peers, peer, slot),
                     Effect::AskPart { peer, offer, index } => self.ask_part(&peers, peer, offer, index),
@@ -187,7 +207,10 @@ impl<'a> StateSync<'a> {
     fn ask_offer(&self, peers: &Peers<'_>, peer: usize, slot: Slot) {
         let genesis = Arc::clone(&self.genesis);
         let mut checkpoints = self.checkpoints.clone();
-        let (old_root, known_stakes) = (self.old_root.as_ref().map(|root| root.slot()), self.known_stakes.clone());
+        let (old_root, known_stakes) = (
+            self.old_root.as_ref().map(|root| root.slot()),
+            self.known_stakes.clone(),
+        );
         let anchors = self.anchors.clone();
         let addresses = peers.addresses.to_vec();
         peers.ask(peer, move |client| {
@@ -203,7 +226,9 @@ impl<'a> StateSync<'a> {
                 && let Err(why) = ancestry::verify(&offer, &anchors, &addresses, peer)
             {
                 tracing::warn!(peer = %addresses[peer], %slot, %why, "rejected an offered state");
-                return Ok(Answer::Unprovable(genesis.epoch_schedule().get_epoch(offer.slot().get())));
+                return Ok(Answer::Unprovable(
+                    genesis.epoch_schedule().get_epoch(offer.slot().get()),
+                ));
             }
             Ok(Answer::Offer(Arc::new(offer)))
         });
@@ -221,7 +246,10 @@ impl<'a> StateSync<'a> {
                 return Ok(Answer::Part(id, None));
             }
             let packed = client.part(offer.slot(), index)?;
-            ensure!(fits(&packed), "it sent invalid data: part {index} does not match its subtotal");
+            ensure!(
+                fits(&packed),
+                "it sent invalid data: part {index} does not match its subtotal"
+            );
             Ok(Answer::Part(id, Some(packed)))
         });
     }
@@ -261,10 +289,21 @@ impl<'a> StateSync<'a> {
             if let Some(root) = &self.old_root {
                 descent = Some(rejoin::check_descent(root, &bank)?);
             }
-            Ok(Imported { hard_forks: self.hard_forks.iter().filter(|(fork, _)| *fork <= bank.slot()).collect(), bank })
+            Ok(Imported {
+                hard_forks: self
+                    .hard_forks
+                    .iter()
+                    .filter(|(fork, _)| *fork <= bank.slot())
+                    .collect(),
+                bank,
+            })
         });
         if let Err(error) = made {
-            match (error.downcast_ref(), error.downcast_ref(), error.downcast_ref::<DescentError>()) {
+            match (
+                error.downcast_ref(),
+                error.downcast_ref(),
+                error.downcast_ref::<DescentError>(),
+            ) {
                 (Some(Refusal::Epoch(epoch)), ..) => self.lacking = Some(*epoch),
                 (_, Some(SnapshotError::Claim(_) | SnapshotError::Paying | SnapshotError::Malformed(_)), _) => {}
                 (.., Some(conflict)) => self.conflict = Some(*conflict),
@@ -280,7 +319,8 @@ impl<'a> StateSync<'a> {
                  checkpoint` prints"
             );
         }
-        self.serve(offer).context("cannot save the state to serve to other nodes")?;
+        self.serve(offer)
+            .context("cannot save the state to serve to other nodes")?;
         let (parts, fetched) = (offer.ids.len(), self.fetched.len());
         tracing::info!(slot = %offer.slot(), parts, fetched, bytes = self.bytes, "starting from a proven state");
         Ok(true)
@@ -290,8 +330,15 @@ impl<'a> StateSync<'a> {
     fn serve(&self, offer: &Checked) -> anyhow::Result<()> {
         let root = Root::new(&snapshots::directory(self.ledger), offer.slot());
         root.make()?;
-        offer.ids.iter().enumerate().try_for_each(|(index, id)| fs::rename(self.file(id), root.part(index)))?;
+        offer
+            .ids
+            .iter()
+            .enumerate()
+            .try_for_each(|(index, id)| fs::rename(self.file(id), root.part(index)))?;
         self.clear();
-        Ok(root.publish(&wire::encode(&offer.offer), &Checkpoint::join(offer.offer.anchored_checkpoints()))?)
+        Ok(root.publish(
+            &wire::encode(&offer.offer),
+            &Checkpoint::join(offer.offer.anchored_checkpoints()),
+        )?)
     }
 }

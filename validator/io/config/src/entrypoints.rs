@@ -28,7 +28,9 @@ impl FromStr for Entrypoint {
         if is_host && port.parse::<u16>().is_ok() {
             return Ok(Self::Name(text.to_owned()));
         }
-        Err(format!("`{text}` is not a gossip address; --entrypoint takes HOST:PORT, such as 127.0.0.1:8000"))
+        Err(format!(
+            "`{text}` is not a gossip address; --entrypoint takes HOST:PORT, such as 127.0.0.1:8000"
+        ))
     }
 }
 
@@ -55,10 +57,28 @@ mod tests {
 
     #[test]
     fn an_entrypoint_is_an_address_or_a_name_with_a_port() {
-        assert_eq!(" [::1]:8000".parse(), Ok(Entrypoint::Address("[::1]:8000".parse().unwrap())));
-        assert_eq!("node-0.sundog:8000\r".parse(), Ok(Entrypoint::Name("node-0.sundog:8000".into())));
-        for malformed in ["localhost", ":8000", "localhost:80000", "http://localhost:8000", "a:1 b:2", "a:1,b:2"] {
-            assert!(malformed.parse::<Entrypoint>().is_err_and(|error| error.contains("HOST:PORT")), "{malformed}");
+        assert_eq!(
+            " [::1]:8000".parse(),
+            Ok(Entrypoint::Address("[::1]:8000".parse().unwrap()))
+        );
+        assert_eq!(
+            "node-0.sundog:8000\r".parse(),
+            Ok(Entrypoint::Name("node-0.sundog:8000".into()))
+        );
+        for malformed in [
+            "localhost",
+            ":8000",
+            "localhost:80000",
+            "http://localhost:8000",
+            "a:1 b:2",
+            "a:1,b:2",
+        ] {
+            assert!(
+                malformed
+                    .parse::<Entrypoint>()
+                    .is_err_and(|error| error.contains("HOST:PORT")),
+                "{malformed}"
+            );
         }
     }
 }

@@ -37,7 +37,10 @@ impl Settings {
         let text = files::read_text(path)?;
         let mut settings = parse(&text).map_err(|Mistake { at, message }| {
             let place = text.place(at);
-            ConfigError::Parse { path: path.into(), message: format!("{place}: {}", quote(&message)) }
+            ConfigError::Parse {
+                path: path.into(),
+                message: format!("{place}: {}", quote(&message)),
+            }
         })?;
         let base = path.parent().unwrap_or_else(|| Path::new("."));
         for file in settings.paths() {
@@ -64,7 +67,10 @@ fn parse(text: &Text) -> Result<Settings, Mistake> {
         let line = text.place(at).line;
         match text.undecoded().find(|at| text.place(*at).line == line) {
             Some(at) => undecoded(at),
-            None => Mistake { at, message: format!("{}{}", error.message(), stray_character(&text.text, at)) },
+            None => Mistake {
+                at,
+                message: format!("{}{}", error.message(), stray_character(&text.text, at)),
+            },
         }
     })?;
     let mut entries: Vec<_> = table.into_inner().into_iter().collect();
@@ -80,8 +86,11 @@ fn parse(text: &Text) -> Result<Settings, Mistake> {
         }
         let found = keys.named(&key, &value).map_err(|message| Mistake { at, message })?;
         if let Some(first) = given.insert(found.get_id().clone(), at) {
-            let message =
-                format!("`{}` is set twice; it first appears on line {}", name(found), text.place(first).line);
+            let message = format!(
+                "`{}` is set twice; it first appears on line {}",
+                name(found),
+                text.place(first).line
+            );
             return Err(Mistake { at, message });
         }
         settings = setting(found, value, &text.text)?.over(settings);
@@ -91,7 +100,10 @@ fn parse(text: &Text) -> Result<Settings, Mistake> {
 
 fn undecoded(at: usize) -> Mistake {
     let message = "this character cannot be decoded because the file is not UTF-8; save it as UTF-8 in your editor";
-    Mistake { at, message: message.to_owned() }
+    Mistake {
+        at,
+        message: message.to_owned(),
+    }
 }
 
 /// Explains an error by a character that was copied along with the text, if there is one in its line.
@@ -127,7 +139,11 @@ impl Keys {
     fn named(&self, key: &Spanned<DeString<'_>>, value: &Spanned<DeValue<'_>>) -> Result<&Arg, String> {
         let written = key.get_ref();
         let plain = written.trim().to_lowercase().replace(['_', ' '], "-");
-        if let Some(found) = self.0.iter().find(|arg| name(arg) == plain || arg.get_long() == Some(&plain)) {
+        if let Some(found) = self
+            .0
+            .iter()
+            .find(|arg| name(arg) == plain || arg.get_long() == Some(&plain))
+        {
             return Ok(found);
         }
         if value.get_ref().is_table() {
@@ -142,7 +158,9 @@ impl Keys {
             .max_by(|a, b| similarity(a).total_cmp(&similarity(b)))
             .filter(|arg| similarity(arg) >= SIMILARITY_MIN);
         let suggestion = nearest.map_or_else(String::new, |arg| format!("did you mean `{}`? ", name(arg)));
-        Err(format!("unknown key `{written}`; {suggestion}`sundog validator --print-config` explains every key"))
+        Err(format!(
+            "unknown key `{written}`; {suggestion}`sundog validator --print-config` explains every key"
+        ))
     }
 }
 
@@ -155,8 +173,16 @@ fn name(key: &Arg) -> String {
 fn setting(key: &Arg, value: Spanned<DeValue<'_>>, text: &str) -> Result<Settings, Mistake> {
     let span = value.span();
     let wrong = |why: &str| {
-        let shown: String = text.get(span.clone()).unwrap_or_default().chars().take(SHOWN_MAX).collect();
-        Mistake { at: span.start, message: format!("`{}` is {shown}, but takes {}{why}", name(key), accepted(key)) }
+        let shown: String = text
+            .get(span.clone())
+            .unwrap_or_default()
+            .chars()
+            .take(SHOWN_MAX)
+            .collect();
+        Mistake {
+            at: span.start,
+            message: format!("`{}` is {shown}, but takes {}{why}", name(key), accepted(key)),
+        }
     };
     let value = Value::deserialize(ValueDeserializer::from(value)).map_err(|_| wrong(""))?;
     if value.as_str().is_some_and(|text| text.trim().is_empty()) {
@@ -167,7 +193,9 @@ fn setting(key: &Arg, value: Spanned<DeValue<'_>>, text: &str) -> Result<Setting
 
 /// Settings with only this key set. Its value may be quoted, or a list written as text.
 fn lenient(key: &Arg, value: &Value) -> Option<Settings> {
-    [value.clone(), unquoted(value), listed(value)].into_iter().find_map(|value| exact(key, value))
+    [value.clone(), unquoted(value), listed(value)]
+        .into_iter()
+        .find_map(|value| exact(key, value))
 }
 
 /// Settings with only this key set, if the value is of the right type.
@@ -183,9 +211,10 @@ fn unquoted(value: &Value) -> Value {
             match text.to_lowercase().as_str() {
                 "true" => Value::Boolean(true),
                 "false" => Value::Boolean(false),
-                number => {
-                    number.replace('_', "").parse().map_or_else(|_| Value::String(text.to_owned()), Value::Integer)
-                }
+                number => number
+                    .replace('_', "")
+                    .parse()
+                    .map_or_else(|_| Value::String(text.to_owned()), Value::Integer),
             }
         }
         Value::Float(number) if number.fract() == 0.0 && number.abs() < f64::from(u32::MAX) => {
@@ -199,9 +228,11 @@ fn unquoted(value: &Value) -> Value {
 /// Turns one value, or several in one text with commas, into a list.
 fn listed(value: &Value) -> Value {
     match value {
-        Value::String(text) => {
-            Value::Array(text.split(',').map(|part| unquoted(&Value::String(part.to_owned()))).collect())
-        }
+        Value::String(text) => Value::Array(
+            text.split(',')
+                .map(|part| unquoted(&Value::String(part.to_owned())))
+                .collect(),
+        ),
         Value::Array(_) => unquoted(value),
         other => Value::Array(vec![unquoted(other)]),
     }
@@ -209,7 +240,10 @@ fn listed(value: &Value) -> Value {
 
 /// Describes the values that a key takes.
 fn accepted(key: &Arg) -> String {
-    let kind = key.get_value_names().and_then(|names| names.first()).map_or("", |name| name.as_str());
+    let kind = key
+        .get_value_names()
+        .and_then(|names| names.first())
+        .map_or("", |name| name.as_str());
     match kind {
         "FILE" | "DIR" => "a path in quotes".to_owned(),
         "IP" => "an IP address in quotes, such as \"127.0.0.1\"".to_owned(),
@@ -222,8 +256,12 @@ fn accepted(key: &Arg) -> String {
         _ => {
             // The largest number that the type of the setting holds.
             let most = [i64::MAX, u32::MAX.into(), u16::MAX.into()];
-            let most = most.into_iter().find(|most| lenient(key, &Value::Integer(*most)).is_some());
-            let most = most.filter(|most| *most < i64::MAX).map_or_else(String::new, |most| format!(" up to {most}"));
+            let most = most
+                .into_iter()
+                .find(|most| lenient(key, &Value::Integer(*most)).is_some());
+            let most = most
+                .filter(|most| *most < i64::MAX)
+                .map_or_else(String::new, |most| format!(" up to {most}"));
             format!("a whole number{most}")
         }
     }
@@ -236,7 +274,10 @@ fn explain(values: &Table) -> String {
          # Flags override the environment, which overrides this file. Relative paths are relative to this file.\n",
     );
     for key in Keys::all().0 {
-        let (help, flag) = (key.get_help().cloned().unwrap_or_default(), key.get_long().unwrap_or_default());
+        let (help, flag) = (
+            key.get_help().cloned().unwrap_or_default(),
+            key.get_long().unwrap_or_default(),
+        );
         let env = key.get_env().unwrap_or_default().display();
         let _ = write!(text, "\n# {help}\n# --{flag}, {env}\n");
         let name = name(&key);
@@ -246,7 +287,9 @@ fn explain(values: &Table) -> String {
             }
             None => {
                 let quoted = ["FILE", "DIR", "IP", "HASH", "FORMAT"];
-                let quoted = key.get_value_names().is_some_and(|names| quoted.iter().any(|kind| names == [*kind]));
+                let quoted = key
+                    .get_value_names()
+                    .is_some_and(|names| quoted.iter().any(|kind| names == [*kind]));
                 let _ = writeln!(text, "# {name} = {}", if quoted { "\"…\"" } else { "…" });
             }
         }
@@ -280,7 +323,11 @@ mod tests {
     fn same(bytes: impl AsRef<[u8]>, expected: &Settings) {
         let shown = String::from_utf8_lossy(bytes.as_ref()).into_owned();
         let read = read(bytes).unwrap_or_else(|error| panic!("{error}: {shown}"));
-        assert_eq!(toml::to_string(&read).expect("a table"), toml::to_string(expected).expect("a table"), "{shown}");
+        assert_eq!(
+            toml::to_string(&read).expect("a table"),
+            toml::to_string(expected).expect("a table"),
+            "{shown}"
+        );
     }
 
     #[test]
@@ -292,43 +339,81 @@ mod tests {
     fn every_key_is_documented_with_a_flag_and_a_variable_that_are_there() {
         let text = documented_defaults();
         for key in Keys::all().0 {
-            assert!(text.contains(&format!("{} = ", name(&key))), "{} is missing from\n{text}", name(&key));
+            assert!(
+                text.contains(&format!("{} = ", name(&key))),
+                "{} is missing from\n{text}",
+                name(&key)
+            );
             let flags = key.get_long_and_visible_aliases().unwrap_or_default();
             assert!(flags.contains(&&*name(&key)), "{} is no flag", name(&key));
         }
-        assert!(text.contains("\n# --entrypoint, SUNDOG_ENTRYPOINTS\nentrypoints = []\n"), "{text}");
+        assert!(
+            text.contains("\n# --entrypoint, SUNDOG_ENTRYPOINTS\nentrypoints = []\n"),
+            "{text}"
+        );
     }
 
     #[test]
     fn printed_settings_are_those_that_hold_and_their_paths_hold_anywhere() {
-        let settings = Settings { rpc_port: Some(7), ledger: Some("here".into()), ..Settings::default() };
+        let settings = Settings {
+            rpc_port: Some(7),
+            ledger: Some("here".into()),
+            ..Settings::default()
+        };
         let printed = settings.clone().documented().expect("a table");
         let ledger = std::env::current_dir().expect("a directory").join("here");
-        same(printed, &Settings { ledger: Some(ledger), ..settings });
+        same(
+            printed,
+            &Settings {
+                ledger: Some(ledger),
+                ..settings
+            },
+        );
     }
 
     #[test]
     fn ordinary_spellings_mean_the_same() {
-        let port = Settings { rpc_port: Some(8_899), ..Settings::default() };
-        for text in
-            ["rpc-port = 8899", "rpc_port = 8_899", "RPC-Port = 8899", "\"rpc-port\" = '8899'", "rpc-port = 8899.0"]
-        {
+        let port = Settings {
+            rpc_port: Some(8_899),
+            ..Settings::default()
+        };
+        for text in [
+            "rpc-port = 8899",
+            "rpc_port = 8_899",
+            "RPC-Port = 8899",
+            "\"rpc-port\" = '8899'",
+            "rpc-port = 8899.0",
+        ] {
             same(text, &port);
         }
-        let peers = Settings { known_peers: Some(false), ..Settings::default() };
+        let peers = Settings {
+            known_peers: Some(false),
+            ..Settings::default()
+        };
         same("known-peers = \"False\"", &peers);
         let lists = Settings {
-            entrypoints: Some([8_000, 8_010].map(|port| Entrypoint::Address(([127, 0, 0, 1], port).into())).to_vec()),
+            entrypoints: Some(
+                [8_000, 8_010]
+                    .map(|port| Entrypoint::Address(([127, 0, 0, 1], port).into()))
+                    .to_vec(),
+            ),
             hard_forks: Some(vec![5]),
             ..Settings::default()
         };
-        same("entrypoints = ['127.0.0.1:8000', \"127.0.0.1:8010\"]\nhard-forks = [5]", &lists);
+        same(
+            "entrypoints = ['127.0.0.1:8000', \"127.0.0.1:8010\"]\nhard-forks = [5]",
+            &lists,
+        );
         same("entrypoint = '127.0.0.1:8000, 127.0.0.1:8010'\nhard-fork = 5", &lists);
     }
 
     #[test]
     fn how_a_file_was_saved_does_not_matter() {
-        let expected = Settings { public_address: Some([10, 0, 0, 1].into()), workers: Some(2), ..Settings::default() };
+        let expected = Settings {
+            public_address: Some([10, 0, 0, 1].into()),
+            workers: Some(2),
+            ..Settings::default()
+        };
         let text = "# Zürich\npublic-address = \"10.0.0.1\"\nworkers = 2 # für alle\n";
         same(text, &expected);
         same(format!("\u{FEFF}{}", text.replace('\n', "\r\n")), &expected);
@@ -336,41 +421,80 @@ mod tests {
         same([b"\xFF\xFE".to_vec(), wide(u16::to_le_bytes)].concat(), &expected);
         same([b"\xFE\xFF".to_vec(), wide(u16::to_be_bytes)].concat(), &expected);
         // In Windows-1252, where only the comments need more than ASCII.
-        let legacy: Vec<u8> = text.chars().map(|letter| u8::try_from(u32::from(letter)).expect("Latin")).collect();
+        let legacy: Vec<u8> = text
+            .chars()
+            .map(|letter| u8::try_from(u32::from(letter)).expect("Latin"))
+            .collect();
         same(legacy, &expected);
     }
 
     #[test]
     fn what_is_wrong_is_named_with_its_place_and_a_remedy() {
         let cases: [(&[u8], &str); 14] = [
-            (b"\nrpc_prot = 1", "v.toml, line 2, column 1: unknown key `rpc_prot`; did you mean `rpc-port`? "),
-            (b"zebra = 1", "unknown key `zebra`; `sundog validator --print-config` explains every key"),
+            (
+                b"\nrpc_prot = 1",
+                "v.toml, line 2, column 1: unknown key `rpc_prot`; did you mean `rpc-port`? ",
+            ),
+            (
+                b"zebra = 1",
+                "unknown key `zebra`; `sundog validator --print-config` explains every key",
+            ),
             (
                 b"workers = 1\n  rpc-port = 99999\n",
                 "line 2, column 14: `rpc-port` is 99999, but takes a whole number up to 65535",
             ),
-            (b"rpc-port = -1", "`rpc-port` is -1, but takes a whole number up to 65535"),
-            (b"ledger-slots = \"many\"", "`ledger-slots` is \"many\", but takes a whole number"),
+            (
+                b"rpc-port = -1",
+                "`rpc-port` is -1, but takes a whole number up to 65535",
+            ),
+            (
+                b"ledger-slots = \"many\"",
+                "`ledger-slots` is \"many\", but takes a whole number",
+            ),
             (b"ledger = 5", "`ledger` is 5, but takes a path in quotes"),
-            (b"bind-address = 'localhost'", "takes an IP address in quotes, such as \"127.0.0.1\""),
-            (b"entrypoints = ['127.0.0.1']", "takes addresses with ports, such as [\"127.0.0.1:8000\"]"),
+            (
+                b"bind-address = 'localhost'",
+                "takes an IP address in quotes, such as \"127.0.0.1\"",
+            ),
+            (
+                b"entrypoints = ['127.0.0.1']",
+                "takes addresses with ports, such as [\"127.0.0.1:8000\"]",
+            ),
             (b"faults = 'maybe'", "`faults` is 'maybe', but takes true or false"),
             (b"identity = ''", "remove the line to use the default"),
             (
                 b"rpc-port = 1\nworkers = 1\nrpc_port = 2",
                 "line 3, column 1: `rpc-port` is set twice; it first appears on line 1",
             ),
-            (b"[validator]\nrpc-port = 1", "line 1, column 2: `validator` starts a section"),
-            (b"ledger = 'caf\xE9'", "line 1, column 14: this character cannot be decoded"),
+            (
+                b"[validator]\nrpc-port = 1",
+                "line 1, column 2: `validator` starts a section",
+            ),
+            (
+                b"ledger = 'caf\xE9'",
+                "line 1, column 14: this character cannot be decoded",
+            ),
             ("workers = 1\nledger = “here”".as_bytes(), "line 2, column 10: "),
         ];
         for (text, expected) in cases {
             let error = read(text).expect_err(expected);
             assert!(error.contains(expected), "{error}");
         }
-        assert!(read("ledger = “here”").expect_err("curly").contains("U+201C, probably pasted"));
-        assert!(read("ledger\u{A0}= 'here'").expect_err("a blank").contains("U+00A0, probably pasted"));
-        assert!(read("```toml\nrpc-port = 1\n```").expect_err("a frame").contains("Markdown code fences"));
+        assert!(
+            read("ledger = “here”")
+                .expect_err("curly")
+                .contains("U+201C, probably pasted")
+        );
+        assert!(
+            read("ledger\u{A0}= 'here'")
+                .expect_err("a blank")
+                .contains("U+00A0, probably pasted")
+        );
+        assert!(
+            read("```toml\nrpc-port = 1\n```")
+                .expect_err("a frame")
+                .contains("Markdown code fences")
+        );
     }
 
     #[test]
@@ -378,25 +502,48 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("v.toml");
         fs::write(&path, "identity = \"id.json\"\n").expect("written");
-        assert_eq!(Settings::read(&path).expect("valid").identity, Some(directory.path().join("id.json")));
-        let absent = Settings::read(&directory.path().join("absent.toml")).expect_err("absent").to_string();
-        assert!(absent.contains("absent.toml does not exist; check the name"), "{absent}");
+        assert_eq!(
+            Settings::read(&path).expect("valid").identity,
+            Some(directory.path().join("id.json"))
+        );
+        let absent = Settings::read(&directory.path().join("absent.toml"))
+            .expect_err("absent")
+            .to_string();
+        assert!(
+            absent.contains("absent.toml does not exist; check the name"),
+            "{absent}"
+        );
     }
 
     #[test]
     fn entrypoint_names_are_read_printed_and_overridden_together_with_the_addresses() {
         let read = |text: &str| read(text).expect("valid");
         let file = read("entrypoints = ['seed:8000', '10.0.0.1:8000']");
-        assert_eq!((file.entrypoint_addresses().len(), file.entrypoint_names()), (1, vec!["seed:8000".to_owned()]));
+        assert_eq!(
+            (file.entrypoint_addresses().len(), file.entrypoint_names()),
+            (1, vec!["seed:8000".to_owned()])
+        );
 
         let printed = read("rpc-port = 7").over(file.clone()).documented().expect("TOML");
-        assert!(printed.contains("\nentrypoints = [\"seed:8000\", \"10.0.0.1:8000\"]\n"), "{printed}");
-        assert!(read("entrypoints = ['10.0.0.2:8000']").over(file).entrypoint_names().is_empty());
+        assert!(
+            printed.contains("\nentrypoints = [\"seed:8000\", \"10.0.0.1:8000\"]\n"),
+            "{printed}"
+        );
+        assert!(
+            read("entrypoints = ['10.0.0.2:8000']")
+                .over(file)
+                .entrypoint_names()
+                .is_empty()
+        );
     }
 
     #[test]
     fn what_only_agaves_flags_set_has_no_key() {
-        assert!(read("hides-rpc = true").expect_err("no key").contains("unknown key `hides-rpc`"));
+        assert!(
+            read("hides-rpc = true")
+                .expect_err("no key")
+                .contains("unknown key `hides-rpc`")
+        );
         assert!(!documented_defaults().contains("hides-rpc"));
     }
 }

@@ -86,20 +86,33 @@ impl Settings {
                 return Err(ConfigError::Missing(key));
             }
         }
-        self.contradiction().map_or(Ok(self), |message| Err(ConfigError::Relation(message)))
+        self.contradiction()
+            .map_or(Ok(self), |message| Err(ConfigError::Relation(message)))
     }
 
     /// The entrypoints that are IP addresses.
     #[must_use]
     pub fn entrypoint_addresses(&self) -> Vec<SocketAddr> {
-        let address = |entrypoint| if let Entrypoint::Address(address) = entrypoint { Some(address) } else { None };
+        let address = |entrypoint| {
+            if let Entrypoint::Address(address) = entrypoint {
+                Some(address)
+            } else {
+                None
+            }
+        };
         self.entrypoints().into_iter().filter_map(address).collect()
     }
 
     /// The entrypoints that have a host name.
     #[must_use]
     pub fn entrypoint_names(&self) -> Vec<String> {
-        let name = |entrypoint| if let Entrypoint::Name(name) = entrypoint { Some(name) } else { None };
+        let name = |entrypoint| {
+            if let Entrypoint::Name(name) = entrypoint {
+                Some(name)
+            } else {
+                None
+            }
+        };
         self.entrypoints().into_iter().filter_map(name).collect()
     }
 
@@ -123,13 +136,15 @@ impl Settings {
                 self.vote_account.is_some() && self.vote_account == self.identity,
                 "identity and vote-account are the same file; create a second keypair with `sundog keygen`",
             ),
-            self.shared_port().map(|port| format!("port {port} is used twice; every service needs its own")),
+            self.shared_port()
+                .map(|port| format!("port {port} is used twice; every service needs its own")),
             when(
                 self.turbine_fanout == Some(0),
                 "turbine-fanout is 0, so no shreds would be retransmitted; set it to at least 1, or omit it",
             ),
             when(
-                self.sync_frame_bytes_max.is_some_and(|bytes| !SYNC_FRAME_BYTES.contains(&bytes)),
+                self.sync_frame_bytes_max
+                    .is_some_and(|bytes| !SYNC_FRAME_BYTES.contains(&bytes)),
                 &format!(
                     "sync-frame-bytes-max is not between {least} and {most}; choose a value in that range, or omit it"
                 ),
@@ -148,12 +163,15 @@ impl Settings {
                 "ledger-slots is below 512, the slots that a node may be behind its root; raise it",
             ),
             when(
-                self.expected_genesis_hash.as_ref().is_some_and(|hash| hash.parse::<sundog_types::Hash>().is_err()),
+                self.expected_genesis_hash
+                    .as_ref()
+                    .is_some_and(|hash| hash.parse::<sundog_types::Hash>().is_err()),
                 "expected-genesis-hash is not a base58 hash; get it by calling `getGenesisHash` on a node in the \
                  cluster",
             ),
             when(
-                self.public_address.is_some_and(|ip| ip.is_unspecified() || ip.is_multicast()),
+                self.public_address
+                    .is_some_and(|ip| ip.is_unspecified() || ip.is_multicast()),
                 "public-address is not reachable by other nodes; set a reachable address, or omit it",
             ),
             self.unreachable_entrypoint(),
@@ -170,7 +188,13 @@ impl Settings {
     /// A port that two services would listen on.
     fn shared_port(&self) -> Option<u16> {
         // Bulk sync listens on TCP with the port number of serve-repair, IP echo with that of gossip.
-        let tcp = [self.rpc_port, self.websocket_port, self.metrics_port, self.serve_repair_port, self.gossip_port];
+        let tcp = [
+            self.rpc_port,
+            self.websocket_port,
+            self.metrics_port,
+            self.serve_repair_port,
+            self.gossip_port,
+        ];
         let udp = [
             self.gossip_port,
             self.tvu_port,
@@ -183,12 +207,19 @@ impl Settings {
         ];
         [&tcp[..], &udp[..]].into_iter().find_map(|ports| {
             let mut taken = BTreeSet::new();
-            ports.iter().flatten().copied().find(|port| *port != 0 && !taken.insert(*port))
+            ports
+                .iter()
+                .flatten()
+                .copied()
+                .find(|port| *port != 0 && !taken.insert(*port))
         })
     }
 
     fn unreachable_entrypoint(&self) -> Option<String> {
-        let private = self.entrypoint_addresses().into_iter().find(|entrypoint| is_local(entrypoint.ip()))?;
+        let private = self
+            .entrypoint_addresses()
+            .into_iter()
+            .find(|entrypoint| is_local(entrypoint.ip()))?;
         (self.allow_private_addresses == Some(false)).then(|| {
             format!(
                 "the entrypoint {private} is a private address and allow-private-addresses is false, so it would never \
@@ -217,28 +248,50 @@ mod tests {
 
     fn complete() -> Settings {
         let file = |name: &str| Some(PathBuf::from(name));
-        let given =
-            Settings { identity: file("id"), ledger: file("ledger"), genesis: file("genesis"), ..Settings::default() };
+        let given = Settings {
+            identity: file("id"),
+            ledger: file("ledger"),
+            genesis: file("genesis"),
+            ..Settings::default()
+        };
         given.over(Settings::defaults())
     }
 
     #[test]
     fn a_flag_beats_the_file() {
-        let flag = Settings { rpc_port: Some(1), ..Settings::default() };
-        let file = Settings { rpc_port: Some(2), gossip_port: Some(3), ..Settings::default() };
+        let flag = Settings {
+            rpc_port: Some(1),
+            ..Settings::default()
+        };
+        let file = Settings {
+            rpc_port: Some(2),
+            gossip_port: Some(3),
+            ..Settings::default()
+        };
         let merged = flag.over(file);
         assert_eq!((merged.rpc_port, merged.gossip_port), (Some(1), Some(3)));
     }
 
     #[test]
     fn what_is_missing_is_named() {
-        let error = Settings { identity: None, ..complete() }.validate().unwrap_err();
-        assert!(error.to_string().contains("--identity") && error.to_string().contains("SUNDOG_IDENTITY"), "{error}");
+        let error = Settings {
+            identity: None,
+            ..complete()
+        }
+        .validate()
+        .unwrap_err();
+        assert!(
+            error.to_string().contains("--identity") && error.to_string().contains("SUNDOG_IDENTITY"),
+            "{error}"
+        );
     }
 
     #[test]
     fn a_node_that_joins_needs_no_genesis() {
-        let alone = Settings { genesis: None, ..complete() };
+        let alone = Settings {
+            genesis: None,
+            ..complete()
+        };
         assert!(matches!(alone.clone().validate(), Err(ConfigError::Missing("genesis"))));
         let entrypoints = Some(vec![Entrypoint::Name("seed:8000".to_owned())]);
         assert!(Settings { entrypoints, ..alone }.validate().is_ok());
@@ -246,22 +299,67 @@ mod tests {
 
     #[test]
     fn a_port_given_twice_is_refused_but_zero_is_not_a_port() {
-        assert!(Settings { rpc_port: Some(9), metrics_port: Some(9), ..complete() }.validate().is_err());
-        assert!(Settings { rpc_port: Some(0), metrics_port: Some(0), ..complete() }.validate().is_ok());
+        assert!(
+            Settings {
+                rpc_port: Some(9),
+                metrics_port: Some(9),
+                ..complete()
+            }
+            .validate()
+            .is_err()
+        );
+        assert!(
+            Settings {
+                rpc_port: Some(0),
+                metrics_port: Some(0),
+                ..complete()
+            }
+            .validate()
+            .is_ok()
+        );
     }
 
     #[test]
     fn a_fanout_of_nobody_is_refused() {
-        let error = Settings { turbine_fanout: Some(0), ..complete() }.validate().unwrap_err().to_string();
-        assert!(error.contains("turbine-fanout") && error.contains("at least 1"), "{error}");
-        assert!(Settings { turbine_fanout: Some(1), ..complete() }.validate().is_ok());
+        let error = Settings {
+            turbine_fanout: Some(0),
+            ..complete()
+        }
+        .validate()
+        .unwrap_err()
+        .to_string();
+        assert!(
+            error.contains("turbine-fanout") && error.contains("at least 1"),
+            "{error}"
+        );
+        assert!(
+            Settings {
+                turbine_fanout: Some(1),
+                ..complete()
+            }
+            .validate()
+            .is_ok()
+        );
     }
 
     #[test]
     fn more_workers_than_any_machine_has_cores_are_refused() {
-        let error = Settings { workers: Some(WORKERS_MAX + 1), ..complete() }.validate().unwrap_err().to_string();
+        let error = Settings {
+            workers: Some(WORKERS_MAX + 1),
+            ..complete()
+        }
+        .validate()
+        .unwrap_err()
+        .to_string();
         assert!(error.contains("workers") && error.contains("one per core"), "{error}");
-        assert!(Settings { workers: Some(WORKERS_MAX), ..complete() }.validate().is_ok());
+        assert!(
+            Settings {
+                workers: Some(WORKERS_MAX),
+                ..complete()
+            }
+            .validate()
+            .is_ok()
+        );
     }
 
     #[test]
@@ -270,17 +368,65 @@ mod tests {
             let error = settings.validate().unwrap_err().to_string();
             assert!(error.contains(key), "{error}");
         };
-        refused(Settings { sync_frame_bytes_max: Some(1_000), ..complete() }, "sync-frame-bytes-max");
-        refused(Settings { sync_frame_bytes_max: Some(1 << 40), ..complete() }, "sync-frame-bytes-max");
-        refused(Settings { sync_connections_per_address: Some(0), ..complete() }, "sync-connections-per-address");
-        refused(Settings { sync_messages_per_second: Some(0), ..complete() }, "sync-messages-per-second");
+        refused(
+            Settings {
+                sync_frame_bytes_max: Some(1_000),
+                ..complete()
+            },
+            "sync-frame-bytes-max",
+        );
+        refused(
+            Settings {
+                sync_frame_bytes_max: Some(1 << 40),
+                ..complete()
+            },
+            "sync-frame-bytes-max",
+        );
+        refused(
+            Settings {
+                sync_connections_per_address: Some(0),
+                ..complete()
+            },
+            "sync-connections-per-address",
+        );
+        refused(
+            Settings {
+                sync_messages_per_second: Some(0),
+                ..complete()
+            },
+            "sync-messages-per-second",
+        );
     }
 
     #[test]
     fn the_ports_of_serve_repair_and_gossip_are_used_over_tcp_too() {
-        assert!(Settings { rpc_port: Some(9), serve_repair_port: Some(9), ..complete() }.validate().is_err());
-        assert!(Settings { rpc_port: Some(9), gossip_port: Some(9), ..complete() }.validate().is_err());
-        assert!(Settings { rpc_port: Some(9), tvu_port: Some(9), ..complete() }.validate().is_ok());
+        assert!(
+            Settings {
+                rpc_port: Some(9),
+                serve_repair_port: Some(9),
+                ..complete()
+            }
+            .validate()
+            .is_err()
+        );
+        assert!(
+            Settings {
+                rpc_port: Some(9),
+                gossip_port: Some(9),
+                ..complete()
+            }
+            .validate()
+            .is_err()
+        );
+        assert!(
+            Settings {
+                rpc_port: Some(9),
+                tvu_port: Some(9),
+                ..complete()
+            }
+            .validate()
+            .is_ok()
+        );
     }
 
     #[test]
@@ -289,13 +435,46 @@ mod tests {
             let error = settings.validate().unwrap_err().to_string();
             assert!(error.contains(key), "{error}");
         };
-        refused(Settings { expected_genesis_hash: Some("0OIl".into()), ..complete() }, "expected-genesis-hash");
-        refused(Settings { public_address: Some([0, 0, 0, 0].into()), ..complete() }, "public-address");
-        refused(Settings { gossip_pull_items_min: Some(0), ..complete() }, "gossip-pull-items-min");
-        refused(Settings { gossip_votes_per_origin: Some(0), ..complete() }, "gossip-votes-per-origin");
+        refused(
+            Settings {
+                expected_genesis_hash: Some("0OIl".into()),
+                ..complete()
+            },
+            "expected-genesis-hash",
+        );
+        refused(
+            Settings {
+                public_address: Some([0, 0, 0, 0].into()),
+                ..complete()
+            },
+            "public-address",
+        );
+        refused(
+            Settings {
+                gossip_pull_items_min: Some(0),
+                ..complete()
+            },
+            "gossip-pull-items-min",
+        );
+        refused(
+            Settings {
+                gossip_votes_per_origin: Some(0),
+                ..complete()
+            },
+            "gossip-votes-per-origin",
+        );
         let entrypoints = Some(vec![Entrypoint::Address(([10, 0, 0, 1], 8_001).into())]);
-        let private = Settings { entrypoints, ..complete() };
+        let private = Settings {
+            entrypoints,
+            ..complete()
+        };
         assert!(private.clone().validate().is_ok());
-        refused(Settings { allow_private_addresses: Some(false), ..private }, "allow-private-addresses");
+        refused(
+            Settings {
+                allow_private_addresses: Some(false),
+                ..private
+            },
+            "allow-private-addresses",
+        );
     }
 }

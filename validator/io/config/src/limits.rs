@@ -22,7 +22,10 @@ pub fn packet_limits(settings: &Settings) -> PacketLimits {
 /// The key of a limit that is set to 0, if there is one.
 #[must_use]
 pub fn zero(settings: &Settings) -> Option<String> {
-    LIMITS.iter().find(|limit| (limit.setting)(settings) == Some(0)).map(|limit| key(limit.name))
+    LIMITS
+        .iter()
+        .find(|limit| (limit.setting)(settings) == Some(0))
+        .map(|limit| key(limit.name))
 }
 
 #[cfg(test)]
@@ -41,11 +44,17 @@ mod tests {
         for Limit { name, rate, .. } in LIMITS {
             let key = key(name);
             let set = |per_second: u32| -> Settings {
-                Table::from_iter([(key.clone(), per_second.into())]).try_into().expect("a number")
+                Table::from_iter([(key.clone(), per_second.into())])
+                    .try_into()
+                    .expect("a number")
             };
             let usual = *rate(&mut PacketLimits::default());
             let mut limits = packet_limits(&set(usual.per_second * 2));
-            assert_eq!(*rate(&mut limits), Rate::new(usual.per_second * 2, usual.burst * 2), "{key}");
+            assert_eq!(
+                *rate(&mut limits),
+                Rate::new(usual.per_second * 2, usual.burst * 2),
+                "{key}"
+            );
             *rate(&mut limits) = usual;
             assert_eq!(limits, PacketLimits::default(), "{key} sets nothing else");
             assert_eq!(zero(&set(0)), Some(key));

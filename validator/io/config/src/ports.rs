@@ -27,10 +27,19 @@ impl Settings {
     /// Fills in all defaults, with the ports that a node gets if none is busy.
     #[must_use]
     pub fn with_preferred_ports(self) -> Self {
-        let other_tcp =
-            [self.gossip_port(), self.serve_repair_port(), self.metrics_port(), self.grpc_port.unwrap_or(0)];
-        let above_rpc = self.rpc_port.filter(|port| *port != 0).and_then(|port| port.checked_add(1));
-        let websocket_port = self.websocket_port.or(above_rpc.filter(|port| !other_tcp.contains(port)));
+        let other_tcp = [
+            self.gossip_port(),
+            self.serve_repair_port(),
+            self.metrics_port(),
+            self.grpc_port.unwrap_or(0),
+        ];
+        let above_rpc = self
+            .rpc_port
+            .filter(|port| *port != 0)
+            .and_then(|port| port.checked_add(1));
+        let websocket_port = self
+            .websocket_port
+            .or(above_rpc.filter(|port| !other_tcp.contains(port)));
         Self { websocket_port, ..self }.over(Self::defaults())
     }
 }
@@ -75,14 +84,20 @@ mod tests {
         let fixed = |named: Settings| {
             let keys = toml::Table::try_from(named.with_fixed_defaults()).expect("a table");
             let mut ports = Vec::from_iter(
-                keys.iter().filter(|(key, _)| key.ends_with("-port")).filter_map(|(_, port)| port.as_integer()),
+                keys.iter()
+                    .filter(|(key, _)| key.ends_with("-port"))
+                    .filter_map(|(_, port)| port.as_integer()),
             );
             ports.sort_unstable();
             ports
         };
         assert_eq!(fixed(Settings::default()), [8_899, 8_900]);
         assert_eq!(
-            fixed(Settings { rpc_port: Some(9_999), tvu_port: Some(8_001), ..Settings::default() }),
+            fixed(Settings {
+                rpc_port: Some(9_999),
+                tvu_port: Some(8_001),
+                ..Settings::default()
+            }),
             [8_001, 9_999]
         );
     }
@@ -90,8 +105,14 @@ mod tests {
     #[test]
     fn websockets_follow_the_rpc_port_unless_that_would_displace_another_service() {
         for (rpc, websocket) in [(9_999, 10_000), (8_901, 8_900), (0, 8_900), (u16::MAX, 8_900)] {
-            let named = Settings { rpc_port: Some(rpc), ..Settings::default() };
-            assert_eq!(named.with_fixed_defaults().with_preferred_ports().websocket_port(), websocket);
+            let named = Settings {
+                rpc_port: Some(rpc),
+                ..Settings::default()
+            };
+            assert_eq!(
+                named.with_fixed_defaults().with_preferred_ports().websocket_port(),
+                websocket
+            );
         }
     }
 }

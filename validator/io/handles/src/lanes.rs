@@ -112,7 +112,9 @@ impl Queues {
     fn take_prehashed(&mut self, inputs: &[Input]) {
         for input in inputs {
             let Input::Shred { bytes, .. } = input else { continue };
-            let shred = self.prehashed.pop_front_if(|shred| prehashed::is_parsed_from(shred, bytes));
+            let shred = self
+                .prehashed
+                .pop_front_if(|shred| prehashed::is_parsed_from(shred, bytes));
             self.prehashed_taken.extend(shred);
         }
         if self.prehashed.is_empty() {
@@ -178,7 +180,11 @@ pub struct Lanes {
 
 /// Room that an input takes in the bulk sync lane, capped at all the room there is.
 fn sync_units(input: &sync::Input) -> u32 {
-    let bytes = if let sync::Input::Frame { bytes, .. } = input { bytes.len() } else { 0 };
+    let bytes = if let sync::Input::Frame { bytes, .. } = input {
+        bytes.len()
+    } else {
+        0
+    };
     u32::try_from((1 + bytes / SYNC_UNIT_BYTES).min(SYNC_ROOM)).expect("the room is far below 2^32")
 }
 
@@ -188,8 +194,17 @@ impl Lanes {
     pub fn new() -> (Self, Ends) {
         let shared = Arc::new(Shared::default());
         let sync_room = Arc::new(Semaphore::new(SYNC_ROOM));
-        let ends = Ends { shared: Arc::clone(&shared), sync_room: Arc::clone(&sync_room) };
-        (Self { open: Arc::new(Open(shared)), sync_room }, ends)
+        let ends = Ends {
+            shared: Arc::clone(&shared),
+            sync_room: Arc::clone(&sync_room),
+        };
+        (
+            Self {
+                open: Arc::new(Open(shared)),
+                sync_room,
+            },
+            ends,
+        )
     }
 
     fn shared(&self) -> &Shared {
@@ -246,7 +261,10 @@ impl Lanes {
     #[must_use]
     pub fn divert_tpu(&self) -> flume::Receiver<TpuBatch> {
         let (sender, receiver) = flume::bounded(Lane::Transactions.capacity());
-        assert!(self.shared().diverted_tpu.set(sender).is_ok(), "the TPU is diverted only once");
+        assert!(
+            self.shared().diverted_tpu.set(sender).is_ok(),
+            "the TPU is diverted only once"
+        );
         receiver
     }
 
@@ -258,7 +276,9 @@ impl Lanes {
     /// How long ago the node last asked for input. It is zero until the node first does.
     #[must_use]
     pub(crate) fn unread_for(&self) -> Duration {
-        lock(&self.shared().queues).taken_at.map_or(Duration::ZERO, |at| at.elapsed())
+        lock(&self.shared().queues)
+            .taken_at
+            .map_or(Duration::ZERO, |at| at.elapsed())
     }
 
     /// Inputs dropped because the lane was full.
@@ -270,12 +290,22 @@ impl Lanes {
 
 impl Inbox for Lanes {
     fn shred(&self, from: Pubkey, bytes: Bytes) {
-        self.offer(Lane::Shreds, Input::Shred { from: Sender::Peer(from), bytes });
+        self.offer(
+            Lane::Shreds,
+            Input::Shred {
+                from: Sender::Peer(from),
+                bytes,
+            },
+        );
     }
 
     fn shreds(&self, from: Pubkey, mut shreds: Vec<Bytes>) {
         let shared = self.shared();
-        let mut hashed = if shreds.len() >= PREHASHED_MIN { prehashed::prehash(&shreds) } else { Vec::new() };
+        let mut hashed = if shreds.len() >= PREHASHED_MIN {
+            prehashed::prehash(&shreds)
+        } else {
+            Vec::new()
+        };
         let mut queues = lock(&shared.queues);
         if queues.node_gone {
             return;
@@ -289,7 +319,10 @@ impl Inbox for Lanes {
             hashed.clear();
         }
 
-        lane.extend(shreds.into_iter().map(|bytes| Input::Shred { from: Sender::Peer(from), bytes }));
+        lane.extend(shreds.into_iter().map(|bytes| Input::Shred {
+            from: Sender::Peer(from),
+            bytes,
+        }));
         queues.prehashed.extend(hashed);
         shared.wake(queues, Lane::Shreds);
     }
@@ -315,7 +348,9 @@ impl Inbox for Lanes {
 
     fn sync(&self, input: sync::Input) -> BoxFuture<'_, bool> {
         Box::pin(async {
-            let Ok(room) = self.sync_room.acquire_many(sync_units(&input)).await else { return false };
+            let Ok(room) = self.sync_room.acquire_many(sync_units(&input)).await else {
+                return false;
+            };
             // The node returns the room when it takes the input.
             room.forget();
             self.offer(Lane::Sync, Input::Sync(input))
@@ -346,7 +381,9 @@ impl Drop for Ends {
 impl Ends {
     /// Sets the rate limit for clients' transactions, as the time between two of them.
     pub fn set_client_interval(&self, interval: Duration) {
-        self.shared.client_interval_ns.store(interval.as_nanos() as u64, Ordering::Relaxed);
+        self.shared
+            .client_interval_ns
+            .store(interval.as_nanos() as u64, Ordering::Relaxed);
     }
 
     /// Takes the inputs that wait, most important first; if there are none, waits for at most `timeout`. False once
@@ -365,8 +402,16 @@ impl Ends {
         }
 
         queues.node_sleeps = true;
-        let timeout = if queues.is_batching { timeout.min(BATCH_WINDOW) } else { timeout };
-        (queues, _) = self.shared.arrived.wait_timeout(queues, timeout).unwrap_or_else(PoisonError::into_inner);
+        let timeout = if queues.is_batching {
+            timeout.min(BATCH_WINDOW)
+        } else {
+            timeout
+        };
+        (queues, _) = self
+            .shared
+            .arrived
+            .wait_timeout(queues, timeout)
+            .unwrap_or_else(PoisonError::into_inner);
         queues.node_sleeps = false;
         queues.is_batching = false;
 
@@ -419,8 +464,15 @@ impl Ends {
                 queues.take_prehashed(&taken[before..]);
             }
             if lane == Lane::Sync {
-                let units = |input: &Input| if let Input::Sync(input) = input { sync_units(input) } else { 0 };
-                self.sync_room.add_permits(taken[before..].iter().map(|input| units(input) as usize).sum());
+                let units = |input: &Input| {
+                    if let Input::Sync(input) = input {
+                        sync_units(input)
+                    } else {
+                        0
+                    }
+                };
+                self.sync_room
+                    .add_permits(taken[before..].iter().map(|input| units(input) as usize).sum());
             }
         }
 
@@ -436,7 +488,10 @@ mod tests {
     use sundog_types::Slot;
 
     fn transactions() -> Input {
-        Input::Transactions { source: Source::Vote, packets: Vec::new() }
+        Input::Transactions {
+            source: Source::Vote,
+            packets: Vec::new(),
+        }
     }
 
     #[test]
@@ -455,7 +510,13 @@ mod tests {
         }
         lanes.shreds(from, vec![junk; Lane::Shreds.capacity() - 1]);
         lanes.shreds(from, shreds());
-        assert_eq!((lanes.dropped(Lane::Shreds), lock(&lanes.shared().queues).prehashed.len()), (9, 0));
+        assert_eq!(
+            (
+                lanes.dropped(Lane::Shreds),
+                lock(&lanes.shared().queues).prehashed.len()
+            ),
+            (9, 0)
+        );
     }
 
     #[test]
@@ -490,7 +551,10 @@ mod tests {
         assert!(lanes.answer(Input::Durable { id: 1 }));
         let mut taken = Vec::new();
         assert!(ends.take(Duration::ZERO, &mut taken));
-        assert!(matches!(taken[..], [Input::Durable { id: 1 }, Input::Transactions { .. }]));
+        assert!(matches!(
+            taken[..],
+            [Input::Durable { id: 1 }, Input::Transactions { .. }]
+        ));
     }
 
     #[tokio::test]
@@ -508,7 +572,10 @@ mod tests {
         while lanes.sync_room.available_permits() > (1 << 20) / SYNC_UNIT_BYTES {
             tokio::task::yield_now().await;
         }
-        assert!(lock(&lanes.shared().queues).lanes[Lane::Sync as usize].len() < 64, "64 MiB at most");
+        assert!(
+            lock(&lanes.shared().queues).lanes[Lane::Sync as usize].len() < 64,
+            "64 MiB at most"
+        );
         let (mut frames, mut taken) = (0, Vec::new());
         while frames < 200 {
             ends.take(Duration::ZERO, &mut taken);
@@ -517,7 +584,10 @@ mod tests {
             tokio::task::yield_now().await;
         }
         sending.await.expect("all are in");
-        assert_eq!((lanes.sync_room.available_permits(), lanes.dropped(Lane::Sync)), (SYNC_ROOM, 0));
+        assert_eq!(
+            (lanes.sync_room.available_permits(), lanes.dropped(Lane::Sync)),
+            (SYNC_ROOM, 0)
+        );
         drop(ends);
         assert!(!lanes.sync(sync::Input::Closed { link }).await, "the node has ended");
     }
@@ -544,12 +614,19 @@ mod tests {
         while last != u64::MAX {
             assert!(ends.take(Duration::from_secs(60), &mut taken));
             for input in taken.drain(..) {
-                let Input::Durable { id } = input else { panic!("nothing else was sent") };
+                let Input::Durable { id } = input else {
+                    panic!("nothing else was sent")
+                };
                 last = id;
             }
         }
         assert!(waiting.join().expect("it ends"));
-        assert!(lock(&lanes.shared().queues).lanes.iter().all(|lane| lane.capacity() <= 2 * IDLE_CAPACITY));
+        assert!(
+            lock(&lanes.shared().queues)
+                .lanes
+                .iter()
+                .all(|lane| lane.capacity() <= 2 * IDLE_CAPACITY)
+        );
     }
 
     #[test]
@@ -591,7 +668,10 @@ mod tests {
         let sleeps_after = |lane| lanes.offer(lane, transactions()) && lock(&lanes.shared().queues).node_sleeps;
         assert_eq!([Lane::Transactions, Lane::Votes].map(sleeps_after), [true, false]);
         assert!(ends.take(Duration::ZERO, &mut taken) && taken.len() == 3);
-        assert!(ends.take(Duration::MAX, &mut Vec::new()), "it returns though nothing comes");
+        assert!(
+            ends.take(Duration::MAX, &mut Vec::new()),
+            "it returns though nothing comes"
+        );
     }
 
     #[test]
@@ -602,6 +682,9 @@ mod tests {
             lanes.transactions(Source::Client(None), Vec::new());
         }
         assert!(ends.is_empty());
-        assert_eq!((diverted.len(), lanes.dropped(Lane::Transactions)), (Lane::Transactions.capacity(), 1));
+        assert_eq!(
+            (diverted.len(), lanes.dropped(Lane::Transactions)),
+            (Lane::Transactions.capacity(), 1)
+        );
     }
 }

@@ -35,7 +35,10 @@ impl NewView {
     pub fn wait(&self, seen: u64) {
         let mut state = lock(&self.state);
         state.is_awaited = true;
-        drop(self.changed.wait_timeout_while(state, WAIT_MAX, |state| state.generation == seen));
+        drop(
+            self.changed
+                .wait_timeout_while(state, WAIT_MAX, |state| state.generation == seen),
+        );
     }
 
     /// Waits without a thread until a view satisfies a condition.

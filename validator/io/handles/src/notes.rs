@@ -29,8 +29,19 @@ pub struct Notes {
 
 impl Default for Notes {
     fn default() -> Self {
-        let journal = Journal::new(About { began: unix_ms(), ..About::default() }, NOTES_MAX);
-        Self { journal, marks: VecDeque::new(), failures: Failures::default(), gauge: Gauge::default() }
+        let journal = Journal::new(
+            About {
+                began: unix_ms(),
+                ..About::default()
+            },
+            NOTES_MAX,
+        );
+        Self {
+            journal,
+            marks: VecDeque::new(),
+            failures: Failures::default(),
+            gauge: Gauge::default(),
+        }
     }
 }
 
@@ -58,13 +69,15 @@ impl NoteWriter {
 
     /// Records an effect. It becomes visible when the node publishes its next view.
     pub fn see(&mut self, unix_ms: u64, effect: &Effect) {
-        self.notes.extend(self.observer.see(unix_ms, effect).take(NOTES_MAX - self.notes.len()));
+        self.notes
+            .extend(self.observer.see(unix_ms, effect).take(NOTES_MAX - self.notes.len()));
         for record in Observer::failures(unix_ms, effect) {
             self.failures.record(record);
         }
 
         let Effect::Publish(view) = effect else { return };
-        self.marks.extend(view.marks.iter().take(MARKS_MAX - self.marks.len()).cloned());
+        self.marks
+            .extend(view.marks.iter().take(MARKS_MAX - self.marks.len()).cloned());
 
         // If a request holds the lock, try again at the next view.
         let Ok(mut kept) = self.kept.try_lock() else { return };
@@ -93,17 +106,30 @@ mod tests {
     fn a_reader_never_holds_up_the_node_and_nothing_grows_beyond_its_capacity() {
         let (mut trail, kept) = (Trail::default(), Arc::<Mutex<Notes>>::default());
         (0..100).for_each(|_| trail.mark(Signature::default(), Step::Held));
-        let view = World::new(WorldConfig::default()).hosts[0].observed.view.clone().expect("a view");
-        let publish = Effect::Publish(Arc::new(View { marks: trail.take(), ..(*view).clone() }));
+        let view = World::new(WorldConfig::default()).hosts[0]
+            .observed
+            .view
+            .clone()
+            .expect("a view");
+        let publish = Effect::Publish(Arc::new(View {
+            marks: trail.take(),
+            ..(*view).clone()
+        }));
         let (mut note_writer, reader) = (NoteWriter::new(&Pubkey::default(), Arc::clone(&kept)), lock(&kept));
         for _ in 0..=NOTES_MAX {
             note_writer.see(0, &Effect::Event(Event::CaughtUp { slot: Slot::ZERO }));
             note_writer.see(0, &publish);
         }
-        assert_eq!((note_writer.notes.len(), note_writer.marks.len()), (NOTES_MAX, MARKS_MAX));
+        assert_eq!(
+            (note_writer.notes.len(), note_writer.marks.len()),
+            (NOTES_MAX, MARKS_MAX)
+        );
         drop(reader);
         (0..2).for_each(|_| note_writer.see(0, &publish));
         let kept = lock(&kept);
-        assert_eq!((kept.journal.since(0).notes.len(), kept.marks.len()), (NOTES_MAX, MARKS_MAX));
+        assert_eq!(
+            (kept.journal.since(0).notes.len(), kept.marks.len()),
+            (NOTES_MAX, MARKS_MAX)
+        );
     }
 }

@@ -53,6 +53,9 @@ impl Policies {
         }
         // A client polls for a status for as long as its blockhash is valid. If that is longer than usual, the status
         // cache may have dropped the transaction by then.
-        Self { always_searches_history: bank.blockhash_age_max() > STANDARD_BLOCKHASH_BLOCKS, ..Self::STANDARD }
+        Self {
+            always_searches_history: bank.blockhash_age_max() > STANDARD_BLOCKHASH_BLOCKS,
+            ..Self::STANDARD
+        }
     }
 }

@@ -15,7 +15,13 @@ pub fn of(view: &View, lanes: &Lanes) -> Readiness {
 }
 
 fn unless_stalled(readiness: Readiness, unread: Duration) -> Readiness {
-    if unread < STALLED_AFTER { readiness } else { Readiness::Stalled { seconds: unread.as_secs() } }
+    if unread < STALLED_AFTER {
+        readiness
+    } else {
+        Readiness::Stalled {
+            seconds: unread.as_secs(),
+        }
+    }
 }
 
 #[cfg(test)]
@@ -25,6 +31,9 @@ mod tests {
     #[test]
     fn the_verdict_of_a_node_that_takes_no_input_expires() {
         let after = |seconds| unless_stalled(Readiness::Following, Duration::from_secs(seconds));
-        assert_eq!([after(14), after(15)], [Readiness::Following, Readiness::Stalled { seconds: 15 }]);
+        assert_eq!(
+            [after(14), after(15)],
+            [Readiness::Following, Readiness::Stalled { seconds: 15 }]
+        );
     }
 }

@@ -41,13 +41,26 @@ impl Shell {
     #[must_use]
     pub fn new(clock: Clock, lanes: Lanes, faults: Faults) -> Self {
         let (view, traffic, queued, verifier, notes) = Default::default();
-        Self { clock, lanes, view, traffic, faults, queued, verifier, notes }
+        Self {
+            clock,
+            lanes,
+            view,
+            traffic,
+            faults,
+            queued,
+            verifier,
+            notes,
+        }
     }
 
     /// The handles that bulk sync's connections need.
     #[must_use]
     pub fn owner(&self) -> Owner {
-        Owner { inbox: Arc::new(self.lanes.clone()), traffic: Arc::clone(&self.traffic), faults: self.faults.clone() }
+        Owner {
+            inbox: Arc::new(self.lanes.clone()),
+            traffic: Arc::clone(&self.traffic),
+            faults: self.faults.clone(),
+        }
     }
 }
 
@@ -69,11 +82,21 @@ impl Endpoint for Shell {
             Arrival::Node(Socket::Gossip) => (Lane::Gossip, Input::Gossip { from, bytes }),
             Arrival::Node(Socket::Repair) => (Lane::Shreds, Input::RepairResponse { from, bytes }),
             Arrival::Node(Socket::ServeRepair) => (Lane::Shreds, Input::RepairRequest { from, bytes }),
-            Arrival::Node(Socket::TpuVote) => {
-                (Lane::Votes, Input::Transactions { source: Source::Vote, packets: vec![bytes] })
-            }
+            Arrival::Node(Socket::TpuVote) => (
+                Lane::Votes,
+                Input::Transactions {
+                    source: Source::Vote,
+                    packets: vec![bytes],
+                },
+            ),
             Arrival::Tpu => return self.lanes.transactions(Source::Client(None), vec![bytes]),
-            Arrival::Tvu => (Lane::Shreds, Input::Shred { from: Sender::Address(from), bytes }),
+            Arrival::Tvu => (
+                Lane::Shreds,
+                Input::Shred {
+                    from: Sender::Address(from),
+                    bytes,
+                },
+            ),
         };
         self.lanes.offer(lane, input);
     }

@@ -123,7 +123,9 @@ impl AdminPort {
     /// Passes requests on until the runtime ends. A request that finds `requests` full is refused. Clients are told
     /// `service`.
     pub async fn open(ledger: &Path, service: RpcService, requests: flume::Sender<Pending>) -> anyhow::Result<Self> {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.context("no free port on loopback")?;
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
+            .await
+            .context("no free port on loopback")?;
         let file = Arc::new(AdminFile {
             port: listener.local_addr()?.port(),
             pid: std::process::id(),
@@ -141,7 +143,9 @@ impl AdminPort {
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                     continue;
                 };
-                let Ok(permit) = Arc::clone(&capacity).try_acquire_owned() else { continue };
+                let Ok(permit) = Arc::clone(&capacity).try_acquire_owned() else {
+                    continue;
+                };
                 let (file, requests) = (Arc::clone(&file), requests.clone());
                 tokio::spawn(async move {
                     // The error is not logged, because it could quote the request.
@@ -197,8 +201,12 @@ pub struct AdminClient {
 impl AdminClient {
     /// Connects, and verifies that the node is on the other end.
     pub fn connect(ledger: &Path) -> anyhow::Result<Self> {
-        let absent =
-            || anyhow!("no validator responds in {}; check the path, or wait until it has started", ledger.display());
+        let absent = || {
+            anyhow!(
+                "no validator responds in {}; check the path, or wait until it has started",
+                ledger.display()
+            )
+        };
         let text = files::read_if_there(&ledger.join(FILE), BYTES_MAX)?.ok_or_else(absent)?;
         let file: AdminFile = serde_json::from_slice(&text).map_err(|_| absent())?;
         ensure!(file.ledger == canonical(ledger)?, absent());
@@ -212,7 +220,11 @@ impl AdminClient {
             ensure!(proof == file.proof, "wrong proof");
             Ok(stream)
         };
-        Ok(Self { stream: greet().map_err(|_| absent())?, pid: file.pid, service: file.service })
+        Ok(Self {
+            stream: greet().map_err(|_| absent())?,
+            pid: file.pid,
+            service: file.service,
+        })
     }
 
     /// Returns the node's report once the change is durable, or its refusal. The outer error leaves the outcome open.
@@ -221,7 +233,9 @@ impl AdminClient {
             self.stream.set_read_timeout(Some(RESPONSE_TIMEOUT))?;
             self.stream.write_all(&serde_json::to_vec(request)?)?;
             self.stream.shutdown(Shutdown::Write)?;
-            Ok(serde_json::from_reader(io::BufReader::new(&self.stream).take(BYTES_MAX))?)
+            Ok(serde_json::from_reader(
+                io::BufReader::new(&self.stream).take(BYTES_MAX),
+            )?)
         };
         let silent =
             |_| anyhow!("the node did not respond, so its identity is unknown; see its log before you continue");
@@ -244,8 +258,14 @@ mod tests {
         let (ledger, runtime) = (tempfile::tempdir().unwrap(), Runtime::new().unwrap());
         let (sender, requests) = flume::bounded(queue);
         let service = RpcService::new((Ipv4Addr::LOCALHOST, 8_899).into(), Duration::from_millis(400));
-        let port = runtime.block_on(AdminPort::open(ledger.path(), service, sender)).unwrap();
-        Node { ledger, requests, _running: (port, runtime) }
+        let port = runtime
+            .block_on(AdminPort::open(ledger.path(), service, sender))
+            .unwrap();
+        Node {
+            ledger,
+            requests,
+            _running: (port, runtime),
+        }
     }
 
     fn request() -> SetIdentity {
@@ -264,14 +284,20 @@ mod tests {
         let response = std::thread::spawn(|| client.set_identity(&request()).unwrap());
         let (received, respond) = node.requests.recv().unwrap();
         respond.send(Ok("done".to_owned())).unwrap();
-        assert_eq!((&received, response.join().unwrap().as_deref()), (&request(), Ok("done")));
+        assert_eq!(
+            (&received, response.join().unwrap().as_deref()),
+            (&request(), Ok("done"))
+        );
         assert!(!format!("{received:?}").contains("77"));
     }
 
     #[test]
     fn a_file_from_another_run_or_directory_connects_to_nothing() {
-        let changes: [fn(&mut AdminFile); 3] =
-            [|file| file.token[0] ^= 1, |file| file.proof[0] ^= 1, |file| file.ledger.push('2')];
+        let changes: [fn(&mut AdminFile); 3] = [
+            |file| file.token[0] ^= 1,
+            |file| file.proof[0] ^= 1,
+            |file| file.ledger.push('2'),
+        ];
         for change in changes {
             let node = node(1);
             let path = node.ledger.path().join(FILE);
@@ -289,6 +315,13 @@ mod tests {
         let connect = || AdminClient::connect(node.ledger.path());
         let mut clients = Vec::from_iter((0..CONNECTIONS_MAX).map(|_| connect().unwrap()));
         assert!(connect().is_err());
-        assert!(clients.remove(0).set_identity(&request()).unwrap().unwrap_err().contains("busy"));
+        assert!(
+            clients
+                .remove(0)
+                .set_identity(&request())
+                .unwrap()
+                .unwrap_err()
+                .contains("busy")
+        );
     }
 }

@@ -36,7 +36,16 @@ impl Bound {
     /// The addresses that packets between nodes leave from and arrive at.
     #[must_use]
     pub fn between_nodes(&self) -> [SocketAddr; 8] {
-        [self.gossip, self.tvu, self.tvu_quic, self.tpu, self.tpu_quic, self.tpu_vote, self.repair, self.serve_repair]
+        [
+            self.gossip,
+            self.tvu,
+            self.tvu_quic,
+            self.tpu,
+            self.tpu_quic,
+            self.tpu_vote,
+            self.repair,
+            self.serve_repair,
+        ]
     }
 
     /// The same ports at another IP address.

@@ -56,7 +56,14 @@ impl Capped {
     pub fn new(listener: TcpListener, connections: usize, idle_timeout: Duration, traffic: Arc<Traffic>) -> Self {
         let lingering = Arc::new(Semaphore::new(LINGERING_MAX));
         let limit = ConnectionLimit::new(connections);
-        Self { listener, limit, lingering, idle_timeout, write_timeout: WRITE_TIMEOUT, traffic }
+        Self {
+            listener,
+            limit,
+            lingering,
+            idle_timeout,
+            write_timeout: WRITE_TIMEOUT,
+            traffic,
+        }
     }
 
     /// The address on which it listens.
@@ -113,8 +120,10 @@ async fn refuse(mut stream: TcpStream, _permit: OwnedSemaphorePermit) {
     let _ = timeout(LINGER_TIMEOUT, stream.read(&mut request)).await;
     let _ = timeout(LINGER_TIMEOUT, stream.write_all(TRY_AGAIN)).await;
     let _ = stream.shutdown().await;
-    let _ =
-        timeout(LINGER_TIMEOUT, async { while stream.read(&mut request).await.is_ok_and(|read| read > 0) {} }).await;
+    let _ = timeout(LINGER_TIMEOUT, async {
+        while stream.read(&mut request).await.is_ok_and(|read| read > 0) {}
+    })
+    .await;
 }
 
 /// Whether a connection is closing.
@@ -176,8 +185,14 @@ impl Connection {
             Poll::Ready(Err(_)) => progress,
             Poll::Pending => {
                 let wait = self.write_timeout;
-                let slow = self.slow.get_or_insert_with(|| SlowReader { until: Box::pin(sleep(wait)), written: 0 });
-                slow.until.as_mut().poll(context).map(|()| Err(io::ErrorKind::TimedOut.into()))
+                let slow = self.slow.get_or_insert_with(|| SlowReader {
+                    until: Box::pin(sleep(wait)),
+                    written: 0,
+                });
+                slow.until
+                    .as_mut()
+                    .poll(context)
+                    .map(|()| Err(io::ErrorKind::TimedOut.into()))
             }
         }
     }
@@ -198,7 +213,10 @@ impl AsyncRead for Connection {
         if self.permit.is_busy() {
             return Poll::Pending;
         }
-        self.idle_deadline.as_mut().poll(context).map(|()| Err(io::ErrorKind::TimedOut.into()))
+        self.idle_deadline
+            .as_mut()
+            .poll(context)
+            .map(|()| Err(io::ErrorKind::TimedOut.into()))
     }
 }
 
@@ -234,9 +252,14 @@ impl AsyncWrite for Connection {
             if linger_permit.is_some() {
                 this.permit.release();
             }
-            this.shutdown = Shutdown::Lingering { until: Box::pin(sleep(LINGER_TIMEOUT)), _permit: linger_permit };
+            this.shutdown = Shutdown::Lingering {
+                until: Box::pin(sleep(LINGER_TIMEOUT)),
+                _permit: linger_permit,
+            };
         }
-        let Shutdown::Lingering { until, .. } = &mut this.shutdown else { return Poll::Ready(Ok(())) };
+        let Shutdown::Lingering { until, .. } = &mut this.shutdown else {
+            return Poll::Ready(Ok(()));
+        };
         loop {
             let mut unread = [0; 1_024];
             let mut unread = ReadBuf::new(&mut unread);
@@ -257,12 +280,19 @@ pub(crate) mod tests {
     pub(crate) async fn listen(capacity: usize) -> (Capped, SocketAddr) {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.expect("a free port");
         let address = listener.local_addr().expect("bound");
-        (Capped::new(listener, capacity, Duration::from_secs(60), Arc::default()), address)
+        (
+            Capped::new(listener, capacity, Duration::from_secs(60), Arc::default()),
+            address,
+        )
     }
 
     async fn capped(idle_timeout: Duration, write_timeout: Duration) -> (Connection, TcpStream) {
         let (capped, address) = listen(1).await;
-        let mut capped = Capped { idle_timeout, write_timeout, ..capped };
+        let mut capped = Capped {
+            idle_timeout,
+            write_timeout,
+            ..capped
+        };
         let client = TcpStream::connect(address).await.expect("connects");
         (capped.accept().await.0, client)
     }
@@ -307,9 +337,15 @@ pub(crate) mod tests {
     async fn the_last_response_arrives_despite_unread_input() {
         let (mut served, mut client) = capped(WRITE_TIMEOUT, WRITE_TIMEOUT).await;
         let sends = tokio::spawn(async move {
-            client.write_all(&vec![1; 8 << 20]).await.expect("nobody resets the connection");
+            client
+                .write_all(&vec![1; 8 << 20])
+                .await
+                .expect("nobody resets the connection");
             let mut answer = Vec::new();
-            client.read_to_end(&mut answer).await.expect("nobody resets the connection");
+            client
+                .read_to_end(&mut answer)
+                .await
+                .expect("nobody resets the connection");
             answer
         });
         served.read_exact(&mut [0; 10]).await.expect("it begins");

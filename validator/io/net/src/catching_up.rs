@@ -41,9 +41,11 @@ impl CatchingUp {
 impl fmt::Display for CatchingUp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (slots_to_go, slots_per_second, seconds_left) = match self {
-            Self::Fetches { slots_to_go, slots_per_second, seconds_left } => {
-                (slots_to_go, slots_per_second, seconds_left)
-            }
+            Self::Fetches {
+                slots_to_go,
+                slots_per_second,
+                seconds_left,
+            } => (slots_to_go, slots_per_second, seconds_left),
             Self::Stranded { oldest_slot } => {
                 return write!(
                     f,

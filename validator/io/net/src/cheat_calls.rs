@@ -19,8 +19,12 @@ const SOLANA_EXPLORER: &str = "https://explorer.solana.com";
 /// Where a request comes from. Browsers send one `Origin` with every POST and WebSocket, and pages cannot forge it.
 pub(crate) fn origin(headers: &HeaderMap) -> Origin {
     let mut values = headers.get_all(header::ORIGIN).iter();
-    let Some(value) = values.next() else { return Origin::Local };
-    let (Ok(uri), None) = (Uri::try_from(value.as_bytes()), values.next()) else { return Origin::Website };
+    let Some(value) = values.next() else {
+        return Origin::Local;
+    };
+    let (Ok(uri), None) = (Uri::try_from(value.as_bytes()), values.next()) else {
+        return Origin::Website;
+    };
 
     match (uri.scheme_str(), uri.host()) {
         (Some(_), Some("localhost" | "127.0.0.1" | "[::1]")) => Origin::Local,
@@ -58,16 +62,25 @@ mod tests {
     fn an_origin_is_local_a_wallet_or_the_explorer_only_if_it_matches_exactly() {
         let from = |text: &str| origin(&HeaderMap::from_iter([(header::ORIGIN, text.parse().expect("text"))]));
         assert_eq!(origin(&HeaderMap::new()), Origin::Local);
-        assert_eq!(["http://localhost:3000", "https://127.0.0.1", "http://[::1]:80"].map(from), [Origin::Local; 3]);
+        assert_eq!(
+            ["http://localhost:3000", "https://127.0.0.1", "http://[::1]:80"].map(from),
+            [Origin::Local; 3]
+        );
 
         let extensions = EXTENSION_SCHEMES.map(|scheme| format!("{scheme}://0a1b-2c3d"));
         for text in extensions.iter().map(String::as_str).chain([SOLANA_EXPLORER]) {
             assert_eq!(from(text), Origin::WalletOrExplorer, "{text}");
         }
 
-        let lookalikes =
-            ["http://localhost.example.com", "https://explorer.solana.com.example.com", "http://explorer.solana.com"];
-        for text in ["https://example.com", "null", "localhost", ""].into_iter().chain(lookalikes) {
+        let lookalikes = [
+            "http://localhost.example.com",
+            "https://explorer.solana.com.example.com",
+            "http://explorer.solana.com",
+        ];
+        for text in ["https://example.com", "null", "localhost", ""]
+            .into_iter()
+            .chain(lookalikes)
+        {
             assert_eq!(from(text), Origin::Website, "{text}");
         }
     }
@@ -78,7 +91,10 @@ mod tests {
         let (release, released) = std::sync::mpsc::sync_channel(1);
         let mut first = Box::pin(on_own_thread(&threads, move || released.recv().is_ok()));
         let mut second = Box::pin(on_own_thread(&threads, || true));
-        assert_eq!([(&mut first).now_or_never(), (&mut second).now_or_never()], [None, None]);
+        assert_eq!(
+            [(&mut first).now_or_never(), (&mut second).now_or_never()],
+            [None, None]
+        );
         release.send(()).expect("the first call waits");
         assert_eq!([first.await, second.await], [Some(true); 2]);
     }

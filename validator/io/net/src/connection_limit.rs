@@ -88,10 +88,21 @@ impl ConnectionLimit {
             return None;
         }
         let (id, evict) = (state.next_sequence(), Arc::<Notify>::default());
-        state.permits.insert(id, Entry { busy_guards: 0, idle_since: None, evict: Arc::clone(&evict) });
+        state.permits.insert(
+            id,
+            Entry {
+                busy_guards: 0,
+                idle_since: None,
+                evict: Arc::clone(&evict),
+            },
+        );
         state.update_idle(id);
         self.acquired.notify_waiters();
-        Some(ConnectionPermit { limit: Arc::clone(self), id, evict })
+        Some(ConnectionPermit {
+            limit: Arc::clone(self),
+            id,
+            evict,
+        })
     }
 
     /// Gets a permit, evicting idle connections if necessary. `None` if no connection is idle, or none closes in time.
@@ -137,7 +148,9 @@ impl ConnectionLimit {
     /// Tells the connection that has been idle longest to close. Returns false if none is idle.
     fn evict_longest_idle(&self) -> bool {
         let mut state = lock(&self.state);
-        let Some((_, id)) = state.idle.pop_first() else { return false };
+        let Some((_, id)) = state.idle.pop_first() else {
+            return false;
+        };
         if let Some(entry) = state.permits.get_mut(&id) {
             entry.idle_since = None;
             entry.evict.notify_one();
@@ -172,7 +185,10 @@ impl ConnectionPermit {
     /// Whether a [`BusyGuard`] is alive.
     #[must_use]
     pub(crate) fn is_busy(&self) -> bool {
-        lock(&self.limit.state).permits.get(&self.id).is_some_and(|entry| entry.busy_guards > 0)
+        lock(&self.limit.state)
+            .permits
+            .get(&self.id)
+            .is_some_and(|entry| entry.busy_guards > 0)
     }
 
     /// Waits until another connection needs the permit, or the server shuts down.
@@ -185,7 +201,12 @@ impl ConnectionPermit {
 
     /// Waits until the server shuts down.
     pub(crate) async fn server_closing(&self) {
-        let _ = self.limit.is_closing.subscribe().wait_for(|is_closing| *is_closing).await;
+        let _ = self
+            .limit
+            .is_closing
+            .subscribe()
+            .wait_for(|is_closing| *is_closing)
+            .await;
     }
 
     pub(crate) fn is_server_closing(&self) -> bool {
@@ -216,7 +237,9 @@ pub struct BusyGuard(Arc<ConnectionPermit>);
 
 impl Drop for BusyGuard {
     fn drop(&mut self) {
-        self.0.limit.update_busy_guards(self.0.id, |busy_guards| busy_guards - 1);
+        self.0
+            .limit
+            .update_busy_guards(self.0.id, |busy_guards| busy_guards - 1);
     }
 }
 
@@ -227,13 +250,17 @@ mod tests {
 
     fn full(capacity: usize) -> (Arc<ConnectionLimit>, Vec<Arc<ConnectionPermit>>) {
         let limit = ConnectionLimit::new(capacity);
-        let permits = (0..capacity).map(|_| Arc::new(limit.try_acquire().expect("below the limit"))).collect();
+        let permits = (0..capacity)
+            .map(|_| Arc::new(limit.try_acquire().expect("below the limit")))
+            .collect();
         assert!(limit.try_acquire().is_none());
         (limit, permits)
     }
 
     fn evicted(permits: &[Arc<ConnectionPermit>]) -> Vec<usize> {
-        (0..permits.len()).filter(|index| permits[*index].evicted().now_or_never().is_some()).collect()
+        (0..permits.len())
+            .filter(|index| permits[*index].evicted().now_or_never().is_some())
+            .collect()
     }
 
     #[test]
@@ -245,7 +272,10 @@ mod tests {
         assert_eq!(evicted(&permits), [2], "the first is busy, the second was a moment ago");
         assert!(limit.evict_longest_idle() && limit.evict_longest_idle());
         assert_eq!(evicted(&permits), [1, 3]);
-        assert!(!limit.evict_longest_idle(), "the others were evicted, and the first is busy");
+        assert!(
+            !limit.evict_longest_idle(),
+            "the others were evicted, and the first is busy"
+        );
         drop(busy);
         assert!(limit.evict_longest_idle());
         assert_eq!(evicted(&permits), [0]);

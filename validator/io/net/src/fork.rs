@@ -35,7 +35,12 @@ impl Forked {
     /// The account with these fields.
     #[must_use]
     pub fn new(lamports: u64, owner: &Pubkey, executable: bool, data: &[u8]) -> Self {
-        Self { lamports, owner: owner.to_string(), executable, data: BASE64_STANDARD.encode(data) }
+        Self {
+            lamports,
+            owner: owner.to_string(),
+            executable,
+            data: BASE64_STANDARD.encode(data),
+        }
     }
 
     /// Its owner and data, unless their text is damaged.
@@ -151,18 +156,25 @@ fn reply<T: Serialize>(result: Result<T, String>) -> String {
 pub fn serve_upstream(listener: TcpListener, token: &str, upstream: impl Upstream + 'static) -> io::Result<()> {
     let upstream = Arc::new(upstream);
     let route = post(move |body: Bytes| async move {
-        tokio::task::spawn_blocking(move || respond(&*upstream, &body)).await.unwrap_or_default()
+        tokio::task::spawn_blocking(move || respond(&*upstream, &body))
+            .await
+            .unwrap_or_default()
     });
     let router = Router::new().route(&format!("/{token}"), route);
-    let runtime =
-        tokio::runtime::Builder::new_current_thread().max_blocking_threads(CONNECTIONS_MAX).enable_all().build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .max_blocking_threads(CONNECTIONS_MAX)
+        .enable_all()
+        .build()?;
     listener.set_nonblocking(true)?;
     let listener = runtime.block_on(async { tokio::net::TcpListener::from_std(listener) })?;
-    let serving =
-        http_server::serve(Capped::new(listener, CONNECTIONS_MAX, 2 * TIMEOUT, Arc::default()), move |_, _| {
-            router.clone()
-        });
-    std::thread::Builder::new().name("fork".into()).spawn(move || runtime.block_on(serving)).map(drop)
+    let serving = http_server::serve(
+        Capped::new(listener, CONNECTIONS_MAX, 2 * TIMEOUT, Arc::default()),
+        move |_, _| router.clone(),
+    );
+    std::thread::Builder::new()
+        .name("fork".into())
+        .spawn(move || runtime.block_on(serving))
+        .map(drop)
 }
 
 /// A node's connection to the localnet's [`Upstream`].

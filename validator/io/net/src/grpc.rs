@@ -50,7 +50,11 @@ pub async fn serve(mut listener: Capped, server: Server, budget: Arc<Budget>) ->
     let turns = Turns::new(Cores::detect().rpc_calls());
     loop {
         let (connection, from) = listener.accept().await;
-        let caller = Caller { client: clients.at(from), permit: connection.permit(), turns: Arc::clone(&turns) };
+        let caller = Caller {
+            client: clients.at(from),
+            permit: connection.permit(),
+            turns: Arc::clone(&turns),
+        };
         tokio::spawn(server.serve_peer(Box::new(connection), Arc::new(caller)));
     }
 }
@@ -97,23 +101,49 @@ mod tests {
         let server = Server::start(journal.subscribe(), Arc::new(EmptyLedger), String::new()).await;
         tokio::spawn(serve(listener, server, Budget::new(1 << 20)));
         let connect = || GeyserClient::connect(format!("http://{address}"));
-        let filter = proto::SubscribeRequestFilterSlots { interslot_updates: Some(true), ..Default::default() };
+        let filter = proto::SubscribeRequestFilterSlots {
+            interslot_updates: Some(true),
+            ..Default::default()
+        };
         let slots = [("all".to_owned(), filter)].into();
-        let request = proto::SubscribeRequest { slots, from_slot: Some(0), ..Default::default() };
+        let request = proto::SubscribeRequest {
+            slots,
+            from_slot: Some(0),
+            ..Default::default()
+        };
         let mut subscriber = connect().await.expect("it connects");
-        let mut updates = subscriber.subscribe(stream::iter([request])).await.expect("a stream").into_inner();
+        let mut updates = subscriber
+            .subscribe(stream::iter([request]))
+            .await
+            .expect("a stream")
+            .into_inner();
 
         // One connection of each pair never sends a byte, and the other goes idle after a call.
         let mut idle = Vec::new();
         for count in 0..4 {
             let silent = TcpStream::connect(address).await.expect("it connects");
             let mut client = connect().await.expect("it connects");
-            assert_eq!(client.ping(proto::PingRequest { count }).await.expect("it is served").get_ref().count, count);
+            assert_eq!(
+                client
+                    .ping(proto::PingRequest { count })
+                    .await
+                    .expect("it is served")
+                    .get_ref()
+                    .count,
+                count
+            );
             idle.push((silent, client));
         }
 
         journal.send_if_modified(|journal| journal.note(&ChainEvent::FirstShred(Slot::new(1))));
-        while updates.message().await.expect("it is still connected").expect("an update").filters != ["all"] {}
+        while updates
+            .message()
+            .await
+            .expect("it is still connected")
+            .expect("an update")
+            .filters
+            != ["all"]
+        {}
     }
 
     #[tokio::test]
@@ -123,7 +153,9 @@ mod tests {
         let journal = watch::Sender::new(Journal::new(Slot::ZERO));
         let server = Server::start(journal.subscribe(), Arc::new(EmptyLedger), String::new()).await;
         tokio::spawn(serve(listener, server, Budget::new(1 << 20)));
-        let mut client = GeyserClient::connect(format!("http://{address}")).await.expect("it connects");
+        let mut client = GeyserClient::connect(format!("http://{address}"))
+            .await
+            .expect("it connects");
         let requests = stream::iter([proto::SubscribeRequest::default()]);
         let mut updates = client.subscribe(requests).await.expect("a stream").into_inner();
         limit.close();
@@ -133,7 +165,10 @@ mod tests {
                 Err(status) => break status,
             }
         };
-        assert_eq!((status.code(), status.message()), (Code::Unavailable, "the node is shutting down"));
+        assert_eq!(
+            (status.code(), status.message()),
+            (Code::Unavailable, "the node is shutting down")
+        );
         limit.drained().await;
     }
 }

@@ -29,7 +29,14 @@ pub(crate) struct HalfClosable<S> {
 
 impl<S> HalfClosable<S> {
     pub(crate) fn new(stream: S, requests: Weak<()>, grace: Duration) -> Self {
-        Self { stream, requests, grace, deadline: None, is_input_closed: false, is_flushed: true }
+        Self {
+            stream,
+            requests,
+            grace,
+            deadline: None,
+            is_input_closed: false,
+            is_flushed: true,
+        }
     }
 
     fn is_responding(&self) -> bool {
@@ -61,7 +68,11 @@ impl<S: AsyncRead + Unpin> AsyncRead for HalfClosable<S> {
             return Poll::Ready(Ok(()));
         }
         let grace = self.grace;
-        self.deadline.get_or_insert_with(|| Box::pin(sleep(grace))).as_mut().poll(context).map(Ok)
+        self.deadline
+            .get_or_insert_with(|| Box::pin(sleep(grace)))
+            .as_mut()
+            .poll(context)
+            .map(Ok)
     }
 }
 

@@ -64,14 +64,27 @@ impl Routes {
     pub fn new(rpc: Arc<Rpc>, chain: Arc<dyn Chain>, files: Arc<Served>, budget: &Arc<Budget>) -> Self {
         let [waiting, large_bodies] = [WAITING_MAX, LARGE_BODIES_MAX].map(|max| Arc::new(Semaphore::new(max)));
         let calls = Calls::new(Cores::detect().rpc_calls());
-        let shared = Shared { rpc, chain, files, calls, waiting, large_bodies };
-        Self { router: Router::new().fallback(answer).with_state(shared), clients: Arc::new(Clients::new(budget)) }
+        let shared = Shared {
+            rpc,
+            chain,
+            files,
+            calls,
+            waiting,
+            large_bodies,
+        };
+        Self {
+            router: Router::new().fallback(answer).with_state(shared),
+            clients: Arc::new(Clients::new(budget)),
+        }
     }
 
     /// Makes apps wait until `is_open` is true. Sundog's own tools, and nodes that fetch files, get through.
     #[must_use]
     pub fn held_until(self, is_open: watch::Receiver<bool>) -> Self {
-        Self { router: self.router.layer(middleware::from_fn_with_state(is_open, hold)), ..self }
+        Self {
+            router: self.router.layer(middleware::from_fn_with_state(is_open, hold)),
+            ..self
+        }
     }
 
     /// The router for one connection.
@@ -108,9 +121,15 @@ async fn answer(State(shared): State<Shared>, Extension(client): Extension<Arc<C
         Method::POST => call(&shared, &client, request).await,
         Method::GET | Method::HEAD => page(&shared, &client, request.into_parts().0.uri).await,
         Method::OPTIONS => preflight(request.headers()),
-        _ => (StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, "GET, HEAD, POST, OPTIONS")]).into_response(),
+        _ => (
+            StatusCode::METHOD_NOT_ALLOWED,
+            [(header::ALLOW, "GET, HEAD, POST, OPTIONS")],
+        )
+            .into_response(),
     };
-    response.headers_mut().insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
+    response
+        .headers_mut()
+        .insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
     response
 }
 
@@ -118,10 +137,16 @@ async fn answer(State(shared): State<Shared>, Extension(client): Extension<Arc<C
 fn preflight(asked: &HeaderMap) -> Response {
     let any = HeaderValue::from_static("*");
     let headers = [
-        (header::ACCESS_CONTROL_ALLOW_METHODS, HeaderValue::from_static("POST, GET, OPTIONS")),
+        (
+            header::ACCESS_CONTROL_ALLOW_METHODS,
+            HeaderValue::from_static("POST, GET, OPTIONS"),
+        ),
         (
             header::ACCESS_CONTROL_ALLOW_HEADERS,
-            asked.get(header::ACCESS_CONTROL_REQUEST_HEADERS).cloned().unwrap_or(any),
+            asked
+                .get(header::ACCESS_CONTROL_REQUEST_HEADERS)
+                .cloned()
+                .unwrap_or(any),
         ),
         (header::ACCESS_CONTROL_MAX_AGE, HeaderValue::from_static("86400")),
     ];
@@ -135,17 +160,29 @@ async fn call(shared: &Shared, client: &Arc<Client>, request: Request) -> Respon
     }
     let origin = cheat_calls::origin(request.headers());
     let wants_ledger_view = request.headers().contains_key(crate::client::LEDGER_VIEW);
-    let chain = shared.chain.ledger_view().filter(|_| wants_ledger_view).unwrap_or_else(|| Arc::clone(&shared.chain));
+    let chain = shared
+        .chain
+        .ledger_view()
+        .filter(|_| wants_ledger_view)
+        .unwrap_or_else(|| Arc::clone(&shared.chain));
     let body = request.into_body();
     // What the client declared, before any of it is read.
     let declared = body.size_hint().lower();
     let may_send_large =
         declared > BODY_BYTES_MAX as u64 && origin == Origin::Local && shared.chain.cheater().is_some();
-    let limit = if may_send_large { CHEAT_BODY_BYTES_MAX } else { BODY_BYTES_MAX };
+    let limit = if may_send_large {
+        CHEAT_BODY_BYTES_MAX
+    } else {
+        BODY_BYTES_MAX
+    };
     if declared > limit as u64 {
         return refuse_body(StatusCode::PAYLOAD_TOO_LARGE);
     }
-    let _room = if may_send_large { shared.large_bodies.acquire().await.ok() } else { None };
+    let _room = if may_send_large {
+        shared.large_bodies.acquire().await.ok()
+    } else {
+        None
+    };
     let body = match tokio::time::timeout(BODY_WAIT, axum::body::to_bytes(body, limit)).await {
         Ok(Ok(body)) => body,
         Ok(Err(error)) if is_malformed(&error) => return refuse_body(StatusCode::BAD_REQUEST),
@@ -224,7 +261,9 @@ enum Stage {
 impl Stage {
     /// Parses the body, unless that is done.
     fn parse(self, rpc: &Rpc, client: &Client) -> Self {
-        let Self::Read(uri, body, caller, wanted) = self else { return self };
+        let Self::Read(uri, body, caller, wanted) = self else {
+            return self;
+        };
         match rpc.begin_for(caller, &body, &client.purse, wanted) {
             Ok(work) => Self::Begun(work.at_url(uri.path(), uri.query().unwrap_or_default())),
             Err(reply) => Self::Answered(reply, None),
@@ -268,7 +307,11 @@ fn streamed(mut text: Text) -> Body {
 
 async fn page(shared: &Shared, client: &Arc<Client>, uri: Uri) -> Response {
     let (chain, files) = (Arc::clone(&shared.chain), Arc::clone(&shared.files));
-    let find = move || files.at(uri.path()).map_or_else(|| Err(rest::get(&*chain, uri.path())), Ok);
+    let find = move || {
+        files
+            .at(uri.path())
+            .map_or_else(|| Err(rest::get(&*chain, uri.path())), Ok)
+    };
     match in_turn(shared, client, find).await {
         Ok(Ok(Found::File(length, body))) => ([(header::CONTENT_LENGTH, length)], body).into_response(),
         Ok(Ok(Found::At(location))) => (StatusCode::SEE_OTHER, [(header::LOCATION, location)]).into_response(),
@@ -286,5 +329,9 @@ async fn in_turn<T: Send + 'static>(
     client: &Arc<Client>,
     run: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Response> {
-    shared.calls.run(client, run).await.ok_or_else(|| StatusCode::INTERNAL_SERVER_ERROR.into_response())
+    shared
+        .calls
+        .run(client, run)
+        .await
+        .ok_or_else(|| StatusCode::INTERNAL_SERVER_ERROR.into_response())
 }

@@ -53,7 +53,11 @@ async fn serve_connection(connection: Connection, router: Router, half_close_gra
     let service = service_fn(|request: Request<Incoming>| {
         let busy = (permit.mark_busy(), Arc::clone(&requests));
         let answer = router.call(request);
-        async move { answer.await.map(|response: Response| response.map(|body| GuardedBody { body, _busy: busy })) }
+        async move {
+            answer
+                .await
+                .map(|response: Response| response.map(|body| GuardedBody { body, _busy: busy }))
+        }
     });
     let mut http = http1::Builder::new();
     http.header_read_timeout(None).max_buf_size(BUFFER_BYTES_MAX);
@@ -124,9 +128,15 @@ mod tests {
                 waits.acquire().await.expect("open").forget();
                 "done"
             };
-            let router = Router::new().route("/", get(|| async { "hello" })).route("/slow", get(slow));
+            let router = Router::new()
+                .route("/", get(|| async { "hello" }))
+                .route("/slow", get(slow));
             tokio::spawn(serve(capped, move |_, _| router.clone()));
-            Self { address, permits, traffic }
+            Self {
+                address,
+                permits,
+                traffic,
+            }
         }
 
         async fn connect(&self) -> TcpStream {
@@ -148,8 +158,15 @@ mod tests {
             assert!(read > 0, "closed after {text:?}");
             text.push_str(std::str::from_utf8(&buffer[..read]).expect("text"));
         }
-        let status = text.split(' ').nth(1).and_then(|status| status.parse().ok()).expect("a status");
-        (status, text.split_whitespace().next_back().unwrap_or_default().to_owned())
+        let status = text
+            .split(' ')
+            .nth(1)
+            .and_then(|status| status.parse().ok())
+            .expect("a status");
+        (
+            status,
+            text.split_whitespace().next_back().unwrap_or_default().to_owned(),
+        )
     }
 
     #[tokio::test]
@@ -164,13 +181,25 @@ mod tests {
             let mut client = server.connect().await;
             ask(&mut client, "/").await;
             assert_eq!(answer(&mut client).await, (200, "hello".into()));
-            assert_eq!(idle_client.read(&mut [0; 1]).await.expect("no reset"), 0, "the oldest one has gone");
+            assert_eq!(
+                idle_client.read(&mut [0; 1]).await.expect("no reset"),
+                0,
+                "the oldest one has gone"
+            );
             ask(&mut client, "/").await;
-            assert_eq!(answer(&mut client).await, (200, "hello".into()), "the connection is kept");
+            assert_eq!(
+                answer(&mut client).await,
+                (200, "hello".into()),
+                "the connection is kept"
+            );
             clients.push(client);
         }
         ask(&mut idle_clients[2], "/").await;
-        assert_eq!(answer(&mut idle_clients[2]).await, (200, "hello".into()), "the youngest is still there");
+        assert_eq!(
+            answer(&mut idle_clients[2]).await,
+            (200, "hello".into()),
+            "the youngest is still there"
+        );
         assert_eq!(server.traffic.refused(Refused::Connection), 0);
     }
 
@@ -208,7 +237,11 @@ mod tests {
             response.await.expect("the test responds")
         };
         let mut client = TcpStream::connect(address).await.expect("connects");
-        tokio::spawn(serve_connection(listener.accept().await.0, Router::new().route("/", get(handler)), grace));
+        tokio::spawn(serve_connection(
+            listener.accept().await.0,
+            Router::new().route("/", get(handler)),
+            grace,
+        ));
         ask(&mut client, "/").await;
         (client, handlers.recv().await.expect("the handler starts"), listener)
     }

@@ -71,7 +71,9 @@ impl PortClaim {
         let blocks = range.end.saturating_sub(range.start) / BLOCK_PORTS;
         for tried in 0..blocks {
             let first = (start % blocks + tried) % blocks;
-            let row = (first..blocks).take(claims).map(|block| Self::claim_block(range.start + block * BLOCK_PORTS));
+            let row = (first..blocks)
+                .take(claims)
+                .map(|block| Self::claim_block(range.start + block * BLOCK_PORTS));
             if let Ok(row) = row.collect::<std::io::Result<Vec<_>>>()
                 && row.len() == claims
             {
@@ -150,7 +152,10 @@ mod tests {
     fn claims_in_a_row_are_adjacent_and_all_or_none() {
         let row = PortClaim::take_row(9, 3).expect("free ports");
         let firsts: Vec<u16> = row.iter().map(|claim| claim.port(0)).collect();
-        assert_eq!(firsts, [firsts[0], firsts[0] + BLOCK_PORTS, firsts[0] + 2 * BLOCK_PORTS]);
+        assert_eq!(
+            firsts,
+            [firsts[0], firsts[0] + BLOCK_PORTS, firsts[0] + 2 * BLOCK_PORTS]
+        );
         let range = firsts[0]..firsts[0] + 3 * BLOCK_PORTS;
         drop(row);
         let middle =
@@ -166,7 +171,10 @@ mod tests {
         for port in [range.start, range.end - 2, range.end - 1] {
             let taken = UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).expect("a free port");
             let claim = within(wide.clone(), 0).expect("others are free");
-            assert!(claim.port(0) >= range.end && wide.contains(&claim.port(PORTS - 1)), "{port}: {claim:?}");
+            assert!(
+                claim.port(0) >= range.end && wide.contains(&claim.port(PORTS - 1)),
+                "{port}: {claim:?}"
+            );
             drop((taken, claim));
         }
         let _taken = TcpListener::bind((Ipv4Addr::LOCALHOST, range.start)).expect("a free port");
@@ -180,7 +188,9 @@ mod tests {
         let _taken = UdpSocket::bind((Ipv4Addr::LOCALHOST, range.start + 3)).expect("a free port");
         for chance in [0, 1, u16::MAX] {
             let error = within(range.clone(), chance).expect_err("one is taken").to_string();
-            let named = [range.start, range.end].iter().all(|port| error.contains(&port.to_string()));
+            let named = [range.start, range.end]
+                .iter()
+                .all(|port| error.contains(&port.to_string()));
             assert!(named && error.contains("stop the programs"), "{error}");
         }
         within(range.start..range.start, 7).expect_err("an empty range has none");

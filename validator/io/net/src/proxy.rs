@@ -43,7 +43,15 @@ mod tests {
 
     #[test]
     fn every_spelling_of_loopback_is_this_machine_and_a_lookalike_is_not() {
-        for host in ["127.0.0.1", "127.8.9.1", "[::1]", "[::ffff:127.0.0.1]", "0.0.0.0", "LocalHost.", "a.localhost"] {
+        for host in [
+            "127.0.0.1",
+            "127.8.9.1",
+            "[::1]",
+            "[::ffff:127.0.0.1]",
+            "0.0.0.0",
+            "LocalHost.",
+            "a.localhost",
+        ] {
             assert!(is_this_machine(host), "{host}");
         }
         for host in ["localhost.example", "127.0.0.1.example", "notlocalhost", ""] {

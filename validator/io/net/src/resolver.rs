@@ -16,13 +16,18 @@ pub(crate) struct DirectResolver(DefaultResolver);
 
 impl Resolver for DirectResolver {
     fn resolve(&self, uri: &Uri, config: &Config, timeout: NextTimeout) -> Result<ResolvedSocketAddrs, ureq::Error> {
-        let after = if has_ip_address(uri) { Duration::NotHappening } else { timeout.after };
+        let after = if has_ip_address(uri) {
+            Duration::NotHappening
+        } else {
+            timeout.after
+        };
         self.0.resolve(uri, config, NextTimeout { after, ..timeout })
     }
 }
 
 fn has_ip_address(uri: &Uri) -> bool {
-    uri.host().is_some_and(|host| host.trim_matches(['[', ']']).parse::<std::net::IpAddr>().is_ok())
+    uri.host()
+        .is_some_and(|host| host.trim_matches(['[', ']']).parse::<std::net::IpAddr>().is_ok())
 }
 
 #[cfg(test)]
@@ -31,10 +36,15 @@ mod tests {
 
     #[test]
     fn an_ip_address_resolves_without_time_for_a_lookup() {
-        let timeout = NextTimeout { after: Duration::from_millis(0), ..NextTimeout::default() };
+        let timeout = NextTimeout {
+            after: Duration::from_millis(0),
+            ..NextTimeout::default()
+        };
         for address in ["127.0.0.1:8899", "[::1]:80"] {
             let uri = format!("http://{address}/").parse().unwrap();
-            let resolved = DirectResolver::default().resolve(&uri, &Config::default(), timeout).unwrap();
+            let resolved = DirectResolver::default()
+                .resolve(&uri, &Config::default(), timeout)
+                .unwrap();
             assert_eq!(resolved[..], [address.parse().unwrap()]);
         }
     }

@@ -29,7 +29,10 @@ impl Roots {
             .max_redirects(0)
             .timeout_connect(Some(CONNECT_TIMEOUT))
             .timeout_global(Some(REQUEST_TIMEOUT));
-        Self { agent: config.build().into(), url: format!("{}/roots", url.trim_end_matches('/')) }
+        Self {
+            agent: config.build().into(),
+            url: format!("{}/roots", url.trim_end_matches('/')),
+        }
     }
 
     /// Their slots.
@@ -48,7 +51,13 @@ impl Roots {
     }
 
     fn get(&self, path: &str, limit: u64) -> Result<Vec<u8>, ureq::Error> {
-        self.agent.get(format!("{}{path}", self.url)).call()?.body_mut().with_config().limit(limit).read_to_vec()
+        self.agent
+            .get(format!("{}{path}", self.url))
+            .call()?
+            .body_mut()
+            .with_config()
+            .limit(limit)
+            .read_to_vec()
     }
 }
 

@@ -25,18 +25,30 @@ pub fn number<T: std::str::FromStr>(page: &str, name: &str) -> Option<T> {
 /// Adds up a counter's values on a node's page: all, or those with this value of any label. `None` if it is not there.
 #[must_use]
 pub fn count(page: &str, name: &str, label: Option<&str>) -> Option<u64> {
-    let (start, label) =
-        (format!("{PREFIX}_{name}_total"), label.map(|label| format!("=\"{label}\"")).unwrap_or_default());
-    let values = page.lines().filter_map(|line| line.strip_prefix(&start)).filter(|rest| rest.contains(&label));
+    let (start, label) = (
+        format!("{PREFIX}_{name}_total"),
+        label.map(|label| format!("=\"{label}\"")).unwrap_or_default(),
+    );
+    let values = page
+        .lines()
+        .filter_map(|line| line.strip_prefix(&start))
+        .filter(|rest| rest.contains(&label));
     // OpenMetrics declares a counter without its suffix, and the Prometheus text format with it.
-    (page.contains(&format!("# TYPE {PREFIX}_{name} ")) || page.contains(&format!("# TYPE {start} ")))
-        .then(|| values.filter_map(|rest| rest.rsplit_once(' ')?.1.parse::<u64>().ok()).sum())
+    (page.contains(&format!("# TYPE {PREFIX}_{name} ")) || page.contains(&format!("# TYPE {start} "))).then(|| {
+        values
+            .filter_map(|rest| rest.rsplit_once(' ')?.1.parse::<u64>().ok())
+            .sum()
+    })
 }
 
 /// A gauge's values on a node's page, each with the value of its only label.
 pub fn gauges<'a>(page: &'a str, name: &'a str) -> impl Iterator<Item = (&'a str, u64)> {
     page.lines().filter_map(move |line| {
-        let labeled = line.strip_prefix(PREFIX)?.strip_prefix('_')?.strip_prefix(name)?.strip_prefix('{')?;
+        let labeled = line
+            .strip_prefix(PREFIX)?
+            .strip_prefix('_')?
+            .strip_prefix(name)?
+            .strip_prefix('{')?;
         let (label, value) = labeled.split_once("=\"")?.1.split_once("\"} ")?;
         Some((label, value.parse().ok()?))
     })
@@ -48,10 +60,18 @@ pub const STAGES: &str = "transaction_stage_seconds";
 /// Finds the histogram of a stage on a node's page. All zero if it is not there.
 #[must_use]
 pub fn stage_counts(page: &str, stage: Stage) -> Counts {
-    let (name, label) = (format!("{PREFIX}_{STAGES}_bucket"), format!("stage=\"{}\"", stage.name()));
-    let lines = page.lines().filter(|line| line.starts_with(&name) && line.contains(&label));
+    let (name, label) = (
+        format!("{PREFIX}_{STAGES}_bucket"),
+        format!("stage=\"{}\"", stage.name()),
+    );
+    let lines = page
+        .lines()
+        .filter(|line| line.starts_with(&name) && line.contains(&label));
     // On the page, each bucket includes those before it.
     let mut sums = lines.filter_map(|line| line.rsplit_once(' ')?.1.parse::<u64>().ok());
     let mut below = 0;
-    std::array::from_fn(|_| sums.next().map_or(0, |sum| sum.saturating_sub(std::mem::replace(&mut below, sum))))
+    std::array::from_fn(|_| {
+        sums.next()
+            .map_or(0, |sum| sum.saturating_sub(std::mem::replace(&mut below, sum)))
+    })
 }

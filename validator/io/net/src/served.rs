@@ -41,7 +41,12 @@ pub struct Served {
 impl Served {
     /// Serves this encoded genesis, and the snapshots in a directory.
     pub fn new(genesis: Vec<u8>, directory: PathBuf, faults: Faults) -> Self {
-        Self { genesis, archive: OnceLock::new(), directory, faults }
+        Self {
+            genesis,
+            archive: OnceLock::new(),
+            directory,
+            faults,
+        }
     }
 
     /// What is at a path. May read the disk, and compresses the genesis when it is asked for first.
@@ -51,7 +56,9 @@ impl Served {
                 let pack = || archive::pack_genesis(&self.genesis).ok().map(Bytes::from);
                 self.archive.get_or_init(pack).clone().map(whole)
             }
-            "/snapshot.tar.bz2" => Name::all_in(&self.directory).last().map(|newest| Found::At(format!("/{newest}"))),
+            "/snapshot.tar.bz2" => Name::all_in(&self.directory)
+                .last()
+                .map(|newest| Found::At(format!("/{newest}"))),
             "/roots" => {
                 let slots: Vec<Slot> = Root::served_in(&self.directory).iter().map(|root| root.slot).collect();
                 serde_json::to_vec(&slots).ok().map(whole)
@@ -65,7 +72,9 @@ impl Served {
 
     /// An offer, or one of its parts.
     fn of_root(&self, path: &str) -> Option<Found> {
-        let (slot, part) = path.split_once('/').map_or((path, None), |(slot, part)| (slot, Some(part)));
+        let (slot, part) = path
+            .split_once('/')
+            .map_or((path, None), |(slot, part)| (slot, Some(part)));
         let root = Root::new(&self.directory, Slot::new(slot.parse().ok()?));
         root.touch();
         let Some(part) = part else { return file(&root.offer()) };
@@ -97,7 +106,10 @@ fn streamed(file: File) -> Body {
         bytes.truncate(read);
         Ok::<_, io::Error>((!bytes.is_empty()).then_some((Bytes::from(bytes), file)))
     };
-    let next =
-        move |file| async move { tokio::task::spawn_blocking(move || chunk(file)).await.map_err(io::Error::other)? };
+    let next = move |file| async move {
+        tokio::task::spawn_blocking(move || chunk(file))
+            .await
+            .map_err(io::Error::other)?
+    };
     Body::from_stream(stream::try_unfold(file, next))
 }

@@ -12,7 +12,11 @@ use std::{
 /// The buffers that each UDP socket asks for, so that a burst of shreds survives a busy moment.
 const BUFFER_BYTES: usize = 4 << 20;
 /// The setting that caps them.
-const BUFFER_SYSCTL: &str = if cfg!(target_os = "macos") { "kern.ipc.maxsockbuf" } else { "net.core.rmem_max" };
+const BUFFER_SYSCTL: &str = if cfg!(target_os = "macos") {
+    "kern.ipc.maxsockbuf"
+} else {
+    "net.core.rmem_max"
+};
 /// How many UDP ports offered by the system are tried for TCP, too.
 const PORT_ATTEMPTS_MAX: usize = 64;
 /// How long a local server may take to accept a connection, when a port is checked.
@@ -110,7 +114,10 @@ impl Sockets {
 
         let [required @ .., grpc] = &mut services;
         let grpc = grpc.port.is_some().then_some(grpc);
-        for service in required.iter_mut().chain(grpc).filter(|service| service.udp.is_none() && service.tcp.is_none())
+        for service in required
+            .iter_mut()
+            .chain(grpc)
+            .filter(|service| service.udp.is_none() && service.tcp.is_none())
         {
             let port = match placement.port_range.as_ref().or(placement.fallback_range.as_ref()) {
                 Some(range) if service.port.is_none() => service.bind_within(ip, range)?,
@@ -124,8 +131,20 @@ impl Sockets {
     }
 
     fn of(services: [Service; 12]) -> Option<Self> {
-        let [gossip, serve_repair, tvu, tvu_quic, tpu, tpu_quic, tpu_vote, repair, rpc, websocket, metrics, grpc] =
-            services;
+        let [
+            gossip,
+            serve_repair,
+            tvu,
+            tvu_quic,
+            tpu,
+            tpu_quic,
+            tpu_vote,
+            repair,
+            rpc,
+            websocket,
+            metrics,
+            grpc,
+        ] = services;
         Some(Self {
             gossip: gossip.udp?,
             ip_echo: gossip.tcp?,
@@ -221,7 +240,12 @@ impl Service {
                 bound => return bound,
             }
         }
-        bail!("no port in the range {}-{} is free for --{}; choose a wider range", range.start, range.end, self.key)
+        bail!(
+            "no port in the range {}-{} is free for --{}; choose a wider range",
+            range.start,
+            range.end,
+            self.key
+        )
     }
 
     /// Returns the port that it got.
@@ -357,7 +381,10 @@ mod tests {
     fn both_buffers_of_a_socket_grow() {
         let socket = UdpSocket::bind((IP, 0)).expect("a free port");
         let sizes = socket2::SockRef::from(&socket);
-        sizes.set_recv_buffer_size(4_096).and_then(|()| sizes.set_send_buffer_size(4_096)).expect("allowed");
+        sizes
+            .set_recv_buffer_size(4_096)
+            .and_then(|()| sizes.set_send_buffer_size(4_096))
+            .expect("allowed");
         assert!(enlarge_buffers(&socket).expect("a size") >= 128 << 10);
         assert!(sizes.send_buffer_size().expect("a size") >= 128 << 10);
     }
@@ -373,8 +400,14 @@ mod tests {
     #[test]
     fn a_bind_error_for_a_foreign_address_blames_the_address_not_the_port() {
         let elsewhere = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
-        let error = bind(Ports::default(), Ports::default(), elsewhere).err().expect("not of this machine").to_string();
-        assert!(error.contains("192.0.2.1") && error.contains("--bind-address"), "{error}");
+        let error = bind(Ports::default(), Ports::default(), elsewhere)
+            .err()
+            .expect("not of this machine")
+            .to_string();
+        assert!(
+            error.contains("192.0.2.1") && error.contains("--bind-address"),
+            "{error}"
+        );
     }
 
     #[test]
@@ -382,9 +415,18 @@ mod tests {
         let (udp, tcp) = udp_and_tcp((IP, 0).into(), "serve-repair-port").expect("a free port");
         let port = tcp.local_addr().expect("bound").port();
         drop(udp);
-        let ports = Ports { serve_repair: Some(port), ..Ports::default() };
-        let error = bind(ports, Ports::default(), IP).err().expect("the TCP port is taken").to_string();
-        assert!(error.contains(&port.to_string()) && error.contains("--serve-repair-port"), "{error}");
+        let ports = Ports {
+            serve_repair: Some(port),
+            ..Ports::default()
+        };
+        let error = bind(ports, Ports::default(), IP)
+            .err()
+            .expect("the TCP port is taken")
+            .to_string();
+        assert!(
+            error.contains(&port.to_string()) && error.contains("--serve-repair-port"),
+            "{error}"
+        );
     }
 
     #[test]
@@ -392,7 +434,10 @@ mod tests {
         let other = TcpListener::bind((Ipv4Addr::UNSPECIFIED, 0)).expect("a free port");
         let at = SocketAddr::new(IP, other.local_addr().expect("bound").port());
         assert!(is_served(at));
-        assert_eq!(bind_exclusively(at).expect_err("it is taken").kind(), std::io::ErrorKind::AddrInUse);
+        assert_eq!(
+            bind_exclusively(at).expect_err("it is taken").kind(),
+            std::io::ErrorKind::AddrInUse
+        );
     }
 
     #[test]
@@ -400,10 +445,23 @@ mod tests {
         let first = bind(Ports::default(), Ports::default(), IP).expect("free ports");
         let taken = first.bound().expect("bound");
         let [gossip, tvu, metrics] = [taken.gossip, taken.tvu, taken.metrics].map(|at| Some(at.port()));
-        let busy = Ports { gossip, tvu, metrics, ..Ports::default() };
+        let busy = Ports {
+            gossip,
+            tvu,
+            metrics,
+            ..Ports::default()
+        };
 
-        let error = bind(busy, Ports::default(), IP).err().expect("they are taken").to_string();
-        assert!(["--gossip-port", "--tvu-port", "--metrics-port"].iter().all(|flag| error.contains(flag)), "{error}");
+        let error = bind(busy, Ports::default(), IP)
+            .err()
+            .expect("they are taken")
+            .to_string();
+        assert!(
+            ["--gossip-port", "--tvu-port", "--metrics-port"]
+                .iter()
+                .all(|flag| error.contains(flag)),
+            "{error}"
+        );
         bind(Ports::default(), busy, IP).expect("others are free");
     }
 
@@ -411,22 +469,40 @@ mod tests {
     fn a_range_holds_every_port_that_is_not_fixed_or_is_reported_as_too_small() {
         let claim = crate::port_claim::PortClaim::take(700).expect("free ports");
         let range = claim.port(0)..claim.port(11);
-        let placement = Placement { port_range: Some(range.clone()), ..Placement::default() };
-        let fixed = Ports { tvu: Some(claim.port(0)), ..Ports::default() };
+        let placement = Placement {
+            port_range: Some(range.clone()),
+            ..Placement::default()
+        };
+        let fixed = Ports {
+            tvu: Some(claim.port(0)),
+            ..Ports::default()
+        };
         let sockets = Sockets::bind(fixed, Ports::default(), IP, &placement).expect("there is room");
         let bound = sockets.bound().expect("bound");
-        assert!(bound.between_nodes().iter().all(|at| range.contains(&at.port())), "{bound:?}");
+        assert!(
+            bound.between_nodes().iter().all(|at| range.contains(&at.port())),
+            "{bound:?}"
+        );
         assert_eq!(bound.tvu.port(), claim.port(0));
 
-        let full = Sockets::bind(Ports::default(), Ports::default(), IP, &placement).err().expect("it is full");
+        let full = Sockets::bind(Ports::default(), Ports::default(), IP, &placement)
+            .err()
+            .expect("it is full");
         assert!(full.to_string().contains("a wider range"), "{full}");
     }
 
     #[test]
     fn a_free_preferred_port_is_used_unless_another_service_names_it() {
         let claim = crate::port_claim::PortClaim::take(500).expect("free ports");
-        let preferred = Ports { gossip: Some(claim.port(0)), tvu: Some(claim.port(1)), ..Ports::default() };
-        let fixed = Ports { rpc: preferred.gossip, ..Ports::default() };
+        let preferred = Ports {
+            gossip: Some(claim.port(0)),
+            tvu: Some(claim.port(1)),
+            ..Ports::default()
+        };
+        let fixed = Ports {
+            rpc: preferred.gossip,
+            ..Ports::default()
+        };
         let bound = bind(fixed, preferred, IP).expect("no conflict").bound().expect("bound");
         assert_eq!([bound.rpc.port(), bound.tvu.port()], [claim.port(0), claim.port(1)]);
     }

@@ -19,8 +19,9 @@ use sundog_types::Pubkey;
 /// DER of an Ed25519 SubjectPublicKeyInfo up to the key (RFC 8410).
 const SPKI_PREFIX: [u8; 12] = [0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00];
 /// DER of a PKCS#8 version 1 Ed25519 private key up to the seed (RFC 8410).
-const PKCS8_PREFIX: [u8; 16] =
-    [0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20];
+const PKCS8_PREFIX: [u8; 16] = [
+    0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20,
+];
 
 /// What went wrong with a certificate or a TLS configuration.
 #[derive(Debug, thiserror::Error)]
@@ -68,7 +69,10 @@ impl Credentials {
         // An Ed25519 signature is the last field of a certificate (RFC 5280, 4.1).
         let signature = der.len() - 64;
         der[signature..].fill(0xff);
-        Ok(Self { certificate: der.into(), key })
+        Ok(Self {
+            certificate: der.into(),
+            key,
+        })
     }
 
     /// A secret that is derived from this identity for a purpose. It is the same each time that the process runs.
@@ -78,7 +82,10 @@ impl Credentials {
     }
 
     fn parts(&self) -> (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>) {
-        (vec![self.certificate.clone()], PrivateKeyDer::Pkcs8(self.key.clone_key()))
+        (
+            vec![self.certificate.clone()],
+            PrivateKeyDer::Pkcs8(self.key.clone_key()),
+        )
     }
 
     /// TLS under QUIC for accepting connections of this protocol.
@@ -159,9 +166,15 @@ fn provider() -> Arc<CryptoProvider> {
     #[expect(deprecated, reason = "the other provider needs a C build of AWS-LC")]
     let mut provider = rustls::crypto::ring::default_provider();
     let all = provider.signature_verification_algorithms.mapping;
-    let index = all.iter().position(|(scheme, _)| *scheme == SignatureScheme::ED25519).expect("ring knows Ed25519");
+    let index = all
+        .iter()
+        .position(|(scheme, _)| *scheme == SignatureScheme::ED25519)
+        .expect("ring knows Ed25519");
     let mapping = &all[index..=index];
-    provider.signature_verification_algorithms = WebPkiSupportedAlgorithms { all: mapping[0].1, mapping };
+    provider.signature_verification_algorithms = WebPkiSupportedAlgorithms {
+        all: mapping[0].1,
+        mapping,
+    };
     Arc::new(provider)
 }
 
@@ -185,7 +198,10 @@ pub(crate) fn tcp_identity(connection: &rustls::CommonState, alpn: &[u8]) -> Opt
 /// a trap.
 #[must_use]
 pub(crate) fn identity_of(certificate: &[u8]) -> Option<Pubkey> {
-    let mut matches = certificate.windows(SPKI_PREFIX.len()).enumerate().filter(|(_, w)| *w == SPKI_PREFIX);
+    let mut matches = certificate
+        .windows(SPKI_PREFIX.len())
+        .enumerate()
+        .filter(|(_, w)| *w == SPKI_PREFIX);
     let (index, _) = matches.next()?;
     if matches.next().is_some() {
         return None;
@@ -289,7 +305,10 @@ mod tests {
     fn hmac_is_as_in_rfc_4231() {
         let tag = hmac_sha256(b"Jefe", b"what do ya want for nothing?");
         let expected = "5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843";
-        assert_eq!(tag.iter().map(|byte| format!("{byte:02x}")).collect::<String>(), expected);
+        assert_eq!(
+            tag.iter().map(|byte| format!("{byte:02x}")).collect::<String>(),
+            expected
+        );
     }
 
     #[test]

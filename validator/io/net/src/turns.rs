@@ -35,7 +35,10 @@ pub(crate) struct Client {
 impl Client {
     /// A client that has not asked for anything yet.
     pub(crate) fn new(budget: &Arc<Budget>) -> Arc<Self> {
-        Arc::new(Self { purse: Purse::new(budget), clock: AtomicU64::new(0) })
+        Arc::new(Self {
+            purse: Purse::new(budget),
+            clock: AtomicU64::new(0),
+        })
     }
 }
 
@@ -48,7 +51,10 @@ pub(crate) struct Clients {
 impl Clients {
     /// A table without clients.
     pub(crate) fn new(budget: &Arc<Budget>) -> Self {
-        Self { budget: Arc::clone(budget), addresses: Mutex::default() }
+        Self {
+            budget: Arc::clone(budget),
+            addresses: Mutex::default(),
+        }
     }
 
     /// The client that a new connection belongs to.
@@ -85,7 +91,12 @@ pub(crate) struct FairQueue<T> {
 
 impl<T> FairQueue<T> {
     pub(crate) fn new(at_once: usize) -> Self {
-        Self { free: at_once, clock: 0, waiting: BTreeMap::new(), arrivals: 0 }
+        Self {
+            free: at_once,
+            clock: 0,
+            waiting: BTreeMap::new(),
+            arrivals: 0,
+        }
     }
 
     /// Returns the request if its turn starts now. Otherwise queues it.
@@ -115,7 +126,9 @@ impl<T> FairQueue<T> {
     /// Replaces the advance for a turn with the time that it used.
     pub(crate) fn charge(&mut self, client: &Client, used: Duration) {
         let clock = client.clock.load(Ordering::Relaxed) + micros(used);
-        client.clock.store(clock.saturating_sub(micros(TURN)), Ordering::Relaxed);
+        client
+            .clock
+            .store(clock.saturating_sub(micros(TURN)), Ordering::Relaxed);
         // Waiting earns a share of the time. Otherwise a steady flow of new clients would starve one that is ahead.
         if !self.waiting.is_empty() {
             self.clock += micros(used).div_ceil(self.waiting.len() as u64 + 1);
@@ -153,7 +166,11 @@ impl Turns {
     }
 
     fn turn(self: &Arc<Self>, client: Arc<Client>) -> Turn {
-        Turn { turns: Some(Arc::clone(self)), client, since: Instant::now() }
+        Turn {
+            turns: Some(Arc::clone(self)),
+            client,
+            since: Instant::now(),
+        }
     }
 
     /// Waits for a turn of this client.
@@ -168,8 +185,12 @@ impl Turns {
     /// Passes a turn that ended on to the next client.
     fn hand_over(self: &Arc<Self>) {
         loop {
-            let Some((client, give)) = lock(&self.0).hand_over() else { return };
-            let Err(mut unused) = give.send(self.turn(client)) else { return };
+            let Some((client, give)) = lock(&self.0).hand_over() else {
+                return;
+            };
+            let Err(mut unused) = give.send(self.turn(client)) else {
+                return;
+            };
             // The client has disconnected.
             unused.turns = None;
         }
@@ -211,7 +232,10 @@ mod tests {
         let mut many: Vec<Asked> = (0..64).map(|_| ask(&turns, &greedy)).collect();
         let mut one = ask(&turns, &modest);
         drop(turn);
-        assert!(many[0].as_mut().now_or_never().is_none(), "the modest one goes first, although it came last");
+        assert!(
+            many[0].as_mut().now_or_never().is_none(),
+            "the modest one goes first, although it came last"
+        );
         assert!(one.as_mut().now_or_never().is_some());
         assert!(many[0].as_mut().now_or_never().is_some());
     }
@@ -221,7 +245,10 @@ mod tests {
         let (budget, turns) = (Budget::new(1 << 20), Turns::new(1));
         let (slow, quick) = (Client::new(&budget), Client::new(&budget));
         let mut turn = turns.take(&slow).now_or_never().expect("nobody else asks");
-        turn.since = turn.since.checked_sub(Duration::from_secs(1)).expect("the machine has run for a second");
+        turn.since = turn
+            .since
+            .checked_sub(Duration::from_secs(1))
+            .expect("the machine has run for a second");
         drop(turn);
         let turn = turns.take(&quick).now_or_never().expect("it is free");
         let (mut second, mut third) = (ask(&turns, &slow), ask(&turns, &quick));

@@ -124,7 +124,11 @@ impl Sockets {
         let fetched = cheat_calls::on_own_thread(&self.waiting, move || footprint.fetch(&*chain, origin)).await;
         match fetched.unwrap_or_else(|| Err(RpcError::internal("The node cannot start a thread; try again"))) {
             Ok(()) => SubscriptionInput::Text { connection, text },
-            Err(error) => SubscriptionInput::Refused { connection, text, error },
+            Err(error) => SubscriptionInput::Refused {
+                connection,
+                text,
+                error,
+            },
         }
     }
 
@@ -142,7 +146,10 @@ impl Sockets {
     fn send(&self, connection: u64, text: Text) {
         let Some(open) = self.open.get(&connection) else { return };
         let sent = open.outgoing.try_send(text);
-        let _ = open.state.behind_ms.compare_exchange(0, self.now_ms(), Ordering::Relaxed, Ordering::Relaxed);
+        let _ = open
+            .state
+            .behind_ms
+            .compare_exchange(0, self.now_ms(), Ordering::Relaxed, Ordering::Relaxed);
         drop(open);
         if sent.is_err() {
             self.disconnect(connection, QUEUE_FULL);
@@ -152,7 +159,12 @@ impl Sockets {
     /// Closes the client that has taken nothing for longest, because others need the memory that is held for it.
     fn disconnect_slowest(&self) {
         let behind = |open: &Open| open.state.behind_ms.load(Ordering::Relaxed);
-        let slowest = self.open.iter().map(|open| (behind(&open), *open.key())).filter(|(since, _)| *since > 0).min();
+        let slowest = self
+            .open
+            .iter()
+            .map(|open| (behind(&open), *open.key()))
+            .filter(|(since, _)| *since > 0)
+            .min();
         if let Some((_, slowest)) = slowest.filter(|(since, _)| since + BEHIND_MS <= self.now_ms()) {
             tracing::info!("closed a slow WebSocket client to free the memory held by its unread messages");
             self.disconnect(slowest, MEMORY_NEEDED);
@@ -204,16 +216,28 @@ pub async fn serve(
         chain: Arc::clone(&chain),
         waiting: Arc::new(Semaphore::new(WAITING_MAX)),
     });
-    let limits = SubscriptionLimits { connections, ..SubscriptionLimits::default() };
+    let limits = SubscriptionLimits {
+        connections,
+        ..SubscriptionLimits::default()
+    };
     let subscriptions = Subscriptions::new(limits, chain, &budget);
     let owner = Arc::clone(&sockets);
-    std::thread::Builder::new().name("subscriptions".into()).spawn(move || {
-        sundog_platform::kernel::priority::give_way();
-        notify(subscriptions, &received, &owner);
-    })?;
-    tokio::spawn(listen(feed.subscribe(), Arc::clone(&sockets), listener.connection_limit()));
+    std::thread::Builder::new()
+        .name("subscriptions".into())
+        .spawn(move || {
+            sundog_platform::kernel::priority::give_way();
+            notify(subscriptions, &received, &owner);
+        })?;
+    tokio::spawn(listen(
+        feed.subscribe(),
+        Arc::clone(&sockets),
+        listener.connection_limit(),
+    ));
     let router = Router::new().fallback(upgrade).with_state(sockets);
-    http_server::serve(listener, |_, permit| router.clone().layer(Extension(Arc::clone(permit)))).await
+    http_server::serve(listener, |_, permit| {
+        router.clone().layer(Extension(Arc::clone(permit)))
+    })
+    .await
 }
 
 /// Forwards the node's events to the subscriptions.
@@ -303,7 +327,12 @@ async fn serve_connection(upgraded: Upgraded, origin: Origin, permit: Arc<Connec
     let connection = sockets.next.fetch_add(1, Ordering::Relaxed);
     let (outgoing, texts) = mpsc::channel(UNSENT_MAX);
     let state = Arc::<SocketState>::default();
-    let open = Open { outgoing, permit: Arc::clone(&permit), busy: None, state: Arc::clone(&state) };
+    let open = Open {
+        outgoing,
+        permit: Arc::clone(&permit),
+        busy: None,
+        state: Arc::clone(&state),
+    };
     sockets.open.insert(connection, open);
     sockets.submit(SubscriptionInput::Opened(connection)).await;
     let (mut sink, mut stream) = socket.split();
@@ -332,7 +361,10 @@ async fn serve_connection(upgraded: Upgraded, origin: Origin, permit: Arc<Connec
 }
 
 fn close_frame(code: CloseCode, reason: &str) -> CloseFrame {
-    CloseFrame { code, reason: reason.into() }
+    CloseFrame {
+        code,
+        reason: reason.into(),
+    }
 }
 
 /// The close frame for an error (RFC 6455, section 7.4.1), unless the client is gone.
@@ -340,14 +372,19 @@ fn close_frame_for(error: &tungstenite::Error) -> Option<CloseFrame> {
     use tungstenite::Error;
     match error {
         Error::Protocol(ProtocolError::ResetWithoutClosingHandshake) => None,
-        Error::Protocol(_) => Some(close_frame(CloseCode::Protocol, "a frame violates the WebSocket protocol")),
+        Error::Protocol(_) => Some(close_frame(
+            CloseCode::Protocol,
+            "a frame violates the WebSocket protocol",
+        )),
         Error::Utf8(_) => Some(close_frame(CloseCode::Invalid, "text must be valid UTF-8")),
-        Error::Capacity(_) => {
-            Some(close_frame(CloseCode::Size, &format!("a message can be at most {MESSAGE_BYTES_MAX} bytes")))
-        }
-        Error::Io(error) if error.kind() == ErrorKind::TimedOut => {
-            Some(close_frame(CloseCode::Policy, "this client was idle or did not read for too long"))
-        }
+        Error::Capacity(_) => Some(close_frame(
+            CloseCode::Size,
+            &format!("a message can be at most {MESSAGE_BYTES_MAX} bytes"),
+        )),
+        Error::Io(error) if error.kind() == ErrorKind::TimedOut => Some(close_frame(
+            CloseCode::Policy,
+            "this client was idle or did not read for too long",
+        )),
         _ => None,
     }
 }
@@ -399,7 +436,12 @@ async fn write(
         let mut kind = Data::Text;
         while !text.is_empty() {
             let frame = next_frame(&mut text);
-            sink.send(Message::Frame(Frame::message(frame, OpCode::Data(kind), text.is_empty()))).await?;
+            sink.send(Message::Frame(Frame::message(
+                frame,
+                OpCode::Data(kind),
+                text.is_empty(),
+            )))
+            .await?;
             kind = Data::Continue;
         }
         let behind = if texts.is_empty() { 0 } else { sockets.now_ms() };
@@ -410,7 +452,9 @@ async fn write(
 
 /// The next bytes of a message: all of a short one, a part of a long one.
 fn next_frame(text: &mut Text) -> Bytes {
-    let Some(mut first) = text.next_piece() else { return Bytes::new() };
+    let Some(mut first) = text.next_piece() else {
+        return Bytes::new();
+    };
     if first.len() > FRAME_BYTES {
         let rest = first.split_off(FRAME_BYTES);
         text.put_back(rest);
@@ -442,14 +486,25 @@ mod tests {
     fn a_short_message_is_one_frame_and_a_long_one_comes_in_pieces() {
         let text = |pieces: &[usize]| {
             let mut text = Text::default();
-            pieces.iter().for_each(|len| text.push(Bytes::from(vec![b'a' + (len % 26) as u8; *len])));
+            pieces
+                .iter()
+                .for_each(|len| text.push(Bytes::from(vec![b'a' + (len % 26) as u8; *len])));
             text
         };
-        for pieces in [&[10][..], &[100, 20_000, 30], &[200, FRAME_BYTES, 5], &[50, 3 * FRAME_BYTES + 1, 7, 9]] {
+        for pieces in [
+            &[10][..],
+            &[100, 20_000, 30],
+            &[200, FRAME_BYTES, 5],
+            &[50, 3 * FRAME_BYTES + 1, 7, 9],
+        ] {
             let (mut text, whole) = (text(pieces), text(pieces).to_vec());
             let frames: Vec<Bytes> = std::iter::from_fn(|| (!text.is_empty()).then(|| next_frame(&mut text))).collect();
             assert_eq!(frames.concat(), whole);
-            assert!(frames.iter().all(|frame| !frame.is_empty() && frame.len() <= FRAME_BYTES));
+            assert!(
+                frames
+                    .iter()
+                    .all(|frame| !frame.is_empty() && frame.len() <= FRAME_BYTES)
+            );
             assert!(whole.len() > FRAME_BYTES || frames.len() == 1);
         }
     }

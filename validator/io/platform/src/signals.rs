@@ -25,7 +25,11 @@ impl Signals {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
-            hangup: if is_detached { None } else { Some(signal(SignalKind::hangup())?) },
+            hangup: if is_detached {
+                None
+            } else {
+                Some(signal(SignalKind::hangup())?)
+            },
         })
     }
 
@@ -85,7 +89,8 @@ impl ReopenSignal {
 
     /// Waits for the signal for at most `timeout`, and returns whether it came.
     pub fn wait(&mut self, timeout: Duration) -> bool {
-        self.runtime.block_on(async { tokio::time::timeout(timeout, self.signal.recv()).await.is_ok() })
+        self.runtime
+            .block_on(async { tokio::time::timeout(timeout, self.signal.recv()).await.is_ok() })
     }
 }
 

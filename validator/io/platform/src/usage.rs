@@ -20,7 +20,11 @@ impl Gauge {
         let seconds = cpu_seconds(pid)?;
         let (at, before) = self.last.replace((Instant::now(), seconds))?;
         let cpu_percent = (100.0 * (seconds - before).max(0.0) / at.elapsed().as_secs_f64()) as f32;
-        Some(Usage { cpu_percent, memory_bytes: memory_bytes(pid)?, disk_bytes: disk_bytes(ledger) })
+        Some(Usage {
+            cpu_percent,
+            memory_bytes: memory_bytes(pid)?,
+            disk_bytes: disk_bytes(ledger),
+        })
     }
 }
 
@@ -47,12 +51,17 @@ pub fn load_average() -> Option<(f64, usize)> {
 /// The bytes that a user can still write to the file system of a path, and its size.
 pub fn disk_space(path: &Path) -> Option<(u64, u64)> {
     let system = rustix::fs::statvfs(path).ok()?;
-    Some((system.f_bavail.saturating_mul(system.f_frsize), system.f_blocks.saturating_mul(system.f_frsize)))
+    Some((
+        system.f_bavail.saturating_mul(system.f_frsize),
+        system.f_blocks.saturating_mul(system.f_frsize),
+    ))
 }
 
 /// The space that a directory takes.
 pub fn disk_bytes(directory: &Path) -> u64 {
-    let Ok(entries) = std::fs::read_dir(directory) else { return 0 };
+    let Ok(entries) = std::fs::read_dir(directory) else {
+        return 0;
+    };
     entries
         .flatten()
         .map(|entry| match entry.metadata() {

@@ -75,14 +75,20 @@ pub fn log_to_stderr(default: &str) {
     let subscriber = tracing_subscriber::fmt().with_env_filter(EnvFilter::new(directives));
 
     // A line that cannot be written, as on a full disk, is lost. To complain about it in the same place would panic.
-    let subscriber = subscriber.with_ansi(false).with_writer(|| Output).log_internal_errors(false);
+    let subscriber = subscriber
+        .with_ansi(false)
+        .with_writer(|| Output)
+        .log_internal_errors(false);
     let installed = match FORMAT.get() {
         Some(LogFormat::Json) => subscriber.json().flatten_event(true).try_init(),
         _ => subscriber.try_init(),
     };
 
     if installed.is_ok() && !invalid.is_empty() {
-        let message = format!("ignoring `{}` in RUST_LOG; write LEVEL or TARGET=LEVEL", invalid.join(","));
+        let message = format!(
+            "ignoring `{}` in RUST_LOG; write LEVEL or TARGET=LEVEL",
+            invalid.join(",")
+        );
         let _ = writeln!(Output, "{}", line(Level::WARN, &message));
     }
 }
@@ -111,14 +117,20 @@ struct Filter {
 
 impl Filter {
     fn new(default: &str, given: &str) -> Self {
-        let given = given.split(',').map(str::trim).filter(|directive| !directive.is_empty());
+        let given = given
+            .split(',')
+            .map(str::trim)
+            .filter(|directive| !directive.is_empty());
         let (mut directives, invalid): (Vec<_>, Vec<_>) = given.partition(|text| text.parse::<Directive>().is_ok());
 
         // Solana's start scripts export `solana=info`, which would turn off everything else.
         if !directives.iter().any(|directive| applies_to_us(directive)) {
             directives.insert(0, default);
         }
-        Self { directives: directives.join(","), invalid: invalid.into_iter().map(str::to_owned).collect() }
+        Self {
+            directives: directives.join(","),
+            invalid: invalid.into_iter().map(str::to_owned).collect(),
+        }
     }
 }
 
@@ -139,13 +151,26 @@ mod tests {
     #[test]
     fn a_filter_for_other_programs_adds_to_the_default() {
         assert_eq!(filter(""), "info,solana=warn");
-        assert_eq!(filter("solana=info, agave=info,"), "info,solana=warn,solana=info,agave=info");
-        assert_eq!(filter("solana_runtime::message_processor"), "info,solana=warn,solana_runtime::message_processor");
+        assert_eq!(
+            filter("solana=info, agave=info,"),
+            "info,solana=warn,solana=info,agave=info"
+        );
+        assert_eq!(
+            filter("solana_runtime::message_processor"),
+            "info,solana=warn,solana_runtime::message_processor"
+        );
     }
 
     #[test]
     fn a_filter_with_a_bare_level_or_one_of_our_targets_replaces_the_default() {
-        for given in ["warn", "OFF", "solana=info,error", "sundog_gossip=debug", "sun=debug", "[node]=info"] {
+        for given in [
+            "warn",
+            "OFF",
+            "solana=info,error",
+            "sundog_gossip=debug",
+            "sun=debug",
+            "[node]=info",
+        ] {
             assert_eq!(filter(given), given);
         }
     }
@@ -153,6 +178,9 @@ mod tests {
     #[test]
     fn an_invalid_directive_is_named_and_silences_nothing() {
         let Filter { directives, invalid } = Filter::new("info", "sundog=loud,solana=info");
-        assert_eq!((directives.as_str(), invalid), ("info,solana=info", vec!["sundog=loud".to_owned()]));
+        assert_eq!(
+            (directives.as_str(), invalid),
+            ("info,solana=info", vec!["sundog=loud".to_owned()])
+        );
     }
 }

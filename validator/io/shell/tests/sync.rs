@@ -50,7 +50,9 @@ impl Node {
     fn with_faults(seed: u8, faults: Faults) -> Self {
         let identity = Keypair::new_from_array([seed; 32]);
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
-        listener.set_nonblocking(true).expect("a socket can be made non-blocking");
+        listener
+            .set_nonblocking(true)
+            .expect("a socket can be made non-blocking");
         let address = listener.local_addr().expect("it is bound");
         let (lanes, ends) = Lanes::new();
         let shell = Shell::new(Clock::start(), lanes, faults);
@@ -58,7 +60,14 @@ impl Node {
         let credentials = Credentials::new(&identity).expect("a certificate");
         let net = SyncNet::start(listener, &credentials, shell.owner(), SyncLimits::default());
         let net = net.expect("it starts");
-        Self { identity, net, address, traffic, ends, arrived: VecDeque::new() }
+        Self {
+            identity,
+            net,
+            address,
+            traffic,
+            ends,
+            arrived: VecDeque::new(),
+        }
     }
 
     /// What arrives next.
@@ -70,7 +79,9 @@ impl Node {
             tokio::task::block_in_place(|| assert!(self.ends.take(Duration::from_millis(50), &mut taken)));
             self.arrived.extend(taken);
         }
-        let Some(Input::Sync(input)) = self.arrived.pop_front() else { panic!("not of bulk sync") };
+        let Some(Input::Sync(input)) = self.arrived.pop_front() else {
+            panic!("not of bulk sync")
+        };
         input
     }
 
@@ -123,7 +134,9 @@ async fn raw(to: SocketAddr, alpn: &[u8]) -> std::io::Result<TlsStream<TcpStream
     let credentials = Credentials::new(&Keypair::new_from_array([9; 32])).expect("a certificate");
     let connector = TlsConnector::from(credentials.tls_client(alpn).expect("a configuration"));
     let stream = TcpStream::connect(to).await?;
-    connector.connect(ServerName::try_from("localhost").expect("a name"), stream).await
+    connector
+        .connect(ServerName::try_from("localhost").expect("a name"), stream)
+        .await
 }
 
 fn body(number: usize, length: usize) -> Bytes {
@@ -134,10 +147,23 @@ fn body(number: usize, length: usize) -> Bytes {
 async fn both_sides_know_who_the_other_is() {
     let (mut a, mut b) = (Node::start(1), Node::start(2));
     a.net.dial(b.identity.pubkey(), b.address);
-    let Sync::Opened { peer, address, dialed, .. } = a.next() else { panic!("not opened") };
+    let Sync::Opened {
+        peer, address, dialed, ..
+    } = a.next()
+    else {
+        panic!("not opened")
+    };
     assert_eq!((peer, address, dialed), (b.identity.pubkey(), b.address, true));
-    let Sync::Opened { peer, address, dialed, .. } = b.next() else { panic!("not opened") };
-    assert_eq!((peer, address.ip(), dialed), (a.identity.pubkey(), a.address.ip(), false));
+    let Sync::Opened {
+        peer, address, dialed, ..
+    } = b.next()
+    else {
+        panic!("not opened")
+    };
+    assert_eq!(
+        (peer, address.ip(), dialed),
+        (a.identity.pubkey(), a.address.ip(), false)
+    );
     assert_eq!((a.traffic.sync.dialed(), b.traffic.sync.accepted()), (1, 1));
 }
 
@@ -153,21 +179,41 @@ async fn a_block_cuts_a_live_link_and_new_ones_either_way_until_it_is_lifted() {
     // Only one end knows of the block, and only what it hears is blocked: TCP needs both ways.
     let identity = b.identity.pubkey().to_string();
     let unheard = [Flow::Sync].into();
-    let peers = vec![PeerRules { identity, addresses: vec![b.address], unheard, ..PeerRules::default() }];
-    faults.set(&Rules { order: 1, peers, ..Rules::default() }).expect("these rules can be followed");
+    let peers = vec![PeerRules {
+        identity,
+        addresses: vec![b.address],
+        unheard,
+        ..PeerRules::default()
+    }];
+    faults
+        .set(&Rules {
+            order: 1,
+            peers,
+            ..Rules::default()
+        })
+        .expect("these rules can be followed");
     assert_eq!((a.closed(), b.closed()), (at_a, at_b));
     a.counted(Fault::Cut, 1).await;
 
     a.net.dial(b.identity.pubkey(), b.address);
     let refused = a.next();
-    assert!(matches!(refused, Sync::DialFailed { peer, .. } if peer == b.identity.pubkey()), "{refused:?}");
+    assert!(
+        matches!(refused, Sync::DialFailed { peer, .. } if peer == b.identity.pubkey()),
+        "{refused:?}"
+    );
     a.counted(Fault::Cut, 2).await;
     b.net.dial(a.identity.pubkey(), a.address);
     let at_b = b.opened();
     assert_eq!(b.closed(), at_b, "it is cut once it has said who it is");
     a.counted(Fault::Cut, 3).await;
 
-    faults.set(&Rules { order: 2, peers: Vec::new(), ..Rules::default() }).expect("no rules can be followed");
+    faults
+        .set(&Rules {
+            order: 2,
+            peers: Vec::new(),
+            ..Rules::default()
+        })
+        .expect("no rules can be followed");
     b.net.dial(a.identity.pubkey(), a.address);
     let (at_b, _) = (b.opened(), a.opened());
     b.net.send(at_b, body(2, 100));
@@ -214,7 +260,9 @@ async fn an_oversized_claim_is_reported_and_its_sender_still_hears_why() {
         // More than the buffers of a connection hold.
         while write.write_all(&[7; 65_536]).await.is_ok() {}
     });
-    let Sync::Oversized { link: of, bytes } = node.next() else { panic!("not oversized") };
+    let Sync::Oversized { link: of, bytes } = node.next() else {
+        panic!("not oversized")
+    };
     assert_eq!((of, bytes), (link, u32::MAX.into()));
     node.net.send(link, Bytes::from_static(b"too large"));
     node.net.close(link);
@@ -301,10 +349,14 @@ async fn until_connected(node: &Node) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dial_to_nobody_fails() {
     let mut node = Node::start(1);
-    let dead = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|l| l.local_addr()).expect("a free port");
+    let dead = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
+        .and_then(|l| l.local_addr())
+        .expect("a free port");
     let wanted = Keypair::new_from_array([2; 32]).pubkey();
     node.net.dial(wanted, dead);
-    let Sync::DialFailed { peer, address } = node.next() else { panic!("not failed") };
+    let Sync::DialFailed { peer, address } = node.next() else {
+        panic!("not failed")
+    };
     assert_eq!((peer, address), (wanted, dead));
     node.counted(Fault::Unreachable, 1).await;
 }
@@ -314,7 +366,9 @@ async fn a_dial_that_finds_another_identity_fails() {
     let (mut node, other) = (Node::start(1), Node::start(2));
     let wanted = Keypair::new_from_array([3; 32]).pubkey();
     node.net.dial(wanted, other.address);
-    let Sync::DialFailed { peer, address } = node.next() else { panic!("not failed") };
+    let Sync::DialFailed { peer, address } = node.next() else {
+        panic!("not failed")
+    };
     assert_eq!((peer, address), (wanted, other.address));
     node.counted(Fault::OtherIdentity, 1).await;
     assert_eq!(node.traffic.sync.dialed(), 0);

@@ -33,11 +33,20 @@ pub(crate) struct FileWriter {
 }
 
 impl FileWriter {
-    pub(crate) const DURABLE: Self = Self { access: Access::Unchanged, durability: Durability::PowerCut };
-    pub(crate) const UNFLUSHED: Self = Self { access: Access::Unchanged, durability: Durability::ProcessCrash };
+    pub(crate) const DURABLE: Self = Self {
+        access: Access::Unchanged,
+        durability: Durability::PowerCut,
+    };
+    pub(crate) const UNFLUSHED: Self = Self {
+        access: Access::Unchanged,
+        durability: Durability::ProcessCrash,
+    };
 
     pub(crate) const fn private(self) -> Self {
-        Self { access: Access::Private, ..self }
+        Self {
+            access: Access::Private,
+            ..self
+        }
     }
 
     /// Writes a file that must not exist yet, and removes it if the write fails. The directory is not flushed.
@@ -95,7 +104,9 @@ pub fn draft_of(path: &Path) -> PathBuf {
 /// The name of the file that a draft becomes. Any other name is returned as it is.
 #[must_use]
 pub(crate) fn undrafted(name: &str) -> &str {
-    name.strip_prefix('.').and_then(|name| name.strip_suffix(".draft")).unwrap_or(name)
+    name.strip_prefix('.')
+        .and_then(|name| name.strip_suffix(".draft"))
+        .unwrap_or(name)
 }
 
 /// Replaces a file with what `fill` writes. A kill, a power cut or a full disk leaves the old content or the new.
@@ -107,7 +118,11 @@ pub fn replace(path: &Path, fill: Fill<'_>) -> io::Result<()> {
 pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     fs::rename(from, to)?;
     flush_name(to)?;
-    if from.parent() == to.parent() { Ok(()) } else { flush_name(from) }
+    if from.parent() == to.parent() {
+        Ok(())
+    } else {
+        flush_name(from)
+    }
 }
 
 /// Removes a file.
@@ -119,7 +134,11 @@ pub fn remove_file(path: &Path) -> io::Result<()> {
 /// Removes a file or a whole directory, if it exists. It follows no symbolic link, and flushes nothing.
 pub fn remove_tree(path: &Path) -> io::Result<()> {
     let is_directory = path.symlink_metadata().is_ok_and(|metadata| metadata.is_dir());
-    unless_gone(if is_directory { fs::remove_dir_all(path) } else { fs::remove_file(path) })
+    unless_gone(if is_directory {
+        fs::remove_dir_all(path)
+    } else {
+        fs::remove_file(path)
+    })
 }
 
 /// Creates a directory and its missing parents.
@@ -155,7 +174,9 @@ pub fn flush_trees(tops: &[impl AsRef<Path>]) -> io::Result<()> {
         for share in paths.chunks(paths.len().div_ceil(FLUSH_THREADS).max(1)) {
             threads.push(std::thread::Builder::new().spawn_scoped(scope, || share.iter().try_for_each(send))?);
         }
-        threads.into_iter().try_for_each(|thread| thread.join().expect("a flush does not panic"))
+        threads
+            .into_iter()
+            .try_for_each(|thread| thread.join().expect("a flush does not panic"))
     })?;
 
     // This also empties the drive's cache.
@@ -211,9 +232,15 @@ pub(crate) mod tests {
 
     pub(super) fn note_flush(file: &File) -> io::Result<()> {
         FLUSHES.with_borrow_mut(|flushes| {
-            let Some((inodes, allowed)) = flushes else { return Ok(()) };
+            let Some((inodes, allowed)) = flushes else {
+                return Ok(());
+            };
             inodes.push(file.metadata()?.ino());
-            if inodes.len() > *allowed { Err(io::Error::other("the power is off")) } else { Ok(()) }
+            if inodes.len() > *allowed {
+                Err(io::Error::other("the power is off"))
+            } else {
+                Ok(())
+            }
         })
     }
 
@@ -234,7 +261,10 @@ pub(crate) mod tests {
         for (allowed, is_ok, content) in [(0, false, "old"), (1, false, "new"), (2, true, "new")] {
             fs::write(&path, "old").unwrap();
             let (written, flushed) = with_flushes(allowed, || files::write_whole(&path, b"new"));
-            assert_eq!((written.is_ok(), &fs::read_to_string(&path).unwrap()[..]), (is_ok, content));
+            assert_eq!(
+                (written.is_ok(), &fs::read_to_string(&path).unwrap()[..]),
+                (is_ok, content)
+            );
             assert!(!is_ok || flushed == [inode(&path), inode(directory.path())]);
             assert!(!draft_of(&path).exists());
         }

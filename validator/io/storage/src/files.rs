@@ -63,7 +63,11 @@ pub enum FileError {
 }
 
 fn size(bytes: u64) -> String {
-    if bytes.is_multiple_of(1 << 20) { format!("{} MiB", bytes >> 20) } else { format!("{bytes} bytes") }
+    if bytes.is_multiple_of(1 << 20) {
+        format!("{} MiB", bytes >> 20)
+    } else {
+        format!("{bytes} bytes")
+    }
 }
 
 /// What the system's error means, and what to do about it.
@@ -86,7 +90,10 @@ const fn refused(kind: ErrorKind) -> &'static str {
 }
 
 fn io_error(path: &Path) -> impl FnOnce(io::Error) -> FileError + '_ {
-    move |source| FileError::Io { path: path.into(), source }
+    move |source| FileError::Io {
+        path: path.into(),
+        source,
+    }
 }
 
 fn read(path: &Path, max: u64) -> Result<Vec<u8>, FileError> {
@@ -133,7 +140,10 @@ pub fn read_text(path: &Path) -> Result<Text, FileError> {
 /// If the file cannot be read, or holds something else.
 pub fn read_keypair(path: &Path) -> Result<Keypair, FileError> {
     let bytes = read(path, TEXT_BYTES_MAX)?;
-    keypair::parse(&bytes).map_err(|cause| FileError::Keypair { path: path.into(), cause })
+    keypair::parse(&bytes).map_err(|cause| FileError::Keypair {
+        path: path.into(),
+        cause,
+    })
 }
 
 /// Writes a keypair that only its owner may read.
@@ -145,10 +155,15 @@ pub fn write_keypair(path: &Path, keypair: &Keypair, overwrite: bool) -> Result<
     if overwrite {
         return replace(path, &text, writer);
     }
-    let created = writer.create(path, &|file| file.write_all(&text)).and_then(|()| disk::flush_name(path));
+    let created = writer
+        .create(path, &|file| file.write_all(&text))
+        .and_then(|()| disk::flush_name(path));
     created.map_err(|source| match source.kind() {
         ErrorKind::AlreadyExists => FileError::Exists(path.into()),
-        _ => FileError::Io { path: path.into(), source },
+        _ => FileError::Io {
+            path: path.into(),
+            source,
+        },
     })
 }
 
@@ -161,7 +176,9 @@ pub fn write_secret(path: &Path, facts: &impl Serialize) -> Result<(), FileError
 }
 
 pub(crate) fn replace(path: &Path, bytes: &[u8], writer: FileWriter) -> Result<(), FileError> {
-    writer.replace(path, &|file| file.write_all(bytes)).map_err(io_error(path))
+    writer
+        .replace(path, &|file| file.write_all(bytes))
+        .map_err(io_error(path))
 }
 
 pub(crate) fn keypair_json(keypair: &Keypair) -> Vec<u8> {
@@ -177,7 +194,8 @@ pub(crate) fn pretty_json(facts: &impl Serialize) -> Vec<u8> {
 /// Whether this is a `.DS_Store` or an AppleDouble file (`._NAME`). macOS leaves them in folders, archives and shares.
 #[must_use]
 pub fn is_mac_metadata(path: &Path) -> bool {
-    path.file_name().is_some_and(|name| name == ".DS_Store" || name.as_encoded_bytes().starts_with(b"._"))
+    path.file_name()
+        .is_some_and(|name| name == ".DS_Store" || name.as_encoded_bytes().starts_with(b"._"))
 }
 
 /// Reads a genesis, also from the archive in which clusters publish theirs.
@@ -200,7 +218,10 @@ pub fn read_genesis(path: &Path) -> Result<GenesisConfig, FileError> {
             text if text.is_ascii() => "it is a text file, but a genesis is binary; use genesis.bin".to_owned(),
             _ => error.to_string(),
         };
-        FileError::Genesis { path: path.into(), message }
+        FileError::Genesis {
+            path: path.into(),
+            message,
+        }
     })
 }
 
@@ -223,7 +244,8 @@ pub fn write_json(path: &Path, facts: &impl Serialize) -> Result<(), FileError> 
 /// Whether writing or removing a path would lose anything.
 #[must_use]
 pub fn has_content(path: &Path) -> bool {
-    path.symlink_metadata().is_ok_and(|metadata| !metadata.is_file() || metadata.len() > 0)
+    path.symlink_metadata()
+        .is_ok_and(|metadata| !metadata.is_file() || metadata.len() > 0)
 }
 
 /// Checks files whose names a command chose, before it writes them. The first identifies the set: if `signature` is near
@@ -232,7 +254,9 @@ pub fn has_content(path: &Path) -> bool {
 /// # Errors
 /// If any of them belongs to somebody else.
 pub fn check_replaceable(paths: &[PathBuf], signature: &str) -> Result<(), FileError> {
-    let Some(existing) = paths.iter().find(|path| has_content(path)) else { return Ok(()) };
+    let Some(existing) = paths.iter().find(|path| has_content(path)) else {
+        return Ok(());
+    };
     if String::from_utf8_lossy(&read_head(&paths[0])).contains(signature) {
         return Ok(());
     }
@@ -269,7 +293,10 @@ mod tests {
         let keypair = Keypair::new_from_array([5; 32]);
         write_keypair(&path, &keypair, false).expect("written");
         assert_eq!(read_keypair(&path).expect("read").pubkey(), keypair.pubkey());
-        assert!(matches!(write_keypair(&path, &keypair, false), Err(FileError::Exists(_))));
+        assert!(matches!(
+            write_keypair(&path, &keypair, false),
+            Err(FileError::Exists(_))
+        ));
     }
 
     #[test]
@@ -281,7 +308,9 @@ mod tests {
         fs::create_dir(draft_of(&path)).expect("made");
         assert!(write_whole(&path, b"new").is_err() && write_keypair(&path, &Keypair::new(), true).is_err());
         assert_eq!(fs::read(&path).expect("read"), b"old");
-        fs::remove_dir(draft_of(&path)).and_then(|()| fs::write(draft_of(&path), b"half")).expect("a draft");
+        fs::remove_dir(draft_of(&path))
+            .and_then(|()| fs::write(draft_of(&path), b"half"))
+            .expect("a draft");
         write_whole(&path, b"new").expect("written");
         assert_eq!(fs::read(&path).expect("read"), b"new");
         assert_eq!(fs::read_dir(directory.path()).expect("listed").count(), 1);
@@ -293,7 +322,9 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let [path, link, neighbor] = ["a.json", "link.json", "a.new"].map(|name| directory.path().join(name));
         let mode = || fs::metadata(&path).expect("it is there").permissions().mode() & 0o777;
-        fs::write(&path, b"old").and_then(|()| fs::write(&neighbor, b"mine")).expect("written");
+        fs::write(&path, b"old")
+            .and_then(|()| fs::write(&neighbor, b"mine"))
+            .expect("written");
         fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).expect("changed");
         symlink(&path, &link).expect("linked");
         write_whole(&link, b"new").expect("written");
@@ -315,16 +346,29 @@ mod tests {
             assert!(parts.iter().all(|part| text.contains(part)), "{text}");
         };
         let key = |path: &Path| read_keypair(path).map(|_| ()).expect_err("no keypair");
-        said(key(&directory.path().join("absent.json")), ["absent.json does not exist", "check the name"]);
+        said(
+            key(&directory.path().join("absent.json")),
+            ["absent.json does not exist", "check the name"],
+        );
         said(key(directory.path()), ["is a directory", "specify a file in it"]);
         said(
             key(&write("short.json", b"[1, 2, 3]")),
             ["short.json does not contain a keypair: it has 3 numbers", "copy"],
         );
-        said(key(&write("long.json", &vec![b'1'; (1 << 20) + 1])), ["larger than 1 MiB", "check the path"]);
+        said(
+            key(&write("long.json", &vec![b'1'; (1 << 20) + 1])),
+            ["larger than 1 MiB", "check the path"],
+        );
         let below = write("file", b"").join("below");
-        said(make_directory(&below).expect_err("a file is there"), ["has a file where a directory is needed", "move"]);
-        let genesis = |bytes: &[u8]| read_genesis(&write("genesis.bin", bytes)).map(|_| ()).expect_err("no genesis");
+        said(
+            make_directory(&below).expect_err("a file is there"),
+            ["has a file where a directory is needed", "move"],
+        );
+        let genesis = |bytes: &[u8]| {
+            read_genesis(&write("genesis.bin", bytes))
+                .map(|_| ())
+                .expect_err("no genesis")
+        };
         said(genesis(b""), ["it is empty", "sundog genesis"]);
         said(genesis(b"BZh91AY&SY"), ["cannot be unpacked", "download it again"]);
         said(genesis(&[0x1F, 0x8B, 8]), ["it is compressed", "genesis.bin inside"]);

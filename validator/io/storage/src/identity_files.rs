@@ -41,12 +41,22 @@ impl IdentityFiles {
     #[must_use]
     pub fn new(ledger: &Path, identity: Pubkey) -> Self {
         let led = ledger.join(format!("tower-1_9-{identity}.led"));
-        Self { identity, led, retired: ledger.join(format!("retired-{identity}")) }
+        Self {
+            identity,
+            led,
+            retired: ledger.join(format!("retired-{identity}")),
+        }
     }
 
     /// Records the last led slot beside the final tower.
     pub fn save_led(&self, slot: Slot, tower: &[u8]) -> anyhow::Result<()> {
-        Ok(files::write_json(&self.led, &LedRecord { slot: slot.get(), tower_xxh3: xxh3_64(tower) })?)
+        Ok(files::write_json(
+            &self.led,
+            &LedRecord {
+                slot: slot.get(),
+                tower_xxh3: xxh3_64(tower),
+            },
+        )?)
     }
 
     /// The slot that was recorded with this tower, if there is a usable record.
@@ -58,7 +68,10 @@ impl IdentityFiles {
 
     /// Forbids starting with this identity.
     pub fn retire(&self) -> anyhow::Result<()> {
-        Ok(files::write_whole(&self.retired, b"This node gave up this identity with set-identity.\n")?)
+        Ok(files::write_whole(
+            &self.retired,
+            b"This node gave up this identity with set-identity.\n",
+        )?)
     }
 
     /// Removes both records, because the node runs with this identity from now on.
@@ -98,7 +111,10 @@ mod tests {
         let ledger = tempfile::tempdir().unwrap();
         let files = IdentityFiles::new(ledger.path(), Pubkey::default());
         files.save_led(Slot::new(7), b"tower").unwrap();
-        assert_eq!((files.last_led(b"tower"), files.last_led(b"later")), (Some(Slot::new(7)), None));
+        assert_eq!(
+            (files.last_led(b"tower"), files.last_led(b"later")),
+            (Some(Slot::new(7)), None)
+        );
         std::fs::write(&files.led, b"{\"slot\":").unwrap();
         assert_eq!(files.last_led(b"tower"), None);
     }

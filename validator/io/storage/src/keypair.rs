@@ -72,24 +72,41 @@ pub fn parse(bytes: &[u8]) -> Result<Keypair, NoKeypair> {
         return Err(NoKeypair::Binary);
     }
     let text = text.trim();
-    let quoted = ['"', '\''].into_iter().find_map(|quote| text.strip_prefix(quote)?.strip_suffix(quote));
+    let quoted = ['"', '\'']
+        .into_iter()
+        .find_map(|quote| text.strip_prefix(quote)?.strip_suffix(quote));
     let text = quoted.unwrap_or(text).trim();
     if text.is_empty() {
         return Err(NoKeypair::Empty);
     }
-    if text.starts_with('[') { from_bytes(&list(text)?) } else { from_base58(text) }
+    if text.starts_with('[') {
+        from_bytes(&list(text)?)
+    } else {
+        from_base58(text)
+    }
 }
 
 /// The parser's own messages are left out, because they quote the values.
 fn list(text: &str) -> Result<Vec<u8>, NoKeypair> {
-    let entries: Vec<Value> = serde_json::from_str(text)
-        .map_err(|error| if error.is_eof() { NoKeypair::CutOff } else { NoKeypair::Malformed })?;
+    let entries: Vec<Value> = serde_json::from_str(text).map_err(|error| {
+        if error.is_eof() {
+            NoKeypair::CutOff
+        } else {
+            NoKeypair::Malformed
+        }
+    })?;
     let byte = |entry: &Value| u8::try_from(entry.as_u64()?).ok();
-    entries.iter().zip(1..).map(|(entry, number)| byte(entry).ok_or(NoKeypair::NoByte(number))).collect()
+    entries
+        .iter()
+        .zip(1..)
+        .map(|(entry, number)| byte(entry).ok_or(NoKeypair::NoByte(number)))
+        .collect()
 }
 
 fn from_bytes(bytes: &[u8]) -> Result<Keypair, NoKeypair> {
-    let seed = bytes.first_chunk::<SEED>().filter(|_| bytes.len() == SEED || bytes.len() == PAIR);
+    let seed = bytes
+        .first_chunk::<SEED>()
+        .filter(|_| bytes.len() == SEED || bytes.len() == PAIR);
     let keypair = Keypair::new_from_array(*seed.ok_or(NoKeypair::Count(bytes.len()))?);
     if bytes.len() == PAIR && keypair.pubkey().as_ref() != &bytes[SEED..] {
         return Err(NoKeypair::Halves);
@@ -98,7 +115,10 @@ fn from_bytes(bytes: &[u8]) -> Result<Keypair, NoKeypair> {
 }
 
 fn from_base58(text: &str) -> Result<Keypair, NoKeypair> {
-    let words = text.split_whitespace().filter(|word| word.chars().all(char::is_alphabetic)).count();
+    let words = text
+        .split_whitespace()
+        .filter(|word| word.chars().all(char::is_alphabetic))
+        .count();
     if words == text.split_whitespace().count() && PHRASE_WORDS.contains(&words) {
         return Err(NoKeypair::Phrase);
     }
@@ -128,7 +148,11 @@ mod tests {
     fn every_way_in_which_a_key_is_kept_gives_the_same_key() {
         let json = numbers(&key().to_bytes());
         let base58 = key().to_base58_string();
-        let wide: Vec<u8> = [0xFEFF].into_iter().chain(json.encode_utf16()).flat_map(u16::to_le_bytes).collect();
+        let wide: Vec<u8> = [0xFEFF]
+            .into_iter()
+            .chain(json.encode_utf16())
+            .flat_map(u16::to_le_bytes)
+            .collect();
         let kept = [
             json.clone().into_bytes(),
             format!("\u{FEFF}{json}\r\n").into_bytes(),
@@ -174,6 +198,9 @@ mod tests {
             assert_eq!(error, expected, "{text}");
             assert!(error.to_string().contains("; "), "`{error}` has no remedy");
         }
-        assert_eq!(parse(&pair).expect_err("bytes").to_string().split(':').next(), Some("it is not text"));
+        assert_eq!(
+            parse(&pair).expect_err("bytes").to_string().split(':').next(),
+            Some("it is not text")
+        );
     }
 }

@@ -69,10 +69,20 @@ impl KnownPeers {
         let outset_us = outset_after(content.outset_us, unix_ms);
         let known = content.peers.iter().filter_map(|entry| {
             let identity = entry.identity.parse().ok()?;
-            Some(KnownPeer { identity, gossip: entry.gossip })
+            Some(KnownPeer {
+                identity,
+                gossip: entry.gossip,
+            })
         });
         let peers: Vec<KnownPeer> = known.filter(|_| remember).take(KNOWN_MAX).collect();
-        let mut opened = Self { path, outset_us, peers, written: BTreeSet::new(), written_at: None, remember };
+        let mut opened = Self {
+            path,
+            outset_us,
+            peers,
+            written: BTreeSet::new(),
+            written_at: None,
+            remember,
+        };
         opened.write()?;
         // The first change is worth writing at once.
         opened.written_at = None;
@@ -98,7 +108,10 @@ impl KnownPeers {
         let others = now.iter().filter(|peer| peer.identity != *me);
         let mut here: Vec<_> = others.filter_map(|peer| Some((peer, peer.addresses.gossip?))).collect();
         here.compact_sort_by_key(|(peer, _)| std::cmp::Reverse((peer.stake, peer.last_seen)));
-        let here = here.into_iter().map(|(peer, gossip)| KnownPeer { identity: peer.identity, gossip });
+        let here = here.into_iter().map(|(peer, gossip)| KnownPeer {
+            identity: peer.identity,
+            gossip,
+        });
         let mut peers: Vec<KnownPeer> = here.take(KNOWN_MAX).collect();
         let named = peers.iter().map(|peer| peer.identity).collect_set();
         let places = peers.iter().map(|peer| peer.gossip).collect_set();
@@ -122,8 +135,14 @@ impl KnownPeers {
     }
 
     fn write(&mut self) -> Result<(), FileError> {
-        let entry = |peer: &KnownPeer| Entry { identity: peer.identity.to_string(), gossip: peer.gossip };
-        let content = Content { outset_us: self.outset_us, peers: self.peers.iter().map(entry).collect() };
+        let entry = |peer: &KnownPeer| Entry {
+            identity: peer.identity.to_string(),
+            gossip: peer.gossip,
+        };
+        let content = Content {
+            outset_us: self.outset_us,
+            peers: self.peers.iter().map(entry).collect(),
+        };
         crate::unflushed::write_json(&self.path, &content)?;
         self.written = self.peers.iter().copied().collect_set();
         self.written_at = Some(Instant::now());
@@ -132,7 +151,9 @@ impl KnownPeers {
 }
 
 fn read(path: &Path) -> anyhow::Result<Content> {
-    let Some(bytes) = files::read_if_there(path, BYTES_MAX)? else { return Ok(Content::default()) };
+    let Some(bytes) = files::read_if_there(path, BYTES_MAX)? else {
+        return Ok(Content::default());
+    };
     serde_json::from_slice(&bytes).with_context(|| format!("{} is not a list of known peers", path.display()))
 }
 
@@ -153,9 +174,15 @@ mod tests {
         let port = u16::try_from(1_000 + number).expect("few");
         Peer {
             identity: Pubkey::new_from_array(identity),
-            addresses: Addresses { gossip: Some(([127, 0, 0, 1], port).into()), ..Addresses::default() },
+            addresses: Addresses {
+                gossip: Some(([127, 0, 0, 1], port).into()),
+                ..Addresses::default()
+            },
             stake,
-            last_seen: Now { mono_us: seen, unix_ms: START_MS },
+            last_seen: Now {
+                mono_us: seen,
+                unix_ms: START_MS,
+            },
             shred_version: 1,
             version: Version::default(),
             outset_us: 0,
@@ -178,7 +205,10 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let mut known = open(directory.path());
         assert_eq!(known.peers(), []);
-        let me = Peer { identity: ME, ..peer(9, 9, 9) };
+        let me = Peer {
+            identity: ME,
+            ..peer(9, 9, 9)
+        };
         known.meet(&ME, &[peer(1, 0, 5), peer(2, 10, 1), peer(3, 0, 6), me]);
         known.write_if_due().expect("written");
         assert_eq!(numbers(&open(directory.path())), [2, 3, 1]);
@@ -217,7 +247,11 @@ mod tests {
     fn a_start_is_later_than_the_one_before_even_if_the_clock_was_set_back() {
         let directory = tempfile::tempdir().expect("a directory");
         let starts = [START_MS, START_MS, START_MS - 60_000, START_MS + 60_000];
-        let outsets = starts.map(|ms| KnownPeers::open(directory.path(), ms, false).expect("written").outset_us());
+        let outsets = starts.map(|ms| {
+            KnownPeers::open(directory.path(), ms, false)
+                .expect("written")
+                .outset_us()
+        });
         assert!(outsets.is_sorted_by(|a, b| a < b), "{outsets:?}");
     }
 
@@ -233,8 +267,11 @@ mod tests {
         }
         fs::write(&path, vec![b' '; 2 << 20]).expect("written");
         assert!(read(&path).is_err());
-        fs::write(&path, r#"{"peers": [{"identity": "nobody", "gossip": "127.0.0.1:1"}], "more": 1}"#)
-            .expect("written");
+        fs::write(
+            &path,
+            r#"{"peers": [{"identity": "nobody", "gossip": "127.0.0.1:1"}], "more": 1}"#,
+        )
+        .expect("written");
         assert_eq!(open(directory.path()).peers(), [], "a peer without an identity is none");
     }
 }

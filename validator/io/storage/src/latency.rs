@@ -88,9 +88,15 @@ impl Disk {
 
 impl Waits {
     fn slowest(&self, now: Instant) -> Duration {
-        let recent = self.slow.iter().filter(|(at, _)| now.saturating_duration_since(*at) < REMEMBERED);
+        let recent = self
+            .slow
+            .iter()
+            .filter(|(at, _)| now.saturating_duration_since(*at) < REMEMBERED);
         let ended = recent.map(|(_, took)| *took).max().unwrap_or_default();
-        let under_way = self.since.map(|since| now.saturating_duration_since(since)).filter(|waited| *waited >= SLOW);
+        let under_way = self
+            .since
+            .map(|since| now.saturating_duration_since(since))
+            .filter(|waited| *waited >= SLOW);
         ended.max(under_way.unwrap_or_default())
     }
 
@@ -116,11 +122,17 @@ mod tests {
         let (disk, start) = (Disk::default(), Instant::now());
         disk.begins(start);
         let reported = |at| lock(&disk.0).news(start + at);
-        assert_eq!([ms(900), ms(1_100), ms(1_300)].map(reported), [None, Some(ms(1_100)), None]);
+        assert_eq!(
+            [ms(900), ms(1_100), ms(1_300)].map(reported),
+            [None, Some(ms(1_100)), None]
+        );
         assert_eq!(lock(&disk.0).slowest(start + ms(7_000)), ms(7_000), "it is not over");
         assert_eq!(disk.ends(start + ms(10_000)), Some(ms(10_000)));
         let slowest = |at| lock(&disk.0).slowest(start + at);
-        assert_eq!([ms(11_000), ms(69_000), ms(71_000)].map(slowest), [ms(10_000), ms(10_000), ms(0)]);
+        assert_eq!(
+            [ms(11_000), ms(69_000), ms(71_000)].map(slowest),
+            [ms(10_000), ms(10_000), ms(0)]
+        );
         assert_eq!(disk.slow_answers(), 1);
     }
 
@@ -128,7 +140,10 @@ mod tests {
     fn a_quick_disk_is_no_news_and_many_slow_answers_take_no_more_room() {
         let (disk, start) = (Disk::default(), Instant::now());
         disk.begins(start);
-        assert_eq!((disk.ends(start + ms(999)), lock(&disk.0).slowest(start + ms(1_000))), (None, ms(0)));
+        assert_eq!(
+            (disk.ends(start + ms(999)), lock(&disk.0).slowest(start + ms(1_000))),
+            (None, ms(0))
+        );
         assert_eq!(lock(&disk.0).news(start + ms(9_000)), None, "nothing is waited for");
         for _ in 0..100 {
             disk.begins(start);

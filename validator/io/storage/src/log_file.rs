@@ -33,7 +33,10 @@ pub struct LogFile {
 
 impl LogFile {
     pub fn new(path: &Path) -> Self {
-        Self { path: path.into(), bytes_max: u64::from(DEFAULT_MIB) << 20 }
+        Self {
+            path: path.into(),
+            bytes_max: u64::from(DEFAULT_MIB) << 20,
+        }
     }
 
     /// The file for the older lines: `FILE.1`, or the next number that no other program uses.
@@ -57,7 +60,10 @@ impl LogFile {
     /// Sets the size at which the file is moved aside. With 0, it never is.
     #[must_use]
     pub fn rotating_at(self, mib: u32) -> Self {
-        Self { bytes_max: if mib == 0 { u64::MAX } else { u64::from(mib) << 20 }, ..self }
+        Self {
+            bytes_max: if mib == 0 { u64::MAX } else { u64::from(mib) << 20 },
+            ..self
+        }
     }
 
     /// Redirects this process's standard error to the file, for as long as the process lives.
@@ -70,7 +76,10 @@ impl LogFile {
         if let Some(directory) = self.path.parent() {
             files::make_directory(directory)?;
         }
-        let refused = |source| FileError::Io { path: self.path.clone(), source };
+        let refused = |source| FileError::Io {
+            path: self.path.clone(),
+            source,
+        };
         let mut opened = self.open().map_err(refused)?;
         opened.try_clone().and_then(&write_to).map_err(refused)?;
 
@@ -93,7 +102,10 @@ impl LogFile {
                 }
             }
         };
-        std::thread::Builder::new().name("log".into()).spawn(follow).map_err(refused)?;
+        std::thread::Builder::new()
+            .name("log".into())
+            .spawn(follow)
+            .map_err(refused)?;
         is_listening.recv().unwrap_or(Ok(())).map_err(refused)
     }
 
@@ -120,12 +132,14 @@ impl LogFile {
     pub fn lines(&self) -> io::Result<impl Iterator<Item = String> + use<>> {
         let now = File::open(&self.path)?;
         let files = File::open(self.older()).into_iter().chain([now]);
-        Ok(files.flat_map(|file| BufReader::new(file).split(b'\n').map_while(Result::ok)).map(|mut line| {
-            if line.last() == Some(&b'\r') {
-                line.pop();
-            }
-            String::from_utf8_lossy(&line).into_owned()
-        }))
+        Ok(files
+            .flat_map(|file| BufReader::new(file).split(b'\n').map_while(Result::ok))
+            .map(|mut line| {
+                if line.last() == Some(&b'\r') {
+                    line.pop();
+                }
+                String::from_utf8_lossy(&line).into_owned()
+            }))
     }
 }
 
@@ -142,7 +156,10 @@ mod tests {
     #[test]
     fn a_log_that_is_full_is_put_aside_and_read_across_the_cut() {
         let directory = tempfile::tempdir().expect("a directory");
-        let log = LogFile { bytes_max: 5_000, ..LogFile::new(&directory.path().join("validator.log")) };
+        let log = LogFile {
+            bytes_max: 5_000,
+            ..LogFile::new(&directory.path().join("validator.log"))
+        };
         assert!(log.lines().is_err(), "there is none yet");
         let mut file = log.open().expect("a file");
         for number in 0..100 {
@@ -154,15 +171,23 @@ mod tests {
             }
         }
         let size = |path: &Path| fs::metadata(path).expect("it is there").len();
-        assert!(size(&log.path) <= 5_500 && size(&log.older()) <= 5_500, "neither grows on");
+        assert!(
+            size(&log.path) <= 5_500 && size(&log.older()) <= 5_500,
+            "neither grows on"
+        );
         let lines: Vec<String> = log.lines().expect("both").collect();
         assert!(lines.last().is_some_and(|last| last.ends_with(" 99")));
         assert!(lines.len() > 13, "more than one file holds: {lines:?}");
         let numbers = |word: &str| {
-            let numbers = lines.iter().filter_map(|line| line.strip_prefix(word)?.trim().parse::<u32>().ok());
+            let numbers = lines
+                .iter()
+                .filter_map(|line| line.strip_prefix(word)?.trim().parse::<u32>().ok());
             numbers.collect::<Vec<_>>()
         };
-        assert!(numbers("line").windows(2).all(|pair| pair[0] + 1 == pair[1]), "none is missing: {lines:?}");
+        assert!(
+            numbers("line").windows(2).all(|pair| pair[0] + 1 == pair[1]),
+            "none is missing: {lines:?}"
+        );
         assert_eq!(numbers("late").len(), 1);
     }
 
@@ -170,12 +195,16 @@ mod tests {
     fn rotation_replaces_only_the_archive_that_it_made() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = |name: &str| directory.path().join(name);
-        let log = LogFile { bytes_max: 1, ..LogFile::new(&path("validator.log")) };
+        let log = LogFile {
+            bytes_max: 1,
+            ..LogFile::new(&path("validator.log"))
+        };
         fs::write(path("validator.log.1"), "logrotate's").expect("a file");
 
         for text in ["first", "second"] {
             fs::write(&log.path, text).expect("a file");
-            log.turn(&log.open().expect("a file"), false).expect("it may be renamed");
+            log.turn(&log.open().expect("a file"), false)
+                .expect("it may be renamed");
             let read = |name| fs::read_to_string(path(name)).ok();
             let archives = ["validator.log.1", "validator.log.2", "validator.log.3"].map(read);
             assert_eq!(archives, [Some("logrotate's".to_owned()), Some(text.to_owned()), None]);

@@ -58,7 +58,9 @@ impl Queued {
         let counts = lock(&self.counts);
         let queued = counts.queued;
         let waits = |counts: &mut Counts| counts.done < queued && counts.stuck_at != Some(counts.done);
-        let Ok((mut counts, _)) = self.progress.wait_timeout_while(counts, patience, waits) else { return false };
+        let Ok((mut counts, _)) = self.progress.wait_timeout_while(counts, patience, waits) else {
+            return false;
+        };
         if counts.done < queued {
             counts.stuck_at = Some(counts.done);
         }
@@ -84,7 +86,11 @@ mod tests {
     fn a_stalled_block_is_readable_until_it_is_written() {
         let queued = Arc::<Queued>::default();
         let blocks = [1, 2].map(|slot| {
-            let block = sundog_ledger::Block { slot: Slot::new(slot), meta: Default::default(), transactions: vec![] };
+            let block = sundog_ledger::Block {
+                slot: Slot::new(slot),
+                meta: Default::default(),
+                transactions: vec![],
+            };
             Arc::new(FrozenBlock::new(block, Default::default()))
         });
         let tickets = blocks.each_ref().map(|block| queued.ticket(Arc::downgrade(block)));
@@ -103,7 +109,10 @@ mod tests {
         assert!(queued.wait_for(Duration::ZERO));
         let ticket = queued.ticket(Weak::new());
         assert!(!queued.wait_for(Duration::ZERO));
-        assert!(!queued.wait_for(Duration::from_secs(600)), "a disk that is stuck is waited for once");
+        assert!(
+            !queued.wait_for(Duration::from_secs(600)),
+            "a disk that is stuck is waited for once"
+        );
         drop(ticket);
         let ticket = queued.ticket(Weak::new());
         std::thread::spawn(|| drop(ticket));

@@ -50,14 +50,19 @@ impl Rooted {
     #[must_use]
     pub fn list(&self, ledger: &Ledger, range: RangeInclusive<Slot>, limit: usize) -> Vec<Slot> {
         // Slots that the ledger has purged are still in memory.
-        let first = readable(ledger.lowest_slot()).flatten().unwrap_or_default().max(*range.start());
+        let first = readable(ledger.lowest_slot())
+            .flatten()
+            .unwrap_or_default()
+            .max(*range.start());
         let kept = self.kept();
         let from = kept.slots.partition_point(|slot| *slot < first);
         let to = kept.slots.partition_point(|slot| slot <= range.end());
         let newer: Vec<Slot> = kept.slots.range(from..to.max(from)).take(limit).copied().collect();
         let oldest = kept.slots.front().copied();
         drop(kept);
-        let older = oldest.map_or(Some(*range.end()), Slot::previous).filter(|last| first <= *last);
+        let older = oldest
+            .map_or(Some(*range.end()), Slot::previous)
+            .filter(|last| first <= *last);
         let mut found = older.map_or_else(Vec::new, |last| read(ledger, first..=last.min(*range.end()), limit));
         found.extend(newer);
         found.truncate(limit);
@@ -71,7 +76,8 @@ impl Rooted {
 
 /// Logs a failed read, and treats what could not be read as absent.
 pub fn readable<T>(read: Result<T, LedgerError>) -> Option<T> {
-    read.inspect_err(|error| tracing::error!(%error, "the ledger cannot be read")).ok()
+    read.inspect_err(|error| tracing::error!(%error, "the ledger cannot be read"))
+        .ok()
 }
 
 /// At most `limit` rooted slots of the ledger, ascending.
@@ -102,7 +108,9 @@ mod tests {
 
     fn root(store: &MemoryStore, numbers: &[Slot]) {
         let mut batch = Batch::default();
-        numbers.iter().for_each(|slot| put_meta(&mut batch, *slot, &SlotMeta::default()));
+        numbers
+            .iter()
+            .for_each(|slot| put_meta(&mut batch, *slot, &SlotMeta::default()));
         set_root(&mut batch, *numbers.last().expect("some"), numbers);
         store.commit(&batch, true).expect("memory does not fail");
     }
@@ -129,7 +137,11 @@ mod tests {
         assert_eq!(list((8, 20), 12, &[], 100), [8, 9, 12]);
         let purge = ledger.purge(Slot::new(5), 1_000).expect("memory does not fail");
         store.commit(&purge, true).expect("memory does not fail");
-        assert_eq!(list((0, 20), 12, &[], 100), [5, 7, 8, 9, 12], "what was purged is not told of");
+        assert_eq!(
+            list((0, 20), 12, &[], 100),
+            [5, 7, 8, 9, 12],
+            "what was purged is not told of"
+        );
     }
 
     #[test]

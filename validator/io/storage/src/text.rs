@@ -24,12 +24,18 @@ pub struct Place {
 impl Text {
     pub fn decode(bytes: &[u8]) -> Self {
         let (text, _, is_lossy) = encoding_rs::UTF_8.decode(bytes);
-        Self { text: text.replace("\r\n", "\n"), is_lossy }
+        Self {
+            text: text.replace("\r\n", "\n"),
+            is_lossy,
+        }
     }
 
     /// The offsets in the text at which bytes could not be decoded.
     pub fn undecoded(&self) -> impl Iterator<Item = usize> {
-        self.text.match_indices(char::REPLACEMENT_CHARACTER).map(|(at, _)| at).filter(|_| self.is_lossy)
+        self.text
+            .match_indices(char::REPLACEMENT_CHARACTER)
+            .map(|(at, _)| at)
+            .filter(|_| self.is_lossy)
     }
 
     /// Parses the text as TOML.
@@ -38,7 +44,11 @@ impl Text {
     /// With the place and the cause. The parser's own message would print the whole line, which may hold a secret.
     pub fn toml<T: DeserializeOwned>(&self) -> Result<T, String> {
         toml::from_str(&self.text).map_err(|error| {
-            format!("{}: {}", self.place(error.span().unwrap_or_default().start), quote(error.message()))
+            format!(
+                "{}: {}",
+                self.place(error.span().unwrap_or_default().start),
+                quote(error.message())
+            )
         })
     }
 
@@ -46,7 +56,10 @@ impl Text {
     pub fn place(&self, at: usize) -> Place {
         let before = self.text.get(..at).unwrap_or(&self.text);
         let line = before.rsplit('\n').next().unwrap_or_default();
-        Place { line: before.matches('\n').count() + 1, column: line.chars().count() + 1 }
+        Place {
+            line: before.matches('\n').count() + 1,
+            column: line.chars().count() + 1,
+        }
     }
 }
 
@@ -73,7 +86,14 @@ mod tests {
             marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
         ];
         for bytes in saved {
-            assert_eq!(Text::decode(&bytes), Text { text: SAMPLE.to_owned(), is_lossy: false }, "{bytes:02X?}");
+            assert_eq!(
+                Text::decode(&bytes),
+                Text {
+                    text: SAMPLE.to_owned(),
+                    is_lossy: false
+                },
+                "{bytes:02X?}"
+            );
         }
     }
 
@@ -82,14 +102,21 @@ mod tests {
         let windows_1252 = Text::decode(b"a = 1\r\n\r\nb = \"caf\xE9\"\r\n");
         let places = Vec::from_iter(windows_1252.undecoded().map(|at| windows_1252.place(at)));
         assert_eq!(places, [Place { line: 3, column: 9 }]);
-        assert_eq!(Text::decode("\u{FFFD}".as_bytes()).undecoded().next(), None, "this one is in the file");
+        assert_eq!(
+            Text::decode("\u{FFFD}".as_bytes()).undecoded().next(),
+            None,
+            "this one is in the file"
+        );
     }
 
     #[test]
     fn a_place_counts_characters_and_not_bytes() {
         let text = Text::decode("é = 1\nüü x".as_bytes());
         assert_eq!(text.place(0), Place { line: 1, column: 1 });
-        assert_eq!(text.place(text.text.find('x').expect("it is there")).to_string(), "line 2, column 4");
+        assert_eq!(
+            text.place(text.text.find('x').expect("it is there")).to_string(),
+            "line 2, column 4"
+        );
         assert_eq!(text.place(1_000).line, 2, "what is behind the end is at the end");
     }
 }

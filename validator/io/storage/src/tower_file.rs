@@ -28,7 +28,10 @@ pub struct TowerFile {
 impl TowerFile {
     /// The file of an identity in a directory.
     pub fn new(directory: &Path, identity: &Pubkey) -> Self {
-        Self { path: directory.join(format!("tower-1_9-{identity}.bin")), durability: Durability::PowerCut }
+        Self {
+            path: directory.join(format!("tower-1_9-{identity}.bin")),
+            durability: Durability::PowerCut,
+        }
     }
 
     /// The same file, saved with another level of durability.
@@ -41,13 +44,18 @@ impl TowerFile {
     pub fn in_directory(directory: &Path) -> io::Result<Vec<(String, PathBuf)>> {
         let identity = |name: &str| Some(name.strip_prefix("tower-1_9-")?.strip_suffix(".bin")?.to_owned());
         let named = |path: PathBuf| Some((identity(path.file_name()?.to_str()?)?, path));
-        let paths = fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
+        let paths = fs::read_dir(directory)?
+            .map(|entry| Ok(entry?.path()))
+            .collect::<io::Result<Vec<_>>>()?;
         Ok(paths.into_iter().filter_map(named).collect())
     }
 
     /// The identities of the other tower files in the same directory.
     pub fn neighbours(&self) -> Vec<String> {
-        let files = self.path.parent().and_then(|directory| Self::in_directory(directory).ok());
+        let files = self
+            .path
+            .parent()
+            .and_then(|directory| Self::in_directory(directory).ok());
         let others = files.into_iter().flatten().filter(|(_, path)| *path != self.path);
         others.map(|(identity, _)| identity).collect()
     }
@@ -63,14 +71,19 @@ impl TowerFile {
                 io::ErrorKind::PermissionDenied => "give the current user read access",
                 _ => "check its disk, or restore the newest copy",
             };
-            io::Error::new(error.kind(), format!("the tower file {path} cannot be read ({error}); {advice}"))
+            io::Error::new(
+                error.kind(),
+                format!("the tower file {path} cannot be read ({error}); {advice}"),
+            )
         };
         match fs::metadata(&self.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(named(error)),
             Ok(meta) if meta.len() > BYTES_MAX => {
                 let bytes = meta.len();
-                Err(io::Error::other(format!("{path} is not a tower: it has {bytes} bytes; restore the newest copy")))
+                Err(io::Error::other(format!(
+                    "{path} is not a tower: it has {bytes} bytes; restore the newest copy"
+                )))
             }
             Ok(_) => fs::read(&self.path).map(Some).map_err(named),
         }
@@ -92,7 +105,11 @@ impl TowerFile {
     /// # Errors
     /// If the system refuses.
     pub fn move_aside(&self) -> io::Result<()> {
-        if self.path.exists() { disk::rename(&self.path, &self.path.with_extension("lost")) } else { Ok(()) }
+        if self.path.exists() {
+            disk::rename(&self.path, &self.path.with_extension("lost"))
+        } else {
+            Ok(())
+        }
     }
 
     /// Waits until the file, if it exists, is on disk, even if saving does not wait for that.
@@ -115,8 +132,13 @@ impl TowerFile {
         {
             return file.write_all_at(bytes, 0);
         }
-        let writer = FileWriter { access: Access::Unchanged, durability: self.durability };
-        writer.replace_via(&self.path.with_extension("bin.new"), &self.path, &|file| file.write_all(bytes))
+        let writer = FileWriter {
+            access: Access::Unchanged,
+            durability: self.durability,
+        };
+        writer.replace_via(&self.path.with_extension("bin.new"), &self.path, &|file| {
+            file.write_all(bytes)
+        })
     }
 }
 
@@ -150,7 +172,10 @@ mod tests {
             file.save(&vec![1; before]).expect("saved");
             let first = inode();
             file.save(&vec![2; after]).expect("saved");
-            assert_eq!((file.load().expect("loaded"), inode() == first), (Some(vec![2; after]), in_place));
+            assert_eq!(
+                (file.load().expect("loaded"), inode() == first),
+                (Some(vec![2; after]), in_place)
+            );
         }
     }
 

@@ -41,8 +41,10 @@ impl Plugins {
                 Err(error) if text.contains("\"grpc\"") => {
                     return Err(PluginError::Syntax(path.clone(), error.to_string()));
                 }
-                _ => plugins
-                    .notify(path, "has no effect: Sundog loads no plugins, and only has Yellowstone gRPC built in"),
+                _ => plugins.notify(
+                    path,
+                    "has no effect: Sundog loads no plugins, and only has Yellowstone gRPC built in",
+                ),
             }
         }
         Ok(plugins)
@@ -52,10 +54,16 @@ impl Plugins {
         // Older releases of the plugin have one address or a list of them, and newer ones have listeners.
         let listeners = Vec::from_iter(grpc["listen"].as_array().into_iter().flatten().chain([grpc]));
         let mut written = Vec::new();
-        for address in listeners.iter().map(|listener| &listener["address"]).filter(|address| !address.is_null()) {
+        for address in listeners
+            .iter()
+            .map(|listener| &listener["address"])
+            .filter(|address| !address.is_null())
+        {
             written.extend(address.as_array().map_or(std::slice::from_ref(address), Vec::as_slice));
         }
-        let first = written.iter().find_map(|address| address.as_str()?.parse::<SocketAddr>().ok());
+        let first = written
+            .iter()
+            .find_map(|address| address.as_str()?.parse::<SocketAddr>().ok());
         let mut address = first.ok_or_else(|| PluginError::NoAddress(path.into()))?;
 
         if let Some(chosen) = self.grpc {
@@ -74,7 +82,10 @@ impl Plugins {
                 &format!("asks for a token or TLS, which Sundog lacks, so gRPC is plain on {address} only"),
             );
         } else if written.len() > 1 {
-            self.notify(path, &format!("has several addresses, and gRPC listens on {address} only"));
+            self.notify(
+                path,
+                &format!("has several addresses, and gRPC listens on {address} only"),
+            );
         }
         self.grpc = Some(address);
         Ok(())
@@ -93,7 +104,10 @@ mod tests {
     fn read(texts: &[&str]) -> Result<(Option<String>, usize), String> {
         let directory = tempfile::tempdir().unwrap();
         let paths = Vec::from_iter((0..texts.len()).map(|index| directory.path().join(index.to_string())));
-        paths.iter().zip(texts).for_each(|(path, text)| std::fs::write(path, text).unwrap());
+        paths
+            .iter()
+            .zip(texts)
+            .for_each(|(path, text)| std::fs::write(path, text).unwrap());
         let plugins = Plugins::read(&paths).map_err(|error| error.to_string())?;
         Ok((plugins.grpc.map(|address| address.to_string()), plugins.notices.len()))
     }
@@ -103,9 +117,16 @@ mod tests {
         for (grpc, address, notices) in [
             (r#"{"address": "0.0.0.0:10000", "x_token": null}"#, "0.0.0.0:10000", 0),
             (r#"{"listen": [{"address": "[::1]:9"}]}"#, "[::1]:9", 0),
-            (r#"{"address": ["unix:///run/a.sock", {"path": "b.sock"}, "10.0.0.1:9"]}"#, "10.0.0.1:9", 1),
+            (
+                r#"{"address": ["unix:///run/a.sock", {"path": "b.sock"}, "10.0.0.1:9"]}"#,
+                "10.0.0.1:9",
+                1,
+            ),
         ] {
-            assert_eq!(read(&[&format!("\u{feff}{{\"grpc\": {grpc}}}")]), Ok((Some(address.into()), notices)));
+            assert_eq!(
+                read(&[&format!("\u{feff}{{\"grpc\": {grpc}}}")]),
+                Ok((Some(address.into()), notices))
+            );
         }
     }
 
@@ -115,15 +136,25 @@ mod tests {
             r#"{"address": "0.0.0.0:9", "x_token": "secret"}"#,
             r#"{"listen": [{"address": "0.0.0.0:9", "auth": {"type": "http"}}]}"#,
         ] {
-            assert_eq!(read(&[&format!("{{\"grpc\": {grpc}}}")]), Ok((Some("127.0.0.1:9".into()), 1)));
+            assert_eq!(
+                read(&[&format!("{{\"grpc\": {grpc}}}")]),
+                Ok((Some("127.0.0.1:9".into()), 1))
+            );
         }
     }
 
     #[test]
     fn other_plugins_get_a_notice_and_a_broken_file_of_yellowstone_an_error() {
         let yellowstone = r#"{"grpc": {"address": "127.0.0.1:9"}}"#;
-        assert_eq!(read(&["{libpath: 'postgres.so'}", yellowstone, yellowstone]), Ok((Some("127.0.0.1:9".into()), 2)));
-        assert!(read(&[r#"{"grpc": {"address": "unix:///a"}}"#]).unwrap_err().contains("no TCP address"));
+        assert_eq!(
+            read(&["{libpath: 'postgres.so'}", yellowstone, yellowstone]),
+            Ok((Some("127.0.0.1:9".into()), 2))
+        );
+        assert!(
+            read(&[r#"{"grpc": {"address": "unix:///a"}}"#])
+                .unwrap_err()
+                .contains("no TCP address")
+        );
         assert!(read(&[r#"{"grpc": {,}}"#]).unwrap_err().contains("line 1 column 11"));
     }
 }

@@ -18,7 +18,10 @@ use sundog_types::{Hash, Now, Slot, alpenglow::BlockRef, schedule::Leaders};
 const RESERVE_SLOTS: u64 = 384;
 /// A longer schedule is of no use this far beyond the root, because nodes stop leading at their limit of unrooted blocks.
 const UNROOTED_SLOTS_MAX: u64 = (FROZEN_MAX - FROZEN_RESERVE) as u64;
-const _: () = assert!(UNROOTED_SLOTS_MAX <= sundog_gossip::peer_slots::SPAN, "gossip must report the reserve's slots");
+const _: () = assert!(
+    UNROOTED_SLOTS_MAX <= sundog_gossip::peer_slots::SPAN,
+    "gossip must report the reserve's slots"
+);
 
 /// What consensus starts from.
 pub(crate) struct Origin<'a> {
@@ -68,7 +71,10 @@ impl ChainView<'_> {
 
     /// How far a slot lies within the last [`RESERVE_SLOTS`] of the known leader schedule, if it does.
     pub(super) fn depth_in_reserve(&self, slot: Slot) -> Option<u64> {
-        let end = self.leaders.known_end().min(self.root.saturating_add(UNROOTED_SLOTS_MAX));
+        let end = self
+            .leaders
+            .known_end()
+            .min(self.root.saturating_add(UNROOTED_SLOTS_MAX));
         let left = end.get().saturating_sub(slot.get());
         RESERVE_SLOTS.checked_sub(left)
     }
@@ -86,13 +92,21 @@ impl ChainView<'_> {
     /// The frozen block of a slot. The genesis block has no id, nor has a root that came without one.
     pub(super) fn frozen_block(&self, slot: Slot) -> Option<BlockRef> {
         let bank = &self.forks.get(slot)?.bank;
-        let id = if slot == self.config.first_slot { None } else { bank.block_id() };
-        Some(BlockRef { slot, id: id.unwrap_or_default() })
+        let id = if slot == self.config.first_slot {
+            None
+        } else {
+            bank.block_id()
+        };
+        Some(BlockRef {
+            slot,
+            id: id.unwrap_or_default(),
+        })
     }
 
     /// Whether exactly this block is frozen. A block without an id matches any, since its bank hash is final.
     pub(super) fn is_frozen(&self, block: BlockRef) -> bool {
-        self.frozen_block(block.slot).is_some_and(|frozen| frozen == block || frozen.id == Hash::default())
+        self.frozen_block(block.slot)
+            .is_some_and(|frozen| frozen == block || frozen.id == Hash::default())
     }
 
     /// The children of `slot` and of the frozen blocks on it. They may belong to the version that is to come.
@@ -105,7 +119,11 @@ impl ChainView<'_> {
                 Block::Deferred(_) | Block::Frozen(_) => None,
             };
             if let Some(parent) = parent.filter(|parent| *parent == slot || subtree.contains(parent)) {
-                orphans.push(Orphan { slot: child, parent, is_dead: matches!(block, Block::Dead) });
+                orphans.push(Orphan {
+                    slot: child,
+                    parent,
+                    is_dead: matches!(block, Block::Dead),
+                });
             }
         }
         orphans

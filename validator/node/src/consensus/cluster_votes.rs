@@ -96,7 +96,9 @@ impl ClusterVotes {
     ) -> Option<Slot> {
         let stakes = forks.root_bank().current_epoch_stakes();
         let voters = self.latest.iter().filter(|(account, _)| Some(**account) != excluded);
-        let votes = voters.map(|(account, slot)| (*slot, stakes.of_vote_account(account))).collect();
+        let votes = voters
+            .map(|(account, slot)| (*slot, stakes.of_vote_account(account)))
+            .collect();
         highest_slot_of(votes, threshold, stakes.total())
     }
 
@@ -107,7 +109,9 @@ impl ClusterVotes {
         if chain.config.voter.is_some() || chain.producer.last_begun().is_some() {
             return false;
         }
-        let Some(first_voted) = self.first_voted else { return true };
+        let Some(first_voted) = self.first_voted else {
+            return true;
+        };
         slot <= first_voted.saturating_add(UNVOTED_SLOTS)
             || self.reached_by(StakeThreshold::OverOneThird, chain.forks) >= Some(slot)
     }
@@ -115,10 +119,16 @@ impl ClusterVotes {
     pub(super) fn track_lag(&mut self, now: Now, slot_time: Duration, forks: &Slots) {
         if self.first_voted.is_none() {
             let stakes = forks.root_bank().current_epoch_stakes();
-            let heard = self.heard.iter().map(|(account, slot)| (*slot, stakes.of_vote_account(account))).collect();
+            let heard = self
+                .heard
+                .iter()
+                .map(|(account, slot)| (*slot, stakes.of_vote_account(account)))
+                .collect();
             self.first_voted = highest_slot_of(heard, StakeThreshold::OverOneThird, stakes.total());
         }
-        self.catch_up = self.catch_up.next(self.gap(forks), now, TIMEOUT_MIN.max(slot_time * TIMEOUT_SLOTS));
+        self.catch_up = self
+            .catch_up
+            .next(self.gap(forks), now, TIMEOUT_MIN.max(slot_time * TIMEOUT_SLOTS));
     }
 
     pub(super) fn lag(&self, forks: &Slots, may_give_up: bool) -> Lag {

@@ -91,7 +91,13 @@ impl LateLeaders {
 
     pub(super) fn note_block(&mut self, now: Now, block: &TimedBlock<'_>, slot_time: Duration) {
         let took = self.leaders_time(now, block);
-        self.frozen.insert(block.slot, FrozenAt { now, running_time: block.running_time });
+        self.frozen.insert(
+            block.slot,
+            FrozenAt {
+                now,
+                running_time: block.running_time,
+            },
+        );
 
         // Lateness within the protocols' margin can never add to the allowance.
         let ignored = slot_time * MARGIN_SLOTS / BLOCKS_ALLOWED;
@@ -109,7 +115,9 @@ impl LateLeaders {
 
     /// The part of a block's time that was up to its leader. This node's own stalls were not.
     fn leaders_time(&self, now: Now, block: &TimedBlock<'_>) -> Duration {
-        let Some(parent) = self.frozen.get(&block.parent) else { return block.took };
+        let Some(parent) = self.frozen.get(&block.parent) else {
+            return block.took;
+        };
         let since_parent = block.running_time.saturating_sub(parent.running_time);
 
         // Only within a window is the time before a block's first shred up to its leader, unless that shred was lost.
@@ -123,12 +131,21 @@ impl LateLeaders {
     }
 
     fn note_lateness(&mut self, now: Now, block: &TimedBlock<'_>, late: Duration, slot_time: Duration) {
-        let Some(leader) = self.leaders.get_or_insert_with(block.leader, Lateness::default) else { return };
+        let Some(leader) = self.leaders.get_or_insert_with(block.leader, Lateness::default) else {
+            return;
+        };
         let window = block.slot.get() / LEADER_WINDOW_SLOTS;
         if window > leader.window {
-            *leader = Lateness { window, before: leader.current, current: leader.current / STEP, noted: now };
+            *leader = Lateness {
+                window,
+                before: leader.current,
+                current: leader.current / STEP,
+                noted: now,
+            };
         }
-        leader.current = leader.current.max(late.min((slot_time * FIRST_STEP_SLOTS).max(leader.before * STEP)));
+        leader.current = leader
+            .current
+            .max(late.min((slot_time * FIRST_STEP_SLOTS).max(leader.before * STEP)));
         leader.noted = now;
     }
 
@@ -141,7 +158,10 @@ impl LateLeaders {
         let by_node = stakes.by_node();
         let mut late = Vec::new();
         for (leader, lateness) in self.leaders.iter() {
-            late.push((Reverse(lateness.current), by_node.get(leader).copied().unwrap_or_default()));
+            late.push((
+                Reverse(lateness.current),
+                by_node.get(leader).copied().unwrap_or_default(),
+            ));
         }
         late.compact_sort();
 
@@ -178,10 +198,25 @@ mod tests {
     impl Cluster {
         fn new(stakes: &[u64]) -> Self {
             let voter = |(number, stake): (usize, &u64)| {
-                (key(number), VoteStake { node: key(number), authorized_voter: key(number), stake: *stake })
+                (
+                    key(number),
+                    VoteStake {
+                        node: key(number),
+                        authorized_voter: key(number),
+                        stake: *stake,
+                    },
+                )
             };
-            let stakes = EpochStakes { by_vote_account: stakes.iter().enumerate().map(voter).collect() };
-            Self { late: LateLeaders::default(), stakes, now: Now::default(), slot: Slot::ZERO, needs_repair: false }
+            let stakes = EpochStakes {
+                by_vote_account: stakes.iter().enumerate().map(voter).collect(),
+            };
+            Self {
+                late: LateLeaders::default(),
+                stakes,
+                now: Now::default(),
+                slot: Slot::ZERO,
+                needs_repair: false,
+            }
         }
 
         /// A window with one block that is so late. Returns the allowance in milliseconds.
@@ -225,7 +260,10 @@ mod tests {
     #[test]
     fn the_allowance_grows_until_it_covers_the_blocks_and_shrinks_afterward() {
         let mut cluster = Cluster::new(&[1]);
-        assert_eq!([20_000; 4].map(|ms| cluster.window(0, ms)), [5_600, 24_800, 101_600, 159_200]);
+        assert_eq!(
+            [20_000; 4].map(|ms| cluster.window(0, ms)),
+            [5_600, 24_800, 101_600, 159_200]
+        );
         assert_eq!([0; 4].map(|ms| cluster.window(0, ms)), [39_200, 9_200, 1_700, 0]);
         assert!(cluster.late.leaders.is_empty());
     }
@@ -237,8 +275,15 @@ mod tests {
         let (parent, took) = (cluster.slot, Duration::from_secs(60));
         let stakes = &cluster.stakes;
         let running_time = cluster.now.after(SLOT).since(Now::default());
-        let block =
-            TimedBlock { slot: parent.next(), parent, leader: key(0), took, was_repaired: false, running_time, stakes };
+        let block = TimedBlock {
+            slot: parent.next(),
+            parent,
+            leader: key(0),
+            took,
+            was_repaired: false,
+            running_time,
+            stakes,
+        };
         cluster.late.note_block(cluster.now.after(SLOT), &block, SLOT);
         assert_eq!(cluster.late.allowance(), Duration::ZERO);
     }
@@ -273,7 +318,10 @@ mod tests {
     #[test]
     fn a_late_leader_that_has_left_is_forgotten() {
         let mut cluster = Cluster::new(&[1, 1]);
-        assert_eq!([(0, 1_000), (1, 0)].map(|(leader, ms)| cluster.window(leader, ms)), [5_600, 5_600]);
+        assert_eq!(
+            [(0, 1_000), (1, 0)].map(|(leader, ms)| cluster.window(leader, ms)),
+            [5_600, 5_600]
+        );
         cluster.now = cluster.now.after(MEMORY + Duration::from_secs(64));
         assert_eq!(cluster.window(1, 0), 0);
     }
@@ -282,13 +330,19 @@ mod tests {
     fn full_tables_take_no_more_leaders_and_forget_the_oldest_blocks() {
         let mut cluster = Cluster::new(&[1]);
         for leader in 1..=LEADERS_MAX {
-            let lateness = Lateness { current: Duration::from_secs(60), ..Lateness::default() };
+            let lateness = Lateness {
+                current: Duration::from_secs(60),
+                ..Lateness::default()
+            };
             cluster.late.leaders.insert(key(leader), lateness);
         }
         for _ in 0..=BLOCKS_MAX {
             cluster.window(LEADERS_MAX + 1, 1_000);
         }
-        assert_eq!((cluster.late.leaders.len(), cluster.late.frozen.len()), (LEADERS_MAX, BLOCKS_MAX));
+        assert_eq!(
+            (cluster.late.leaders.len(), cluster.late.frozen.len()),
+            (LEADERS_MAX, BLOCKS_MAX)
+        );
         assert!(!cluster.late.frozen.contains_key(&Slot::new(LEADER_WINDOW_SLOTS)));
     }
 }

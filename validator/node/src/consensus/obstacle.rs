@@ -16,16 +16,29 @@ pub(crate) struct Obstacle {
 
 impl Obstacle {
     pub(super) fn to(duty: Duty, cause: Cause, why: impl Into<String>) -> Self {
-        Self { cause, duty: Some(duty), slot: None, why: why.into() }
+        Self {
+            cause,
+            duty: Some(duty),
+            slot: None,
+            why: why.into(),
+        }
     }
 
     pub(super) fn to_vote_for(slot: RpcSlot, cause: Cause, why: impl Into<String>) -> Self {
-        Self { slot: Some(slot), ..Self::to(Duty::Vote, cause, why) }
+        Self {
+            slot: Some(slot),
+            ..Self::to(Duty::Vote, cause, why)
+        }
     }
 
     /// A problem of the cluster. `what` follows the node's name, as in "sees 40 % of the stake offline".
     pub(super) const fn observed(cause: Cause, what: String) -> Self {
-        Self { cause, duty: None, slot: None, why: what }
+        Self {
+            cause,
+            duty: None,
+            slot: None,
+            why: what,
+        }
     }
 
     pub(crate) fn hold(&self) -> Hold {
@@ -60,5 +73,9 @@ impl Obstacle {
 
 /// Which stake a restarted node is waiting for.
 pub(super) fn waiting_for(online_stake: &OnlineStake, timeline: &Timeline) -> String {
-    OnlineStake { slot: timeline.number(online_stake.slot), ..online_stake.clone() }.to_string()
+    OnlineStake {
+        slot: timeline.number(online_stake.slot),
+        ..online_stake.clone()
+    }
+    .to_string()
 }

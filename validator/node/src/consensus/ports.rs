@@ -117,8 +117,13 @@ pub(crate) enum Phase {
 }
 
 impl Phase {
-    pub(crate) const ALL: [Self; 5] =
-        [Self::Received, Self::StartVoting, Self::FetchBlocks, Self::CompleteBlock, Self::BeginBlock];
+    pub(crate) const ALL: [Self; 5] = [
+        Self::Received,
+        Self::StartVoting,
+        Self::FetchBlocks,
+        Self::CompleteBlock,
+        Self::BeginBlock,
+    ];
 }
 
 pub(crate) enum Effect {
@@ -174,7 +179,11 @@ pub(crate) struct TowerVote {
 impl TowerVote {
     pub(crate) fn event(&self) -> Event {
         let root = self.vote.root.map_or(Slot::ZERO, Slot::new);
-        Event::Voted { slot: self.slot, root, vote: Arc::new(self.vote.clone()) }
+        Event::Voted {
+            slot: self.slot,
+            root,
+            vote: Arc::new(self.vote.clone()),
+        }
     }
 }
 

@@ -16,6 +16,10 @@ pub(crate) enum Report {
 
 impl VoteView {
     pub(crate) fn tower(&self) -> Option<&TowerReport> {
-        if let Report::Tower(report) = &self.report { Some(report) } else { None }
+        if let Report::Tower(report) = &self.report {
+            Some(report)
+        } else {
+            None
+        }
     }
 }

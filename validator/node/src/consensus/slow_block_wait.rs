@@ -120,7 +120,10 @@ impl SlowBlockWait {
             self.unapplied = Duration::ZERO;
         }
 
-        let mut waited = clock.passed.running.min(chain.now.since((clock.slot_end)(awaited.slot())?));
+        let mut waited = clock
+            .passed
+            .running
+            .min(chain.now.since((clock.slot_end)(awaited.slot())?));
         if let Awaited::Leader(slot) = awaited
             && !waited.is_zero()
         {
@@ -163,7 +166,9 @@ impl SlowBlockWait {
         if wait.is_zero() {
             return wait;
         }
-        let Some(spent) = self.spent.get_or_insert_with(slot, Duration::default) else { return Duration::ZERO };
+        let Some(spent) = self.spent.get_or_insert_with(slot, Duration::default) else {
+            return Duration::ZERO;
+        };
         *spent += wait;
         wait
     }
@@ -204,12 +209,19 @@ impl SlowBlockWait {
     /// The wait for a silent leader, which may have crashed, or may be slow to replay its parent. The protocols' own
     /// timeouts already allow about two slots.
     fn silence_max(&self, now: Now, slot_time: Duration) -> Duration {
-        GRACE.max(2 * self.slowest_batch(now)).min(WINDOW_WAIT_MAX).saturating_sub(2 * slot_time)
+        GRACE
+            .max(2 * self.slowest_batch(now))
+            .min(WINDOW_WAIT_MAX)
+            .saturating_sub(2 * slot_time)
     }
 
     fn slowest_batch(&self, now: Now) -> Duration {
         let (took, finished) = self.slowest;
-        if now.since(finished) < MEMORY + took * MEMORY_BATCHES { took } else { Duration::ZERO }
+        if now.since(finished) < MEMORY + took * MEMORY_BATCHES {
+            took
+        } else {
+            Duration::ZERO
+        }
     }
 }
 
@@ -219,7 +231,10 @@ const fn window_start(slot: Slot) -> Slot {
 
 /// Whether the leader of a slot has just published its contact info, as it keeps doing during a long batch.
 fn has_recent_heartbeat(slot: Slot, chain: &ChainView<'_>) -> bool {
-    let received = chain.leaders.leader(slot).and_then(|leader| chain.gossip.contact_received(&leader));
+    let received = chain
+        .leaders
+        .leader(slot)
+        .and_then(|leader| chain.gossip.contact_received(&leader));
     received.is_some_and(|at| chain.now.since(at) < GRACE)
 }
 
@@ -249,6 +264,9 @@ mod tests {
         for slot in 0..SPENT_SLOTS_MAX as u64 {
             assert_eq!(waits.spend(Slot::new(slot), SLOT), SLOT);
         }
-        assert_eq!([7, 9_000].map(|slot| waits.spend(Slot::new(slot), SLOT)), [SLOT, Duration::ZERO]);
+        assert_eq!(
+            [7, 9_000].map(|slot| waits.spend(Slot::new(slot), SLOT)),
+            [SLOT, Duration::ZERO]
+        );
     }
 }

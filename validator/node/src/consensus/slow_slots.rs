@@ -44,24 +44,45 @@ impl SlowSlots {
             return;
         }
         let second = second_of(now);
-        while self.waits.pop_front_if(|wait| wait.second + WINDOW_SECONDS <= second).is_some() {}
+        while self
+            .waits
+            .pop_front_if(|wait| wait.second + WINDOW_SECONDS <= second)
+            .is_some()
+        {}
 
-        match self.waits.iter_mut().rfind(|wait| wait.second == second && wait.reason.is_like(reason)) {
-            Some(wait) => *wait = Wait { second, reason, time: wait.time + time },
+        match self
+            .waits
+            .iter_mut()
+            .rfind(|wait| wait.second == second && wait.reason.is_like(reason))
+        {
+            Some(wait) => {
+                *wait = Wait {
+                    second,
+                    reason,
+                    time: wait.time + time,
+                }
+            }
             None => self.waits.push_back(Wait { second, reason, time }),
         }
     }
 
     /// Reports slow slots with the reason that cost the most time.
     pub(super) fn hold(&self, now: Now, timeline: &Timeline) -> Option<Hold> {
-        let recent = || self.waits.iter().filter(|wait| wait.second + WINDOW_SECONDS > second_of(now));
+        let recent = || {
+            self.waits
+                .iter()
+                .filter(|wait| wait.second + WINDOW_SECONDS > second_of(now))
+        };
         let total: Duration = recent().map(|wait| wait.time).sum();
         if total < Duration::from_secs(WINDOW_SECONDS) / 2 {
             return None;
         }
 
         let cost = |reason: &Reason| -> Duration {
-            recent().filter(|wait| wait.reason.is_like(*reason)).map(|wait| wait.time).sum()
+            recent()
+                .filter(|wait| wait.reason.is_like(*reason))
+                .map(|wait| wait.time)
+                .sum()
         };
         let why = match recent().map(|wait| wait.reason).max_by_key(cost)? {
             Reason::Stall => "because its process got no CPU time".to_owned(),
@@ -94,7 +115,11 @@ mod tests {
             assert_eq!(text(&slow, tenth * 100), None);
         }
         for tenth in 601..=1_200 {
-            slow.add(at(tenth * 100), Reason::Leader(Slot::new(tenth)), Duration::from_millis(60));
+            slow.add(
+                at(tenth * 100),
+                Reason::Leader(Slot::new(tenth)),
+                Duration::from_millis(60),
+            );
             slow.add(at(tenth * 100), Reason::Stall, Duration::from_millis(20));
             assert!(slow.waits.len() as u64 <= 2 * WINDOW_SECONDS);
         }

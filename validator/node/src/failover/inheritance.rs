@@ -47,9 +47,16 @@ impl Heir<'_> {
         }
 
         let mut newest = None;
-        for other in others.iter().filter(|other| !self.votes_for_another_account(&other.identity, bank)) {
+        for other in others
+            .iter()
+            .filter(|other| !self.votes_for_another_account(&other.identity, bank))
+        {
             // The node recognizes a void file by its bytes, and does not read it.
-            let bytes = if is_void(&other.bytes) { Some(other.bytes.clone()) } else { self.rewrite(other, consensus) };
+            let bytes = if is_void(&other.bytes) {
+                Some(other.bytes.clone())
+            } else {
+                self.rewrite(other, consensus)
+            };
             let Some(bytes) = bytes else { continue };
 
             // Void votes may reach further than the votes that were cast after the restart.
@@ -60,7 +67,10 @@ impl Heir<'_> {
             };
             if last_slot > newest_slot {
                 newest_slot = last_slot;
-                newest = Some(SavedVotes { identity: other.identity, bytes });
+                newest = Some(SavedVotes {
+                    identity: other.identity,
+                    bytes,
+                });
             }
         }
         newest
@@ -85,9 +95,17 @@ impl Heir<'_> {
     /// `None` if the file is damaged.
     fn rewrite(&self, file: &SavedVotes, consensus: ConsensusKind) -> Option<Vec<u8>> {
         if consensus.has_lockouts() {
-            start::sign_again(&file.bytes, &file.identity, &Identity::new(self.identity.insecure_clone()))
+            start::sign_again(
+                &file.bytes,
+                &file.identity,
+                &Identity::new(self.identity.insecure_clone()),
+            )
         } else {
-            Some(History::decode(&file.bytes, &file.identity).ok()?.encode_for(&self.identity.pubkey()))
+            Some(
+                History::decode(&file.bytes, &file.identity)
+                    .ok()?
+                    .encode_for(&self.identity.pubkey()),
+            )
         }
     }
 }

@@ -106,7 +106,9 @@ impl Incumbent<'_> {
 
         let vote_account = self.vote_account(new)?;
         let saved = self.last_saved(new)?;
-        let lost_vote = vote_account.and_then(|account| self.last_vote(&account)).filter(|slot| Some(*slot) > saved);
+        let lost_vote = vote_account
+            .and_then(|account| self.last_vote(&account))
+            .filter(|slot| Some(*slot) > saved);
         let has_lockouts = self.newest_bank().consensus().has_lockouts();
         let is_required = new.require_tower || new.require_vote_history && !has_lockouts;
         match (saved, lost_vote) {
@@ -121,9 +123,16 @@ impl Incumbent<'_> {
         Ok(Takeover {
             vote_account,
             lost_vote,
-            is_stake_needed: !self.newest_bank().consensus().quorum().is_met(other_stake, stakes.total()),
+            is_stake_needed: !self
+                .newest_bank()
+                .consensus()
+                .quorum()
+                .is_met(other_stake, stakes.total()),
             // Tower BFT waits out the lockouts of lost votes only with this permission. Alpenglow waits only without it.
-            tower_policy: TowerPolicy { require: false, vote_without: has_lockouts && lost_vote.is_some() },
+            tower_policy: TowerPolicy {
+                require: false,
+                vote_without: has_lockouts && lost_vote.is_some(),
+            },
             led_through: vote_account.map(|_| self.led_through(new.last_led.filter(|_| lost_vote.is_none()), saved)),
             peers: self.peers(),
             outset_us: GossipSettings::outset_after(previous.map_or(0, |peer| peer.outset_us), node.now.unix_ms),
@@ -150,7 +159,11 @@ impl Incumbent<'_> {
         if is_hot_spare(&identity.pubkey(), voter, bank) {
             return None;
         }
-        let heir = Heir { identity, vote_account: voter.account, tower: own };
+        let heir = Heir {
+            identity,
+            vote_account: voter.account,
+            tower: own,
+        };
         heir.inherit(others, bank, &self.0.ledger().restarts().ok()?)
     }
 
@@ -175,12 +188,18 @@ impl Incumbent<'_> {
         let bank = self.newest_bank();
         let mut accounts = bank.vote_accounts();
         accounts.retain(|account| account.node == new.identity);
-        if let Some(voter) = new.voter.filter(|voter| accounts.iter().any(|account| account.pubkey == voter.account)) {
+        if let Some(voter) = new
+            .voter
+            .filter(|voter| accounts.iter().any(|account| account.pubkey == voter.account))
+        {
             voter.key(bank).map_err(Refusal::AuthorizedVoter)?;
         } else if let Some(staked) = accounts.iter().find(|account| account.stake > 0) {
             return Err(Refusal::VoteAccount(staked.pubkey));
         }
-        Ok(new.voter.filter(|voter| !is_hot_spare(&new.identity, voter, bank)).map(|voter| voter.account))
+        Ok(new
+            .voter
+            .filter(|voter| !is_hot_spare(&new.identity, voter, bank))
+            .map(|voter| voter.account))
     }
 
     /// The last slot that the tower file accounts for.
@@ -188,13 +207,23 @@ impl Incumbent<'_> {
         let Some(tower) = new.tower else { return Ok(None) };
         let last = last_saved_slot(tower, &new.identity, self.newest_bank().consensus());
         // A file that a cluster restart has voided may be empty.
-        let is_void = self.0.ledger().restarts().is_ok_and(|restarts| restarts.void_tower == Some(fingerprint(tower)));
-        last.or(is_void.then_some(Slot::ZERO)).map(Some).ok_or(Refusal::Damaged(new.identity))
+        let is_void = self
+            .0
+            .ledger()
+            .restarts()
+            .is_ok_and(|restarts| restarts.void_tower == Some(fingerprint(tower)));
+        last.or(is_void.then_some(Slot::ZERO))
+            .map(Some)
+            .ok_or(Refusal::Damaged(new.identity))
     }
 
     /// An account's latest vote, in a block or on the network.
     fn last_vote(self, account: &Pubkey) -> Option<Slot> {
-        let state = self.newest_bank().vote_accounts().into_iter().find(|state| state.pubkey == *account);
+        let state = self
+            .newest_bank()
+            .vote_accounts()
+            .into_iter()
+            .find(|state| state.pubkey == *account);
         let landed = state.and_then(|state| state.lockouts.last().map(|(slot, _)| Slot::new(*slot)));
         landed.max(self.0.consensus.votes().latest.get(account).copied())
     }
@@ -207,8 +236,9 @@ impl Incumbent<'_> {
             return recorded.max(ours);
         }
         // The clock runs on during a halt, and must not use up the known leader schedule.
-        let clock =
-            node.clock_slot(node.now).min(node.schedules.leaders.known_end().saturating_sub(2 * ROTATION_SLOTS));
+        let clock = node
+            .clock_slot(node.now)
+            .min(node.schedules.leaders.known_end().saturating_sub(2 * ROTATION_SLOTS));
         let reached = clock.max(node.slots().highest()).max(last_saved.unwrap_or_default());
         Slot::new(reached.next().get().next_multiple_of(LEADER_WINDOW_SLOTS) + LEADER_WINDOW_SLOTS - 1).max(ours)
     }
@@ -216,13 +246,21 @@ impl Incumbent<'_> {
     fn peers(self) -> Vec<KnownPeer> {
         let mut peers = Vec::from_iter(self.0.cluster.peers.iter());
         // Our former identities linger in gossip, at our address.
-        let us = peers.iter().find(|peer| peer.identity == self.0.identity()).and_then(|peer| peer.addresses.gossip);
+        let us = peers
+            .iter()
+            .find(|peer| peer.identity == self.0.identity())
+            .and_then(|peer| peer.addresses.gossip);
         peers.retain(|peer| peer.addresses.gossip != us);
         peers.compact_sort_by_key(|peer| std::cmp::Reverse(peer.last_seen));
         peers.truncate(KNOWN_MAX);
         peers
             .iter()
-            .filter_map(|peer| Some(KnownPeer { identity: peer.identity, gossip: peer.addresses.gossip? }))
+            .filter_map(|peer| {
+                Some(KnownPeer {
+                    identity: peer.identity,
+                    gossip: peer.addresses.gossip?,
+                })
+            })
             .collect()
     }
 }

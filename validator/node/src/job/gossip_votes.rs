@@ -9,7 +9,11 @@ pub(super) fn are_signed(votes: &[Box<VersionedTransaction>], verifier: &Verifie
     let mut checks = Vec::with_capacity(2 * votes.len());
     for (vote, message) in votes.iter().zip(&messages) {
         let signed = vote.signatures.iter().zip(vote.message.static_account_keys());
-        checks.extend(signed.map(|(signature, signer)| Check { signer, message, signature }));
+        checks.extend(signed.map(|(signature, signer)| Check {
+            signer,
+            message,
+            signature,
+        }));
     }
 
     let verdicts = verifier.holds_all(&checks);
@@ -38,12 +42,29 @@ mod tests {
         let vote = |slot, voter| {
             let (vote_account, hash, block_id) = Default::default();
             let slots = vec![(slot, 1)];
-            let vote = VoteOnWire { vote_account, slots, root: None, hash, block_id, timestamp: None, switch: false };
+            let vote = VoteOnWire {
+                vote_account,
+                slots,
+                root: None,
+                hash,
+                block_id,
+                timestamp: None,
+                switch: false,
+            };
             Box::new(tower_sync_transaction(&vote, Hash::default(), &identity, voter))
         };
-        let mut votes = [vote(1, &voter), vote(2, &identity), vote(3, &voter), vote(4, &voter), vote(5, &identity)];
+        let mut votes = [
+            vote(1, &voter),
+            vote(2, &identity),
+            vote(3, &voter),
+            vote(4, &voter),
+            vote(5, &identity),
+        ];
         votes[0].signatures[0] = Signature::default();
         votes[3].signatures[1] = votes[2].signatures[1];
-        assert_eq!(are_signed(&votes, &Verifier::default()), [false, true, true, false, true]);
+        assert_eq!(
+            are_signed(&votes, &Verifier::default()),
+            [false, true, true, false, true]
+        );
     }
 }

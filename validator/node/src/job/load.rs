@@ -20,24 +20,43 @@ pub(super) fn load(ledger: &Ledger, unwritten: &[Slot], load: Load) -> Loaded {
     let stored = |slot, shreds| StoredBlock { slot, shreds };
     let (blocks, next) = match load.what {
         LoadWhat::Range { from, count, bytes_max } => match ledger.rooted_blocks(from, count, bytes_max, unwritten) {
-            Ok(range) => (range.blocks.into_iter().map(|b| stored(b.slot, b.shreds)).collect(), range.next),
+            Ok(range) => (
+                range.blocks.into_iter().map(|b| stored(b.slot, b.shreds)).collect(),
+                range.next,
+            ),
             Err(error) => {
                 tracing::error!(%error, %from, "cannot read the blocks that a peer requested");
                 (Vec::new(), from)
             }
         },
         LoadWhat::Block { slot, block_id } => {
-            let shreds = if may_be_final(ledger, unwritten, slot) { whole(ledger, slot, block_id) } else { None };
-            (shreds.map(|shreds| stored(slot, shreds)).into_iter().collect(), slot.saturating_add(1))
+            let shreds = if may_be_final(ledger, unwritten, slot) {
+                whole(ledger, slot, block_id)
+            } else {
+                None
+            };
+            (
+                shreds.map(|shreds| stored(slot, shreds)).into_iter().collect(),
+                slot.saturating_add(1),
+            )
         }
     };
-    Loaded { id: load.id, blocks, next, lowest }
+    Loaded {
+        id: load.id,
+        blocks,
+        next,
+        lowest,
+    }
 }
 
 /// Whether the block of a slot is on the rooted chain, or beyond it. A block that was abandoned below the root is on
 /// nobody's chain: a node that served it would vouch for a peer that serves blocks built on it.
 fn may_be_final(ledger: &Ledger, unwritten: &[Slot], slot: Slot) -> bool {
-    let root = unwritten.last().copied().or_else(|| ledger.root().ok().flatten()).unwrap_or_default();
+    let root = unwritten
+        .last()
+        .copied()
+        .or_else(|| ledger.root().ok().flatten())
+        .unwrap_or_default();
     slot > root || unwritten.contains(&slot) || ledger.is_rooted(slot).unwrap_or(false)
 }
 
@@ -54,7 +73,9 @@ fn whole(ledger: &Ledger, slot: Slot, block_id: Hash) -> Option<Vec<bytes::Bytes
 
 /// The last shred of a block, if it is here.
 pub(crate) fn last_shred(ledger: &Ledger, slot: Slot) -> Result<Option<Shred<Parsed>>, sundog_ledger::LedgerError> {
-    let highest = ledger.highest_data_shred(slot)?.and_then(|bytes| Shred::raw(bytes).parse().ok());
+    let highest = ledger
+        .highest_data_shred(slot)?
+        .and_then(|bytes| Shred::raw(bytes).parse().ok());
     Ok(highest.filter(|shred| shred.last_in_slot()))
 }
 
@@ -78,7 +99,8 @@ mod tests {
         for slot in 5..9 {
             let mut shredder = Shredder::new(Slot::new(slot), Slot::new(slot - 1), 7, Hash::default()).expect("near");
             let sets = shredder.shred(&[1], 0, true, &leader).expect("short");
-            sets.iter().for_each(|set| sundog_ledger::put_shreds(&mut batch, &set.data));
+            sets.iter()
+                .for_each(|set| sundog_ledger::put_shreds(&mut batch, &set.data));
             ids.insert(slot, shredder.chained_root());
         }
         sundog_ledger::set_root(&mut batch, Slot::new(7), &[Slot::new(6)]);
@@ -87,7 +109,10 @@ mod tests {
     }
 
     fn loaded(ledger: &Ledger, slot: u64, block_id: Hash) -> usize {
-        let what = LoadWhat::Block { slot: Slot::new(slot), block_id };
+        let what = LoadWhat::Block {
+            slot: Slot::new(slot),
+            block_id,
+        };
         let Loaded { blocks, .. } = load(ledger, &[], Load { id: 1, what });
         blocks.len()
     }
@@ -100,10 +125,36 @@ mod tests {
             let Loaded { blocks, .. } = load(&ledger, &unwritten, Load { id: 1, what });
             blocks.iter().map(|block| block.slot.get()).collect::<Vec<_>>()
         };
-        assert_eq!(shown(LoadWhat::Range { from: Slot::new(5), count: 9, bytes_max: usize::MAX }), [6, 7, 8]);
-        assert_eq!(shown(LoadWhat::Range { from: Slot::new(5), count: 3, bytes_max: usize::MAX }), [6, 7]);
-        assert_eq!(shown(LoadWhat::Block { slot: Slot::new(8), block_id: ids[&8] }), [8]);
-        assert_eq!(shown(LoadWhat::Block { slot: Slot::new(5), block_id: ids[&5] }), [0; 0]);
+        assert_eq!(
+            shown(LoadWhat::Range {
+                from: Slot::new(5),
+                count: 9,
+                bytes_max: usize::MAX
+            }),
+            [6, 7, 8]
+        );
+        assert_eq!(
+            shown(LoadWhat::Range {
+                from: Slot::new(5),
+                count: 3,
+                bytes_max: usize::MAX
+            }),
+            [6, 7]
+        );
+        assert_eq!(
+            shown(LoadWhat::Block {
+                slot: Slot::new(8),
+                block_id: ids[&8]
+            }),
+            [8]
+        );
+        assert_eq!(
+            shown(LoadWhat::Block {
+                slot: Slot::new(5),
+                block_id: ids[&5]
+            }),
+            [0; 0]
+        );
         // Abandoned by a root that is not written: it is no more final than one abandoned by a written root.
         assert!(!may_be_final(&ledger, &[Slot::new(12)], Slot::new(8)));
     }
@@ -137,7 +188,11 @@ mod tests {
     fn a_request_for_the_highest_slot_returns_nothing() {
         let (ledger, ids) = ledger();
         assert_eq!(loaded(&ledger, u64::MAX, ids[&6]), 0);
-        let what = LoadWhat::Range { from: Slot::new(u64::MAX), count: u64::MAX, bytes_max: usize::MAX };
+        let what = LoadWhat::Range {
+            from: Slot::new(u64::MAX),
+            count: u64::MAX,
+            bytes_max: usize::MAX,
+        };
         assert!(load(&ledger, &[], Load { id: 1, what }).blocks.is_empty());
     }
 }

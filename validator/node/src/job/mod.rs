@@ -51,13 +51,20 @@ pub enum Job {
     /// Verify and execute a segment of another leader's block.
     Replay(Box<Replay>),
     /// Execute transactions, in order, on the bank of the block that this node leads.
-    Execute { bank: Box<Bank>, transactions: Vec<VerifiedTransaction> },
+    Execute {
+        bank: Box<Bank>,
+        transactions: Vec<VerifiedTransaction>,
+    },
     /// Freeze the complete bank of the block that this node led.
     Freeze(Box<Bank>),
     /// Make shreds of entries.
     Shred(Box<ShredJob>),
     /// Read blocks that a peer asks for. `unwritten`: rooted slots that are not marked so on disk yet, ascending.
-    Load { load: Load, ledger: Ledger, unwritten: Arc<Vec<Slot>> },
+    Load {
+        load: Load,
+        ledger: Ledger,
+        unwritten: Arc<Vec<Slot>>,
+    },
     /// Check the blocks of a range that a peer served.
     CheckRange(Box<RangeCheck>),
     /// Work out what a new root changes on disk, if it is to be written: a root that stays in memory costs nothing here.
@@ -67,9 +74,17 @@ pub enum Job {
     /// Verify Alpenglow votes and certificates.
     CheckBallots(VoteCheck),
     /// Sign an Alpenglow vote of this node.
-    SignVote { vote: Vote, key: Arc<Keypair>, shred_version: u16 },
+    SignVote {
+        vote: Vote,
+        key: Arc<Keypair>,
+        shred_version: u16,
+    },
     /// Apply the footer and the only tick to the bank of the block that this node led, and freeze it.
-    Seal { bank: Box<Bank>, footer: Box<Footer>, tick: Hash },
+    Seal {
+        bank: Box<Bank>,
+        footer: Box<Footer>,
+        tick: Hash,
+    },
     /// Make shreds of a marker. The batch has no entries.
     ShredMarker { batch: Box<ShredJob>, marker: Marker },
 }
@@ -88,7 +103,10 @@ pub struct ShredJob {
 /// The response to a [`Job`].
 pub enum Done {
     /// What a datagram from gossip is, or why it is dropped.
-    Gossip { from: SocketAddr, packet: Result<Checked, sundog_gossip::DropReason> },
+    Gossip {
+        from: SocketAddr,
+        packet: Result<Checked, sundog_gossip::DropReason>,
+    },
     /// What Turbine waits for: the response to [`Job::VerifyShreds`] or [`Job::Recover`].
     Turbine(sundog_turbine::Input),
     /// What bulk sync waits for: the response to [`Job::Load`] or [`Job::CheckRange`].
@@ -98,7 +116,10 @@ pub enum Done {
     /// The bytes of a duplicate proof, if it holds.
     Proof { slot: Slot, proof: Option<Bytes> },
     /// By packet, the transactions that Gulf Stream had checked.
-    Transactions { id: u64, results: Vec<Result<VerifiedTransaction, sundog_gulfstream::DropReason>> },
+    Transactions {
+        id: u64,
+        results: Vec<Result<VerifiedTransaction, sundog_gulfstream::DropReason>>,
+    },
     /// An executed segment of another leader's block.
     Replayed(Box<Replayed>),
     /// To [`Job::Execute`].
@@ -114,7 +135,11 @@ pub enum Done {
     /// The bank of our block, with its hash.
     Frozen(Box<Bank>),
     /// The sets of a batch, in order, and the shredder, given back.
-    Shredded { shredder: Box<Shredder>, sets: Vec<FecSet>, last_in_slot: bool },
+    Shredded {
+        shredder: Box<Shredder>,
+        sets: Vec<FecSet>,
+        last_in_slot: bool,
+    },
     /// The new root, and what changes on disk if it is written.
     Rooted { bank: Arc<Bank>, batch: Option<Batch> },
     /// To [`Job::Numbered`].
@@ -212,21 +237,32 @@ impl Job {
 
         let votes = move || {
             let verdicts = gossip_votes::are_signed(&votes, verifier);
-            votes.into_iter().zip(verdicts).map(|(vote, is_signed)| Done::Vote(is_signed.then_some(vote)))
+            votes
+                .into_iter()
+                .zip(verdicts)
+                .map(|(vote, is_signed)| Done::Vote(is_signed.then_some(vote)))
         };
         let gossip = move || {
             let packets = sundog_gossip::check_all(&datagrams, verifier, values);
-            senders.into_iter().zip(packets).map(|(from, packet)| Done::Gossip { from, packet })
+            senders
+                .into_iter()
+                .zip(packets)
+                .map(|(from, packet)| Done::Gossip { from, packet })
         };
         let others = others.into_iter().map(|job| job.run(verifier));
-        others.chain(once_with(votes).flatten()).chain(once_with(gossip).flatten())
+        others
+            .chain(once_with(votes).flatten())
+            .chain(once_with(gossip).flatten())
     }
 
     /// Does the work. Pure: the same job gives the same result, whatever the verifier remembers.
     #[must_use]
     pub fn run(self, verifier: &Verifier) -> Done {
         match self {
-            Self::CheckGossip { from, bytes } => Done::Gossip { from, packet: sundog_gossip::check(&bytes, verifier) },
+            Self::CheckGossip { from, bytes } => Done::Gossip {
+                from,
+                packet: sundog_gossip::check(&bytes, verifier),
+            },
             Self::VerifyShreds { id, items } => {
                 let valid = items.iter().map(|item| item.check(verifier)).collect();
                 Done::Turbine(sundog_turbine::Input::Verified { id, valid })
@@ -239,10 +275,14 @@ impl Job {
                 let is_signed = gossip_votes::are_signed(std::slice::from_ref(&vote), verifier) == [true];
                 Done::Vote(is_signed.then_some(vote))
             }
-            Self::CheckProof(check) => Done::Proof { slot: check.slot, proof: check.run() },
-            Self::CheckTransactions { id, packets } => {
-                Done::Transactions { id, results: sundog_gulfstream::check_packets(&packets, verifier) }
-            }
+            Self::CheckProof(check) => Done::Proof {
+                slot: check.slot,
+                proof: check.run(),
+            },
+            Self::CheckTransactions { id, packets } => Done::Transactions {
+                id,
+                results: sundog_gulfstream::check_packets(&packets, verifier),
+            },
             Self::Replay(replay) => Done::Replayed(Box::new(replay.run(verifier))),
             Self::Execute { bank, transactions } => execute(bank, transactions),
             Self::Freeze(mut bank) => {
@@ -261,13 +301,20 @@ impl Job {
             }
             Self::ShredMarker { batch, marker } => batch.run(&marker.encode()),
             Self::CheckBallots(check) => Done::Ballots(check.run(verifier.bls())),
-            Self::SignVote { vote, key, shred_version } => {
-                Done::Signed { vote, signature: Box::new(verifier.bls().sign(&key, &vote.payload(shred_version))) }
-            }
+            Self::SignVote {
+                vote,
+                key,
+                shred_version,
+            } => Done::Signed {
+                vote,
+                signature: Box::new(verifier.bls().sign(&key, &vote.payload(shred_version))),
+            },
             Self::Numbered(number, job) => Done::Numbered(number, Box::new(job.run(verifier))),
-            Self::Load { load, ledger, unwritten } => {
-                Done::Sync(sync::Input::Loaded(load::load(&ledger, &unwritten, load)))
-            }
+            Self::Load {
+                load,
+                ledger,
+                unwritten,
+            } => Done::Sync(sync::Input::Loaded(load::load(&ledger, &unwritten, load))),
             Self::CheckRange(check) => Done::Sync(sync::Input::Checked(Box::new(check.run()))),
             Self::Root { bank, write } => {
                 let batch = write.then(|| bank.root_batch());
@@ -284,7 +331,11 @@ impl ShredJob {
             .shredder
             .shred(bytes, self.reference_tick, self.last_in_slot, &*self.signer)
             .expect("the leader ends a block long before its slot has no room for shreds");
-        Done::Shredded { shredder: self.shredder, sets, last_in_slot: self.last_in_slot }
+        Done::Shredded {
+            shredder: self.shredder,
+            sets,
+            last_in_slot: self.last_in_slot,
+        }
     }
 }
 
@@ -295,7 +346,12 @@ fn execute(bank: Box<Bank>, transactions: Vec<VerifiedTransaction>) -> Done {
     let (transactions, left): (Vec<_>, Vec<_>) = transactions.into_iter().partition(|_| fits.next().unwrap_or(false));
     let hashes: Vec<Hash> = transactions.iter().map(VerifiedTransaction::message_hash).collect();
     let executed = Box::new(bank.execute_hashed(if left.is_empty() { all } else { clone(&transactions) }, &hashes));
-    Done::Executed { bank, transactions, executed, left }
+    Done::Executed {
+        bank,
+        transactions,
+        executed,
+        left,
+    }
 }
 
 impl std::fmt::Debug for Job {

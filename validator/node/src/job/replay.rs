@@ -101,8 +101,18 @@ impl Start {
     pub(crate) fn child(parent: &Arc<Bank>, slot: Slot, leader: sundog_types::Pubkey) -> (Box<Bank>, ChainSoFar) {
         let mut bank = Box::new(Bank::child(parent, slot, leader));
         bank.begin_replay();
-        let ticks = TickPosition { height: bank.tick_height(), end: bank.max_tick_height(), hashes: 0 };
-        (bank, ChainSoFar { hash: parent.last_blockhash(), ticks })
+        let ticks = TickPosition {
+            height: bank.tick_height(),
+            end: bank.max_tick_height(),
+            hashes: 0,
+        };
+        (
+            bank,
+            ChainSoFar {
+                hash: parent.last_blockhash(),
+                ticks,
+            },
+        )
     }
 }
 
@@ -115,12 +125,28 @@ impl Replay {
         let run = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| self.execute(verifier)));
         let panicked = "replay panicked; see the log for the location, and please report it with the ledger directory";
         match run.unwrap_or_else(|_| Err(panicked.to_owned())) {
-            Ok(Segment { bank, chain, committed, entries, .. }) => {
-                Replayed { slot, attempt, outcome: Ok((bank, chain)), committed, entries, frozen: last }
-            }
-            Err(why) => {
-                Replayed { slot, attempt, outcome: Err(why), committed: Vec::new(), entries: Vec::new(), frozen: false }
-            }
+            Ok(Segment {
+                bank,
+                chain,
+                committed,
+                entries,
+                ..
+            }) => Replayed {
+                slot,
+                attempt,
+                outcome: Ok((bank, chain)),
+                committed,
+                entries,
+                frozen: last,
+            },
+            Err(why) => Replayed {
+                slot,
+                attempt,
+                outcome: Err(why),
+                committed: Vec::new(),
+                entries: Vec::new(),
+                frozen: false,
+            },
         }
     }
 
@@ -129,7 +155,13 @@ impl Replay {
             Start::Child { parent, leader } => Start::child(&parent, self.slot, leader),
             Start::Bank { bank, chain } => (bank, chain),
         };
-        let mut segment = Segment { bank, chain, committed: Vec::new(), entries: Vec::new(), verifier };
+        let mut segment = Segment {
+            bank,
+            chain,
+            committed: Vec::new(),
+            entries: Vec::new(),
+            verifier,
+        };
         for (number, batch) in (1..).zip(&self.batches) {
             segment.replay_batch(batch, self.last && number == self.batches.len())?;
         }
@@ -156,12 +188,18 @@ struct Segment<'a> {
 
 impl Segment<'_> {
     fn replay_batch(&mut self, batch: &[u8], last: bool) -> Result<(), String> {
-        if self.bank.replay_marker_cached(batch, self.verifier.bls()).map_err(|error| error.to_string())? {
+        if self
+            .bank
+            .replay_marker_cached(batch, self.verifier.bls())
+            .map_err(|error| error.to_string())?
+        {
             return Ok(());
         }
         let (entries, wire) =
             entry::decode_batch_with_wire(batch).map_err(|error| format!("cannot decode an entry batch: {error}"))?;
-        self.bank.admit_entries(&entries, last).map_err(|error| error.to_string())?;
+        self.bank
+            .admit_entries(&entries, last)
+            .map_err(|error| error.to_string())?;
         let hashes_per_tick = self.bank.hashes_per_tick();
         let poh = |error: &dyn std::fmt::Display| format!("proof of history is invalid: {error}");
         let ticks = entries.iter().filter(|entry| entry.is_tick()).count() as u64;
@@ -197,8 +235,12 @@ impl Segment<'_> {
             Err(format!("a transaction is not valid in this block: {which}: {why}"))
         };
         // The signature lets `sundog poh` find the entry at fault.
-        let number =
-            |index: usize| format!("number {index} ({})", first_signature(wire[index].bytes).unwrap_or_default());
+        let number = |index: usize| {
+            format!(
+                "number {index} ({})",
+                first_signature(wire[index].bytes).unwrap_or_default()
+            )
+        };
         if let Some(index) = wire.iter().position(|wire| wire.bytes.len() > size_limit(wire.bytes)) {
             return invalid(&number(index), &"it is longer than its version allows");
         }
@@ -213,13 +255,17 @@ impl Segment<'_> {
             let first = hashes.len() - pending.len();
             let count = pending.len().min(memory::batch_transactions_max(&self.bank));
             let rest = pending.split_off(count);
-            let executed = self.bank.execute_hashed(std::mem::replace(&mut pending, rest), &hashes[first..][..count]);
+            let executed = self
+                .bank
+                .execute_hashed(std::mem::replace(&mut pending, rest), &hashes[first..][..count]);
             if let Some((index, error)) = executed.first_rejected() {
                 return invalid(&number(first + index), &error);
             }
             self.committed.extend(self.bank.commit(executed));
         }
-        self.bank.overfull().map_or(Ok(()), |error| invalid("the batch as a whole", &error))
+        self.bank
+            .overfull()
+            .map_or(Ok(()), |error| invalid("the batch as a whole", &error))
     }
 }
 
@@ -241,7 +287,11 @@ mod tests {
             bank: Box::new(Bank::child(parent, parent.slot().next(), Pubkey::default())),
             chain: ChainSoFar {
                 hash: Hash::default(),
-                ticks: TickPosition { height: parent.tick_height(), end: parent.tick_height(), hashes: 0 },
+                ticks: TickPosition {
+                    height: parent.tick_height(),
+                    end: parent.tick_height(),
+                    hashes: 0,
+                },
             },
             committed: Vec::new(),
             entries: Vec::new(),
@@ -251,7 +301,10 @@ mod tests {
 
     /// Replays transactions from their wire bytes.
     fn commit(segment: &mut Segment<'_>, transactions: Vec<VersionedTransaction>) -> Result<(), String> {
-        let batch = entry::encode_batch(&[entry::Entry { transactions, ..Default::default() }]);
+        let batch = entry::encode_batch(&[entry::Entry {
+            transactions,
+            ..Default::default()
+        }]);
         let (mut entries, wire) = entry::decode_batch_with_wire(&batch).expect("it was just encoded");
         segment.commit(entries.remove(0).transactions, &wire)
     }
@@ -274,7 +327,11 @@ mod tests {
     /// Replays a call that the faucet pays for, and that `signer` signs in the faucet's place.
     fn replay_impersonation(authority: Option<&Keypair>, signer: &Keypair, program: Pubkey) -> Result<(), String> {
         let fixture = Fixture::with_genesis(&[1_000], |genesis| {
-            genesis.brought.extend(authority.iter().flat_map(|key| sundog_cheats::genesis_accounts(&key.pubkey())));
+            genesis.brought.extend(
+                authority
+                    .iter()
+                    .flat_map(|key| sundog_cheats::genesis_accounts(&key.pubkey())),
+            );
         });
         let parent = fixture.forks.root_bank();
         let faucet = Keypair::new_from_array([201; 32]);
@@ -283,18 +340,26 @@ mod tests {
         transaction.signatures[0] = sundog_types::Signature::default();
         // Even a verifier that trusts the signer must not decide for the chain.
         let verifier = Verifier::without_memory().with_cheat_authority(Some(signer.pubkey()));
-        assert_eq!(impersonation::sign(signer, &mut transaction, &verifier), [faucet.pubkey()]);
+        assert_eq!(
+            impersonation::sign(signer, &mut transaction, &verifier),
+            [faucet.pubkey()]
+        );
         replay(parent, &transaction, &verifier)
     }
 
     #[test]
     fn impersonation_is_valid_only_by_the_genesis_signer_and_never_for_a_vote() {
         let [authority, other] = [7, 8].map(|byte| Keypair::new_from_array([byte; 32]));
-        let (system, vote) = (Pubkey::default(), Pubkey::from_str_const("Vote111111111111111111111111111111111111111"));
+        let (system, vote) = (
+            Pubkey::default(),
+            Pubkey::from_str_const("Vote111111111111111111111111111111111111111"),
+        );
         assert_eq!(replay_impersonation(Some(&authority), &authority, system), Ok(()));
-        for (named, signer, program) in
-            [(None, &authority, system), (Some(&authority), &other, system), (Some(&authority), &authority, vote)]
-        {
+        for (named, signer, program) in [
+            (None, &authority, system),
+            (Some(&authority), &other, system),
+            (Some(&authority), &authority, vote),
+        ] {
             let replayed = replay_impersonation(named, signer, program);
             assert!(replayed.is_err_and(|why| why.contains("failed signature verification")));
         }
@@ -317,8 +382,14 @@ mod tests {
         assert_eq!(memory::batch_transactions_max(&segment.bank), 6);
 
         assert_eq!(commit(&mut segment, (1..=13).map(pay).collect()), Ok(()));
-        assert_eq!((segment.committed.len(), segment.bank.balance(&large)), (14, 100_000_000_191));
+        assert_eq!(
+            (segment.committed.len(), segment.bank.balance(&large)),
+            (14, 100_000_000_191)
+        );
         let refused = commit(&mut segment, (21..=27).chain([21]).map(pay).collect());
-        assert!(refused.as_ref().is_err_and(|why| why.contains("number 7 (")), "{refused:?}");
+        assert!(
+            refused.as_ref().is_err_and(|why| why.contains("number 7 (")),
+            "{refused:?}"
+        );
     }
 }

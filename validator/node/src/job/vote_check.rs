@@ -22,20 +22,41 @@ impl VoteCheck {
         let mut alike = BTreeMap::<Vote, (&Ranks, Vec<(Pubkey, &Signature)>)>::new();
         for (from, message, ranks) in &self.messages {
             if let Message::Vote(vote, signature) = message {
-                alike.entry(*vote).or_insert((ranks, Vec::new())).1.push((*from, signature));
+                alike
+                    .entry(*vote)
+                    .or_insert((ranks, Vec::new()))
+                    .1
+                    .push((*from, signature));
             }
         }
         let mut checked = Vec::new();
         for (vote, (ranks, senders)) in alike {
-            let key = |from| &ranks.of_node(from).and_then(|rank| ranks.get(rank)).expect("a voter has a rank").key;
-            let signed: Vec<_> = senders.iter().map(|(from, signature)| (key(from), *signature)).collect();
-            let verdicts = senders.iter().zip(bls.holds_each(&vote.payload(self.shred_version), &signed));
+            let key = |from| {
+                &ranks
+                    .of_node(from)
+                    .and_then(|rank| ranks.get(rank))
+                    .expect("a voter has a rank")
+                    .key
+            };
+            let signed: Vec<_> = senders
+                .iter()
+                .map(|(from, signature)| (key(from), *signature))
+                .collect();
+            let verdicts = senders
+                .iter()
+                .zip(bls.holds_each(&vote.payload(self.shred_version), &signed));
             checked.extend(verdicts.map(|((from, signature), holds)| (*from, Message::Vote(vote, **signature), holds)));
         }
         let mut proven = BTreeSet::new();
-        let mut malicious_peers = checked.iter().filter(|(.., holds)| !holds).map(|(from, ..)| *from).collect_set();
+        let mut malicious_peers = checked
+            .iter()
+            .filter(|(.., holds)| !holds)
+            .map(|(from, ..)| *from)
+            .collect_set();
         for (from, message, ranks) in &self.messages {
-            let Message::Certificate(certificate) = message else { continue };
+            let Message::Certificate(certificate) = message else {
+                continue;
+            };
             if proven.contains(&certificate.claim) || malicious_peers.contains(from) {
                 continue;
             }

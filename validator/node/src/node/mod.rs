@@ -147,7 +147,11 @@ impl Machine for Node {
 
     fn handle(&mut self, now: Now, input: Input, out: &mut Effects<Effect>) {
         self.set_time(now);
-        self.publisher.activity.begin_input(if let Input::Done(done) = &input { Some(done) } else { None });
+        self.publisher.activity.begin_input(if let Input::Done(done) = &input {
+            Some(done)
+        } else {
+            None
+        });
         self.route_input(input);
         self.finish(out);
     }
@@ -161,7 +165,11 @@ impl Machine for Node {
         self.gulfstream(None);
         self.drain();
         self.consensus(consensus::Input::LeaderTimeout);
-        if self.producer.block().is_some_and(|block| self.gulfstream.bundles.auction.is_ready(block.slot)) {
+        if self
+            .producer
+            .block()
+            .is_some_and(|block| self.gulfstream.bundles.auction.is_ready(block.slot))
+        {
             self.produce(producer::Input::Fill);
         }
         self.produce(producer::Input::Flush);
@@ -197,13 +205,21 @@ impl Node {
     /// Its tower and its fork choice, if the chain uses Tower BFT.
     #[must_use]
     pub const fn tower_bft(&self) -> Option<&Tower> {
-        if let Consensus::Tower(running) = &self.consensus { Some(&running.tower) } else { None }
+        if let Consensus::Tower(running) = &self.consensus {
+            Some(&running.tower)
+        } else {
+            None
+        }
     }
 
     /// Its Votor, if the chain uses Alpenglow.
     #[must_use]
     pub const fn votor(&self) -> Option<&Votor> {
-        if let Consensus::Alpenglow(running) = &self.consensus { Some(&running.votor) } else { None }
+        if let Consensus::Alpenglow(running) = &self.consensus {
+            Some(&running.votor)
+        } else {
+            None
+        }
     }
 
     /// The ledger it reads.
@@ -259,7 +275,11 @@ impl Node {
 
     /// Writes what a later start profits from. The node must not be given another input.
     pub fn shut_down(&self, out: &mut Effects<Effect>) {
-        out.extend(self.roots.last_write(self.slots()).map(|batch| Effect::Write { batch, durable: None }));
+        out.extend(
+            self.roots
+                .last_write(self.slots())
+                .map(|batch| Effect::Write { batch, durable: None }),
+        );
         if let Some(led) = self.producer.final_mark() {
             out.extend(Effect::write(|batch| sundog_ledger::put_led(batch, led)));
         }
@@ -267,13 +287,19 @@ impl Node {
 
     /// Panics if the state of any part is inconsistent. The simulator calls it after every input; a validator never does.
     pub fn check_invariants(&self) {
-        assert!(self.queue.is_empty() && self.out.is_empty(), "effects are left over from the last input");
+        assert!(
+            self.queue.is_empty() && self.out.is_empty(),
+            "effects are left over from the last input"
+        );
         self.gossip.check_invariants();
         self.turbine.check_invariants();
         self.sync.machine.check_invariants();
         self.gulfstream.check_invariants();
         let slot_time = self.slots().root_bank().slot_time(self.slots().root()).duration;
-        assert!(self.gulfstream.slot_time() <= slot_time, "Gulf Stream has missed a change of the slot time");
+        assert!(
+            self.gulfstream.slot_time() <= slot_time,
+            "Gulf Stream has missed a change of the slot time"
+        );
         self.replayer.check_invariants();
         self.roots.check_invariants(self.slots());
         self.producer.check_invariants();
@@ -315,7 +341,8 @@ impl Node {
         let policies = self.config.policies;
         self.gossip.set_fast_start(policies.startup.gossips_eagerly);
         self.gossip.set_message_log(true);
-        self.turbine.set_direct_broadcast(policies.network.broadcasts_shreds_directly);
+        self.turbine
+            .set_direct_broadcast(policies.network.broadcasts_shreds_directly);
     }
 
     /// Tells all parts of the root that the node starts from, and returns the first effects.
@@ -418,9 +445,11 @@ impl Node {
         if let Some(account) = self.config.vote_account()
             && !self.ledger_replay.is_running()
         {
-            self.publisher.log_role(account, self.config.is_hot_spare(self.replayer.forks().newest_bank()));
+            self.publisher
+                .log_role(account, self.config.is_hot_spare(self.replayer.forks().newest_bank()));
         }
-        self.publisher.log_new(&self.consensus.obstacles(chain_view!(self), &Timeline::default()));
+        self.publisher
+            .log_new(&self.consensus.obstacles(chain_view!(self), &Timeline::default()));
         self.observe_readiness();
     }
 

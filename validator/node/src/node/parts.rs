@@ -78,7 +78,10 @@ impl Node {
     }
 
     pub(crate) fn produce(&mut self, input: Produce) {
-        let out = Outbox::of(|out| self.producer.handle(input, producer_view!(self), &mut self.gulfstream, out));
+        let out = Outbox::of(|out| {
+            self.producer
+                .handle(input, producer_view!(self), &mut self.gulfstream, out)
+        });
         self.route(out, Self::route_producer);
     }
 
@@ -128,7 +131,15 @@ impl Node {
         let (took, was_repaired) = (Duration::from_millis(tally.ms), tally.repaired > 0);
         let (slot, parent, leader) = (bank.slot(), bank.parent_slot(), bank.leader());
         let stakes = &bank.current_epoch_stakes();
-        let block = TimedBlock { slot, parent, leader, took, was_repaired, running_time: self.running_time, stakes };
+        let block = TimedBlock {
+            slot,
+            parent,
+            leader,
+            took,
+            was_repaired,
+            running_time: self.running_time,
+            stakes,
+        };
         self.consensus(Consensus::BlockTimed(&block));
     }
 
@@ -137,11 +148,24 @@ impl Node {
         match effect {
             E::Verify(block) => match self.consensus.verify(&block.frozen.bank, chain_view!(self)) {
                 Ok(()) => self.replay(Replay::Insert(block)),
-                Err(why) => self.replay(Replay::Invalid { slot: block.frozen.bank.slot(), why }),
+                Err(why) => self.replay(Replay::Invalid {
+                    slot: block.frozen.bank.slot(),
+                    why,
+                }),
             },
-            E::Inserted { frozen, stored, tally, ended } => {
+            E::Inserted {
+                frozen,
+                stored,
+                tally,
+                ended,
+            } => {
                 let slot = stored.slot;
-                self.publisher.count_block(self.now, &stored, (!frozen.mine).then_some(tally.ms), &mut self.counters);
+                self.publisher.count_block(
+                    self.now,
+                    &stored,
+                    (!frozen.mine).then_some(tally.ms),
+                    &mut self.counters,
+                );
                 self.roots.add_block(self.now, &frozen, &stored.transactions, ended);
                 self.producer.block_inserted(self.now, &frozen, &stored.transactions);
                 self.time_block(&frozen.bank, tally);
@@ -162,7 +186,8 @@ impl Node {
                 self.blame_sync_peer(slot);
             }
             E::Dumped { slot, was_frozen } => {
-                self.storage.dump(slot, self.turbine.length(slot).unwrap_or_default(), &mut self.out);
+                self.storage
+                    .dump(slot, self.turbine.length(slot).unwrap_or_default(), &mut self.out);
                 if was_frozen {
                     self.produce(Produce::Disown(slot));
                 }
@@ -188,7 +213,11 @@ impl Node {
     }
 
     pub(super) fn commit(&mut self, input: Roots) {
-        let view = RootsView { now: self.now, forks: self.replayer.forks(), leaders: &self.schedules.leaders };
+        let view = RootsView {
+            now: self.now,
+            forks: self.replayer.forks(),
+            leaders: &self.schedules.leaders,
+        };
         let out = Outbox::of(|out| self.roots.handle(input, &view, &mut self.gulfstream.stages, out));
         self.route(out, Self::route_roots);
     }
@@ -262,9 +291,14 @@ impl Node {
     /// Tells Gulf Stream who leads from the clock's slot on.
     pub(super) fn announce_leaders(&mut self, clock: Slot) {
         self.announce_slot_time(clock);
-        self.gulfstream(sundog_gulfstream::Input::Leaders(Arc::new(self.schedules.upcoming(clock).collect())));
+        self.gulfstream(sundog_gulfstream::Input::Leaders(Arc::new(
+            self.schedules.upcoming(clock).collect(),
+        )));
         let block_height = self.slots().root_bank().block_height();
-        self.gulfstream(sundog_gulfstream::Input::Tip { slot: clock, block_height });
+        self.gulfstream(sundog_gulfstream::Input::Tip {
+            slot: clock,
+            block_height,
+        });
     }
 
     /// Tells Gulf Stream and Turbine if a feature gate has shortened the slots by `slot`. No gate lengthens them.
@@ -297,7 +331,11 @@ impl Node {
         let forks = self.replayer.forks();
         let standing = Standing {
             tip: self.tip().max(forks.root()),
-            voted: self.consensus.votes().reached_by(StakeThreshold::OverOneThird, forks).unwrap_or_default(),
+            voted: self
+                .consensus
+                .votes()
+                .reached_by(StakeThreshold::OverOneThird, forks)
+                .unwrap_or_default(),
             lag: self.consensus.lag(chain_view!(self)),
             retained: self.storage.retention.from(),
         };

@@ -39,19 +39,23 @@ fn turn<M: Machine>(machine: &mut M, now: Now, input: Option<M::Input>) -> impl 
 
 impl Node {
     pub(crate) fn gossip(&mut self, input: impl Into<Option<sundog_gossip::Input>>) {
-        self.queue.extend(turn(&mut self.gossip, self.now, input.into()).map(Queued::Gossip));
+        self.queue
+            .extend(turn(&mut self.gossip, self.now, input.into()).map(Queued::Gossip));
     }
 
     pub(crate) fn turbine(&mut self, input: impl Into<Option<sundog_turbine::Input>>) {
-        self.queue.extend(turn(&mut self.turbine, self.now, input.into()).map(Queued::Turbine));
+        self.queue
+            .extend(turn(&mut self.turbine, self.now, input.into()).map(Queued::Turbine));
     }
 
     pub(crate) fn sync(&mut self, input: impl Into<Option<sync::Input>>) {
-        self.queue.extend(turn(&mut self.sync.machine, self.now, input.into()).map(Queued::Sync));
+        self.queue
+            .extend(turn(&mut self.sync.machine, self.now, input.into()).map(Queued::Sync));
     }
 
     pub(crate) fn gulfstream(&mut self, input: impl Into<Option<sundog_gulfstream::Input>>) {
-        self.queue.extend(turn(&mut self.gulfstream, self.now, input.into()).map(Queued::GulfStream));
+        self.queue
+            .extend(turn(&mut self.gulfstream, self.now, input.into()).map(Queued::GulfStream));
     }
 
     pub(super) fn route_input(&mut self, input: Input) {
@@ -70,7 +74,11 @@ impl Node {
             Input::Transactions { source, packets } => {
                 self.gulfstream(sundog_gulfstream::Input::Packets { source, packets })
             }
-            Input::Submit { packet, last_valid_block_height, retries_max } => {
+            Input::Submit {
+                packet,
+                last_valid_block_height,
+                retries_max,
+            } => {
                 self.submit(packet, last_valid_block_height, retries_max);
             }
             Input::Vote { from, bytes } => self.consensus(Consensus::Message(from, &bytes)),
@@ -85,8 +93,15 @@ impl Node {
             Input::Sync(input) => self.sync(input),
             Input::Snapshot { slot, hash } => {
                 let from = self.config.identity;
-                let hashes = SnapshotHashes { from, full: (slot.get(), hash), incremental: Vec::new(), wallclock: 0 };
-                self.gossip(sundog_gossip::Input::Publish(Box::new(CrdsData::SnapshotHashes(hashes))));
+                let hashes = SnapshotHashes {
+                    from,
+                    full: (slot.get(), hash),
+                    incremental: Vec::new(),
+                    wallclock: 0,
+                };
+                self.gossip(sundog_gossip::Input::Publish(Box::new(CrdsData::SnapshotHashes(
+                    hashes,
+                ))));
             }
             Input::Serves { oldest } => self.storage.retention.serve_from(oldest),
             Input::Stored { shreds } => {
@@ -106,25 +121,39 @@ impl Node {
 
     /// Runs a check of something from gossip, unless the pool is too far behind.
     pub(super) fn verify(&mut self, job: Job) {
-        if self.checks.begin(&job) { self.out.push(Effect::Run(job)) } else { self.counters.unchecked += 1 }
+        if self.checks.begin(&job) {
+            self.out.push(Effect::Run(job))
+        } else {
+            self.counters.unchecked += 1
+        }
     }
 
     /// Takes a transaction from RPC. Clients resend what they hear nothing of, so it may have landed already.
     fn submit(&mut self, packet: Bytes, last_valid_block_height: Option<u64>, retries_max: Option<u64>) {
         let signature = signature_of(&packet);
-        self.gulfstream(sundog_gulfstream::Input::Submit { packet, last_valid_block_height, retries_max });
+        self.gulfstream(sundog_gulfstream::Input::Submit {
+            packet,
+            last_valid_block_height,
+            retries_max,
+        });
         if let Some((signature, confirmed)) = signature.zip(self.slots().get(self.roots.confirmed))
             && confirmed.bank.signature_status(&signature).is_some()
         {
             let block_height = confirmed.bank.block_height();
-            self.gulfstream(sundog_gulfstream::Input::Landed { block_height, signatures: vec![signature] });
+            self.gulfstream(sundog_gulfstream::Input::Landed {
+                block_height,
+                signatures: vec![signature],
+            });
         }
     }
 
     fn route_result(&mut self, done: Done) {
         self.checks.end(&done);
         match done {
-            Done::Gossip { from, packet: Ok(packet) } => self.gossip(sundog_gossip::Input::Packet { from, packet }),
+            Done::Gossip {
+                from,
+                packet: Ok(packet),
+            } => self.gossip(sundog_gossip::Input::Packet { from, packet }),
             Done::Gossip { packet: Err(why), .. } => self.gossip.metrics_mut().dropped[why] += 1,
             Done::Turbine(input) => self.turbine(input),
             Done::Sync(input) => self.sync(input),
@@ -140,13 +169,29 @@ impl Node {
                 self.produce(Produce::Fill);
             }
             Done::Replayed(replayed) => self.replay(Replay::Replayed(replayed)),
-            Done::Executed { bank, transactions, executed, left } => {
-                self.produce(Produce::Executed(Box::new(ExecutedBatch { bank, transactions, executed, left })));
+            Done::Executed {
+                bank,
+                transactions,
+                executed,
+                left,
+            } => {
+                self.produce(Produce::Executed(Box::new(ExecutedBatch {
+                    bank,
+                    transactions,
+                    executed,
+                    left,
+                })));
             }
             Done::Frozen(bank) => self.produce(Produce::Frozen(bank)),
-            Done::Shredded { shredder, sets, last_in_slot } => {
-                self.produce(Produce::Shredded { shredder, sets, last_in_slot })
-            }
+            Done::Shredded {
+                shredder,
+                sets,
+                last_in_slot,
+            } => self.produce(Produce::Shredded {
+                shredder,
+                sets,
+                last_in_slot,
+            }),
             Done::Rooted { bank, batch } => self.commit(Roots::Computed { bank, batch }),
             Done::Ballots(messages) => self.consensus(Consensus::VerifiedMessages(messages)),
             Done::Signed { vote, signature } => self.consensus(Consensus::Signed(vote, signature)),
@@ -159,23 +204,39 @@ impl Node {
         self.consensus(Consensus::VerifiedVote(vote));
         if self.gulfstream.is_leading_soon() {
             let packets = vec![encode_transaction(vote).into()];
-            self.gulfstream(sundog_gulfstream::Input::Packets { source: Source::Vote, packets });
+            self.gulfstream(sundog_gulfstream::Input::Packets {
+                source: Source::Vote,
+                packets,
+            });
         }
     }
 
     pub(super) fn route_gossip(&mut self, effect: sundog_gossip::Effect) {
         use sundog_gossip::Effect as E;
         match effect {
-            E::Send { to, bytes } => self.out.push(Effect::SendUdp { socket: Socket::Gossip, to, bytes }),
+            E::Send { to, bytes } => self.out.push(Effect::SendUdp {
+                socket: Socket::Gossip,
+                to,
+                bytes,
+            }),
             E::Peers(peers) => self.route_peers(&peers),
             E::Vote { from, transaction } => self.consensus(Consensus::GossipVote(from, Box::new(transaction))),
             E::Slots { from, slots } => {
                 self.consensus(Consensus::Announced(from, &slots));
                 self.turbine(sundog_turbine::Input::Announced { from, slots });
             }
-            E::Duplicate { slot, proof: shreds, .. } => {
-                let Some(leader) = self.schedules.leaders.leader(slot) else { return };
-                let claim = ProofCheck { slot, leader, shred_version: self.config.shred_version, shreds };
+            E::Duplicate {
+                slot, proof: shreds, ..
+            } => {
+                let Some(leader) = self.schedules.leaders.leader(slot) else {
+                    return;
+                };
+                let claim = ProofCheck {
+                    slot,
+                    leader,
+                    shred_version: self.config.shred_version,
+                    shreds,
+                };
                 self.prove(|proofs, checks, out| proofs.claimed(claim, checks, out));
             }
             E::AnotherInstance { gossip, .. } => {
@@ -215,7 +276,9 @@ impl Node {
     /// Starts the clock when the wait after a hard fork ends.
     pub(super) fn check_wait(&mut self) {
         let stakes = self.slots().root_bank().current_epoch_stakes();
-        let Some(event) = self.cluster.check_wait(self.now, self.config.identity, &stakes) else { return };
+        let Some(event) = self.cluster.check_wait(self.now, self.config.identity, &stakes) else {
+            return;
+        };
         self.out.push(Effect::Event(event));
         if self.cluster.wait.is_none() {
             self.consensus(Consensus::StartClock);
@@ -228,16 +291,39 @@ impl Node {
             E::Verify { id, items } => self.out.push(Effect::Run(Job::VerifyShreds { id, items })),
             E::Recover(job) => self.out.push(Effect::Run(Job::Recover(job))),
             E::Timeline { slot, timeline } => {
-                self.out.extend(Effect::write(|batch| sundog_ledger::put_timeline(batch, slot, timeline.encode())));
+                self.out.extend(Effect::write(|batch| {
+                    sundog_ledger::put_timeline(batch, slot, timeline.encode())
+                }));
             }
-            E::Send { to, addresses, shred, kind, .. } => {
-                let priority = if kind == SendKind::NextLeader { Priority::Spare } else { Priority::Normal };
-                self.out.push(Effect::SendShred { to, addresses, shred, priority });
+            E::Send {
+                to,
+                addresses,
+                shred,
+                kind,
+                ..
+            } => {
+                let priority = if kind == SendKind::NextLeader {
+                    Priority::Spare
+                } else {
+                    Priority::Normal
+                };
+                self.out.push(Effect::SendShred {
+                    to,
+                    addresses,
+                    shred,
+                    priority,
+                });
             }
-            E::SendRepair { to, bytes, .. } => self.out.push(Effect::SendUdp { socket: Socket::Repair, to, bytes }),
-            E::SendServed { to, bytes, .. } => {
-                self.out.push(Effect::SendUdp { socket: Socket::ServeRepair, to, bytes })
-            }
+            E::SendRepair { to, bytes, .. } => self.out.push(Effect::SendUdp {
+                socket: Socket::Repair,
+                to,
+                bytes,
+            }),
+            E::SendServed { to, bytes, .. } => self.out.push(Effect::SendUdp {
+                socket: Socket::ServeRepair,
+                to,
+                bytes,
+            }),
             E::Store { shreds } => self.storage.add_shreds(self.now, &shreds, &mut self.out),
             E::SlotStarted { slot, .. } => {
                 self.cluster.highest_shred = self.cluster.highest_shred.max(slot);
@@ -245,32 +331,82 @@ impl Node {
                     && !self.is_our_block(slot)
                 {
                     self.cluster.begun_blocks.add(leader, slot);
-                    self.out.push(Effect::Event(Event::SlotStarted { slot, leader, mine: leader == self.identity() }));
+                    self.out.push(Effect::Event(Event::SlotStarted {
+                        slot,
+                        leader,
+                        mine: leader == self.identity(),
+                    }));
                 }
             }
-            E::Data { slot, parent, batch, first_index, last_in_slot } => {
+            E::Data {
+                slot,
+                parent,
+                batch,
+                first_index,
+                last_in_slot,
+            } => {
                 let is_first = first_index == ShredIndex::ZERO;
                 if is_first {
                     self.consensus(Consensus::FirstBatch(slot, &batch));
                 }
                 if !self.is_our_block(slot) {
-                    self.replay(Replay::Batch { slot, parent, bytes: batch, is_first, is_last: last_in_slot });
+                    self.replay(Replay::Batch {
+                        slot,
+                        parent,
+                        bytes: batch,
+                        is_first,
+                        is_last: last_in_slot,
+                    });
                 }
             }
-            E::Complete { slot, shreds, recovered, repaired, block_id, .. } => {
+            E::Complete {
+                slot,
+                shreds,
+                recovered,
+                repaired,
+                block_id,
+                ..
+            } => {
                 self.storage.flush_slot(slot, &mut self.out);
                 self.consensus(Consensus::Arrived(slot));
-                let tally = Tally { shreds, recovered, repaired, ms: 0 };
-                self.replay(Replay::Arrived(slot, Arrival { at: self.now, tally, block_id }));
+                let tally = Tally {
+                    shreds,
+                    recovered,
+                    repaired,
+                    ms: 0,
+                };
+                self.replay(Replay::Arrived(
+                    slot,
+                    Arrival {
+                        at: self.now,
+                        tally,
+                        block_id,
+                    },
+                ));
             }
             E::Fetched { block, outline, shreds } => self.consensus(Consensus::Fetched(block, &outline, &shreds)),
-            E::Dead { slot, why } => self.replay(Replay::Invalid { slot, why: why.to_string() }),
+            E::Dead { slot, why } => self.replay(Replay::Invalid {
+                slot,
+                why: why.to_string(),
+            }),
             E::Ancestors { hashes, .. } => self.consensus(Consensus::Ancestors(&hashes)),
-            E::Duplicate { slot, first, second, why, proof } => {
-                self.out.push(Effect::Event(Event::Duplicate { slot, why: why.to_string() }));
+            E::Duplicate {
+                slot,
+                first,
+                second,
+                why,
+                proof,
+            } => {
+                self.out.push(Effect::Event(Event::Duplicate {
+                    slot,
+                    why: why.to_string(),
+                }));
                 if let Some(proof) = proof {
                     self.prove(|proofs, _, out| proofs.add(slot, proof, None, out));
-                    let proof = Box::new(DuplicateProof { first: first.into(), second: second.into() });
+                    let proof = Box::new(DuplicateProof {
+                        first: first.into(),
+                        second: second.into(),
+                    });
                     self.gossip(sundog_gossip::Input::PublishDuplicate { slot, proof });
                 }
             }
@@ -311,7 +447,11 @@ impl Node {
                     let clock = self.clock_slot(self.now);
                     self.publisher.activity.record_forward(self.now, clock, to, count);
                 }
-                self.out.push(Effect::SendTransactions { to, address: addr, transactions });
+                self.out.push(Effect::SendTransactions {
+                    to,
+                    address: addr,
+                    transactions,
+                });
             }
         }
     }

@@ -27,7 +27,10 @@ impl Node {
             return;
         }
         self.publisher.skips.follow(self.roots.confirmed, self.replayer.forks());
-        let view = View { marks: self.gulfstream.trail.take(), ..self.view() };
+        let view = View {
+            marks: self.gulfstream.trail.take(),
+            ..self.view()
+        };
         self.out.push(Effect::Publish(Arc::new(view)));
     }
 
@@ -80,12 +83,21 @@ impl Node {
         let mut holds = Vec::from_iter(self.consensus.obstacles(chain, timeline).iter().map(Obstacle::hold));
         holds.extend(self.publisher.skips.hold());
         holds.extend(self.consensus.slow_slots(chain, timeline));
-        holds.extend(self.producer.batcher.queue.hold(self.consensus.slot_time(), &self.gulfstream));
+        holds.extend(
+            self.producer
+                .batcher
+                .queue
+                .hold(self.consensus.slot_time(), &self.gulfstream),
+        );
 
         View {
             identity: self.config.identity,
             holds,
-            queue: self.producer.batcher.queue.report(self.producer.block(), &self.gulfstream),
+            queue: self
+                .producer
+                .batcher
+                .queue
+                .report(self.producer.block(), &self.gulfstream),
             bundles: self.gulfstream.bundles.statuses(),
             confirmed_fork: forks.chain_to(confirmed.slot()),
             is_reconfirming: self.ledger_replay.had_child_of(confirmed.slot()),
@@ -124,7 +136,10 @@ impl Node {
             },
             marks: Vec::new(),
             backlog: self.gulfstream.backlog(),
-            vote_view: Arc::new(VoteView { account, report: self.consensus.report(chain) }),
+            vote_view: Arc::new(VoteView {
+                account,
+                report: self.consensus.report(chain),
+            }),
         }
     }
 }

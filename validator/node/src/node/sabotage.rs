@@ -24,8 +24,12 @@ impl Saboteur {
 
     /// Gives the node an input, unless a fault drops or delays it.
     pub fn handle(&mut self, node: &mut Node, now: Now, input: Input, out: &mut Effects<Effect>) {
-        let Some(input) = self.tamper_with_input(&view(node), input, out) else { return };
-        let Some(input) = self.admit(now, input, &mut node.gulfstream) else { return };
+        let Some(input) = self.tamper_with_input(&view(node), input, out) else {
+            return;
+        };
+        let Some(input) = self.admit(now, input, &mut node.gulfstream) else {
+            return;
+        };
 
         let first_new = out.len();
         node.handle(now, input, out);
@@ -46,7 +50,15 @@ impl Saboteur {
         // The saboteur's own packets come last, so that no other fault changes them.
         self.diversions.deliver(out);
         if self.is_burst_due(now) {
-            self.flood(&view(node), Moment { now, tip: node.tip(), clock_slot: node.clock_slot(now) }, out);
+            self.flood(
+                &view(node),
+                Moment {
+                    now,
+                    tip: node.tip(),
+                    clock_slot: node.clock_slot(now),
+                },
+                out,
+            );
         }
     }
 
@@ -59,10 +71,18 @@ impl Saboteur {
     /// The same for a thread that pays for each wake-up. It leaves out the repair ticks that would do nothing.
     #[must_use]
     pub fn poll_wakeup(&self, node: &Node) -> Option<Now> {
-        earliest(earliest(node.turbine.poll_wakeup(), node.poll_other_timeouts()), self.due())
+        earliest(
+            earliest(node.turbine.poll_wakeup(), node.poll_other_timeouts()),
+            self.due(),
+        )
     }
 }
 
 fn view(node: &Node) -> NodeView<'_> {
-    NodeView { config: &node.config, forks: node.slots(), schedules: &node.schedules, peers: &node.cluster.peers }
+    NodeView {
+        config: &node.config,
+        forks: node.slots(),
+        schedules: &node.schedules,
+        peers: &node.cluster.peers,
+    }
 }

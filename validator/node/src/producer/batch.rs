@@ -8,7 +8,10 @@ pub(crate) const BATCH_TRANSACTIONS: usize = 64;
 pub(crate) const BATCH_BYTES: usize = 28_000;
 /// The most bytes in an entry: the batch and its header.
 pub(super) const ENTRY_BYTES_MAX: usize = BATCH_BYTES + 48;
-const _: () = assert!(sundog_gulfstream::bundles::MESSAGE_BYTES_MAX <= BATCH_BYTES, "a bundle fits into one entry");
+const _: () = assert!(
+    sundog_gulfstream::bundles::MESSAGE_BYTES_MAX <= BATCH_BYTES,
+    "a bundle fits into one entry"
+);
 
 pub(crate) enum Batch {
     /// Each of these lands or fails by itself.

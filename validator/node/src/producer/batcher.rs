@@ -27,7 +27,9 @@ pub(crate) struct Batcher {
 
 impl Batcher {
     pub(super) fn begin_block(&mut self, slot: Slot, plan: SlotPlan, pool: &Gulfstream) {
-        let waiting = [Queue::Bundles, Queue::Transactions].into_iter().filter(|queue| has_work(*queue, slot, pool));
+        let waiting = [Queue::Bundles, Queue::Transactions]
+            .into_iter()
+            .filter(|queue| has_work(*queue, slot, pool));
         self.scheduler.begin_block(plan, waiting);
         self.queue.reason = QueueReason::Executing;
     }

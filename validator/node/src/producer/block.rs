@@ -67,7 +67,13 @@ struct Recording {
 
 impl WorkingBlock {
     pub(super) fn new(began: Now, bank: Box<Bank>) -> Self {
-        Self { slot: bank.slot(), parent: bank.parent_slot(), began, bank: Some(bank), ..Self::default() }
+        Self {
+            slot: bank.slot(),
+            parent: bank.parent_slot(),
+            began,
+            bank: Some(bank),
+            ..Self::default()
+        }
     }
 
     /// Whether no batch is being executed or recorded.
@@ -96,10 +102,21 @@ impl WorkingBlock {
             None => self.unregistered_ticks.push(tick.hash),
         }
         let end = TickHeight::end_of(self.slot, ticks_per_slot);
-        self.pass_tick(tick.height.get().saturating_sub(end.saturating_sub(ticks_per_slot).get()));
+        self.pass_tick(
+            tick.height
+                .get()
+                .saturating_sub(end.saturating_sub(ticks_per_slot).get()),
+        );
         self.has_last_tick = tick.height == end;
-        assert!(self.bank.is_some() || !self.has_last_tick, "the last tick changes the bank, so it must wait for it");
-        let entry = Entry { num_hashes: tick.num_hashes, hash: tick.hash, transactions: Vec::new() };
+        assert!(
+            self.bank.is_some() || !self.has_last_tick,
+            "the last tick changes the bank, so it must wait for it"
+        );
+        let entry = Entry {
+            num_hashes: tick.num_hashes,
+            hash: tick.hash,
+            transactions: Vec::new(),
+        };
         self.contents.entries.push((&entry).into());
         entry
     }
@@ -109,7 +126,11 @@ impl WorkingBlock {
         let is_full = self.contents.transactions.len() >= BLOCK_TRANSACTIONS || self.left.len() >= LEFT_MAX;
         let has_whole_batch = pool.held() >= BATCH_TRANSACTIONS || pool.bundles.auction.is_ready(self.slot);
         let waits = self.awaits_tick || self.is_coalescing && !has_whole_batch;
-        if is_full || waits || self.has_last_tick || self.recording.is_some() { None } else { self.bank.as_deref() }
+        if is_full || waits || self.has_last_tick || self.recording.is_some() {
+            None
+        } else {
+            self.bank.as_deref()
+        }
     }
 
     pub(super) fn execute(&mut self, batch: Batch, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
@@ -117,7 +138,11 @@ impl WorkingBlock {
             Batch::Singles(transactions) => transactions,
             Batch::Bundle(candidate) => self.bundle.insert(candidate).transactions.clone(),
         };
-        for since in transactions.iter().filter(|each| !each.is_vote()).filter_map(VerifiedTransaction::held_since) {
+        for since in transactions
+            .iter()
+            .filter(|each| !each.is_vote())
+            .filter_map(VerifiedTransaction::held_since)
+        {
             pool.stages.note(Stage::Queue, view.now.since(since), 1);
             self.is_coalescing = view.config.policies.production.coalesces_batches;
         }
@@ -152,7 +177,12 @@ impl WorkingBlock {
 
     /// Reports the rejected transactions of an executed batch, and asks for an entry for the others.
     pub(super) fn record_batch(&mut self, batch: ExecutedBatch, pool: &mut Gulfstream, out: &mut Out) {
-        let ExecutedBatch { bank, transactions, executed, left } = batch;
+        let ExecutedBatch {
+            bank,
+            transactions,
+            executed,
+            left,
+        } = batch;
         let bank = self.bank.insert(bank);
         self.left.extend(left);
         let mut rejected = 0;
@@ -184,19 +214,36 @@ impl WorkingBlock {
         if processed.is_empty() {
             return out.push(Effect::Progress(Progress::Idle));
         }
-        out.push(Effect::Record { slot: self.slot, mixin: sundog_poh::mixin_of(&processed) });
-        self.recording = Some(Recording { transactions, executed, rejections });
+        out.push(Effect::Record {
+            slot: self.slot,
+            mixin: sundog_poh::mixin_of(&processed),
+        });
+        self.recording = Some(Recording {
+            transactions,
+            executed,
+            rejections,
+        });
     }
 
     /// Commits the batch, now that it is part of the hash chain, and returns its entry.
     pub(super) fn commit_batch(&mut self, now: Now, hashes: (u64, Hash), pool: &mut Gulfstream) -> Option<Entry> {
-        let Recording { transactions, executed, rejections } = self.recording.take()?;
+        let Recording {
+            transactions,
+            executed,
+            rejections,
+        } = self.recording.take()?;
         if let Some(winner) = self.winner.take() {
-            pool.bundles.auction.note_winner(now, &winner.candidate, &winner.written);
+            pool.bundles
+                .auction
+                .note_winner(now, &winner.candidate, &winner.written);
         }
         let mut processed = Vec::with_capacity(transactions.len());
         let mut non_votes = 0;
-        for (transaction, _) in transactions.into_iter().zip(rejections).filter(|(_, error)| error.is_none()) {
+        for (transaction, _) in transactions
+            .into_iter()
+            .zip(rejections)
+            .filter(|(_, error)| error.is_none())
+        {
             if !transaction.is_vote() {
                 pool.trail.mark(transaction.signature(), Step::Executed(self.slot));
                 non_votes += 1;
@@ -205,17 +252,26 @@ impl WorkingBlock {
         }
         pool.stages.note(Stage::Execute, now.since(self.taken), non_votes);
         self.recorded.push((now, non_votes));
-        let bank = self.bank.as_mut().expect("the bank stays here while its entry is recorded");
+        let bank = self
+            .bank
+            .as_mut()
+            .expect("the bank stays here while its entry is recorded");
         self.contents.transactions.extend(bank.commit(*executed));
         let (num_hashes, hash) = hashes;
-        let entry = Entry { num_hashes, hash, transactions: processed };
+        let entry = Entry {
+            num_hashes,
+            hash,
+            transactions: processed,
+        };
         self.contents.entries.push((&entry).into());
         Some(entry)
     }
 
     /// Returns the batch that waits for its entry to Gulf Stream, and whether there was one.
     pub(super) fn cancel_batch(&mut self, pool: &mut Gulfstream) -> bool {
-        let Some(recording) = self.recording.take() else { return false };
+        let Some(recording) = self.recording.take() else {
+            return false;
+        };
         match self.winner.take() {
             Some(winner) => pool.bundles.auction.give_back(winner.candidate, self.slot),
             None => pool.give_back(recording.transactions),
@@ -258,8 +314,18 @@ impl WorkingBlock {
         }
         let contents = std::mem::take(&mut self.contents);
         let transactions = contents.transactions.len() as u64;
-        let frozen = Frozen { bank: bank.into(), mine: true, block_id: last_root, transactions };
+        let frozen = Frozen {
+            bank: bank.into(),
+            mine: true,
+            block_id: last_root,
+            transactions,
+        };
         let ms = now.since(self.began).min(Duration::from_secs(3_600)).as_millis() as u64;
-        NewBlock { frozen, contents, tally: Tally { ms, ..Tally::default() }, ended: self.ended }
+        NewBlock {
+            frozen,
+            contents,
+            tally: Tally { ms, ..Tally::default() },
+            ended: self.ended,
+        }
     }
 }

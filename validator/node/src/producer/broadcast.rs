@@ -144,14 +144,26 @@ impl Broadcast {
     /// Ends a block that gets no more entries: an empty batch closes its slot, so that nobody waits for more of it
     /// (protocol/shreds.md#fec-sets). A block of which nothing was closed yet leaves no trace.
     pub(super) fn interrupt(&mut self, ticks_per_slot: u64) {
-        let Some(open) = self.open.take().filter(|open| open.sets > 0) else { return };
-        self.close(Batch { ticks: ticks_per_slot, ..Batch::new(open.block, open.sets) }, true);
+        let Some(open) = self.open.take().filter(|open| open.sets > 0) else {
+            return;
+        };
+        self.close(
+            Batch {
+                ticks: ticks_per_slot,
+                ..Batch::new(open.block, open.sets)
+            },
+            true,
+        );
     }
 
     /// Adds an entry to the open batch. `over`: it is the slot's last tick.
     pub(super) fn push(&mut self, now: Now, entry: Entry, ticks: u64, over: bool) {
         let bytes = entry.encoded_length();
-        if self.open.as_ref().is_some_and(|open| open.bytes + bytes > BATCH_BYTES_MAX) {
+        if self
+            .open
+            .as_ref()
+            .is_some_and(|open| open.bytes + bytes > BATCH_BYTES_MAX)
+        {
             self.close_open();
         }
         let Some(open) = &mut self.open else { return };
@@ -176,7 +188,11 @@ impl Broadcast {
     pub(super) fn push_marker(&mut self, marker: Marker, ticks: u64) {
         self.close_open();
         let Some(open) = &mut self.open else { return };
-        let batch = Batch { marker: Some(marker), ticks, ..Batch::new(open.block, open.sets) };
+        let batch = Batch {
+            marker: Some(marker),
+            ticks,
+            ..Batch::new(open.block, open.sets)
+        };
         // The header also reserves the sets of the footer and the final tick.
         open.sets += if open.sets == 0 { 3 } else { 1 };
         self.close(batch, false);
@@ -187,7 +203,10 @@ impl Broadcast {
     pub(super) fn has_room(&self, bytes: usize, ticks: u64, shreds_max: u64) -> bool {
         let Some(open) = &self.open else { return false };
         let ticks = usize::try_from(ticks).unwrap_or(usize::MAX);
-        let to_come = ticks.saturating_mul(TICK_BYTES).saturating_add(open.bytes).saturating_add(bytes);
+        let to_come = ticks
+            .saturating_mul(TICK_BYTES)
+            .saturating_add(open.bytes)
+            .saturating_add(bytes);
         // A batch that is closed because it is nearly full holds at least this much per set.
         let sets = to_come.div_ceil(SET_BYTES - NEARLY_BYTES - COUNT_BYTES);
         open.sets.saturating_add(sets).saturating_add(PADDED_SETS)
@@ -218,14 +237,19 @@ impl Broadcast {
     }
 
     fn close_open(&mut self) {
-        let Some(open) = self.open.take_if(|open| !open.entries.is_empty()) else { return };
+        let Some(open) = self.open.take_if(|open| !open.entries.is_empty()) else {
+            return;
+        };
         let sets = open.sets + Shredder::sets_for(open.bytes, false);
         self.open = Some(Batch::new(open.block, sets));
         self.close(open, false);
     }
 
     fn close(&mut self, batch: Batch, last_in_slot: bool) {
-        assert!(self.queue.len() < UNDER_WAY_MAX, "a batch is at least a set, and two slots have no more");
+        assert!(
+            self.queue.len() < UNDER_WAY_MAX,
+            "a batch is at least a set, and two slots have no more"
+        );
         self.closed_sets += Shredder::sets_for(batch.bytes, last_in_slot);
         self.queue.push_back(Batch { last_in_slot, ..batch });
     }
@@ -253,11 +277,15 @@ impl Broadcast {
         }
         let batch = self.queue.pop_front()?;
         let Position { slot, parent, chained } = batch.block;
-        let shredder = self.shredder.take().filter(|shredder| shredder.slot() == slot).unwrap_or_else(|| {
-            let chained = self.last_root(parent).or(chained).unwrap_or_default();
-            let shredder = Shredder::new(slot, parent, shred_version, chained);
-            Box::new(shredder.expect("a slot is led on an earlier one, not far back"))
-        });
+        let shredder = self
+            .shredder
+            .take()
+            .filter(|shredder| shredder.slot() == slot)
+            .unwrap_or_else(|| {
+                let chained = self.last_root(parent).or(chained).unwrap_or_default();
+                let shredder = Shredder::new(slot, parent, shred_version, chained);
+                Box::new(shredder.expect("a slot is led on an earlier one, not far back"))
+            });
         self.working = Some(slot);
         Some((shredder, batch))
     }
@@ -283,7 +311,11 @@ impl Broadcast {
 
     /// The next set, if it may leave.
     fn release(&mut self, marked: Option<Slot>) -> Option<FecSet> {
-        if self.may_release(marked) { self.held.pop_front() } else { None }
+        if self.may_release(marked) {
+            self.held.pop_front()
+        } else {
+            None
+        }
     }
 
     /// Closes a batch that is due, has the next one shredded, and sends the sets of the slots up to `marked`.
@@ -328,7 +360,10 @@ mod tests {
         vote::{VoteOnWire, tower_sync_transaction},
     };
 
-    const T0: Now = Now { mono_us: 1_000_000, unix_ms: 0 };
+    const T0: Now = Now {
+        mono_us: 1_000_000,
+        unix_ms: 0,
+    };
     const TICK: Duration = Duration::from_micros(6_250);
 
     fn after(ticks: u64) -> Now {
@@ -336,22 +371,43 @@ mod tests {
     }
 
     fn position(slot: u64, parent: u64) -> Position {
-        Position { slot: Slot::new(slot), parent: Slot::new(parent), chained: None }
+        Position {
+            slot: Slot::new(slot),
+            parent: Slot::new(parent),
+            chained: None,
+        }
     }
 
     fn tick() -> Entry {
-        Entry { num_hashes: 8, ..Entry::default() }
+        Entry {
+            num_hashes: 8,
+            ..Entry::default()
+        }
     }
 
     /// An entry of `bytes` bytes, or up to two more, in one long transaction.
     fn loaded(bytes: usize) -> Entry {
         let entry = |data: usize| {
             let data = vec![7; data];
-            let instructions = vec![CompiledInstruction { program_id_index: 0, accounts: Vec::new(), data }];
+            let instructions = vec![CompiledInstruction {
+                program_id_index: 0,
+                accounts: Vec::new(),
+                data,
+            }];
             let account_keys = vec![Pubkey::new_from_array([3; 32])];
-            let message = VersionedMessage::Legacy(Message { account_keys, instructions, ..Message::default() });
-            let transaction = VersionedTransaction { signatures: vec![Signature::default()], message };
-            Entry { transactions: vec![transaction], ..tick() }
+            let message = VersionedMessage::Legacy(Message {
+                account_keys,
+                instructions,
+                ..Message::default()
+            });
+            let transaction = VersionedTransaction {
+                signatures: vec![Signature::default()],
+                message,
+            };
+            Entry {
+                transactions: vec![transaction],
+                ..tick()
+            }
         };
         entry(bytes.saturating_sub(Entry::encoded_length(&entry(0))))
     }
@@ -367,9 +423,15 @@ mod tests {
                 last_in_slot: batch.last_in_slot,
                 signer: Arc::new(Identity::new(Keypair::new_from_array([1; 32]))),
             };
-            assert!(broadcast.next_work(7).is_none(), "one job at a time has the chain of roots");
-            let Done::Shredded { shredder, sets, last_in_slot } =
-                Job::Shred(Box::new(job)).run(&Verifier::without_memory())
+            assert!(
+                broadcast.next_work(7).is_none(),
+                "one job at a time has the chain of roots"
+            );
+            let Done::Shredded {
+                shredder,
+                sets,
+                last_in_slot,
+            } = Job::Shred(Box::new(job)).run(&Verifier::without_memory())
             else {
                 panic!("shreds are answered with sets")
             };
@@ -395,7 +457,10 @@ mod tests {
         let mut broadcast = Broadcast::default();
         broadcast.open(position(5, 4), 64);
         idle_slot(&mut broadcast);
-        assert!(broadcast.poll_timeout().is_none(), "a block that is over waits for nothing");
+        assert!(
+            broadcast.poll_timeout().is_none(),
+            "a block that is over waits for nothing"
+        );
         let batches = shred_all(&mut broadcast);
         let sets: Vec<&FecSet> = batches.iter().flatten().collect();
         let ticks: Vec<u8> = sets.iter().map(|set| set.data[0].reference_tick()).collect();
@@ -409,7 +474,10 @@ mod tests {
         let entries = vec![tick(), loaded(1), loaded(5_000), tick(), loaded(28_000)];
         let counted: usize = entries.iter().map(Entry::encoded_length).sum();
         assert_eq!(COUNT_BYTES + counted, entry::encode_batch(&entries).len());
-        assert_eq!([SET_BYTES, SET_BYTES + 1].map(|bytes| Shredder::sets_for(bytes, false)), [1, 2]);
+        assert_eq!(
+            [SET_BYTES, SET_BYTES + 1].map(|bytes| Shredder::sets_for(bytes, false)),
+            [1, 2]
+        );
     }
 
     #[test]
@@ -418,9 +486,17 @@ mod tests {
         broadcast.open(position(5, 4), 64);
         broadcast.push(T0, tick(), 1, false);
         broadcast.close_due(T0.after(COALESCE));
-        assert_eq!(broadcast.queue.len(), 1, "the first batch tells that the slot has begun");
+        assert_eq!(
+            broadcast.queue.len(),
+            1,
+            "the first batch tells that the slot has begun"
+        );
         broadcast.push(after(9), tick(), 9, false);
-        assert_eq!(broadcast.poll_timeout(), None, "ticks alone wait for the end of the slot");
+        assert_eq!(
+            broadcast.poll_timeout(),
+            None,
+            "ticks alone wait for the end of the slot"
+        );
         broadcast.push(after(10), loaded(10_000), 10, false);
         assert_eq!(broadcast.poll_timeout(), Some(after(10).after(COALESCE)));
         broadcast.push(after(11), loaded(19_300), 11, false);
@@ -429,7 +505,11 @@ mod tests {
         broadcast.push(after(13), loaded(20_000), 13, false);
         assert_eq!(broadcast.queue.len(), 2);
         broadcast.push(after(14), loaded(28_000), 14, false);
-        assert_eq!(broadcast.queue.len(), 3, "what does not fit in two sets begins the next batch");
+        assert_eq!(
+            broadcast.queue.len(),
+            3,
+            "what does not fit in two sets begins the next batch"
+        );
         let ticks: Vec<u8> = broadcast.queue.iter().map(Batch::reference_tick).collect();
         assert_eq!(ticks, [1, 11, 13], "the tick of the last entry");
         let sets: Vec<usize> = shred_all(&mut broadcast).iter().map(Vec::len).collect();
@@ -470,16 +550,31 @@ mod tests {
     fn consecutive_leader_slots_chain_even_if_shredding_lags() {
         let mut broadcast = Broadcast::default();
         let known = Hash::new_from_array([9; 32]);
-        broadcast.open(Position { chained: Some(known), ..position(5, 4) }, 64);
+        broadcast.open(
+            Position {
+                chained: Some(known),
+                ..position(5, 4)
+            },
+            64,
+        );
         idle_slot(&mut broadcast);
         broadcast.open(position(6, 5), 64);
         assert_eq!(broadcast.last_root(Slot::new(5)), None, "not shredded yet");
         idle_slot(&mut broadcast);
-        broadcast.open(Position { chained: Some(known), ..position(7, 4) }, 64);
+        broadcast.open(
+            Position {
+                chained: Some(known),
+                ..position(7, 4)
+            },
+            64,
+        );
         idle_slot(&mut broadcast);
         let sets: Vec<FecSet> = shred_all(&mut broadcast).into_iter().flatten().collect();
         let chained: Vec<Hash> = sets.iter().map(|set| set.data[0].chained_merkle_root()).collect();
-        assert_eq!(chained, [known, sets[0].root, sets[1].root, sets[2].root, known, sets[4].root]);
+        assert_eq!(
+            chained,
+            [known, sets[0].root, sets[1].root, sets[2].root, known, sets[4].root]
+        );
         assert_eq!(broadcast.last_root(Slot::new(7)), Some(sets[5].root));
     }
 
@@ -500,7 +595,10 @@ mod tests {
         let first = std::iter::from_fn(|| broadcast.release(Some(Slot::new(5)))).filter_map(|set| slot_of(&set));
         assert_eq!(first.collect::<Vec<_>>(), vec![Slot::new(5); SLOT_SETS_MAX]);
         assert!(!broadcast.is_behind(), "the next may begin");
-        assert_eq!(std::iter::from_fn(|| broadcast.release(Some(Slot::new(8)))).count(), SLOT_SETS_MAX);
+        assert_eq!(
+            std::iter::from_fn(|| broadcast.release(Some(Slot::new(8)))).count(),
+            SLOT_SETS_MAX
+        );
         assert!(!broadcast.is_behind() && broadcast.held.is_empty());
     }
 
@@ -520,7 +618,11 @@ mod tests {
             }
             left
         };
-        let mut to_come = if late { ticks } else { ticking(&mut broadcast, now, ticks - 64) };
+        let mut to_come = if late {
+            ticks
+        } else {
+            ticking(&mut broadcast, now, ticks - 64)
+        };
         for size in sizes.iter().cycle() {
             let entry = loaded(*size);
             let most = size + 2;
@@ -577,22 +679,45 @@ mod tests {
     fn votes_that_trickle_in_share_the_last_set_unless_a_transaction_sends_one_sooner() {
         let (vote_account, hash, block_id, key) = (Pubkey::default(), Hash::default(), Hash::default(), Keypair::new());
         let slots = vec![(4, 1)];
-        let vote = VoteOnWire { vote_account, slots, root: None, hash, block_id, timestamp: None, switch: false };
-        let vote = Entry { transactions: vec![tower_sync_transaction(&vote, hash, &key, &key)], ..tick() };
+        let vote = VoteOnWire {
+            vote_account,
+            slots,
+            root: None,
+            hash,
+            block_id,
+            timestamp: None,
+            switch: false,
+        };
+        let vote = Entry {
+            transactions: vec![tower_sync_transaction(&vote, hash, &key, &key)],
+            ..tick()
+        };
         let closed_at_ticks = |slot: u64, transaction_at: Option<u64>| {
             let mut broadcast = Broadcast::default();
             broadcast.open(position(slot, slot - 1), 64);
             for number in 1..=64 {
                 broadcast.close_due(after(number));
-                let entry = if transaction_at == Some(number) { loaded(200) } else { vote.clone() };
+                let entry = if transaction_at == Some(number) {
+                    loaded(200)
+                } else {
+                    vote.clone()
+                };
                 broadcast.push(after(number), entry, number, false);
                 broadcast.push(after(number), tick(), number, number == 64);
             }
             Vec::from_iter(broadcast.queue.iter().map(|batch| batch.ticks))
         };
         assert_eq!(closed_at_ticks(5, None), [8, 64]);
-        assert_eq!(closed_at_ticks(5, Some(30)), [8, 37, 64], "the transaction still waits only 50 ms");
-        assert_eq!(closed_at_ticks(7, None), [47, 64], "the next leader has little left to replay");
+        assert_eq!(
+            closed_at_ticks(5, Some(30)),
+            [8, 37, 64],
+            "the transaction still waits only 50 ms"
+        );
+        assert_eq!(
+            closed_at_ticks(7, None),
+            [47, 64],
+            "the next leader has little left to replay"
+        );
         assert_eq!(closed_at_ticks(7, Some(30)), [37, 64]);
     }
 
@@ -607,7 +732,15 @@ mod tests {
             for number in 1..=64 {
                 let payer = Keypair::new_from_array([1; 32]);
                 let transfer = sundog_types::payments::transfer(&payer, &[2; 32].into(), number, Hash::default());
-                broadcast.push(after(number), Entry { transactions: vec![transfer], ..tick() }, number, false);
+                broadcast.push(
+                    after(number),
+                    Entry {
+                        transactions: vec![transfer],
+                        ..tick()
+                    },
+                    number,
+                    false,
+                );
                 broadcast.push(after(number), tick(), number, number == 64);
             }
             drain(&mut broadcast)

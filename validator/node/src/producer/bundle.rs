@@ -41,7 +41,10 @@ pub(super) fn settle(mut candidate: Candidate, batch: &ExecutedBatch, auction: &
     // The bid is only the sender's claim. A bundle that pays less must compete with what it does pay.
     let paid = success.tip_lamports;
     if paid >= candidate.bid.tip_lamports {
-        return Some(Winner { candidate, written: success.written });
+        return Some(Winner {
+            candidate,
+            written: success.written,
+        });
     }
     if paid < TIP_LAMPORTS_MIN {
         let slot = rpc_slot(&batch.bank);
@@ -57,7 +60,11 @@ pub(super) fn settle(mut candidate: Candidate, batch: &ExecutedBatch, auction: &
 fn report(candidate: &Candidate, batch: &ExecutedBatch, failure: &Failure, auction: &mut Auction) {
     // A bundle is offered until it is confirmed, so it may be in an ancestor of our block. That fork can still lose.
     let bank = &batch.bank;
-    if candidate.transactions.iter().all(|each| bank.signature_status(&each.signature()).is_some()) {
+    if candidate
+        .transactions
+        .iter()
+        .all(|each| bank.signature_status(&each.signature()).is_some())
+    {
         return;
     }
 
@@ -65,11 +72,19 @@ fn report(candidate: &Candidate, batch: &ExecutedBatch, failure: &Failure, aucti
     let first = candidate.transactions.first().filter(|_| failure.index == 0);
     let detailed = first.and_then(|first| fee_payer_problem(bank, first.transaction(), &failure.error));
     let error = detailed.unwrap_or_else(|| failure.error.to_string());
-    let reason = format!("transaction {} failed in slot {}: {error}", failure.index + 1, rpc_slot(bank));
+    let reason = format!(
+        "transaction {} failed in slot {}: {error}",
+        failure.index + 1,
+        rpc_slot(bank)
+    );
     auction.reject(candidate, reason, &failure.accounts);
 }
 
 /// A rejection's reason goes to the app that sent the bundle.
 fn rpc_slot(bank: &Bank) -> RpcSlot {
-    bank.cheats().timeline().cloned().unwrap_or_default().rpc_slot(bank.slot())
+    bank.cheats()
+        .timeline()
+        .cloned()
+        .unwrap_or_default()
+        .rpc_slot(bank.slot())
 }

@@ -58,8 +58,10 @@ impl EarlyEnd {
             return None;
         }
         let parent = &view.forks.get(block.parent)?.bank;
-        let since_resume =
-            view.resumed_at.filter(|height| *height > 0).and_then(|at| parent.block_height().checked_sub(at));
+        let since_resume = view
+            .resumed_at
+            .filter(|height| *height > 0)
+            .and_then(|at| parent.block_height().checked_sub(at));
         // The votes for the last block before a restart are gone, and only a new block brings new ones.
         if block.parent > view.confirmed && since_resume != Some(0) {
             return None;
@@ -78,7 +80,9 @@ impl EarlyEnd {
 
     /// Whether the block is to end now. Returns true once for each block.
     pub(super) fn try_end(&mut self, block: &WorkingBlock, view: &ProducerView<'_>, pool: &Gulfstream) -> bool {
-        let is_due = self.deadline(block, view, pool).is_some_and(|end| view.now.reached(end));
+        let is_due = self
+            .deadline(block, view, pool)
+            .is_some_and(|end| view.now.reached(end));
         if is_due {
             self.ended = Some(block.slot);
         }

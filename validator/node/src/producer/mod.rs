@@ -190,7 +190,11 @@ impl BlockProducer {
                 self.disowned.keep_from(&view.forks.root());
                 self.abandon_if_orphaned(view, pool, out);
             }
-            Input::Shredded { shredder, sets, last_in_slot } => {
+            Input::Shredded {
+                shredder,
+                sets,
+                last_in_slot,
+            } => {
                 let slot = shredder.slot();
                 let roots = sets.iter().map(|set| set.root).collect();
                 self.broadcast.worked(shredder, sets, last_in_slot);
@@ -202,16 +206,33 @@ impl BlockProducer {
     }
 
     pub(crate) fn poll_timeout(&self, view: &ProducerView<'_>, pool: &Gulfstream) -> Option<Now> {
-        let early_end = self.block.as_ref().and_then(|block| self.early_end.deadline(block, view, pool));
+        let early_end = self
+            .block
+            .as_ref()
+            .and_then(|block| self.early_end.deadline(block, view, pool));
         earliest(early_end, self.broadcast.poll_timeout())
     }
 
     pub(crate) fn check_invariants(&self) {
-        assert!(self.block.is_none() || self.freezing.is_none(), "two blocks are in production");
-        assert!(self.marked <= self.marking, "a slot counts as marked, but its mark was never written");
+        assert!(
+            self.block.is_none() || self.freezing.is_none(),
+            "two blocks are in production"
+        );
+        assert!(
+            self.marked <= self.marking,
+            "a slot counts as marked, but its mark was never written"
+        );
         if let Some(block) = self.block.as_ref().or(self.freezing.as_ref()) {
-            assert_eq!(Some(block.slot), self.begun, "the block in production is not the last one begun");
-            assert!(Some(block.slot) > self.led_before, "slot {} is led a second time", block.slot);
+            assert_eq!(
+                Some(block.slot),
+                self.begun,
+                "the block in production is not the last one begun"
+            );
+            assert!(
+                Some(block.slot) > self.led_before,
+                "slot {} is led a second time",
+                block.slot
+            );
         }
     }
 
@@ -219,15 +240,33 @@ impl BlockProducer {
         let leader = view.config.identity;
         let parent = frozen.bank.slot();
         self.begun = Some(slot);
-        let block = self.block.insert(WorkingBlock::new(view.now, Box::new(Bank::child(&frozen.bank, slot, leader))));
+        let block = self.block.insert(WorkingBlock::new(
+            view.now,
+            Box::new(Bank::child(&frozen.bank, slot, leader)),
+        ));
         block.contents = Contents::after(frozen);
-        self.broadcast.open(Position { slot, parent, chained: frozen.block_id }, view.config.ticks_per_slot);
+        self.broadcast.open(
+            Position {
+                slot,
+                parent,
+                chained: frozen.block_id,
+            },
+            view.config.ticks_per_slot,
+        );
         // Links may be too slow for our blocks, of which a light load leaves the most for padding.
         if slot > view.confirmed.saturating_add(UNCONFIRMED_SLOTS_MAX) {
             self.broadcast.fill_batches();
         }
-        out.event(Event::BankCreated { slot, parent, root: view.root });
-        out.event(Event::SlotStarted { slot, leader, mine: true });
+        out.event(Event::BankCreated {
+            slot,
+            parent,
+            root: view.root,
+        });
+        out.event(Event::SlotStarted {
+            slot,
+            leader,
+            mine: true,
+        });
         out.gulfstream(sundog_gulfstream::Input::Leading { slot: Some(slot) });
     }
 
@@ -239,7 +278,11 @@ impl BlockProducer {
         }
         let is_over = block.has_last_tick && block.is_idle();
         self.flush(view, out);
-        if is_over { self.end(view.now, Job::Freeze, pool, out) } else { self.fill(view, pool, out) }
+        if is_over {
+            self.end(view.now, Job::Freeze, pool, out)
+        } else {
+            self.fill(view, pool, out)
+        }
     }
 
     /// Executes the next batch of transactions, if the bank is free and the slot has capacity.
@@ -247,7 +290,9 @@ impl BlockProducer {
         let Some(block) = &mut self.block else { return };
         let Some(bank) = block.bank_for_batch(pool) else { return };
         let ticks_to_come = bank.max_tick_height().get().saturating_sub(bank.tick_height().get());
-        if self.broadcast.has_room(ENTRY_BYTES_MAX, ticks_to_come, bank.data_shreds_max())
+        if self
+            .broadcast
+            .has_room(ENTRY_BYTES_MAX, ticks_to_come, bank.data_shreds_max())
             && let Some(batch) = self.batcher.next(bank, view, pool)
         {
             block.execute(batch, view, pool, out);
@@ -295,7 +340,9 @@ impl BlockProducer {
 
     fn recorded(&mut self, hashes: (u64, Hash), view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
         let Some(block) = &mut self.block else { return };
-        let Some(entry) = block.commit_batch(view.now, hashes, pool) else { return };
+        let Some(entry) = block.commit_batch(view.now, hashes, pool) else {
+            return;
+        };
         self.broadcast.push(view.now, entry, block.ticks, false);
         self.flush(view, out);
         out.push(Effect::Progress(Progress::Idle));
@@ -324,15 +371,22 @@ impl BlockProducer {
     }
 
     fn frozen(&mut self, bank: Box<Bank>, view: &ProducerView<'_>, out: &mut Out) {
-        let Some(block) = self.freezing.as_mut().filter(|block| block.slot == bank.slot()) else { return };
+        let Some(block) = self.freezing.as_mut().filter(|block| block.slot == bank.slot()) else {
+            return;
+        };
         let footer = bank.footer().cloned();
         let bank = block.bank.insert(bank);
         // The footer of a sealed block holds the bank hash, so it and the only tick can leave only now.
         if let Some(mut footer) = footer {
             footer.bank_hash = bank.hash();
-            let tick = Entry { num_hashes: 1, hash: bank.last_blockhash(), transactions: Vec::new() };
+            let tick = Entry {
+                num_hashes: 1,
+                hash: bank.last_blockhash(),
+                transactions: Vec::new(),
+            };
             block.contents.entries.push((&tick).into());
-            self.broadcast.push_marker(Marker::Footer(Box::new(footer)), view.config.ticks_per_slot);
+            self.broadcast
+                .push_marker(Marker::Footer(Box::new(footer)), view.config.ticks_per_slot);
             self.broadcast.push(view.now, tick, view.config.ticks_per_slot, true);
             self.flush(view, out);
         }
@@ -342,10 +396,19 @@ impl BlockProducer {
     /// Abandons a block whose parent has left the forks: nobody will accept it, and its ticks could keep this node from
     /// the fork that survives. Gulf Stream keeps resending its transactions until they are confirmed.
     fn abandon_if_orphaned(&mut self, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
-        let Some(mut block) = self.block.take_if(|block| view.forks.get(block.parent).is_none()) else { return };
+        let Some(mut block) = self.block.take_if(|block| view.forks.get(block.parent).is_none()) else {
+            return;
+        };
         block.abandon(pool);
         self.broadcast.interrupt(view.config.ticks_per_slot);
-        let parent = view.forks.root_bank().cheats().timeline().cloned().unwrap_or_default().rpc_slot(block.parent);
+        let parent = view
+            .forks
+            .root_bank()
+            .cheats()
+            .timeline()
+            .cloned()
+            .unwrap_or_default()
+            .rpc_slot(block.parent);
         let why = format!("this node abandoned it: it builds on {parent}, and a different fork was rooted");
         out.push(Effect::Invalid { slot: block.slot, why });
         out.gulfstream(sundog_gulfstream::Input::Leading { slot: None });

@@ -25,7 +25,10 @@ impl QueueStatus {
     }
 
     pub(crate) fn report(&self, block: Option<&WorkingBlock>, pool: &Gulfstream) -> LeaderQueue {
-        let mut queue = LeaderQueue { waiting: pool.held_transactions(), ..LeaderQueue::default() };
+        let mut queue = LeaderQueue {
+            waiting: pool.held_transactions(),
+            ..LeaderQueue::default()
+        };
         let Some(block) = block else { return queue };
 
         // Views are published early in a slot, when only the previous block can show that blocks are full.
@@ -42,7 +45,10 @@ impl QueueStatus {
             return None;
         }
         let count = counted(pool.held_transactions() as u64, "transaction");
-        let text = format!("has {count} that it cannot land yet, the oldest for {} s", waited.as_secs());
+        let text = format!(
+            "has {count} that it cannot land yet, the oldest for {} s",
+            waited.as_secs()
+        );
         Some(Hold::new(Cause::TransactionsWaiting, text))
     }
 }

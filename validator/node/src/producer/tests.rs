@@ -24,7 +24,13 @@ impl Bench {
         let mut fixture = Fixture::new(&[1_000]);
         assert!(fixture.forks.insert(empty_block(&fixture.forks, 1, 0)));
         let pool = Gulfstream::new(GulfstreamConfig::default(), fixture.config.identity, [7; 32]);
-        let mut bench = Self { fixture, producer: BlockProducer::new(None), pool, effects: Vec::new(), sets_sent: 0 };
+        let mut bench = Self {
+            fixture,
+            producer: BlockProducer::new(None),
+            pool,
+            effects: Vec::new(),
+            sets_sent: 0,
+        };
         bench.give(Input::MarkLed(Slot::new(3)));
         bench.begin(2, 1);
         bench
@@ -32,7 +38,11 @@ impl Bench {
 
     fn begin(&mut self, slot: u64, parent: u64) {
         let ends = self.fixture.now.after(std::time::Duration::from_millis(400));
-        self.give(Input::Begin { slot: Slot::new(slot), parent: Slot::new(parent), ends });
+        self.give(Input::Begin {
+            slot: Slot::new(slot),
+            parent: Slot::new(parent),
+            ends,
+        });
     }
 
     fn step(&mut self, input: Input) -> Vec<Job> {
@@ -72,7 +82,15 @@ impl Bench {
 fn result_of(job: Job) -> Input {
     match job.run(&Verifier::without_memory()) {
         Done::Frozen(bank) => Input::Frozen(bank),
-        Done::Shredded { shredder, sets, last_in_slot } => Input::Shredded { shredder, sets, last_in_slot },
+        Done::Shredded {
+            shredder,
+            sets,
+            last_in_slot,
+        } => Input::Shredded {
+            shredder,
+            sets,
+            last_in_slot,
+        },
         _ => panic!("no transaction waits"),
     }
 }
@@ -80,7 +98,11 @@ fn result_of(job: Job) -> Input {
 /// All the ticks of slot 2.
 fn ticks() -> Input {
     let end = TickHeight::end_of(Slot::new(2), 64);
-    let tick = |before| Tick { height: end.saturating_sub(before), num_hashes: 8, hash: Hash::new_from_array([1; 32]) };
+    let tick = |before| Tick {
+        height: end.saturating_sub(before),
+        num_hashes: 8,
+        hash: Hash::new_from_array([1; 32]),
+    };
     Input::Ticks((0..64).rev().map(tick).collect())
 }
 
@@ -88,36 +110,64 @@ fn ticks() -> Input {
 fn a_block_freezes_after_its_last_tick_and_its_shreds_wait_for_the_mark() {
     let mut bench = Bench::new();
     bench.give(ticks());
-    assert!(matches!(bench.effects[..], [Effect::MarkLed(_), .., Effect::Progress(Progress::Frozen)]));
+    assert!(matches!(
+        bench.effects[..],
+        [Effect::MarkLed(_), .., Effect::Progress(Progress::Frozen)]
+    ));
     assert_eq!(bench.sets_sent, 0);
     bench.give(Input::Marked(Slot::new(3)));
     assert_eq!(bench.sets_sent, 1);
 
     bench.give(Input::Complete { id: None });
-    let Some(Effect::Completed(block)) = bench.effects.last() else { panic!("the block is handed over") };
+    let Some(Effect::Completed(block)) = bench.effects.last() else {
+        panic!("the block is handed over")
+    };
     assert!(block.frozen.mine && block.frozen.block_id.is_some());
     assert_eq!(block.contents.entries.len(), 64);
     assert!(bench.producer.is_busy(), "consensus has not seen it yet");
     bench.give(Input::Release);
     assert!(!bench.producer.is_busy() && bench.producer.has_produced(Slot::new(2)));
-    assert_eq!(bench.producer.final_mark(), Some(Slot::new(2)), "slot 3 was marked, but not begun");
+    assert_eq!(
+        bench.producer.final_mark(),
+        Some(Slot::new(2)),
+        "slot 3 was marked, but not begun"
+    );
 }
 
 #[test]
 fn the_next_batch_is_shredded_as_soon_as_the_one_before_it_is_done() {
     let mut bench = Bench::new();
     for _ in 0..1_300 {
-        bench.producer.broadcast.push(bench.fixture.now, Entry { num_hashes: 8, ..Entry::default() }, 20, false);
+        bench.producer.broadcast.push(
+            bench.fixture.now,
+            Entry {
+                num_hashes: 8,
+                ..Entry::default()
+            },
+            20,
+            false,
+        );
     }
-    bench.producer.broadcast.push(bench.fixture.now, Entry::default(), 64, true);
-    let first = bench.step(Input::Flush).pop().expect("the first batch is shredded at once");
+    bench
+        .producer
+        .broadcast
+        .push(bench.fixture.now, Entry::default(), 64, true);
+    let first = bench
+        .step(Input::Flush)
+        .pop()
+        .expect("the first batch is shredded at once");
     assert!(matches!(bench.step(result_of(first))[..], [Job::Shred(_)]));
 }
 
 #[test]
 fn a_block_on_a_pruned_parent_is_abandoned_and_its_late_batch_is_left_out() {
     let mut bench = Bench::new();
-    let bank = bench.producer.block.as_mut().and_then(|block| block.bank.take()).expect("it is idle");
+    let bank = bench
+        .producer
+        .block
+        .as_mut()
+        .and_then(|block| block.bank.take())
+        .expect("it is idle");
     let forks = &mut bench.fixture.forks;
     assert!(forks.insert(empty_block(forks, 4, 0)));
     forks.set_root(Slot::new(4));
@@ -126,9 +176,18 @@ fn a_block_on_a_pruned_parent_is_abandoned_and_its_late_batch_is_left_out() {
 
     bench.begin(5, 4);
     let executed = Box::new(bank.execute(&[]));
-    bench.give(Input::Executed(Box::new(ExecutedBatch { bank, transactions: Vec::new(), executed, left: Vec::new() })));
+    bench.give(Input::Executed(Box::new(ExecutedBatch {
+        bank,
+        transactions: Vec::new(),
+        executed,
+        left: Vec::new(),
+    })));
     assert_eq!(
-        bench.producer.block().and_then(|block| block.bank.as_ref()).map(|bank| bank.slot()),
+        bench
+            .producer
+            .block()
+            .and_then(|block| block.bank.as_ref())
+            .map(|bank| bank.slot()),
         Some(Slot::new(5))
     );
 }
@@ -138,22 +197,54 @@ fn a_block_on_a_pruned_parent_is_abandoned_and_its_late_batch_is_left_out() {
 fn is_retried_after(is_first_valid: bool) -> bool {
     use sundog_gulfstream::{Effect as PoolEffect, Input as PoolInput};
     let mut bench = Bench::new();
-    let bank = bench.producer.block.as_mut().and_then(|block| block.bank.take()).expect("it is idle");
-    let blockhash = if is_first_valid { bank.last_blockhash() } else { Hash::default() };
+    let bank = bench
+        .producer
+        .block
+        .as_mut()
+        .and_then(|block| block.bank.take())
+        .expect("it is idle");
+    let blockhash = if is_first_valid {
+        bank.last_blockhash()
+    } else {
+        Hash::default()
+    };
     let (payer, recipient) = &bench.fixture.keys[0];
     let transfer = |lamports| payments::transfer(payer, &solana_signer::Signer::pubkey(recipient), lamports, blockhash);
-    let packets = vec![encode_transaction(&transfer(1)).into(), encode_transaction(&transfer(2)).into()];
+    let packets = vec![
+        encode_transaction(&transfer(1)).into(),
+        encode_transaction(&transfer(2)).into(),
+    ];
     let (now, pool, mut effects) = (bench.fixture.now, &mut bench.pool, Vec::new());
-    pool.handle(now, PoolInput::Leading { slot: Some(bank.slot()) }, &mut effects);
-    pool.handle(now, PoolInput::Packets { source: Source::Client(None), packets }, &mut effects);
-    let Some(PoolEffect::Check { id, packets }) = effects.pop() else { panic!("the packets are checked") };
+    pool.handle(
+        now,
+        PoolInput::Leading {
+            slot: Some(bank.slot()),
+        },
+        &mut effects,
+    );
+    pool.handle(
+        now,
+        PoolInput::Packets {
+            source: Source::Client(None),
+            packets,
+        },
+        &mut effects,
+    );
+    let Some(PoolEffect::Check { id, packets }) = effects.pop() else {
+        panic!("the packets are checked")
+    };
     let results = check_packets(&packets, &Verifier::without_memory());
     pool.handle(now, PoolInput::Checked { id, results }, &mut effects);
     let mut transactions = pool.take(2, usize::MAX);
     let left = transactions.split_off(1);
     assert_eq!(left.len(), 1);
     let executed = Box::new(bank.execute(vec![transactions[0].transaction().clone()]));
-    let jobs = bench.step(Input::Executed(Box::new(ExecutedBatch { bank, transactions, executed, left })));
+    let jobs = bench.step(Input::Executed(Box::new(ExecutedBatch {
+        bank,
+        transactions,
+        executed,
+        left,
+    })));
     bench.pool.held() == 1 || matches!(jobs[..], [Job::Execute { .. }])
 }
 

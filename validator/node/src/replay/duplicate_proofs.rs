@@ -33,7 +33,10 @@ pub(crate) struct DuplicateProofs {
 
 impl DuplicateProofs {
     pub(crate) const fn new(root: Slot) -> Self {
-        Self { root, slots: BoundedMap::new(SLOTS_MAX, Evict::Highest) }
+        Self {
+            root,
+            slots: BoundedMap::new(SLOTS_MAX, Evict::Highest),
+        }
     }
 
     pub(crate) fn set_root(&mut self, root: Slot) {
@@ -43,7 +46,9 @@ impl DuplicateProofs {
 
     /// Checks a claim from gossip, unless it would prove nothing new.
     pub(crate) fn claimed(&mut self, claim: ProofCheck, checks: &mut Checks, out: &mut Outbox<Proven>) {
-        let Some(status) = self.unproven(claim.slot) else { return };
+        let Some(status) = self.unproven(claim.slot) else {
+            return;
+        };
         let job = Job::CheckProof(claim);
         if status.checking < CHECKING_MAX && checks.begin(&job) {
             status.checking += 1;
@@ -71,7 +76,10 @@ impl DuplicateProofs {
         out.write(|batch| sundog_ledger::put_duplicate(batch, slot, proof));
         out.push(Proven(slot));
         if let Some(why) = why {
-            out.event(Event::Duplicate { slot, why: why.to_owned() });
+            out.event(Event::Duplicate {
+                slot,
+                why: why.to_owned(),
+            });
         }
     }
 
@@ -79,6 +87,8 @@ impl DuplicateProofs {
         if slot <= self.root {
             return None;
         }
-        self.slots.get_or_insert_with(slot, Status::default).filter(|status| !status.is_proven)
+        self.slots
+            .get_or_insert_with(slot, Status::default)
+            .filter(|status| !status.is_proven)
     }
 }

@@ -33,7 +33,9 @@ impl LedgerReplay {
     pub(crate) fn new(now: Now, ledger: &Ledger, root: Slot) -> Result<Self, LedgerError> {
         let mut pending = BTreeMap::new();
         for slot in ledger.shred_slots(root.next(), STORED_SLOTS_MAX)? {
-            let Some(meta) = ledger.slot_meta(slot)?.filter(|meta| meta.executed() && !meta.dead) else { continue };
+            let Some(meta) = ledger.slot_meta(slot)?.filter(|meta| meta.executed() && !meta.dead) else {
+                continue;
+            };
             let has_parent = meta.parent == root || pending.contains_key(&meta.parent);
             // Our block is frozen before its last shreds exist. A node that died in between has not voted for it.
             if has_parent && (meta.last_index.is_some() || last_shred(ledger, slot)?.is_some()) {
@@ -99,8 +101,15 @@ mod tests {
     use crate::fixture::Fixture;
 
     fn waiting_for(blocks: &[(u64, u64)]) -> LedgerReplay {
-        let pending = blocks.iter().map(|(slot, parent)| (Slot::new(*slot), Slot::new(*parent))).collect();
-        LedgerReplay { pending, parents: BTreeSet::new(), progress: Some(Now::default()) }
+        let pending = blocks
+            .iter()
+            .map(|(slot, parent)| (Slot::new(*slot), Slot::new(*parent)))
+            .collect();
+        LedgerReplay {
+            pending,
+            parents: BTreeSet::new(),
+            progress: Some(Now::default()),
+        }
     }
 
     fn pending(replay: &LedgerReplay) -> Vec<u64> {

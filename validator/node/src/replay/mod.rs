@@ -104,7 +104,9 @@ pub(crate) struct Replayer {
 
 impl Replayer {
     pub(crate) fn new(root: Frozen) -> Self {
-        Self { forks: Slots::new(root) }
+        Self {
+            forks: Slots::new(root),
+        }
     }
 
     pub(crate) const fn forks(&self) -> &Slots {
@@ -113,15 +115,25 @@ impl Replayer {
 
     pub(crate) fn handle(&mut self, input: Input, view: &ReplayView<'_>, ids: &mut Ids, out: &mut Out) {
         match input {
-            Input::Batch { slot, parent, bytes, is_first, is_last } => {
+            Input::Batch {
+                slot,
+                parent,
+                bytes,
+                is_first,
+                is_last,
+            } => {
                 match self.forks.block(slot) {
                     _ if slot <= self.forks.root() => return,
                     Some(Block::Frozen(_) | Block::Deferred(_) | Block::Dead) => return,
                     Some(Block::Replaying(_)) if !is_first => {}
                     // A first batch restarts the block: Turbine has assembled it again, perhaps in another version.
                     Some(Block::Replaying(_)) | None => {
-                        let block =
-                            Replaying { attempt: ids.take(), parent, first_seen: view.now, ..Default::default() };
+                        let block = Replaying {
+                            attempt: ids.take(),
+                            parent,
+                            first_seen: view.now,
+                            ..Default::default()
+                        };
                         self.forks.set(slot, Block::Replaying(Box::new(block)));
                     }
                 }
@@ -163,23 +175,41 @@ impl Replayer {
 
     /// Replays the waiting batches of a block, if its parent is frozen and no job has its bank.
     fn start_job(&mut self, slot: Slot, view: &ReplayView<'_>, out: &mut Out) {
-        let Some(Block::Replaying(block)) = self.forks.block(slot) else { return };
+        let Some(Block::Replaying(block)) = self.forks.block(slot) else {
+            return;
+        };
         let parent = self.forks.get(block.parent).map(|parent| Arc::clone(&parent.bank));
-        let child = parent.zip(view.leaders.leader(slot)).map(|(parent, leader)| Start::Child { parent, leader });
-        let Some(job) = self.forks.update(slot, |block| block.next_job(slot, child, view.running_time)).flatten()
+        let child = parent
+            .zip(view.leaders.leader(slot))
+            .map(|(parent, leader)| Start::Child { parent, leader });
+        let Some(job) = self
+            .forks
+            .update(slot, |block| block.next_job(slot, child, view.running_time))
+            .flatten()
         else {
             return;
         };
         if let Start::Child { parent, .. } = &job.start {
             let contents = Contents::after(self.forks.get(parent.slot()).expect("the job starts from it"));
             self.forks.update(slot, |block| block.contents = contents);
-            out.event(Event::BankCreated { slot, parent: parent.slot(), root: view.root });
+            out.event(Event::BankCreated {
+                slot,
+                parent: parent.slot(),
+                root: view.root,
+            });
         }
         out.run(Job::Replay(Box::new(job)));
     }
 
     fn job_done(&mut self, replayed: Replayed, view: &ReplayView<'_>, out: &mut Out) {
-        let Replayed { slot, attempt, outcome, committed, entries, frozen } = replayed;
+        let Replayed {
+            slot,
+            attempt,
+            outcome,
+            committed,
+            entries,
+            frozen,
+        } = replayed;
         let started = match self.forks.block(slot) {
             Some(Block::Replaying(block)) if block.attempt == attempt => block.job_started,
             _ => return,
@@ -193,19 +223,32 @@ impl Replayer {
             Err(why) => return self.mark_dead(slot, why, view, out),
         };
         self.forks.update(slot, |block| {
-            block.stage = if frozen { Stage::Executed(bank) } else { Stage::AwaitingBatches(bank, chain) };
+            block.stage = if frozen {
+                Stage::Executed(bank)
+            } else {
+                Stage::AwaitingBatches(bank, chain)
+            };
             block.contents.transactions.extend(committed);
             block.contents.entries.extend(entries);
         });
-        if frozen { self.try_finish(slot, view, out) } else { self.start_job(slot, view, out) }
+        if frozen {
+            self.try_finish(slot, view, out)
+        } else {
+            self.start_job(slot, view, out)
+        }
     }
 
     /// Checks the shreds of a block that is both executed and complete, and passes it to consensus.
     fn try_finish(&mut self, slot: Slot, view: &ReplayView<'_>, out: &mut Out) {
-        let Some(block) = self.forks.update(slot, |block| block.take_block(view.now)).flatten() else { return };
+        let Some(block) = self.forks.update(slot, |block| block.take_block(view.now)).flatten() else {
+            return;
+        };
         let Frozen { bank, block_id, .. } = &block.frozen;
         // A parent that came without shreds has no id, and passes, as in Agave (protocol/shreds.md#chaining).
-        let parent_ids = self.forks.block_id(bank.parent_slot()).zip(view.turbine.parent_id(slot));
+        let parent_ids = self
+            .forks
+            .block_id(bank.parent_slot())
+            .zip(view.turbine.parent_id(slot));
         if block_id.is_none() {
             // The last 32 data shreds must be one set (protocol/shreds.md#last-set).
             self.mark_dead(slot, "the last FEC set is incomplete".to_owned(), view, out);
@@ -217,7 +260,12 @@ impl Replayer {
     }
 
     fn insert(&mut self, block: NewBlock, view: &ReplayView<'_>, out: &mut Out) {
-        let NewBlock { frozen, mut contents, tally, ended } = block;
+        let NewBlock {
+            frozen,
+            mut contents,
+            tally,
+            ended,
+        } = block;
         contents.transactions.shrink_to_fit();
         let Frozen { bank, transactions, .. } = frozen.clone();
         let slot = bank.slot();
@@ -235,12 +283,29 @@ impl Replayer {
         // A last index says that every shred is stored, and the last ones of our block may not be made yet.
         let meta = meta_of(&bank, if frozen.mine { Default::default() } else { tally });
         out.write(|batch| sundog_ledger::put_meta(batch, slot, &meta));
-        let stored = sundog_ledger::Block { slot, meta, transactions: contents.transactions };
+        let stored = sundog_ledger::Block {
+            slot,
+            meta,
+            transactions: contents.transactions,
+        };
         let stored = Arc::new(FrozenBlock::new(stored, bank.details(contents.entries)));
         let (bank_hash, root, block) = (bank.hash(), view.root, Arc::clone(&stored));
-        out.event(Event::BlockComplete { slot, parent, tally, transactions, bank_hash, root, block });
+        out.event(Event::BlockComplete {
+            slot,
+            parent,
+            tally,
+            transactions,
+            bank_hash,
+            root,
+            block,
+        });
         out.gossip(sundog_gossip::Input::Completed(vec![slot]));
-        out.push(Effect::Inserted { frozen, stored, tally, ended });
+        out.push(Effect::Inserted {
+            frozen,
+            stored,
+            tally,
+            ended,
+        });
         out.is_view_stale = true;
     }
 
@@ -248,9 +313,14 @@ impl Replayer {
     fn resume_deferred(&mut self, view: &ReplayView<'_>, out: &mut Out) {
         for slot in self.forks.resumable() {
             self.forks.remove(slot);
-            let shreds = view.ledger.data_shreds(slot).inspect_err(|error| tracing::error!(%error, "a block is lost"));
+            let shreds = view
+                .ledger
+                .data_shreds(slot)
+                .inspect_err(|error| tracing::error!(%error, "a block is lost"));
             out.turbine(sundog_turbine::Input::Forget(slot));
-            out.turbine(sundog_turbine::Input::Stored { shreds: shreds.unwrap_or_default() });
+            out.turbine(sundog_turbine::Input::Stored {
+                shreds: shreds.unwrap_or_default(),
+            });
         }
     }
 
@@ -271,7 +341,10 @@ impl Replayer {
         let was_frozen = self.forks.get(slot).is_some();
         if let Some(Block::Frozen(frozen)) = self.forks.remove(slot) {
             out.counters().lost += 1;
-            out.event(Event::Lost { slot, hash: frozen.bank.hash() });
+            out.event(Event::Lost {
+                slot,
+                hash: frozen.bank.hash(),
+            });
         }
         out.push(Effect::Dumped { slot, was_frozen });
     }

@@ -28,7 +28,10 @@ impl Contents {
     /// Reserves room for a block like its parent, because a growing list is copied on the node thread.
     pub(crate) fn after(parent: &Frozen) -> Self {
         let expected = usize::try_from(parent.transactions).expect("they were in memory");
-        Self { transactions: Vec::with_capacity(expected + expected / 4), entries: Vec::new() }
+        Self {
+            transactions: Vec::with_capacity(expected + expected / 4),
+            entries: Vec::new(),
+        }
     }
 }
 
@@ -101,7 +104,13 @@ impl Replaying {
         };
         self.job_started = running_time;
         let batches = std::mem::take(&mut self.batches);
-        Some(Replay { slot, attempt: self.attempt, start, batches, last: self.has_last_batch })
+        Some(Replay {
+            slot,
+            attempt: self.attempt,
+            start,
+            batches,
+            last: self.has_last_batch,
+        })
     }
 
     /// The finished block, once it is executed and has all its shreds.
@@ -115,8 +124,18 @@ impl Replaying {
             }
         };
         let contents = std::mem::take(&mut self.contents);
-        let frozen = Frozen { bank, mine: false, block_id, transactions: contents.transactions.len() as u64 };
+        let frozen = Frozen {
+            bank,
+            mine: false,
+            block_id,
+            transactions: contents.transactions.len() as u64,
+        };
         let ms = u64::try_from(now.since(self.first_seen).as_millis()).unwrap_or(u64::MAX);
-        Some(NewBlock { frozen, contents, tally: Tally { ms, ..tally }, ended: at })
+        Some(NewBlock {
+            frozen,
+            contents,
+            tally: Tally { ms, ..tally },
+            ended: at,
+        })
     }
 }

@@ -40,7 +40,11 @@ pub(crate) enum Block {
 
 impl Block {
     const fn frozen(&self) -> Option<&Frozen> {
-        if let Self::Frozen(frozen) = self { Some(frozen) } else { None }
+        if let Self::Frozen(frozen) = self {
+            Some(frozen)
+        } else {
+            None
+        }
     }
 }
 
@@ -72,7 +76,11 @@ pub struct Slots {
 
 impl Slots {
     pub(crate) fn new(root: Frozen) -> Self {
-        let mut slots = Self { root: root.bank.slot(), blocks: BTreeMap::new(), usage: Usage::default() };
+        let mut slots = Self {
+            root: root.bank.slot(),
+            blocks: BTreeMap::new(),
+            usage: Usage::default(),
+        };
         slots.set(slots.root, Block::Frozen(root));
         slots
     }
@@ -103,7 +111,9 @@ impl Slots {
 
     /// The frozen blocks, by slot.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (Slot, &Frozen)> {
-        self.blocks.iter().filter_map(|(slot, block)| Some((*slot, block.frozen()?)))
+        self.blocks
+            .iter()
+            .filter_map(|(slot, block)| Some((*slot, block.frozen()?)))
     }
 
     /// The slots from just above the root to `slot`, ascending; empty if `slot` does not descend from the root.
@@ -164,7 +174,10 @@ impl Slots {
     pub(crate) fn subtree(&self, slot: Slot) -> BTreeSet<Slot> {
         let mut found = self.get(slot).map(|_| slot).into_iter().collect_set();
         for (at, block) in self.above(slot) {
-            if block.frozen().is_some_and(|frozen| found.contains(&frozen.bank.parent_slot())) {
+            if block
+                .frozen()
+                .is_some_and(|frozen| found.contains(&frozen.bank.parent_slot()))
+            {
                 found.insert(at);
             }
         }
@@ -177,12 +190,18 @@ impl Slots {
             return Vec::new();
         }
         let is_ready = |block: &Block| matches!(block, Block::Deferred(parent) if self.get(*parent).is_some());
-        self.blocks.iter().filter(|(_, block)| is_ready(block)).map(|(slot, _)| *slot).collect()
+        self.blocks
+            .iter()
+            .filter(|(_, block)| is_ready(block))
+            .map(|(slot, _)| *slot)
+            .collect()
     }
 
     /// Changes a block that is being replayed. Returns `None` if there is none.
     pub(super) fn update<T>(&mut self, slot: Slot, change: impl FnOnce(&mut Replaying) -> T) -> Option<T> {
-        let Block::Replaying(replaying) = self.blocks.get_mut(&slot)? else { return None };
+        let Block::Replaying(replaying) = self.blocks.get_mut(&slot)? else {
+            return None;
+        };
         self.usage.waiting_bytes -= replaying.waiting_bytes();
         let result = change(replaying);
         self.usage.waiting_bytes += replaying.waiting_bytes();
@@ -257,7 +276,10 @@ impl Slots {
 
     pub(super) fn check_invariants(&self) {
         assert!(self.get(self.root).is_some(), "the root {} is not frozen", self.root);
-        assert!(self.blocks.len() <= SLOTS_MAX && self.usage.frozen <= FROZEN_MAX, "the forks exceed their capacity");
+        assert!(
+            self.blocks.len() <= SLOTS_MAX && self.usage.frozen <= FROZEN_MAX,
+            "the forks exceed their capacity"
+        );
         if self.blocks.len() > RECOUNT_MAX {
             return;
         }
@@ -270,7 +292,10 @@ impl Slots {
             // Most blocks extend the one before them, which spares the lookup.
             let parent = frozen.bank.parent_slot();
             let has_parent = last_frozen.replace(*slot) == Some(parent) || self.get(parent).is_some();
-            assert!(has_parent || *slot == self.root, "the frozen block {slot} has no parent");
+            assert!(
+                has_parent || *slot == self.root,
+                "the frozen block {slot} has no parent"
+            );
         }
         assert_eq!(usage, self.usage, "the totals of the forks are wrong");
     }

@@ -16,7 +16,11 @@ impl Bench {
     fn new() -> Self {
         let fixture = Fixture::new(&[1_000, 600]);
         let replayer = Replayer::new(fixture.forks.get(Slot::ZERO).expect("the root").clone());
-        Self { fixture, replayer, ids: Ids::default() }
+        Self {
+            fixture,
+            replayer,
+            ids: Ids::default(),
+        }
     }
 
     /// Two forks on slot 1.
@@ -30,7 +34,13 @@ impl Bench {
     }
 
     fn give(&mut self, input: Input) -> Out {
-        let Fixture { now, schedules, turbine, ledger, .. } = &self.fixture;
+        let Fixture {
+            now,
+            schedules,
+            turbine,
+            ledger,
+            ..
+        } = &self.fixture;
         let view = ReplayView {
             now: *now,
             running_time: Default::default(),
@@ -45,7 +55,13 @@ impl Bench {
     }
 
     fn batch(&mut self, slot: u64, parent: u64, is_first: bool, bytes: Bytes) -> Out {
-        self.give(Input::Batch { slot: Slot::new(slot), parent: Slot::new(parent), bytes, is_first, is_last: false })
+        self.give(Input::Batch {
+            slot: Slot::new(slot),
+            parent: Slot::new(parent),
+            bytes,
+            is_first,
+            is_last: false,
+        })
     }
 
     fn frozen(&self) -> Vec<u64> {
@@ -57,14 +73,31 @@ impl Bench {
 fn a_first_batch_restarts_the_replay_of_its_slot() {
     let mut bench = Bench::new();
     let mut give = |parent, is_first, bytes: &'static [u8]| {
-        assert!(bench.batch(900, parent, is_first, Bytes::from_static(bytes)).effects.is_empty(), "it has no parent");
+        assert!(
+            bench
+                .batch(900, parent, is_first, Bytes::from_static(bytes))
+                .effects
+                .is_empty(),
+            "it has no parent"
+        );
         let forks = &bench.replayer.forks;
-        let Some(Block::Replaying(block)) = forks.block(Slot::new(900)) else { panic!("it waits for its parent") };
-        (block.attempt, block.parent.get(), block.batches.len(), forks.usage.waiting_bytes)
+        let Some(Block::Replaying(block)) = forks.block(Slot::new(900)) else {
+            panic!("it waits for its parent")
+        };
+        (
+            block.attempt,
+            block.parent.get(),
+            block.batches.len(),
+            forks.usage.waiting_bytes,
+        )
     };
     let (first, ..) = give(800, true, b"one");
     assert_eq!(give(800, false, b"two"), (first, 800, 2, 6));
-    assert_eq!(give(801, true, b"other"), (first + 1, 801, 1, 5), "another version, with another parent");
+    assert_eq!(
+        give(801, true, b"other"),
+        (first + 1, 801, 1, 5),
+        "another version, with another parent"
+    );
 }
 
 #[test]
@@ -76,7 +109,8 @@ fn a_block_that_fails_replay_is_dead_unless_the_result_is_from_an_earlier_attemp
             crate::outbox::Routed::External(crate::Effect::Run(Job::Replay(job))) => Some(job),
             _ => None,
         });
-        job.expect("its parent is frozen").run(&sundog_types::sign::Verifier::without_memory())
+        job.expect("its parent is frozen")
+            .run(&sundog_types::sign::Verifier::without_memory())
     });
     let is_dead = results.map(|result| {
         bench.give(Input::Replayed(Box::new(result)));
@@ -94,7 +128,9 @@ fn the_highest_blocks_are_deferred_when_too_many_bytes_wait() {
         assert!(bench.replayer.forks.usage.waiting_bytes <= WAITING_BYTES_MAX);
     }
     let blocks = bench.replayer.forks.above(Slot::ZERO);
-    let deferred = blocks.filter(|(_, block)| matches!(block, Block::Deferred(_))).map(|(slot, _)| slot.get());
+    let deferred = blocks
+        .filter(|(_, block)| matches!(block, Block::Deferred(_)))
+        .map(|(slot, _)| slot.get());
     assert!(deferred.eq(14..20));
 }
 
@@ -119,11 +155,24 @@ fn dumping_a_block_without_its_descendants_violates_an_invariant() {
 #[test]
 fn a_new_root_prunes_every_block_that_cannot_descend_from_it() {
     let mut bench = Bench::with_forks();
-    bench.give(Input::Invalid { slot: Slot::new(7), why: String::new() });
-    bench.give(Input::Defer { slot: Slot::new(8), parent: Slot::new(3) });
+    bench.give(Input::Invalid {
+        slot: Slot::new(7),
+        why: String::new(),
+    });
+    bench.give(Input::Defer {
+        slot: Slot::new(8),
+        parent: Slot::new(3),
+    });
     bench.give(Input::Root(Slot::new(4)));
     assert_eq!(bench.frozen(), [4, 6]);
-    assert!(bench.replayer.forks.above(Slot::ZERO).map(|(slot, _)| slot.get()).eq([4, 6, 7]));
+    assert!(
+        bench
+            .replayer
+            .forks
+            .above(Slot::ZERO)
+            .map(|(slot, _)| slot.get())
+            .eq([4, 6, 7])
+    );
 }
 
 #[test]
@@ -141,7 +190,14 @@ fn full_forks_evict_the_highest_slot_that_is_not_frozen() {
 #[test]
 fn only_the_first_proof_of_a_slot_counts_and_the_lowest_slots_are_remembered() {
     let mut proofs = duplicate_proofs::DuplicateProofs::new(Slot::ZERO);
-    let mut is_new = |slot| !Outbox::of(|out| proofs.add(Slot::new(slot), Bytes::new(), None, out)).effects.is_empty();
-    assert_eq!((0..2 * SLOTS_MAX as u64).filter(|slot| is_new(*slot)).count(), SLOTS_MAX);
+    let mut is_new = |slot| {
+        !Outbox::of(|out| proofs.add(Slot::new(slot), Bytes::new(), None, out))
+            .effects
+            .is_empty()
+    };
+    assert_eq!(
+        (0..2 * SLOTS_MAX as u64).filter(|slot| is_new(*slot)).count(),
+        SLOTS_MAX
+    );
     assert!(!is_new(1));
 }

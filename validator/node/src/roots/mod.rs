@@ -88,14 +88,28 @@ pub(crate) struct Roots {
 
 impl Roots {
     pub(crate) fn new(root: Slot) -> Self {
-        Self { local: root, finalized: root, confirmed: root, ..Self::default() }
+        Self {
+            local: root,
+            finalized: root,
+            confirmed: root,
+            ..Self::default()
+        }
     }
 
     pub(crate) fn add_block(&mut self, now: Now, block: &Frozen, executed: &[ExecutedTransaction], ended: Now) {
         let signatures = executed.iter().map(ExecutedTransaction::signature).collect();
-        let non_votes = executed.iter().filter(|executed| !is_simple_vote(&executed.transaction));
+        let non_votes = executed
+            .iter()
+            .filter(|executed| !is_simple_vote(&executed.transaction));
         let produced = block.mine.then(|| (now, non_votes.count() as u32));
-        self.blocks.insert(block.bank.slot(), Unconfirmed { ended, signatures, produced });
+        self.blocks.insert(
+            block.bank.slot(),
+            Unconfirmed {
+                ended,
+                signatures,
+                produced,
+            },
+        );
     }
 
     /// When the last shred of a frozen block arrived, or we recorded its last entry.
@@ -164,15 +178,26 @@ impl Roots {
 
     pub(crate) fn check_invariants(&self, forks: &Slots) {
         let root = forks.root();
-        assert!(root <= self.local.min(self.finalized), "the root {root} is not both rooted here and finalized");
-        assert!(self.unwritten.last().is_none_or(|last| *last == root), "the unwritten roots do not end at {root}");
-        assert!(self.moving.is_none_or(|next| next > root), "the root {root} is moving backward");
+        assert!(
+            root <= self.local.min(self.finalized),
+            "the root {root} is not both rooted here and finalized"
+        );
+        assert!(
+            self.unwritten.last().is_none_or(|last| *last == root),
+            "the unwritten roots do not end at {root}"
+        );
+        assert!(
+            self.moving.is_none_or(|next| next > root),
+            "the root {root} is moving backward"
+        );
     }
 
     /// Starts to move the root to the highest block that is both rooted here and finalized. The bank on disk can then
     /// never be on an abandoned fork, and `finalized` reads come from exactly that bank.
     fn advance(&mut self, forks: &Slots, out: &mut Out) {
-        let Some(target) = forks.ancestor_not_above(self.local, self.local.min(self.finalized)) else { return };
+        let Some(target) = forks.ancestor_not_above(self.local, self.local.min(self.finalized)) else {
+            return;
+        };
         let new_roots = forks.chain_to(target).len();
         if self.moving.is_none() && new_roots > 0 {
             self.moving = Some(target);
@@ -208,7 +233,9 @@ impl Roots {
         out.is_view_stale = true;
         let mut signatures = Vec::new();
         for slot in view.forks.chain_to(confirmed) {
-            let Some(block) = self.blocks.get_mut(&slot) else { continue };
+            let Some(block) = self.blocks.get_mut(&slot) else {
+                continue;
+            };
             signatures.extend(std::mem::take(&mut block.signatures));
             if let Some((frozen_at, transactions)) = block.produced.take() {
                 stages.note(Stage::Votes, view.now.since(frozen_at), transactions);
@@ -217,7 +244,10 @@ impl Roots {
         if !signatures.is_empty()
             && let Some(frozen) = view.forks.get(confirmed)
         {
-            out.gulfstream(sundog_gulfstream::Input::Landed { block_height: frozen.bank.block_height(), signatures });
+            out.gulfstream(sundog_gulfstream::Input::Landed {
+                block_height: frozen.bank.block_height(),
+                signatures,
+            });
         }
     }
 }

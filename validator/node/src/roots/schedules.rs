@@ -33,7 +33,12 @@ impl Schedules {
             let Some(stakes) = root.epoch_stakes(epoch) else { break };
             leaders.insert(schedule_of(root, epoch, &stakes));
         }
-        Self { leaders, next: current, shred_gates: None, announced_stakes: None }
+        Self {
+            leaders,
+            next: current,
+            shred_gates: None,
+            announced_stakes: None,
+        }
     }
 
     /// The next slots from `first` on, with their leaders.
@@ -44,7 +49,9 @@ impl Schedules {
 
     /// Notes the stakes that gossip is about to get, and returns whether they are new to it.
     pub(crate) fn announce_stakes(&mut self, stakes: &Arc<EpochStakes>) -> bool {
-        self.announced_stakes.replace(Arc::clone(stakes)).is_none_or(|before| !Arc::ptr_eq(&before, stakes))
+        self.announced_stakes
+            .replace(Arc::clone(stakes))
+            .is_none_or(|before| !Arc::ptr_eq(&before, stakes))
     }
 
     /// Whether a rooted bank fixes a schedule that is not known yet.
@@ -66,13 +73,17 @@ impl Schedules {
     /// The known epochs whose feature gates a rooted bank has changed. Short epochs are scheduled several ahead, so a
     /// feature can activate after Turbine was told about an epoch that it affects.
     pub(crate) fn update_gates(&mut self, bank: &Bank) -> Vec<EpochInfo> {
-        let Some(known) = self.shred_gates else { return Vec::new() };
+        let Some(known) = self.shred_gates else {
+            return Vec::new();
+        };
         let gates = bank.shred_gates(Epoch::new(self.next.get() - 1));
         // The root of the forks trails the tower's root, and must not take a feature gate back.
         if !Gate::ALL.into_iter().any(|gate| gates.has(gate) && !known.has(gate)) {
             return Vec::new();
         }
-        (bank.epoch().get()..self.next.get()).filter_map(|epoch| self.epoch_info(bank, Epoch::new(epoch))).collect()
+        (bank.epoch().get()..self.next.get())
+            .filter_map(|epoch| self.epoch_info(bank, Epoch::new(epoch)))
+            .collect()
     }
 
     fn epoch_info(&mut self, bank: &Bank, epoch: Epoch) -> Option<EpochInfo> {
@@ -80,12 +91,23 @@ impl Schedules {
         let first_slot = Slot::new(bank.epoch_schedule().get_first_slot_in_epoch(epoch.get()));
         let slots = bank.epoch_schedule().get_slots_in_epoch(epoch.get());
         let gates = *self.shred_gates.insert(bank.shred_gates(epoch));
-        Some(EpochInfo { epoch, first_slot, slots, leaders: schedule_of(bank, epoch, &stakes), stakes, gates })
+        Some(EpochInfo {
+            epoch,
+            first_slot,
+            slots,
+            leaders: schedule_of(bank, epoch, &stakes),
+            stakes,
+            gates,
+        })
     }
 }
 
 pub(crate) fn schedule_of(bank: &Bank, epoch: Epoch, stakes: &EpochStakes) -> Arc<LeaderSchedule> {
-    Arc::new(LeaderSchedule::new(epoch, bank.epoch_schedule().get_slots_in_epoch(epoch.get()), stakes))
+    Arc::new(LeaderSchedule::new(
+        epoch,
+        bank.epoch_schedule().get_slots_in_epoch(epoch.get()),
+        stakes,
+    ))
 }
 
 #[cfg(test)]
@@ -94,7 +116,11 @@ mod tests {
     use crate::fixture::Fixture;
 
     fn feature(name: &str) -> sundog_types::Pubkey {
-        sundog_runtime::genesis::FEATURE_GATES.iter().find(|gate| gate.name == name).expect("a known feature").id
+        sundog_runtime::genesis::FEATURE_GATES
+            .iter()
+            .find(|gate| gate.name == name)
+            .expect("a known feature")
+            .id
     }
 
     #[test]
@@ -114,7 +140,10 @@ mod tests {
             let fixture = Fixture::under(sundog_runtime::Rules::V3_1, &[1_000], |genesis| {
                 genesis.deactivated.extend([feature(name)])
             });
-            let others = Gate::ALL.into_iter().filter(|gate| *gate != off).fold(Gates::NONE, Gates::with);
+            let others = Gate::ALL
+                .into_iter()
+                .filter(|gate| *gate != off)
+                .fold(Gates::NONE, Gates::with);
             assert_eq!(fixture.schedules.shred_gates, Some(others), "{name}");
         }
     }
@@ -135,11 +164,17 @@ mod tests {
         });
         let before = Arc::clone(fixture.forks.root_bank());
         let after = Bank::child(&before, Slot::new(32), before.leader());
-        assert_eq!([1, 2].map(|epoch| after.shred_gates(Epoch::new(epoch)).has(Gate::ChaCha8)), [false, true]);
+        assert_eq!(
+            [1, 2].map(|epoch| after.shred_gates(Epoch::new(epoch)).has(Gate::ChaCha8)),
+            [false, true]
+        );
         for (bank, is_active) in [(&*before, false), (&after, true), (&*before, true)] {
             fixture.schedules.update_gates(bank);
             assert_eq!(fixture.schedules.next, Epoch::new(5));
-            assert_eq!(fixture.schedules.shred_gates.map(|gates| gates.has(Gate::ChaCha8)), Some(is_active));
+            assert_eq!(
+                fixture.schedules.shred_gates.map(|gates| gates.has(Gate::ChaCha8)),
+                Some(is_active)
+            );
         }
     }
 }

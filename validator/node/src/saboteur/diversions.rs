@@ -43,7 +43,11 @@ pub(crate) struct Diversions {
 
 impl Default for Diversions {
     fn default() -> Self {
-        Self { routes: Recent::new(DIVERTED_MAX), due: Vec::new(), due_bundles: Vec::new() }
+        Self {
+            routes: Recent::new(DIVERTED_MAX),
+            due: Vec::new(),
+            due_bundles: Vec::new(),
+        }
     }
 }
 
@@ -53,12 +57,20 @@ impl Diversions {
         let mut route = self.routes.remove(&signature).unwrap_or_default();
         match step {
             DiversionStep::Lose | DiversionStep::Delay => {
-                route.fate = Some(if step == DiversionStep::Lose { Fate::Lost } else { Fate::Delayed });
+                route.fate = Some(if step == DiversionStep::Lose {
+                    Fate::Lost
+                } else {
+                    Fate::Delayed
+                });
                 route.announced = route.announced.saturating_add(1);
             }
             DiversionStep::Deliver => {
                 for (to, address, packet) in route.delayed.drain(..) {
-                    self.due.push(Effect::SendTransactions { to, address, transactions: vec![packet] });
+                    self.due.push(Effect::SendTransactions {
+                        to,
+                        address,
+                        transactions: vec![packet],
+                    });
                 }
                 self.due_bundles.extend(route.bundle.take());
                 // The loss of a later send goes on.
@@ -78,7 +90,9 @@ impl Diversions {
             return;
         }
         let Some(signature) = signature_of(packet) else { return };
-        let Some(mut route) = self.routes.remove(&signature) else { return };
+        let Some(mut route) = self.routes.remove(&signature) else {
+            return;
+        };
         match route.announced.checked_sub(1) {
             Some(left) => route.announced = left,
             None => route.fate = None,
@@ -88,14 +102,18 @@ impl Diversions {
 
     /// Fails or holds back a bundle from RPC if an order announced its first transaction. Returns any other input.
     pub(super) fn admit(&mut self, input: Input, gulfstream: &mut Gulfstream) -> Option<Input> {
-        let Input::Submit { packet, .. } = &input else { return Some(input) };
+        let Input::Submit { packet, .. } = &input else {
+            return Some(input);
+        };
         let Ok(bundle) = Message::decode(packet) else {
             self.note_send(packet, gulfstream);
             return Some(input);
         };
         let is_announced =
             |signature: &Signature| self.routes.get(signature).is_some_and(|(_, route)| route.announced > 0);
-        let Some(signature) = bundle.first_signature().filter(is_announced) else { return Some(input) };
+        let Some(signature) = bundle.first_signature().filter(is_announced) else {
+            return Some(input);
+        };
 
         let mut route = self.routes.remove(&signature).expect("it is announced");
         route.announced -= 1;
@@ -163,12 +181,16 @@ mod tests {
     impl Sender {
         fn new() -> Self {
             let gulfstream = Gulfstream::new(GulfstreamConfig::default(), Pubkey::default(), [0; 32]);
-            Self { diversions: Diversions::default(), gulfstream }
+            Self {
+                diversions: Diversions::default(),
+                gulfstream,
+            }
         }
 
         fn order(&mut self, number: usize, step: DiversionStep) {
             let signature = signature_of(&packet(number)).expect("it is long enough");
-            self.diversions.obey(Diversion { signature, step }, &mut self.gulfstream);
+            self.diversions
+                .obey(Diversion { signature, step }, &mut self.gulfstream);
         }
 
         fn send(&mut self, number: usize) {
@@ -178,7 +200,8 @@ mod tests {
         /// Whether a copy for this leader gets through.
         fn forwards(&mut self, number: usize, leader: u8) -> bool {
             let mut packets = vec![packet(number)];
-            self.diversions.intercept([leader; 32].into(), ([127, 0, 0, 1], 1).into(), &mut packets);
+            self.diversions
+                .intercept([leader; 32].into(), ([127, 0, 0, 1], 1).into(), &mut packets);
             !packets.is_empty()
         }
 
@@ -197,7 +220,10 @@ mod tests {
         sender.order(1, Lose);
         for _ in 0..2 {
             sender.send(1);
-            assert_eq!([sender.forwards(1, 2), sender.forwards(1, 3), sender.forwards(2, 2)], [false, false, true]);
+            assert_eq!(
+                [sender.forwards(1, 2), sender.forwards(1, 3), sender.forwards(2, 2)],
+                [false, false, true]
+            );
         }
         sender.send(1);
         assert!(sender.forwards(1, 2) && sender.diversions.routes.is_empty());
@@ -213,7 +239,10 @@ mod tests {
         sender.send(1);
         assert_eq!((sender.forwards(1, 4), sender.delivered()), (false, 0));
         sender.order(1, Deliver);
-        assert_eq!((sender.delivered(), sender.delivered(), sender.forwards(1, 2)), (2, 0, false));
+        assert_eq!(
+            (sender.delivered(), sender.delivered(), sender.forwards(1, 2)),
+            (2, 0, false)
+        );
     }
 
     #[test]
@@ -223,15 +252,25 @@ mod tests {
             sender.order(1, step);
             let admitted = [7, 8].map(|ticket| {
                 let packet = Message::submission(ticket, 1_000, vec![packet(1), packet(2)]).encode();
-                let input = Input::Submit { packet, last_valid_block_height: None, retries_max: None };
+                let input = Input::Submit {
+                    packet,
+                    last_valid_block_height: None,
+                    retries_max: None,
+                };
                 sender.diversions.admit(input, &mut sender.gulfstream).is_some()
             });
-            assert_eq!((admitted, sender.gulfstream.bundles.statuses().get(&7)), ([false, true], status));
+            assert_eq!(
+                (admitted, sender.gulfstream.bundles.statuses().get(&7)),
+                ([false, true], status)
+            );
 
             sender.send(1);
             assert!(sender.forwards(1, 2) && sender.diversions.due_bundles.is_empty());
             sender.order(1, Deliver);
-            assert_eq!((sender.diversions.due_bundles.len(), sender.diversions.routes.is_empty()), (late, true));
+            assert_eq!(
+                (sender.diversions.due_bundles.len(), sender.diversions.routes.is_empty()),
+                (late, true)
+            );
         }
     }
 

@@ -54,7 +54,12 @@ struct Stream {
 impl Flooder {
     pub(super) fn set(&mut self, now: Now, node_faults: &NodeFaults) {
         let stream = |fault: &Fault| match *fault {
-            Fault::Flood { with, rate, price } => Some(Stream { with, rate: rate.into(), price, bursts: 0 }),
+            Fault::Flood { with, rate, price } => Some(Stream {
+                with,
+                rate: rate.into(),
+                price,
+                bursts: 0,
+            }),
             _ => None,
         };
         self.floods = node_faults.faults.iter().filter_map(stream).collect();
@@ -69,10 +74,20 @@ impl Flooder {
 
     pub(super) fn burst(&mut self, node: &NodeView<'_>, moment: Moment, peers: &[&Peer], out: &mut Effects<Effect>) {
         let Moment { now, tip, clock_slot } = moment;
-        self.due =
-            self.due.map(|due| due.after(Duration::from_secs(1) / BURSTS).max(now.after(Duration::from_millis(1))));
-        let Some(tip) = node.forks.get(tip).filter(|_| !peers.is_empty()) else { return };
-        let forger = Forger { node, now, clock_slot, bank: &tip.bank, shred: &self.shred };
+        self.due = self.due.map(|due| {
+            due.after(Duration::from_secs(1) / BURSTS)
+                .max(now.after(Duration::from_millis(1)))
+        });
+        let Some(tip) = node.forks.get(tip).filter(|_| !peers.is_empty()) else {
+            return;
+        };
+        let forger = Forger {
+            node,
+            now,
+            clock_slot,
+            bank: &tip.bank,
+            shred: &self.shred,
+        };
         for flood in &mut self.floods {
             let [from, to] = [flood.bursts, flood.bursts + 1].map(|bursts| bursts * flood.rate / u64::from(BURSTS));
             flood.bursts += 1;
@@ -103,7 +118,9 @@ impl Forger<'_> {
     fn transactions(&self, peers: &[&Peer], flood: &Stream, numbers: std::ops::Range<u64>) -> Option<Effect> {
         let me = self.node.config.identity;
         let mut leaders = self.node.schedules.upcoming(self.clock_slot).map(|(_, leader)| leader);
-        let leader = leaders.find_map(|leader| peers.iter().find(|peer| peer.identity == leader)).or(peers.first())?;
+        let leader = leaders
+            .find_map(|leader| peers.iter().find(|peer| peer.identity == leader))
+            .or(peers.first())?;
         let address = leader.addresses.tpu_quic.filter(|_| self.bank.balance(&me) > RESERVE)?;
         let transfer = |lamports| {
             let mut instructions = payments::budget(UNITS, flood.price.into()).to_vec();
@@ -122,13 +139,22 @@ impl Forger<'_> {
                     data: vec![u8::MAX],
                 });
             }
-            bincode::serialize(&payments::signed(&self.node.config.key, &instructions, self.bank.last_blockhash())).ok()
+            bincode::serialize(&payments::signed(
+                &self.node.config.key,
+                &instructions,
+                self.bank.last_blockhash(),
+            ))
+            .ok()
         };
         let transactions: Vec<Bytes> = match flood.with {
             Flood::Duplicates => vec![transfer(0)?.into(); numbers.count()],
             _ => numbers.filter_map(transfer).map(Bytes::from).collect(),
         };
-        (!transactions.is_empty()).then_some(Effect::SendTransactions { to: leader.identity, address, transactions })
+        (!transactions.is_empty()).then_some(Effect::SendTransactions {
+            to: leader.identity,
+            address,
+            transactions,
+        })
     }
 
     fn packet(&self, with: Flood, peer: &Peer, number: u64) -> Option<Effect> {
@@ -141,12 +167,21 @@ impl Forger<'_> {
                 secret[..8].copy_from_slice(&number.to_le_bytes());
                 let nobody = Identity::new(Keypair::new_from_array(secret));
                 // With the flooder's own address, so that the pings that it causes stay in the cluster.
-                let gossip = self.node.peers.iter().find(|peer| peer.identity == config.identity)?.addresses.gossip;
+                let gossip = self
+                    .node
+                    .peers
+                    .iter()
+                    .find(|peer| peer.identity == config.identity)?
+                    .addresses
+                    .gossip;
                 let contact = ContactInfo::new(
                     nobody.identity(),
                     1,
                     config.shred_version,
-                    &Addresses { gossip, ..Addresses::default() },
+                    &Addresses {
+                        gossip,
+                        ..Addresses::default()
+                    },
                     None,
                 );
                 self.push(peer, CrdsData::ContactInfo(Box::new(contact)), &nobody)
@@ -166,13 +201,27 @@ impl Forger<'_> {
                     chunk_index: (number % 3) as u8,
                     chunk: proof,
                 };
-                self.push(peer, CrdsData::DuplicateShred((number % 512) as u16, chunk), &*config.signer)
+                self.push(
+                    peer,
+                    CrdsData::DuplicateShred((number % 512) as u16, chunk),
+                    &*config.signer,
+                )
             }
             Flood::Repair => {
                 let (sender, recipient, ask) = (config.identity, peer.identity, Ask::Orphan { slot });
-                let bytes = Request { sender, recipient, timestamp_ms: wallclock, nonce: number as u32, ask }
-                    .sign(&*config.signer);
-                Some(Effect::SendUdp { socket: Socket::Repair, to: peer.addresses.serve_repair?, bytes })
+                let bytes = Request {
+                    sender,
+                    recipient,
+                    timestamp_ms: wallclock,
+                    nonce: number as u32,
+                    ask,
+                }
+                .sign(&*config.signer);
+                Some(Effect::SendUdp {
+                    socket: Socket::Repair,
+                    to: peer.addresses.serve_repair?,
+                    bytes,
+                })
             }
             Flood::Shreds => {
                 let mut shred = Some(self.shred.to_vec()).filter(|shred| shred.len() > SLOT_BYTE)?;
@@ -193,10 +242,16 @@ impl Forger<'_> {
 
     /// A vote in another's name: in gossip for the newest block, or to a leader for a slot far ahead.
     fn vote(&self, peer: &Peer, number: u64) -> Option<Effect> {
-        let (config, stakes, by_gossip) =
-            (&self.node.config, self.bank.current_epoch_stakes(), number.is_multiple_of(2));
-        let others: Vec<_> =
-            stakes.by_vote_account.keys().filter(|account| Some(**account) != config.vote_account()).collect();
+        let (config, stakes, by_gossip) = (
+            &self.node.config,
+            self.bank.current_epoch_stakes(),
+            number.is_multiple_of(2),
+        );
+        let others: Vec<_> = stakes
+            .by_vote_account
+            .keys()
+            .filter(|account| Some(**account) != config.vote_account())
+            .collect();
         let vote = VoteOnWire {
             vote_account: *others[(number as usize / 2).checked_rem(others.len())?],
             slots: vec![(self.bank.slot().get() + if by_gossip { 0 } else { 1_000 + number }, 1)],
@@ -221,6 +276,10 @@ impl Forger<'_> {
     fn push(&self, peer: &Peer, mut data: CrdsData, signer: &dyn Sign) -> Option<Effect> {
         data.restamp(signer.identity(), self.now.unix_ms);
         let message = Protocol::PushMessage(self.node.config.identity, vec![CrdsValue::sign(data, signer)]);
-        Some(Effect::SendUdp { socket: Socket::Gossip, to: peer.addresses.gossip?, bytes: message.encode().into() })
+        Some(Effect::SendUdp {
+            socket: Socket::Gossip,
+            to: peer.addresses.gossip?,
+            bytes: message.encode().into(),
+        })
     }
 }

@@ -54,7 +54,12 @@ impl Lag {
         if slot > self.newest {
             (self.newest, self.newest_came) = (slot, now);
         }
-        self.held.push_back(Held { input, slot, came: now, newest: self.newest });
+        self.held.push_back(Held {
+            input,
+            slot,
+            came: now,
+            newest: self.newest,
+        });
 
         let is_full = self.held.len() > HELD_MAX;
         self.held.pop_front_if(|_| is_full).map(|held| held.input)
@@ -65,7 +70,9 @@ impl Lag {
         let slots_passed = u32::try_from(self.newest.get() - next.newest.get()).unwrap_or(u32::MAX);
 
         // The remaining slots are counted by time, because the chain may be waiting for this node's votes.
-        let by_chain = self.newest_came.after(self.slot_time * self.slots.saturating_sub(slots_passed));
+        let by_chain = self
+            .newest_came
+            .after(self.slot_time * self.slots.saturating_sub(slots_passed));
         Some(by_chain.max(next.came.after(self.slot_time * self.slots)))
     }
 
@@ -88,7 +95,10 @@ mod tests {
     }
 
     fn shred() -> Input {
-        Input::Shred { from: sundog_turbine::Sender::Peer(Default::default()), bytes: Default::default() }
+        Input::Shred {
+            from: sundog_turbine::Sender::Peer(Default::default()),
+            bytes: Default::default(),
+        }
     }
 
     fn at(ms: u64) -> Now {
@@ -107,7 +117,10 @@ mod tests {
 
     #[test]
     fn the_node_stays_as_far_behind_when_slots_take_longer_than_planned() {
-        assert_eq!([100, 150, 199, 300].map(|slot_ms| slots_behind(&mut lagging(50), slot_ms)), [50, 50, 50, 48]);
+        assert_eq!(
+            [100, 150, 199, 300].map(|slot_ms| slots_behind(&mut lagging(50), slot_ms)),
+            [50, 50, 50, 48]
+        );
     }
 
     #[test]

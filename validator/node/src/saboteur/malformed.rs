@@ -44,7 +44,11 @@ pub(super) fn deployment(payer: &Pubkey, number: u64) -> Vec<Instruction> {
     let of_loader = |data: &[&[u8]], written: &[Pubkey], read: &[Pubkey]| {
         let written = written.iter().map(|key| AccountMeta::new(*key, key == payer));
         let read = read.iter().map(|key| AccountMeta::new_readonly(*key, key == payer));
-        Instruction { program_id: LOADER, accounts: written.chain(read).collect(), data: data.concat() }
+        Instruction {
+            program_id: LOADER,
+            accounts: written.chain(read).collect(),
+            data: data.concat(),
+        }
     };
     let [initialize, write, deploy] = [0_u32, 1, 2].map(u32::to_le_bytes);
     vec![
@@ -73,8 +77,11 @@ mod tests {
         let node = TestHarness::new(&[1]).node;
         let bank = node.slots().root_bank();
         let fails_at = |number| {
-            let transaction =
-                payments::signed(&node.config.key, &deployment(&node.identity(), number), bank.last_blockhash());
+            let transaction = payments::signed(
+                &node.config.key,
+                &deployment(&node.identity(), number),
+                bank.last_blockhash(),
+            );
             assert!(bincode::serialized_size(&transaction).is_ok_and(|size| size < 1_150));
             let mut child = sundog_runtime::Bank::child(bank, bank.slot().next(), node.identity());
             match child.commit(child.execute(vec![transaction])).remove(0).meta.status {

@@ -57,7 +57,16 @@ impl Default for Saboteur {
     fn default() -> Self {
         let (node_faults, targets, block, diversions, flooder, lag, packets) = Default::default();
         let deceived = BoundedMap::new(DECEIVED_MAX, Evict::Lowest);
-        Self { node_faults, targets, block, deceived, diversions, flooder, lag, packets }
+        Self {
+            node_faults,
+            targets,
+            block,
+            deceived,
+            diversions,
+            flooder,
+            lag,
+            packets,
+        }
     }
 }
 
@@ -90,8 +99,11 @@ impl Saboteur {
     ) -> Option<Input> {
         match &mut input {
             Input::Done(Done::Shredded { shredder, sets, .. }) if self.deceived.contains_key(&shredder.slot()) => {
-                let others =
-                    self.targets.members.iter().filter(|member| !self.deceived[&shredder.slot()].contains(member));
+                let others = self
+                    .targets
+                    .members
+                    .iter()
+                    .filter(|member| !self.deceived[&shredder.slot()].contains(member));
                 self.send_straight(node, &others.copied().collect::<Vec<_>>(), sets, out);
             }
             Input::Done(done) => self.block.1.iter().for_each(|tampering| tampering.spoil(done)),
@@ -126,7 +138,9 @@ impl Saboteur {
 
     /// Sends the next burst of each flood.
     pub(crate) fn flood(&mut self, node: &NodeView<'_>, moment: Moment, out: &mut Effects<Effect>) {
-        let peers = self.targets.among(node.peers, node.config.identity, &self.targets.members);
+        let peers = self
+            .targets
+            .among(node.peers, node.config.identity, &self.targets.members);
         self.flooder.burst(node, moment, &peers, out);
     }
 
@@ -148,16 +162,22 @@ impl Saboteur {
                     self.tamper_with_block(node, batch, Some(marker), &mut more)
                 }
                 Effect::Run(Job::Replay(replay)) if self.node_faults.has(&Fault::Diverge) => diverge(replay),
-                Effect::SendShred { .. } | Effect::SendUdp { socket: Socket::ServeRepair, .. }
-                    if self.withholds_shreds() =>
-                {
+                Effect::SendShred { .. }
+                | Effect::SendUdp {
+                    socket: Socket::ServeRepair,
+                    ..
+                } if self.withholds_shreds() => {
                     return true;
                 }
                 Effect::SendShred { to, shred, .. } if self.is_deceived(to, shred) => return true,
                 Effect::SendShred { shred: bytes, .. }
                 | Effect::SendUdp { bytes, .. }
                 | Effect::SendVote { bytes, .. } => self.truncate(bytes),
-                Effect::SendTransactions { to, address, transactions } => {
+                Effect::SendTransactions {
+                    to,
+                    address,
+                    transactions,
+                } => {
                     self.diversions.intercept(*to, *address, transactions);
                     return transactions.is_empty();
                 }
@@ -200,21 +220,42 @@ impl Saboteur {
             Some(marker) => tampering.tell_marker(batch, marker).pop(),
             None => tampering.tell(batch).pop(),
         };
-        let Some(sets) = self.block.1.as_mut().and_then(tell) else { return };
-        self.send_straight(node, self.deceived.get(&slot).map_or(&[], |deceived| deceived), &sets, out);
+        let Some(sets) = self.block.1.as_mut().and_then(tell) else {
+            return;
+        };
+        self.send_straight(
+            node,
+            self.deceived.get(&slot).map_or(&[], |deceived| deceived),
+            &sets,
+            out,
+        );
         if node.config.policies.network.broadcasts_shreds_directly {
             // Nobody retransmits, so the others get the glimpse of it that a tree would give them.
-            let glimpse = |set: &FecSet| FecSet { root: set.root, data: Vec::new(), code: set.code[..1].to_vec() };
-            self.send_straight(node, &self.targets.members, &sets.iter().map(glimpse).collect::<Vec<_>>(), out);
+            let glimpse = |set: &FecSet| FecSet {
+                root: set.root,
+                data: Vec::new(),
+                code: set.code[..1].to_vec(),
+            };
+            self.send_straight(
+                node,
+                &self.targets.members,
+                &sets.iter().map(glimpse).collect::<Vec<_>>(),
+                out,
+            );
         }
     }
 
     /// Each version goes straight to those who are to get it: a tree would mix them at once.
     fn send_straight(&self, node: &NodeView<'_>, to: &[Pubkey], sets: &[FecSet], out: &mut Effects<Effect>) {
-        for peer in
-            self.targets.among(node.peers, node.config.identity, to).into_iter().filter(|_| !self.withholds_shreds())
+        for peer in self
+            .targets
+            .among(node.peers, node.config.identity, to)
+            .into_iter()
+            .filter(|_| !self.withholds_shreds())
         {
-            let Some(addresses) = Route::of(&peer.addresses) else { continue };
+            let Some(addresses) = Route::of(&peer.addresses) else {
+                continue;
+            };
             let shreds = sets.iter().flat_map(|set| set.data.iter().chain(&set.code));
             out.extend(shreds.map(|shred| Effect::SendShred {
                 to: peer.identity,
@@ -238,7 +279,10 @@ impl Saboteur {
                         .copied()
                         .collect()
                 } else {
-                    to.iter().filter_map(|number| self.targets.members.get(*number)).copied().collect()
+                    to.iter()
+                        .filter_map(|number| self.targets.members.get(*number))
+                        .copied()
+                        .collect()
                 };
                 let mut tampering = BlockTampering::begin(node.forks, batch, None);
                 tampering.add_version(batch, node.config.key.insecure_clone(), node.config.identity);

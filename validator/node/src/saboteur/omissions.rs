@@ -37,14 +37,22 @@ impl Omissions {
             }
             OurVote::Alpenglow(_) => {
                 self.withheld.push_back(vote);
-                if self.withheld.len() > WITHHELD_MAX { self.withheld.pop_front() } else { None }
+                if self.withheld.len() > WITHHELD_MAX {
+                    self.withheld.pop_front()
+                } else {
+                    None
+                }
             }
         }
     }
 
     /// The withheld votes, once the fault has ended. The cluster may be waiting for them.
     pub(crate) fn release(&mut self) -> VecDeque<OurVote> {
-        if self.votes { VecDeque::new() } else { std::mem::take(&mut self.withheld) }
+        if self.votes {
+            VecDeque::new()
+        } else {
+            std::mem::take(&mut self.withheld)
+        }
     }
 }
 
@@ -55,10 +63,22 @@ mod tests {
 
     #[test]
     fn withheld_votes_leave_when_the_queue_is_full_or_the_fault_ends() {
-        let mut omissions = Omissions { votes: true, ..Omissions::default() };
-        let slot = |vote: OurVote| if let OurVote::Alpenglow(vote) = vote { vote.slot().get() } else { u64::MAX };
+        let mut omissions = Omissions {
+            votes: true,
+            ..Omissions::default()
+        };
+        let slot = |vote: OurVote| {
+            if let OurVote::Alpenglow(vote) = vote {
+                vote.slot().get()
+            } else {
+                u64::MAX
+            }
+        };
         let votes = (0..WITHHELD_MAX as u64 + 2).map(|slot| OurVote::Alpenglow(Vote::Skip(Slot::new(slot))));
-        let sent: Vec<u64> = votes.filter_map(|vote| omissions.filter(vote, &mut Vec::new())).map(slot).collect();
+        let sent: Vec<u64> = votes
+            .filter_map(|vote| omissions.filter(vote, &mut Vec::new()))
+            .map(slot)
+            .collect();
         assert_eq!(sent, [0, 1]);
         assert!(omissions.release().is_empty());
         omissions.votes = false;

@@ -28,7 +28,14 @@ impl Slowdown {
 
     /// The time that consensus may spend waiting for a slow block. Real stalls still hold the clock.
     pub(crate) const fn filter(&self, passed: Passed) -> Passed {
-        if self.is_on { Passed { running: Duration::ZERO, ..passed } } else { passed }
+        if self.is_on {
+            Passed {
+                running: Duration::ZERO,
+                ..passed
+            }
+        } else {
+            passed
+        }
     }
 
     /// Whether a job that has just finished was slowed. Its time then says nothing about the other nodes.
@@ -44,7 +51,10 @@ mod tests {
 
     #[test]
     fn a_job_counts_as_slowed_if_it_began_before_the_fault_ended() {
-        let slow = NodeFaults { faults: vec![Fault::SlowCpu { factor: 30 }], ..NodeFaults::default() };
+        let slow = NodeFaults {
+            faults: vec![Fault::SlowCpu { factor: 30 }],
+            ..NodeFaults::default()
+        };
         let (mut slowdown, seconds) = (Slowdown::default(), Duration::from_secs);
         slowdown.set(&NodeFaults::default(), seconds(2));
         assert!(!slowdown.has_slowed(seconds(3), seconds(3)));
@@ -53,6 +63,9 @@ mod tests {
         assert!(slowdown.has_slowed(seconds(1), seconds(6)));
 
         slowdown.set(&NodeFaults::default(), seconds(10));
-        assert_eq!([1, 3].map(|took| slowdown.has_slowed(seconds(took), seconds(12))), [false, true]);
+        assert_eq!(
+            [1, 3].map(|took| slowdown.has_slowed(seconds(took), seconds(12))),
+            [false, true]
+        );
     }
 }

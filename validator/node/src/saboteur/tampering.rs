@@ -40,7 +40,10 @@ struct Version {
 impl BlockTampering {
     /// Begins tampering with the block whose first batch this is.
     pub(crate) fn begin(forks: &Slots, batch: &ShredJob, flaw: Option<Flaw>) -> Self {
-        let hash = forks.get(batch.shredder.parent()).map(|parent| parent.bank.last_blockhash()).unwrap_or_default();
+        let hash = forks
+            .get(batch.shredder.parent())
+            .map(|parent| parent.bank.last_blockhash())
+            .unwrap_or_default();
         Self {
             slot: batch.shredder.slot(),
             flaw,
@@ -54,14 +57,22 @@ impl BlockTampering {
 
     /// Adds a version. The second pays 1 SOL, the third 2, and so on.
     pub(crate) fn add_version(&mut self, batch: &ShredJob, payer: Keypair, payee: Pubkey) {
-        self.others.push(Version { shredder: batch.shredder.as_ref().clone(), hash: self.hash, payer, payee });
+        self.others.push(Version {
+            shredder: batch.shredder.as_ref().clone(),
+            hash: self.hash,
+            payer,
+            payee,
+        });
     }
 
     /// Changes the block's next batch before it is shredded. Returns the same batch of each further version.
     pub(crate) fn tell(&mut self, batch: &mut ShredJob) -> Vec<Vec<FecSet>> {
         let (begins, entries) = (std::mem::take(&mut self.begins), &mut batch.entries);
         match self.flaw.filter(|_| begins) {
-            Some(Flaw::Hash) => entries.iter_mut().take(1).for_each(|entry| entry.hash = Hash::new_from_array([7; 32])),
+            Some(Flaw::Hash) => entries
+                .iter_mut()
+                .take(1)
+                .for_each(|entry| entry.hash = Hash::new_from_array([7; 32])),
             Some(Flaw::Ticks) => drop(entries.pop()),
             Some(Flaw::Transaction) => {
                 let (poor, nobody) = (Keypair::new_from_array([9; 32]), Pubkey::new_from_array([8; 32]));
@@ -76,12 +87,21 @@ impl BlockTampering {
         let made = (1..).zip(&mut self.others).map(|(number, other)| {
             let mut entries = batch.entries.clone();
             if begins && !self.has_markers {
-                pay(&mut entries, &other.payer, &other.payee, 1_000_000_000 * number, other.hash);
+                pay(
+                    &mut entries,
+                    &other.payer,
+                    &other.payee,
+                    1_000_000_000 * number,
+                    other.hash,
+                );
             }
             other.hash = chain(other.hash, &mut entries);
             let bytes = entry::encode_batch(&entries);
             // A version of a full block may have no room for its end.
-            other.shredder.shred(&bytes, batch.reference_tick, batch.last_in_slot, &*batch.signer).unwrap_or_default()
+            other
+                .shredder
+                .shred(&bytes, batch.reference_tick, batch.last_in_slot, &*batch.signer)
+                .unwrap_or_default()
         });
         made.collect()
     }
@@ -95,14 +115,21 @@ impl BlockTampering {
             if let Marker::Footer(footer) = &mut marker {
                 footer.user_agent.push(number);
             }
-            other.shredder.shred(&marker.encode(), batch.reference_tick, false, &*batch.signer).unwrap_or_default()
+            other
+                .shredder
+                .shred(&marker.encode(), batch.reference_tick, false, &*batch.signer)
+                .unwrap_or_default()
         });
         made.collect()
     }
 
     /// Spoils the block's last FEC set, if that is the flaw.
     pub(crate) fn spoil(&self, done: &mut Done) {
-        if let Done::Shredded { shredder, sets, last_in_slot: true } = done
+        if let Done::Shredded {
+            shredder,
+            sets,
+            last_in_slot: true,
+        } = done
             && let Some(last) = sets.last_mut()
             && (self.slot, self.flaw) == (shredder.slot(), Some(Flaw::Erasure))
         {
@@ -117,7 +144,14 @@ fn pay(entries: &mut Vec<Entry>, payer: &Keypair, payee: &Pubkey, lamports: u64,
     let index = entries.iter().position(|entry| entry.num_hashes > 1);
     index.into_iter().for_each(|index| entries[index].num_hashes -= 1);
     let transactions = vec![transfer(payer, payee, lamports, blockhash)];
-    entries.insert(index.unwrap_or_default(), Entry { num_hashes: 1, hash: Hash::default(), transactions });
+    entries.insert(
+        index.unwrap_or_default(),
+        Entry {
+            num_hashes: 1,
+            hash: Hash::default(),
+            transactions,
+        },
+    );
 }
 
 /// Gives entries the hashes of a PoH chain that continues from `start`. Returns the last one.
@@ -139,5 +173,9 @@ fn spoil(set: &mut FecSet, signer: &dyn Sign) {
     });
     let mut data = seal::sign(shreds.collect(), signer).expect("the set was whole");
     let code = data.split_off(SHREDS_PER_KIND);
-    *set = FecSet { root: data[0].merkle_root(), data, code };
+    *set = FecSet {
+        root: data[0].merkle_root(),
+        data,
+        code,
+    };
 }

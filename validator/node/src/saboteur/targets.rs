@@ -38,15 +38,29 @@ impl Targets {
             None => ip_of(peer).is_some_and(|ip| ip.is_loopback() || Some(ip) == our_ip),
         };
 
-        let named = peers.iter().filter(|peer| peer.identity != me && identities.contains(&peer.identity));
+        let named = peers
+            .iter()
+            .filter(|peer| peer.identity != me && identities.contains(&peer.identity));
         named.filter(is_allowed).collect()
     }
 }
 
 /// A node chooses its own addresses, so each one that a fault uses could name another host.
 fn is_only_on(addresses: &Addresses, host: IpAddr) -> bool {
-    let Addresses { gossip, tvu, tvu_quic, tpu, tpu_quic, tpu_vote, serve_repair, .. } = *addresses;
-    [gossip, tvu, tvu_quic, tpu, tpu_quic, tpu_vote, serve_repair].iter().flatten().all(|address| address.ip() == host)
+    let Addresses {
+        gossip,
+        tvu,
+        tvu_quic,
+        tpu,
+        tpu_quic,
+        tpu_vote,
+        serve_repair,
+        ..
+    } = *addresses;
+    [gossip, tvu, tvu_quic, tpu, tpu_quic, tpu_vote, serve_repair]
+        .iter()
+        .flatten()
+        .all(|address| address.ip() == host)
 }
 
 #[cfg(test)]
@@ -61,7 +75,11 @@ mod tests {
         let at = |ip: &str| Some((ip.parse::<IpAddr>().unwrap(), 8_000).into());
         Peer {
             identity: key(number),
-            addresses: Addresses { gossip: at(gossip), tpu_vote: at(tpu_vote), ..Addresses::default() },
+            addresses: Addresses {
+                gossip: at(gossip),
+                tpu_vote: at(tpu_vote),
+                ..Addresses::default()
+            },
             stake: 0,
             last_seen: Default::default(),
             shred_version: 1,
@@ -86,8 +104,14 @@ mod tests {
         let mut identities = Vec::from([1, 2, 4, 5, 8].map(on_own_host));
         identities.extend([key(3).to_string(), key(7).to_string(), String::new()]);
 
-        let targets = Targets::of(&NodeFaults { faults: Vec::new(), identities });
+        let targets = Targets::of(&NodeFaults {
+            faults: Vec::new(),
+            identities,
+        });
         let chosen = targets.among(&peers, key(1), &targets.members);
-        assert_eq!(Vec::from_iter(chosen.iter().map(|peer| peer.identity)), [key(2), key(7)]);
+        assert_eq!(
+            Vec::from_iter(chosen.iter().map(|peer| peer.identity)),
+            [key(2), key(7)]
+        );
     }
 }

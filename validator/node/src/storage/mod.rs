@@ -57,11 +57,23 @@ pub(crate) struct Storage {
 impl Storage {
     pub(crate) fn new(retention: Kept, ledger: Ledger) -> Self {
         let (ids, shred_buffer, awaited, unsaved_votes, unwritten_blocks) = Default::default();
-        Self { ledger, retention, has_logged_purge: false, ids, shred_buffer, awaited, unsaved_votes, unwritten_blocks }
+        Self {
+            ledger,
+            retention,
+            has_logged_purge: false,
+            ids,
+            shred_buffer,
+            awaited,
+            unsaved_votes,
+            unwritten_blocks,
+        }
     }
 
     pub(crate) fn write_durably(&mut self, batch: Batch, purpose: Awaited, out: &mut Effects<Effect>) {
-        out.push(Effect::Write { batch, durable: Some(self.expect(purpose)) });
+        out.push(Effect::Write {
+            batch,
+            durable: Some(self.expect(purpose)),
+        });
     }
 
     /// Stores shreds, so that the node can serve repair and replay its blocks after a restart.
@@ -96,7 +108,9 @@ impl Storage {
     /// disk. They always stay, because a restarted node replays them.
     pub(crate) fn purge(&mut self, rooted: &[Slot], unwritten: &[Slot], out: &mut Effects<Effect>) {
         let counted = self.retention.root(rooted, &self.ledger);
-        let below = unwritten.first().map_or(self.retention.from(), |first| self.retention.from().min(*first));
+        let below = unwritten
+            .first()
+            .map_or(self.retention.from(), |first| self.retention.from().min(*first));
         match counted.and_then(|()| self.ledger.purge(below, PURGE_MAX)) {
             Ok(batch) if batch.is_empty() => {}
             Ok(batch) => {
@@ -120,7 +134,9 @@ impl Storage {
     /// Makes the blocks durable, then the votes for them. If a power cut took the block of the last vote from the
     /// ledger, the tower might leave its fork without a switch proof (protocol/votes.md#switching).
     pub(crate) fn save_votes(&mut self, out: &mut Effects<Effect>) {
-        let Some((votes, bytes)) = self.unsaved_votes.take() else { return };
+        let Some((votes, bytes)) = self.unsaved_votes.take() else {
+            return;
+        };
         self.write_durably(Batch::default(), Awaited::Blocks, out);
         let id = self.expect(Awaited::Votes(votes));
         out.push(Effect::SaveTower { id, bytes });
@@ -128,7 +144,10 @@ impl Storage {
 
     /// Writes the transactions of new blocks that have not been dumped since.
     pub(crate) fn write_transactions(&mut self, forks: &Slots, out: &mut Effects<Effect>) {
-        let blocks = self.unwritten_blocks.drain(..).filter(|block| forks.get(block.slot).is_some());
+        let blocks = self
+            .unwritten_blocks
+            .drain(..)
+            .filter(|block| forks.get(block.slot).is_some());
         out.extend(blocks.map(Effect::WriteTransactions));
     }
 

@@ -22,7 +22,11 @@ pub struct Retention {
 
 impl Default for Retention {
     fn default() -> Self {
-        Self { slots: u64::MAX, shreds: None, bytes: None }
+        Self {
+            slots: u64::MAX,
+            shreds: None,
+            bytes: None,
+        }
     }
 }
 
@@ -198,14 +202,30 @@ mod tests {
     fn the_shred_limit_purges_the_oldest_blocks_but_keeps_the_last_slots() {
         let ledger = ledger();
         let from = |slots, shreds, root| {
-            let kept = Kept::new(Retention { slots, shreds, bytes: None }, &ledger, Slot::new(root)).expect("memory");
+            let kept = Kept::new(
+                Retention {
+                    slots,
+                    shreds,
+                    bytes: None,
+                },
+                &ledger,
+                Slot::new(root),
+            )
+            .expect("memory");
             kept.from().get()
         };
         assert_eq!([from(600, None, 700), from(800, None, 700)], [100, 0]);
         // 625 blocks, and the slot without one.
         assert_eq!(from(800, Some(20_000), 700), 75);
         assert_eq!([from(800, Some(699 * 32), 700), from(800, Some(698 * 32), 700)], [0, 2]);
-        assert_eq!([from(600, Some(20_000), 700), from(800, Some(10), 700), from(800, Some(0), 400)], [100, 188, 0]);
+        assert_eq!(
+            [
+                from(600, Some(20_000), 700),
+                from(800, Some(10), 700),
+                from(800, Some(0), 400)
+            ],
+            [100, 188, 0]
+        );
     }
 
     #[test]
@@ -213,7 +233,16 @@ mod tests {
         let empty = Ledger::new(Arc::new(MemoryStore::default()));
         let root = Slot::new(100_000);
         for (shreds, bytes) in [(Some(10_000), None), (None, Some(10_000))] {
-            let kept = Kept::new(Retention { slots: u64::MAX, shreds, bytes }, &empty, root).expect("memory");
+            let kept = Kept::new(
+                Retention {
+                    slots: u64::MAX,
+                    shreds,
+                    bytes,
+                },
+                &empty,
+                root,
+            )
+            .expect("memory");
             assert_eq!(Vec::from_iter(kept.blocks.iter().map(|block| block.slot)), [root]);
         }
     }
@@ -221,10 +250,26 @@ mod tests {
     #[test]
     fn blocks_after_a_served_snapshot_are_not_purged() {
         let ledger = ledger();
-        let mut kept =
-            Kept::new(Retention { slots: 800, shreds: Some(0), bytes: None }, &ledger, Slot::new(520)).expect("memory");
-        for (snapshot, root, from) in [(None, 530, 18), (Some(20), 600, 20), (None, 610, 20), (Some(90), 690, 90)] {
-            snapshot.map(Slot::new).into_iter().for_each(|slot| kept.serve_from(slot));
+        let mut kept = Kept::new(
+            Retention {
+                slots: 800,
+                shreds: Some(0),
+                bytes: None,
+            },
+            &ledger,
+            Slot::new(520),
+        )
+        .expect("memory");
+        for (snapshot, root, from) in [
+            (None, 530, 18),
+            (Some(20), 600, 20),
+            (None, 610, 20),
+            (Some(90), 690, 90),
+        ] {
+            snapshot
+                .map(Slot::new)
+                .into_iter()
+                .for_each(|slot| kept.serve_from(slot));
             kept.root(&[Slot::new(root)], &ledger).expect("memory");
             assert_eq!(kept.from().get(), from, "root {root}");
         }
@@ -234,7 +279,11 @@ mod tests {
     fn a_running_node_retains_the_same_blocks_as_a_restarted_one() {
         let ledger = ledger();
         for shreds in [None, Some(0), Some(17_000), Some(20_000), Some(u64::MAX)] {
-            let bounds = Retention { slots: 650, shreds, bytes: None };
+            let bounds = Retention {
+                slots: 650,
+                shreds,
+                bytes: None,
+            };
             let mut kept = Kept::new(bounds, &ledger, Slot::new(250)).expect("memory");
             for root in [251, 270, 299, 302, 699, 700] {
                 let first = kept.blocks.back().map_or(251, |block| block.slot.get() + 1);
@@ -251,7 +300,15 @@ mod tests {
     fn the_byte_limit_purges_the_oldest_blocks() {
         let ledger = ledger();
         let bytes = Some(625 * ledger.block_bytes(Slot::new(1)).expect("memory"));
-        let mut kept = Kept::new(Retention { bytes, ..Retention::default() }, &ledger, Slot::new(699)).expect("memory");
+        let mut kept = Kept::new(
+            Retention {
+                bytes,
+                ..Retention::default()
+            },
+            &ledger,
+            Slot::new(699),
+        )
+        .expect("memory");
         assert_eq!(kept.from().get(), 74);
         kept.root(&[Slot::new(700)], &ledger).expect("memory");
         assert_eq!(kept.from().get(), 75);
@@ -263,9 +320,18 @@ mod tests {
         let root = Slot::new(100_000_000);
         let kept = |bounds| Kept::new(bounds, &empty, root).expect("memory");
 
-        let roomy = kept(Retention { bytes: Some(1 << 30), ..Retention::default() });
+        let roomy = kept(Retention {
+            bytes: Some(1 << 30),
+            ..Retention::default()
+        });
         assert_eq!((roomy.from(), roomy.reached()), (Slot::ZERO, None));
-        let aging = kept(Retention { slots: 600, ..Retention::default() });
-        assert_eq!((aging.from(), aging.reached()), (root.saturating_sub(600), Some(Limit::Slots(600))));
+        let aging = kept(Retention {
+            slots: 600,
+            ..Retention::default()
+        });
+        assert_eq!(
+            (aging.from(), aging.reached()),
+            (root.saturating_sub(600), Some(Limit::Slots(600)))
+        );
     }
 }

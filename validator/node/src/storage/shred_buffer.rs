@@ -38,7 +38,10 @@ impl ShredBuffer {
         let mut ready = Vec::new();
         for shred in shreds.iter().filter(|shred| shred.kind() == Kind::Data) {
             let set = (shred.slot(), shred.fec_set_index());
-            let part = self.parts.entry(set).or_insert_with(|| Part { since: now, shreds: BTreeMap::new() });
+            let part = self.parts.entry(set).or_insert_with(|| Part {
+                since: now,
+                shreds: BTreeMap::new(),
+            });
             self.held += usize::from(part.shreds.insert(shred.index(), shred.clone()).is_none());
             if part.shreds.len() == SHREDS_PER_KIND {
                 self.take(set, &mut ready);
@@ -66,11 +69,19 @@ impl ShredBuffer {
     }
 
     pub(super) fn poll_timeout(&self) -> Option<Now> {
-        self.parts.values().map(|part| Some(part.since.after(WAIT))).fold(None, earliest)
+        self.parts
+            .values()
+            .map(|part| Some(part.since.after(WAIT)))
+            .fold(None, earliest)
     }
 
     fn take_if(&mut self, which: impl Fn(&Set, &Part) -> bool) -> Vec<Shred<Signed>> {
-        let sets: Vec<Set> = self.parts.iter().filter(|(set, part)| which(set, part)).map(|(set, _)| *set).collect();
+        let sets: Vec<Set> = self
+            .parts
+            .iter()
+            .filter(|(set, part)| which(set, part))
+            .map(|(set, _)| *set)
+            .collect();
         let mut taken = Vec::new();
         sets.into_iter().for_each(|set| self.take(set, &mut taken));
         taken
@@ -91,7 +102,10 @@ mod tests {
     use sundog_turbine::Shredder;
     use sundog_types::{Hash, sign::Identity};
 
-    const T0: Now = Now { mono_us: 1_000_000, unix_ms: 0 };
+    const T0: Now = Now {
+        mono_us: 1_000_000,
+        unix_ms: 0,
+    };
 
     fn sets(slot: u64, bytes: usize) -> Vec<Vec<Shred<Signed>>> {
         let leader = Identity::new(Keypair::new_from_array([1; 32]));

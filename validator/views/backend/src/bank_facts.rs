@@ -30,15 +30,25 @@ pub struct BankFacts {
 impl BankFacts {
     /// A bank under its slot in the ledger.
     pub(crate) fn new(bank: Arc<Bank>) -> Self {
-        Self { slot: bank.slot(), clock_slot: bank.slot(), bank }
+        Self {
+            slot: bank.slot(),
+            clock_slot: bank.slot(),
+            bank,
+        }
     }
 
     /// A bank with the number that clients know its block by.
     pub fn numbered(bank: &Arc<Bank>) -> Self {
         let timeline = bank.cheats().timeline();
         let slot = timeline.map_or(bank.slot(), |timeline| timeline.number(bank.slot()));
-        let clock_slot = timeline.and_then(|timeline| timeline.paused_at()).map_or(slot, Slot::new);
-        Self { bank: Arc::clone(bank), slot, clock_slot }
+        let clock_slot = timeline
+            .and_then(|timeline| timeline.paused_at())
+            .map_or(slot, Slot::new);
+        Self {
+            bank: Arc::clone(bank),
+            slot,
+            clock_slot,
+        }
     }
 }
 
@@ -81,11 +91,16 @@ impl BankView for BankFacts {
 
     fn latest_blockhash(&self) -> LatestBlockhash {
         let last_valid_block_height = self.bank.block_height() + self.bank.blockhash_age_max();
-        LatestBlockhash { hash: self.bank.last_blockhash(), last_valid_block_height }
+        LatestBlockhash {
+            hash: self.bank.last_blockhash(),
+            last_valid_block_height,
+        }
     }
 
     fn last_valid_block_height(&self, blockhash: &Hash) -> Option<u64> {
-        self.bank.last_valid_block_height(blockhash).filter(|_| self.bank.is_blockhash_valid(blockhash))
+        self.bank
+            .last_valid_block_height(blockhash)
+            .filter(|_| self.bank.is_blockhash_valid(blockhash))
     }
 
     fn fee_for_message(&self, message: &VersionedMessage) -> Option<u64> {
@@ -109,7 +124,11 @@ impl BankView for BankFacts {
             taper: inflation.taper,
             foundation: inflation.foundation,
             foundation_term: inflation.foundation_term,
-            now: InflationRate { total: now.total, validator: now.validator, foundation: now.foundation },
+            now: InflationRate {
+                total: now.total,
+                validator: now.validator,
+                foundation: now.foundation,
+            },
         }
     }
 
@@ -122,7 +141,11 @@ impl BankView for BankFacts {
             stake: account.stake,
             commission: account.commission,
             epoch_credits: account.epoch_credits,
-            votes: account.lockouts.iter().map(|(slot, count)| (Slot::new(*slot), *count)).collect(),
+            votes: account
+                .lockouts
+                .iter()
+                .map(|(slot, count)| (Slot::new(*slot), *count))
+                .collect(),
             root: account.root.map(Slot::new),
         };
         self.bank.vote_accounts().into_iter().map(facts).collect()
@@ -157,13 +180,22 @@ impl BankView for BankFacts {
     }
 
     fn simulate_bundle(&self, transactions: Vec<VersionedTransaction>) -> Option<Vec<Simulation>> {
-        Some(bundle::simulate(&self.bank, transactions).into_iter().map(|each| for_rpc(&self.bank, each)).collect())
+        Some(
+            bundle::simulate(&self.bank, transactions)
+                .into_iter()
+                .map(|each| for_rpc(&self.bank, each))
+                .collect(),
+        )
     }
 }
 
 /// Converts the runtime's result. If a program needs a syscall that we lack, the logs say so, because the SVM does not.
 fn for_rpc(bank: &Bank, simulation: sundog_runtime::Simulation) -> Simulation {
-    let note = simulation.outcome.as_ref().ok().and_then(|meta| missing_syscalls::behind_failure(bank, meta));
+    let note = simulation
+        .outcome
+        .as_ref()
+        .ok()
+        .and_then(|meta| missing_syscalls::behind_failure(bank, meta));
     let mut simulation = Simulation {
         outcome: simulation.outcome,
         loaded_accounts_data_size: simulation.loaded_bytes,

@@ -43,14 +43,19 @@ pub(crate) struct Faucet {
 
 impl Faucet {
     pub(crate) fn new(keypair: Keypair) -> Self {
-        Self { keypair, airdrops: Mutex::new(Airdrops::new()) }
+        Self {
+            keypair,
+            airdrops: Mutex::new(Airdrops::new()),
+        }
     }
 
     /// Refuses an amount that is too large, or that the faucet cannot pay.
     pub(crate) fn check(&self, bank: &Bank, lamports: u64) -> Result<(), AirdropRefusal> {
         if lamports > AIRDROP_LAMPORTS_MAX {
             let sol = AIRDROP_LAMPORTS_MAX / LAMPORTS_PER_SOL;
-            return Err(AirdropRefusal::Refused(format!("The faucet pays at most {sol} SOL at a time; ask for less")));
+            return Err(AirdropRefusal::Refused(format!(
+                "The faucet pays at most {sol} SOL at a time; ask for less"
+            )));
         }
         check_funds(bank, &self.keypair.pubkey(), lamports)
     }
@@ -75,7 +80,12 @@ impl Faucet {
         let signature = transaction.signatures[0];
         let bytes = bincode::serialize(&transaction).expect("a transaction serializes");
         let last_valid_block_height = bank.last_valid_block_height(transaction.message.recent_blockhash());
-        node.submit(Submission { bytes, signature, last_valid_block_height, retries_max: None })?;
+        node.submit(Submission {
+            bytes,
+            signature,
+            last_valid_block_height,
+            retries_max: None,
+        })?;
         Ok(signature)
     }
 }
@@ -90,7 +100,10 @@ struct Airdrops {
 
 impl Airdrops {
     fn new() -> Self {
-        Self { issued: BoundedMap::new(ISSUED_MAX, Evict::Lowest), counter: rand::random() }
+        Self {
+            issued: BoundedMap::new(ISSUED_MAX, Evict::Lowest),
+            counter: rand::random(),
+        }
     }
 
     /// Signs a transaction that differs from all earlier ones, with the first of `blockhashes` that allows it.
@@ -124,12 +137,17 @@ impl Airdrops {
 /// All nodes share the faucet's key. Each prefers different blockhashes, so that equal requests to two nodes rarely
 /// become the same transaction.
 fn blockhashes(bank: &Bank, node_index: usize, nodes: usize) -> Vec<Hash> {
-    let sysvar = bank.account(&solana_sdk_ids::sysvar::recent_blockhashes::ID).unwrap_or_default();
+    let sysvar = bank
+        .account(&solana_sdk_ids::sysvar::recent_blockhashes::ID)
+        .unwrap_or_default();
     let recent: Vec<(Hash, u64)> = bincode::deserialize(sysvar.data()).unwrap_or_default();
 
     // The genesis blockhashes charge no fee, which would make an airdrop's balances unlike any other transfer's.
     // We use them only while there are no others.
-    let with_fee = recent.iter().take(BLOCKHASHES_MAX).filter(|(_, price)| *price > 0 || recent[0].1 == 0);
+    let with_fee = recent
+        .iter()
+        .take(BLOCKHASHES_MAX)
+        .filter(|(_, price)| *price > 0 || recent[0].1 == 0);
     let mut hashes: Vec<Hash> = with_fee.map(|(hash, _)| *hash).collect();
 
     let owner = |hash: &Hash| bank.last_valid_block_height(hash).unwrap_or_default() as usize % nodes.max(1);
@@ -186,17 +204,28 @@ pub(crate) mod tests {
             .expect("a genesis");
         let accounts = Arc::new(RootedAccounts::new(Arc::new(MemoryStore::new())));
         let child = |parent: Arc<Bank>| Bank::child(&parent, parent.slot().next(), identity);
-        (1..=6).fold(child(Bank::genesis_block(&genesis, accounts).expect("a bank")), |mut bank, height| {
-            while !bank.is_complete() {
-                bank.register_tick(&Hash::new_from_array([height; 32]));
-            }
-            bank.freeze();
-            child(Arc::new(bank))
-        })
+        (1..=6).fold(
+            child(Bank::genesis_block(&genesis, accounts).expect("a bank")),
+            |mut bank, height| {
+                while !bank.is_complete() {
+                    bank.register_tick(&Hash::new_from_array([height; 32]));
+                }
+                bank.freeze();
+                child(Arc::new(bank))
+            },
+        )
     }
 
     fn request(airdrops: &mut Airdrops, bank: &Bank, node_index: usize) -> VersionedTransaction {
-        airdrops.sign(&faucet(), &Request { to: PAYEE, lamports: SOL }, bank, &blockhashes(bank, node_index, 3))
+        airdrops.sign(
+            &faucet(),
+            &Request {
+                to: PAYEE,
+                lamports: SOL,
+            },
+            bank,
+            &blockhashes(bank, node_index, 3),
+        )
     }
 
     #[test]
@@ -223,8 +252,9 @@ pub(crate) mod tests {
     #[test]
     fn different_nodes_sign_different_transactions_for_the_same_request() {
         let bank = bank();
-        let signatures: BTreeSet<_> =
-            (0..3).map(|node_index| request(&mut Airdrops::new(), &bank, node_index).signatures).collect();
+        let signatures: BTreeSet<_> = (0..3)
+            .map(|node_index| request(&mut Airdrops::new(), &bank, node_index).signatures)
+            .collect();
         assert_eq!(signatures.len(), 3);
     }
 

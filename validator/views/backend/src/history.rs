@@ -40,7 +40,9 @@ impl LedgerHistory {
 
     /// The slots from `first` on of the longest chain that includes every confirmed block.
     pub(crate) fn winning_slots(&self, first: Slot, limit: usize) -> Vec<Slot> {
-        let Some(view) = self.view.load_full() else { return Vec::new() };
+        let Some(view) = self.view.load_full() else {
+            return Vec::new();
+        };
         self.slots_in(&view, first.get()..=u64::MAX, winning_level(&view), limit)
     }
 
@@ -49,8 +51,9 @@ impl LedgerHistory {
     pub(crate) fn signature_status(&self, view: &View, signature: &Signature, search: bool) -> Option<SignatureStatus> {
         // Each bank knows only its own fork, so ask them all, starting with the most certain.
         let levels = [Commitment::Finalized, Commitment::Confirmed, Commitment::Processed];
-        let cached =
-            levels.into_iter().find_map(|level| Some((bank_at(view, level).signature_status(signature)?, level)));
+        let cached = levels
+            .into_iter()
+            .find_map(|level| Some((bank_at(view, level).signature_status(signature)?, level)));
 
         let (slot, status, commitment) = match cached {
             Some(((slot, status), commitment)) => (Slot::new(slot), status, commitment),
@@ -64,7 +67,12 @@ impl LedgerHistory {
         // Count on the processed fork, unless that has left the confirmed block which holds the transaction.
         let fork = fork_at(view, commitment.min(winning_level(view)));
         let confirmations = fork.iter().filter(|later| **later > slot).count() as u64;
-        Some(SignatureStatus { slot, status, commitment, confirmations })
+        Some(SignatureStatus {
+            slot,
+            status,
+            commitment,
+            confirmations,
+        })
     }
 
     fn commitment_in(&self, view: &View, slot: Slot) -> Option<Commitment> {
@@ -74,7 +82,9 @@ impl LedgerHistory {
         }
 
         let levels = [Commitment::Confirmed, Commitment::Processed];
-        levels.into_iter().find(|level| fork_at(view, *level).binary_search(&slot).is_ok())
+        levels
+            .into_iter()
+            .find(|level| fork_at(view, *level).binary_search(&slot).is_ok())
     }
 
     /// The rooted slots in a range, followed by the unrooted ones that lead to the bank of this commitment.
@@ -83,7 +93,9 @@ impl LedgerHistory {
         let finalized = view.finalized.slot();
         self.rooted.extend(&self.ledger, finalized, &view.unwritten_roots);
 
-        let mut found = self.rooted.list(&self.ledger, *range.start()..=finalized.min(*range.end()), limit);
+        let mut found = self
+            .rooted
+            .list(&self.ledger, *range.start()..=finalized.min(*range.end()), limit);
         found.extend(fork_at(view, level).iter().filter(|slot| range.contains(slot)));
         found.truncate(limit);
         found
@@ -100,7 +112,9 @@ impl History for LedgerHistory {
     }
 
     fn block_time(&self, slot: Slot) -> Option<i64> {
-        readable(self.blocks().slot_meta(slot))?.filter(|meta| meta.executed()).map(|meta| meta.block_time)
+        readable(self.blocks().slot_meta(slot))?
+            .filter(|meta| meta.executed())
+            .map(|meta| meta.block_time)
     }
 
     fn reward_partitions(&self, slot: Slot) -> Option<u64> {
@@ -115,14 +129,19 @@ impl History for LedgerHistory {
     }
 
     fn slots(&self, range: RangeInclusive<u64>, at_least: Commitment, limit: usize) -> Vec<Slot> {
-        let Some(view) = self.view.load_full() else { return Vec::new() };
+        let Some(view) = self.view.load_full() else {
+            return Vec::new();
+        };
         self.slots_in(&view, range, at_least, limit)
     }
 
     fn first_available(&self) -> Slot {
         // A node that has just joined has a root, and no block yet.
         let after_root = || readable(self.ledger.root()).flatten().map(Slot::next);
-        readable(self.ledger.lowest_slot()).flatten().or_else(after_root).unwrap_or_default()
+        readable(self.ledger.lowest_slot())
+            .flatten()
+            .or_else(after_root)
+            .unwrap_or_default()
     }
 
     fn transaction(&self, signature: &Signature) -> Option<Located> {
@@ -132,13 +151,23 @@ impl History for LedgerHistory {
             |level| readable(ledger.transaction_on(signature, &|slot| self.commitment_in(&view, slot) >= Some(level)))?;
 
         // Both forks may hold the transaction, and then the confirmed copy counts.
-        let confirmed = if view.builds_on_confirmed() { None } else { find(Commitment::Confirmed) };
+        let confirmed = if view.builds_on_confirmed() {
+            None
+        } else {
+            find(Commitment::Confirmed)
+        };
         confirmed.or_else(|| find(Commitment::Processed))
     }
 
     fn signatures_of(&self, address: &Pubkey, window: &AddressWindow) -> Vec<AddressRecord> {
-        let Some(view) = self.view.load_full() else { return Vec::new() };
-        let page = Page { before: window.before, until: window.until, limit: window.limit };
+        let Some(view) = self.view.load_full() else {
+            return Vec::new();
+        };
+        let page = Page {
+            before: window.before,
+            until: window.until,
+            limit: window.limit,
+        };
         let wanted = |slot: Slot| self.commitment_in(&view, slot) >= Some(window.at_least);
         readable(self.blocks().signatures_for_address(address, &page, &wanted)).unwrap_or_default()
     }
@@ -179,22 +208,33 @@ mod tests {
         confirm(&mut world, 4);
         let recipient = Pubkey::new_from_array([9; 32]);
         let faucet = World::faucet(world.config.seed);
-        let transfer = payments::transfer(&faucet, &recipient, 1_000_000_000, view(&world).confirmed.last_blockhash());
+        let transfer = payments::transfer(
+            &faucet,
+            &recipient,
+            1_000_000_000,
+            view(&world).confirmed.last_blockhash(),
+        );
         let signature = transfer.signatures[0];
 
         world.part(&[&[0, 1]]);
         for host in [0, NODE] {
             world.submit(host, vec![bincode::serialize(&transfer).expect("it encodes").into()]);
         }
-        assert!(world.run_until(TIMEOUT, |world| view(world).processed.signature_status(&signature).is_some()));
+        assert!(world.run_until(TIMEOUT, |world| {
+            view(world).processed.signature_status(&signature).is_some()
+        }));
         world.run_until(Duration::from_secs(2), |_| false);
         world.heal();
-        assert!(world.run_until(TIMEOUT, |world| view(world).confirmed.signature_status(&signature).is_some()));
+        assert!(world.run_until(TIMEOUT, |world| {
+            view(world).confirmed.signature_status(&signature).is_some()
+        }));
         let split = Arc::clone(view(&world));
         assert!(!split.builds_on_confirmed());
         let banks = std::iter::successors(Some(Arc::clone(&split.confirmed)), |bank| bank.parent());
-        let ancestors: BTreeSet<Slot> =
-            banks.map(|bank| bank.slot()).filter(|slot| *slot > split.finalized.slot()).collect();
+        let ancestors: BTreeSet<Slot> = banks
+            .map(|bank| bank.slot())
+            .filter(|slot| *slot > split.finalized.slot())
+            .collect();
         // The simulated disk needs a moment for the newest block.
         world.run_until(Duration::from_millis(200), |_| false);
 
@@ -203,12 +243,24 @@ mod tests {
         let listed = history.slots(first.get()..=u64::MAX, Commitment::Confirmed, 1_000);
         assert_eq!(listed, Vec::from_iter(ancestors));
         assert_eq!(history.winning_slots(first, 1_000), listed);
-        assert!(listed.iter().all(|slot| history.commitment(*slot) == Some(Commitment::Confirmed)));
+        assert!(
+            listed
+                .iter()
+                .all(|slot| history.commitment(*slot) == Some(Commitment::Confirmed))
+        );
         assert_eq!(history.commitment(split.processed.slot()), Some(Commitment::Processed));
 
         let (landed, _) = split.confirmed.signature_status(&signature).expect("it is confirmed");
-        assert_eq!(history.transaction(&signature).map(|found| found.slot.get()), Some(landed));
-        let window = AddressWindow { before: None, until: None, at_least: Commitment::Confirmed, limit: 9 };
+        assert_eq!(
+            history.transaction(&signature).map(|found| found.slot.get()),
+            Some(landed)
+        );
+        let window = AddressWindow {
+            before: None,
+            until: None,
+            at_least: Commitment::Confirmed,
+            limit: 9,
+        };
         let records = history.signatures_of(&recipient, &window);
         assert_eq!(Vec::from_iter(records.iter().map(|record| record.slot.get())), [landed]);
     }
@@ -216,7 +268,10 @@ mod tests {
     #[test]
     fn a_restarted_node_is_healthy_only_once_it_has_confirmed_its_blocks_again() {
         for setup in [Setup::default(), Setup::alpenglow(Scheme::StandIn)] {
-            let mut world = World::new(WorldConfig { setup, ..WorldConfig::default() });
+            let mut world = World::new(WorldConfig {
+                setup,
+                ..WorldConfig::default()
+            });
             confirm(&mut world, 24);
             let confirmed = view(&world).confirmed.slot();
             world.kill(NODE);

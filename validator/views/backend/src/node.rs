@@ -29,8 +29,25 @@ pub struct NodeHandle {
 impl NodeHandle {
     /// Picks the backend's handles from the shell's.
     pub fn new(shell: &Shell, new_view: Arc<NewView>) -> Self {
-        let Shell { view: published, lanes, verifier, queued: queued_writes, traffic, notes, .. } = shell.clone();
-        Self { published, new_view, lanes, verifier, queued_writes, traffic, notes, submitted: AtomicU64::new(0) }
+        let Shell {
+            view: published,
+            lanes,
+            verifier,
+            queued: queued_writes,
+            traffic,
+            notes,
+            ..
+        } = shell.clone();
+        Self {
+            published,
+            new_view,
+            lanes,
+            verifier,
+            queued_writes,
+            traffic,
+            notes,
+            submitted: AtomicU64::new(0),
+        }
     }
 
     pub(crate) fn view(&self) -> Arc<View> {
@@ -66,14 +83,23 @@ impl NodeHandle {
 
     /// Queues a transaction for Gulf Stream, unless the backlog is so long that it would expire first.
     pub(crate) fn submit(&self, submission: Submission) -> Result<(), SubmitRefusal> {
-        let Submission { bytes, last_valid_block_height, retries_max, .. } = submission;
+        let Submission {
+            bytes,
+            last_valid_block_height,
+            retries_max,
+            ..
+        } = submission;
         let retries_max = retries_max.map(|retries| retries as u64);
 
         // Count it first, so that concurrent calls see each other.
         let submitted = self.submitted.fetch_add(1, Ordering::Relaxed);
         let view = self.view();
         let has_room = view.takes(submitted, last_valid_block_height) || view.lets_overtake(submitted, &bytes);
-        let input = Input::Submit { packet: bytes.into(), last_valid_block_height, retries_max };
+        let input = Input::Submit {
+            packet: bytes.into(),
+            last_valid_block_height,
+            retries_max,
+        };
         if has_room && self.lanes.offer(Lane::Transactions, input) {
             return Ok(());
         }

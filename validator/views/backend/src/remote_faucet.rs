@@ -25,19 +25,29 @@ pub(crate) fn airdrop(
 ) -> Result<Signature, AirdropRefusal> {
     let view = node.view();
     let bank = &view.confirmed;
-    let blockhash = blockhash.filter(|hash| bank.is_blockhash_valid(hash)).unwrap_or_else(|| bank.last_blockhash());
+    let blockhash = blockhash
+        .filter(|hash| bank.is_blockhash_valid(hash))
+        .unwrap_or_else(|| bank.last_blockhash());
 
     let signed = resolve(faucet).and_then(|address| ask(address, request, &blockhash, TIMEOUT));
     let (bytes, signature) = signed.map_err(|error| refusal(faucet, &error))?;
 
     let last_valid_block_height = bank.last_valid_block_height(&blockhash);
-    node.submit(Submission { bytes, signature, last_valid_block_height, retries_max: None })?;
+    node.submit(Submission {
+        bytes,
+        signature,
+        last_valid_block_height,
+        retries_max: None,
+    })?;
     Ok(signature)
 }
 
 /// Prefers IPv4, as entrypoints do.
 fn resolve(faucet: &str) -> io::Result<SocketAddr> {
-    faucet.to_socket_addrs()?.min_by_key(SocketAddr::is_ipv6).ok_or_else(|| io::Error::other("it has no address"))
+    faucet
+        .to_socket_addrs()?
+        .min_by_key(SocketAddr::is_ipv6)
+        .ok_or_else(|| io::Error::other("it has no address"))
 }
 
 fn refusal(faucet: impl std::fmt::Display, error: &io::Error) -> AirdropRefusal {
@@ -72,7 +82,10 @@ fn read_transaction(mut response: impl Read) -> io::Result<(Vec<u8>, Signature)>
 
     let transaction = bincode::deserialize::<VersionedTransaction>(&bytes).ok();
     let signature = transaction.and_then(|transaction| transaction.signatures.first().copied());
-    Ok((bytes, signature.ok_or_else(|| io::Error::other("its response has no transaction"))?))
+    Ok((
+        bytes,
+        signature.ok_or_else(|| io::Error::other("its response has no transaction"))?,
+    ))
 }
 
 #[cfg(test)]
@@ -83,10 +96,18 @@ mod tests {
 
     #[test]
     fn a_response_is_read_whole_or_refused() {
-        let transaction = transfer(&Keypair::new_from_array([1; 32]), &Pubkey::default(), 7, Hash::default());
+        let transaction = transfer(
+            &Keypair::new_from_array([1; 32]),
+            &Pubkey::default(),
+            7,
+            Hash::default(),
+        );
         let bytes = bincode::serialize(&transaction).unwrap();
         let response = [&(bytes.len() as u16).to_le_bytes()[..], &bytes].concat();
-        assert_eq!(read_transaction(&response[..]).unwrap(), (bytes, transaction.signatures[0]));
+        assert_eq!(
+            read_transaction(&response[..]).unwrap(),
+            (bytes, transaction.signatures[0])
+        );
         assert!(read_transaction(&[0, 0][..]).is_err());
 
         for index in 0..response.len() {
@@ -102,8 +123,19 @@ mod tests {
     #[test]
     fn a_silent_faucet_is_reported_as_not_responding() {
         let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let (address, request) = (silent.local_addr().unwrap(), Request { to: Pubkey::default(), lamports: 1 });
+        let (address, request) = (
+            silent.local_addr().unwrap(),
+            Request {
+                to: Pubkey::default(),
+                lamports: 1,
+            },
+        );
         let error = ask(address, &request, &Hash::default(), Duration::from_millis(1)).unwrap_err();
-        assert!(refusal(address, &error).to_string().contains("did not respond within 10 s"), "{error}");
+        assert!(
+            refusal(address, &error)
+                .to_string()
+                .contains("did not respond within 10 s"),
+            "{error}"
+        );
     }
 }

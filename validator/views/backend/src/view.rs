@@ -21,7 +21,11 @@ pub fn bank_at(view: &View, commitment: Commitment) -> &Arc<Bank> {
 
 /// The commitment of the newest bank that includes every confirmed block.
 pub(crate) fn winning_level(view: &View) -> Commitment {
-    if view.builds_on_confirmed() { Commitment::Processed } else { Commitment::Confirmed }
+    if view.builds_on_confirmed() {
+        Commitment::Processed
+    } else {
+        Commitment::Confirmed
+    }
 }
 
 /// The slots from just above the finalized bank to the bank of this commitment.

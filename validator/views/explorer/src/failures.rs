@@ -45,12 +45,18 @@ pub(crate) fn lasting_failures(failures: &Failures, ledger: &Ledger) -> Vec<Fail
             let executed = position.and_then(|(slot, index)| ledger.transaction_at(slot, index).ok()?);
             executed.and_then(|executed| explain(&executed).error_line())
         } else if positions.is_empty() {
-            let simulated = failure.simulated.as_deref().filter(|simulated| is_instruction_error(simulated));
+            let simulated = failure
+                .simulated
+                .as_deref()
+                .filter(|simulated| is_instruction_error(simulated));
             simulated.and_then(|simulated| explain(simulated).error_line())
         } else {
             continue;
         };
-        lasting.push(Failure { why: line.unwrap_or_else(|| failure.why.clone()), ..failure.clone() });
+        lasting.push(Failure {
+            why: line.unwrap_or_else(|| failure.why.clone()),
+            ..failure.clone()
+        });
     }
     lasting
 }

@@ -44,7 +44,12 @@ impl<'a> Forks<'a> {
 
         let shared = view.fork.iter().copied().take_while(|ours| *ours <= slot);
         let confirmed = shared.chain(off_fork.into_iter().rev()).collect();
-        Ok(Self { ledger, view, timeline: timeline(view), confirmed })
+        Ok(Self {
+            ledger,
+            view,
+            timeline: timeline(view),
+            confirmed,
+        })
     }
 
     /// The standing of a slot in which the node has executed a block.
@@ -52,7 +57,11 @@ impl<'a> Forks<'a> {
         let view = self.view;
         Ok(if slot <= view.finalized.slot() {
             let is_rooted = view.unwritten_roots.contains(&slot) || self.ledger.is_rooted(slot)?;
-            if is_rooted { Standing::Finalized } else { Standing::RolledBack }
+            if is_rooted {
+                Standing::Finalized
+            } else {
+                Standing::RolledBack
+            }
         } else if self.confirmed.binary_search(&slot).is_ok() {
             Standing::Confirmed
         } else if view.fork.binary_search(&slot).is_ok() {
@@ -81,7 +90,11 @@ impl<'a> Forks<'a> {
 
     /// The oldest slot that has been neither purged nor undone by a network reset.
     pub(crate) fn first_slot(&self) -> Result<Slot, LedgerError> {
-        Ok(self.ledger.lowest_slot()?.unwrap_or_default().max(self.timeline.first_slot()))
+        Ok(self
+            .ledger
+            .lowest_slot()?
+            .unwrap_or_default()
+            .max(self.timeline.first_slot()))
     }
 
     /// The fork of a block that was rolled back.
@@ -107,6 +120,10 @@ impl<'a> Forks<'a> {
                 won.push(self.number(later));
             }
         }
-        Ok(Some(LostFork { base: self.number(base), lost, won }))
+        Ok(Some(LostFork {
+            base: self.number(base),
+            lost,
+            won,
+        }))
     }
 }

@@ -25,7 +25,12 @@ impl Records<'_> {
     /// # Errors
     /// If the ledger cannot be read.
     pub fn answer(&self, question: Question) -> Result<Option<Value>, Unanswered> {
-        let Self { ledger, view, failures, marks } = self;
+        let Self {
+            ledger,
+            view,
+            failures,
+            marks,
+        } = self;
         Ok(match question {
             Question::Failures => Some(self.failure_reports().to_json()),
             Question::Shreds(number) => {
@@ -45,9 +50,25 @@ impl Records<'_> {
     fn failure_reports(&self) -> Vec<FailureReport> {
         let failures = numbers::renumber_failures(lasting_failures(self.failures, self.ledger), self.view);
         let mut reports = Vec::new();
-        for Failure { at, signature, kind, slot, why, is_expiry, .. } in failures {
+        for Failure {
+            at,
+            signature,
+            kind,
+            slot,
+            why,
+            is_expiry,
+            ..
+        } in failures
+        {
             let (signature, slot) = (signature.to_string(), slot.map(RpcSlot::new));
-            reports.push(FailureReport { at, kind, signature, slot, why, is_expiry });
+            reports.push(FailureReport {
+                at,
+                kind,
+                signature,
+                slot,
+                why,
+                is_expiry,
+            });
         }
         reports
     }

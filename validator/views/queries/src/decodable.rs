@@ -25,8 +25,14 @@ pub enum Part<'a> {
 
 /// Visits each execution of a transaction.
 pub fn visit_transaction(report: &mut TransactionReport, visit: &mut dyn FnMut(Part<'_>)) {
-    let blocks = report.blocks.iter_mut().map(|block| (&mut block.explanation, &mut block.details));
-    let rejection = report.rejection.as_mut().map(|rejection| (&mut rejection.explanation, &mut rejection.details));
+    let blocks = report
+        .blocks
+        .iter_mut()
+        .map(|block| (&mut block.explanation, &mut block.details));
+    let rejection = report
+        .rejection
+        .as_mut()
+        .map(|rejection| (&mut rejection.explanation, &mut rejection.details));
     for (explanation, details) in blocks.chain(rejection) {
         if let Some(explanation) = explanation {
             visit(Part::Execution(explanation, details));
@@ -46,15 +52,26 @@ pub fn visit_pages(subject: &Subject, answers: &mut [Answer], visit: &mut dyn Fn
             }
         }),
         Subject::Account(_) => amend(answers, |page: &mut AccountPage| {
-            visit(Part::Program { address: &page.address, outline: &mut page.idl });
+            visit(Part::Program {
+                address: &page.address,
+                outline: &mut page.idl,
+            });
             for state in page.states.iter_mut().flatten() {
                 let data = state.data.as_deref().unwrap_or_default();
-                visit(Part::Account { owner: &state.owner, data, decoded: &mut state.decoded });
+                visit(Part::Account {
+                    owner: &state.owner,
+                    data,
+                    decoded: &mut state.decoded,
+                });
             }
         }),
         Subject::Holdings(_) => amend(answers, |page: &mut HoldingsPage| {
             for account in page.owned.iter_mut().flatten() {
-                visit(Part::Account { owner: &account.owner, data: &account.data, decoded: &mut account.decoded });
+                visit(Part::Account {
+                    owner: &account.owner,
+                    data: &account.data,
+                    decoded: &mut account.decoded,
+                });
             }
         }),
         _ => {}

@@ -60,11 +60,16 @@ impl PohSlot {
     /// The same, but the list includes the entry with index `marked` however long the block is.
     #[must_use]
     pub fn around(start: Hash, entries: &[Entry], marked: Option<u64>) -> Self {
-        Self::listing(start, entries, |index| index + ENTRIES_MAX >= entries.len() || marked == Some(index as u64))
+        Self::listing(start, entries, |index| {
+            index + ENTRIES_MAX >= entries.len() || marked == Some(index as u64)
+        })
     }
 
     fn listing(start: Hash, entries: &[Entry], is_listed: impl Fn(usize) -> bool) -> Self {
-        let mut slot = Self { start_hash: start.to_string(), ..Self::default() };
+        let mut slot = Self {
+            start_hash: start.to_string(),
+            ..Self::default()
+        };
         for (index, entry) in entries.iter().enumerate() {
             slot.ticks += u64::from(entry.is_tick());
             slot.hashes = slot.hashes.saturating_add(entry.num_hashes);
@@ -72,7 +77,11 @@ impl PohSlot {
                 continue;
             }
 
-            let votes = entry.transactions.iter().filter(|transaction| is_simple_vote(transaction)).count() as u64;
+            let votes = entry
+                .transactions
+                .iter()
+                .filter(|transaction| is_simple_vote(transaction))
+                .count() as u64;
             slot.entries.push(PohEntry {
                 index: index as u64,
                 tick: slot.ticks,
@@ -99,7 +108,12 @@ impl PohPosition {
 
         let mut slot = PohSlot::listing(start, entries, |index| index == found);
         let previous_hash = entries[..found].last().map_or(start, |entry| entry.hash).to_string();
-        Some(Self { entry: slot.entries.pop()?, previous_hash, block_ticks: slot.ticks, block_hashes: slot.hashes })
+        Some(Self {
+            entry: slot.entries.pop()?,
+            previous_hash,
+            block_ticks: slot.ticks,
+            block_hashes: slot.hashes,
+        })
     }
 }
 
@@ -109,10 +123,22 @@ mod tests {
 
     #[test]
     fn a_very_long_block_lists_its_last_entries_and_counts_all() {
-        let ticks = vec![Entry { num_hashes: 2, ..Entry::default() }; 3_000];
+        let ticks = vec![
+            Entry {
+                num_hashes: 2,
+                ..Entry::default()
+            };
+            3_000
+        ];
         let slot = PohSlot::new(Hash::default(), &ticks);
-        assert_eq!((slot.ticks, slot.hashes, slot.entries.len()), (3_000, 6_000, ENTRIES_MAX));
-        assert_eq!(slot.entries.last().map(|last| (last.index, last.hash_count)), Some((2_999, 6_000)));
+        assert_eq!(
+            (slot.ticks, slot.hashes, slot.entries.len()),
+            (3_000, 6_000, ENTRIES_MAX)
+        );
+        assert_eq!(
+            slot.entries.last().map(|last| (last.index, last.hash_count)),
+            Some((2_999, 6_000))
+        );
         assert_eq!(PohSlot::around(Hash::default(), &ticks, Some(7)).entries[0].index, 7);
     }
 }

@@ -63,7 +63,9 @@ impl FeatureReport {
 
     /// The gates that are pending, or that the genesis did not activate.
     pub fn changes(&self) -> impl Iterator<Item = &Gate> {
-        self.gates.iter().filter(|gate| gate.activation.is_some_and(|moment| moment.slot.get() > 0))
+        self.gates
+            .iter()
+            .filter(|gate| gate.activation.is_some_and(|moment| moment.slot.get() > 0))
     }
 }
 
@@ -112,20 +114,40 @@ mod tests {
 
     #[test]
     fn a_sentence_says_what_is_still_to_come() {
-        let moment = |epoch: u64, remaining_ms| Moment { slot: RpcSlot::new(epoch * 100), epoch, remaining_ms };
+        let moment = |epoch: u64, remaining_ms| Moment {
+            slot: RpcSlot::new(epoch * 100),
+            epoch,
+            remaining_ms,
+        };
         let sentence = |state, activation, from: Option<Moment>| {
             let slot_time = from.map(|from| SlotTimeChange { slot_ms: 200, from });
             let (name, address) = ("g".to_owned(), String::new());
-            let gate = Gate { name, address, state, activation, slot_time, follows_travel: true };
+            let gate = Gate {
+                name,
+                address,
+                state,
+                activation,
+                slot_time,
+                follows_travel: true,
+            };
             (gate.sentence(), gate.is_in_effect())
         };
 
-        assert_eq!(sentence(GateState::Inactive, None, None), ("g is inactive".to_owned(), false));
+        assert_eq!(
+            sentence(GateState::Inactive, None, None),
+            ("g is inactive".to_owned(), false)
+        );
         let pending = "g is pending until epoch 1 (slot 100, in about 2 s); \
                        slots shorten to 200 ms from epoch 2 (slot 200, in about 55 minutes)";
-        assert_eq!(sentence(GateState::Pending, Some(moment(1, 1_200)), Some(moment(2, 3_300_000))).0, pending);
+        assert_eq!(
+            sentence(GateState::Pending, Some(moment(1, 1_200)), Some(moment(2, 3_300_000))).0,
+            pending
+        );
         assert!(!sentence(GateState::Active, Some(moment(1, 0)), Some(moment(2, 400))).1);
         let active = "g has been active since epoch 1 (slot 100); slots take 200 ms";
-        assert_eq!(sentence(GateState::Active, Some(moment(1, 0)), Some(moment(2, 0))), (active.to_owned(), true));
+        assert_eq!(
+            sentence(GateState::Active, Some(moment(1, 0)), Some(moment(2, 0))),
+            (active.to_owned(), true)
+        );
     }
 }

@@ -44,7 +44,10 @@ impl Numbering {
     #[must_use]
     pub fn slot_of(&self, number: RpcSlot) -> Option<Slot> {
         let number = number.get();
-        let jump = self.jumps.iter().rfind(|jump| jump.slot.saturating_add(jump.offset) <= number);
+        let jump = self
+            .jumps
+            .iter()
+            .rfind(|jump| jump.slot.saturating_add(jump.offset) <= number);
         let slot = number.saturating_sub(jump.map_or(0, |jump| jump.offset));
         (self.reachable(slot) == Some(number)).then_some(Slot::new(slot))
     }

@@ -49,7 +49,10 @@ impl Invalid {
     /// A reason, and the index of the entry at fault.
     #[must_use]
     pub fn new(why: String, entry: Option<usize>) -> Self {
-        Self { why, entry: entry.map(|index| index as u64) }
+        Self {
+            why,
+            entry: entry.map(|index| index as u64),
+        }
     }
 }
 
@@ -58,7 +61,12 @@ impl Invalid {
 /// A leader never replays its own block, so a rejection outranks its word. A confirmation outranks a rejection, which
 /// then came from a node that holds a duplicate block or a wrong state.
 pub fn rank(reports: &mut [(NodeId, PohReport)]) {
-    let rejected_by = Vec::from_iter(reports.iter().filter(|(_, report)| report.is_dead).map(|(node, _)| *node));
+    let rejected_by = Vec::from_iter(
+        reports
+            .iter()
+            .filter(|(_, report)| report.is_dead)
+            .map(|(node, _)| *node),
+    );
     for (_, report) in reports.iter_mut() {
         report.block.rejected_by.clone_from(&rejected_by);
     }
@@ -66,7 +74,12 @@ pub fn rank(reports: &mut [(NodeId, PohReport)]) {
     reports.sort_by_key(|(_, PohReport { block, .. })| {
         let is_confirmed = block.standing >= Some(Standing::Confirmed);
         let names_entry = block.invalid.as_ref().map(|invalid| invalid.entry.is_some());
-        Reverse((is_confirmed, names_entry, block.chain.hashes, block.standing == Some(Standing::RolledBack)))
+        Reverse((
+            is_confirmed,
+            names_entry,
+            block.chain.hashes,
+            block.standing == Some(Standing::RolledBack),
+        ))
     });
 }
 
@@ -87,7 +100,10 @@ mod tests {
         for (standing, best) in [("processed", NodeId(2)), ("confirmed", NodeId(1))] {
             let mut reports = [(NodeId(1), report(Some(standing))), (NodeId(2), report(None))];
             rank(&mut reports);
-            assert_eq!((reports[0].0, &reports[0].1.block.rejected_by[..]), (best, &[NodeId(2)][..]));
+            assert_eq!(
+                (reports[0].0, &reports[0].1.block.rejected_by[..]),
+                (best, &[NodeId(2)][..])
+            );
         }
     }
 }

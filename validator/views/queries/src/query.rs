@@ -66,12 +66,18 @@ pub fn executions_from(id: u64) -> Query<Executions> {
 
 /// The state that one of a node's executions saw.
 pub fn recording(node: NodeId, id: u64) -> Query<RecordingReport> {
-    Query { only: Some(node), ..Query::of_all(format!("explore/recording/{id}?node={}", node.0)) }
+    Query {
+        only: Some(node),
+        ..Query::of_all(format!("explore/recording/{id}?node={}", node.0))
+    }
 }
 
 /// What last changed an account before one of a node's executions.
 pub fn writer(node: NodeId, id: u64, account: &str) -> Query<WriterReport> {
-    Query { only: Some(node), ..Query::of_all(format!("explore/writer/{id}?account={account}&node={}", node.0)) }
+    Query {
+        only: Some(node),
+        ..Query::of_all(format!("explore/writer/{id}?account={account}&node={}", node.0))
+    }
 }
 
 /// A query to which each node replies with a `T`.
@@ -85,7 +91,11 @@ pub struct Query<T> {
 
 impl<T: Facts> Query<T> {
     fn of_all(path: impl ToString) -> Self {
-        Self { path: path.to_string(), only: None, reply: PhantomData }
+        Self {
+            path: path.to_string(),
+            only: None,
+            reply: PhantomData,
+        }
     }
 
     /// The replies of the nodes that have something on the subject. The source records those that were silent.
@@ -100,8 +110,10 @@ impl<T: Facts> Query<T> {
                 Ok(facts) => replies.push(Reply { node, name, facts }),
                 Err(error) => {
                     // A parser's message can quote a value of any length.
-                    let why =
-                        format!("sent a reply that this version of Sundog cannot read ({:.200})", error.to_string());
+                    let why = format!(
+                        "sent a reply that this version of Sundog cannot read ({:.200})",
+                        error.to_string()
+                    );
                     unreadable.push(Silence { name, why });
                 }
             }
@@ -110,7 +122,11 @@ impl<T: Facts> Query<T> {
         for silence in &unreadable {
             source.miss(silence.clone());
         }
-        if replies.is_empty() && !unreadable.is_empty() { Err(Unanswered(unreadable)) } else { Ok(replies) }
+        if replies.is_empty() && !unreadable.is_empty() {
+            Err(Unanswered(unreadable))
+        } else {
+            Ok(replies)
+        }
     }
 }
 
@@ -137,7 +153,14 @@ macro_rules! facts {
     )+};
 }
 
-facts!(TransactionReport, Vec<FailureReport>, ShredsReport, PohReport, GulfStreamReport, GossipReport);
+facts!(
+    TransactionReport,
+    Vec<FailureReport>,
+    ShredsReport,
+    PohReport,
+    GulfStreamReport,
+    GossipReport
+);
 facts!(Executions, RecordingReport, WriterReport, FeatureReport);
 facts!(FeedPage, SlotPage, AccountPage, HistoryPage, HoldingsPage, Abilities);
 
@@ -161,7 +184,13 @@ pub fn rank_poh(answers: &mut Vec<Answer>) {
         }
     }
     crate::poh::rank(&mut reports);
-    answers.splice(..0, reports.into_iter().map(|(node, report)| Answer { node, facts: report.to_json() }));
+    answers.splice(
+        ..0,
+        reports.into_iter().map(|(node, report)| Answer {
+            node,
+            facts: report.to_json(),
+        }),
+    );
 }
 
 #[cfg(test)]
@@ -174,7 +203,11 @@ mod tests {
 
     impl Source for Canned {
         fn get(&self, _: &str, _: Option<NodeId>) -> Result<Vec<Reply<Value>>, Unanswered> {
-            let reply = |(number, facts)| Reply { node: NodeId(number), name: format!("node-{number}"), facts };
+            let reply = |(number, facts)| Reply {
+                node: NodeId(number),
+                name: format!("node-{number}"),
+                facts,
+            };
             Ok((0..).zip(self.0.clone()).map(reply).collect())
         }
 
@@ -189,8 +222,13 @@ mod tests {
         assert_eq!(failures().ask(&some).unwrap().len(), 1);
         assert_eq!(some.1.take(), ["node-1"]);
 
-        let error =
-            failures().ask(&Canned(vec![json!("x".repeat(9_000))], RefCell::default())).unwrap_err().to_string();
-        assert!(error.starts_with("node-0 sent a reply that") && error.len() < 300, "{error}");
+        let error = failures()
+            .ask(&Canned(vec![json!("x".repeat(9_000))], RefCell::default()))
+            .unwrap_err()
+            .to_string();
+        assert!(
+            error.starts_with("node-0 sent a reply that") && error.len() < 300,
+            "{error}"
+        );
     }
 }

@@ -29,12 +29,15 @@ impl FromStr for Question {
 
     fn from_str(path: &str) -> Result<Self, Self::Err> {
         match path.split_once('/') {
-            Some(("shreds", slot)) => {
-                slot.parse().map(Slot::new).map(Self::Shreds).or(Err("the slot must be a whole number"))
-            }
-            Some(("transaction", text)) => {
-                text.parse().map(Self::Transaction).or(Err("the signature must be 64 bytes in base58"))
-            }
+            Some(("shreds", slot)) => slot
+                .parse()
+                .map(Slot::new)
+                .map(Self::Shreds)
+                .or(Err("the slot must be a whole number")),
+            Some(("transaction", text)) => text
+                .parse()
+                .map(Self::Transaction)
+                .or(Err("the signature must be 64 bytes in base58")),
             None if path == "failures" => Ok(Self::Failures),
             _ => Err("ask for diagnosis, failures, notes/NUMBER, shreds/SLOT or transaction/SIGNATURE"),
         }

@@ -44,6 +44,10 @@ impl fmt::Display for LeaderQueue {
             (QueueReason::FollowersBehind, _) => "is waiting for the other validators to replay earlier blocks",
             (QueueReason::VoteOnly, _) => "takes only votes until the cluster roots a block again",
         };
-        write!(f, "{why} ({} waiting)", counted(grouped(self.waiting as u64), "transaction"))
+        write!(
+            f,
+            "{why} ({} waiting)",
+            counted(grouped(self.waiting as u64), "transaction")
+        )
     }
 }

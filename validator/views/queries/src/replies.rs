@@ -17,7 +17,11 @@ impl NodeId {
     #[inline]
     #[must_use]
     pub fn of(identity: &Pubkey) -> Self {
-        Self(identity.as_ref()[..6].iter().fold(0, |number, byte| number << 8 | u64::from(*byte)))
+        Self(
+            identity.as_ref()[..6]
+                .iter()
+                .fold(0, |number, byte| number << 8 | u64::from(*byte)),
+        )
     }
 }
 
@@ -67,7 +71,10 @@ impl Unanswered {
     /// The error of a node that cannot answer for itself. `why` follows its name.
     #[must_use]
     pub fn by_this_node(why: impl fmt::Display) -> Self {
-        Self(vec![Silence { name: "the node".to_owned(), why: why.to_string() }])
+        Self(vec![Silence {
+            name: "the node".to_owned(),
+            why: why.to_string(),
+        }])
     }
 }
 
@@ -91,7 +98,10 @@ pub struct Gathered {
 
 impl FromIterator<Answer> for Gathered {
     fn from_iter<I: IntoIterator<Item = Answer>>(answers: I) -> Self {
-        Self { answers: Vec::from_iter(answers), silent: Vec::new() }
+        Self {
+            answers: Vec::from_iter(answers),
+            silent: Vec::new(),
+        }
     }
 }
 

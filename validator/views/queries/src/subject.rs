@@ -70,7 +70,10 @@ pub struct Parameters<'a>(pub BTreeMap<&'a str, &'a str>);
 impl Parameters<'_> {
     /// Reads a parameter, and fails with `problem` if it is malformed.
     pub fn take<T: FromStr>(&mut self, name: &str, problem: &'static str) -> Result<Option<T>, &'static str> {
-        self.0.remove(name).map(|text| text.parse().or(Err(problem))).transpose()
+        self.0
+            .remove(name)
+            .map(|text| text.parse().or(Err(problem)))
+            .transpose()
     }
 
     fn feed_filter(&mut self) -> Result<FeedFilter, &'static str> {
@@ -81,8 +84,15 @@ impl Parameters<'_> {
             Some("rolled-back") => Some(FeedOutcome::RolledBack),
             Some(_) => return Err("`outcome` must be succeeded, failed or rolled-back"),
         };
-        let before = self.0.remove("before").map(|text| position(text).ok_or("`before` must be SLOT.INDEX"));
-        Ok(FeedFilter { outcome, program: self.take("program", NOT_ADDRESS)?, before: before.transpose()? })
+        let before = self
+            .0
+            .remove("before")
+            .map(|text| position(text).ok_or("`before` must be SLOT.INDEX"));
+        Ok(FeedFilter {
+            outcome,
+            program: self.take("program", NOT_ADDRESS)?,
+            before: before.transpose()?,
+        })
     }
 }
 
@@ -104,7 +114,9 @@ impl Subject {
             ("block", slot) => Self::Block {
                 slot: Slot::new(slot.parse().or(Err("the slot must be a whole number"))?),
                 skip: parameters.take("skip", "`skip` must be a whole number")?.unwrap_or(0),
-                has_votes: parameters.take("votes", "`votes` must be true or false")?.unwrap_or(false),
+                has_votes: parameters
+                    .take("votes", "`votes` must be true or false")?
+                    .unwrap_or(false),
             },
             ("account", text) => Self::Account(address(text)?),
             ("history", text) => Self::History {
@@ -115,15 +127,21 @@ impl Subject {
             ("poh", slot) => Self::Poh(Slot::new(slot.parse().or(Err("the slot must be a whole number"))?)),
             ("gulfstream", "") => Self::GulfStream,
             ("gossip", "") => Self::Gossip {
-                until_ms: parameters.take("until", "`until` must be a Unix time in milliseconds")?.unwrap_or(u64::MAX),
-                limit: parameters.take("limit", "`limit` must be a whole number")?.unwrap_or(GOSSIP_LIMIT),
+                until_ms: parameters
+                    .take("until", "`until` must be a Unix time in milliseconds")?
+                    .unwrap_or(u64::MAX),
+                limit: parameters
+                    .take("limit", "`limit` must be a whole number")?
+                    .unwrap_or(GOSSIP_LIMIT),
             },
             ("executions", "") => Self::ExecutionsFrom(parameters.take("from", NOT_ID)?.unwrap_or(0)),
             ("executions", text) => Self::Executions(signature(text)?),
             ("recording", id) => Self::Recording(id.parse().or(Err(NOT_ID))?),
             ("writer", id) => Self::Writer {
                 execution: id.parse().or(Err(NOT_ID))?,
-                account: parameters.take("account", NOT_ADDRESS)?.ok_or("`account` is required")?,
+                account: parameters
+                    .take("account", NOT_ADDRESS)?
+                    .ok_or("`account` is required")?,
             },
             ("debug", text) => Self::Debug {
                 signature: signature(text)?,
@@ -132,8 +150,10 @@ impl Subject {
             ("features", "") => Self::Features,
             ("abilities", "") => Self::Abilities,
             _ => {
-                return Err("ask for feed, block/SLOT, account/ADDRESS, history/ADDRESS, holdings/ADDRESS, poh/SLOT, \
-                     debug/SIGNATURE, gulfstream, gossip, features or abilities");
+                return Err(
+                    "ask for feed, block/SLOT, account/ADDRESS, history/ADDRESS, holdings/ADDRESS, poh/SLOT, \
+                     debug/SIGNATURE, gulfstream, gossip, features or abilities",
+                );
             }
         })
     }

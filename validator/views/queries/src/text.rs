@@ -16,7 +16,11 @@ pub fn counted(number: impl Display, noun: &str) -> String {
 /// A number with commas between its thousands.
 #[must_use]
 pub fn grouped(number: u64) -> String {
-    if number < 1_000 { number.to_string() } else { format!("{},{:03}", grouped(number / 1_000), number % 1_000) }
+    if number < 1_000 {
+        number.to_string()
+    } else {
+        format!("{},{:03}", grouped(number / 1_000), number % 1_000)
+    }
 }
 
 #[cfg(test)]

@@ -42,7 +42,11 @@ pub struct Mark {
 impl Mark {
     /// Every time that it happened, oldest first.
     pub fn occurrences(&self) -> impl Iterator<Item = Occurrence> {
-        std::iter::once(Occurrence { at: self.at, slot: self.slot }).chain(self.repeats.iter().copied())
+        std::iter::once(Occurrence {
+            at: self.at,
+            slot: self.slot,
+        })
+        .chain(self.repeats.iter().copied())
     }
 }
 

@@ -61,7 +61,10 @@ impl Event {
     /// An event without a code.
     #[must_use]
     pub fn plain(text: impl Into<String>) -> Self {
-        Self { code: None, text: text.into() }
+        Self {
+            code: None,
+            text: text.into(),
+        }
     }
 }
 
@@ -71,7 +74,10 @@ mod tests {
 
     #[test]
     fn codes_keep_their_names() {
-        for (code, name) in [(Code::ForkSwitch, "fork_switch"), (Code::Hold(Cause::LostTower), "lost_tower")] {
+        for (code, name) in [
+            (Code::ForkSwitch, "fork_switch"),
+            (Code::Hold(Cause::LostTower), "lost_tower"),
+        ] {
             assert_eq!((code.to_string().as_str(), Code::from_name(name)), (name, Some(code)));
         }
         assert_eq!(["hold", "fork switch", ""].map(Code::from_name), [None; 3]);

@@ -13,7 +13,10 @@ impl Idls {
     /// Adds an IDL. Returns `false` if it names no program.
     pub fn add(&mut self, idl: Value) -> bool {
         // Before Anchor 0.30, the address was in the metadata.
-        let address = idl["address"].as_str().or(idl["metadata"]["address"].as_str()).map(str::to_owned);
+        let address = idl["address"]
+            .as_str()
+            .or(idl["metadata"]["address"].as_str())
+            .map(str::to_owned);
         address.map(|address| self.0.insert(address, idl)).is_some()
     }
 
@@ -28,17 +31,26 @@ impl Idls {
         let text = |value: &Value| value.as_str().map(str::to_owned);
         for call in &mut explanation.instructions {
             let Some(idl) = self.0.get(&call.program) else { continue };
-            call.program_name =
-                text(&idl["metadata"]["name"]).or_else(|| text(&idl["name"])).or(call.program_name.take());
+            call.program_name = text(&idl["metadata"]["name"])
+                .or_else(|| text(&idl["name"]))
+                .or(call.program_name.take());
             let matches = |instruction: &&Value| {
                 let discriminator = Vec::<u8>::deserialize(&instruction["discriminator"]);
                 discriminator.is_ok_and(|bytes| !bytes.is_empty() && call.head.starts_with(&bytes))
             };
             let instruction = idl["instructions"].as_array().into_iter().flatten().find(matches);
-            call.name = instruction.and_then(|instruction| text(&instruction["name"])).or(call.name.take());
+            call.name = instruction
+                .and_then(|instruction| text(&instruction["name"]))
+                .or(call.name.take());
         }
-        let idl = explanation.instructions.iter().rfind(|call| call.failed).and_then(|call| self.0.get(&call.program));
-        let Some((error, idl)) = explanation.error.as_mut().zip(idl) else { return };
+        let idl = explanation
+            .instructions
+            .iter()
+            .rfind(|call| call.failed)
+            .and_then(|call| self.0.get(&call.program));
+        let Some((error, idl)) = explanation.error.as_mut().zip(idl) else {
+            return;
+        };
         let has_code = |listed: &&Value| error.code.is_some_and(|code| listed["code"] == code);
         if let Some(listed) = idl["errors"].as_array().into_iter().flatten().find(has_code) {
             error.name = text(&listed["name"]);
@@ -68,7 +80,11 @@ mod tests {
             let mut explanation = serde_json::from_value(explanation).unwrap();
             idls.annotate(&mut explanation);
             let named = json!(explanation);
-            json!([named["instructions"][0]["program_name"], named["instructions"][0]["name"], named["error"]["name"]])
+            json!([
+                named["instructions"][0]["program_name"],
+                named["instructions"][0]["name"],
+                named["error"]["name"]
+            ])
         };
         assert_eq!(annotated("Vault"), json!(["vault", "close", "Locked"]));
         assert_eq!(annotated("Other"), json!([null, null, null]));

@@ -30,16 +30,38 @@ impl Failure {
     #[must_use]
     pub fn rejected(at: u64, simulated: ExecutedTransaction) -> Self {
         let signature = simulated.transaction.signatures.first().copied().unwrap_or_default();
-        let why = simulated.meta.status.as_ref().err().map(ToString::to_string).unwrap_or_default();
+        let why = simulated
+            .meta
+            .status
+            .as_ref()
+            .err()
+            .map(ToString::to_string)
+            .unwrap_or_default();
         let is_expiry = simulated.meta.status == Err(TransactionError::BlockhashNotFound);
         let simulated = Some(Arc::new(simulated));
-        Self { at, signature, kind: FailureKind::Rejected, slot: None, why, is_expiry, simulated }
+        Self {
+            at,
+            signature,
+            kind: FailureKind::Rejected,
+            slot: None,
+            why,
+            is_expiry,
+            simulated,
+        }
     }
 
     /// The failure of a transaction that the node gave up on.
     #[must_use]
     pub const fn dropped(at: u64, signature: Signature, why: String) -> Self {
-        Self { at, signature, kind: FailureKind::Dropped, slot: None, why, is_expiry: false, simulated: None }
+        Self {
+            at,
+            signature,
+            kind: FailureKind::Dropped,
+            slot: None,
+            why,
+            is_expiry: false,
+            simulated: None,
+        }
     }
 }
 
@@ -51,8 +73,10 @@ impl Failures {
     /// Adds a failure, in place of an earlier one of the same transaction and kind. An expiry replaces nothing.
     pub fn record(&mut self, failure: Failure) {
         let is_same_kind = |known: &Failure| known.kind == failure.kind;
-        if let Some(earlier) =
-            self.0.iter().position(|known| is_same_kind(known) && known.signature == failure.signature)
+        if let Some(earlier) = self
+            .0
+            .iter()
+            .position(|known| is_same_kind(known) && known.signature == failure.signature)
         {
             if failure.is_expiry {
                 return;
@@ -87,17 +111,28 @@ mod tests {
     fn a_flood_evicts_the_oldest_of_its_own_kind_and_a_repeat_counts_once() {
         let dropped = |number: u8| Failure::dropped(number.into(), Signature::from([number; 64]), String::new());
         let mut failures = Failures::default();
-        failures.record(Failure { kind: FailureKind::Failed, ..dropped(0) });
-        (1..=100).chain([100, 99]).for_each(|number| failures.record(dropped(number)));
+        failures.record(Failure {
+            kind: FailureKind::Failed,
+            ..dropped(0)
+        });
+        (1..=100)
+            .chain([100, 99])
+            .for_each(|number| failures.record(dropped(number)));
         let kept: Vec<u64> = failures.iter().map(|failure| failure.at).collect();
-        assert_eq!(kept, [0].into_iter().chain(37..=98).chain([100, 99]).collect::<Vec<_>>());
+        assert_eq!(
+            kept,
+            [0].into_iter().chain(37..=98).chain([100, 99]).collect::<Vec<_>>()
+        );
     }
 
     #[test]
     fn an_expiry_never_replaces_the_real_reason() {
         let mut failures = Failures::default();
         let mut kept_after = |why: &str, is_expiry| {
-            failures.record(Failure { is_expiry, ..Failure::dropped(0, Signature::default(), why.to_owned()) });
+            failures.record(Failure {
+                is_expiry,
+                ..Failure::dropped(0, Signature::default(), why.to_owned())
+            });
             Vec::from_iter(failures.iter().map(|failure| failure.why.clone()))
         };
         assert_eq!(kept_after("too old", true), ["too old"]);

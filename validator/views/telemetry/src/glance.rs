@@ -49,11 +49,16 @@ impl Glance {
     /// Takes the next notes.
     pub fn take(&mut self, batch: Batch) {
         if batch.about.began != self.about.began {
-            *self = Self { numbering: std::mem::take(&mut self.numbering), ..Self::default() };
+            *self = Self {
+                numbering: std::mem::take(&mut self.numbering),
+                ..Self::default()
+            };
         }
         self.about = batch.about;
         let ids = self.about.members.iter().map(|member| member.id);
-        self.rows = ids.map(|id| (id, self.rows.remove(&id).unwrap_or_default())).collect_map();
+        self.rows = ids
+            .map(|id| (id, self.rows.remove(&id).unwrap_or_default()))
+            .collect_map();
         self.progress.retain(|id, _| self.rows.contains_key(id));
         batch.notes.into_iter().for_each(|note| self.note(note));
         self.events.make_contiguous().compact_sort_by_key(|(at, _)| *at);
@@ -64,7 +69,11 @@ impl Glance {
     }
 
     fn note(&mut self, Note { at, node, what }: Note) {
-        let of = if let NoteKind::Vote(vote) = &what { vote.voter } else { node };
+        let of = if let NoteKind::Vote(vote) = &what {
+            vote.voter
+        } else {
+            node
+        };
         match &what {
             NoteKind::Round(_) => self.protocol = Some(ConsensusKind::Alpenglow),
             NoteKind::Vote(vote) if !vote.tower.is_empty() => self.protocol = Some(ConsensusKind::Tower),
@@ -82,13 +91,17 @@ impl Glance {
                 self.track_health();
             }
             (NoteKind::Event(event), Some(_)) => {
-                self.events.push_back((at, format!("{} {}", self.name(node), event.text)));
+                self.events
+                    .push_back((at, format!("{} {}", self.name(node), event.text)));
             }
             (NoteKind::Event(event), None) => self.events.push_back((at, event.text)),
             (NoteKind::Broken(words), _) => self.events.push_back((at, words)),
             (NoteKind::State(state), Some(row)) => {
                 let is_new_slot = self.progress.values().all(|progress| progress.clock != state.clock);
-                self.progress.entry(node).or_insert_with(|| Progress::starting_at(at, &state)).update(at, &state);
+                self.progress
+                    .entry(node)
+                    .or_insert_with(|| Progress::starting_at(at, &state))
+                    .update(at, &state);
                 row.state = Some(state);
                 if is_new_slot {
                     self.track_health();
@@ -109,7 +122,11 @@ impl Glance {
     /// What a node is called.
     #[must_use]
     pub fn name(&self, node: NodeId) -> &str {
-        self.about.members.iter().find(|member| member.id == node).map_or("?", |member| &member.name)
+        self.about
+            .members
+            .iter()
+            .find(|member| member.id == node)
+            .map_or("?", |member| &member.name)
     }
 
     /// The row of the member at this place.
@@ -127,9 +144,15 @@ impl Glance {
     /// The row that speaks for the cluster: of the nodes that run, the one that has got furthest.
     #[must_use]
     pub fn foremost(&self) -> Option<&Row> {
-        let reached =
-            |place: &usize| Some((self.runs(*place), self.row(*place).state.as_ref().map(|s| (s.confirmed, s.tip))?));
-        (0..self.about.members.len()).max_by_key(reached).map(|place| self.row(place))
+        let reached = |place: &usize| {
+            Some((
+                self.runs(*place),
+                self.row(*place).state.as_ref().map(|s| (s.confirmed, s.tip))?,
+            ))
+        };
+        (0..self.about.members.len())
+            .max_by_key(reached)
+            .map(|place| self.row(place))
     }
 }
 
@@ -143,16 +166,35 @@ mod tests {
         let notes = |at| {
             let kinds = [
                 NoteKind::Event(Event::plain("")),
-                NoteKind::Leaders { from: at, leaders: vec![NodeId(1)] },
+                NoteKind::Leaders {
+                    from: at,
+                    leaders: vec![NodeId(1)],
+                },
                 NoteKind::Pace(Pace::default()),
             ];
-            kinds.map(|what| Note { at, node: NodeId(at), what })
+            kinds.map(|what| Note {
+                at,
+                node: NodeId(at),
+                what,
+            })
         };
         let mut glance = Glance::default();
-        glance.take(Batch { notes: (0..2_000).rev().flat_map(notes).collect(), ..Batch::default() });
-        assert_eq!((glance.events.len(), glance.leaders.len(), glance.rows.len()), (EVENTS_MAX, LEADERS_MAX, 0));
+        glance.take(Batch {
+            notes: (0..2_000).rev().flat_map(notes).collect(),
+            ..Batch::default()
+        });
+        assert_eq!(
+            (glance.events.len(), glance.leaders.len(), glance.rows.len()),
+            (EVENTS_MAX, LEADERS_MAX, 0)
+        );
         assert!(glance.events[EVENTS_MAX - 1].0 == 1_999 && glance.leaders.contains_key(&1_999));
-        glance.take(Batch { about: About { began: 1, ..About::default() }, ..Batch::default() });
+        glance.take(Batch {
+            about: About {
+                began: 1,
+                ..About::default()
+            },
+            ..Batch::default()
+        });
         assert!(glance.events.is_empty());
     }
 }

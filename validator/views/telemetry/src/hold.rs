@@ -96,13 +96,21 @@ impl Hold {
     /// A problem that keeps the node from no particular duty.
     #[must_use]
     pub const fn new(cause: Cause, text: String) -> Self {
-        Self { cause, duty: None, text }
+        Self {
+            cause,
+            duty: None,
+            text,
+        }
     }
 
     /// A hold that keeps the node from a duty. `rest` follows the duty's name, as in " for 12: it is locked out".
     #[must_use]
     pub fn of_duty(duty: Duty, cause: Cause, rest: &str) -> Self {
-        Self { cause, duty: Some(duty), text: format!("does not {duty}{rest}") }
+        Self {
+            cause,
+            duty: Some(duty),
+            text: format!("does not {duty}{rest}"),
+        }
     }
 }
 

@@ -55,14 +55,28 @@ impl Journal {
     #[must_use]
     pub fn new(about: About, capacity: usize) -> Self {
         let (notes, network, oldest_network) = Default::default();
-        let (first, shared) = (about.began.saturating_mul(1_000), BoundedMap::new(SHARED_MAX, Evict::Lowest));
-        Self { about, capacity, notes, first, network, oldest_network, shared }
+        let (first, shared) = (
+            about.began.saturating_mul(1_000),
+            BoundedMap::new(SHARED_MAX, Evict::Lowest),
+        );
+        Self {
+            about,
+            capacity,
+            notes,
+            first,
+            network,
+            oldest_network,
+            shared,
+        }
     }
 
     /// Adds a note.
     pub fn push(&mut self, note: Note) {
         if self.notes.len() >= self.capacity {
-            let gone = self.notes.pop_front().filter(|gone| matches!(gone.what, NoteKind::Network(_)));
+            let gone = self
+                .notes
+                .pop_front()
+                .filter(|gone| matches!(gone.what, NoteKind::Network(_)));
             self.oldest_network = gone.or(self.oldest_network.take());
             self.first += 1;
         }
@@ -86,14 +100,25 @@ impl Journal {
 
     /// Adds an event that is about no single node.
     pub fn event(&mut self, at: u64, words: String) {
-        self.push(Note { at, node: NodeId::ALL, what: NoteKind::Event(Event::plain(words)) });
+        self.push(Note {
+            at,
+            node: NodeId::ALL,
+            what: NoteKind::Event(Event::plain(words)),
+        });
     }
 
     /// Notes the faults, if they have changed.
     pub fn set_network(&mut self, at: u64, network: Network) {
         if network != self.network {
-            network.changes(&self.network).into_iter().for_each(|words| self.event(at, words));
-            self.push(Note { at, node: NodeId::ALL, what: NoteKind::Network(Box::new(network.clone())) });
+            network
+                .changes(&self.network)
+                .into_iter()
+                .for_each(|words| self.event(at, words));
+            self.push(Note {
+                at,
+                node: NodeId::ALL,
+                what: NoteKind::Network(Box::new(network.clone())),
+            });
             self.network = network;
         }
     }
@@ -101,12 +126,19 @@ impl Journal {
     /// The notes from this number on, as far as they are kept. A number that was never given out is of another run.
     #[must_use]
     pub fn since(&self, next: u64) -> Batch {
-        let known = next.checked_sub(self.first).filter(|known| *known <= self.notes.len() as u64);
+        let known = next
+            .checked_sub(self.first)
+            .filter(|known| *known <= self.notes.len() as u64);
         let from = known.unwrap_or_default() as usize;
         let to = self.notes.len().min(from + BATCH_MAX);
         let missed = self.oldest_network.iter().filter(|_| known.is_none());
         let notes = missed.chain(self.notes.range(from..to)).cloned().collect();
-        Batch { about: self.about.clone(), notes, next: self.first + to as u64, more: to < self.notes.len() }
+        Batch {
+            about: self.about.clone(),
+            notes,
+            next: self.first + to as u64,
+            more: to < self.notes.len(),
+        }
     }
 
     /// All that is kept.
@@ -128,7 +160,13 @@ mod tests {
     use crate::Vote;
 
     fn journal(capacity: usize) -> Journal {
-        Journal::new(About { began: 5, ..About::default() }, capacity)
+        Journal::new(
+            About {
+                began: 5,
+                ..About::default()
+            },
+            capacity,
+        )
     }
 
     fn times(batch: &Batch) -> Vec<u64> {
@@ -150,7 +188,13 @@ mod tests {
     #[test]
     fn a_full_journal_forgets_the_oldest_notes_but_not_a_fault_that_lasts() {
         let mut journal = journal(3);
-        journal.set_network(1, Network { down: vec![2], ..Network::default() });
+        journal.set_network(
+            1,
+            Network {
+                down: vec![2],
+                ..Network::default()
+            },
+        );
         (2..10).for_each(|at| journal.event(at, String::new()));
         let batch = journal.since(0);
         assert_eq!(times(&batch), [1, 7, 8, 9]);
@@ -162,19 +206,41 @@ mod tests {
     fn of_a_vote_its_casting_and_one_arrival_are_kept() {
         let mut journal = journal(4);
         for slot in 0..2 * SHARED_MAX as u64 {
-            let vote = Vote { voter: NodeId(2), block: BlockKey(slot, 1), ..Vote::default() };
+            let vote = Vote {
+                voter: NodeId(2),
+                block: BlockKey(slot, 1),
+                ..Vote::default()
+            };
             (1..=4).for_each(|node| {
-                journal.merge(Note { at: node, node: NodeId(node), what: NoteKind::Vote(vote.clone()) })
+                journal.merge(Note {
+                    at: node,
+                    node: NodeId(node),
+                    what: NoteKind::Vote(vote.clone()),
+                })
             });
         }
-        assert_eq!((times(&journal.since(0)), journal.shared.len()), (vec![1, 2, 1, 2], SHARED_MAX));
+        assert_eq!(
+            (times(&journal.since(0)), journal.shared.len()),
+            (vec![1, 2, 1, 2], SHARED_MAX)
+        );
     }
 
     #[test]
     fn a_block_is_noted_again_if_another_node_had_it_sooner() {
         let mut journal = journal(4);
-        let block = NoteKind::Block { key: BlockKey(2, 1), parent: BlockKey(1, 1), transactions: 0, last: None };
-        [7, 9, 5, 6].into_iter().for_each(|at| journal.merge(Note { at, node: NodeId(at), what: block.clone() }));
+        let block = NoteKind::Block {
+            key: BlockKey(2, 1),
+            parent: BlockKey(1, 1),
+            transactions: 0,
+            last: None,
+        };
+        [7, 9, 5, 6].into_iter().for_each(|at| {
+            journal.merge(Note {
+                at,
+                node: NodeId(at),
+                what: block.clone(),
+            })
+        });
         assert_eq!(times(&journal.since(0)), [7, 5]);
     }
 }

@@ -46,19 +46,31 @@ impl Meter {
         if state.clock > newest && self.waiting.len() < WAITING_MAX {
             self.waiting.push_back((state.clock, at));
         }
-        if self.samples.back().is_some_and(|last| at / EVERY_MS == last.at / EVERY_MS) {
+        if self
+            .samples
+            .back()
+            .is_some_and(|last| at / EVERY_MS == last.at / EVERY_MS)
+        {
             return None;
         }
         self.samples.drain(..self.samples.len().saturating_sub(SKIPPED_OVER));
-        self.samples.push_back(Sample { at, confirmed: state.confirmed, totals });
-        let (oldest, recent) =
-            (self.samples[0], self.samples[self.samples.len().saturating_sub(TRANSACTIONS_OVER + 1)]);
+        self.samples.push_back(Sample {
+            at,
+            confirmed: state.confirmed,
+            totals,
+        });
+        let (oldest, recent) = (
+            self.samples[0],
+            self.samples[self.samples.len().saturating_sub(TRANSACTIONS_OVER + 1)],
+        );
         let transactions = totals.transactions.saturating_sub(recent.totals.transactions);
         let slots = state.confirmed.saturating_sub(oldest.confirmed);
         let skipped = slots.saturating_sub(totals.blocks.saturating_sub(oldest.totals.blocks));
         let (sum, count) = std::mem::take(&mut self.latencies);
         Some(Pace {
-            tps: transactions.saturating_mul(1_000).checked_div(at.saturating_sub(recent.at))?,
+            tps: transactions
+                .saturating_mul(1_000)
+                .checked_div(at.saturating_sub(recent.at))?,
             latency_ms: sum.checked_div(count),
             skipped_percent: skipped.saturating_mul(100) / slots.max(1),
         })
@@ -72,15 +84,26 @@ mod tests {
     /// The last pace of a chain with slots of 500 ms, of which every fourth is skipped.
     fn pace(meter: &mut Meter, confirmed: impl Fn(u64) -> u64) -> Option<Pace> {
         (1..3_000).fold(None, |last, clock| {
-            let state = State { clock, confirmed: confirmed(clock), ..State::default() };
-            let totals = Totals { blocks: state.confirmed * 3 / 4, transactions: state.confirmed * 100 };
+            let state = State {
+                clock,
+                confirmed: confirmed(clock),
+                ..State::default()
+            };
+            let totals = Totals {
+                blocks: state.confirmed * 3 / 4,
+                transactions: state.confirmed * 100,
+            };
             meter.note(clock * 500, &state, totals).or(last)
         })
     }
 
     #[test]
     fn a_steady_chain_is_measured() {
-        let expected = Pace { tps: 200, latency_ms: Some(500), skipped_percent: 25 };
+        let expected = Pace {
+            tps: 200,
+            latency_ms: Some(500),
+            skipped_percent: 25,
+        };
         assert_eq!(pace(&mut Meter::default(), |clock| clock - 1), Some(expected));
     }
 
@@ -88,6 +111,9 @@ mod tests {
     fn a_chain_that_confirms_nothing_has_no_latency_and_takes_no_more_memory() {
         let mut meter = Meter::default();
         assert_eq!(pace(&mut meter, |_| 0), Some(Pace::default()));
-        assert_eq!((meter.waiting.len(), meter.samples.len()), (WAITING_MAX, SKIPPED_OVER + 1));
+        assert_eq!(
+            (meter.waiting.len(), meter.samples.len()),
+            (WAITING_MAX, SKIPPED_OVER + 1)
+        );
     }
 }

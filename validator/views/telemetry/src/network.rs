@@ -69,12 +69,27 @@ impl Network {
         let link = |link: &Link, words: &str| format!("the link from node-{} to node-{}: {words}", link.from, link.to);
         let is_mended = |old: &&Link| self.links.iter().all(|new| (new.from, new.to) != (old.from, old.to));
         changes.extend(before.links.iter().filter(is_mended).map(|old| link(old, "healed")));
-        changes.extend(self.links.iter().filter(|new| !before.links.contains(new)).map(|new| link(new, &new.fault)));
-        changes
-            .extend(before.faults.iter().filter(|old| !self.faults.contains(old)).map(|old| format!("healed: {old}")));
+        changes.extend(
+            self.links
+                .iter()
+                .filter(|new| !before.links.contains(new))
+                .map(|new| link(new, &new.fault)),
+        );
+        changes.extend(
+            before
+                .faults
+                .iter()
+                .filter(|old| !self.faults.contains(old))
+                .map(|old| format!("healed: {old}")),
+        );
         changes.extend(self.faults.iter().filter(|new| !before.faults.contains(new)).cloned());
         let mut entered = |these: &[usize], but: &[usize], words: &str| {
-            changes.extend(these.iter().filter(|node| !but.contains(node)).map(|node| format!("node-{node} {words}")));
+            changes.extend(
+                these
+                    .iter()
+                    .filter(|node| !but.contains(node))
+                    .map(|node| format!("node-{node} {words}")),
+            );
         };
         entered(&self.down, &before.down, "is down");
         entered(&before.down, &self.down, "has started");
@@ -90,15 +105,31 @@ mod tests {
 
     #[test]
     fn every_change_is_told_once() {
-        let links = vec![Link { from: 0, to: 1, blocked: false, fault: "50 ms late".into() }];
-        let broken = Network { groups: vec![0, 0, 1], links, paused: vec![1, 2], down: vec![0], ..Network::default() };
+        let links = vec![Link {
+            from: 0,
+            to: 1,
+            blocked: false,
+            fault: "50 ms late".into(),
+        }];
+        let broken = Network {
+            groups: vec![0, 0, 1],
+            links,
+            paused: vec![1, 2],
+            down: vec![0],
+            ..Network::default()
+        };
         assert_eq!(
             broken.changes(&Network::default()).join("; "),
             "the network is partitioned: 0,1 | 2; the link from node-0 to node-1: 50 ms late; node-0 is down; node-1 is paused; node-2 is paused"
         );
         assert_eq!(broken.changes(&broken), [""; 0]);
         assert_eq!(
-            Network { down: vec![2], ..Network::default() }.changes(&broken).join("; "),
+            Network {
+                down: vec![2],
+                ..Network::default()
+            }
+            .changes(&broken)
+            .join("; "),
             "the partition is healed; the link from node-0 to node-1: healed; node-2 is down; node-0 has started; node-1 has resumed"
         );
     }

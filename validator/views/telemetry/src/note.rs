@@ -29,13 +29,21 @@ impl Member {
     #[must_use]
     pub fn new(identity: &Pubkey, stake: u64) -> Self {
         let text = identity.to_string();
-        Self { id: NodeId::of(identity), name: text[..7].to_owned(), identity: text, stake }
+        Self {
+            id: NodeId::of(identity),
+            name: text[..7].to_owned(),
+            identity: text,
+            stake,
+        }
     }
 
     /// The same node, called by its number.
     #[must_use]
     pub fn numbered(self, number: usize) -> Self {
-        Self { name: format!("node-{number}"), ..self }
+        Self {
+            name: format!("node-{number}"),
+            ..self
+        }
     }
 }
 
@@ -78,12 +86,25 @@ impl Serialize for Note {
             NoteKind::Event(event) => event.code.map(|code| code.to_string()),
             _ => None,
         };
-        SentNote { at: self.at, node: self.node, what: &self.what, code }.serialize(serializer)
+        SentNote {
+            at: self.at,
+            node: self.node,
+            what: &self.what,
+            code,
+        }
+        .serialize(serializer)
     }
 }
 
 impl From<SentNote<NoteKind>> for Note {
-    fn from(SentNote { at, node, mut what, code }: SentNote<NoteKind>) -> Self {
+    fn from(
+        SentNote {
+            at,
+            node,
+            mut what,
+            code,
+        }: SentNote<NoteKind>,
+    ) -> Self {
         if let NoteKind::Event(event) = &mut what {
             match code {
                 Some(name) => event.code = Code::from_name(&name),
@@ -101,7 +122,12 @@ pub enum NoteKind {
     /// Who leads the slots from this one on.
     Leaders { from: u64, leaders: Vec<NodeId> },
     /// The node executed a block with so many transactions that are not votes. `last` is the signature of the last.
-    Block { key: BlockKey, parent: BlockKey, transactions: u64, last: Option<String> },
+    Block {
+        key: BlockKey,
+        parent: BlockKey,
+        transactions: u64,
+        last: Option<String>,
+    },
     /// The node cast a vote, or that of another arrived.
     Vote(Vote),
     /// The node moved on.
@@ -126,7 +152,10 @@ impl Code {
     /// An event of this kind.
     #[must_use]
     pub fn event(self, text: impl fmt::Display) -> NoteKind {
-        NoteKind::Event(Event { code: Some(self), text: text.to_string() })
+        NoteKind::Event(Event {
+            code: Some(self),
+            text: text.to_string(),
+        })
     }
 }
 
@@ -147,9 +176,18 @@ impl Vote {
     pub fn new(voter: NodeId, vote: &VoteOnWire) -> Self {
         let follows =
             |a: &(u64, u32), b: &(u64, u32)| b.0.checked_sub(a.0) == Some(1) && a.1.checked_sub(b.1) == Some(1);
-        let tower = vote.slots.chunk_by(follows).map(|run| [run[0].0, run[0].1.into(), run.len() as u64]).collect();
+        let tower = vote
+            .slots
+            .chunk_by(follows)
+            .map(|run| [run[0].0, run[0].1.into(), run.len() as u64])
+            .collect();
         let block = (Slot::new(vote.last_slot().unwrap_or_default()), vote.hash).into();
-        Self { voter, block, root: vote.root.unwrap_or_default(), tower }
+        Self {
+            voter,
+            block,
+            root: vote.root.unwrap_or_default(),
+            tower,
+        }
     }
 }
 
@@ -174,7 +212,12 @@ pub struct State {
     pub confirmed: u64,
     pub finalized: u64,
     /// Why it does not vote or lead.
-    #[serde(default, alias = "why", deserialize_with = "worded::holds", skip_serializing_if = "Vec::is_empty")]
+    #[serde(
+        default,
+        alias = "why",
+        deserialize_with = "worded::holds",
+        skip_serializing_if = "Vec::is_empty"
+    )]
     pub holds: Vec<Hold>,
     /// What is wrong with it, in a word or two.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -191,12 +234,18 @@ impl State {
     /// The holds in words, with a line for each.
     #[must_use]
     pub fn why(&self) -> Option<String> {
-        self.holds.iter().map(Hold::to_string).reduce(|lines, line| format!("{lines}\n{line}"))
+        self.holds
+            .iter()
+            .map(Hold::to_string)
+            .reduce(|lines, line| format!("{lines}\n{line}"))
     }
 
     /// The codes of the node's holds and of its health.
     pub fn codes(&self) -> impl Iterator<Item = Code> {
-        self.holds.iter().map(|hold| Code::Hold(hold.cause)).chain(self.trouble.as_deref().and_then(Code::from_name))
+        self.holds
+            .iter()
+            .map(|hold| Code::Hold(hold.cause))
+            .chain(self.trouble.as_deref().and_then(Code::from_name))
     }
 }
 
@@ -218,7 +267,19 @@ mod tests {
 
     fn runs(slots: Vec<(u64, u32)>) -> Vec<[u64; 3]> {
         let (vote_account, root, hash, block_id, timestamp) = Default::default();
-        Vote::new(NodeId(1), &VoteOnWire { vote_account, slots, root, hash, block_id, timestamp, switch: false }).tower
+        Vote::new(
+            NodeId(1),
+            &VoteOnWire {
+                vote_account,
+                slots,
+                root,
+                hash,
+                block_id,
+                timestamp,
+                switch: false,
+            },
+        )
+        .tower
     }
 
     #[test]
@@ -229,18 +290,28 @@ mod tests {
     #[test]
     fn a_code_is_sent_beside_its_text_and_an_unknown_one_spoils_no_note() {
         let mut sent = json!({"at": 1, "node": 2, "what": {"event": "a [dead_slot]"}, "code": "fork_switch"});
-        let note = Note { at: 1, node: NodeId(2), what: Code::ForkSwitch.event("a [dead_slot]") };
+        let note = Note {
+            at: 1,
+            node: NodeId(2),
+            what: Code::ForkSwitch.event("a [dead_slot]"),
+        };
         assert_eq!(json!(note), sent);
         assert_eq!(Note::deserialize(&sent).unwrap(), note);
 
         sent["code"] = "of_a_later_build".into();
-        assert_eq!(Note::deserialize(&sent).unwrap().what, NoteKind::Event(Event::plain("a [dead_slot]")));
+        assert_eq!(
+            Note::deserialize(&sent).unwrap().what,
+            NoteKind::Event(Event::plain("a [dead_slot]"))
+        );
     }
 
     #[test]
     fn holds_are_sent_with_their_cause_and_duty_and_an_unknown_cause_spoils_no_state() {
         for duty in [Duty::Vote, Duty::Lead, Duty::GetLeaderSlots] {
-            let state = State { holds: vec![Hold::of_duty(duty, Cause::Starting, ": it waits")], ..State::default() };
+            let state = State {
+                holds: vec![Hold::of_duty(duty, Cause::Starting, ": it waits")],
+                ..State::default()
+            };
             let mut sent = json!(state);
             assert_eq!(State::deserialize(&sent).unwrap(), state);
             assert_eq!(state.is_abstaining(), duty == Duty::Vote);

@@ -60,9 +60,21 @@ mod tests {
     #[test]
     fn an_overload_is_followed_by_its_code_whatever_its_wording() {
         let mut overload = None;
-        follow(&mut overload, &Event { code: Some(Code::Hold(Cause::OverloadedMachine)), text: "it is busy".into() });
+        follow(
+            &mut overload,
+            &Event {
+                code: Some(Code::Hold(Cause::OverloadedMachine)),
+                text: "it is busy".into(),
+            },
+        );
         assert_eq!(overload.as_deref(), Some("it is busy"));
-        follow(&mut overload, &Event { code: Some(Code::OverloadEnded), text: "it is calm".into() });
+        follow(
+            &mut overload,
+            &Event {
+                code: Some(Code::OverloadEnded),
+                text: "it is calm".into(),
+            },
+        );
         assert_eq!(overload, None);
     }
 
@@ -70,7 +82,15 @@ mod tests {
     fn an_overload_is_reported_when_it_begins_now_and_then_and_when_it_ends() {
         let mut watch = OverloadWatch::default();
         let mut overload = None;
-        let readings = [(0, 5.0), (1, 6.0), (2, 5.0), (3, 70.0), (121, 70.0), (122, 3.0), (123, 5.0)];
+        let readings = [
+            (0, 5.0),
+            (1, 6.0),
+            (2, 5.0),
+            (3, 70.0),
+            (121, 70.0),
+            (122, 3.0),
+            (123, 5.0),
+        ];
         let seen = readings.map(|(seconds, load)| {
             let event = watch.update(seconds * 1_000, load, 2);
             if let Some(NoteKind::Event(event)) = &event {
@@ -78,7 +98,13 @@ mod tests {
             }
             (event.is_some(), overload.is_some())
         });
-        assert_eq!(seen.map(|(has_event, _)| has_event), [false, true, false, false, true, true, false]);
-        assert_eq!(seen.map(|(_, is_overloaded)| is_overloaded), [false, true, true, true, true, false, false]);
+        assert_eq!(
+            seen.map(|(has_event, _)| has_event),
+            [false, true, false, false, true, true, false]
+        );
+        assert_eq!(
+            seen.map(|(_, is_overloaded)| is_overloaded),
+            [false, true, true, true, true, false, false]
+        );
     }
 }

@@ -11,7 +11,10 @@ pub(crate) fn event(line: &str) -> Event {
     if let Some((text, name)) = line.strip_suffix(']').and_then(|rest| rest.rsplit_once(" ["))
         && let Some(code) = Code::from_name(name)
     {
-        return Event { code: Some(code), text: text.to_owned() };
+        return Event {
+            code: Some(code),
+            text: text.to_owned(),
+        };
     }
     Event::plain(line)
 }
@@ -34,13 +37,23 @@ pub(crate) fn holds<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Ho
 /// Reads `does not vote: text (lost tower)`.
 fn hold(line: &str) -> Hold {
     let duties = [Duty::Vote, Duty::Lead, Duty::GetLeaderSlots];
-    let duty = duties.into_iter().find(|duty| line.starts_with(&format!("does not {duty}")));
+    let duty = duties
+        .into_iter()
+        .find(|duty| line.starts_with(&format!("does not {duty}")));
     if let Some((text, name)) = line.strip_suffix(')').and_then(|rest| rest.rsplit_once(" ("))
         && let Some(Code::Hold(cause)) = Code::from_name(&name.replace(' ', "_"))
     {
-        return Hold { cause, duty, text: text.to_owned() };
+        return Hold {
+            cause,
+            duty,
+            text: text.to_owned(),
+        };
     }
-    Hold { cause: Cause::NoProgress, duty, text: line.to_owned() }
+    Hold {
+        cause: Cause::NoProgress,
+        duty,
+        text: line.to_owned(),
+    }
 }
 
 #[cfg(test)]
@@ -49,12 +62,17 @@ mod tests {
     use serde_json::{Value, json};
 
     fn read(what: Value) -> crate::NoteKind {
-        serde_json::from_value::<crate::Note>(json!({"at": 1, "node": 2, "what": what})).unwrap().what
+        serde_json::from_value::<crate::Note>(json!({"at": 1, "node": 2, "what": what}))
+            .unwrap()
+            .what
     }
 
     #[test]
     fn an_event_gives_up_a_known_code_and_is_otherwise_kept_whole() {
-        assert_eq!(read(json!({"event": "a [dead_slot] [fork_switch]"})), Code::ForkSwitch.event("a [dead_slot]"));
+        assert_eq!(
+            read(json!({"event": "a [dead_slot] [fork_switch]"})),
+            Code::ForkSwitch.event("a [dead_slot]")
+        );
         assert_eq!(
             read(json!({"event": "split into [1, 2]"})),
             crate::NoteKind::Event(Event::plain("split into [1, 2]"))
@@ -66,7 +84,9 @@ mod tests {
         let why =
             "does not vote: no tower (lost tower)\nsees (some) stake offline (stake offline)\nwaits (see the log)";
         let state = json!({"clock": 4, "tip": 3, "confirmed": 2, "finalized": 1, "why": why});
-        let crate::NoteKind::State(state) = read(json!({"state": state})) else { panic!("it is a state") };
+        let crate::NoteKind::State(state) = read(json!({"state": state})) else {
+            panic!("it is a state")
+        };
         let holds = [
             Hold::of_duty(Duty::Vote, Cause::LostTower, ": no tower"),
             Hold::new(Cause::StakeOffline, "sees (some) stake offline".to_owned()),

@@ -50,14 +50,22 @@ impl Layout {
             | "withdrawWithheldConfidentialTransferTokensFromAccounts" => (2, ONE_PROOF, WITHHELD),
             _ => return None,
         };
-        Some(Self { fixed, proofs, has_burn_authority: instruction_type == "permissionedConfidentialBurn", authority })
+        Some(Self {
+            fixed,
+            proofs,
+            has_burn_authority: instruction_type == "permissionedConfidentialBurn",
+            authority,
+        })
     }
 
     /// The labels of the accounts that the proofs need, in order.
     fn proof_labels(&self, info: &Map<String, Value>) -> Vec<String> {
         let mut labels = Vec::new();
         for proof in self.proofs {
-            if info.get(&format!("{proof}InstructionOffset")).is_some_and(|offset| offset == 0) {
+            if info
+                .get(&format!("{proof}InstructionOffset"))
+                .is_some_and(|offset| offset == 0)
+            {
                 labels.push(format!("{proof}ContextStateAccount"));
             }
         }
@@ -72,18 +80,31 @@ impl Layout {
         label.ends_with("ContextStateAccount")
             || label.ends_with("RecordAccount")
             || self.authority.contains(&label)
-            || ["recordAccount", "proofAccount", "instructionsSysvar", "signers", BURN_AUTHORITY].contains(&label)
+            || [
+                "recordAccount",
+                "proofAccount",
+                "instructionsSysvar",
+                "signers",
+                BURN_AUTHORITY,
+            ]
+            .contains(&label)
     }
 }
 
 /// Labels the proof accounts, authorities and signers of a parsed instruction again.
 pub(super) fn revise(parsed: &mut Value, accounts: &[u8], keys: &AccountKeys<'_>) {
-    let Some(layout) = parsed["type"].as_str().and_then(Layout::of) else { return };
-    let Some(info) = parsed["info"].as_object_mut() else { return };
+    let Some(layout) = parsed["type"].as_str().and_then(Layout::of) else {
+        return;
+    };
+    let Some(info) = parsed["info"].as_object_mut() else {
+        return;
+    };
     // The parser has checked that the fixed accounts, the authorities and the sources are all there.
     let sources = info.get("sourceAccounts").and_then(Value::as_array).map_or(0, Vec::len);
     let variable = &accounts[layout.fixed..accounts.len() - sources];
-    let mut addresses = variable.iter().map(|index| Value::from(keys[usize::from(*index)].to_string()));
+    let mut addresses = variable
+        .iter()
+        .map(|index| Value::from(keys[usize::from(*index)].to_string()));
 
     let mut labels = layout.proof_labels(info);
     labels.truncate(variable.len() - 1 - usize::from(layout.has_burn_authority));

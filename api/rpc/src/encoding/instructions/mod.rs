@@ -16,10 +16,18 @@ pub(super) fn revise_transaction(
     shown: &mut EncodedTransactionWithStatusMeta,
     source: &VersionedTransactionWithStatusMeta,
 ) {
-    let EncodedTransaction::Json(transaction) = &mut shown.transaction else { return };
-    let UiMessage::Parsed(message) = &mut transaction.message else { return };
+    let EncodedTransaction::Json(transaction) = &mut shown.transaction else {
+        return;
+    };
+    let UiMessage::Parsed(message) = &mut transaction.message else {
+        return;
+    };
     let keys = source.account_keys();
-    for (shown, instruction) in message.instructions.iter_mut().zip(source.transaction.message.instructions()) {
+    for (shown, instruction) in message
+        .instructions
+        .iter_mut()
+        .zip(source.transaction.message.instructions())
+    {
         revise(shown, instruction, &keys);
     }
     if let Some(OptionSerializer::Some(groups)) = shown.meta.as_mut().map(|meta| &mut meta.inner_instructions) {

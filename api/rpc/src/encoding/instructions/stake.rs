@@ -26,25 +26,40 @@ impl LegacyAccounts {
             Stake::DelegateStake => (2, clock, &["clockSysvar", "stakeHistorySysvar", "stakeConfigAccount"]),
             _ => return None,
         };
-        Some(Self { position, first, labels })
+        Some(Self {
+            position,
+            first,
+            labels,
+        })
     }
 }
 
 /// Parses an instruction again if it omits its sysvars: with placeholders for them, which are then removed.
 pub(super) fn revise(shown: &mut UiParsedInstruction, instruction: &CompiledInstruction, keys: &AccountKeys<'_>) {
-    let Ok(decoded) = bincode::deserialize(&instruction.data) else { return };
-    let Some(legacy) = LegacyAccounts::of(&decoded) else { return };
-    let Some((before, after)) = instruction.accounts.split_at_checked(legacy.position) else { return };
+    let Ok(decoded) = bincode::deserialize(&instruction.data) else {
+        return;
+    };
+    let Some(legacy) = LegacyAccounts::of(&decoded) else {
+        return;
+    };
+    let Some((before, after)) = instruction.accounts.split_at_checked(legacy.position) else {
+        return;
+    };
     if after.first().and_then(|index| keys.get(usize::from(*index))) == Some(&legacy.first) {
         return;
     }
     let placeholders = vec![before[0]; legacy.labels.len()];
-    let padded = CompiledInstruction { accounts: [before, &placeholders, after].concat(), ..instruction.clone() };
+    let padded = CompiledInstruction {
+        accounts: [before, &placeholders, after].concat(),
+        ..instruction.clone()
+    };
     let stack_height = match shown {
         UiParsedInstruction::Parsed(parsed) => parsed.stack_height,
         UiParsedInstruction::PartiallyDecoded(raw) => raw.stack_height,
     };
-    let Ok(mut parsed) = parse_instruction::parse(&stake::ID, &padded, keys, stack_height) else { return };
+    let Ok(mut parsed) = parse_instruction::parse(&stake::ID, &padded, keys, stack_height) else {
+        return;
+    };
     if let Some(info) = parsed.parsed["info"].as_object_mut() {
         info.retain(|label, _| !legacy.labels.contains(&label.as_str()));
     }

@@ -169,7 +169,12 @@ impl<'a> Search<'a> {
         address: &Pubkey,
         mut visit: impl FnMut(&mut Self, AddressRecord) -> bool,
     ) -> Result<(), RpcError> {
-        let mut window = AddressWindow { before: None, until: None, at_least: self.at_least, limit: SIGNATURES_MAX };
+        let mut window = AddressWindow {
+            before: None,
+            until: None,
+            at_least: self.at_least,
+            limit: SIGNATURES_MAX,
+        };
         loop {
             let records = self.history.signatures_of(address, &window);
             let is_last = records.len() < window.limit;
@@ -205,7 +210,10 @@ impl<'a> Search<'a> {
     /// Whether neither this position nor an older one can be on the page.
     fn is_past_the_page(&self, position: Position) -> bool {
         let is_full = !self.is_ascending && self.page.len() == self.limit;
-        let is_older = self.page.first_key_value().is_some_and(|(oldest, _)| position < *oldest);
+        let is_older = self
+            .page
+            .first_key_value()
+            .is_some_and(|(oldest, _)| position < *oldest);
         (is_full && is_older) || self.slots.is_too_low(&position.0) || self.positions.is_too_low(&position)
     }
 
@@ -235,14 +243,21 @@ impl<'a> Search<'a> {
         let history = self.history;
         self.scan(owner, |_, record| {
             if let Some(found) = history.transaction(&record.signature) {
-                let owned = found.record.meta.pre_token_balances.iter().filter(|balance| balance.owner == *owner);
+                let owned = found
+                    .record
+                    .meta
+                    .pre_token_balances
+                    .iter()
+                    .filter(|balance| balance.owner == *owner);
                 accounts.extend(owned.filter_map(|balance| found.record.addresses().nth(balance.account_index.into())));
             }
             true
         })?;
         for account in accounts {
             self.collect(&account, |record| {
-                history.transaction(&record.signature).is_some_and(|found| moves_tokens(&found.record, owner, which))
+                history
+                    .transaction(&record.signature)
+                    .is_some_and(|found| moves_tokens(&found.record, owner, which))
             })?;
         }
         Ok(())
@@ -254,7 +269,10 @@ fn moves_tokens(executed: &ExecutedTransaction, owner: &Pubkey, which: TokenAcco
         let owned = balances.iter().filter(|balance| balance.owner == *owner);
         owned.map(|balance| (balance.account_index, balance.amount)).collect()
     };
-    let (before, after) = (amounts(&executed.meta.pre_token_balances), amounts(&executed.meta.post_token_balances));
+    let (before, after) = (
+        amounts(&executed.meta.pre_token_balances),
+        amounts(&executed.meta.post_token_balances),
+    );
     before != after || (which == TokenAccounts::All && !before.is_empty())
 }
 
@@ -264,8 +282,16 @@ fn position_of(history: &dyn History, text: &str) -> Result<Position, RpcError> 
         return Ok((slot, index));
     }
     let signature = parse_signature(text)?;
-    let not_found = || RpcError::new(FILTER_TRANSACTION_NOT_FOUND, format!("Transaction {signature} not found"));
-    history.transaction(&signature).map(|found| (found.slot.get(), found.index)).ok_or_else(not_found)
+    let not_found = || {
+        RpcError::new(
+            FILTER_TRANSACTION_NOT_FOUND,
+            format!("Transaction {signature} not found"),
+        )
+    };
+    history
+        .transaction(&signature)
+        .map(|found| (found.slot.get(), found.index))
+        .ok_or_else(not_found)
 }
 
 pub(in crate::methods) fn get_transactions_for_address(
@@ -278,7 +304,10 @@ pub(in crate::methods) fn get_transactions_for_address(
     let address = take_address(&mut params, 0)?;
     let mut config: Config = params.config(1)?;
     let is_full = config.transaction_details == Some(Details::Full);
-    let limit = config.limit.unwrap_or(usize::MAX).min(if is_full { TRANSACTIONS_MAX } else { SIGNATURES_MAX });
+    let limit = config
+        .limit
+        .unwrap_or(usize::MAX)
+        .min(if is_full { TRANSACTIONS_MAX } else { SIGNATURES_MAX });
     if limit == 0 {
         return Err(RpcError::invalid_params("invalid limit, must be at least 1"));
     }
@@ -375,9 +404,20 @@ mod tests {
                 let mut signature = [0; 64];
                 signature[..8].copy_from_slice(&number.to_le_bytes());
                 let (slot, index, block_time) = (Slot::new(number / 2), (number % 2) as u32, Some(number as i64 / 2));
-                AddressRecord { signature: signature.into(), slot, index, err: None, memo: None, block_time }
+                AddressRecord {
+                    signature: signature.into(),
+                    slot,
+                    index,
+                    err: None,
+                    memo: None,
+                    block_time,
+                }
             };
-            (0..window.before.as_ref().map_or(self.0, number)).rev().take(window.limit).map(record).collect()
+            (0..window.before.as_ref().map_or(self.0, number))
+                .rev()
+                .take(window.limit)
+                .map(record)
+                .collect()
         }
     }
 
@@ -386,7 +426,9 @@ mod tests {
         let mut config: Config = serde_json::from_value(config).expect("a configuration");
         let (history, filters) = (Numbered(transactions), config.filters.take().unwrap_or_default());
         let mut search = Search::new(&history, &config, filters, 3).map_err(|error| error.code)?;
-        search.collect(&Pubkey::default(), |_| true).map_err(|error| error.code)?;
+        search
+            .collect(&Pubkey::default(), |_| true)
+            .map_err(|error| error.code)?;
         Ok(search.page.values().map(|record| number(&record.signature)).collect())
     }
 
@@ -395,16 +437,28 @@ mod tests {
         assert_eq!(page(2_500, json!({})), Ok(vec![2_497, 2_498, 2_499]));
         assert_eq!(page(2_500, json!({"paginationToken": "5:1"})), Ok(vec![8, 9, 10]));
         assert_eq!(page(2_500, json!({"sortOrder": "asc"})), Ok(vec![0, 1, 2]));
-        assert_eq!(page(2_500, json!({"sortOrder": "asc", "paginationToken": "5:0"})), Ok(vec![11, 12, 13]));
-        assert_eq!(page(9, json!({"paginationToken": "1".repeat(64)})), Err(FILTER_TRANSACTION_NOT_FOUND));
+        assert_eq!(
+            page(2_500, json!({"sortOrder": "asc", "paginationToken": "5:0"})),
+            Ok(vec![11, 12, 13])
+        );
+        assert_eq!(
+            page(9, json!({"paginationToken": "1".repeat(64)})),
+            Err(FILTER_TRANSACTION_NOT_FOUND)
+        );
     }
 
     #[test]
     fn all_filters_must_hold() {
         let filtered = |filters| page(20, json!({"filters": filters}));
         assert_eq!(filtered(json!({"slot": {"gt": 3, "lt": 5}})), Ok(vec![8, 9]));
-        assert_eq!(filtered(json!({"slot": {"gte": 3}, "blockTime": {"lte": 3}})), Ok(vec![6, 7]));
-        assert_eq!(filtered(json!({"blockTime": {"eq": 2}, "signature": {"gt": "2:0"}})), Ok(vec![5]));
+        assert_eq!(
+            filtered(json!({"slot": {"gte": 3}, "blockTime": {"lte": 3}})),
+            Ok(vec![6, 7])
+        );
+        assert_eq!(
+            filtered(json!({"blockTime": {"eq": 2}, "signature": {"gt": "2:0"}})),
+            Ok(vec![5])
+        );
         assert_eq!(filtered(json!({"status": "failed"})), Ok(vec![]));
     }
 

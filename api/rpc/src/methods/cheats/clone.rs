@@ -32,13 +32,21 @@ pub(in crate::methods) fn clone_program_account(chain: &dyn Chain, mut params: P
     // For any other kind of account, Surfpool reports that the data account is missing.
     let code = read(code_address.unwrap_or_else(|| data_address(&source)))?;
     if code_address.is_none() {
-        return Err(RpcError::invalid_params(format!("Account {source} is not a program account")));
+        return Err(RpcError::invalid_params(format!(
+            "Account {source} is not a program account"
+        )));
     }
     let copy_address = data_address(&destination);
     program.data[DATA_ADDRESS].copy_from_slice(copy_address.as_ref());
     let cheats = vec![
-        Cheat::SetAccount { address: copy_address, change: code.into() },
-        Cheat::SetAccount { address: destination, change: program.into() },
+        Cheat::SetAccount {
+            address: copy_address,
+            change: code.into(),
+        },
+        Cheat::SetAccount {
+            address: destination,
+            change: program.into(),
+        },
     ];
     apply(chain, &[], cheats)
 }

@@ -60,9 +60,15 @@ pub(in crate::methods) fn get_confidential_balance(chain: &dyn Chain, mut params
     }
     let token = StateWithExtensions::<Account>::unpack(account.data());
     let token = token.map_err(|_| invalid("is not a Token-2022 token account"))?;
-    let extension = token.get_extension().map_err(|_| invalid("has no confidential-transfer extension"))?;
+    let extension = token
+        .get_extension()
+        .map_err(|_| invalid("has no confidential-transfer extension"))?;
 
-    with_context(chain, bank.slot().get(), balances(extension, &keys).map_err(RpcError::invalid_params)?)
+    with_context(
+        chain,
+        bank.slot().get(),
+        balances(extension, &keys).map_err(RpcError::invalid_params)?,
+    )
 }
 
 fn decode<const N: usize>(name: &str, text: &str) -> Result<[u8; N], String> {
@@ -71,7 +77,9 @@ fn decode<const N: usize>(name: &str, text: &str) -> Result<[u8; N], String> {
         return Ok(bytes);
     }
     let bytes = BASE64_STANDARD.decode(text).unwrap_or_default();
-    bytes.try_into().map_err(|_| format!("{name}: expected {N} bytes in base58 or base64"))
+    bytes
+        .try_into()
+        .map_err(|_| format!("{name}: expected {N} bytes in base58 or base64"))
 }
 
 fn derive(signature: &str) -> Result<Value, String> {
@@ -83,7 +91,10 @@ fn derive(signature: &str) -> Result<Value, String> {
     let material = Salt::new(HKDF_SHA512, SALT).extract(&signature);
     let expand = |label: &[u8]| {
         let mut block = [0; 64];
-        material.expand(&[label], HKDF_SHA512).and_then(|key| key.fill(&mut block)).expect("SHA-512 has 64 bytes");
+        material
+            .expand(&[label], HKDF_SHA512)
+            .and_then(|key| key.fill(&mut block))
+            .expect("SHA-512 has 64 bytes");
         block
     };
     let secret = ElGamalSecretKey::from(Scalar::from_bytes_mod_order_wide(&expand(b"elgamal")));
@@ -151,17 +162,24 @@ mod tests {
     fn each_balance_is_decrypted_only_by_its_own_key() {
         let (ours, theirs) = (derived(1), derived(2));
         let public = ElGamalPubkey::try_from(&key::<32>(&ours, "elgamalPubkey")[..]).expect("a point");
-        let mut account =
-            ConfidentialTransferAccount { pending_balance_credit_counter: 2.into(), ..Default::default() };
+        let mut account = ConfidentialTransferAccount {
+            pending_balance_credit_counter: 2.into(),
+            ..Default::default()
+        };
         account.decryptable_available_balance.0 = AeKey::from(key::<16>(&ours, "aesKey")).encrypt(u64::MAX).to_bytes();
         account.pending_balance_lo.0 = public.encrypt_u64(70_000).to_bytes();
         account.pending_balance_hi.0 = public.encrypt_u64(3).to_bytes();
 
         let read = |keys: &Value, name: &str| {
-            balances(&account, &serde_json::from_value(json!({name: keys[name]})).expect("keys"))
+            balances(
+                &account,
+                &serde_json::from_value(json!({name: keys[name]})).expect("keys"),
+            )
         };
-        for (name, available, pending) in [("aesKey", Some(u64::MAX), None), ("elgamalSecretKey", None, Some(266_608))]
-        {
+        for (name, available, pending) in [
+            ("aesKey", Some(u64::MAX), None),
+            ("elgamalSecretKey", None, Some(266_608)),
+        ] {
             let expected = json!({"available": available, "pending": pending, "pendingBalanceCreditCounter": 2});
             assert_eq!(read(&ours, name), Ok(expected));
             assert!(read(&theirs, name).is_err_and(|why| why.contains("does not decrypt")));

@@ -65,7 +65,9 @@ pub(in crate::methods) fn export_snapshot(
     params.arity(0, 1)?;
     let config: Config = params.config(0)?;
     if config.scope.is_some_and(|scope| scope != "network") {
-        return Err(RpcError::invalid_params("Invalid params: only the scope \"network\" is supported"));
+        return Err(RpcError::invalid_params(
+            "Invalid params: only the scope \"network\" is supported",
+        ));
     }
     let filter = config.filter.unwrap_or_default();
     let included = addresses(filter.include_accounts.as_ref())?;
@@ -89,7 +91,10 @@ pub(in crate::methods) fn export_snapshot(
     let bank = chain.bank(newest(chain));
     let entry = |address: &Pubkey, account: &AccountSharedData| {
         let parse = || encode_account(&*bank, (address, account), UiAccountEncoding::JsonParsed).ok();
-        let parsed = (config.include_parsed_accounts == Some(true)).then(parse).flatten().map(|shown| shown.data);
+        let parsed = (config.include_parsed_accounts == Some(true))
+            .then(parse)
+            .flatten()
+            .map(|shown| shown.data);
         json!({
             "lamports": account.lamports(),
             "owner": account.owner().to_string(),
@@ -105,8 +110,9 @@ pub(in crate::methods) fn export_snapshot(
         bank.accounts(&mut |address, account| {
             if written.is_ok() && Some(*address) > after && is_wanted(address, account) {
                 room = room.saturating_sub(ENTRY_BYTES + account.data().len());
-                written =
-                    text.raw(&format!("{separator}\"{address}\":")).and_then(|()| text.json(&entry(address, account)));
+                written = text
+                    .raw(&format!("{separator}\"{address}\":"))
+                    .and_then(|()| text.json(&entry(address, account)));
                 separator = ",";
             }
             written.is_ok() && room > 0

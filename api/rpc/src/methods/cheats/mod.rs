@@ -47,7 +47,9 @@ pub(crate) fn is_cheatcode(method: &str) -> bool {
 
 fn cheater(chain: &dyn Chain) -> Result<&dyn Cheater, RpcError> {
     let hint = "Method not found: cheatcodes need a chain created with `sundog localnet --cheatcodes --reset`";
-    chain.cheater().ok_or_else(|| RpcError::new(crate::error::METHOD_NOT_FOUND, hint))
+    chain
+        .cheater()
+        .ok_or_else(|| RpcError::new(crate::error::METHOD_NOT_FOUND, hint))
 }
 
 fn address(text: &str) -> Result<Pubkey, RpcError> {
@@ -67,7 +69,8 @@ fn optional_address(text: Option<String>) -> Result<Option<Pubkey>, RpcError> {
 
 /// An optional authority, which the string "null" clears.
 fn clearable(text: Option<String>) -> Result<Option<Option<Pubkey>>, RpcError> {
-    text.map(|text| optional_address(Some(text).filter(|text| text != "null"))).transpose()
+    text.map(|text| optional_address(Some(text).filter(|text| text != "null")))
+        .transpose()
 }
 
 fn hex(text: impl AsRef<[u8]>) -> Result<Vec<u8>, RpcError> {
@@ -76,7 +79,9 @@ fn hex(text: impl AsRef<[u8]>) -> Result<Vec<u8>, RpcError> {
 
 /// Fetches the accounts that a cheatcode reads from a fork's source. Only local callers get as far as a cheatcode.
 fn fetch(chain: &dyn Chain, read: &[Pubkey]) -> Result<(), RpcError> {
-    Footprint::at(Commitment::Confirmed).reading(read.iter().copied()).fetch(chain, Origin::Local)
+    Footprint::at(Commitment::Confirmed)
+        .reading(read.iter().copied())
+        .fetch(chain, Origin::Local)
 }
 
 /// The same for an account that a cheatcode changes in part. Setting a balance also works without the source.
@@ -84,7 +89,9 @@ fn fetch_changed(chain: &dyn Chain, address: Pubkey, sets_balance: bool) -> Resu
     if !sets_balance {
         return fetch(chain, &[address]);
     }
-    Footprint::at(Commitment::Confirmed).funding([address]).fetch(chain, Origin::Local)
+    Footprint::at(Commitment::Confirmed)
+        .funding([address])
+        .fetch(chain, Origin::Local)
 }
 
 /// Applies cheats on top of a fork's copies of the accounts that they read.
@@ -124,7 +131,10 @@ impl HexData {
 
 /// JavaScript rounds the rent epoch of a rent-exempt account up to 2^64 when it reads it, and writes that back.
 fn rent_epoch(number: &serde_json::Number) -> Result<u64, RpcError> {
-    let rounded = number.as_f64().filter(|number| *number == u64::MAX as f64).map(|_| u64::MAX);
+    let rounded = number
+        .as_f64()
+        .filter(|number| *number == u64::MAX as f64)
+        .map(|_| u64::MAX);
     let invalid = || RpcError::invalid_params(format!("Invalid params: invalid rentEpoch {number}, expected u64."));
     number.as_u64().or(rounded).ok_or_else(invalid)
 }
@@ -187,8 +197,21 @@ pub(super) fn set_token_account(chain: &dyn Chain, mut params: Params) -> Result
         delegated_amount: update.delegated_amount,
         close_authority: clearable(update.close_authority)?,
     };
-    fetch_changed(chain, token::associated_address(&owner, &mint, &program), change.amount.is_some())?;
-    apply(chain, &[mint], vec![Cheat::SetTokenAccount { owner, mint, program, change }])
+    fetch_changed(
+        chain,
+        token::associated_address(&owner, &mint, &program),
+        change.amount.is_some(),
+    )?;
+    apply(
+        chain,
+        &[mint],
+        vec![Cheat::SetTokenAccount {
+            owner,
+            mint,
+            program,
+            change,
+        }],
+    )
 }
 
 #[derive(Default, Deserialize)]
@@ -219,7 +242,9 @@ pub(super) fn reset_account(chain: &dyn Chain, mut params: Params) -> Result<Val
 
 /// Makes the next import of an account, and of its program data, ask the fork's source again.
 fn forget(chain: &dyn Chain, selection: Selection) -> Result<(), RpcError> {
-    let Some(source) = chain.cheater().and_then(Cheater::fork_source) else { return Ok(()) };
+    let Some(source) = chain.cheater().and_then(Cheater::fork_source) else {
+        return Ok(());
+    };
     let account = chain.bank(Commitment::Processed).account(&selection.address);
     if let Some(data) = account.as_ref().and_then(sundog_cheats::program::data_address) {
         source.forget(Selection::new(data, false))?;
@@ -235,7 +260,16 @@ pub(super) fn write_program(chain: &dyn Chain, mut params: Params) -> Result<Val
     let bytes = hex(params.take::<String>(1)?)?;
     let offset = params.take(2)?;
     let authority = optional_address(params.take(3)?)?;
-    apply(chain, &[program], vec![Cheat::WriteProgram { program, offset, bytes, authority }])
+    apply(
+        chain,
+        &[program],
+        vec![Cheat::WriteProgram {
+            program,
+            offset,
+            bytes,
+            authority,
+        }],
+    )
 }
 
 /// `surfnet_setProgramAuthority`
@@ -244,7 +278,11 @@ pub(super) fn set_program_authority(chain: &dyn Chain, mut params: Params) -> Re
     params.arity(1, 2)?;
     let program = take_address(&mut params, 0)?;
     let authority = optional_address(params.take(1)?)?;
-    apply(chain, &[program], vec![Cheat::SetProgramAuthority { program, authority }])
+    apply(
+        chain,
+        &[program],
+        vec![Cheat::SetProgramAuthority { program, authority }],
+    )
 }
 
 #[derive(Default, Deserialize)]
@@ -257,7 +295,9 @@ struct ActivationConfig {
 pub(super) fn activate_feature(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     let cheater = cheater(chain)?;
     params.arity(1, 2)?;
-    let gate = cheater.gate_address(&params.take::<String>(0)?).map_err(RpcError::invalid_params)?;
+    let gate = cheater
+        .gate_address(&params.take::<String>(0)?)
+        .map_err(RpcError::invalid_params)?;
     let ActivationConfig { travel } = params.config(1)?;
     apply(chain, &[], vec![Cheat::ActivateFeature { gate, travel }])
 }
@@ -285,7 +325,15 @@ pub(super) fn get_surfnet_info(chain: &dyn Chain, mut params: Params) -> Result<
     let bank = chain.bank(Commitment::Confirmed);
     let is_ready = bank.block_height() >= STARTED_HEIGHT;
     let runbook = json!({"runbookId": "startup", "startedAt": 0, "completedAt": null, "errors": null});
-    let (phase, runbooks) = if is_ready { ("ready", Vec::new()) } else { ("planning", vec![runbook]) };
+    let (phase, runbooks) = if is_ready {
+        ("ready", Vec::new())
+    } else {
+        ("planning", vec![runbook])
+    };
     let startup = json!({"phase": phase, "planSealed": is_ready, "tasks": [], "error": null});
-    with_context(chain, bank.slot().get(), json!({"runbookExecutions": runbooks, "startup": startup}))
+    with_context(
+        chain,
+        bank.slot().get(),
+        json!({"runbookExecutions": runbooks, "startup": startup}),
+    )
 }

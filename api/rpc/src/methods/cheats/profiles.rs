@@ -49,7 +49,9 @@ pub(in crate::methods) fn profile_transaction(
     let config: Config = params.config(2)?;
     let transaction = decode_transaction(chain.node(), &encoded, UiTransactionEncoding::Base64)?.transaction;
     if transaction.sanitize().is_ok() {
-        Footprint::at(Commitment::Confirmed).executing([transaction.message.clone()]).fetch(chain, Origin::Local)?;
+        Footprint::at(Commitment::Confirmed)
+            .executing([transaction.message.clone()])
+            .fetch(chain, Origin::Local)?;
     }
 
     let bank = preflight_bank(chain, &transaction, newest(chain), None)?;
@@ -63,10 +65,17 @@ pub(in crate::methods) fn profile_transaction(
         return Err(refuse(TransactionError::AlreadyProcessed));
     }
     let key = profiles.new_key(&chain.node().identity, &transaction);
-    let subject = Subject { bank: &*bank, transaction: &transaction, loaded: &loaded, has_instructions };
+    let subject = Subject {
+        bank: &*bank,
+        transaction: &transaction,
+        loaded: &loaded,
+        has_instructions,
+    };
     let profile = Arc::new(Profile::new(key, subject, &simulation));
     profiles.keep_simulated(tag, Arc::clone(&profile));
-    write_with_context(chain, profile.slot, text, |text| Printer::new(&*bank, &config, text).profile(&profile))
+    write_with_context(chain, profile.slot, text, |text| {
+        Printer::new(&*bank, &config, text).profile(&profile)
+    })
 }
 
 /// `surfnet_getTransactionProfile`
@@ -83,13 +92,19 @@ pub(in crate::methods) fn get_transaction_profile(
     let profile = match key.parse() {
         Ok(signature) => landed(chain, profiles, &signature),
         Err(_) if is_uuid(&key) => profiles.simulated(&key.to_ascii_lowercase()),
-        Err(_) => return Err(RpcError::invalid_params("Invalid params: expected a Uuid or a valid Solana Signature.")),
+        Err(_) => {
+            return Err(RpcError::invalid_params(
+                "Invalid params: expected a Uuid or a valid Solana Signature.",
+            ));
+        }
     };
     let bank = chain.bank(newest(chain));
     let Some(profile) = profile else {
         return write_with_context(chain, bank.slot().get(), text, |text| text.raw("null"));
     };
-    write_with_context(chain, profile.slot, text, |text| Printer::new(&*bank, &config, text).profile(&profile))
+    write_with_context(chain, profile.slot, text, |text| {
+        Printer::new(&*bank, &config, text).profile(&profile)
+    })
 }
 
 /// `surfnet_getProfileResultsByTag`. As in Surfpool, a profile without a tag has its key as the tag.
@@ -104,13 +119,19 @@ pub(in crate::methods) fn get_profile_results_by_tag(
     let tag: String = params.take(0)?;
     let config: Config = params.config(1)?;
     let mut found = profiles.tagged(&tag);
-    found.extend(tag.parse().ok().and_then(|signature| landed(chain, profiles, &signature)));
+    found.extend(
+        tag.parse()
+            .ok()
+            .and_then(|signature| landed(chain, profiles, &signature)),
+    );
     let bank = chain.bank(newest(chain));
     write_with_context(chain, bank.slot().get(), text, |text| {
         if found.is_empty() {
             return text.raw("null");
         }
-        text.list(found, |text, profile| Printer::new(&*bank, &config, text).profile(&profile))
+        text.list(found, |text, profile| {
+            Printer::new(&*bank, &config, text).profile(&profile)
+        })
     })
 }
 
@@ -122,7 +143,10 @@ fn is_uuid(text: &str) -> bool {
 /// The profile of a transaction that is in a block.
 fn landed(chain: &dyn Chain, profiles: &Profiles, signature: &Signature) -> Option<Arc<Profile>> {
     let located = chain.history().transaction(signature)?;
-    Some(Arc::new(Profile::of_landed(&located, profiles.sent(signature).as_deref())))
+    Some(Arc::new(Profile::of_landed(
+        &located,
+        profiles.sent(signature).as_deref(),
+    )))
 }
 
 /// Writes profiles one account at a time, so that the response's budget counts them.
@@ -138,7 +162,8 @@ impl<'a> Printer<'a> {
     }
 
     fn profile(&mut self, profile: &Profile) -> Result<(), RpcError> {
-        self.text.raw(&format!(r#"{{"slot":{},"key":"{}","#, profile.slot, profile.key))?;
+        self.text
+            .raw(&format!(r#"{{"slot":{},"key":"{}","#, profile.slot, profile.key))?;
         if !profile.instructions.is_empty() && self.config.depth != Some(Depth::Transaction) {
             self.text.raw(r#""instructionProfiles":["#)?;
             for (index, step) in profile.instructions.iter().enumerate() {
@@ -169,7 +194,10 @@ impl<'a> Printer<'a> {
                 self.change(address, change)?;
             }
         }
-        self.text.raw(&format!(r#"}},"computeUnitsConsumed":{},"logMessages":"#, step.compute_units))?;
+        self.text.raw(&format!(
+            r#"}},"computeUnitsConsumed":{},"logMessages":"#,
+            step.compute_units
+        ))?;
         self.text.json(&step.logs)?;
         self.text.raw(r#","errorMessage":"#)?;
         self.text.json(&step.error.as_ref().map(ToString::to_string))?;
@@ -183,7 +211,9 @@ impl<'a> Printer<'a> {
             (_, None) => "delete",
             _ => "update",
         };
-        self.text.raw(&format!(r#"{{"type":"writable","accountChange":{{"type":"{kind}","data":"#))?;
+        self.text.raw(&format!(
+            r#"{{"type":"writable","accountChange":{{"type":"{kind}","data":"#
+        ))?;
         match (before, after) {
             (None, None) => self.text.raw("null")?,
             (Some(before), Some(after)) if before != after => {
@@ -201,7 +231,8 @@ impl<'a> Printer<'a> {
     fn account(&mut self, address: &Pubkey, account: &AccountSharedData) -> Result<(), RpcError> {
         let encoding = self.config.encoding.unwrap_or(UiAccountEncoding::JsonParsed);
         let _held = self.text.borrow(account.data().len())?;
-        self.text.json(&show_account(self.bank, (address, account), encoding, None)?)
+        self.text
+            .json(&show_account(self.bank, (address, account), encoding, None)?)
     }
 
     fn separate(&mut self, index: usize) -> Result<(), RpcError> {

@@ -38,7 +38,9 @@ pub(in crate::methods) fn get_local_signatures(
         next = Some(block.meta.parent).filter(|parent| *parent < block.slot);
         Some(block)
     });
-    let recent = blocks.take(BLOCKS_MAX).flat_map(|block| block.transactions.into_iter().rev());
+    let recent = blocks
+        .take(BLOCKS_MAX)
+        .flat_map(|block| block.transactions.into_iter().rev());
     write_with_context(chain, tip.get(), text, |text| {
         text.list(recent.filter(is_from_client).take(limit), |text, executed| {
             text.json(&RpcLogsResponse {

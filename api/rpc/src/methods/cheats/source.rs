@@ -59,7 +59,10 @@ pub(crate) fn stream_accounts(chain: &dyn Chain, mut params: Params) -> Result<V
     params.arity(1, 1)?;
     let mut selections = Vec::new();
     for entry in params.take::<Vec<Entry>>(0)? {
-        selections.push(Selection::new(address(&entry.pubkey)?, entry.include_owned_accounts == Some(true)));
+        selections.push(Selection::new(
+            address(&entry.pubkey)?,
+            entry.include_owned_accounts == Some(true),
+        ));
     }
     source.stream(&selections)?;
     respond(chain, Value::Null)

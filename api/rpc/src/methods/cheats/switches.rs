@@ -34,7 +34,11 @@ struct Config {
 }
 
 fn cheatcodes() -> impl Iterator<Item = &'static str> {
-    METHODS.iter().map(|(name, _)| *name).filter(|name| is_cheatcode(name)).chain(UNSUPPORTED)
+    METHODS
+        .iter()
+        .map(|(name, _)| *name)
+        .filter(|name| is_cheatcode(name))
+        .chain(UNSUPPORTED)
 }
 
 fn find(name: &str) -> Result<&'static str, &'static str> {
@@ -55,7 +59,9 @@ impl Switches {
     /// Refuses a method that is disabled.
     pub(crate) fn check(&self, method: &str) -> Result<(), RpcError> {
         if is_cheatcode(method) && self.disabled().contains(method) {
-            return Err(RpcError::invalid_request(format!("Cheatcode rpc method: {method} is currently disabled")));
+            return Err(RpcError::invalid_request(format!(
+                "Cheatcode rpc method: {method} is currently disabled"
+            )));
         }
         Ok(())
     }
@@ -68,14 +74,18 @@ impl Switches {
                 changed.extend(cheatcodes().filter(|name| lockout || !CONTROLS.contains(name)));
             }
             Selection::All(_) => {
-                return Err("Invalid option provided for disabling all cheatcodes. Try using 'all' or providing an \
-                    array of specific cheatcodes");
+                return Err(
+                    "Invalid option provided for disabling all cheatcodes. Try using 'all' or providing an \
+                    array of specific cheatcodes",
+                );
             }
             Selection::Listed(names) => {
                 for name in &names {
                     if !lockout && CONTROLS.contains(&name.as_str()) {
-                        return Err("Cannot disable surfnet_enableCheatcode or surfnet_disableCheatcode rpc method \
-                            when lockout is not enabled");
+                        return Err(
+                            "Cannot disable surfnet_enableCheatcode or surfnet_disableCheatcode rpc method \
+                            when lockout is not enabled",
+                        );
                     }
                     if !changed.insert(find(name)?) {
                         return Err("Cheatcode already disabled");
@@ -93,8 +103,10 @@ impl Switches {
         match selection {
             Selection::All(word) if word == "all" => changed.clear(),
             Selection::All(_) => {
-                return Err("Invalid option provided for enabling all cheatcodes. Try using 'all' or providing an \
-                    array of specific cheatcodes");
+                return Err(
+                    "Invalid option provided for enabling all cheatcodes. Try using 'all' or providing an \
+                    array of specific cheatcodes",
+                );
             }
             Selection::Listed(names) => {
                 for name in &names {
@@ -163,7 +175,10 @@ mod tests {
         }
         assert_eq!(allowed(&switches), [true; 4]);
         assert_eq!(switches.disable(listed(&[PAUSE]), false), Ok(()));
-        assert_eq!(switches.enable(listed(&[PAUSE, "surfnet_setAccount"])), Err("Cheatcode isn't disabled"));
+        assert_eq!(
+            switches.enable(listed(&[PAUSE, "surfnet_setAccount"])),
+            Err("Cheatcode isn't disabled")
+        );
         assert_eq!(allowed(&switches), [false, true, true, true]);
     }
 

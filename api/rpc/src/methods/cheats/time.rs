@@ -42,9 +42,12 @@ pub(in crate::methods) fn time_travel(chain: &dyn Chain, mut params: Params) -> 
     let present = cheater.landing().map_or(now.unix_timestamp, Landing::wall_clock);
     let default = Travel::Timestamp(milliseconds(present + DEFAULT_TRIP_SECONDS));
     let (what, target, current, destination) = match params.take::<Option<Travel>>(0)?.unwrap_or(default) {
-        Travel::Timestamp(ms) => {
-            ("timestamp", ms, milliseconds(now.unix_timestamp), Destination::Timestamp((ms / 1_000).cast_signed()))
-        }
+        Travel::Timestamp(ms) => (
+            "timestamp",
+            ms,
+            milliseconds(now.unix_timestamp),
+            Destination::Timestamp((ms / 1_000).cast_signed()),
+        ),
         Travel::Slot(slot) => ("slot", slot, now.slot, Destination::Slot(slot)),
         Travel::Epoch(epoch) => ("epoch", epoch, now.epoch, Destination::Epoch(epoch)),
     };
@@ -60,7 +63,9 @@ pub(in crate::methods) fn time_travel(chain: &dyn Chain, mut params: Params) -> 
 pub(super) fn with_hold(chain: &dyn Chain, cheat: Cheat) -> Vec<Cheat> {
     let mut cheats = vec![cheat];
     if let Some(landing) = landing(chain) {
-        cheats.push(Cheat::HoldTime { until: landing.wall_clock() + 1 });
+        cheats.push(Cheat::HoldTime {
+            until: landing.wall_clock() + 1,
+        });
     }
     cheats
 }
@@ -79,12 +84,19 @@ pub(in crate::methods) fn resume_clock(chain: &dyn Chain, mut params: Params) ->
 
 /// The cheat for a write to the Clock sysvar. A later epoch moves the slot to that epoch's first.
 pub(super) fn set_clock(chain: &dyn Chain, data: &[u8]) -> Result<Cheat, RpcError> {
-    let clock = bincode::deserialize::<Clock>(data).ok().filter(|clock| clock.unix_timestamp >= 0);
+    let clock = bincode::deserialize::<Clock>(data)
+        .ok()
+        .filter(|clock| clock.unix_timestamp >= 0);
     let Some(clock) = clock.filter(|_| data.len() == size_of::<Clock>()) else {
-        return Err(RpcError::invalid_params("The Clock sysvar needs 40 bytes of data, with a time after 1970"));
+        return Err(RpcError::invalid_params(
+            "The Clock sysvar needs 40 bytes of data, with a time after 1970",
+        ));
     };
     let first_slot = chain.leaders().epoch_schedule().get_first_slot_in_epoch(clock.epoch);
-    Ok(Cheat::SetClock { slot: clock.slot.max(first_slot), timestamp: clock.unix_timestamp })
+    Ok(Cheat::SetClock {
+        slot: clock.slot.max(first_slot),
+        timestamp: clock.unix_timestamp,
+    })
 }
 
 /// Responds like `getEpochInfo`, with the slot that the Clock sysvar had when the cheat took effect.

@@ -20,8 +20,14 @@ const QUICKNODE_BLOCKS_MAX: usize = 100;
 const HELIUS_RECOMMENDED_MIN: u64 = 10_000;
 
 /// Each provider's named levels, as percentiles.
-const HELIUS_LEVELS: [(&str, u16); 6] =
-    [("min", 0), ("low", 25), ("medium", 50), ("high", 75), ("veryHigh", 95), ("unsafeMax", 100)];
+const HELIUS_LEVELS: [(&str, u16); 6] = [
+    ("min", 0),
+    ("low", 25),
+    ("medium", 50),
+    ("high", 75),
+    ("veryHigh", 95),
+    ("unsafeMax", 100),
+];
 const QUICKNODE_LEVELS: [(&str, u16); 4] = [("low", 25), ("medium", 50), ("high", 75), ("extreme", 90)];
 /// QuickNode does not publish its formula. Its documented example lies between `high` and `extreme`.
 const QUICKNODE_RECOMMENDED_PERCENT: u16 = 80;
@@ -50,11 +56,20 @@ pub(crate) fn get_recent_prioritization_fees(chain: &dyn Chain, mut params: Para
         None => chain.prioritization_fees(&accounts),
         Some(basis_points @ 1..=10_000) => {
             let blocks = chain.block_prices().into_iter();
-            blocks.map(|(slot, block)| (slot, block.to_write(&accounts, basis_points as u16))).collect()
+            blocks
+                .map(|(slot, block)| (slot, block.to_write(&accounts, basis_points as u16)))
+                .collect()
         }
-        Some(_) => return Err(RpcError::invalid_params("percentile must be between 1 and 10000; 5000 is the median")),
+        Some(_) => {
+            return Err(RpcError::invalid_params(
+                "percentile must be between 1 and 10000; 5000 is the median",
+            ));
+        }
     };
-    let entry = |(slot, price): (Slot, u64)| RpcPrioritizationFee { slot: slot.get(), prioritization_fee: price };
+    let entry = |(slot, price): (Slot, u64)| RpcPrioritizationFee {
+        slot: slot.get(),
+        prioritization_fee: price,
+    };
     to_json(Vec::from_iter(prices.into_iter().map(entry)))
 }
 
@@ -67,9 +82,17 @@ fn last_blocks(
 ) -> Result<Vec<Arc<BlockPrices>>, RpcError> {
     let count = count.unwrap_or(max);
     if !(1..=max).contains(&count) {
-        return Err(RpcError::invalid_params(format!("{option} must be between 1 and {max}")));
+        return Err(RpcError::invalid_params(format!(
+            "{option} must be between 1 and {max}"
+        )));
     }
-    Ok(chain.block_prices().into_iter().rev().take(count).map(|(_, block)| block).collect())
+    Ok(chain
+        .block_prices()
+        .into_iter()
+        .rev()
+        .take(count)
+        .map(|(_, block)| block)
+        .collect())
 }
 
 #[derive(Default, Deserialize)]
@@ -107,20 +130,29 @@ impl HeliusOptions {
             ));
         }
 
-        let level = self.priority_level.as_deref().filter(|level| !level.eq_ignore_ascii_case("default"));
+        let level = self
+            .priority_level
+            .as_deref()
+            .filter(|level| !level.eq_ignore_ascii_case("default"));
         let level = level.unwrap_or("medium").replace('_', "");
         match HELIUS_LEVELS.iter().find(|(name, _)| name.eq_ignore_ascii_case(&level)) {
             Some((_, percent)) => Ok(*percent),
-            None => {
-                Err(RpcError::invalid_params("priorityLevel must be Min, Low, Medium, High, VeryHigh or UnsafeMax"))
-            }
+            None => Err(RpcError::invalid_params(
+                "priorityLevel must be Min, Low, Medium, High, VeryHigh or UnsafeMax",
+            )),
         }
     }
 
     /// One sample of all transactions, and one of each account's writers.
     fn samples(&self, blocks: &[Arc<BlockPrices>], accounts: &[Pubkey]) -> Vec<Sample> {
         let price = |offer: &Offer| (!offer.is_vote || self.include_vote == Some(true)).then_some(offer.unit_price);
-        let mut samples = vec![blocks.iter().flat_map(|block| block.offers()).filter_map(price).collect()];
+        let mut samples = vec![
+            blocks
+                .iter()
+                .flat_map(|block| block.offers())
+                .filter_map(price)
+                .collect(),
+        ];
         for account in accounts {
             let mut prices = Vec::new();
             for block in blocks {
@@ -139,13 +171,21 @@ impl HeliusOptions {
 /// `getPriorityFeeEstimate`
 pub(crate) fn get_priority_fee_estimate(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 1)?;
-    let HeliusRequest { transaction, account_keys, options } = params.config(0)?;
+    let HeliusRequest {
+        transaction,
+        account_keys,
+        options,
+    } = params.config(0)?;
     let options = options.unwrap_or_default();
     let percent = options.percent()?;
     let mut accounts = match (transaction, account_keys) {
         (None, keys) => parse_addresses(&keys.unwrap_or_default(), HELIUS_ACCOUNTS_MAX)?,
         (Some(text), None) => written_by(chain, &text, options.transaction_encoding.as_deref())?,
-        _ => return Err(RpcError::invalid_params("transaction and account_keys cannot both be provided")),
+        _ => {
+            return Err(RpcError::invalid_params(
+                "transaction and account_keys cannot both be provided",
+            ));
+        }
     };
     // Repeating a busy account must not multiply the samples' memory.
     accounts.sort_unstable();
@@ -157,7 +197,11 @@ pub(crate) fn get_priority_fee_estimate(chain: &dyn Chain, mut params: Params) -
     let mut response = if options.include_all_priority_fee_levels == Some(true) {
         json!({ "priorityFeeLevels": helius_levels(estimate) })
     } else {
-        let floor = if options.recommended == Some(true) { HELIUS_RECOMMENDED_MIN } else { 0 };
+        let floor = if options.recommended == Some(true) {
+            HELIUS_RECOMMENDED_MIN
+        } else {
+            0
+        };
         json!({ "priorityFeeEstimate": estimate(percent).max(floor) as f64 })
     };
 
@@ -197,7 +241,10 @@ fn written_by(chain: &dyn Chain, text: &str, encoding: Option<&str>) -> Result<V
     };
     let message = decode_transaction(chain.node(), text, encoding)?.transaction.message;
     let lookups = message.address_table_lookups().unwrap_or_default();
-    let loaded = chain.bank(Commitment::Confirmed).load_addresses(lookups).unwrap_or_default();
+    let loaded = chain
+        .bank(Commitment::Confirmed)
+        .load_addresses(lookups)
+        .unwrap_or_default();
     Ok(written(&message, &loaded).copied().collect())
 }
 
@@ -212,7 +259,11 @@ struct QuickNodeRequest {
 /// `qn_estimatePriorityFees`
 pub(crate) fn estimate_priority_fees(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 1)?;
-    let QuickNodeRequest { last_n_blocks, account, api_version } = params.config(0)?;
+    let QuickNodeRequest {
+        last_n_blocks,
+        account,
+        api_version,
+    } = params.config(0)?;
     let account = account.as_deref().map(parse_address).transpose()?;
     if !matches!(api_version, None | Some(1 | 2)) {
         return Err(RpcError::invalid_params("api_version must be 1 or 2"));

@@ -65,7 +65,12 @@ fn four_rounds(four: usize, state: &mut State, words: &mut [__m128i; 4]) {
     let keyed = _mm_add_epi32(a, vector(K.as_chunks().0[four]));
     state[1] = _mm_sha256rnds2_epu32(state[1], state[0], keyed);
     state[0] = _mm_sha256rnds2_epu32(state[0], state[1], _mm_shuffle_epi32::<0x0e>(keyed));
-    *words = [b, c, d, _mm_sha256msg2_epu32(_mm_add_epi32(_mm_sha256msg1_epu32(a, b), _mm_alignr_epi8::<4>(d, c)), d)];
+    *words = [
+        b,
+        c,
+        d,
+        _mm_sha256msg2_epu32(_mm_add_epi32(_mm_sha256msg1_epu32(a, b), _mm_alignr_epi8::<4>(d, c)), d),
+    ];
 }
 
 /// Updates each state with its block. The rounds are written out in the caller, so that the words stay in registers and
@@ -94,7 +99,12 @@ pub(super) fn chains<const LANES: usize>(hashes: &mut [[u32; LANES]; 8], times: 
         let mut states = [start(); LANES];
         let mut blocks = [[vector([0; 4]); 4]; LANES];
         for lane in 0..LANES {
-            blocks[lane] = [words[lane][0], words[lane][1], vector([1 << 31, 0, 0, 0]), vector([0, 0, 0, 256])];
+            blocks[lane] = [
+                words[lane][0],
+                words[lane][1],
+                vector([1 << 31, 0, 0, 0]),
+                vector([0, 0, 0, 256]),
+            ];
         }
         compress!(states, blocks);
         for lane in 0..LANES {

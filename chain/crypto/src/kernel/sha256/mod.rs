@@ -36,7 +36,10 @@ impl Kernel {
     /// All implementations that this processor can run within the limit of the process, the fastest last.
     #[must_use]
     pub fn available() -> Vec<Self> {
-        [Self { lanes: 1, few: 0 }].into_iter().chain(Self::with_lanes()).collect()
+        [Self { lanes: 1, few: 0 }]
+            .into_iter()
+            .chain(Self::with_lanes())
+            .collect()
     }
 
     /// On ARM, `sha2` itself detects and uses the SHA-256 instructions.
@@ -222,7 +225,9 @@ fn many<const LANES: usize>(
         let mut stage = |block: usize, words: &mut Words<LANES>| {
             for (lane, message) in messages.iter().enumerate() {
                 let start = block * BLOCK;
-                let inside = start.checked_sub(prefix.len()).and_then(|at| message.get(at..at + BLOCK));
+                let inside = start
+                    .checked_sub(prefix.len())
+                    .and_then(|at| message.get(at..at + BLOCK));
                 let mut padded = [0; BLOCK];
                 let bytes: &[u8] = inside.unwrap_or_else(|| {
                     pad(&mut padded, start, [prefix, message], block + 1 == blocks);
@@ -297,7 +302,12 @@ fn side_by_side<const LANES: usize>(chains: &mut [Chain], few: usize, run: impl 
                 put(&mut hashes, lane, &chains[at].hash);
             }
         }
-        let busy = || lanes.iter().enumerate().filter_map(|(lane, place)| Some((lane, (*place)?)));
+        let busy = || {
+            lanes
+                .iter()
+                .enumerate()
+                .filter_map(|(lane, place)| Some((lane, (*place)?)))
+        };
         let shortest = busy().map(|(_, at)| chains[at].times).min();
         let Some(times) = shortest.filter(|_| busy().count() > few) else {
             for (lane, at) in busy() {
@@ -363,17 +373,22 @@ mod tests {
         let mut rng = ChaCha8Rng::seed_from_u64(4);
         let all = bytes(&mut rng, 120);
         for count in 0..60 {
-            let messages: Vec<[&[u8]; 3]> =
-                (0..count).map(|_| [(); 3].map(|()| &all[rng.gen_range(0..=120)..])).collect();
-            let expected: Vec<[u8; DIGEST]> =
-                messages.iter().map(|parts| Sha256::digest(parts.concat()).into()).collect();
+            let messages: Vec<[&[u8]; 3]> = (0..count)
+                .map(|_| [(); 3].map(|()| &all[rng.gen_range(0..=120)..]))
+                .collect();
+            let expected: Vec<[u8; DIGEST]> = messages
+                .iter()
+                .map(|parts| Sha256::digest(parts.concat()).into())
+                .collect();
             assert_eq!(digests_of_parts(messages.into_iter()), expected);
         }
     }
 
     /// Every kernel with every possible value of `few`; 0 keeps all chains in the lanes.
     fn kernels_for_chains() -> impl Iterator<Item = Kernel> {
-        Kernel::available().into_iter().flat_map(|kernel| (0..kernel.lanes()).map(move |few| Kernel { few, ..kernel }))
+        Kernel::available()
+            .into_iter()
+            .flat_map(|kernel| (0..kernel.lanes()).map(move |few| Kernel { few, ..kernel }))
     }
 
     #[track_caller]
@@ -396,8 +411,12 @@ mod tests {
         for _ in 0..200 {
             let count = rng.gen_range(0..50);
             let longest = [1, 3, 100][rng.gen_range(0..3)];
-            let chains: Vec<Chain> =
-                (0..count).map(|_| Chain { hash: rng.r#gen(), times: rng.gen_range(0..=longest) }).collect();
+            let chains: Vec<Chain> = (0..count)
+                .map(|_| Chain {
+                    hash: rng.r#gen(),
+                    times: rng.gen_range(0..=longest),
+                })
+                .collect();
             end_as_in_the_library(&chains);
         }
     }
@@ -408,7 +427,12 @@ mod tests {
         for long in 0..=5 {
             for short in [0, 1, 4, 7, 8, 15, 16, 17, 40] {
                 let times = (0..long).map(|at| 300 + at).chain((0..short).map(|at| at % 4));
-                let mut chains: Vec<Chain> = times.map(|times| Chain { hash: rng.r#gen(), times }).collect();
+                let mut chains: Vec<Chain> = times
+                    .map(|times| Chain {
+                        hash: rng.r#gen(),
+                        times,
+                    })
+                    .collect();
                 end_as_in_the_library(&chains);
                 chains.reverse();
                 end_as_in_the_library(&chains);

@@ -68,7 +68,13 @@ impl Markers {
                 Ok(None)
             }
             (Marker::Header(_), Self { parent: None, .. }) => Err(MarkerError::Parent),
-            (Marker::Footer(footer), Self { parent: Some(_), footer: None }) => {
+            (
+                Marker::Footer(footer),
+                Self {
+                    parent: Some(_),
+                    footer: None,
+                },
+            ) => {
                 verify_certificates(state, ranks, &footer, bls)?;
                 Ok(Some(footer))
             }
@@ -107,7 +113,10 @@ impl Markers {
             rewards.reward(state, &proven(state, ranks, first.slot(), signers)?);
         }
         if let Some(finality) = &footer.finality {
-            let signers = [&finality.finalize].into_iter().chain(&finality.notarize).map(|votes| &votes.signers);
+            let signers = [&finality.finalize]
+                .into_iter()
+                .chain(&finality.notarize)
+                .map(|votes| &votes.signers);
             rewards.finalize(state, &proven(state, ranks, finality.block.slot, signers)?);
         }
         set_time(state, offset, time_ns);
@@ -119,12 +128,22 @@ impl Markers {
 
 /// The times that a block's footer may have, in nanoseconds since the Unix epoch.
 pub(in crate::bank) fn footer_times(state: &BankState, offset: &ClockOffset) -> RangeInclusive<u64> {
-    let stored = state.account(&CLOCK).and_then(|clock| clock.data().first_chunk().copied());
-    let parent = stored
-        .map_or_else(|| offset.ledger_clock(state).unix_timestamp.saturating_mul(NANOSECONDS), i64::from_le_bytes);
-    let elapsed = state.slot_times.elapsed(state.position.parent_slot, state.position.slot);
+    let stored = state
+        .account(&CLOCK)
+        .and_then(|clock| clock.data().first_chunk().copied());
+    let parent = stored.map_or_else(
+        || offset.ledger_clock(state).unix_timestamp.saturating_mul(NANOSECONDS),
+        i64::from_le_bytes,
+    );
+    let elapsed = state
+        .slot_times
+        .elapsed(state.position.parent_slot, state.position.slot);
     let step = i64::try_from(elapsed.as_nanos() * 2).unwrap_or(i64::MAX);
-    let latest = if state.parameters.settings.clock_catches_up { i64::MAX } else { parent.saturating_add(step) };
+    let latest = if state.parameters.settings.clock_catches_up {
+        i64::MAX
+    } else {
+        parent.saturating_add(step)
+    };
     parent.saturating_add(1).max(0).unsigned_abs()..=latest.max(0).unsigned_abs()
 }
 
@@ -157,7 +176,10 @@ fn proven<'a>(
     let ranks = ranks_at(state, cache, slot)?;
     let account = |rank| ranks.get(rank).map(|member| member.vote_account);
     let voters: Option<Vec<Pubkey>> = signers.flat_map(Signers::all).map(account).collect();
-    Ok(Proven { slot, voters: voters.ok_or(CertificateError::Signers)?.into_iter().collect_set() })
+    Ok(Proven {
+        slot,
+        voters: voters.ok_or(CertificateError::Signers)?.into_iter().collect_set(),
+    })
 }
 
 fn verify_certificates(
@@ -170,11 +192,16 @@ fn verify_certificates(
     if let Some(finality) = &footer.finality {
         let ranks = ranks_at(state, cache, finality.block.slot)?;
         let certificates = finality.certificates(bls.scheme()).ok_or(CertificateError::Signature)?;
-        certificates.iter().try_for_each(|certificate| ranks.verify_cached(certificate, bls, version))?;
+        certificates
+            .iter()
+            .try_for_each(|certificate| ranks.verify_cached(certificate, bls, version))?;
     }
     for (vote, votes) in reward_proofs(footer) {
         let ranks = ranks_at(state, cache, vote.slot())?;
-        let signature = bls.scheme().decompress(&votes.signature).ok_or(CertificateError::Signature)?;
+        let signature = bls
+            .scheme()
+            .decompress(&votes.signature)
+            .ok_or(CertificateError::Signature)?;
         ranks.verify_votes((vote, None), (&votes.signers, &signature), bls, version)?;
     }
     Ok(())
@@ -190,6 +217,15 @@ pub(in crate::bank) fn shred_version_at(state: &BankState, of: Slot) -> u16 {
 }
 
 fn reward_proofs(footer: &Footer) -> Vec<(Vote, &Aggregate)> {
-    let skip = footer.skip_reward.iter().map(|(slot, votes)| (Vote::Skip(*slot), votes));
-    skip.chain(footer.notarize_reward.iter().map(|(block, votes)| (Vote::Notarize(*block), votes))).collect()
+    let skip = footer
+        .skip_reward
+        .iter()
+        .map(|(slot, votes)| (Vote::Skip(*slot), votes));
+    skip.chain(
+        footer
+            .notarize_reward
+            .iter()
+            .map(|(block, votes)| (Vote::Notarize(*block), votes)),
+    )
+    .collect()
 }

@@ -30,7 +30,12 @@ impl RankCache {
         }
         let member = |(account, vote): (&Pubkey, &VoteStake)| {
             let key = Key::of_vote_account(&terms.get(account)?.bls_key)?;
-            Some(Member { vote_account: *account, node: vote.node, stake: vote.stake, key })
+            Some(Member {
+                vote_account: *account,
+                node: vote.node,
+                stake: vote.stake,
+                key,
+            })
         };
         let ranks = Arc::new(Ranks::new(stakes.by_vote_account.iter().filter_map(member).collect()));
         cache.truncate(RANKS_MAX - 1);

@@ -32,7 +32,10 @@ pub(super) struct VoteRewards {
 
 impl VoteRewards {
     pub(super) const fn new(time_ns: i64) -> Self {
-        Self { time_ns, changed: BTreeMap::new() }
+        Self {
+            time_ns,
+            changed: BTreeMap::new(),
+        }
     }
 
     /// Each voter gets half of what its stake earns in a slot, and the leader gets the rest.
@@ -42,7 +45,9 @@ impl VoteRewards {
         let whole = u128::from(budget.slots) * u128::from(stakes.total());
         let mut for_leader = 0_u64;
         for voter in &rewarded.voters {
-            let Some(vote) = self.record_vote(state, voter, rewarded.slot) else { continue };
+            let Some(vote) = self.record_vote(state, voter, rewarded.slot) else {
+                continue;
+            };
             let earned = u128::from(budget.lamports) * u128::from(stakes.of_vote_account(voter)) / whole.max(1);
             let earned = u64::try_from(earned).expect("a share of the budget");
             add_credits(&mut vote.epoch_credits, state.position.epoch, earned / 2);
@@ -70,7 +75,16 @@ impl VoteRewards {
             let before = state.account(&address).expect("a vote state comes from an account");
             let data = encode(&VoteStateVersions::V4(Box::new(vote)), before.data().len());
             if data.len() == before.data().len() {
-                state.store(address, Account { data, rent_epoch: u64::MAX, executable: false, ..before.into() }.into());
+                state.store(
+                    address,
+                    Account {
+                        data,
+                        rent_epoch: u64::MAX,
+                        executable: false,
+                        ..before.into()
+                    }
+                    .into(),
+                );
             }
         }
     }
@@ -86,8 +100,18 @@ impl VoteRewards {
         let ago = i64::try_from(state.slot_times.elapsed(slot, state.position.slot).as_nanos()).unwrap_or(i64::MAX);
         let timestamp = self.time_ns.saturating_sub(ago) / NANOSECONDS;
         let vote = self.vote_state(state, voter)?;
-        let latest = vote.votes.back().map(LandedVote::slot).max(vote.root_slot).unwrap_or(0).max(slot);
-        vote.votes = [LandedVote { lockout: Lockout::new(latest), latency: 0 }].into();
+        let latest = vote
+            .votes
+            .back()
+            .map(LandedVote::slot)
+            .max(vote.root_slot)
+            .unwrap_or(0)
+            .max(slot);
+        vote.votes = [LandedVote {
+            lockout: Lockout::new(latest),
+            latency: 0,
+        }]
+        .into();
         if timestamp > vote.last_timestamp.timestamp {
             vote.last_timestamp = BlockTimestamp { slot, timestamp };
         }
@@ -103,7 +127,10 @@ fn add_credits(history: &mut Vec<(u64, u64, u64)>, epoch: u64, lamports: u64) {
     if epoch == 0 && !history.contains(&MIGRATION_MARK) {
         history.push(MIGRATION_MARK);
     }
-    let before = history.iter().rfind(|entry| **entry != MIGRATION_MARK).map_or(0, |(_, credits, _)| *credits);
+    let before = history
+        .iter()
+        .rfind(|entry| **entry != MIGRATION_MARK)
+        .map_or(0, |(_, credits, _)| *credits);
     let after = before.saturating_add(lamports);
     match history.last_mut() {
         Some(last) if *last != MIGRATION_MARK && (last.0 == epoch || last.1 == last.2) => {

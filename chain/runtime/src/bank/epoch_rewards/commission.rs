@@ -27,8 +27,15 @@ pub(super) struct Commissions(BTreeMap<Pubkey, Owed>);
 
 impl Commissions {
     pub(super) fn add(&mut self, vote_account: Pubkey, collector: Pubkey, lamports: u64, percent: u8) {
-        let owed = self.0.entry(collector).or_insert(Owed { percent, ..Owed::default() });
-        let sum = if collector == vote_account { owed.own.get_or_insert(0) } else { &mut owed.foreign };
+        let owed = self.0.entry(collector).or_insert(Owed {
+            percent,
+            ..Owed::default()
+        });
+        let sum = if collector == vote_account {
+            owed.own.get_or_insert(0)
+        } else {
+            &mut owed.foreign
+        };
         *sum = sum.saturating_add(lamports);
     }
 }
@@ -37,15 +44,31 @@ impl Commissions {
 pub(super) fn commission_bps(state: &BankState, voter: &Pubkey, ended: u64) -> u16 {
     // An earlier rate applies, so that a validator cannot raise it just before rewards are paid (SIMD-0249).
     let is_delayed = state.features.has(&gates::delay_commission_updates::ID);
-    let earlier = || state.terms(ended, voter).or_else(|| state.terms(state.position.epoch, voter));
+    let earlier = || {
+        state
+            .terms(ended, voter)
+            .or_else(|| state.terms(state.position.epoch, voter))
+    };
     let delayed = is_delayed.then(earlier).flatten().map(|terms| terms.commission_bps);
-    let present = state.stakes.votes.get(voter).map(|vote| vote.inflation_rewards_commission_bps);
+    let present = state
+        .stakes
+        .votes
+        .get(voter)
+        .map(|vote| vote.inflation_rewards_commission_bps);
     let bps = delayed.or(present).unwrap_or(0);
-    if state.features.has(&gates::commission_rate_in_basis_points::ID) { bps } else { bps - bps % 100 }
+    if state.features.has(&gates::commission_rate_in_basis_points::ID) {
+        bps
+    } else {
+        bps - bps % 100
+    }
 }
 
 pub(super) fn commission_collector(state: &BankState, voter: &Pubkey) -> Pubkey {
-    let vote = state.stakes.votes.get(voter).filter(|_| state.features.has(&gates::custom_commission_collector::ID));
+    let vote = state
+        .stakes
+        .votes
+        .get(voter)
+        .filter(|_| state.features.has(&gates::custom_commission_collector::ID));
     vote.map_or(*voter, |vote| vote.inflation_rewards_collector)
 }
 
@@ -59,7 +82,12 @@ pub(super) fn pay_commissions(state: &mut BankState, commissions: Commissions) -
         let account = state.account(&to).unwrap_or_default();
         let is_fit =
             owed.own.is_some() || may_collect(state, &to, &account, account.lamports().saturating_add(lamports));
-        let due = Due { to, lamports, credits: 0, commission: owed.percent };
+        let due = Due {
+            to,
+            lamports,
+            credits: 0,
+            commission: owed.percent,
+        };
         let is_paid = is_fit && pay(state, RewardKind::Voting, due, account);
         if is_paid || state.features.rules != Rules::V3_1 {
             distributed += owed.own.unwrap_or(0) + owed.foreign;

@@ -36,8 +36,16 @@ pub(crate) struct PendingRewards {
 impl PendingRewards {
     /// Rewards of zero lamports in a single partition, which only advance the observed credits.
     pub(crate) fn of_credits(first_height: u64, credits: Vec<(Pubkey, u64)>) -> Self {
-        let unpaid = |(stake, credits)| Due { to: stake, lamports: 0, credits, commission: 0 };
-        Self { first_height, partitions: vec![credits.into_iter().map(unpaid).collect()] }
+        let unpaid = |(stake, credits)| Due {
+            to: stake,
+            lamports: 0,
+            credits,
+            commission: 0,
+        };
+        Self {
+            first_height,
+            partitions: vec![credits.into_iter().map(unpaid).collect()],
+        }
     }
 }
 
@@ -81,7 +89,11 @@ impl EpochRewardStatus {
 
     /// Pays the commissions of the epoch that ended, and schedules the rewards of its stake accounts.
     pub(super) fn schedule(&mut self, state: &mut BankState, rewards: Calculated) {
-        let Calculated { pot, stakes, commissions } = rewards;
+        let Calculated {
+            pot,
+            stakes,
+            commissions,
+        } = rewards;
         let first_height = state.position.block_height + 1;
         let partitions = partition(state, stakes);
         let distributed = pay_commissions(state, commissions);
@@ -96,13 +108,18 @@ impl EpochRewardStatus {
             active: true,
         };
         status.store(state);
-        *self = Self::Active(Arc::new(PendingRewards { first_height, partitions }));
+        *self = Self::Active(Arc::new(PendingRewards {
+            first_height,
+            partitions,
+        }));
     }
 
     /// Pays the stake accounts whose turn it is in this block.
     pub(super) fn distribute(&mut self, state: &mut BankState) {
         let Some(rewards) = self.pending() else { return };
-        let Some(turn) = state.position.block_height.checked_sub(rewards.first_height) else { return };
+        let Some(turn) = state.position.block_height.checked_sub(rewards.first_height) else {
+            return;
+        };
         let turn = usize::try_from(turn).unwrap_or(usize::MAX);
 
         let due = rewards.partitions.get(turn).map_or(&[][..], Vec::as_slice);
@@ -124,9 +141,18 @@ impl EpochRewardStatus {
 /// Distributes stake accounts over as many blocks as it takes to pay them.
 fn partition(state: &BankState, stakes: Vec<Due>) -> Vec<Vec<Due>> {
     let schedule = &state.parameters.epoch_schedule;
-    let most = usize::try_from(schedule.slots_per_epoch / 10).unwrap_or(usize::MAX).max(1);
+    let most = usize::try_from(schedule.slots_per_epoch / 10)
+        .unwrap_or(usize::MAX)
+        .max(1);
     let is_warmup = schedule.warmup && state.position.epoch < schedule.first_normal_epoch;
-    let count = if is_warmup { 1 } else { stakes.len().div_ceil(state.limits.stake_rewards as usize).clamp(1, most) };
+    let count = if is_warmup {
+        1
+    } else {
+        stakes
+            .len()
+            .div_ceil(state.limits.stake_rewards as usize)
+            .clamp(1, most)
+    };
     let hasher = EpochRewardsHasher::new(count, &state.position.parent_blockhash);
     let mut partitions = vec![Vec::new(); count];
     for reward in stakes {
@@ -163,7 +189,16 @@ fn pay_stake(state: &mut BankState, reward: &Due) {
 
     let is_last =
         state.features.rules != Rules::V3_1 && state.stakes.status(&delegation, state.position.epoch).effective == 0;
-    pay(state, if is_last { RewardKind::DeactivatedStake } else { RewardKind::Staking }, *reward, account);
+    pay(
+        state,
+        if is_last {
+            RewardKind::DeactivatedStake
+        } else {
+            RewardKind::Staking
+        },
+        *reward,
+        account,
+    );
 }
 
 /// Whether the sysvar says that rewards are still to be paid.
@@ -181,10 +216,24 @@ mod tests {
         let mut state = open_state();
         let stake = *state.stakes.delegations.keys().next().expect("the validator is staked");
         let before = state.balance(&stake);
-        let partition = |lamports| vec![Due { to: stake, lamports, credits: 0, commission: 0 }];
-        let pending = PendingRewards { first_height: 2, partitions: vec![partition(5), partition(7)] };
+        let partition = |lamports| {
+            vec![Due {
+                to: stake,
+                lamports,
+                credits: 0,
+                commission: 0,
+            }]
+        };
+        let pending = PendingRewards {
+            first_height: 2,
+            partitions: vec![partition(5), partition(7)],
+        };
         let mut status = EpochRewardStatus::restore(Some(pending));
-        EpochRewards { active: true, ..EpochRewards::default() }.store(&mut state);
+        EpochRewards {
+            active: true,
+            ..EpochRewards::default()
+        }
+        .store(&mut state);
 
         for (height, paid, is_active) in [(1, 0, true), (2, 5, true), (3, 12, false), (4, 12, false)] {
             state.position.block_height = height;
@@ -192,7 +241,10 @@ mod tests {
 
             assert_eq!(state.balance(&stake), before + paid);
             assert_eq!(EpochRewards::load(&state).distributed, paid);
-            assert_eq!((status.pending().is_some(), is_paying_rewards(&state)), (is_active, is_active));
+            assert_eq!(
+                (status.pending().is_some(), is_paying_rewards(&state)),
+                (is_active, is_active)
+            );
         }
     }
 

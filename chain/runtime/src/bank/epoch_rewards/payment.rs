@@ -21,8 +21,15 @@ pub(in crate::bank) struct Due {
 
 /// Stores an account with a reward added, and records the reward. Returns whether the balance could hold it.
 pub(super) fn pay(state: &mut BankState, kind: RewardKind, due: Due, mut account: AccountSharedData) -> bool {
-    let Due { to: key, lamports, commission, .. } = due;
-    let Some(post_balance) = account.lamports().checked_add(lamports) else { return false };
+    let Due {
+        to: key,
+        lamports,
+        commission,
+        ..
+    } = due;
+    let Some(post_balance) = account.lamports().checked_add(lamports) else {
+        return false;
+    };
     account.set_lamports(post_balance);
     state.store(key, account);
     state.position.capitalization += lamports;
@@ -30,7 +37,13 @@ pub(super) fn pay(state: &mut BankState, kind: RewardKind, due: Due, mut account
         let lamports = i64::try_from(lamports).unwrap_or(i64::MAX);
         // One collector may serve vote accounts with different rates, so Agave reports none.
         let commission = Some(commission).filter(|_| !state.features.has(&gates::custom_commission_collector::ID));
-        state.paid.push(Reward { pubkey: key, lamports, post_balance, kind, commission });
+        state.paid.push(Reward {
+            pubkey: key,
+            lamports,
+            post_balance,
+            kind,
+            commission,
+        });
     }
     true
 }

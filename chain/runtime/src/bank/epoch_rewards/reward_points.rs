@@ -59,12 +59,20 @@ impl Calculated {
 
 pub(in crate::bank) fn calculate_rewards(state: &BankState, ended: u64) -> Calculated {
     let earned = earned(state, |stake, vote| earned_by(state, stake, vote));
-    let points = earned.iter().filter_map(|(.., earned)| Some(earned.as_ref()?.points)).sum();
+    let points = earned
+        .iter()
+        .filter_map(|(.., earned)| Some(earned.as_ref()?.points))
+        .sum();
     if points == 0 {
         return Calculated::default();
     }
-    let pot = Pot { lamports: inflation_of(state, state.position.capitalization, ended), points };
-    divide(state, earned, pot, ended, |stake, earned, bps| share(&stake.delegation, earned, pot, bps, ended))
+    let pot = Pot {
+        lamports: inflation_of(state, state.position.capitalization, ended),
+        points,
+    };
+    divide(state, earned, pot, ended, |stake, earned, bps| {
+        share(&stake.delegation, earned, pot, bps, ended)
+    })
 }
 
 /// Divides what the delegations earned. `share` gives the staker's part and the validator's for a commission in
@@ -76,7 +84,10 @@ pub(in crate::bank) fn divide(
     ended: u64,
     share: impl Fn(&Stake, Earned, u16) -> Option<(u64, u64)>,
 ) -> Calculated {
-    let mut rewards = Calculated { pot, ..Calculated::default() };
+    let mut rewards = Calculated {
+        pot,
+        ..Calculated::default()
+    };
     for (key, stake, earned) in earned {
         let voter = &stake.delegation.voter_pubkey;
         let bps = commission_bps(state, voter, ended);
@@ -84,10 +95,19 @@ pub(in crate::bank) fn divide(
         let shares = earned.and_then(|earned| Some((share(&stake, earned, bps)?, earned.credits)));
         let unpaid =
             || is_short_of_rent(state, &key, &stake.delegation, ended).then_some(((0, 0), stake.credits_observed));
-        let Some(((staker, validator), credits)) = shares.or_else(unpaid) else { continue };
-        rewards.stakes.push(Due { to: key, lamports: staker, credits, commission });
+        let Some(((staker, validator), credits)) = shares.or_else(unpaid) else {
+            continue;
+        };
+        rewards.stakes.push(Due {
+            to: key,
+            lamports: staker,
+            credits,
+            commission,
+        });
         if earned.is_some() {
-            rewards.commissions.add(*voter, commission_collector(state, voter), validator, commission);
+            rewards
+                .commissions
+                .add(*voter, commission_collector(state, voter), validator, commission);
         }
     }
     rewards
@@ -101,11 +121,22 @@ pub(in crate::bank) fn earned(state: &BankState, count: impl Fn(&Stake, &VoteSta
     let earned = |stake: &Stake| {
         let voter = admitted.get(&stake.delegation.voter_pubkey)?;
         let vote = state.stakes.votes.get(voter)?;
-        let unchanged =
-            Earned { points: 0, credits: vote.credits(), restarted: vote.credits() < stake.credits_observed };
-        Some(if vote.credits() <= stake.credits_observed { unchanged } else { count(stake, vote) })
+        let unchanged = Earned {
+            points: 0,
+            credits: vote.credits(),
+            restarted: vote.credits() < stake.credits_observed,
+        };
+        Some(if vote.credits() <= stake.credits_observed {
+            unchanged
+        } else {
+            count(stake, vote)
+        })
     };
-    let stakes = state.stakes.delegations.iter().filter(|(_, stake)| stake.delegation.stake >= minimum);
+    let stakes = state
+        .stakes
+        .delegations
+        .iter()
+        .filter(|(_, stake)| stake.delegation.stake >= minimum);
     stakes.map(|(key, stake)| (*key, *stake, earned(stake))).collect()
 }
 
@@ -124,7 +155,11 @@ fn earned_by(state: &BankState, stake: &Stake, vote: &VoteStateV4) -> Earned {
         observed = observed.max(*credits);
         points += u128::from(effective) * u128::from(earned);
     }
-    Earned { points, credits: observed, restarted: false }
+    Earned {
+        points,
+        credits: observed,
+        restarted: false,
+    }
 }
 
 /// Whether a delegation that earns nothing must still be cut to what its account holds above the rent.
@@ -134,7 +169,9 @@ fn is_short_of_rent(state: &BankState, key: &Pubkey, delegation: &Delegation, en
     }
     let status = state.stakes.status(delegation, ended);
     let account = state.account(key).unwrap_or_default();
-    let available = account.lamports().saturating_sub(state.rent_minimum(account.data().len()));
+    let available = account
+        .lamports()
+        .saturating_sub(state.rent_minimum(account.data().len()));
     (status.effective > 0 || status.activating > 0) && available < delegation.stake
 }
 
@@ -143,14 +180,19 @@ pub(in crate::bank) fn inflation_rate(state: &BankState) -> InflationRate {
     let schedule = &state.parameters.epoch_schedule;
     let began =
         schedule.get_first_slot_in_epoch(schedule.get_epoch(state.features.inflation_since()).saturating_sub(1));
-    let years = state.slot_times.years(began, schedule.get_first_slot_in_epoch(state.position.epoch));
+    let years = state
+        .slot_times
+        .years(began, schedule.get_first_slot_in_epoch(state.position.epoch));
     state.parameters.inflation.rate(years)
 }
 
 /// What is minted for an epoch at the present rate.
 pub(in crate::bank) fn inflation_of(state: &BankState, capitalization: u64, epoch: u64) -> u64 {
     let schedule = &state.parameters.epoch_schedule;
-    let slots_per_year = state.slot_times.at(schedule.get_first_slot_in_epoch(epoch)).slots_per_year;
+    let slots_per_year = state
+        .slot_times
+        .at(schedule.get_first_slot_in_epoch(epoch))
+        .slots_per_year;
     let years = schedule.get_slots_in_epoch(epoch) as f64 / slots_per_year;
     (inflation_rate(state).validator * capitalization as f64 * years) as u64
 }

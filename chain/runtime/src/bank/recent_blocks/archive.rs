@@ -41,34 +41,61 @@ impl BlockhashArchive {
         if !block_height.is_multiple_of(GROUP_BLOCKS) {
             return self.clone();
         }
-        let Some(first) = statuses.blocks.len().checked_sub(GROUP_BLOCKS as usize) else { return Self::default() };
-        let mut messages: Vec<u64> = statuses.blocks.iter().skip(first).flat_map(|block| block.prints()).collect();
+        let Some(first) = statuses.blocks.len().checked_sub(GROUP_BLOCKS as usize) else {
+            return Self::default();
+        };
+        let mut messages: Vec<u64> = statuses
+            .blocks
+            .iter()
+            .skip(first)
+            .flat_map(|block| block.prints())
+            .collect();
         messages.sort_unstable();
         let hashes = queue.hashes.iter().map(|(hash, known)| (*hash, known.index));
-        let hashes = hashes.filter(|(_, index)| index + GROUP_BLOCKS >= queue.last_index).collect();
+        let hashes = hashes
+            .filter(|(_, index)| index + GROUP_BLOCKS >= queue.last_index)
+            .collect();
         self.with(Group { hashes, messages })
     }
 
     fn with(&self, newest: Group) -> Self {
         let mut capacity = MESSAGES_MAX;
-        let has_capacity =
-            |group: &Arc<Group>| capacity.checked_sub(group.messages.len()).map(|left| capacity = left).is_some();
+        let has_capacity = |group: &Arc<Group>| {
+            capacity
+                .checked_sub(group.messages.len())
+                .map(|left| capacity = left)
+                .is_some()
+        };
         let groups = [Arc::new(newest)].into_iter().chain(self.groups.iter().cloned());
-        let groups = groups.take((ARCHIVED_AGE_MAX / GROUP_BLOCKS) as usize + 1).take_while(has_capacity).collect();
-        Self { groups, is_replaying: false }
+        let groups = groups
+            .take((ARCHIVED_AGE_MAX / GROUP_BLOCKS) as usize + 1)
+            .take_while(has_capacity)
+            .collect();
+        Self {
+            groups,
+            is_replaying: false,
+        }
     }
 
     /// The index that a blockhash had in the queue.
     pub(super) fn index(&self, blockhash: &Hash) -> Option<u64> {
         self.groups.iter().find_map(|group| {
-            group.hashes.binary_search_by_key(blockhash, |(hash, _)| *hash).ok().map(|at| group.hashes[at].1)
+            group
+                .hashes
+                .binary_search_by_key(blockhash, |(hash, _)| *hash)
+                .ok()
+                .map(|at| group.hashes[at].1)
         })
     }
 
     /// Whether a transaction has landed in one of the remembered blocks.
     pub(super) fn has_landed(&self, message: &Hash) -> bool {
         let print = message_print(message);
-        !self.is_replaying && self.groups.iter().any(|group| group.messages.binary_search(&print).is_ok())
+        !self.is_replaying
+            && self
+                .groups
+                .iter()
+                .any(|group| group.messages.binary_search(&print).is_ok())
     }
 }
 
@@ -84,7 +111,9 @@ mod tests {
         };
         let oldest =
             |archive: &BlockhashArchive| (0..=255).find_map(|index| archive.index(&Hash::new_from_array([index; 32])));
-        let archive = (0..200).fold(BlockhashArchive::default(), |archive, index| archive.with(group(index, 1)));
+        let archive = (0..200).fold(BlockhashArchive::default(), |archive, index| {
+            archive.with(group(index, 1))
+        });
         assert_eq!(oldest(&archive), Some(71));
         assert_eq!(oldest(&archive.with(group(200, MESSAGES_MAX - 2))), Some(198));
     }

@@ -34,7 +34,13 @@ impl RecentBlocks {
             BlockhashLifetime::Extended(blocks) => blocks.clamp(PROCESSING_AGE_MAX, ARCHIVED_AGE_MAX),
         };
         let archive = (age_max > PROCESSING_AGE_MAX).then(BlockhashArchive::default);
-        Self { queue, statuses, open: BlockStatuses::default(), archive, age_max }
+        Self {
+            queue,
+            statuses,
+            open: BlockStatuses::default(),
+            archive,
+            age_max,
+        }
     }
 
     /// Opens a block on top of this frozen one.
@@ -44,7 +50,10 @@ impl RecentBlocks {
             queue: self.queue.clone(),
             statuses: self.statuses.clone(),
             open: BlockStatuses::new(child.slot, child.block_height, Seeded::new(&child.parent_hash)),
-            archive: self.archive.as_ref().map(|archive| archive.for_child(parent_height, &self.queue, &self.statuses)),
+            archive: self
+                .archive
+                .as_ref()
+                .map(|archive| archive.for_child(parent_height, &self.queue, &self.statuses)),
             age_max: self.age_max,
         }
     }
@@ -120,7 +129,9 @@ impl RecentBlocks {
 
     /// Whether the open block accepts a blockhash that is no longer recent.
     pub(super) fn accepts_old(&self, blockhash: &Hash) -> bool {
-        self.archive.as_ref().is_some_and(|archive| archive.is_replaying || self.is_valid(blockhash))
+        self.archive
+            .as_ref()
+            .is_some_and(|archive| archive.is_replaying || self.is_valid(blockhash))
     }
 
     /// Whether a transaction with this message hash has landed on this blockhash or nonce.
@@ -170,7 +181,11 @@ mod tests {
     fn fork(lifetime: BlockhashLifetime, height: u64) -> RecentBlocks {
         let mut recent = RecentBlocks::new(BlockhashQueue::new(blockhash(0), 0), StatusCache::default(), lifetime);
         for block_height in 1..=height {
-            recent = recent.for_child(&Position { slot: block_height, block_height, ..Position::default() });
+            recent = recent.for_child(&Position {
+                slot: block_height,
+                block_height,
+                ..Position::default()
+            });
             if block_height == 2 {
                 recent.insert(&blockhash(1), MESSAGE, Signature::default(), Ok(()));
             }
@@ -182,7 +197,10 @@ mod tests {
 
     #[test]
     fn a_transaction_is_remembered_for_as_long_as_its_blockhash_is_valid() {
-        for (lifetime, height) in [(BlockhashLifetime::Standard, 151), (BlockhashLifetime::Extended(599), 600)] {
+        for (lifetime, height) in [
+            (BlockhashLifetime::Standard, 151),
+            (BlockhashLifetime::Extended(599), 600),
+        ] {
             let recent = fork(lifetime, height);
             assert!(recent.is_valid(&blockhash(1)));
             assert!(recent.has_landed(&blockhash(1), &MESSAGE));
@@ -193,7 +211,10 @@ mod tests {
 
     #[test]
     fn only_replay_under_the_extended_lifetime_accepts_an_unknown_blockhash() {
-        for (lifetime, accepts) in [(BlockhashLifetime::Standard, false), (BlockhashLifetime::Extended(599), true)] {
+        for (lifetime, accepts) in [
+            (BlockhashLifetime::Standard, false),
+            (BlockhashLifetime::Extended(599), true),
+        ] {
             let mut recent = fork(lifetime, 0);
             assert!(!recent.accepts_old(&blockhash(9)));
 

@@ -67,7 +67,16 @@ impl Accounts<'_> {
         let gap = padding(length).min(self.left);
         self.file.read_exact(&mut [0; ALIGNMENT as usize][..gap as usize])?;
         self.left -= gap;
-        Ok(Some((key, Account { lamports, data, owner, executable, rent_epoch })))
+        Ok(Some((
+            key,
+            Account {
+                lamports,
+                data,
+                owner,
+                executable,
+                rent_epoch,
+            },
+        )))
     }
 }
 
@@ -77,12 +86,24 @@ mod tests {
     use proptest::prelude::*;
 
     fn account(lamports: u64, data: Vec<u8>) -> Account {
-        Account { lamports, data, owner: Pubkey::new_from_array([7; 32]), executable: lamports % 2 == 1, rent_epoch: 3 }
+        Account {
+            lamports,
+            data,
+            owner: Pubkey::new_from_array([7; 32]),
+            executable: lamports % 2 == 1,
+            rent_epoch: 3,
+        }
     }
 
     fn read(bytes: &[u8]) -> Result<Vec<(Pubkey, Account)>, SnapshotError> {
         let mut file = bytes;
-        let (mut accounts, mut found) = (Accounts { file: &mut file, left: bytes.len() as u64 }, Vec::new());
+        let (mut accounts, mut found) = (
+            Accounts {
+                file: &mut file,
+                left: bytes.len() as u64,
+            },
+            Vec::new(),
+        );
         while let Some(account) = accounts.next()? {
             found.push(account);
         }

@@ -78,7 +78,11 @@ impl Import {
     #[must_use]
     pub fn of_genesis(store: Arc<dyn Store>, genesis: &GenesisConfig) -> Self {
         let first_slot_time = Some((genesis.nanoseconds_per_slot(), genesis.hashes_per_tick()));
-        Self { first_slot_time, creation_time: Some(genesis.creation_time), ..Self::new(store, genesis.hash()) }
+        Self {
+            first_slot_time,
+            creation_time: Some(genesis.creation_time),
+            ..Self::new(store, genesis.hash())
+        }
     }
 
     /// Takes in a file of this length. Files with other names than the format has are not touched.
@@ -107,7 +111,13 @@ impl Import {
             ["accounts", file] => {
                 let slot = file.split_once('.').and_then(|(slot, _)| number(slot));
                 let slot = slot.ok_or(SnapshotError::Malformed("an account file has no slot in its name"))?;
-                self.accounts(slot, Accounts { file: content, left: length })?;
+                self.accounts(
+                    slot,
+                    Accounts {
+                        file: content,
+                        left: length,
+                    },
+                )?;
             }
             _ => {}
         }
@@ -154,9 +164,14 @@ impl Import {
             (bank.nanoseconds_per_slot, bank.hashes_per_tick) = first;
         }
         let statuses = self.statuses.ok_or(SnapshotError::Malformed("it has no status file"))?;
-        let hard_forks: HardForks = bank.hard_forks.iter().map(|(slot, count)| (Slot::new(*slot), *count)).collect();
+        let hard_forks: HardForks = bank
+            .hard_forks
+            .iter()
+            .map(|(slot, count)| (Slot::new(*slot), *count))
+            .collect();
         let stated = bank.hash;
-        self.store.commit(&rooted(bank, block_id, &statuses, self.genesis_hash)?, false)?;
+        self.store
+            .commit(&rooted(bank, block_id, &statuses, self.genesis_hash)?, false)?;
         let mut bank = Bank::restore(Arc::new(RootedAccounts::new(self.store)))?;
         let own = Arc::get_mut(&mut bank).expect("nobody else has it yet");
         if let Some(gate) = own.consensus.unsupported(&own.state) {
@@ -169,8 +184,14 @@ impl Import {
             return Err(SnapshotError::Hash { stated, found });
         }
         let history = SlotHistory::load(&own.state);
-        if own.recent.status_slots().any(|slot| history.check(slot) != Check::Found) {
-            return Err(SnapshotError::Malformed("its status file lists blocks that do not match its chain"));
+        if own
+            .recent
+            .status_slots()
+            .any(|slot| history.check(slot) != Check::Found)
+        {
+            return Err(SnapshotError::Malformed(
+                "its status file lists blocks that do not match its chain",
+            ));
         }
         if is_paying_rewards(&own.state) {
             return Err(SnapshotError::Paying);
@@ -196,13 +217,28 @@ impl Import {
 
 /// The writes that make this bank the rooted one in a store that has its accounts.
 fn rooted(bank: BankFile, block_id: Option<Hash>, statuses: &[u8], genesis_hash: Hash) -> Result<Batch, SnapshotError> {
-    let known = |&(lamports_per_signature, index, _): &(u64, u64, u64)| Registered { index, lamports_per_signature };
-    let hashes = bank.queue.hashes.iter().map(|(hash, registered)| (*hash, known(registered))).collect_map();
+    let known = |&(lamports_per_signature, index, _): &(u64, u64, u64)| Registered {
+        index,
+        lamports_per_signature,
+    };
+    let hashes = bank
+        .queue
+        .hashes
+        .iter()
+        .map(|(hash, registered)| (*hash, known(registered)))
+        .collect_map();
     let queue = BlockhashQueue::restore(hashes, bank.queue.last_index);
     let queue = queue.ok_or(SnapshotError::Malformed("its newest blockhash is missing"))?;
-    let parent_blockhash = queue.hashes.iter().find(|(_, known)| known.index + 1 == queue.last_index);
+    let parent_blockhash = queue
+        .hashes
+        .iter()
+        .find(|(_, known)| known.index + 1 == queue.last_index);
     let position = position(&bank, parent_blockhash.map_or(genesis_hash, |(hash, _)| *hash));
-    let epoch_terms = bank.epoch_stakes.iter().map(|(epoch, part)| (*epoch, epoch_terms(part))).collect_map();
+    let epoch_terms = bank
+        .epoch_stakes
+        .iter()
+        .map(|(epoch, part)| (*epoch, epoch_terms(part)))
+        .collect_map();
     let too_slow = SnapshotError::Malformed("its slot duration is out of range");
     let parameters = Parameters {
         genesis_hash,
@@ -225,12 +261,23 @@ fn rooted(bank: BankFile, block_id: Option<Hash>, statuses: &[u8], genesis_hash:
     slots.compact_sort();
     let lattice = bank.lattice.ok_or(SnapshotError::Malformed("it has no lattice hash"))?;
     let blocks = blocks(&slots, position.block_height);
-    let earlier = Earlier { until: position.block_height + PROCESSING_AGE_MAX + 1, on_hash: landed };
+    let earlier = Earlier {
+        until: position.block_height + PROCESSING_AGE_MAX + 1,
+        on_hash: landed,
+    };
 
     let fields = BankFields {
         hash: bank.hash,
-        lattice: lattice.iter().flatten().flat_map(|number| number.to_le_bytes()).collect(),
-        epoch_stakes: bank.epoch_stakes.into_iter().map(|(epoch, part)| (epoch, epoch_stakes(part))).collect_map(),
+        lattice: lattice
+            .iter()
+            .flatten()
+            .flat_map(|number| number.to_le_bytes())
+            .collect(),
+        epoch_stakes: bank
+            .epoch_stakes
+            .into_iter()
+            .map(|(epoch, part)| (epoch, epoch_stakes(part)))
+            .collect_map(),
         rewards: None,
         epoch_terms,
         block_id,
@@ -286,7 +333,16 @@ fn epoch_stakes(part: EpochStakesPart) -> EpochStakes {
     let vote = |(key, (stake, account)): (Pubkey, (u64, Account))| {
         let state = VoteStateV4::deserialize(&account.data, &key).ok()?;
         let authorized_voter = *voters.get(&key)?;
-        Some((key, VoteStake { node: state.node_pubkey, authorized_voter, stake }))
+        Some((
+            key,
+            VoteStake {
+                node: state.node_pubkey,
+                authorized_voter,
+                stake,
+            },
+        ))
     };
-    EpochStakes { by_vote_account: votes.filter_map(vote).collect_map() }
+    EpochStakes {
+        by_vote_account: votes.filter_map(vote).collect_map(),
+    }
 }

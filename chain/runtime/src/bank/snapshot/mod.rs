@@ -35,7 +35,11 @@ const STATUS_FILE: &str = "snapshots/status_cache";
 /// Where the archive of a slot has its bank file, its status file and its accounts.
 #[must_use]
 pub fn files(slot: u64) -> [String; 3] {
-    [format!("snapshots/{slot}/{slot}"), STATUS_FILE.to_owned(), format!("accounts/{slot}.0")]
+    [
+        format!("snapshots/{slot}/{slot}"),
+        STATUS_FILE.to_owned(),
+        format!("accounts/{slot}.0"),
+    ]
 }
 
 /// Why a snapshot cannot be written or read.

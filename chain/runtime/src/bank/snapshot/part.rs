@@ -27,7 +27,9 @@ impl Subtotal {
     /// As [`read_part`].
     pub fn of(part: &[u8]) -> Result<Self, SnapshotError> {
         let mut adding = Adding::default();
-        read_part(part)?.into_iter().for_each(|(key, account)| adding.add(key, account.into()));
+        read_part(part)?
+            .into_iter()
+            .for_each(|(key, account)| adding.add(key, account.into()));
         adding.finish().ok_or(SnapshotError::Malformed("a part is empty"))
     }
 }
@@ -38,11 +40,16 @@ impl Subtotal {
 /// If they do not decode, or could hide from a sum: an account without lamports adds nothing, nor do 65,536 copies of
 /// one.
 pub fn read_part(mut part: &[u8]) -> Result<Vec<(Pubkey, Account)>, SnapshotError> {
-    let mut file = account_file::Accounts { left: part.len() as u64, file: &mut part };
+    let mut file = account_file::Accounts {
+        left: part.len() as u64,
+        file: &mut part,
+    };
     let mut accounts: Vec<(Pubkey, Account)> = Vec::new();
     while let Some((key, account)) = file.next()? {
         if account.lamports == 0 || accounts.last().is_some_and(|(last, _)| *last >= key) {
-            return Err(SnapshotError::Malformed("an account is out of order, or has no lamports"));
+            return Err(SnapshotError::Malformed(
+                "an account is out of order, or has no lamports",
+            ));
         }
         accounts.push((key, account));
     }
@@ -62,7 +69,10 @@ impl Adding {
     }
 
     fn finish(self) -> Option<Subtotal> {
-        Some(Subtotal { range: self.range?, sum: self.sum.finish().to_sum() })
+        Some(Subtotal {
+            range: self.range?,
+            sum: self.sum.finish().to_sum(),
+        })
     }
 }
 
@@ -87,10 +97,18 @@ pub fn write_parts(bank: &Bank, length: usize, out: &mut TakePart<'_>) -> Result
         whole.data_bytes += account.data().len() as u64;
         written = account_file::write(&mut part, key, account).and_then(|bytes| {
             whole.bytes += bytes;
-            if part.len() < length { Ok(()) } else { close(take(&mut adding), take(&mut part)) }
+            if part.len() < length {
+                Ok(())
+            } else {
+                close(take(&mut adding), take(&mut part))
+            }
         });
         written.is_ok()
     });
     written.and_then(|()| close(adding, part))?;
-    if total == bank.lattice.to_sum() { Ok(whole) } else { Err(SnapshotError::Changed) }
+    if total == bank.lattice.to_sum() {
+        Ok(whole)
+    } else {
+        Err(SnapshotError::Changed)
+    }
 }

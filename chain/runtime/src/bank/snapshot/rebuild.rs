@@ -69,7 +69,12 @@ impl<'a> Rebuild<'a> {
     /// Begins with no account.
     #[must_use]
     pub fn new(genesis: &'a Bank, proven: Proven<'a>, store: Arc<dyn Store>) -> Self {
-        Self { genesis, proven, accounts: Arc::new(RootedAccounts::new(store)), capitalization: 0 }
+        Self {
+            genesis,
+            proven,
+            accounts: Arc::new(RootedAccounts::new(store)),
+            capitalization: 0,
+        }
     }
 
     /// Stores the accounts of a part.
@@ -108,12 +113,20 @@ impl<'a> Rebuild<'a> {
     /// If something that was given contradicts the accounts, or the store fails.
     pub fn finish(self) -> Result<Arc<Bank>, SnapshotError> {
         let (slot, header) = (self.proven.slot, self.proven.header);
-        let offset = self.accounts.get(&LEDGER_CLOCK).and_then(|(account, _)| Offset::read(&account));
+        let offset = self
+            .accounts
+            .get(&LEDGER_CLOCK)
+            .and_then(|(account, _)| Offset::read(&account));
         let clock: Clock = offset.map_or_else(|| self.sysvar(), |offset| Ok(offset.ledger))?;
         if clock.slot != slot.get() {
             return Err(SnapshotError::Claim("the slot"));
         }
-        let forks: HardForks = self.proven.hard_forks.iter().filter(|(fork, _)| *fork <= slot).collect();
+        let forks: HardForks = self
+            .proven
+            .hard_forks
+            .iter()
+            .filter(|(fork, _)| *fork <= slot)
+            .collect();
         let LastRestartSlot(restarted) = self.sysvar()?;
         if restarted > forks.last().map_or(0, Slot::get) {
             return Err(SnapshotError::HardFork(restarted));
@@ -121,7 +134,9 @@ impl<'a> Rebuild<'a> {
         let ancestors = self.ancestors()?;
         // A hard fork at the first block changes that block's hash.
         let is_rehashed = forks.iter().any(|(fork, _)| fork <= self.genesis.slot());
-        let first = ancestors.iter().find(|(slot, _)| *slot == self.genesis.state.position.slot);
+        let first = ancestors
+            .iter()
+            .find(|(slot, _)| *slot == self.genesis.state.position.slot);
         if !is_rehashed && first.is_some_and(|(_, hash)| *hash != self.genesis.hash()) {
             return Err(SnapshotError::Claim("the genesis"));
         }
@@ -129,13 +144,19 @@ impl<'a> Rebuild<'a> {
         let blockhashes = self.blockhashes(&ancestors)?;
         let position = self.position(&ancestors, &blockhashes, &history)?;
         let recent = [slot.get()].into_iter().chain(ancestors.iter().map(|(slot, _)| *slot));
-        let mut status_slots: Vec<u64> =
-            recent.filter(|slot| history.check(*slot) == Check::Found).take(STATUS_BLOCKS_MAX).collect();
+        let mut status_slots: Vec<u64> = recent
+            .filter(|slot| history.check(*slot) == Check::Found)
+            .take(STATUS_BLOCKS_MAX)
+            .collect();
         status_slots.reverse();
         let (rent, inflation) = (self.sysvar()?, self.inflation());
 
         let fields = BankFields {
-            parameters: Parameters { rent, inflation, ..Parameters::clone(&self.genesis.state.parameters) },
+            parameters: Parameters {
+                rent,
+                inflation,
+                ..Parameters::clone(&self.genesis.state.parameters)
+            },
             hash: header.hash(),
             queue: queue(&blockhashes, position.block_height + 1)?,
             lattice: header.lattice.to_bytes(),
@@ -170,14 +191,21 @@ impl<'a> Rebuild<'a> {
     }
 
     fn sysvar<T: Sysvar>(&self) -> Result<T, SnapshotError> {
-        let value = self.accounts.get(&T::ID).and_then(|(account, _)| bincode::deserialize(account.data()).ok());
+        let value = self
+            .accounts
+            .get(&T::ID)
+            .and_then(|(account, _)| bincode::deserialize(account.data()).ok());
         value.ok_or(SnapshotError::Malformed("a sysvar is missing"))
     }
 
     /// The entries of SlotHashes, with ledger slots even after time travel.
     fn ancestors(&self) -> Result<Vec<(u64, Hash)>, SnapshotError> {
         let SlotHashes(mut ancestors) = self.sysvar()?;
-        if let Some(timeline) = self.accounts.get(&TIMELINE).and_then(|(account, _)| Timeline::read(&account)) {
+        if let Some(timeline) = self
+            .accounts
+            .get(&TIMELINE)
+            .and_then(|(account, _)| Timeline::read(&account))
+        {
             for (slot, _) in &mut ancestors {
                 *slot = timeline.ledger_slot_from(Slot::new(*slot)).get();
             }
@@ -215,14 +243,23 @@ impl<'a> Rebuild<'a> {
         };
         let (slot, parameters) = (self.proven.slot.get(), &self.genesis.state.parameters);
         let (epoch, index) = parameters.epoch_schedule.get_epoch_and_slot_index(slot);
-        let earlier = (slot - index..slot).filter(|slot| history.check(*slot) == Check::Found).count() as u64;
+        let earlier = (slot - index..slot)
+            .filter(|slot| history.check(*slot) == Check::Found)
+            .count() as u64;
         let first_height = match epoch {
             0 => 0,
             _ => self.sysvar::<EpochRewards>()?.first_height.saturating_sub(1),
         };
-        let stakes = self.proven.stakes.get(&epoch).ok_or(SnapshotError::Claim("the epoch"))?;
-        let leaders =
-            LeaderSchedule::new(Epoch::new(epoch), parameters.epoch_schedule.get_slots_in_epoch(epoch), stakes);
+        let stakes = self
+            .proven
+            .stakes
+            .get(&epoch)
+            .ok_or(SnapshotError::Claim("the epoch"))?;
+        let leaders = LeaderSchedule::new(
+            Epoch::new(epoch),
+            parameters.epoch_schedule.get_slots_in_epoch(epoch),
+            stakes,
+        );
         let ticks = (slot + 1).saturating_mul(parameters.ticks_per_slot);
         Ok(Position {
             slot,
@@ -246,17 +283,31 @@ impl<'a> Rebuild<'a> {
     fn inflation(&self) -> Inflation {
         let features = Features::read(&|gate| activation(&self.accounts.get(gate)?.0));
         let mut later = BTreeMap::<Option<u64>, Vec<Pubkey>>::new();
-        for gate in features.active.keys().filter(|gate| !self.genesis.state.features.has(gate)) {
+        for gate in features
+            .active
+            .keys()
+            .filter(|gate| !self.genesis.state.features.has(gate))
+        {
             later.entry(features.activated(gate)).or_default().push(*gate);
         }
-        let changed = later.range(Some(0)..).rev().find_map(|(_, together)| features.inflation_of(together));
+        let changed = later
+            .range(Some(0)..)
+            .rev()
+            .find_map(|(_, together)| features.inflation_of(together));
         changed.unwrap_or_else(|| self.genesis.inflation().clone())
     }
 }
 
 fn queue(blockhashes: &[(Hash, u64)], last_index: u64) -> Result<BlockhashQueue, SnapshotError> {
     let numbered = blockhashes.iter().zip((0..=last_index).rev());
-    let hashes =
-        numbered.map(|(&(hash, lamports_per_signature), index)| (hash, Registered { index, lamports_per_signature }));
+    let hashes = numbered.map(|(&(hash, lamports_per_signature), index)| {
+        (
+            hash,
+            Registered {
+                index,
+                lamports_per_signature,
+            },
+        )
+    });
     BlockhashQueue::restore(hashes.collect_map(), last_index).ok_or(SnapshotError::Malformed("it has no blockhash"))
 }

@@ -76,12 +76,16 @@ pub(super) fn decode(
     for _ in 0..count {
         slots.push(file.u64()?);
         if !file.flag()? {
-            return Err(SnapshotError::Malformed("its status file lists a block that is not rooted"));
+            return Err(SnapshotError::Malformed(
+                "its status file lists a block that is not rooted",
+            ));
         }
         for _ in 0..file.u64()? {
             let (blockhash, offset) = (file.hash()?, file.u64()?);
             if offset > OFFSET_MAX {
-                return Err(SnapshotError::Malformed("its status file has a key beyond the end of a hash"));
+                return Err(SnapshotError::Malformed(
+                    "its status file has a key beyond the end of a hash",
+                ));
             }
             let mut keys = Vec::new();
             for _ in 0..file.u64()? {
@@ -89,11 +93,16 @@ pub(super) fn decode(
                 skip_status(&mut file)?;
             }
             if is_usable(&blockhash) {
-                usable.entry(blockhash).or_insert((offset, BTreeSet::new())).1.extend(keys);
+                usable
+                    .entry(blockhash)
+                    .or_insert((offset, BTreeSet::new()))
+                    .1
+                    .extend(keys);
             }
         }
     }
-    file.finish().map_err(|_| SnapshotError::Malformed("its status file is too long"))?;
+    file.finish()
+        .map_err(|_| SnapshotError::Malformed("its status file is too long"))?;
     Ok((slots, usable))
 }
 
@@ -135,21 +144,37 @@ mod tests {
         let instructions = (0..60_u32).filter_map(|index| {
             let mut bytes = index.to_le_bytes().to_vec();
             bytes.extend([7, 0, 0, 0]);
-            Some(TransactionError::InstructionError(3, bincode::deserialize(&bytes).ok()?))
+            Some(TransactionError::InstructionError(
+                3,
+                bincode::deserialize(&bytes).ok()?,
+            ))
         });
         let statuses: Vec<Status> = errors.chain(instructions).map(Err).chain([Ok(())]).collect();
         assert!(statuses.len() > 80, "{}", statuses.len());
         let blockhash = Hash::new_from_array([9; 32]);
-        let messages: Vec<Hash> = (0..statuses.len()).map(|n| Hash::new_from_array([n as u8; 32])).collect();
-        let signatures: Vec<Signature> = (0..statuses.len()).map(|n| Signature::from([100 + n as u8; 64])).collect();
+        let messages: Vec<Hash> = (0..statuses.len())
+            .map(|n| Hash::new_from_array([n as u8; 32]))
+            .collect();
+        let signatures: Vec<Signature> = (0..statuses.len())
+            .map(|n| Signature::from([100 + n as u8; 64]))
+            .collect();
         let landed = messages.iter().zip(&signatures).zip(&statuses);
-        let landed = landed.map(|((message, signature), status)| Landed { blockhash, message, signature, status });
+        let landed = landed.map(|((message, signature), status)| Landed {
+            blockhash,
+            message,
+            signature,
+            status,
+        });
         let file = encode(&[(5, landed.collect()), (7, Vec::new())], None);
         let (slots, usable) = decode(&file, &|_| true).expect("it is whole");
         assert_eq!(slots, [5, 7]);
         let (offset, keys) = &usable[&blockhash];
         assert_eq!((*offset, keys.len()), (0, 2 * messages.len()));
-        assert!(messages.iter().all(|message| keys.contains(&part_of(message.as_ref(), 0))));
+        assert!(
+            messages
+                .iter()
+                .all(|message| keys.contains(&part_of(message.as_ref(), 0)))
+        );
         assert!(decode(&file, &|_| false).expect("it is whole").1.is_empty());
         for length in 0..file.len() {
             assert!(decode(&file[..length], &|_| true).is_err(), "{length}");

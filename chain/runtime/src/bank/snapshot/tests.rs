@@ -18,7 +18,11 @@ use sundog_types::{HardForks, Pubkey, Slot};
 type Archive = Vec<(String, Vec<u8>)>;
 
 fn pay(bank: &Bank, to: u8, lamports: u64) -> VersionedTransaction {
-    unsigned(&[transfer(&FAUCET, &Pubkey::new_from_array([to; 32]), lamports)], &FAUCET, bank.last_blockhash())
+    unsigned(
+        &[transfer(&FAUCET, &Pubkey::new_from_array([to; 32]), lamports)],
+        &FAUCET,
+        bank.last_blockhash(),
+    )
 }
 
 /// Some blocks with a payment in each, and the payment in the last.
@@ -38,11 +42,17 @@ fn chain(blocks: u8) -> (Arc<Bank>, VersionedTransaction) {
 
 fn archive(bank: &Bank) -> Archive {
     let mut accounts = Vec::new();
-    let part =
-        write_parts(bank, PART_BYTES, &mut |_, bytes| std::io::Write::write_all(&mut accounts, bytes)).expect("memory");
+    let part = write_parts(bank, PART_BYTES, &mut |_, bytes| {
+        std::io::Write::write_all(&mut accounts, bytes)
+    })
+    .expect("memory");
     let parts = parts(bank, &part);
     let [bank_file, statuses, account_file] = files(bank.slot().get());
-    let all = [(VERSION_FILE.to_owned(), VERSION.into()), (bank_file, parts.bank), (statuses, parts.statuses)];
+    let all = [
+        (VERSION_FILE.to_owned(), VERSION.into()),
+        (bank_file, parts.bank),
+        (statuses, parts.statuses),
+    ];
     all.into_iter().chain([(account_file, accounts)]).collect()
 }
 
@@ -59,14 +69,21 @@ fn a_bank_goes_on_from_its_snapshot_as_if_it_had_never_stopped() {
     let (bank, last) = chain(20);
     let packed = archive(&bank);
     let Imported { bank: read, hard_forks } = import(&[&packed], &bank).expect("it is whole");
-    assert_eq!((read.hash(), read.slot(), hard_forks), (bank.hash(), bank.slot(), HardForks::default()));
+    assert_eq!(
+        (read.hash(), read.slot(), hard_forks),
+        (bank.hash(), bank.slot(), HardForks::default())
+    );
     // The next blocks, over the end of the epoch with its rewards, have the same hashes.
     let (mut ours, mut theirs) = (Arc::clone(&bank), Arc::clone(&read));
     for slot in [21, 22, 63, 64, 65, 66, 130, 131] {
         let payment = pay(&ours, 200, slot);
         let [ours_next, theirs_next] = [&ours, &theirs].map(|parent| {
             let mut child = Bank::child(parent, Slot::new(slot), NODE);
-            assert_eq!(run(&mut child, last.clone()), Err(TransactionError::AlreadyProcessed), "slot {slot}");
+            assert_eq!(
+                run(&mut child, last.clone()),
+                Err(TransactionError::AlreadyProcessed),
+                "slot {slot}"
+            );
             run(&mut child, payment.clone()).expect("the faucet has enough");
             finish(child)
         });
@@ -86,7 +103,10 @@ fn a_snapshot_under_the_4_4_rules_carries_the_block_id_and_the_terms_of_each_epo
     bank.set_block_id(Hash::new_from_array([6; 32]));
     let read = import(&[&archive(&bank)], &bank).expect("it is whole").bank;
     assert_eq!((read.rules(), read.block_id()), (crate::Rules::V4_4, bank.block_id()));
-    assert_eq!((read.state.epoch_terms.len(), &read.state.epoch_terms), (2, &bank.state.epoch_terms));
+    assert_eq!(
+        (read.state.epoch_terms.len(), &read.state.epoch_terms),
+        (2, &bank.state.epoch_terms)
+    );
 }
 
 #[test]
@@ -96,7 +116,10 @@ fn accounts_of_an_incremental_archive_replace_older_ones() {
     let older = archive(&old);
     let newer = archive(&new);
     let (first, second) = (import(&[&older, &newer], &new), import(&[&newer], &new));
-    assert_eq!(first.expect("it is whole").bank.hash(), second.expect("it is whole").bank.hash());
+    assert_eq!(
+        first.expect("it is whole").bank.hash(),
+        second.expect("it is whole").bank.hash()
+    );
 }
 
 #[test]

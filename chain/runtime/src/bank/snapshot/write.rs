@@ -82,12 +82,21 @@ impl SnapshotPackage<'_> {
             // chain to zeros.
             bincode::serialize_into(&mut fields, &Some(self.block_id.unwrap_or_default())).expect("a hash encodes");
         }
-        Parts { bank: fields, statuses: self.status_file(), hash: Hash::new_from_array(self.lattice.checksum()) }
+        Parts {
+            bank: fields,
+            statuses: self.status_file(),
+            hash: Hash::new_from_array(self.lattice.checksum()),
+        }
     }
 
     fn bank_file(&self, accounts: &AccountsPart) -> BankFile {
         let (position, parameters) = (&self.state.position, &self.state.parameters);
-        let SlotTime { duration, hashes_per_tick, slots_per_year, .. } = self.state.slot_times.at(position.slot);
+        let SlotTime {
+            duration,
+            hashes_per_tick,
+            slots_per_year,
+            ..
+        } = self.state.slot_times.at(position.slot);
         let epoch_schedule = parameters.epoch_schedule.clone();
         let epoch_stakes = self
             .state
@@ -103,7 +112,11 @@ impl SnapshotPackage<'_> {
             hash: self.hash,
             parent_hash: position.parent_hash,
             parent_slot: position.parent_slot,
-            hard_forks: parameters.hard_forks.iter().map(|(slot, count)| (slot.get(), count)).collect(),
+            hard_forks: parameters
+                .hard_forks
+                .iter()
+                .map(|(slot, count)| (slot.get(), count))
+                .collect(),
             transaction_count: position.transaction_count,
             tick_height: position.tick_height,
             signature_count: position.signature_count,
@@ -145,7 +158,9 @@ impl SnapshotPackage<'_> {
             lamports_per_signature: position.lamports_per_signature,
             absent: [false; 2],
             epoch_stakes: epoch_stakes.collect(),
-            lattice: Some(std::array::from_fn(|row| std::array::from_fn(|column| number(32 * row + column)))),
+            lattice: Some(std::array::from_fn(|row| {
+                std::array::from_fn(|column| number(32 * row + column))
+            })),
         }
     }
 
@@ -154,17 +169,32 @@ impl SnapshotPackage<'_> {
         QueuePart {
             last_index: self.queue.last_index,
             last: Some(self.queue.last()),
-            hashes: hashes.map(|(hash, known)| (*hash, (known.lamports_per_signature, known.index, 0))).collect(),
+            hashes: hashes
+                .map(|(hash, known)| (*hash, (known.lamports_per_signature, known.index, 0)))
+                .collect(),
             kept: BLOCKHASHES_MAX,
         }
     }
 
     fn stakes_part(&self) -> StakesPart<Delegation> {
-        let vote =
-            |key: &Pubkey| (*key, (self.state.stakes.of(key), self.state.account(key).unwrap_or_default().into()));
+        let vote = |key: &Pubkey| {
+            (
+                *key,
+                (
+                    self.state.stakes.of(key),
+                    self.state.account(key).unwrap_or_default().into(),
+                ),
+            )
+        };
         StakesPart {
             votes: self.state.stakes.votes.keys().map(vote).collect(),
-            delegations: self.state.stakes.delegations.iter().map(|(key, stake)| (*key, stake.delegation)).collect(),
+            delegations: self
+                .state
+                .stakes
+                .delegations
+                .iter()
+                .map(|(key, stake)| (*key, stake.delegation))
+                .collect(),
             unused: 0,
             epoch: self.state.position.epoch,
             history: StakeHistory::clone(&self.state.stakes.history),
@@ -173,7 +203,11 @@ impl SnapshotPackage<'_> {
 
     fn status_file(&self) -> Vec<u8> {
         let last = self.queue.last_index;
-        let usable = self.queue.hashes.iter().filter(|(_, known)| last - known.index <= PROCESSING_AGE_MAX);
+        let usable = self
+            .queue
+            .hashes
+            .iter()
+            .filter(|(_, known)| last - known.index <= PROCESSING_AGE_MAX);
         let hashes = usable.map(|(hash, known)| (known.index, *hash)).collect_map();
         let mut blocks = Vec::new();
         for block in self.statuses.blocks.iter() {
@@ -212,7 +246,13 @@ fn epoch_stakes(epoch: u64, stakes: &EpochStakes, terms: Option<&Arc<EpochTerms>
         }
         let mut data = bincode::serialize(&VoteStateVersions::V4(Box::new(state))).expect("a vote state encodes");
         data.resize(VoteStateV4::size_of(), 0);
-        Account { lamports: 1, data, owner: vote::ID, executable: false, rent_epoch: u64::MAX }
+        Account {
+            lamports: 1,
+            data,
+            owner: vote::ID,
+            executable: false,
+            rent_epoch: u64::MAX,
+        }
     };
     let mut nodes = BTreeMap::<Pubkey, (Vec<Pubkey>, u64)>::new();
     for (key, vote) in &stakes.by_vote_account {
@@ -224,7 +264,10 @@ fn epoch_stakes(epoch: u64, stakes: &EpochStakes, terms: Option<&Arc<EpochTerms>
     EpochStakesPart {
         version: 0,
         stakes: StakesPart {
-            votes: by_account.iter().map(|(key, vote)| (*key, (vote.stake, account(key, vote)))).collect(),
+            votes: by_account
+                .iter()
+                .map(|(key, vote)| (*key, (vote.stake, account(key, vote))))
+                .collect(),
             delegations: Vec::new(),
             unused: 0,
             epoch,
@@ -232,6 +275,9 @@ fn epoch_stakes(epoch: u64, stakes: &EpochStakes, terms: Option<&Arc<EpochTerms>
         },
         total: stakes.total(),
         nodes: nodes.into_iter().collect(),
-        voters: by_account.iter().map(|(key, vote)| (*key, vote.authorized_voter)).collect(),
+        voters: by_account
+            .iter()
+            .map(|(key, vote)| (*key, vote.authorized_voter))
+            .collect(),
     }
 }

@@ -15,7 +15,12 @@ use sundog_cheats::{Cheat, Destination, Payload, Refusal, gate_schedule::GateTim
 const EPOCH_SLOTS: u64 = 64;
 const MEMO: Pubkey = Pubkey::from_str_const("MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr");
 /// The probe has a program for each.
-const SYSCALLS: [&str; 4] = ["sol_sha512", "sol_blake3", "sol_remaining_compute_units", "sol_get_last_restart_slot"];
+const SYSCALLS: [&str; 4] = [
+    "sol_sha512",
+    "sol_blake3",
+    "sol_remaining_compute_units",
+    "sol_get_last_restart_slot",
+];
 const SLOT_TIME: Pubkey = gates::reduce_slot_time_to_200ms::ID;
 const RENT: Pubkey = gates::set_lamports_per_byte_to_696::ID;
 
@@ -27,11 +32,18 @@ fn open(gate: Pubkey, has_gate: bool) -> Bank {
 fn open_with_rent(gate: Pubkey, has_gate: bool, lamports_per_byte: Option<u64>) -> Bank {
     let mut genesis = localnet(EPOCH_SLOTS);
     genesis.hashes_per_tick = Some(1_000);
-    genesis.brought.insert(authority().pubkey(), solana_account::Account::new(SOL, 0, &Pubkey::default()));
-    genesis.brought.extend(sundog_cheats::genesis_accounts(&authority().pubkey()));
+    genesis.brought.insert(
+        authority().pubkey(),
+        solana_account::Account::new(SOL, 0, &Pubkey::default()),
+    );
+    genesis
+        .brought
+        .extend(sundog_cheats::genesis_accounts(&authority().pubkey()));
     for (number, syscall) in (60..).zip(SYSCALLS) {
         let call = ((u64::from(hash_of(syscall)) << 32) | 0x85).to_le_bytes();
-        genesis.brought.extend(program_accounts(address(number), &v3_running(&[call]), None));
+        genesis
+            .brought
+            .extend(program_accounts(address(number), &v3_running(&[call]), None));
     }
 
     let mut rules = keyed(Rules::V4_4, &genesis);
@@ -64,14 +76,19 @@ fn activated(bank: &Bank, gate: Pubkey) -> Option<u64> {
 }
 
 fn status_of(bank: &Bank, gate: Pubkey) -> GateStatus {
-    GateStatus::all(bank).into_iter().find(|status| status.gate.id == gate).unwrap()
+    GateStatus::all(bank)
+        .into_iter()
+        .find(|status| status.gate.id == gate)
+        .unwrap()
 }
 
 /// What an app can see of a chain's rules.
 fn probe(bank: &mut Bank) -> Vec<String> {
     let call = |program| Instruction::new_with_bytes(program, b"hi", Vec::new());
     let mut many_accounts = transfer(&FAUCET, &NODE, 1);
-    many_accounts.accounts.extend((100..200).map(|number| AccountMeta::new_readonly(address(number), false)));
+    many_accounts
+        .accounts
+        .extend((100..200).map(|number| AccountMeta::new_readonly(address(number), false)));
     let tower = TowerSync::new_from_slots(vec![bank.parent_slot().get()], bank.parent_hash(), None);
     let vote = tower_sync(&address(3), &address(3), tower);
 
@@ -83,11 +100,24 @@ fn probe(bank: &mut Bank) -> Vec<String> {
         let outcome = run(bank, transaction).map(|meta| (meta.status, meta.fee, meta.compute_units, meta.logs));
         seen.push(format!("{outcome:?}"));
     }
-    assert!(seen[0].starts_with("Ok((Ok(())"), "the validator cannot vote: {}", seen[0]);
+    assert!(
+        seen[0].starts_with("Ok((Ok(())"),
+        "the validator cannot vote: {}",
+        seen[0]
+    );
 
-    let builtins = Vec::from_iter(bank.state.features.native_accounts().iter().map(|(key, _)| bank.account(key)));
+    let builtins = Vec::from_iter(
+        bank.state
+            .features
+            .native_accounts()
+            .iter()
+            .map(|(key, _)| bank.account(key)),
+    );
     let slot_time = bank.slot_time(bank.slot()).duration;
-    seen.push(format!("{:?}", (slot_time, bank.state.limits, bank.rent_minimum(165), builtins)));
+    seen.push(format!(
+        "{:?}",
+        (slot_time, bank.state.limits, bank.rent_minimum(165), builtins)
+    ));
     seen
 }
 
@@ -131,13 +161,19 @@ fn gates_with_visible_effects_give_the_results_of_a_chain_that_always_had_them()
         "raise_block_limits_to_100m",
     ];
     for name in visible {
-        assert!(check_against_genesis(requestable().find(|gate| gate.name == name).unwrap()), "{name} changed nothing");
+        assert!(
+            check_against_genesis(requestable().find(|gate| gate.name == name).unwrap()),
+            "{name} changed nothing"
+        );
     }
 }
 
 /// Checks that the validator is admitted to the three epochs after a gate's activation.
 fn check_admission(gate: &KnownGate, lamports_per_byte: u64) {
-    let mut bank = after(open_with_rent(gate.id, false, Some(lamports_per_byte)), request(gate.id, false));
+    let mut bank = after(
+        open_with_rent(gate.id, false, Some(lamports_per_byte)),
+        request(gate.id, false),
+    );
     for epoch in 1..=4 {
         bank = skip_to(bank, epoch * EPOCH_SLOTS);
         let (_, newest) = bank.state.epoch_stakes.last_key_value().unwrap();
@@ -188,7 +224,10 @@ fn without_travel_a_gate_activates_with_the_next_epoch_and_shortens_slots_one_la
     let bank = after(open(SLOT_TIME, false), request(SLOT_TIME, false));
     let pending = status_of(&bank, SLOT_TIME);
     let (shorter, from) = pending.slot_time.unwrap();
-    assert_eq!((pending.is_active, pending.activation.unwrap().slot, from.slot), (false, 64, 128));
+    assert_eq!(
+        (pending.is_active, pending.activation.unwrap().slot, from.slot),
+        (false, 64, 128)
+    );
     assert_eq!(
         (shorter, pending.activation.unwrap().remaining),
         (Duration::from_millis(200), Duration::from_millis(62 * 400))
@@ -247,6 +286,12 @@ fn what_cannot_be_activated_is_refused_with_its_reason() {
         };
         assert_eq!(refusal(&bank, request(gate.id, false)), expected, "{}", gate.name);
     }
-    assert_eq!(refusal(&bank, request(TARGET, false)), Some(Refusal::UnknownGate(TARGET)));
-    assert_eq!(refusal(&bank, request(gates::pico_inflation::ID, true)), Some(Refusal::NeedsLedgerEpoch));
+    assert_eq!(
+        refusal(&bank, request(TARGET, false)),
+        Some(Refusal::UnknownGate(TARGET))
+    );
+    assert_eq!(
+        refusal(&bank, request(gates::pico_inflation::ID, true)),
+        Some(Refusal::NeedsLedgerEpoch)
+    );
 }

@@ -26,12 +26,24 @@ fn a_bpf_program_of_genesis_runs_and_makes_a_mint() {
     let mut data = vec![20, 9];
     data.extend_from_slice(FAUCET.as_ref());
     data.push(0);
-    let initialise = Instruction { program_id: TOKEN, accounts: vec![AccountMeta::new(mint, false)], data };
+    let initialise = Instruction {
+        program_id: TOKEN,
+        accounts: vec![AccountMeta::new(mint, false)],
+        data,
+    };
     let transaction = unsigned(&[create, initialise], &FAUCET, bank.last_blockhash());
     let done = run(&mut bank, transaction).expect("it gets into the block");
     assert_eq!(done.status, Ok(()), "{:?}", done.logs);
     let account = bank.account(&mint).expect("there is a mint");
-    assert_eq!((*account.owner(), account.data().len(), account.data()[44], account.data()[45]), (TOKEN, 82, 9, 1));
+    assert_eq!(
+        (
+            *account.owner(),
+            account.data().len(),
+            account.data()[44],
+            account.data()[45]
+        ),
+        (TOKEN, 82, 9, 1)
+    );
     assert!(
         done.compute_units > Some(150) && done.logs.iter().flatten().any(|line| line.contains("consumed")),
         "{:?}",
@@ -39,9 +51,18 @@ fn a_bpf_program_of_genesis_runs_and_makes_a_mint() {
     );
     // The next bank finds the compiled program.
     let mut bank = next(&finish(bank));
-    let again = Instruction { program_id: TOKEN, accounts: vec![AccountMeta::new(mint, false)], data: vec![20, 9] };
+    let again = Instruction {
+        program_id: TOKEN,
+        accounts: vec![AccountMeta::new(mint, false)],
+        data: vec![20, 9],
+    };
     let transaction = unsigned(&[again], &FAUCET, bank.last_blockhash());
-    assert!(run(&mut bank, transaction).expect("it gets into the block").status.is_err());
+    assert!(
+        run(&mut bank, transaction)
+            .expect("it gets into the block")
+            .status
+            .is_err()
+    );
 }
 
 #[test]
@@ -59,7 +80,10 @@ fn the_stake_program_is_there_and_delegates() {
     }
     let initialise = Instruction {
         program_id: stake::ID,
-        accounts: vec![AccountMeta::new(account, false), AccountMeta::new_readonly(sysvar::rent::ID, false)],
+        accounts: vec![
+            AccountMeta::new(account, false),
+            AccountMeta::new_readonly(sysvar::rent::ID, false),
+        ],
         data,
     };
     let delegate = Instruction {
@@ -77,14 +101,24 @@ fn the_stake_program_is_there_and_delegates() {
     let transaction = unsigned(&[create, initialise, delegate], &FAUCET, bank.last_blockhash());
     let done = run(&mut bank, transaction).expect("it gets into the block");
     assert_eq!(done.status, Ok(()), "{:?}", done.logs);
-    let delegation = bank.state.stakes.delegations.get(&account).expect("it is followed").delegation;
+    let delegation = bank
+        .state
+        .stakes
+        .delegations
+        .get(&account)
+        .expect("it is followed")
+        .delegation;
     assert_eq!((delegation.voter_pubkey, delegation.stake), (address(3), 5 * SOL));
 }
 
 /// Payments, many of which use the same accounts.
 fn tangle(bank: &Bank) -> Vec<VersionedTransaction> {
     let one = |number: u64| {
-        let from = if number.is_multiple_of(7) { FAUCET } else { address(100 + (number % 13) as u8) };
+        let from = if number.is_multiple_of(7) {
+            FAUCET
+        } else {
+            address(100 + (number % 13) as u8)
+        };
         let to = address(100 + ((number * 5) % 17) as u8);
         pay(bank, &from, &to, 2 * SOL + number)
     };
@@ -109,7 +143,10 @@ fn the_number_of_threads_changes_nothing() {
         })
     };
     let alone = outcome(1, 1);
-    assert!(alone.1.iter().filter(|status| status.is_none()).count() > 40, "some must get through");
+    assert!(
+        alone.1.iter().filter(|status| status.is_none()).count() > 40,
+        "some must get through"
+    );
     assert!(alone.1.iter().any(Option::is_some), "some must be rejected");
     for (threads, batch) in [(1, 300), (4, 300), (4, 64), (3, 17)] {
         assert_eq!(outcome(threads, batch), alone, "{threads} threads, batches of {batch}");
@@ -137,7 +174,11 @@ fn executing_changes_nothing_and_simulating_tells_what_would_be() {
     let done = simulation.outcome.expect("it would land");
     assert_eq!(done.status, Ok(()));
     assert_eq!(done.post_balances[1], SOL);
-    let to = simulation.accounts.iter().find(|(key, _)| *key == address(9)).expect("it is among its accounts");
+    let to = simulation
+        .accounts
+        .iter()
+        .find(|(key, _)| *key == address(9))
+        .expect("it is among its accounts");
     assert_eq!(to.1.lamports(), SOL);
 }
 
@@ -157,11 +198,17 @@ fn a_durable_nonce_stands_in_for_a_blockhash_once() {
     let mut bank = next(&second());
     let mut instructions = system::create_nonce_account(&FAUCET, &nonce, &FAUCET, 10 * SOL);
     let transaction = unsigned(&std::mem::take(&mut instructions), &FAUCET, bank.last_blockhash());
-    assert_eq!(run(&mut bank, transaction).expect("it gets into the block").status, Ok(()));
+    assert_eq!(
+        run(&mut bank, transaction).expect("it gets into the block").status,
+        Ok(())
+    );
     let stored = |bank: &Bank| Hash::new_from_array(bank.account(&nonce).unwrap().data()[40..72].try_into().unwrap());
     let value = stored(&bank);
     let transaction = unsigned(
-        &[system::advance_nonce_account(&nonce, &FAUCET), system::transfer(&FAUCET, &address(9), SOL)],
+        &[
+            system::advance_nonce_account(&nonce, &FAUCET),
+            system::transfer(&FAUCET, &address(9), SOL),
+        ],
         &FAUCET,
         value,
     );
@@ -176,7 +223,10 @@ fn a_durable_nonce_stands_in_for_a_blockhash_once() {
     assert_eq!((done.status, done.fee), (Ok(()), 5_000));
     assert_ne!(stored(&bank), value);
     let bank = next(&finish(bank));
-    assert_eq!(bank.execute(&[transaction]).first_rejected(), Some((0, TransactionError::BlockhashNotFound)));
+    assert_eq!(
+        bank.execute(&[transaction]).first_rejected(),
+        Some((0, TransactionError::BlockhashNotFound))
+    );
 }
 
 #[test]
@@ -191,14 +241,22 @@ fn a_nonce_obeys_the_authority_that_it_was_given_earlier_in_the_same_batch() {
     let hand_over = system::authorize_nonce_account(&nonce, &FAUCET, &heir);
     let hand_over = unsigned(&[hand_over], &FAUCET, bank.last_blockhash());
     let by = |authority| {
-        let instructions =
-            [system::advance_nonce_account(&nonce, &authority), system::transfer(&FAUCET, &address(9), SOL)];
+        let instructions = [
+            system::advance_nonce_account(&nonce, &authority),
+            system::transfer(&FAUCET, &address(9), SOL),
+        ];
         unsigned(&instructions, &FAUCET, stored)
     };
     let rejections = |batch: [VersionedTransaction; 2]| bank.execute(&batch).rejections();
     assert_eq!(rejections([hand_over.clone(), by(heir)]), [None, None]);
-    assert_eq!(rejections([hand_over, by(FAUCET)]), [None, Some(TransactionError::BlockhashNotFound)]);
-    assert_eq!(rejections([by(heir), by(FAUCET)]), [Some(TransactionError::BlockhashNotFound), None]);
+    assert_eq!(
+        rejections([hand_over, by(FAUCET)]),
+        [None, Some(TransactionError::BlockhashNotFound)]
+    );
+    assert_eq!(
+        rejections([by(heir), by(FAUCET)]),
+        [Some(TransactionError::BlockhashNotFound), None]
+    );
 }
 
 #[test]
@@ -208,7 +266,10 @@ fn a_transaction_lands_in_two_forks_but_not_twice_in_one() {
     let mut there = Bank::child(&parent, Slot::new(9), NODE);
     let transaction = pay(&here, &FAUCET, &address(9), SOL);
     for bank in [&mut here, &mut there] {
-        assert_eq!(run(bank, transaction.clone()).expect("it gets into the block").status, Ok(()));
+        assert_eq!(
+            run(bank, transaction.clone()).expect("it gets into the block").status,
+            Ok(())
+        );
     }
     let here = finish(here);
     let status = here.signature_status(&transaction.signatures[0]);
@@ -261,10 +322,15 @@ fn addresses_come_from_a_lookup_table() {
             address_table_lookups: vec![lookup],
         })
     };
-    let transaction =
-        |index| VersionedTransaction { signatures: vec![Signature::from([index + 1; 64])], message: message(index) };
+    let transaction = |index| VersionedTransaction {
+        signatures: vec![Signature::from([index + 1; 64])],
+        message: message(index),
+    };
     let (good, bad) = (transaction(0), transaction(1));
-    assert_eq!(bank.execute(&[bad]).first_rejected(), Some((0, TransactionError::InvalidAddressLookupTableIndex)));
+    assert_eq!(
+        bank.execute(&[bad]).first_rejected(),
+        Some((0, TransactionError::InvalidAddressLookupTableIndex))
+    );
     let done = run(&mut bank, good).expect("it gets into the block");
     assert_eq!(done.status, Ok(()));
     assert_eq!(done.loaded_addresses.writable, vec![address(9)]);
@@ -274,19 +340,33 @@ fn addresses_come_from_a_lookup_table() {
 #[test]
 fn the_ed25519_precompile_checks_and_the_others_refuse() {
     let mut bank = next(&second());
-    let instruction = |program_id| Instruction { program_id, accounts: Vec::new(), data: vec![0, 0] };
+    let instruction = |program_id| Instruction {
+        program_id,
+        accounts: Vec::new(),
+        data: vec![0, 0],
+    };
     let good = unsigned(&[instruction(ed25519_program::ID)], &FAUCET, bank.last_blockhash());
     assert_eq!(run(&mut bank, good).expect("it gets into the block").status, Ok(()));
-    let other = unsigned(&[instruction(solana_sdk_ids::secp256k1_program::ID)], &FAUCET, bank.last_blockhash());
+    let other = unsigned(
+        &[instruction(solana_sdk_ids::secp256k1_program::ID)],
+        &FAUCET,
+        bank.last_blockhash(),
+    );
     assert!(run(&mut bank, other).expect("it gets into the block").status.is_err());
 }
 
 #[test]
 fn a_squashed_bank_and_its_children_read_from_the_store() {
     let store = Arc::new(Memory::default());
-    let accounts = Arc::new(RootedAccounts::with_capacity(Arc::clone(&store) as Arc<dyn Store>, 4_096));
-    let mut bank =
-        Bank::genesis_block(&localnet(8_192).build(&GenesisRules::new(Rules::V3_1)).unwrap(), accounts).unwrap();
+    let accounts = Arc::new(RootedAccounts::with_capacity(
+        Arc::clone(&store) as Arc<dyn Store>,
+        4_096,
+    ));
+    let mut bank = Bank::genesis_block(
+        &localnet(8_192).build(&GenesisRules::new(Rules::V3_1)).unwrap(),
+        accounts,
+    )
+    .unwrap();
     let mut hashes = Vec::new();
     for number in 0..40u8 {
         let mut child = next(&bank);
@@ -303,8 +383,16 @@ fn a_squashed_bank_and_its_children_read_from_the_store() {
         bank = child;
     }
     assert!((0..40).all(|number| bank.balance(&address(100 + number)) == SOL));
-    assert_eq!(bank.scan(10, &|_, account| *account.owner() == TOKEN).len(), 1, "the mint of wrapped SOL");
-    let total: u64 = bank.scan(usize::MAX, &|_, _| true).iter().map(|(_, account)| account.lamports()).sum();
+    assert_eq!(
+        bank.scan(10, &|_, account| *account.owner() == TOKEN).len(),
+        1,
+        "the mint of wrapped SOL"
+    );
+    let total: u64 = bank
+        .scan(usize::MAX, &|_, _| true)
+        .iter()
+        .map(|(_, account)| account.lamports())
+        .sum();
     assert_eq!(total, bank.capitalization());
 }
 
@@ -364,7 +452,11 @@ fn a_hard_fork_changes_the_block_that_reaches_it_executed_or_restored() {
     let store = Arc::new(Memory::default());
     let genesis = || {
         let accounts = Arc::new(RootedAccounts::new(Arc::clone(&store) as Arc<dyn Store>));
-        Bank::genesis_block(&localnet(8_192).build(&GenesisRules::new(Rules::V3_1)).unwrap(), accounts).unwrap()
+        Bank::genesis_block(
+            &localnet(8_192).build(&GenesisRules::new(Rules::V3_1)).unwrap(),
+            accounts,
+        )
+        .unwrap()
     };
     let plain = finish(next(&genesis()));
     let forks = HardForks::new(&[Slot::new(1), Slot::new(1)]);
@@ -383,7 +475,10 @@ fn a_hard_fork_changes_the_block_that_reaches_it_executed_or_restored() {
     let mut restored = Bank::restore(again).unwrap();
     let bank = Arc::get_mut(&mut restored).unwrap();
     bank.set_hard_forks(forks.clone());
-    let extended = Sha256::new().chain_update(plain.hash()).chain_update(2_u64.to_le_bytes()).finalize();
+    let extended = Sha256::new()
+        .chain_update(plain.hash())
+        .chain_update(2_u64.to_le_bytes())
+        .finalize();
     assert_eq!(
         bank.hash().to_bytes(),
         <[u8; 32]>::from(extended),
@@ -412,11 +507,19 @@ fn an_epochs_stakes_name_the_voter_that_is_authorised_in_it() {
     let first = finish(next(&finish(bank)));
     let second = finish(Bank::child(&first, Slot::new(64), NODE));
     let voter = |epoch| {
-        let stakes = second.epoch_stakes(sundog_types::Epoch::new(epoch)).expect("it is fixed a whole epoch ahead");
+        let stakes = second
+            .epoch_stakes(sundog_types::Epoch::new(epoch))
+            .expect("it is fixed a whole epoch ahead");
         stakes.by_vote_account[&vote_account].authorized_voter
     };
-    assert_eq!([0, 1, 2, 3].map(voter), [vote_account, vote_account, vote_account, address(9)]);
-    assert!(second.epoch_stakes(sundog_types::Epoch::new(4)).is_none(), "and no further");
+    assert_eq!(
+        [0, 1, 2, 3].map(voter),
+        [vote_account, vote_account, vote_account, address(9)]
+    );
+    assert!(
+        second.epoch_stakes(sundog_types::Epoch::new(4)).is_none(),
+        "and no further"
+    );
 }
 
 #[test]
@@ -465,11 +568,20 @@ fn work_that_is_done_ahead_changes_no_result_and_no_other_fork() {
 
     let details = bank.details(Vec::new());
     bank.prepare_details();
-    assert_eq!([bank.details(Vec::new()), bank.details(Vec::new())], [details.clone(), details]);
+    assert_eq!(
+        [bank.details(Vec::new()), bank.details(Vec::new())],
+        [details.clone(), details]
+    );
 
     bank.prepare_squash();
-    assert_eq!([&root, &other_fork].map(|bank| bank.account(&address(100))), [None, None]);
+    assert_eq!(
+        [&root, &other_fork].map(|bank| bank.account(&address(100))),
+        [None, None]
+    );
     bank.squash();
     let rooted = |number| bank.rooted_accounts().get(&address(number)).map(|(account, _)| account);
-    assert_eq!([100, 101, 102].map(rooted), [Some(account(100)), Some(account(101)), None]);
+    assert_eq!(
+        [100, 101, 102].map(rooted),
+        [Some(account(100)), Some(account(101)), None]
+    );
 }

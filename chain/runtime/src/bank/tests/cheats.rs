@@ -23,8 +23,13 @@ pub(super) fn authority() -> Keypair {
 
 fn open(names_authority: bool) -> Bank {
     let mut genesis = localnet(64);
-    genesis.brought.insert(authority().pubkey(), solana_account::Account::new(SOL, 0, &Pubkey::default()));
-    genesis.brought.extend(names_authority.then(|| (PROGRAM, sundog_cheats::program_account(&authority().pubkey()))));
+    genesis.brought.insert(
+        authority().pubkey(),
+        solana_account::Account::new(SOL, 0, &Pubkey::default()),
+    );
+    genesis
+        .brought
+        .extend(names_authority.then(|| (PROGRAM, sundog_cheats::program_account(&authority().pubkey()))));
     next(&start_under(&keyed(Rules::V4_4, &genesis), &genesis))
 }
 
@@ -45,11 +50,22 @@ pub(super) fn status(bank: &mut Bank, instructions: &[Instruction]) -> Result<()
 }
 
 pub(super) fn fund(address: Pubkey, lamports: u64) -> Cheat {
-    Cheat::SetAccount { address, change: AccountChange { lamports: Some(lamports), ..AccountChange::default() } }
+    Cheat::SetAccount {
+        address,
+        change: AccountChange {
+            lamports: Some(lamports),
+            ..AccountChange::default()
+        },
+    }
 }
 
 pub(super) fn write_program(code: u8) -> Cheat {
-    Cheat::WriteProgram { program: TARGET, offset: 0, bytes: v3_program(code), authority: Some(FAUCET) }
+    Cheat::WriteProgram {
+        program: TARGET,
+        offset: 0,
+        bytes: v3_program(code),
+        authority: Some(FAUCET),
+    }
 }
 
 pub(super) fn call(bank: &mut Bank) -> Result<(), TransactionError> {
@@ -69,15 +85,28 @@ pub(super) fn a_year_later(bank: Bank) -> Bank {
 fn only_the_authority_of_the_genesis_can_cheat_and_not_on_a_validator() {
     let mut bank = open(false);
     let cheat = signed(&bank, &authority(), fund(TARGET, SOL));
-    assert_eq!(run(&mut bank, cheat).unwrap().status, Err(TransactionError::ProgramAccountNotFound));
+    assert_eq!(
+        run(&mut bank, cheat).unwrap().status,
+        Err(TransactionError::ProgramAccountNotFound)
+    );
     assert_eq!(finish(bank).balance(&TARGET), 0);
 
     let stranger = Keypair::new_from_array([7; 32]);
     let mut bank = after(open(true), fund(stranger.pubkey(), SOL));
-    let targets = [NODE, address(3), address(4), authority().pubkey(), Rules::MARKER, sysvar::rent::ID];
+    let targets = [
+        NODE,
+        address(3),
+        address(4),
+        authority().pubkey(),
+        Rules::MARKER,
+        sysvar::rent::ID,
+    ];
     let refused = targets.map(|target| signed(&bank, &authority(), fund(target, SOL)));
     for transaction in refused.into_iter().chain([signed(&bank, &stranger, fund(TARGET, SOL))]) {
-        assert_eq!(run(&mut bank, transaction), Err(TransactionError::InvalidProgramForExecution));
+        assert_eq!(
+            run(&mut bank, transaction),
+            Err(TransactionError::InvalidProgramForExecution)
+        );
     }
 }
 
@@ -86,8 +115,14 @@ fn a_block_has_the_same_hash_however_it_is_batched_and_its_supply_adds_up() {
     let hashes = [1, 3].map(|batch| {
         let mut bank = open(true);
         let pay = |lamports| unsigned(&[transfer(&FAUCET, &TARGET, lamports)], &FAUCET, bank.last_blockhash());
-        let block = [pay(SOL), signed(&bank, &authority(), fund(TARGET, 9 * SOL)), pay(2 * SOL)];
-        block.chunks(batch).for_each(|batch| drop(bank.commit(bank.execute(batch))));
+        let block = [
+            pay(SOL),
+            signed(&bank, &authority(), fund(TARGET, 9 * SOL)),
+            pay(2 * SOL),
+        ];
+        block
+            .chunks(batch)
+            .for_each(|batch| drop(bank.commit(bank.execute(batch))));
         let bank = finish(bank);
         let mut supply = 0;
         bank.visit(&mut |_, account| {
@@ -114,8 +149,21 @@ fn a_written_program_replaces_the_cached_one_on_its_own_fork_only() {
 fn an_account_that_a_transaction_closed_is_not_imported() {
     let mut bank = after(open(true), fund(TARGET, SOL));
     assert_eq!(status(&mut bank, &[transfer(&TARGET, &FAUCET, SOL)]), Ok(()));
-    let account = AccountChange { lamports: Some(SOL), ..AccountChange::default() };
-    assert_eq!(after(bank, Cheat::Import { address: TARGET, account }).balance(&TARGET), 0);
+    let account = AccountChange {
+        lamports: Some(SOL),
+        ..AccountChange::default()
+    };
+    assert_eq!(
+        after(
+            bank,
+            Cheat::Import {
+                address: TARGET,
+                account
+            }
+        )
+        .balance(&TARGET),
+        0
+    );
 }
 
 #[test]
@@ -123,7 +171,10 @@ fn after_time_travel_votes_keep_the_ledgers_epoch_and_a_restart_keeps_the_clock(
     let mut bank = a_year_later(open(true));
     assert_eq!((bank.clock().slot, bank.slot().get()), (78_840_002, 2));
     let tower = TowerSync::new_from_slot(bank.parent_slot().get(), bank.parent_hash());
-    assert_eq!(status(&mut bank, &[tower_sync(&address(3), &address(3), tower)]), Ok(()));
+    assert_eq!(
+        status(&mut bank, &[tower_sync(&address(3), &address(3), tower)]),
+        Ok(())
+    );
     assert_eq!(bank.authorized_voter(&address(3)), Some(address(3)));
 
     let bank = finish(bank);
@@ -131,7 +182,10 @@ fn after_time_travel_votes_keep_the_ledgers_epoch_and_a_restart_keeps_the_clock(
     store.commit(&bank.root_batch(), false).unwrap();
     let restored = Bank::restore(Arc::new(RootedAccounts::new(store))).unwrap();
     let [continued, restarted] = [&bank, &restored].map(|bank| finish(next(bank)));
-    assert_eq!((restarted.hash(), restarted.clock().slot), (continued.hash(), 78_840_003));
+    assert_eq!(
+        (restarted.hash(), restarted.clock().slot),
+        (continued.hash(), 78_840_003)
+    );
 }
 
 #[test]
@@ -145,11 +199,20 @@ fn after_time_travel_a_program_closed_beside_a_vote_fails_in_any_batching() {
         let accounts = accounts.map(|(key, signs)| AccountMeta::new(key, signs)).to_vec();
         let close = Instruction::new_with_bincode(solana_sdk_ids::bpf_loader_upgradeable::ID, &5_u32, accounts);
         let tower = TowerSync::new_from_slot(bank.parent_slot().get(), bank.parent_hash());
-        let block =
-            [close, tower_sync(&address(3), &address(3), tower), Instruction::new_with_bytes(TARGET, &[], vec![])]
-                .map(|instruction| unsigned(&[instruction], &FAUCET, bank.last_blockhash()));
-        let executed: Vec<_> = block.chunks(batch).flat_map(|batch| bank.commit(bank.execute(batch))).collect();
-        assert_eq!(executed.iter().map(|each| each.meta.status.is_ok()).collect::<Vec<_>>(), [true, true, false]);
+        let block = [
+            close,
+            tower_sync(&address(3), &address(3), tower),
+            Instruction::new_with_bytes(TARGET, &[], vec![]),
+        ]
+        .map(|instruction| unsigned(&[instruction], &FAUCET, bank.last_blockhash()));
+        let executed: Vec<_> = block
+            .chunks(batch)
+            .flat_map(|batch| bank.commit(bank.execute(batch)))
+            .collect();
+        assert_eq!(
+            executed.iter().map(|each| each.meta.status.is_ok()).collect::<Vec<_>>(),
+            [true, true, false]
+        );
         finish(bank).hash()
     });
     assert_eq!(hashes[0], hashes[1]);
@@ -177,7 +240,10 @@ fn stake_can_be_delegated_and_withdrawn_by_traveling_between_epochs() {
     assert_eq!(status(&mut bank, &[stake::deactivate_stake(&TARGET, &FAUCET)]), Ok(()));
     assert_eq!(
         status(&mut bank, &withdraw),
-        Err(TransactionError::InstructionError(0, InstructionError::InsufficientFunds))
+        Err(TransactionError::InstructionError(
+            0,
+            InstructionError::InsufficientFunds
+        ))
     );
     assert_eq!(status(&mut next_epoch(bank), &withdraw), Ok(()));
 }

@@ -16,7 +16,10 @@ const COLLECTOR: Pubkey = address(40);
 /// Slot 1 of a chain with two validators and inflation.
 fn open() -> Bank {
     let mut genesis = localnet(EPOCH);
-    genesis.validators.push(GenesisValidator { stake: address(14), ..validator(address(12), OTHER_VOTE) });
+    genesis.validators.push(GenesisValidator {
+        stake: address(14),
+        ..validator(address(12), OTHER_VOTE)
+    });
     genesis.inflation = Inflation::FULL;
     next(&start_under(&keyed(Rules::V4_4, &genesis), &genesis))
 }
@@ -32,12 +35,18 @@ fn edit(bank: &mut Bank, key: Pubkey, change: impl FnOnce(&mut VoteStateV4)) {
 /// Gives the first validator credits, and returns the first block of the next epoch.
 fn next_epoch(mut bank: Bank) -> Bank {
     let epoch = bank.epoch().get();
-    edit(&mut bank, VOTE, |state| state.epoch_credits.push((epoch, 100 * (epoch + 1), 100 * epoch)));
+    edit(&mut bank, VOTE, |state| {
+        state.epoch_credits.push((epoch, 100 * (epoch + 1), 100 * epoch))
+    });
     Bank::child(&finish(bank), Slot::new((epoch + 1) * EPOCH), NODE)
 }
 
 fn paid(bank: &Bank, kind: RewardKind) -> Vec<(Pubkey, i64)> {
-    bank.rewards().iter().filter(|reward| reward.kind == kind).map(|reward| (reward.pubkey, reward.lamports)).collect()
+    bank.rewards()
+        .iter()
+        .filter(|reward| reward.kind == kind)
+        .map(|reward| (reward.pubkey, reward.lamports))
+        .collect()
 }
 
 fn after(bank: Bank) -> Bank {
@@ -53,7 +62,9 @@ fn a_vote_account_needs_a_bls_key_and_its_rent_to_get_epoch_stake() {
         stakes.by_vote_account.contains_key(&OTHER_VOTE)
     };
     assert!(admitted(&|_| ()));
-    assert!(!admitted(&|bank| edit(bank, OTHER_VOTE, |state| state.bls_pubkey_compressed = None)));
+    assert!(!admitted(&|bank| edit(bank, OTHER_VOTE, |state| state
+        .bls_pubkey_compressed =
+        None)));
     assert!(!admitted(&|bank| {
         let mut account = bank.account(&OTHER_VOTE).unwrap();
         account.set_lamports(account.lamports() - 1);
@@ -67,7 +78,11 @@ fn a_commission_in_basis_points_applies_once_the_epoch_stakes_have_it() {
     edit(&mut bank, VOTE, |state| state.inflation_rewards_commission_bps = 1_234);
     let mut shares = Vec::new();
     for _ in 0..3 {
-        assert_eq!(bank.can_be_rebuilt(), shares.len() == 2, "older terms apply until epoch 2");
+        assert_eq!(
+            bank.can_be_rebuilt(),
+            shares.len() == 2,
+            "older terms apply until epoch 2"
+        );
         bank = next_epoch(bank);
         let commission = paid(&bank, RewardKind::Voting)[0].1;
         bank = after(bank);
@@ -89,7 +104,11 @@ fn commission_goes_to_the_collector_and_is_burnt_if_that_is_unfit() {
         let bank = next_epoch(bank);
         let sysvar = bank.account(&sysvar::epoch_rewards::ID).unwrap();
         let distributed = u64::from_le_bytes(sysvar.data()[72..80].try_into().unwrap());
-        (paid(&bank, RewardKind::Voting), bank.capitalization() - before, distributed)
+        (
+            paid(&bank, RewardKind::Voting),
+            bank.capitalization() - before,
+            distributed,
+        )
     };
     let (to_itself, minted, distributed) = outcome(VOTE);
     assert_eq!((to_itself, distributed), (vec![(VOTE, minted as i64)], minted));
@@ -105,7 +124,11 @@ fn fees_go_to_the_collector_that_the_epoch_stakes_name() {
     edit(&mut bank, VOTE, |state| state.block_revenue_collector = COLLECTOR);
     let mut collectors = Vec::new();
     for _ in 0..3 {
-        let pay = unsigned(&[transfer(&FAUCET, &COLLECTOR, 1_000_000_000)], &FAUCET, bank.last_blockhash());
+        let pay = unsigned(
+            &[transfer(&FAUCET, &COLLECTOR, 1_000_000_000)],
+            &FAUCET,
+            bank.last_blockhash(),
+        );
         run(&mut bank, pay).unwrap();
         let frozen = finish(bank);
         collectors.extend(paid(&frozen, RewardKind::Fee));

@@ -28,8 +28,15 @@ impl Dice {
 }
 
 /// Even small batches are divided among threads.
-const FAST: ExecuteOptions = ExecuteOptions { chunk_units_min: 100_000, ..ExecuteOptions::SIMULATION };
-const SVM: ExecuteOptions = ExecuteOptions { fast: false, chunk_units_min: u64::MAX, ..ExecuteOptions::SIMULATION };
+const FAST: ExecuteOptions = ExecuteOptions {
+    chunk_units_min: 100_000,
+    ..ExecuteOptions::SIMULATION
+};
+const SVM: ExecuteOptions = ExecuteOptions {
+    fast: false,
+    chunk_units_min: u64::MAX,
+    ..ExecuteOptions::SIMULATION
+};
 
 /// The minimum balance of an account without data.
 const MINIMUM: u64 = 890_880;
@@ -40,7 +47,10 @@ fn user(number: usize) -> Pubkey {
 
 /// Accounts of every kind that a transfer may encounter.
 fn users() -> BTreeMap<Pubkey, Account> {
-    let plain = |lamports| Account { lamports, ..Account::default() };
+    let plain = |lamports| Account {
+        lamports,
+        ..Account::default()
+    };
     let with = |lamports, change: fn(&mut Account)| {
         let mut account = plain(lamports);
         change(&mut account);
@@ -62,10 +72,18 @@ fn users() -> BTreeMap<Pubkey, Account> {
         with(50_000_000, |account| account.owner = address(77)),
         with(50_000_000, |account| account.owner = vote::ID),
         with(50_000_000, |account| account.executable = true),
-        with(50_000_000, |account| (account.executable, account.owner) = (true, bpf_loader::ID)),
+        with(50_000_000, |account| {
+            (account.executable, account.owner) = (true, bpf_loader::ID)
+        }),
     ];
     let usual = (accounts.len()..40).map(|_| plain(1_000_000_000));
-    accounts.iter().cloned().chain(usual).enumerate().map(|(number, account)| (user(number), account)).collect()
+    accounts
+        .iter()
+        .cloned()
+        .chain(usual)
+        .enumerate()
+        .map(|(number, account)| (user(number), account))
+        .collect()
 }
 
 fn lamports(dice: &mut Dice) -> u64 {
@@ -81,7 +99,13 @@ fn lamports(dice: &mut Dice) -> u64 {
 /// A key to write: usually an ordinary one, rarely one that is special or must not be written.
 fn written(dice: &mut Dice) -> Pubkey {
     match dice.roll(25) {
-        0 => dice.pick(&[sysvar::rent::ID, sysvar::instructions::ID, vote::ID, incinerator::ID, system_program::ID]),
+        0 => dice.pick(&[
+            sysvar::rent::ID,
+            sysvar::instructions::ID,
+            vote::ID,
+            incinerator::ID,
+            system_program::ID,
+        ]),
         1 => Pubkey::from_str_const("TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA"),
         2 => Pubkey::from_str_const("ZkE1Gama1Proof11111111111111111111111111111"),
         3 | 4 => address(200 + dice.roll(20) as u8),
@@ -96,7 +120,10 @@ fn budget(dice: &mut Dice) -> Vec<u8> {
     let number = dice.pick(&small);
     match data[0] {
         3 => data.extend(u64::from(number).to_le_bytes()),
-        4 => data.extend(dice.pick(&[1_u32, 64, 141, 142, 205, 206, 228, 300, 1_000_000]).to_le_bytes()),
+        4 => data.extend(
+            dice.pick(&[1_u32, 64, 141, 142, 205, 206, 228, 300, 1_000_000])
+                .to_le_bytes(),
+        ),
         _ => data.extend(number.to_le_bytes()),
     }
     if dice.one_in(40) {
@@ -124,7 +151,11 @@ fn transaction(dice: &mut Dice, blockhashes: &[Hash]) -> VersionedTransaction {
     let writers = dice.pick(&[2, 2, 2, 2, 2, 3, 4, 1, 13]);
     let mut keys: Vec<Pubkey> = Vec::new();
     while keys.len() < writers {
-        let key = if keys.is_empty() && !dice.one_in(6) { user(16 + dice.roll(24)) } else { written(dice) };
+        let key = if keys.is_empty() && !dice.one_in(6) {
+            user(16 + dice.roll(24))
+        } else {
+            written(dice)
+        };
         if !keys.contains(&key) || dice.one_in(200) {
             keys.push(key);
         }
@@ -143,25 +174,54 @@ fn transaction(dice: &mut Dice, blockhashes: &[Hash]) -> VersionedTransaction {
             let among = if dice.one_in(30) { keys.len() } else { writers };
             dice.roll(among) as u8
         };
-        let from = if dice.one_in(30) { account(dice) } else { dice.roll(signers) as u8 };
+        let from = if dice.one_in(30) {
+            account(dice)
+        } else {
+            dice.roll(signers) as u8
+        };
         let mut accounts = vec![from, account(dice)];
         accounts.extend(dice.one_in(50).then(|| account(dice)));
         accounts.truncate(if dice.one_in(60) { dice.roll(2) } else { 3 });
-        let program = if dice.one_in(80) { dice.roll(keys.len() + 1) } else { programs };
-        instructions.push(CompiledInstruction::new_from_raw_parts(program as u8, system(dice), accounts));
+        let program = if dice.one_in(80) {
+            dice.roll(keys.len() + 1)
+        } else {
+            programs
+        };
+        instructions.push(CompiledInstruction::new_from_raw_parts(
+            program as u8,
+            system(dice),
+            accounts,
+        ));
         if budgeted && dice.one_in(2) {
-            let accounts = if dice.one_in(30) { vec![account(dice)] } else { Vec::new() };
-            instructions.push(CompiledInstruction::new_from_raw_parts(programs as u8 + 1, budget(dice), accounts));
+            let accounts = if dice.one_in(30) {
+                vec![account(dice)]
+            } else {
+                Vec::new()
+            };
+            instructions.push(CompiledInstruction::new_from_raw_parts(
+                programs as u8 + 1,
+                budget(dice),
+                accounts,
+            ));
         }
     }
     let header = MessageHeader {
         num_required_signatures: signers as u8,
-        num_readonly_signed_accounts: if dice.one_in(40) { dice.roll(signers + 1) as u8 } else { 0 },
+        num_readonly_signed_accounts: if dice.one_in(40) {
+            dice.roll(signers + 1) as u8
+        } else {
+            0
+        },
         num_readonly_unsigned_accounts: (keys.len() - writers) as u8 + u8::from(dice.one_in(60)),
     };
     let recent_blockhash = dice.pick(blockhashes);
     let message = if dice.one_in(2) {
-        VersionedMessage::Legacy(Message { header, account_keys: keys, recent_blockhash, instructions })
+        VersionedMessage::Legacy(Message {
+            header,
+            account_keys: keys,
+            recent_blockhash,
+            instructions,
+        })
     } else {
         let address_table_lookups = Vec::new();
         VersionedMessage::V0(v0::Message {
@@ -184,7 +244,13 @@ fn transaction(dice: &mut Dice, blockhashes: &[Hash]) -> VersionedTransaction {
 /// The complete outcome of a transaction.
 fn told(item: &Item) -> impl PartialEq + std::fmt::Debug + '_ {
     let outcome = item.result.as_ref().map(|o| {
-        (&o.meta, o.executed, o.priority_fee, o.loaded_bytes, (&o.writes, &o.before, &o.after, o.programs.is_empty()))
+        (
+            &o.meta,
+            o.executed,
+            o.priority_fee,
+            o.loaded_bytes,
+            (&o.writes, &o.before, &o.after, o.programs.is_empty()),
+        )
     });
     (&item.transaction, item.message_hash, outcome)
 }
@@ -238,7 +304,10 @@ fn blocks_under(rules: Rules, seed: u64, slots: usize, threads: usize) -> Tally 
             let answers = with.would_succeed(some);
             assert!(answers[0].is_some());
             for (transaction, answer) in some.iter().zip(answers) {
-                let succeeds = with.simulate(transaction.clone(), None).outcome.is_ok_and(|meta| meta.status.is_ok());
+                let succeeds = with
+                    .simulate(transaction.clone(), None)
+                    .outcome
+                    .is_ok_and(|meta| meta.status.is_ok());
                 let answer = answer.or_else(|| with.would_succeed(std::slice::from_ref(transaction))[0]);
                 assert_eq!(answer, Some(succeeds), "preflight disagrees on {transaction:?}");
             }
@@ -289,14 +358,25 @@ fn the_fast_path_matches_the_svm_with_any_one_feature_switched_off_and_with_all(
     genesis.more_accounts = users();
     let parent = start(&genesis);
     let mut dice = Dice(5);
-    let batch: Vec<_> = (0..150).map(|_| transaction(&mut dice, &[parent.last_blockhash()])).collect();
+    let batch: Vec<_> = (0..150)
+        .map(|_| transaction(&mut dice, &[parent.last_blockhash()]))
+        .collect();
     let all = &crate::genesis::FEATURE_GATES[..];
     for off in all.chunks(1).chain([all]) {
         let mut bank = next(&parent);
-        let activated =
-            |id: &Pubkey| parent.state.features.activated(id).filter(|_| off.iter().all(|gate| gate.id != *id));
+        let activated = |id: &Pubkey| {
+            parent
+                .state
+                .features
+                .activated(id)
+                .filter(|_| off.iter().all(|gate| gate.id != *id))
+        };
         bank.state.features = Arc::new(crate::svm::Features::read(&activated));
-        bank.svm = Svm::new(bank.state.position.slot, bank.state.position.epoch, &bank.state.features);
+        bank.svm = Svm::new(
+            bank.state.position.slot,
+            bank.state.position.epoch,
+            &bank.state.features,
+        );
         bank.svm.read_sysvars(&bank.state);
         let fast = bank.execute_with(batch.clone(), &[], FAST);
         let slow = bank.execute_with(batch.clone(), &[], SVM);
@@ -317,7 +397,11 @@ fn a_transfer_loads_142_bytes_under_simd_0186_and_14_without() {
         genesis.deactivated.extend(off);
         let bank = start(&genesis);
         let pay = solana_system_interface::instruction::transfer(&FAUCET, &user(0), MINIMUM);
-        assert_eq!(bank.simulate(unsigned(&[pay], &FAUCET, bank.last_blockhash()), None).loaded_bytes, bytes);
+        assert_eq!(
+            bank.simulate(unsigned(&[pay], &FAUCET, bank.last_blockhash()), None)
+                .loaded_bytes,
+            bytes
+        );
     }
 }
 
@@ -332,7 +416,11 @@ fn a_transfer_takes_the_fast_path_unless_it_fails() {
         let outcome = executed.items[0].result.as_ref().unwrap();
         (
             outcome.fast,
-            outcome.meta.status.clone().map_err(|error| matches!(error, TransactionError::InstructionError(..))),
+            outcome
+                .meta
+                .status
+                .clone()
+                .map_err(|error| matches!(error, TransactionError::InstructionError(..))),
         )
     };
     assert_eq!(pay(1), (true, Ok(())));
@@ -349,19 +437,33 @@ fn transfers_between_votes_and_stakes_keep_their_order() {
     let blockhash = bank.last_blockhash();
     let new = address(201);
     let pay = |from: &Pubkey, to: &Pubkey, lamports| {
-        unsigned(&[solana_system_interface::instruction::transfer(from, to, lamports)], from, blockhash)
+        unsigned(
+            &[solana_system_interface::instruction::transfer(from, to, lamports)],
+            from,
+            blockhash,
+        )
     };
     let batch = vec![
         pay(&user(20), &new, 2 * MINIMUM + 10_000),
-        unsigned(&[solana_system_interface::instruction::allocate(&new, 1)], &new, blockhash),
+        unsigned(
+            &[solana_system_interface::instruction::allocate(&new, 1)],
+            &new,
+            blockhash,
+        ),
         pay(&user(20), &new, 7),
         pay(&new, &user(20), 7),
         pay(&user(22), &user(20), 7),
     ];
-    let (fast, slow) = (bank.execute_with(batch.clone(), &[], FAST), bank.execute_with(batch, &[], SVM));
+    let (fast, slow) = (
+        bank.execute_with(batch.clone(), &[], FAST),
+        bank.execute_with(batch, &[], SVM),
+    );
     same(&fast, &slow);
-    let fast: Vec<_> =
-        fast.items.iter().map(|item| item.result.as_ref().map(|o| (o.fast, o.meta.status.is_ok()))).collect();
+    let fast: Vec<_> = fast
+        .items
+        .iter()
+        .map(|item| item.result.as_ref().map(|o| (o.fast, o.meta.status.is_ok())))
+        .collect();
     assert_eq!(fast[0], Ok((true, true)));
     assert_eq!(fast[1], Ok((false, true)));
     assert_eq!(fast[2], Ok((false, true)));
@@ -381,23 +483,43 @@ fn a_transfer_does_not_overtake_a_transaction_that_only_reads_its_account() {
     genesis.more_accounts = users();
     let bank = next(&start(&genesis));
     let blockhash = bank.last_blockhash();
-    let pay =
-        unsigned(&[solana_system_interface::instruction::transfer(&user(22), &user(23), 7)], &user(22), blockhash);
+    let pay = unsigned(
+        &[solana_system_interface::instruction::transfer(&user(22), &user(23), 7)],
+        &user(22),
+        blockhash,
+    );
     // The longer queue names so many accounts that its filter is full.
     for fillers in [0, 30_000_u32] {
         let mut batch = vec![reader(user(20), user(23), blockhash)];
         for first in (0..fillers).step_by(60) {
             let mut wide = solana_system_interface::instruction::transfer(&user(24), &user(24), 1);
             let key = |number: u32| Pubkey::new_from_array(*blake3::hash(&number.to_le_bytes()).as_bytes());
-            wide.accounts.extend((first..first + 60).map(|number| AccountMeta::new_readonly(key(number), false)));
+            wide.accounts
+                .extend((first..first + 60).map(|number| AccountMeta::new_readonly(key(number), false)));
             batch.push(unsigned(&[wide], &user(24), blockhash));
         }
         batch.extend([pay.clone(), reader(user(21), user(23), blockhash)]);
-        let executed = bank.execute_with(batch, &[], ExecuteOptions { chunk_units_min: u64::MAX, ..FAST });
-        let outcomes: Vec<_> = executed.items.iter().map(|item| item.result.as_ref().unwrap()).collect();
-        let [first, .., transfer, last] = outcomes[..] else { panic!("three or more outcomes") };
+        let executed = bank.execute_with(
+            batch,
+            &[],
+            ExecuteOptions {
+                chunk_units_min: u64::MAX,
+                ..FAST
+            },
+        );
+        let outcomes: Vec<_> = executed
+            .items
+            .iter()
+            .map(|item| item.result.as_ref().unwrap())
+            .collect();
+        let [first, .., transfer, last] = outcomes[..] else {
+            panic!("three or more outcomes")
+        };
         assert!(transfer.fast && !first.fast && !last.fast);
-        assert_eq!([first, last].map(|read| read.meta.pre_balances[2]), [1_000_000_000, 1_000_000_007]);
+        assert_eq!(
+            [first, last].map(|read| read.meta.pre_balances[2]),
+            [1_000_000_000, 1_000_000_007]
+        );
     }
 }
 
@@ -409,7 +531,9 @@ fn a_block_knows_the_state_before_its_first_write_of_each_account() {
     let mut bank = next(&parent);
     let mut dice = Dice(21);
     for _ in 0..4 {
-        let batch: Vec<_> = (0..80).map(|_| transaction(&mut dice, &[parent.last_blockhash()])).collect();
+        let batch: Vec<_> = (0..80)
+            .map(|_| transaction(&mut dice, &[parent.last_blockhash()]))
+            .collect();
         let hashes: Vec<Hash> = batch.iter().map(|transaction| transaction.message.hash()).collect();
         let executed = bank.execute_hashed(batch.clone(), &hashes);
         assert_eq!(executed.rejections(), bank.execute(batch).rejections());
@@ -434,11 +558,20 @@ fn buffer(of: &Pubkey) -> Account {
     let mut data = vec![1, 0, 0, 0, 1];
     data.extend(user(21).to_bytes());
     data.extend(programs[0].1.data());
-    Account { lamports: 10_000_000_000, data, owner: LOADER, ..Account::default() }
+    Account {
+        lamports: 10_000_000_000,
+        data,
+        owner: LOADER,
+        ..Account::default()
+    }
 }
 
 fn loader(number: u32, more: &[u8], accounts: Vec<AccountMeta>) -> Instruction {
-    Instruction { program_id: LOADER, accounts, data: [&number.to_le_bytes(), more].concat() }
+    Instruction {
+        program_id: LOADER,
+        accounts,
+        data: [&number.to_le_bytes(), more].concat(),
+    }
 }
 
 fn loader_sysvars() -> [AccountMeta; 2] {
@@ -455,19 +588,28 @@ fn deploy(buffer: Pubkey) -> Vec<Instruction> {
     let mut accounts = vec![AccountMeta::new(user(20), true)];
     accounts.extend([deployed_data(), DEPLOYED, buffer].map(|key| AccountMeta::new(key, false)));
     accounts.extend(loader_sysvars());
-    accounts.extend([AccountMeta::new_readonly(system_program::ID, false), AccountMeta::new_readonly(user(21), true)]);
+    accounts.extend([
+        AccountMeta::new_readonly(system_program::ID, false),
+        AccountMeta::new_readonly(user(21), true),
+    ]);
     vec![create, loader(2, &200_000_u64.to_le_bytes(), accounts)]
 }
 
 fn call(text: &[u8]) -> Instruction {
-    Instruction { program_id: DEPLOYED, accounts: Vec::new(), data: text.to_vec() }
+    Instruction {
+        program_id: DEPLOYED,
+        accounts: Vec::new(),
+        data: text.to_vec(),
+    }
 }
 
 #[test]
 fn a_program_that_was_deployed_in_a_batch_without_an_entry_leaves_nothing_behind() {
     let mut genesis = localnet(64);
     genesis.more_accounts = users();
-    genesis.more_accounts.extend([(address(90), buffer(&MEMO)), (address(91), buffer(&TOKEN_ACCOUNTS))]);
+    genesis
+        .more_accounts
+        .extend([(address(90), buffer(&MEMO)), (address(91), buffer(&TOKEN_ACCOUNTS))]);
     let deployed = |executed: &Executed| {
         let outcome = executed.items[0].result.as_ref().unwrap();
         assert_eq!(outcome.meta.status, Ok(()), "{:?}", outcome.meta.logs);
@@ -478,7 +620,11 @@ fn a_program_that_was_deployed_in_a_batch_without_an_entry_leaves_nothing_behind
         let unsigned = |instructions: &[Instruction]| unsigned(instructions, &user(20), blockhash);
         if given_up {
             let pay = solana_system_interface::instruction::transfer(&user(20), &user(23), 1);
-            let batch = vec![unsigned(&deploy(address(90))), unsigned(&[pay]), unsigned(&[call(b"a")])];
+            let batch = vec![
+                unsigned(&deploy(address(90))),
+                unsigned(&[pay]),
+                unsigned(&[call(b"a")]),
+            ];
             let executed = bank.execute_with(batch, &[], FAST);
             deployed(&executed);
         }
@@ -491,14 +637,19 @@ fn a_program_that_was_deployed_in_a_batch_without_an_entry_leaves_nothing_behind
     };
     let (plain, given_up) = (after(false), after(true));
     same(&given_up, &plain);
-    assert!(plain.items[0].result.as_ref().unwrap().meta.status.is_err(), "it is no memo that was deployed");
+    assert!(
+        plain.items[0].result.as_ref().unwrap().meta.status.is_err(),
+        "it is no memo that was deployed"
+    );
 }
 
 #[test]
 fn a_program_that_is_deployed_between_transfers_runs_from_the_next_block_on() {
     let mut genesis = localnet(64);
     genesis.more_accounts = users();
-    genesis.more_accounts.extend([90, 91].map(|number| (address(number), buffer(&MEMO))));
+    genesis
+        .more_accounts
+        .extend([90, 91].map(|number| (address(number), buffer(&MEMO))));
     let written = [deployed_data(), DEPLOYED, address(91), user(20)];
     let mut accounts: Vec<_> = written.map(|key| AccountMeta::new(key, false)).to_vec();
     accounts.extend(loader_sysvars());
@@ -510,14 +661,30 @@ fn a_program_that_is_deployed_between_transfers_runs_from_the_next_block_on() {
     for instructions in [deploy(address(90)), vec![], vec![upgrade], vec![]] {
         let blockhash = parents[0].last_blockhash();
         let unsigned = |instructions: &[Instruction], payer| unsigned(instructions, &payer, blockhash);
-        let mut batch = vec![unsigned(&[call(b"before")], user(20)), unsigned(&[pay(user(20), 1)], user(20))];
+        let mut batch = vec![
+            unsigned(&[call(b"before")], user(20)),
+            unsigned(&[pay(user(20), 1)], user(20)),
+        ];
         batch.extend((!instructions.is_empty()).then(|| unsigned(&instructions, user(20))));
-        batch.extend([unsigned(&[pay(user(22), 2)], user(22)), unsigned(&[pay(user(20), 3)], user(20))]);
-        batch.extend([unsigned(&[call(b"after")], user(20)), unsigned(&[pay(user(22), 4)], user(22))]);
+        batch.extend([
+            unsigned(&[pay(user(22), 2)], user(22)),
+            unsigned(&[pay(user(20), 3)], user(20)),
+        ]);
+        batch.extend([
+            unsigned(&[call(b"after")], user(20)),
+            unsigned(&[pay(user(22), 4)], user(22)),
+        ]);
         let mut banks = parents.each_ref().map(next);
-        let (fast, slow) = (banks[0].execute_with(batch.clone(), &[], FAST), banks[1].execute_with(batch, &[], SVM));
+        let (fast, slow) = (
+            banks[0].execute_with(batch.clone(), &[], FAST),
+            banks[1].execute_with(batch, &[], SVM),
+        );
         same(&fast, &slow);
-        ran.extend(fast.items.iter().map(|item| item.result.as_ref().is_ok_and(|outcome| outcome.meta.status.is_ok())));
+        ran.extend(
+            fast.items
+                .iter()
+                .map(|item| item.result.as_ref().is_ok_and(|outcome| outcome.meta.status.is_ok())),
+        );
         assert_eq!(banks[0].commit(fast), banks[1].commit(slow));
         parents = banks.map(finish);
         assert_eq!(parents[0].hash(), parents[1].hash());

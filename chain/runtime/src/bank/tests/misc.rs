@@ -26,15 +26,27 @@ fn limits_and_fees_are_the_reference_ones() {
                     expected["compute_unit_limit"].as_u64().unwrap(),
                     "{at}"
                 );
-                assert_eq!(quote.compute_unit_price, expected["compute_unit_price"].as_u64().unwrap(), "{at}");
-                assert_eq!(u64::from(quote.heap_bytes), expected["heap_bytes"].as_u64().unwrap(), "{at}");
+                assert_eq!(
+                    quote.compute_unit_price,
+                    expected["compute_unit_price"].as_u64().unwrap(),
+                    "{at}"
+                );
+                assert_eq!(
+                    u64::from(quote.heap_bytes),
+                    expected["heap_bytes"].as_u64().unwrap(),
+                    "{at}"
+                );
                 assert_eq!(
                     u64::from(quote.loaded_bytes_max),
                     expected["loaded_accounts_bytes"].as_u64().unwrap(),
                     "{at}"
                 );
                 assert_eq!(quote.base_fee, expected["signature_fee"].as_u64().unwrap(), "{at}");
-                assert_eq!(quote.priority_fee, expected["prioritization_fee"].as_u64().unwrap(), "{at}");
+                assert_eq!(
+                    quote.priority_fee,
+                    expected["prioritization_fee"].as_u64().unwrap(),
+                    "{at}"
+                );
             }
             Err(error) => assert_eq!(format!("{error:?}"), expected["error"].as_str().unwrap(), "{at}"),
         }
@@ -48,7 +60,12 @@ fn rent_minimums_are_the_reference_ones() {
         let rent: Rent = bincode::deserialize(&bytes).unwrap();
         for pair in case["minimum_balance"].as_array().unwrap() {
             let length = pair[0].as_u64().unwrap() as usize;
-            assert_eq!(rent.minimum_balance(length), pair[1].as_u64().unwrap(), "{}: {length}", case["name"]);
+            assert_eq!(
+                rent.minimum_balance(length),
+                pair[1].as_u64().unwrap(),
+                "{}: {length}",
+                case["name"]
+            );
         }
     }
 }
@@ -78,12 +95,19 @@ fn a_leader_leaves_out_what_would_make_its_block_invalid() {
     };
     let all: Vec<_> = (0..11).map(create).collect();
     let fits = bank.fits(&all);
-    assert_eq!(fits, [[true; 9].as_slice(), &[false; 2]].concat(), "100 MB hold nine accounts of 10 MiB");
+    assert_eq!(
+        fits,
+        [[true; 9].as_slice(), &[false; 2]].concat(),
+        "100 MB hold nine accounts of 10 MiB"
+    );
     for (transaction, fits) in all.into_iter().zip(fits) {
         run(&mut bank, transaction).expect("it can be executed");
         assert_eq!(bank.overfull().is_none(), fits);
     }
-    assert_eq!(bank.overfull(), Some(&TransactionError::WouldExceedAccountDataBlockLimit));
+    assert_eq!(
+        bank.overfull(),
+        Some(&TransactionError::WouldExceedAccountDataBlockLimit)
+    );
 }
 
 #[test]
@@ -95,7 +119,12 @@ fn a_transfer_costs_no_more_than_was_reserved_for_it_even_if_the_receiver_is_lar
     let create = system::create_account(&FAUCET, &to, lamports, space as u64, &system_program::ID);
     run(&mut bank, unsigned(&[create], &FAUCET, parent.last_blockhash())).expect("it is created");
     let transfer = unsigned(&[system::transfer(&FAUCET, &to, 5)], &FAUCET, parent.last_blockhash());
-    let reserved = FastTransfer::read(&transfer, &bank.state.features).expect("it looks plain").cost_max(&transfer);
+    let reserved = FastTransfer::read(&transfer, &bank.state.features)
+        .expect("it looks plain")
+        .cost_max(&transfer);
     let cost = bank.execute(&[transfer]).costs()[0].expect("it can be part of the block");
-    assert!(cost.loaded_accounts >= 2_560 && cost.units() <= reserved.units(), "{cost:?} {reserved:?}");
+    assert!(
+        cost.loaded_accounts >= 2_560 && cost.units() <= reserved.units(),
+        "{cost:?} {reserved:?}"
+    );
 }

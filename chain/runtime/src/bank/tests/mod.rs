@@ -54,7 +54,10 @@ impl Store for Memory {
     ) -> Result<Vec<(bytes::Bytes, bytes::Bytes)>, StoreError> {
         let pairs = self.0.read().unwrap();
         let range = pairs.range((space, from.to_vec())..(space, to.to_vec()));
-        Ok(range.take(limit).map(|((_, key), value)| (key.clone().into(), value.clone())).collect())
+        Ok(range
+            .take(limit)
+            .map(|((_, key), value)| (key.clone().into(), value.clone()))
+            .collect())
     }
 
     fn range_back(
@@ -84,7 +87,11 @@ const fn address(number: u8) -> Pubkey {
 }
 
 fn base58(value: &Value) -> [u8; 32] {
-    bs58::decode(value.as_str().unwrap()).into_vec().unwrap().try_into().unwrap()
+    bs58::decode(value.as_str().unwrap())
+        .into_vec()
+        .unwrap()
+        .try_into()
+        .unwrap()
 }
 
 fn vectors(name: &str) -> Value {
@@ -119,8 +126,11 @@ pub(super) fn localnet(slots_per_epoch: u64) -> LocalnetGenesis {
 
 pub(super) fn start(genesis: &LocalnetGenesis) -> Arc<Bank> {
     let accounts = Arc::new(RootedAccounts::new(Arc::new(Memory::default())));
-    Bank::genesis_block(&genesis.build(&GenesisRules::new(Rules::V3_1)).expect("a genesis"), accounts)
-        .expect("it can be run")
+    Bank::genesis_block(
+        &genesis.build(&GenesisRules::new(Rules::V3_1)).expect("a genesis"),
+        accounts,
+    )
+    .expect("it can be run")
 }
 
 /// The state of slot 1 before any part has begun the block, for tests of a single part.
@@ -134,7 +144,9 @@ pub(super) fn open_state() -> state::BankState {
 /// These rules, with a made-up BLS key for each validator. Tower BFT never verifies one.
 pub(super) fn keyed(rules: Rules, genesis: &LocalnetGenesis) -> GenesisRules {
     let mut rules = GenesisRules::new(rules);
-    rules.bls_keys.extend(genesis.validators.iter().map(|validator| (validator.vote, [7; 48])));
+    rules
+        .bls_keys
+        .extend(genesis.validators.iter().map(|validator| (validator.vote, [7; 48])));
     rules
 }
 
@@ -168,7 +180,10 @@ pub(super) fn unsigned(instructions: &[Instruction], payer: &Pubkey, blockhash: 
     let first = Signature::try_from([hash.as_ref(), hash.as_ref()].concat()).unwrap();
     let mut signatures = vec![Signature::default(); usize::from(message.header.num_required_signatures)];
     signatures[0] = first;
-    VersionedTransaction { signatures, message: VersionedMessage::Legacy(message) }
+    VersionedTransaction {
+        signatures,
+        message: VersionedMessage::Legacy(message),
+    }
 }
 
 /// Executes and commits one transaction; `Err` if it was rejected.

@@ -14,7 +14,9 @@ const NEXT_MORNING: i64 = CREATED + 8 * 3_600;
 
 fn genesis_with(settings: ChainSettings) -> LocalnetGenesis {
     let mut genesis = localnet(128);
-    genesis.brought.extend(settings.to_account().map(|account| (ChainSettings::ADDRESS, account)));
+    genesis
+        .brought
+        .extend(settings.to_account().map(|account| (ChainSettings::ADDRESS, account)));
     genesis
 }
 
@@ -30,7 +32,11 @@ fn restarted(bank: &Bank) -> Arc<Bank> {
 }
 
 fn execute(parent: &Arc<Bank>, instructions: &[Instruction]) -> StatusMeta {
-    run(&mut next(parent), unsigned(instructions, &FAUCET, parent.last_blockhash())).expect("it lands")
+    run(
+        &mut next(parent),
+        unsigned(instructions, &FAUCET, parent.last_blockhash()),
+    )
+    .expect("it lands")
 }
 
 /// A block with a successful vote for its parent.
@@ -38,7 +44,11 @@ fn with_vote(parent: &Arc<Bank>, timestamp: i64) -> Arc<Bank> {
     let mut tower = TowerSync::from(vec![(parent.slot().get(), 1)]);
     tower.hash = parent.hash();
     tower.timestamp = Some(timestamp);
-    let vote = unsigned(&[tower_sync(&address(3), &address(3), tower)], &NODE, parent.last_blockhash());
+    let vote = unsigned(
+        &[tower_sync(&address(3), &address(3), tower)],
+        &NODE,
+        parent.last_blockhash(),
+    );
     let mut bank = next(parent);
     assert_eq!(run(&mut bank, vote).expect("it lands").status, Ok(()));
     finish(bank)
@@ -55,7 +65,10 @@ fn transfer() -> Instruction {
 #[test]
 fn the_clock_returns_to_the_present_only_if_the_genesis_says_so() {
     for (clock_catches_up, expected) in [(true, NEXT_MORNING), (false, CREATED + 2)] {
-        let running = chain(ChainSettings { clock_catches_up, ..ChainSettings::default() });
+        let running = chain(ChainSettings {
+            clock_catches_up,
+            ..ChainSettings::default()
+        });
         let after_restart = finish(next(&with_vote(&restarted(&running), NEXT_MORNING)));
         let after_sleep = finish(next(&with_vote(&running, NEXT_MORNING)));
         assert_eq!(after_sleep.clock().unix_timestamp, expected);
@@ -66,9 +79,15 @@ fn the_clock_returns_to_the_present_only_if_the_genesis_says_so() {
 #[test]
 fn the_first_blockhash_is_free_unless_the_genesis_says_otherwise() {
     for (fees_from_genesis, fee) in [(false, 0), (true, 5_000)] {
-        let genesis = genesis_with(ChainSettings { fees_from_genesis, ..ChainSettings::default() });
+        let genesis = genesis_with(ChainSettings {
+            fees_from_genesis,
+            ..ChainSettings::default()
+        });
         for first_slot in [0, 1_000] {
-            let first = start(&LocalnetGenesis { first_slot, ..genesis.clone() });
+            let first = start(&LocalnetGenesis {
+                first_slot,
+                ..genesis.clone()
+            });
             assert_eq!(execute(&first, &[transfer()]).fee, fee);
         }
     }
@@ -77,8 +96,14 @@ fn the_first_blockhash_is_free_unless_the_genesis_says_otherwise() {
 #[test]
 fn the_log_limit_can_be_raised_and_lowered() {
     let is_truncated = |log_messages_bytes_limit, instructions: &[Instruction]| {
-        let bank = chain(ChainSettings { log_messages_bytes_limit, ..ChainSettings::default() });
-        execute(&bank, instructions).logs.expect("logs").contains(&"Log truncated".to_owned())
+        let bank = chain(ChainSettings {
+            log_messages_bytes_limit,
+            ..ChainSettings::default()
+        });
+        execute(&bank, instructions)
+            .logs
+            .expect("logs")
+            .contains(&"Log truncated".to_owned())
     };
     assert!(is_truncated(None, &vec![memo(); 45]));
     assert!(!is_truncated(Some(100_000), &vec![memo(); 45]));
@@ -88,7 +113,10 @@ fn the_log_limit_can_be_raised_and_lowered() {
 
 #[test]
 fn a_low_compute_limit_fails_transfers_but_not_votes() {
-    let bank = chain(ChainSettings { compute_unit_limit: Some(149), ..ChainSettings::default() });
+    let bank = chain(ChainSettings {
+        compute_unit_limit: Some(149),
+        ..ChainSettings::default()
+    });
     let exceeded = TransactionError::InstructionError(0, InstructionError::ComputationalBudgetExceeded);
     assert_eq!(execute(&bank, &[transfer()]).status, Err(exceeded));
     with_vote(&bank, CREATED);
@@ -100,8 +128,13 @@ fn a_high_compute_limit_overrides_the_request_without_overfilling_the_block() {
     let instructions = [request_200_units, memo(), memo(), memo()];
     assert!(execute(&chain(ChainSettings::default()), &instructions).status.is_err());
 
-    let bank = chain(ChainSettings { compute_unit_limit: Some(u32::MAX), ..ChainSettings::default() });
-    let reserved = bank.cost_before(&unsigned(&instructions, &FAUCET, bank.last_blockhash())).expect("well-formed");
+    let bank = chain(ChainSettings {
+        compute_unit_limit: Some(u32::MAX),
+        ..ChainSettings::default()
+    });
+    let reserved = bank
+        .cost_before(&unsigned(&instructions, &FAUCET, bank.last_blockhash()))
+        .expect("well-formed");
     let meta = execute(&bank, &instructions);
     assert_eq!(meta.status, Ok(()));
     assert!(meta.compute_units > Some(reserved.units()), "{meta:?}");
@@ -111,7 +144,10 @@ fn a_high_compute_limit_overrides_the_request_without_overfilling_the_block() {
 #[test]
 fn a_transfer_to_the_settings_address_changes_no_setting() {
     for clock_catches_up in [false, true] {
-        let settings = ChainSettings { clock_catches_up, ..ChainSettings::default() };
+        let settings = ChainSettings {
+            clock_catches_up,
+            ..ChainSettings::default()
+        };
         let parent = chain(settings);
         let mut bank = next(&parent);
         let gift = system::transfer(&FAUCET, &ChainSettings::ADDRESS, 1_000_000);
@@ -123,9 +159,19 @@ fn a_transfer_to_the_settings_address_changes_no_setting() {
 
 #[test]
 fn the_settings_format_is_frozen_and_an_unknown_one_is_refused() {
-    let settings = ChainSettings { clock_catches_up: true, compute_unit_limit: Some(7), ..ChainSettings::default() };
-    let mut genesis = genesis_with(settings).build(&GenesisRules::new(Rules::V3_1)).expect("a genesis");
-    let data = &mut genesis.accounts.get_mut(&ChainSettings::ADDRESS).expect("the account").data;
+    let settings = ChainSettings {
+        clock_catches_up: true,
+        compute_unit_limit: Some(7),
+        ..ChainSettings::default()
+    };
+    let mut genesis = genesis_with(settings)
+        .build(&GenesisRules::new(Rules::V3_1))
+        .expect("a genesis");
+    let data = &mut genesis
+        .accounts
+        .get_mut(&ChainSettings::ADDRESS)
+        .expect("the account")
+        .data;
     assert_eq!(*data, [1, 1, 7, 0, 0, 0, 0, 0]);
     data.push(1);
     assert!(GenesisConfig::decode(&genesis.encode()).is_err_and(|why| why.to_string().contains("newer version")));
@@ -133,10 +179,19 @@ fn the_settings_format_is_frozen_and_an_unknown_one_is_refused() {
 
 #[test]
 fn underfunded_genesis_accounts_survive_a_restart_and_cannot_pay_fees() {
-    for (lamports, error) in [(0, TransactionError::AccountNotFound), (1, TransactionError::InsufficientFundsForFee)] {
+    for (lamports, error) in [
+        (0, TransactionError::AccountNotFound),
+        (1, TransactionError::InsufficientFundsForFee),
+    ] {
         let poor = address(50);
         let mut genesis = localnet(128);
-        genesis.brought.insert(poor, Account { lamports, ..Account::default() });
+        genesis.brought.insert(
+            poor,
+            Account {
+                lamports,
+                ..Account::default()
+            },
+        );
         let bank = restarted(&finish(next(&start(&genesis))));
         assert_eq!(bank.balance(&poor), lamports);
         let payment = unsigned(&[system::transfer(&poor, &FAUCET, 0)], &poor, bank.last_blockhash());
@@ -146,16 +201,28 @@ fn underfunded_genesis_accounts_survive_a_restart_and_cannot_pay_fees() {
 
 #[test]
 fn on_an_instant_chain_an_old_blockhash_pays_once_and_replay_needs_no_memory_of_it() {
-    let settings = ChainSettings { instant: true, ..ChainSettings::default() };
+    let settings = ChainSettings {
+        instant: true,
+        ..ChainSettings::default()
+    };
     let first = chain(settings);
-    let pay = |lamports| unsigned(&[system::transfer(&FAUCET, &NODE, lamports)], &FAUCET, first.last_blockhash());
+    let pay = |lamports| {
+        unsigned(
+            &[system::transfer(&FAUCET, &NODE, lamports)],
+            &FAUCET,
+            first.last_blockhash(),
+        )
+    };
     let mut bank = next(&first);
     run(&mut bank, pay(1)).expect("it lands");
     let old = (0..500).fold(finish(bank), |parent, _| {
         parent.squash();
         finish(next(&parent))
     });
-    assert_eq!(old.last_valid_block_height(&first.last_blockhash()), Some(first.block_height() + 16_384));
+    assert_eq!(
+        old.last_valid_block_height(&first.last_blockhash()),
+        Some(first.block_height() + 16_384)
+    );
 
     let mut led = next(&old);
     assert_eq!(run(&mut led, pay(1)).err(), Some(TransactionError::AlreadyProcessed));
@@ -164,7 +231,10 @@ fn on_an_instant_chain_an_old_blockhash_pays_once_and_replay_needs_no_memory_of_
     assert_eq!(run(&mut led, pay(2)).expect("it lands").fee, 5_000);
 
     let forgetful = restarted(&old);
-    assert_eq!(run(&mut next(&forgetful), pay(1)).err(), Some(TransactionError::BlockhashNotFound));
+    assert_eq!(
+        run(&mut next(&forgetful), pay(1)).err(),
+        Some(TransactionError::BlockhashNotFound)
+    );
     let mut replayed = next(&forgetful);
     replayed.begin_replay();
     run(&mut replayed, pay(2)).expect("it lands");
@@ -173,7 +243,10 @@ fn on_an_instant_chain_an_old_blockhash_pays_once_and_replay_needs_no_memory_of_
 
 #[test]
 fn the_clock_of_an_instant_chain_ignores_how_many_slots_have_passed() {
-    let first = chain(ChainSettings { instant: true, ..ChainSettings::default() });
+    let first = chain(ChainSettings {
+        instant: true,
+        ..ChainSettings::default()
+    });
     let later = (0..100).fold(with_vote(&first, CREATED + 1), |parent, _| finish(next(&parent)));
     assert_eq!(later.clock().unix_timestamp, CREATED + 1);
 }

@@ -29,9 +29,19 @@ fn diagnose(rules: Rules, accounts: BTreeMap<Pubkey, Account>) -> Option<String>
     let mut genesis = localnet(64);
     genesis.brought.extend(accounts);
     let mut bank = next(&start_under(&keyed(rules, &genesis), &genesis));
-    let transaction = unsigned(&[Instruction::new_with_bytes(PROGRAM, b"hi", vec![])], &FAUCET, bank.last_blockhash());
+    let transaction = unsigned(
+        &[Instruction::new_with_bytes(PROGRAM, b"hi", vec![])],
+        &FAUCET,
+        bank.last_blockhash(),
+    );
     let meta = run(&mut bank, transaction).unwrap();
-    assert_eq!(meta.status, Err(TransactionError::InstructionError(0, InstructionError::ProgramFailedToComplete)));
+    assert_eq!(
+        meta.status,
+        Err(TransactionError::InstructionError(
+            0,
+            InstructionError::ProgramFailedToComplete
+        ))
+    );
     assert!(meta.logs.iter().flatten().all(|line| line.starts_with("Program ")));
     behind_failure(&bank, &meta)
 }
@@ -40,16 +50,25 @@ fn diagnose(rules: Rules, accounts: BTreeMap<Pubkey, Account>) -> Option<String>
 fn a_v3_programs_missing_syscall_is_named_with_its_cause() {
     let unknown = format!("with the hash {:#010x}", hash_of("sol_future"));
     for (syscall, said) in [
-        ("sol_sha512", "sol_sha512, which needs a new chain with --activate-feature enable_sha512_syscall"),
+        (
+            "sol_sha512",
+            "sol_sha512, which needs a new chain with --activate-feature enable_sha512_syscall",
+        ),
         ("sol_big_mod_exp", "sol_big_mod_exp, which Sundog does not support"),
-        ("sol_invoke_signed_v2", "sol_invoke_signed_v2, which Sundog does not support"),
+        (
+            "sol_invoke_signed_v2",
+            "sol_invoke_signed_v2, which Sundog does not support",
+        ),
         ("sol_get_fees_sysvar", "sol_get_fees_sysvar, which Solana has removed"),
         ("sol_future", &unknown),
     ] {
         let internal_call = [0x85, 0x10, 0, 0, 0, 0, 0, 0];
         let program = v3(&[call("sol_log_64_"), internal_call, call(syscall)]);
         for sentence in [warnings(Rules::V4_4, &program), diagnose(Rules::V4_4, program).unwrap()] {
-            assert!(sentence.contains(said) && sentence.contains(&PROGRAM.to_string()), "{sentence}");
+            assert!(
+                sentence.contains(said) && sentence.contains(&PROGRAM.to_string()),
+                "{sentence}"
+            );
             assert_eq!(sentence.matches("the syscall").count(), 1, "{sentence}");
         }
     }
@@ -86,7 +105,10 @@ fn each_gate_that_a_message_recommends_adds_its_syscall() {
 fn p256_is_named_although_it_has_no_syscall_of_its_own() {
     let choose_p256 = [0xb7, 1, 0, 0, 7, 0, 0, 0];
     let said = diagnose(Rules::V4_4, v3(&[choose_p256, call("sol_curve_group_op")])).unwrap();
-    assert!(said.contains("sol_curve_group_op, possibly for the curve P-256"), "{said}");
+    assert!(
+        said.contains("sol_curve_group_op, possibly for the curve P-256"),
+        "{said}"
+    );
 }
 
 #[test]
@@ -98,5 +120,11 @@ fn another_failure_is_not_blamed_on_a_syscall_that_was_never_reached() {
 fn a_long_list_is_cut_short_and_a_truncated_program_is_skipped() {
     let calls = Vec::from_iter((0..100).map(|number| call(&format!("sol_{number}"))));
     assert!(warnings(Rules::V4_4, &v3(&calls)).ends_with(", and 96 more"));
-    assert_eq!(warnings(Rules::V4_4, &program_accounts(PROGRAM, &v3_running(&calls)[..200], None).into()), "");
+    assert_eq!(
+        warnings(
+            Rules::V4_4,
+            &program_accounts(PROGRAM, &v3_running(&calls)[..200], None).into()
+        ),
+        ""
+    );
 }

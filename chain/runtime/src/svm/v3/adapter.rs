@@ -68,7 +68,10 @@ impl<'a> Lent<'a> {
     pub(super) fn new(transaction: &'a TransactionView<'a>) -> Self {
         let loaded = (transaction.num_lookup_tables() > 0).then(|| {
             let loaded = transaction.loaded().clone();
-            LoadedAddresses { writable: loaded.writable, readonly: loaded.readonly }
+            LoadedAddresses {
+                writable: loaded.writable,
+                readonly: loaded.readonly,
+            }
         });
         Self { transaction, loaded }
     }

@@ -36,13 +36,43 @@ type Builtin = (Pubkey, &'static str, BuiltinFunctionWithContext, Option<Pubkey>
 const LOADER: BuiltinFunctionWithContext = v3_bpf_loader_program::Entrypoint::vm;
 
 const BUILTINS: [Builtin; 9] = [
-    (ids::system_program::ID, "system_program", v3_system_program::system_processor::Entrypoint::vm, None),
-    (ids::vote::ID, "vote_program", v3_vote_program::vote_processor::Entrypoint::vm, None),
-    (ids::bpf_loader_deprecated::ID, "solana_bpf_loader_deprecated_program", LOADER, None),
+    (
+        ids::system_program::ID,
+        "system_program",
+        v3_system_program::system_processor::Entrypoint::vm,
+        None,
+    ),
+    (
+        ids::vote::ID,
+        "vote_program",
+        v3_vote_program::vote_processor::Entrypoint::vm,
+        None,
+    ),
+    (
+        ids::bpf_loader_deprecated::ID,
+        "solana_bpf_loader_deprecated_program",
+        LOADER,
+        None,
+    ),
     (ids::bpf_loader::ID, "solana_bpf_loader_program", LOADER, None),
-    (ids::bpf_loader_upgradeable::ID, "solana_bpf_loader_upgradeable_program", LOADER, None),
-    (ids::compute_budget::ID, "compute_budget_program", v3_compute_budget_program::Entrypoint::vm, None),
-    (ids::loader_v4::ID, "loader_v4", v3_loader_v4_program::Entrypoint::vm, Some(gates::enable_loader_v4::ID)),
+    (
+        ids::bpf_loader_upgradeable::ID,
+        "solana_bpf_loader_upgradeable_program",
+        LOADER,
+        None,
+    ),
+    (
+        ids::compute_budget::ID,
+        "compute_budget_program",
+        v3_compute_budget_program::Entrypoint::vm,
+        None,
+    ),
+    (
+        ids::loader_v4::ID,
+        "loader_v4",
+        v3_loader_v4_program::Entrypoint::vm,
+        Some(gates::enable_loader_v4::ID),
+    ),
     (
         ids::zk_token_proof_program::ID,
         "zk_token_proof_program",
@@ -80,7 +110,9 @@ impl Release {
     }
 
     fn active_builtins(&self) -> impl Iterator<Item = Builtin> {
-        BUILTINS.into_iter().filter(|(.., gate)| gate.is_none_or(|gate| self.set.is_active(&gate)))
+        BUILTINS
+            .into_iter()
+            .filter(|(.., gate)| gate.is_none_or(|gate| self.set.is_active(&gate)))
     }
 }
 
@@ -97,7 +129,9 @@ impl Engine for Release {
 
     fn budget(&self, keys: &[Pubkey], instructions: &[CompiledInstruction]) -> Result<Budget, TransactionError> {
         let program = |called: &CompiledInstruction| &keys[usize::from(called.program_id_index)];
-        let called = instructions.iter().map(|called| (program(called), adapter::instruction(called)));
+        let called = instructions
+            .iter()
+            .map(|called| (program(called), adapter::instruction(called)));
         let limits = process_compute_budget_instructions(called, &self.set)?;
         Ok(Budget {
             units: limits.compute_unit_limit,
@@ -126,7 +160,14 @@ impl Engine for Release {
         let mut found = Syscalls::new();
         for (_, hash) in syscalls::calls(program.get_text_bytes().1) {
             if !is_static && program.get_function_registry().lookup_by_key(hash).is_none() {
-                found.insert(hash, program.get_loader().get_function_registry().lookup_by_key(hash).is_some());
+                found.insert(
+                    hash,
+                    program
+                        .get_loader()
+                        .get_function_registry()
+                        .lookup_by_key(hash)
+                        .is_some(),
+                );
             }
         }
         Some(found)

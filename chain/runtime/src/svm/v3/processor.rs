@@ -52,7 +52,9 @@ impl BankProcessor {
         let processor = Self { release, svm };
         processor.cache().set_fork_graph(Arc::downgrade(forks));
         for (id, name, run, _) in processor.release.active_builtins() {
-            processor.svm.add_builtin(id, ProgramCacheEntry::new_builtin(0, name.len(), run));
+            processor
+                .svm
+                .add_builtin(id, ProgramCacheEntry::new_builtin(0, name.len(), run));
         }
         processor
     }
@@ -77,12 +79,16 @@ impl BankProcessor {
 
 impl Processor for BankProcessor {
     fn child(&self, slot: u64, epoch: u64) -> Box<dyn Processor> {
-        Box::new(Self { release: Arc::clone(&self.release), svm: self.svm.new_from(slot, epoch) })
+        Box::new(Self {
+            release: Arc::clone(&self.release),
+            svm: self.svm.new_from(slot, epoch),
+        })
     }
 
     fn read_sysvars(&self, source: &dyn Source) {
         self.svm.reset_sysvar_cache();
-        self.svm.fill_missing_sysvar_cache_entries(&Callback { source, features: None });
+        self.svm
+            .fill_missing_sysvar_cache_entries(&Callback { source, features: None });
     }
 
     fn forget_deployments(&self, slot: u64) {
@@ -106,8 +112,10 @@ impl Processor for BankProcessor {
         checks: &[Checked],
     ) -> Vec<Result<Processed, TransactionError>> {
         let runtime = &self.release.runtime;
-        let deployment =
-            environment.deployment.as_ref().map_or_else(|| runtime.clone(), |next| Release::new(next).runtime);
+        let deployment = environment
+            .deployment
+            .as_ref()
+            .map_or_else(|| runtime.clone(), |next| Release::new(next).runtime);
         let shared = TransactionProcessingEnvironment {
             blockhash: environment.blockhash.0,
             blockhash_lamports_per_signature: environment.blockhash.1,
@@ -119,23 +127,45 @@ impl Processor for BankProcessor {
         };
         let config = TransactionProcessingConfig {
             recording_config: ExecutionRecordingConfig::new_single_setting(environment.records),
-            log_messages_bytes_limit: environment.settings.log_messages_bytes_limit.map(|bytes| bytes as usize),
+            log_messages_bytes_limit: environment
+                .settings
+                .log_messages_bytes_limit
+                .map(|bytes| bytes as usize),
             ..TransactionProcessingConfig::default()
         };
         let checks = checks.iter().map(|checked| Ok(self.details(checked))).collect();
-        let callback = Callback { source, features: Some(environment.features) };
+        let callback = Callback {
+            source,
+            features: Some(environment.features),
+        };
         let lent: Vec<Lent<'_>> = transactions.iter().map(Lent::new).collect();
-        let output = self.svm.load_and_execute_sanitized_transactions(&callback, &lent, checks, &shared, &config);
-        let (before, after, tokens_before, tokens_after) =
-            output.balance_collector.map(|collector| collector.into_vecs()).unwrap_or_default();
+        let output = self
+            .svm
+            .load_and_execute_sanitized_transactions(&callback, &lent, checks, &shared, &config);
+        let (before, after, tokens_before, tokens_after) = output
+            .balance_collector
+            .map(|collector| collector.into_vecs())
+            .unwrap_or_default();
         let mut balances = balances(before, tokens_before).zip(balances(after, tokens_after));
-        let results = output.processing_results.into_iter().map(|result| (result, balances.next().unwrap_or_default()));
-        results.map(|(result, balances)| Ok(processed(result?, balances))).collect()
+        let results = output
+            .processing_results
+            .into_iter()
+            .map(|result| (result, balances.next().unwrap_or_default()));
+        results
+            .map(|(result, balances)| Ok(processed(result?, balances)))
+            .collect()
     }
 }
 
 fn balances(lamports: Vec<Vec<u64>>, tokens: Vec<Vec<SvmTokenInfo>>) -> impl Iterator<Item = Balances> {
-    let token = |SvmTokenInfo { account_index, mint, amount, owner, program_id, decimals }| TokenBalance {
+    let token = |SvmTokenInfo {
+                     account_index,
+                     mint,
+                     amount,
+                     owner,
+                     program_id,
+                     decimals,
+                 }| TokenBalance {
         account_index,
         mint,
         owner,
@@ -143,7 +173,11 @@ fn balances(lamports: Vec<Vec<u64>>, tokens: Vec<Vec<SvmTokenInfo>>) -> impl Ite
         amount,
         decimals,
     };
-    lamports.into_iter().zip(tokens.into_iter().map(move |tokens| tokens.into_iter().map(token).collect()))
+    lamports.into_iter().zip(
+        tokens
+            .into_iter()
+            .map(move |tokens| tokens.into_iter().map(token).collect()),
+    )
 }
 
 fn processed(result: ProcessedTransaction, (before, after): (Balances, Balances)) -> Processed {
@@ -158,13 +192,28 @@ fn processed(result: ProcessedTransaction, (before, after): (Balances, Balances)
             (accounts, Some(execution))
         }
     };
-    Processed { status, fees, units, loaded_bytes, before, after, accounts, execution }
+    Processed {
+        status,
+        fees,
+        units,
+        loaded_bytes,
+        before,
+        after,
+        accounts,
+        execution,
+    }
 }
 
 fn execution(executed: ExecutedTransaction) -> (Vec<(Pubkey, AccountSharedData)>, Execution) {
-    let ExecutedTransaction { loaded_transaction: loaded, execution_details: details, programs_modified_by_tx } =
-        executed;
-    let call = |Call { instruction, stack_height }| InnerInstruction {
+    let ExecutedTransaction {
+        loaded_transaction: loaded,
+        execution_details: details,
+        programs_modified_by_tx,
+    } = executed;
+    let call = |Call {
+                    instruction,
+                    stack_height,
+                }| InnerInstruction {
         program_id_index: instruction.program_id_index,
         accounts: instruction.accounts,
         data: instruction.data,
@@ -174,16 +223,38 @@ fn execution(executed: ExecutedTransaction) -> (Vec<(Pubkey, AccountSharedData)>
     let execution = Execution {
         logs: details.log_messages.unwrap_or_default(),
         calls: calls.map(|calls| calls.into_iter().map(call).collect()).collect(),
-        return_data: details.return_data.map(|last| ReturnData { program_id: last.program_id, data: last.data }),
+        return_data: details.return_data.map(|last| ReturnData {
+            program_id: last.program_id,
+            data: last.data,
+        }),
         touched: None,
-        programs: programs_modified_by_tx.into_iter().map(|(key, entry)| (key, entry as _)).collect(),
+        programs: programs_modified_by_tx
+            .into_iter()
+            .map(|(key, entry)| (key, entry as _))
+            .collect(),
     };
-    let all = || loaded.accounts.iter().map(|(key, account)| (*key, take_back(account))).collect();
-    (if details.status.is_ok() { all() } else { restored(&loaded.rollback_accounts) }, execution)
+    let all = || {
+        loaded
+            .accounts
+            .iter()
+            .map(|(key, account)| (*key, take_back(account)))
+            .collect()
+    };
+    (
+        if details.status.is_ok() {
+            all()
+        } else {
+            restored(&loaded.rollback_accounts)
+        },
+        execution,
+    )
 }
 
 fn restored(accounts: &RollbackAccounts) -> Vec<(Pubkey, AccountSharedData)> {
-    accounts.iter().map(|(key, account)| (*key, take_back(account))).collect()
+    accounts
+        .iter()
+        .map(|(key, account)| (*key, take_back(account)))
+        .collect()
 }
 
 struct Callback<'a> {
@@ -194,7 +265,9 @@ struct Callback<'a> {
 
 impl TransactionProcessingCallback for Callback<'_> {
     fn get_account_shared_data(&self, key: &Pubkey) -> Option<(v3_account::AccountSharedData, u64)> {
-        self.source.account(key).map(|(account, slot)| (adapter::lend(&account), slot))
+        self.source
+            .account(key)
+            .map(|(account, slot)| (adapter::lend(&account), slot))
     }
 }
 
@@ -212,7 +285,9 @@ impl InvokeContextCallback for Callback<'_> {
     }
 
     fn process_precompile(&self, program: &Pubkey, data: &[u8], all: Vec<&[u8]>) -> Result<(), PrecompileError> {
-        self.features.ok_or(PrecompileError::InvalidPublicKey)?.run_precompile(program, data, &all)
+        self.features
+            .ok_or(PrecompileError::InvalidPublicKey)?
+            .run_precompile(program, data, &all)
     }
 }
 

@@ -23,7 +23,10 @@ pub(super) fn resize(bytes: u32) {
         let heaps = pool.heap_len();
         (0..heaps).for_each(|_| drop(pool.get_heap(bytes)));
         for _ in 0..heaps {
-            assert!(pool.put_heap(AlignedMemory::zero_filled(bytes as usize)), "the pool was emptied");
+            assert!(
+                pool.put_heap(AlignedMemory::zero_filled(bytes as usize)),
+                "the pool was emptied"
+            );
         }
     });
 }

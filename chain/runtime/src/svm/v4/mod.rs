@@ -41,11 +41,31 @@ const BUILTINS: [Builtin; 8] = [
         solana_system_program::system_processor::Entrypoint::register,
         None,
     ),
-    (ids::vote::ID, "solana_vote_program", solana_vote_program::vote_processor::Entrypoint::register, None),
-    (ids::bpf_loader_deprecated::ID, "solana_bpf_loader_program", LOADER, None),
+    (
+        ids::vote::ID,
+        "solana_vote_program",
+        solana_vote_program::vote_processor::Entrypoint::register,
+        None,
+    ),
+    (
+        ids::bpf_loader_deprecated::ID,
+        "solana_bpf_loader_program",
+        LOADER,
+        None,
+    ),
     (ids::bpf_loader::ID, "solana_bpf_loader_program", LOADER, None),
-    (ids::bpf_loader_upgradeable::ID, "solana_bpf_loader_upgradeable_program", LOADER, None),
-    (ids::compute_budget::ID, "compute_budget_program", solana_compute_budget_program::Entrypoint::register, None),
+    (
+        ids::bpf_loader_upgradeable::ID,
+        "solana_bpf_loader_upgradeable_program",
+        LOADER,
+        None,
+    ),
+    (
+        ids::compute_budget::ID,
+        "compute_budget_program",
+        solana_compute_budget_program::Entrypoint::register,
+        None,
+    ),
     (
         ids::zk_token_proof_program::ID,
         "zk_token_proof_program",
@@ -74,17 +94,29 @@ pub(super) struct Release {
 
 impl Release {
     pub(super) fn new(active: &Active) -> Self {
-        let inactive = gates::FEATURE_NAMES.keys().filter(|id| !active.contains_key(id)).copied().collect();
+        let inactive = gates::FEATURE_NAMES
+            .keys()
+            .filter(|id| !active.contains_key(id))
+            .copied()
+            .collect();
         let set = FeatureSet::new(active.iter().map(|(id, slot)| (*id, *slot)).collect(), inactive);
         let budget =
             SVMTransactionExecutionBudget::new_with_defaults(set.is_active(&gates::raise_cpi_nesting_limit_to_8::ID));
         let svm_set = set.runtime_features();
         let runtime = solana_syscalls::create_program_runtime_environment(&svm_set, &budget, false, false);
-        Self { set, svm_set, budget, runtime: runtime.expect("the syscalls have distinct names"), wrapper: None }
+        Self {
+            set,
+            svm_set,
+            budget,
+            runtime: runtime.expect("the syscalls have distinct names"),
+            wrapper: None,
+        }
     }
 
     fn active_builtins(&self) -> impl Iterator<Item = Builtin> {
-        BUILTINS.into_iter().filter(|(.., gate)| gate.is_none_or(|gate| self.set.is_active(&gate)))
+        BUILTINS
+            .into_iter()
+            .filter(|(.., gate)| gate.is_none_or(|gate| self.set.is_active(&gate)))
     }
 }
 
@@ -98,7 +130,9 @@ impl Engine for Release {
     }
 
     fn budget(&self, keys: &[Pubkey], instructions: &[CompiledInstruction]) -> Result<Budget, TransactionError> {
-        let called = instructions.iter().map(|called| (&keys[usize::from(called.program_id_index)], called.into()));
+        let called = instructions
+            .iter()
+            .map(|called| (&keys[usize::from(called.program_id_index)], called.into()));
         let limits = process_compute_budget_instructions(called, &self.set)?;
         Ok(Budget {
             units: limits.compute_unit_limit,
@@ -124,10 +158,20 @@ impl Engine for Release {
         let mut found = Syscalls::new();
         for (source, hash) in syscalls::calls(program.get_text_bytes().1) {
             // Before SBPF v3, a program also calls its own functions by a hash.
-            let is_syscall =
-                if is_static { source == 0 } else { program.get_function_registry().lookup_by_key(hash).is_none() };
+            let is_syscall = if is_static {
+                source == 0
+            } else {
+                program.get_function_registry().lookup_by_key(hash).is_none()
+            };
             if is_syscall {
-                found.insert(hash, program.get_loader().get_function_registry().lookup_by_key(hash).is_some());
+                found.insert(
+                    hash,
+                    program
+                        .get_loader()
+                        .get_function_registry()
+                        .lookup_by_key(hash)
+                        .is_some(),
+                );
             }
         }
         Some(found)
@@ -138,7 +182,18 @@ impl Engine for Release {
         let runtime = self.runtime.clone();
         let loader = &ids::bpf_loader_upgradeable::ID;
         // Only the bank asks, to replace a core program, and those may use any SBPF version.
-        deploy_program(None, &mut deployed, runtime, false, &Pubkey::default(), loader, elf.len(), elf, slot).is_ok()
+        deploy_program(
+            None,
+            &mut deployed,
+            runtime,
+            false,
+            &Pubkey::default(),
+            loader,
+            elf.len(),
+            elf,
+            slot,
+        )
+        .is_ok()
     }
 
     fn processor(self: Arc<Self>, slot: u64, epoch: u64, forks: &Arc<RwLock<Forks>>) -> Box<dyn Processor> {

@@ -45,7 +45,9 @@ impl BankProcessor {
         processor.cache().set_fork_graph(Arc::downgrade(forks));
         for (id, name, register, _) in processor.release.active_builtins() {
             let register = processor.release.wrapper.unwrap_or(register);
-            processor.svm.add_builtin(id, ProgramCacheEntry::new_builtin(0, name.len(), register));
+            processor
+                .svm
+                .add_builtin(id, ProgramCacheEntry::new_builtin(0, name.len(), register));
         }
         processor
     }
@@ -70,11 +72,15 @@ impl BankProcessor {
 
 impl Processor for BankProcessor {
     fn child(&self, slot: u64, epoch: u64) -> Box<dyn Processor> {
-        Box::new(Self { release: Arc::clone(&self.release), svm: self.svm.new_from(slot, epoch) })
+        Box::new(Self {
+            release: Arc::clone(&self.release),
+            svm: self.svm.new_from(slot, epoch),
+        })
     }
 
     fn read_sysvars(&self, source: &dyn Source) {
-        self.svm.reset_and_fill_sysvar_cache_entries(&Callback { source, features: None });
+        self.svm
+            .reset_and_fill_sysvar_cache_entries(&Callback { source, features: None });
     }
 
     fn forget_deployments(&self, slot: u64) {
@@ -100,8 +106,10 @@ impl Processor for BankProcessor {
         checks: &[Checked],
     ) -> Vec<Result<Processed, TransactionError>> {
         let runtime = &self.release.runtime;
-        let deployment =
-            environment.deployment.as_ref().map_or_else(|| runtime.clone(), |next| Release::new(next).runtime);
+        let deployment = environment
+            .deployment
+            .as_ref()
+            .map_or_else(|| runtime.clone(), |next| Release::new(next).runtime);
         let shared = TransactionProcessingEnvironment {
             blockhash: environment.blockhash.0,
             blockhash_lamports_per_signature: environment.blockhash.1,
@@ -113,24 +121,50 @@ impl Processor for BankProcessor {
         };
         let config = TransactionProcessingConfig {
             recording_config: ExecutionRecordingConfig::new_single_setting(environment.records),
-            log_messages_bytes_limit: environment.settings.log_messages_bytes_limit.map(|bytes| bytes as usize),
+            log_messages_bytes_limit: environment
+                .settings
+                .log_messages_bytes_limit
+                .map(|bytes| bytes as usize),
             ..TransactionProcessingConfig::default()
         };
-        checks.iter().map(|checked| checked.budget.heap_bytes).max().into_iter().for_each(super::heaps::resize);
+        checks
+            .iter()
+            .map(|checked| checked.budget.heap_bytes)
+            .max()
+            .into_iter()
+            .for_each(super::heaps::resize);
         let checks = checks.iter().map(|checked| Ok(self.details(checked))).collect();
-        let callback = Callback { source, features: Some(environment.features) };
+        let callback = Callback {
+            source,
+            features: Some(environment.features),
+        };
         let output =
-            self.svm.load_and_execute_sanitized_transactions(&callback, transactions, checks, &shared, &config);
-        let (before, after, tokens_before, tokens_after) =
-            output.balance_collector.map(|collector| collector.into_vecs()).unwrap_or_default();
+            self.svm
+                .load_and_execute_sanitized_transactions(&callback, transactions, checks, &shared, &config);
+        let (before, after, tokens_before, tokens_after) = output
+            .balance_collector
+            .map(|collector| collector.into_vecs())
+            .unwrap_or_default();
         let mut balances = balances(before, tokens_before).zip(balances(after, tokens_after));
-        let results = output.processing_results.into_iter().map(|result| (result, balances.next().unwrap_or_default()));
-        results.map(|(result, balances)| Ok(processed(result?, balances))).collect()
+        let results = output
+            .processing_results
+            .into_iter()
+            .map(|result| (result, balances.next().unwrap_or_default()));
+        results
+            .map(|(result, balances)| Ok(processed(result?, balances)))
+            .collect()
     }
 }
 
 fn balances(lamports: Vec<Vec<u64>>, tokens: Vec<Vec<SvmTokenInfo>>) -> impl Iterator<Item = Balances> {
-    let token = |SvmTokenInfo { account_index, mint, amount, owner, program_id, decimals }| TokenBalance {
+    let token = |SvmTokenInfo {
+                     account_index,
+                     mint,
+                     amount,
+                     owner,
+                     program_id,
+                     decimals,
+                 }| TokenBalance {
         account_index,
         mint,
         owner,
@@ -138,7 +172,11 @@ fn balances(lamports: Vec<Vec<u64>>, tokens: Vec<Vec<SvmTokenInfo>>) -> impl Ite
         amount,
         decimals,
     };
-    lamports.into_iter().zip(tokens.into_iter().map(move |tokens| tokens.into_iter().map(token).collect()))
+    lamports.into_iter().zip(
+        tokens
+            .into_iter()
+            .map(move |tokens| tokens.into_iter().map(token).collect()),
+    )
 }
 
 fn processed(result: ProcessedTransaction, (before, after): (Balances, Balances)) -> Processed {
@@ -153,13 +191,28 @@ fn processed(result: ProcessedTransaction, (before, after): (Balances, Balances)
             (accounts, Some(execution))
         }
     };
-    Processed { status, fees, units, loaded_bytes, before, after, accounts, execution }
+    Processed {
+        status,
+        fees,
+        units,
+        loaded_bytes,
+        before,
+        after,
+        accounts,
+        execution,
+    }
 }
 
 fn execution(executed: ExecutedTransaction) -> (Vec<(Pubkey, AccountSharedData)>, Execution) {
-    let ExecutedTransaction { loaded_transaction: loaded, execution_details: details, programs_modified_by_tx } =
-        executed;
-    let call = |Call { instruction, stack_height }| InnerInstruction {
+    let ExecutedTransaction {
+        loaded_transaction: loaded,
+        execution_details: details,
+        programs_modified_by_tx,
+    } = executed;
+    let call = |Call {
+                    instruction,
+                    stack_height,
+                }| InnerInstruction {
         program_id_index: instruction.program_id_index,
         accounts: instruction.accounts,
         data: instruction.data,
@@ -169,12 +222,21 @@ fn execution(executed: ExecutedTransaction) -> (Vec<(Pubkey, AccountSharedData)>
     let execution = Execution {
         logs: details.log_messages.unwrap_or_default(),
         calls: calls.map(|calls| calls.into_iter().map(call).collect()).collect(),
-        return_data: details.return_data.map(|last| ReturnData { program_id: last.program_id, data: last.data }),
+        return_data: details.return_data.map(|last| ReturnData {
+            program_id: last.program_id,
+            data: last.data,
+        }),
         touched: Some(loaded.touched_flags),
-        programs: programs_modified_by_tx.into_iter().map(|(key, entry)| (key, entry as _)).collect(),
+        programs: programs_modified_by_tx
+            .into_iter()
+            .map(|(key, entry)| (key, entry as _))
+            .collect(),
     };
-    let accounts =
-        if details.status.is_ok() { loaded.accounts } else { loaded.rollback_accounts.iter().cloned().collect() };
+    let accounts = if details.status.is_ok() {
+        loaded.accounts
+    } else {
+        loaded.rollback_accounts.iter().cloned().collect()
+    };
     (accounts, execution)
 }
 
@@ -215,7 +277,9 @@ impl InvokeContextCallback for Callback<'_> {
         if self.is_cheat_program(program) {
             return Ok(());
         }
-        self.features.ok_or(PrecompileError::InvalidPublicKey)?.run_precompile(program, data, &all)
+        self.features
+            .ok_or(PrecompileError::InvalidPublicKey)?
+            .run_precompile(program, data, &all)
     }
 }
 

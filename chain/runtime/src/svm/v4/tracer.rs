@@ -65,8 +65,10 @@ impl Tracing {
         let release = Release::new(active);
         let real = release.runtime.clone();
         // The SVM's own switch for tracing also reads symbols, and panics on a program without section names.
-        let mut tracing =
-            BuiltinProgram::new_loader(Config { enable_register_tracing: true, ..real.get_config().clone() });
+        let mut tracing = BuiltinProgram::new_loader(Config {
+            enable_register_tracing: true,
+            ..real.get_config().clone()
+        });
         for (index, (_, (name, _))) in real.get_function_registry().iter().enumerate() {
             WRAPPERS[index](&mut tracing, &String::from_utf8_lossy(name)).expect("the syscalls have distinct names");
         }
@@ -88,7 +90,13 @@ impl Tracing {
             syscalls.push((String::from_utf8_lossy(name).into(), function));
         }
 
-        TRACER.set(Some(Tracer { loader, syscalls, invocations: Vec::new(), running: None, sink }));
+        TRACER.set(Some(Tracer {
+            loader,
+            syscalls,
+            invocations: Vec::new(),
+            running: None,
+            sink,
+        }));
         let result = execute();
         (result, TRACER.take().expect("it was set above").invocations)
     }
@@ -131,8 +139,16 @@ fn meter(context: &mut Context, index: usize, arguments: [u64; 5]) -> Returned {
     let (returned, units) = call(context, function, arguments);
     with_tracer(|tracer| {
         let callee = (next < tracer.invocations.len()).then_some(next);
-        let syscall = Syscall { name, step: 0, arguments, units, callee };
-        tracer.invocations[tracer.running.expect("a program made the call")].syscalls.push(syscall);
+        let syscall = Syscall {
+            name,
+            step: 0,
+            arguments,
+            units,
+            callee,
+        };
+        tracer.invocations[tracer.running.expect("a program made the call")]
+            .syscalls
+            .push(syscall);
     });
     returned
 }
@@ -171,12 +187,17 @@ impl BuiltinFunctionDefinition<Context> for Traced {
             }
             let keys = (0..).map_while(|account| instruction.get_key_of_instruction_account(account).ok().copied());
             let memory = context.memory_contexts.memory_context_abi_v1();
-            let starts = memory.iter().flat_map(|memory| &memory.accounts_metadata).map(|account| account.vm_addr);
+            let starts = memory
+                .iter()
+                .flat_map(|memory| &memory.accounts_metadata)
+                .map(|account| account.vm_addr);
             with_tracer(|tracer| {
                 let invocation = &mut tracer.invocations[index];
                 invocation.accounts = keys.zip(starts).collect();
-                invocation.heap_units =
-                    calculate_heap_cost(context.get_compute_budget().heap_size, context.get_execution_cost().heap_cost);
+                invocation.heap_units = calculate_heap_cost(
+                    context.get_compute_budget().heap_size,
+                    context.get_execution_cost().heap_cost,
+                );
                 tracer.add_steps(index, executable, steps);
             });
         });
@@ -186,10 +207,16 @@ impl BuiltinFunctionDefinition<Context> for Traced {
 
 /// The real builtin that runs a program.
 fn entrypoint(program: &Pubkey) -> BuiltinFunction<Context> {
-    let register = BUILTINS.iter().find(|(id, ..)| id == program).map_or(LOADER, |(_, _, register, _)| *register);
+    let register = BUILTINS
+        .iter()
+        .find(|(id, ..)| id == program)
+        .map_or(LOADER, |(_, _, register, _)| *register);
     let mut builtin = BuiltinProgram::new_builtin();
     register(&mut builtin, "entrypoint").expect("it is the only function");
-    let (_, (function, _)) = builtin.get_function_registry().lookup_by_name(b"entrypoint").expect("it is registered");
+    let (_, (function, _)) = builtin
+        .get_function_registry()
+        .lookup_by_name(b"entrypoint")
+        .expect("it is registered");
     function
 }
 
@@ -199,13 +226,23 @@ impl Tracer {
         let index = self.invocations.len();
         let caller = self.running.replace(index);
         let instruction = caller.map_or(position, |caller| self.invocations[caller].instruction);
-        self.invocations.push(Invocation { program, instruction, caller, ..Invocation::default() });
+        self.invocations.push(Invocation {
+            program,
+            instruction,
+            caller,
+            ..Invocation::default()
+        });
         index
     }
 
     fn add_steps(&mut self, index: usize, executable: &Executable, steps: &[Registers]) {
         let (_, code) = executable.get_text_bytes();
-        let shared = self.invocations.iter().map(|other| &other.code).find(|other| ***other == *code).cloned();
+        let shared = self
+            .invocations
+            .iter()
+            .map(|other| &other.code)
+            .find(|other| ***other == *code)
+            .cloned();
         let version = executable.get_sbpf_version();
         let invocation = &mut self.invocations[index];
         invocation.code = shared.unwrap_or_else(|| code.into());
@@ -216,7 +253,11 @@ impl Tracer {
             let instruction = ebpf::get_insn_unchecked(code, invocation.counters[*step] as usize);
             instruction.opc == CALL_IMM
                 && (instruction.src == 0 || !version.static_syscalls())
-                && self.loader.get_function_registry().lookup_by_key(instruction.imm as u32).is_some()
+                && self
+                    .loader
+                    .get_function_registry()
+                    .lookup_by_key(instruction.imm as u32)
+                    .is_some()
         };
         for (syscall, step) in invocation.syscalls.iter_mut().zip((0..steps.len()).filter(is_syscall)) {
             syscall.step = step;

@@ -44,7 +44,11 @@ impl BareSvm {
             let started = Instant::now();
             let mut units = 0;
             while started.elapsed() < time {
-                units += self.calls.chunks(1).map(|call| self.bank.execute(call).units()).sum::<u64>();
+                units += self
+                    .calls
+                    .chunks(1)
+                    .map(|call| self.bank.execute(call).units())
+                    .sum::<u64>();
             }
             units as f64 / started.elapsed().as_secs_f64()
         });
@@ -61,7 +65,13 @@ mod tests {
         let svm = BareSvm::new().expect("every call succeeds");
         for ((call, used), size) in svm.calls.iter().zip(&svm.units).zip(SIZES.map(u64::from)) {
             assert!((size - 12_000..=size).contains(used), "{used} of {size}");
-            let logs = svm.bank.simulate(call.clone(), None).outcome.expect("it is valid").logs.expect("it logs");
+            let logs = svm
+                .bank
+                .simulate(call.clone(), None)
+                .outcome
+                .expect("it is valid")
+                .logs
+                .expect("it logs");
             assert!(logs.iter().any(|line| line.ends_with("invoke [5]")), "{logs:?}");
         }
     }

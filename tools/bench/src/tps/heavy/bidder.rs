@@ -34,7 +34,11 @@ pub(super) fn run(client: &Client, payer: &Keypair, time: Duration) -> anyhow::R
             pending.push(sign(client, payer, sent.into())?);
         }
         for bid in &mut pending {
-            match bid.unaccepted.as_ref().map(|bytes| client.send_transaction(bytes, Preflight::Confirmed, None)) {
+            match bid
+                .unaccepted
+                .as_ref()
+                .map(|bytes| client.send_transaction(bytes, Preflight::Confirmed, None))
+            {
                 Some(Err(RequestError::Refused { .. })) => {}
                 Some(Err(error)) => return Err(error.into()),
                 Some(Ok(_)) | None => bid.unaccepted = None,
@@ -44,7 +48,9 @@ pub(super) fn run(client: &Client, payer: &Keypair, time: Duration) -> anyhow::R
         std::thread::sleep(ASK_EVERY);
         let mut results = statuses(client, pending.iter().map(|bid| &bid.signature))?.into_iter();
         let is_over = |bid: &mut Bid| results.next().flatten().is_some() || bid.first_sent.elapsed() >= TIMEOUT;
-        pending.extract_if(.., is_over).for_each(|bid| latencies.add(bid.first_sent.elapsed()));
+        pending
+            .extract_if(.., is_over)
+            .for_each(|bid| latencies.add(bid.first_sent.elapsed()));
     }
     Ok(latencies)
 }
@@ -54,5 +60,9 @@ fn sign(client: &Client, payer: &Keypair, lamports: u64) -> anyhow::Result<Bid> 
     let instructions = [limit, price, transfer(&payer.pubkey(), &payer.pubkey(), lamports)];
     let transaction = payments::signed(payer, &instructions, client.latest_blockhash()?.value.blockhash);
     let unaccepted = Some(encode_transaction(&transaction));
-    Ok(Bid { signature: transaction.signatures[0], first_sent: Instant::now(), unaccepted })
+    Ok(Bid {
+        signature: transaction.signatures[0],
+        first_sent: Instant::now(),
+        unaccepted,
+    })
 }

@@ -12,8 +12,9 @@ use spl_token_2022_interface::{ID as TOKEN_2022, instruction as token};
 use sundog_types::{Hash, Pubkey, cost::UNITS_MAX};
 
 /// The compute units that calls use, in rotation. Their number is odd, so that every payer and every book gets each size.
-pub(in crate::tps) const SIZES: [u32; 9] =
-    [50_000, 200_000, 100_000, 50_000, 400_000, 100_000, 200_000, 50_000, UNITS_MAX];
+pub(in crate::tps) const SIZES: [u32; 9] = [
+    50_000, 200_000, 100_000, 50_000, 400_000, 100_000, 200_000, 50_000, UNITS_MAX,
+];
 /// Every fourth call writes one of these few books. The others write a book that is seldom in demand.
 const CONTENDED_EVERY: u64 = 4;
 const CONTENDED_BOOKS: u64 = 4;
@@ -44,10 +45,15 @@ impl Calls {
             address
         };
         let table = create(TABLE_BYTES, program);
-        let books = (0..CONTENDED_BOOKS + QUIET_BOOKS).map(|_| create(BOOK_BYTES, program)).collect();
+        let books = (0..CONTENDED_BOOKS + QUIET_BOOKS)
+            .map(|_| create(BOOK_BYTES, program))
+            .collect();
 
         let (mint, create_mint) = account(faucet, &Keypair::new(), MINT_BYTES, TOKEN_2022);
-        rounds[0].push(vec![create_mint, token::initialize_mint2(&TOKEN_2022, &mint, &faucet, None, 0)?]);
+        rounds[0].push(vec![
+            create_mint,
+            token::initialize_mint2(&TOKEN_2022, &mint, &faucet, None, 0)?,
+        ]);
         let mut tokens = Vec::new();
         for payer in payers {
             let pair = [(); 2].map(|()| account(faucet, &Keypair::new(), TOKEN_ACCOUNT_BYTES, TOKEN_2022));
@@ -58,7 +64,13 @@ impl Calls {
                 rounds[1].push(vec![create, initialize, fill]);
             }
         }
-        Ok(Self { program, mint, table, books, tokens })
+        Ok(Self {
+            program,
+            mint,
+            table,
+            books,
+            tokens,
+        })
     }
 
     /// The index in [`SIZES`] of the call with this number.
@@ -79,7 +91,16 @@ impl Calls {
 
         let user = number as usize % payers.len();
         let [from, to] = &self.tokens[user];
-        let pay = token::transfer_checked(&TOKEN_2022, from, &self.mint, to, &payers[user].pubkey(), &[], number, 0);
+        let pay = token::transfer_checked(
+            &TOKEN_2022,
+            from,
+            &self.mint,
+            to,
+            &payers[user].pubkey(),
+            &[],
+            number,
+            0,
+        );
         let instructions = [
             pay.expect("it is a token program"),
             program::descend(self.program, chains.into()),

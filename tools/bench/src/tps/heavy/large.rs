@@ -23,7 +23,12 @@ pub(in crate::tps) struct LargeWrites {
 impl LargeWrites {
     /// Adds the instructions that create the accounts to `rounds`.
     pub(in crate::tps) fn new(faucet: Pubkey, rounds: &mut Rounds) -> Self {
-        let program = deploy(faucet, [Keypair::new(), Keypair::new()], &program::counter_elf(), rounds);
+        let program = deploy(
+            faucet,
+            [Keypair::new(), Keypair::new()],
+            &program::counter_elf(),
+            rounds,
+        );
         let accounts = std::array::from_fn(|_| {
             let (address, create) = account(faucet, &Keypair::new(), MAX_PERMITTED_DATA_LENGTH as usize, program);
             rounds[0].push(vec![create]);
@@ -35,7 +40,11 @@ impl LargeWrites {
     /// The call with this number. The program ignores its data, which only makes it differ from the others.
     pub(in crate::tps) fn sign(&self, payer: &Keypair, number: u64, blockhash: Hash) -> VersionedTransaction {
         let accounts = vec![AccountMeta::new(self.accounts[number as usize % ACCOUNTS], false)];
-        let count = Instruction { program_id: self.program, accounts, data: number.to_le_bytes().into() };
+        let count = Instruction {
+            program_id: self.program,
+            accounts,
+            data: number.to_le_bytes().into(),
+        };
         budgeted::version_0(payer, &[count], UNITS, blockhash)
     }
 }

@@ -30,7 +30,10 @@ impl Limit {
         let svm = BareSvm::new()?;
         let mut rates = [BARE_TIME; BARE_ROUNDS].map(|time| svm.rate(time));
         rates.compact_sort_by(f64::total_cmp);
-        Ok(Self { units_per_second: rates[BARE_ROUNDS / 2], units: svm.units })
+        Ok(Self {
+            units_per_second: rates[BARE_ROUNDS / 2],
+            units: svm.units,
+        })
     }
 
     /// The compute units of so many calls of each size.
@@ -72,11 +75,26 @@ pub(super) struct HeavyReport {
 
 impl fmt::Display for HeavyReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { validators, slots_finalized, transfer_ms_p50, transfer_ms_p99, .. } = self;
+        let Self {
+            validators,
+            slots_finalized,
+            transfer_ms_p50,
+            transfer_ms_p99,
+            ..
+        } = self;
         let [confirmed, limit] = [self.confirmed_units_per_second, self.limit_units_per_second].map(|rate| rate / 1e6);
         let percent = 100.0 * confirmed / limit;
-        write!(f, "compute units: {confirmed:.1} M/s confirmed, {percent:.0} % of the limit of {limit:.1} M/s")?;
-        write!(f, " (the bare SVM on all cores ÷ {validators})  finalized {slots_finalized} slots")?;
-        write!(f, "\n  better-paying transfers: p50 {transfer_ms_p50} ms  p99 {transfer_ms_p99} ms")
+        write!(
+            f,
+            "compute units: {confirmed:.1} M/s confirmed, {percent:.0} % of the limit of {limit:.1} M/s"
+        )?;
+        write!(
+            f,
+            " (the bare SVM on all cores ÷ {validators})  finalized {slots_finalized} slots"
+        )?;
+        write!(
+            f,
+            "\n  better-paying transfers: p50 {transfer_ms_p50} ms  p99 {transfer_ms_p99} ms"
+        )
     }
 }

@@ -34,19 +34,35 @@ const FRAME: u8 = 10;
 /// Makes `chains` chains of nested invocations.
 pub(super) fn descend(program: Pubkey, chains: u64) -> Instruction {
     let data = [DEPTH, chains].map(u64::to_le_bytes).concat();
-    Instruction { program_id: program, accounts: vec![AccountMeta::new_readonly(program, false)], data }
+    Instruction {
+        program_id: program,
+        accounts: vec![AccountMeta::new_readonly(program, false)],
+        data,
+    }
 }
 
 /// Reads the table and writes the book, `passes` times.
 pub(super) fn scan(program: Pubkey, table: Pubkey, book: Pubkey, passes: u64) -> Instruction {
     let accounts = vec![AccountMeta::new_readonly(table, false), AccountMeta::new(book, false)];
-    Instruction { program_id: program, accounts, data: passes.to_le_bytes().into() }
+    Instruction {
+        program_id: program,
+        accounts,
+        data: passes.to_le_bytes().into(),
+    }
 }
 
 pub(super) fn elf() -> Vec<u8> {
     let succeed = [set(0, 0), EXIT];
     let scans = [&scan_code()[..], &succeed].concat();
-    sbpf::elf(&[&[load(0, INPUT, 0), skip_if(0, 1, &scans)], &scans[..], &descend_code(), &succeed].concat())
+    sbpf::elf(
+        &[
+            &[load(0, INPUT, 0), skip_if(0, 1, &scans)],
+            &scans[..],
+            &descend_code(),
+            &succeed,
+        ]
+        .concat(),
+    )
 }
 
 /// A second program, which adds one to the first word of its only account.
@@ -60,13 +76,30 @@ fn scan_code() -> Vec<Op> {
     const DATA: i32 = BOOK + BOOK_BYTES as i32 + AFTER + 8;
     let [table, book, word, sum, words, passes] = [2, 3, 4, 5, 6, 7];
 
-    let mix = [load(word, table, 0), load(sum, book, 0), op(0x0f, sum, word, 0, 0), add(sum, 1)];
+    let mix = [
+        load(word, table, 0),
+        load(sum, book, 0),
+        op(0x0f, sum, word, 0, 0),
+        add(sum, 1),
+    ];
     let write = [store(FRAME, -8, sum), store(book, 0, sum)];
-    let step = [add(table, TABLE_BYTES as i32 / PASS_WORDS), add(book, BOOK_BYTES as i32 / PASS_WORDS)];
+    let step = [
+        add(table, TABLE_BYTES as i32 / PASS_WORDS),
+        add(book, BOOK_BYTES as i32 / PASS_WORDS),
+    ];
     let each_word = repeat(words, &[&mix[..], &write, &step].concat());
-    let pass =
-        [&address(table, INPUT, FIRST_DATA)[..], &address(book, INPUT, BOOK), &[set(words, PASS_WORDS)], &each_word];
-    [&address(passes, INPUT, DATA)[..], &[load(passes, passes, 0)], &repeat(passes, &pass.concat())].concat()
+    let pass = [
+        &address(table, INPUT, FIRST_DATA)[..],
+        &address(book, INPUT, BOOK),
+        &[set(words, PASS_WORDS)],
+        &each_word,
+    ];
+    [
+        &address(passes, INPUT, DATA)[..],
+        &[load(passes, passes, 0)],
+        &repeat(passes, &pass.concat()),
+    ]
+    .concat()
 }
 
 /// Builds the C form of the inner instruction in the stack frame: the instruction, its account, and its data.
@@ -77,7 +110,11 @@ fn descend_code() -> Vec<Op> {
     let number = |at, value| vec![set(scratch, value), store(FRAME, at, scratch)];
     let pointer = |at, base, offset| [&address(scratch, base, offset)[..], &[store(FRAME, at, scratch)]].concat();
 
-    let invoke = [&address(1, FRAME, instruction.into())[..], &[2, 3, 4, 5].map(|unused| set(unused, 0))].concat();
+    let invoke = [
+        &address(1, FRAME, instruction.into())[..],
+        &[2, 3, 4, 5].map(|unused| set(unused, 0)),
+    ]
+    .concat();
     let calls = [
         pointer(instruction, INPUT, FIRST_KEY),
         pointer(instruction + 8, FRAME, account.into()),
@@ -91,7 +128,15 @@ fn descend_code() -> Vec<Op> {
         repeat(chains, &[&invoke[..], &[op(0x85, 0, 0, 0, INVOKE)]].concat()),
     ]
     .concat();
-    [&[load(depth, INPUT, DATA), load(chains, INPUT, DATA + 8), skip_if(depth, 0, &calls)], &calls[..]].concat()
+    [
+        &[
+            load(depth, INPUT, DATA),
+            load(chains, INPUT, DATA + 8),
+            skip_if(depth, 0, &calls),
+        ],
+        &calls[..],
+    ]
+    .concat()
 }
 
 const fn address(to: u8, base: u8, offset: i32) -> [Op; 2] {

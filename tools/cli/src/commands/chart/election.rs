@@ -53,7 +53,12 @@ pub(super) fn decide(node: &str, reports: &[(String, Report)]) -> Outcome {
     let mut silent = Vec::new();
     for (peer, report) in reports {
         match report {
-            Report::Chain(genesis_hash) => return Outcome::Join { peer: peer.clone(), genesis_hash: *genesis_hash },
+            Report::Chain(genesis_hash) => {
+                return Outcome::Join {
+                    peer: peer.clone(),
+                    genesis_hash: *genesis_hash,
+                };
+            }
             Report::Silent => silent.push(peer.clone()),
             Report::Empty => {}
         }
@@ -71,7 +76,9 @@ pub(super) fn decide(node: &str, reports: &[(String, Report)]) -> Outcome {
 /// Asks the release's nodes other than `node`, until one of them has a chain.
 pub(super) fn collect_reports(release: &Release, node: &str) -> anyhow::Result<Vec<(String, Report)>> {
     // A missing list must not look like a cluster of one node.
-    let nodes = release.entry("nodes")?.context("the list of nodes is missing; mount the ConfigMap of the chain")?;
+    let nodes = release
+        .entry("nodes")?
+        .context("the list of nodes is missing; mount the ConfigMap of the chain")?;
 
     let mut reports = Vec::new();
     for name in nodes.lines().filter(|name| *name != node) {
@@ -126,7 +133,11 @@ impl Peer {
         if client.identity().ok()?.to_string() != self.identity.to_string() {
             return None;
         }
-        client.request::<String>("getGenesisHash", &json!([])).ok()?.parse().ok()
+        client
+            .request::<String>("getGenesisHash", &json!([]))
+            .ok()?
+            .parse()
+            .ok()
     }
 
     fn empty_report(&self) -> io::Result<String> {
@@ -139,7 +150,10 @@ mod tests {
     use super::{super::mock, *};
 
     fn decision(node: &str, reports: &[Report]) -> Outcome {
-        let named = reports.iter().enumerate().map(|(number, report)| (format!("rpc-{number}"), *report));
+        let named = reports
+            .iter()
+            .enumerate()
+            .map(|(number, report)| (format!("rpc-{number}"), *report));
         decide(node, &named.collect::<Vec<_>>())
     }
 
@@ -147,8 +161,14 @@ mod tests {
     fn only_the_first_validator_creates_a_genesis_and_only_if_all_volumes_are_empty() {
         assert_eq!(decision(CREATOR, &[]), Outcome::Create);
         assert_eq!(decision(CREATOR, &[Report::Empty, Report::Empty]), Outcome::Create);
-        assert_eq!(decision("validator-1", &[Report::Empty, Report::Empty]), Outcome::AwaitCreator);
-        assert_eq!(decision(CREATOR, &[Report::Empty, Report::Silent]), Outcome::AwaitReports(vec!["rpc-1".into()]));
+        assert_eq!(
+            decision("validator-1", &[Report::Empty, Report::Empty]),
+            Outcome::AwaitCreator
+        );
+        assert_eq!(
+            decision(CREATOR, &[Report::Empty, Report::Silent]),
+            Outcome::AwaitReports(vec!["rpc-1".into()])
+        );
     }
 
     #[test]
@@ -156,7 +176,13 @@ mod tests {
         let genesis_hash = Hash::default();
         for node in [CREATOR, "validator-1"] {
             let outcome = decision(node, &[Report::Silent, Report::Empty, Report::Chain(genesis_hash)]);
-            assert_eq!(outcome, Outcome::Join { peer: "rpc-2".into(), genesis_hash });
+            assert_eq!(
+                outcome,
+                Outcome::Join {
+                    peer: "rpc-2".into(),
+                    genesis_hash
+                }
+            );
         }
     }
 
@@ -171,8 +197,14 @@ mod tests {
         let empty_address = listener.local_addr().unwrap().to_string();
         report_empty(listener, empty).unwrap();
 
-        let report =
-            |identity| Peer { identity, rpc_url: rpc_url.clone(), empty_address: empty_address.clone() }.report();
+        let report = |identity| {
+            Peer {
+                identity,
+                rpc_url: rpc_url.clone(),
+                empty_address: empty_address.clone(),
+            }
+            .report()
+        };
         assert_eq!(report(running), Report::Chain(Hash::default()));
         assert_eq!(report(empty), Report::Empty);
         assert_eq!(report(other), Report::Silent);

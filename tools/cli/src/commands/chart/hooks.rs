@@ -63,7 +63,10 @@ pub(super) fn preflight(args: &PreflightArgs) -> anyhow::Result<()> {
         say("this release has no chain yet");
         return Ok(());
     } else {
-        if leftover::stop(&format!("{}-stake:{STOP_PORT}", release.name), release.address(TOKEN_LABEL)?) {
+        if leftover::stop(
+            &format!("{}-stake:{STOP_PORT}", release.name),
+            release.address(TOKEN_LABEL)?,
+        ) {
             say("stopped the stake hook of an earlier upgrade");
             std::thread::sleep(IN_FLIGHT);
         }
@@ -106,7 +109,10 @@ impl HookArgs {
         for (number, lamports) in stakes.iter() {
             let identity = release.address(&format!("validator-{number}/identity"))?;
             let sol = lamports / LAMPORTS_PER_SOL;
-            say(format_args!("{}-validator-{number} ({identity}) is to have {sol} SOL of stake", release.name));
+            say(format_args!(
+                "{}-validator-{number} ({identity}) is to have {sol} SOL of stake",
+                release.name
+            ));
         }
 
         let mut arguments = release.validator_arguments(stakes)?;
@@ -123,7 +129,11 @@ impl HookArgs {
         loop {
             match self.read_chain() {
                 Err(error) if error.is::<RequestError>() => {
-                    ensure!(Instant::now() < deadline, "after {} s, {error}; check the validators' pods", self.timeout);
+                    ensure!(
+                        Instant::now() < deadline,
+                        "after {} s, {error}; check the validators' pods",
+                        self.timeout
+                    );
                     if !has_said {
                         say(format_args!("waiting for a validator that is ready: {error}"));
                         has_said = true;
@@ -147,7 +157,13 @@ impl HookArgs {
             let vote = self.release.vote_account(number)?;
             let voter = voters.all().find(|voter| voter.vote_pubkey == vote.to_string());
             let active = voter.map_or(0, |voter| voter.activated_stake);
-            chain.insert(number, OnChain { delegated: delegated.get(&vote).copied().unwrap_or(0), active });
+            chain.insert(
+                number,
+                OnChain {
+                    delegated: delegated.get(&vote).copied().unwrap_or(0),
+                    active,
+                },
+            );
         }
         Ok(chain)
     }

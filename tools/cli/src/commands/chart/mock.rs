@@ -14,7 +14,12 @@ pub(super) fn rpc(mut respond: impl FnMut(&str) -> Value + Send + 'static) -> St
         for stream in listener.incoming().flatten() {
             let mut reader = BufReader::new(&stream);
             let mut length = 0;
-            for line in reader.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()) {
+            for line in reader
+                .by_ref()
+                .lines()
+                .map_while(Result::ok)
+                .take_while(|line| !line.is_empty())
+            {
                 if let Some(value) = line.to_lowercase().strip_prefix("content-length: ") {
                     length = value.parse().expect("a number");
                 }
@@ -22,8 +27,10 @@ pub(super) fn rpc(mut respond: impl FnMut(&str) -> Value + Send + 'static) -> St
 
             let request: Value = serde_json::from_reader(reader.take(length)).expect("JSON");
             let body = json!({"id": 1, "result": respond(request["method"].as_str().expect("a method"))}).to_string();
-            let response =
-                format!("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+            let response = format!(
+                "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}",
+                body.len()
+            );
             (&stream).write_all(response.as_bytes()).expect("the client waits");
         }
     });

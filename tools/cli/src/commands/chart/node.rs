@@ -44,7 +44,9 @@ pub(crate) struct NodeArgs {
 }
 
 pub(super) fn prepare(args: &NodeArgs) -> anyhow::Result<ExitCode> {
-    let NodeArgs { release, pod, pod_ip, .. } = args;
+    let NodeArgs {
+        release, pod, pod_ip, ..
+    } = args;
     ensure!(
         pod_ip.is_ipv4(),
         "this pod has the address {pod_ip}, but nodes need IPv4; use a cluster whose pods have IPv4 as their first family"
@@ -75,7 +77,11 @@ impl NodeArgs {
         let identity = self.release.key(&format!("{node}/identity"))?;
         files::write_keypair(&self.keys_dir.join("identity.json"), &identity, true)?;
         if node.starts_with("validator-") {
-            files::write_keypair(&self.keys_dir.join("vote.json"), &self.release.key(&format!("{node}/vote"))?, true)?;
+            files::write_keypair(
+                &self.keys_dir.join("vote.json"),
+                &self.release.key(&format!("{node}/vote"))?,
+                true,
+            )?;
         }
 
         let operator = self.release.address("operator")?;
@@ -105,12 +111,16 @@ impl NodeArgs {
         loop {
             let reason = match election::decide(node, &election::collect_reports(&self.release, node)?) {
                 Outcome::Join { peer, genesis_hash } => {
-                    say(format_args!("joining the chain of {name}-{peer}, whose genesis hash is {genesis_hash}"));
+                    say(format_args!(
+                        "joining the chain of {name}-{peer}, whose genesis hash is {genesis_hash}"
+                    ));
                     files::write_whole(&self.keys_dir.join("genesis-hash"), genesis_hash.to_string().as_bytes())?;
                     return Ok(ExitCode::SUCCESS);
                 }
                 Outcome::Create => {
-                    let Err(error) = self.create_genesis() else { return Ok(ExitCode::SUCCESS) };
+                    let Err(error) = self.create_genesis() else {
+                        return Ok(ExitCode::SUCCESS);
+                    };
                     tell(format_args!("error: cannot create the genesis: {error:#}"));
                     return Ok(ExitCode::from(GENESIS_FAILED));
                 }
@@ -141,7 +151,13 @@ impl NodeArgs {
         ];
         let stakes = self.release.entry("stakes")?.unwrap_or_default().parse()?;
         arguments.extend(self.release.validator_arguments(&stakes)?);
-        arguments.extend(self.release.entry("genesis-arguments")?.unwrap_or_default().lines().map(str::to_owned));
+        arguments.extend(
+            self.release
+                .entry("genesis-arguments")?
+                .unwrap_or_default()
+                .lines()
+                .map(str::to_owned),
+        );
         genesis::run(&invocation::parse(arguments)?)
     }
 }
@@ -169,7 +185,9 @@ mod tests {
     }
 
     fn start(pod: &Path, ip: &str) -> anyhow::Result<ExitCode> {
-        let mut line = ["--name=net", "--pod=net-validator-0", "--empty-port=0"].map(str::to_owned).to_vec();
+        let mut line = ["--name=net", "--pod=net-validator-0", "--empty-port=0"]
+            .map(str::to_owned)
+            .to_vec();
         line.extend(["chain", "scratch", "keys", "data"].map(|mount| format!("--{mount}-dir={}", pod.display())));
         line.extend([format!("--seed-file={}/seed", pod.display()), format!("--pod-ip={ip}")]);
         prepare(&invocation::parse(line).unwrap())
@@ -196,7 +214,11 @@ mod tests {
         assert!(!pod.path().join("ledger/genesis.bin").exists());
 
         let checks = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/helm/templates/_checks.tpl");
-        assert!(fs::read_to_string(checks).unwrap().contains(&format!("eq (int $exit) {GENESIS_FAILED} ")));
+        assert!(
+            fs::read_to_string(checks)
+                .unwrap()
+                .contains(&format!("eq (int $exit) {GENESIS_FAILED} "))
+        );
     }
 
     #[test]

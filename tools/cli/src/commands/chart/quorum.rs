@@ -89,7 +89,11 @@ pub(super) fn check(release: &Release, validators: &Stakes) -> anyhow::Result<()
             pod(number),
             voting / LAMPORTS_PER_SOL,
             survey.total / LAMPORTS_PER_SOL,
-            if silent.is_empty() { "a validator outside this release".to_owned() } else { silent.join(", ") }
+            if silent.is_empty() {
+                "a validator outside this release".to_owned()
+            } else {
+                silent.join(", ")
+            }
         ),
     }
     Ok(())
@@ -127,7 +131,11 @@ fn poll(
     let confirmed = client.ledger_slot(Commitment::Confirmed)?.get();
     let accounts = client.vote_accounts(Commitment::Confirmed, false)?;
     let is_alpenglow = !client.call("getAgGenesisCert", &json!([]))?.is_null();
-    let consensus = if is_alpenglow { ConsensusKind::Alpenglow } else { ConsensusKind::Tower };
+    let consensus = if is_alpenglow {
+        ConsensusKind::Alpenglow
+    } else {
+        ConsensusKind::Tower
+    };
 
     let survey = Survey::of(&accounts, vote_accounts, start, consensus);
     if survey.voting() < survey.total && confirmed < start.saturating_add(VOTE_WITHIN_SLOTS) {
@@ -138,18 +146,35 @@ fn poll(
 
 fn is_ready(host: &str) -> bool {
     let url = format!("http://{host}:{RPC_PORT}/ready");
-    Client::with_timeout(&url, PEER_TIMEOUT).page(&url).is_ok_and(|(status, _)| status == 200)
+    Client::with_timeout(&url, PEER_TIMEOUT)
+        .page(&url)
+        .is_ok_and(|(status, _)| status == 200)
 }
 
 impl Survey {
     /// Only a vote for a slot after `start` counts.
     fn of(accounts: &VoteAccounts, vote_accounts: &[String], start: u64, consensus: ConsensusKind) -> Self {
         // A validator that the chain does not list has no stake yet.
-        let validators = vec![Validator { lamports: 0, state: State::Voting }; vote_accounts.len()];
-        let mut survey = Self { consensus, validators, outside_voting: 0, total: 0 };
+        let validators = vec![
+            Validator {
+                lamports: 0,
+                state: State::Voting
+            };
+            vote_accounts.len()
+        ];
+        let mut survey = Self {
+            consensus,
+            validators,
+            outside_voting: 0,
+            total: 0,
+        };
         for account in accounts.all() {
             let lamports = account.activated_stake;
-            let state = if account.last_vote > start { State::Voting } else { State::Down };
+            let state = if account.last_vote > start {
+                State::Voting
+            } else {
+                State::Down
+            };
             survey.total += lamports;
             match vote_accounts.iter().position(|address| *address == account.vote_pubkey) {
                 Some(number) => survey.validators[number] = Validator { lamports, state },
@@ -161,7 +186,10 @@ impl Survey {
     }
 
     fn voting(&self) -> u64 {
-        let voting = self.validators.iter().filter(|validator| validator.state == State::Voting);
+        let voting = self
+            .validators
+            .iter()
+            .filter(|validator| validator.state == State::Voting);
         self.outside_voting + voting.map(|validator| validator.lamports).sum::<u64>()
     }
 
@@ -179,7 +207,10 @@ impl Survey {
                         continue;
                     }
                     if voting < self.total {
-                        return Verdict::Halts { number, voting: remaining };
+                        return Verdict::Halts {
+                            number,
+                            voting: remaining,
+                        };
                     }
                     verdict = Verdict::Pauses(number);
                 }
@@ -196,26 +227,47 @@ mod tests {
     use serde_json::Value;
 
     fn verdict(consensus: ConsensusKind, validators: &[(u64, State)]) -> Verdict {
-        let validators: Vec<_> = validators.iter().map(|&(lamports, state)| Validator { lamports, state }).collect();
+        let validators: Vec<_> = validators
+            .iter()
+            .map(|&(lamports, state)| Validator { lamports, state })
+            .collect();
         let total = validators.iter().map(|validator| validator.lamports).sum();
-        Survey { consensus, validators, outside_voting: 0, total }.verdict()
+        Survey {
+            consensus,
+            validators,
+            outside_voting: 0,
+            total,
+        }
+        .verdict()
     }
 
     fn equal(states: &[State]) -> Verdict {
-        verdict(ConsensusKind::Tower, &states.iter().map(|state| (1, *state)).collect::<Vec<_>>())
+        verdict(
+            ConsensusKind::Tower,
+            &states.iter().map(|state| (1, *state)).collect::<Vec<_>>(),
+        )
     }
 
     #[test]
     fn an_update_is_refused_if_it_would_stop_a_second_validator_of_four() {
         assert_eq!(equal(&[Voting; 4]), Verdict::Safe);
-        assert_eq!(equal(&[Voting, Down, Voting, Voting]), Verdict::Halts { number: 3, voting: 2 });
-        assert_eq!(equal(&[Down, Voting, Voting, Voting, Voting, Voting, Voting]), Verdict::Safe);
+        assert_eq!(
+            equal(&[Voting, Down, Voting, Voting]),
+            Verdict::Halts { number: 3, voting: 2 }
+        );
+        assert_eq!(
+            equal(&[Down, Voting, Voting, Voting, Voting, Voting, Voting]),
+            Verdict::Safe
+        );
     }
 
     #[test]
     fn an_update_may_repair_the_pod_at_which_the_last_one_stopped() {
         assert_eq!(equal(&[Voting, Voting, Voting, Down]), Verdict::Safe);
-        assert_eq!(equal(&[Voting, Voting, Voting, Abstaining]), Verdict::Halts { number: 2, voting: 2 });
+        assert_eq!(
+            equal(&[Voting, Voting, Voting, Abstaining]),
+            Verdict::Halts { number: 2, voting: 2 }
+        );
     }
 
     #[test]
@@ -227,7 +279,10 @@ mod tests {
     #[test]
     fn the_quorum_is_weighed_by_stake_and_by_protocol() {
         let five = [(1, Down), (1, Voting), (1, Voting), (1, Voting), (1, Voting)];
-        assert_eq!(verdict(ConsensusKind::Tower, &five), Verdict::Halts { number: 4, voting: 3 });
+        assert_eq!(
+            verdict(ConsensusKind::Tower, &five),
+            Verdict::Halts { number: 4, voting: 3 }
+        );
         assert_eq!(verdict(ConsensusKind::Alpenglow, &five), Verdict::Safe);
         let small_one_down = [(1, Down), (9, Voting), (9, Voting), (9, Voting), (9, Voting)];
         assert_eq!(verdict(ConsensusKind::Tower, &small_one_down), Verdict::Safe);
@@ -243,12 +298,21 @@ mod tests {
                 "getVoteAccounts" => json!({"current": current, "delinquent": []}),
                 _ => Value::Null,
             });
-            poll(&Client::new(&url), &["dead".into(), "alive".into()], &mut Some(100)).unwrap().1
+            poll(&Client::new(&url), &["dead".into(), "alive".into()], &mut Some(100))
+                .unwrap()
+                .1
         };
 
         assert!(survey_at(131).is_none(), "its vote may still land");
         let survey = survey_at(132).unwrap();
-        assert_eq!(survey.validators.iter().map(|validator| validator.state).collect::<Vec<_>>(), [Down, Voting]);
+        assert_eq!(
+            survey
+                .validators
+                .iter()
+                .map(|validator| validator.state)
+                .collect::<Vec<_>>(),
+            [Down, Voting]
+        );
         assert_eq!((survey.voting(), survey.total), (10, 15));
     }
 }

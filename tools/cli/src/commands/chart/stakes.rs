@@ -107,7 +107,12 @@ mod tests {
     };
 
     fn stakes(pairs: &[(usize, u64)]) -> Stakes {
-        Stakes(pairs.iter().map(|(number, sol)| (*number, sol * LAMPORTS_PER_SOL)).collect())
+        Stakes(
+            pairs
+                .iter()
+                .map(|(number, sol)| (*number, sol * LAMPORTS_PER_SOL))
+                .collect(),
+        )
     }
 
     fn values(sol: &[u64]) -> Stakes {
@@ -125,7 +130,10 @@ mod tests {
 
     #[test]
     fn stakes_are_read_as_the_chart_writes_them() {
-        assert_eq!("validator-0 5\nvalidator-1 7\n".parse::<Stakes>().unwrap(), values(&[5, 7]));
+        assert_eq!(
+            "validator-0 5\nvalidator-1 7\n".parse::<Stakes>().unwrap(),
+            values(&[5, 7])
+        );
         for line in ["validator-0", "rpc-0 5", "validator-x 5", "validator-0 five"] {
             assert!(line.parse::<Stakes>().unwrap_err().to_string().contains(line));
         }
@@ -142,7 +150,10 @@ mod tests {
     fn stake_is_lowered_before_an_upgrade_and_growth_waits_until_after_it() {
         let old = values(&[10, 10, 10]);
         assert_eq!(old.changes_before(&values(&[10, 10])), stakes(&[(2, 0)]));
-        assert_eq!(old.changes_before(&values(&[20, 10, 5, 10])), stakes(&[(0, 20), (2, 5)]));
+        assert_eq!(
+            old.changes_before(&values(&[20, 10, 5, 10])),
+            stakes(&[(0, 20), (2, 5)])
+        );
         assert!(old.changes_before(&values(&[20, 10, 10, 10])).is_empty());
     }
 
@@ -162,7 +173,13 @@ mod tests {
             stake.delegation.stake = lamports;
             stake.delegation.deactivation_epoch = deactivation_epoch;
             let data = bincode::serialize(&StakeStateV2::Stake(meta, stake, StakeFlags::empty())).unwrap();
-            (Address::default(), Account { data, ..Account::default() })
+            (
+                Address::default(),
+                Account {
+                    data,
+                    ..Account::default()
+                },
+            )
         };
         let accounts = [
             account(faucet, 1, u64::MAX),

@@ -20,18 +20,27 @@ pub(super) fn lines(details: &InstructionDetails, blamed: Option<usize>) -> Vec<
             lines.push(format!("{name} = {}", shortened(&value)));
         }
     } else if let Some(data) = STANDARD.decode(&details.data).ok().filter(|data| !data.is_empty()) {
-        let problem = decoded["problem"].as_str().map(|problem| format!(" ({problem})")).unwrap_or_default();
+        let problem = decoded["problem"]
+            .as_str()
+            .map(|problem| format!(" ({problem})"))
+            .unwrap_or_default();
         lines.push(format!("data = {}{problem}", shortened(&to_hex(&data))));
     }
     for (index, account) in details.accounts.iter().enumerate() {
-        let name = decoded["account_names"][index].as_str().map_or_else(|| format!("#{}", index + 1), str::to_owned);
+        let name = decoded["account_names"][index]
+            .as_str()
+            .map_or_else(|| format!("#{}", index + 1), str::to_owned);
         let flags = match (account.signer, account.writable) {
             (true, true) => " (signer, writable)",
             (true, false) => " (signer)",
             (false, true) => " (writable)",
             (false, false) => "",
         };
-        let mark = if blamed == Some(index) { "   <-- this account" } else { "" };
+        let mark = if blamed == Some(index) {
+            "   <-- this account"
+        } else {
+            ""
+        };
         lines.push(format!("{name}: {}{flags}{mark}", account.address));
     }
     lines
@@ -60,6 +69,9 @@ mod tests {
             lines(&json!({"accounts": accounts, "data": "AQI=", "decoded": decoded})),
             ["amount = 5", &memo, "source: A (signer, writable)", "#2: B"]
         );
-        assert_eq!(lines(&json!({"accounts": [], "data": "AQI=", "decoded": null})), ["data = 0102"]);
+        assert_eq!(
+            lines(&json!({"accounts": [], "data": "AQI=", "decoded": null})),
+            ["data = 0102"]
+        );
     }
 }

@@ -26,7 +26,11 @@ pub(super) fn id_in(pasted: &str) -> Option<String> {
 
 /// The bundle with this id or signature. If it was sent to several nodes, the one that got furthest counts.
 pub(super) fn find(nodes: &Nodes, key: &str) -> Result<Option<BundleReport>, Unanswered> {
-    Ok(nodes.call(|client| ask(client, key))?.into_iter().flatten().max_by_key(|report| report.status))
+    Ok(nodes
+        .call(|client| ask(client, key))?
+        .into_iter()
+        .flatten()
+        .max_by_key(|report| report.status))
 }
 
 /// One node's report, with the slot numbers of RPC. A network reset undoes the bundles that had landed.
@@ -38,7 +42,9 @@ fn ask(client: &Client, key: &str) -> Result<Option<BundleReport>, RequestError>
     let Some(mut report) = report else { return Ok(None) };
 
     if let Some(slot) = report.landed_slot {
-        let Some(number) = client.numbering()?.reachable(slot) else { return Ok(None) };
+        let Some(number) = client.numbering()?.reachable(slot) else {
+            return Ok(None);
+        };
         report.landed_slot = Some(number);
     }
     Ok(Some(report))
@@ -80,7 +86,10 @@ mod tests {
 
     #[test]
     fn an_id_is_found_in_a_link_but_not_in_a_longer_word() {
-        assert_eq!(id_in(&format!("http://localhost/bundle/{}", "AB".repeat(32))), Some("ab".repeat(32)));
+        assert_eq!(
+            id_in(&format!("http://localhost/bundle/{}", "AB".repeat(32))),
+            Some("ab".repeat(32))
+        );
         assert_eq!(id_in(&"ab".repeat(44)), None);
     }
 

@@ -30,7 +30,10 @@ pub(super) fn list(nodes: &Nodes, idls: &mut WorkspaceIdls) -> anyhow::Result<Ou
     }
 
     let mut lines = Vec::new();
-    for FailureReport { kind, signature, why, .. } in &failures {
+    for FailureReport {
+        kind, signature, why, ..
+    } in &failures
+    {
         let kind = match kind {
             FailureKind::Failed => "failed",
             FailureKind::Dropped => "dropped",
@@ -41,7 +44,11 @@ pub(super) fn list(nodes: &Nodes, idls: &mut WorkspaceIdls) -> anyhow::Result<Ou
     if lines.is_empty() {
         lines.push("no transaction has failed, been dropped or been rejected lately".to_owned());
     }
-    Ok(Output { json: json!(failures), lines, path: Vec::new() })
+    Ok(Output {
+        json: json!(failures),
+        lines,
+        path: Vec::new(),
+    })
 }
 
 /// One report for each transaction, newest first. Failing in a block says the most, and an expiry the least.
@@ -49,7 +56,10 @@ fn newest(replies: impl IntoIterator<Item = FailureReport>) -> Vec<FailureReport
     let rank = |reply: &FailureReport| (reply.kind == FailureKind::Failed, !reply.is_expiry, reply.at);
     let mut best = BTreeMap::new();
     for reply in replies {
-        if best.get(&reply.signature).is_none_or(|known| rank(&reply) > rank(known)) {
+        if best
+            .get(&reply.signature)
+            .is_none_or(|known| rank(&reply) > rank(known))
+        {
             best.insert(reply.signature.clone(), reply);
         }
     }

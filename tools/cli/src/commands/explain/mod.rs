@@ -61,12 +61,16 @@ enum Subject {
 }
 
 fn subject(text: &str) -> Result<Subject, &'static str> {
-    signature(text).map(Subject::Transaction).or_else(|why| bundle::id_in(text).map(Subject::Bundle).ok_or(why))
+    signature(text)
+        .map(Subject::Transaction)
+        .or_else(|why| bundle::id_in(text).map(Subject::Bundle).ok_or(why))
 }
 
 /// The signature in what was pasted, which may be an explorer's link.
 pub(super) fn signature(text: &str) -> Result<Signature, &'static str> {
-    let found = text.split(|c: char| !c.is_ascii_alphanumeric()).find_map(|word| word.parse().ok());
+    let found = text
+        .split(|c: char| !c.is_ascii_alphanumeric())
+        .find_map(|word| word.parse().ok());
     found.ok_or("a signature has about 88 letters and digits; an address has about 44")
 }
 
@@ -79,7 +83,11 @@ impl ExplainArgs {
 /// Runs `sundog explain`.
 pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<()> {
     let mut idls = read_idls(&args.idl)?;
-    let target = Target { dir: args.dir.clone(), url: args.url.clone(), json: args.json };
+    let target = Target {
+        dir: args.dir.clone(),
+        url: args.url.clone(),
+        json: args.json,
+    };
 
     target.show(|nodes| {
         let output = match &args.signature {
@@ -98,7 +106,11 @@ fn read_idls(files: &[PathBuf]) -> anyhow::Result<WorkspaceIdls> {
     let mut warnings = workspace::idl_warnings(&workspace::root());
     for file in files {
         let is_added = idls.add(workspace::read_json(&meant(file)).context("--idl")?);
-        ensure!(is_added, "{} has no `address`; pass an IDL from target/idl", file.display());
+        ensure!(
+            is_added,
+            "{} has no `address`; pass an IDL from target/idl",
+            file.display()
+        );
         warnings.extend(workspace::idl_warning(&meant(file)));
     }
     warnings.into_iter().for_each(tell);
@@ -132,7 +144,10 @@ fn explain_transaction(
     if args.folded {
         trace::warnings(&traced).into_iter().for_each(tell);
         let lines = traced.profile.map(|profile| profile.folded()).unwrap_or_default();
-        return Ok(Output { lines, ..Output::default() });
+        return Ok(Output {
+            lines,
+            ..Output::default()
+        });
     }
 
     // A node may retain an execution or a bundle for longer than the rest.
@@ -149,6 +164,9 @@ fn explain_transaction(
 }
 
 fn explain_bundle(args: &ExplainArgs, nodes: &Nodes, id: &str) -> anyhow::Result<Output> {
-    ensure!(!args.has_profile(), "a bundle has no profile; pass the signature of one of its transactions");
+    ensure!(
+        !args.has_profile(),
+        "a bundle has no profile; pass the signature of one of its transactions"
+    );
     bundle::beside(None, bundle::find(nodes, id)?).context(bundle::UNKNOWN)
 }

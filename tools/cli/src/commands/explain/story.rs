@@ -68,8 +68,14 @@ impl Story {
     pub(super) fn of(reports: &[Reply<TransactionReport>]) -> Option<Self> {
         // A node that is cut off still takes a block for open after the others have abandoned it.
         let blocks = Vec::from_iter(reports.iter().flat_map(|report| &report.blocks));
-        let is_abandoned = |slot| blocks.iter().any(|block| block.slot == slot && block.fate == Fate::Abandoned);
-        let standing = blocks.iter().filter(|block| block.fate >= Fate::Confirmed || !is_abandoned(block.slot));
+        let is_abandoned = |slot| {
+            blocks
+                .iter()
+                .any(|block| block.slot == slot && block.fate == Fate::Abandoned)
+        };
+        let standing = blocks
+            .iter()
+            .filter(|block| block.fate >= Fate::Confirmed || !is_abandoned(block.slot));
         if let Some(block) = standing.max_by_key(|block| (block.fate, block.slot)) {
             return Some(Self::of_block(block));
         }
@@ -78,7 +84,9 @@ impl Story {
         }
 
         // Among equally good reasons, the later ones come from retries.
-        let steps = reports.iter().flat_map(|report| report.steps.iter().map(|step| (&report.name, step)));
+        let steps = reports
+            .iter()
+            .flat_map(|report| report.steps.iter().map(|step| (&report.name, step)));
         if let Some((name, cause)) = steps.max_by_key(|(_, step)| (step.blame, Reverse(step.at))) {
             return Some(if cause.blame > 0 {
                 Self::new(Status::Dropped, format!("dropped: {name} {}", cause.words))
@@ -91,10 +99,16 @@ impl Story {
 
         for report in reports {
             if let Some(rejection) = report.rejection.clone() {
-                let headline =
-                    format!("rejected by the preflight of {}, so it was never sent and paid no fee", report.name);
+                let headline = format!(
+                    "rejected by the preflight of {}, so it was never sent and paid no fee",
+                    report.name
+                );
                 let story = Self::new(Status::Rejected, headline);
-                return Some(Self { explanation: rejection.explanation, details: rejection.details, ..story });
+                return Some(Self {
+                    explanation: rejection.explanation,
+                    details: rejection.details,
+                    ..story
+                });
             }
         }
         (!blocks.is_empty()).then(|| Self::new(Status::Dropped, "dropped: its block was abandoned"))
@@ -108,7 +122,12 @@ impl Story {
             Fate::Open | Fate::Abandoned => "not confirmed yet",
         };
         let story = Self::new(status, format!("{ending} in slot {}, which is {fate}", block.slot));
-        Self { slot: Some(block.slot), explanation: block.explanation.clone(), details: block.details.clone(), ..story }
+        Self {
+            slot: Some(block.slot),
+            explanation: block.explanation.clone(),
+            details: block.details.clone(),
+            ..story
+        }
     }
 
     /// The story of a transaction of which only a retained execution is left.
@@ -116,9 +135,15 @@ impl Story {
         let (status, ending) = ending(run.error.as_deref());
         let slot = RpcSlot::new(run.slot);
         if run.kind == Kind::Block {
-            Self { slot: Some(slot), ..Self::new(status, format!("{ending} in slot {slot}, which has been purged")) }
+            Self {
+                slot: Some(slot),
+                ..Self::new(status, format!("{ending} in slot {slot}, which has been purged"))
+            }
         } else {
-            Self::new(Status::Simulated, format!("{ending} in a simulation on slot {slot}, and is in no block"))
+            Self::new(
+                Status::Simulated,
+                format!("{ending} in a simulation on slot {slot}, and is in no block"),
+            )
         }
     }
 
@@ -136,7 +161,8 @@ impl Story {
             self.trace.insert(0, format!("traced as it ran in {}", run.label()));
         }
         for program in &report.programs {
-            self.names.extend(program.name.clone().map(|name| (program.address.clone(), name)));
+            self.names
+                .extend(program.name.clone().map(|name| (program.address.clone(), name)));
         }
         self
     }
@@ -163,7 +189,11 @@ impl Story {
             "details": self.explanation.as_ref().map(|_| &self.details),
             "logged_error": self.blame(),
         });
-        Output { json, lines: self.lines(), path: Vec::new() }
+        Output {
+            json,
+            lines: self.lines(),
+            path: Vec::new(),
+        }
     }
 
     fn lines(&self) -> Vec<String> {
@@ -174,17 +204,30 @@ impl Story {
         lines.extend(explanation.error_line().map(|line| format!("error: {line}")));
         let blame = self.blame();
         lines.extend(blame.iter().flat_map(Blame::lines));
-        let Explanation { instructions, logs, compute_units, fee, balances, .. } = explanation;
+        let Explanation {
+            instructions,
+            logs,
+            compute_units,
+            fee,
+            balances,
+            ..
+        } = explanation;
         let label = if self.is_simulated() { "simulated " } else { "" };
         // Preflight can refuse a transaction without running it, and then has no figures.
         if !self.is_simulated() || !balances.is_empty() {
-            lines.push(format!("{label}fee: {fee} lamports; {label}compute units: {}", compute_units.unwrap_or(0)));
+            lines.push(format!(
+                "{label}fee: {fee} lamports; {label}compute units: {}",
+                compute_units.unwrap_or(0)
+            ));
         }
         lines.extend_from_slice(&self.trace);
 
         let blamed = blame.and_then(|blame| blame.index);
         let sections = [
-            ("instructions".to_owned(), instruction_lines(instructions, &self.details, &self.names, blamed)),
+            (
+                "instructions".to_owned(),
+                instruction_lines(instructions, &self.details, &self.names, blamed),
+            ),
             (format!("{label}balances"), balance_lines(balances)),
             (format!("{label}logs"), log_lines(logs)),
         ];
@@ -196,7 +239,11 @@ impl Story {
 }
 
 const fn ending(error: Option<&str>) -> (Status, &'static str) {
-    if error.is_some() { (Status::Failed, "failed") } else { (Status::Succeeded, "succeeded") }
+    if error.is_some() {
+        (Status::Failed, "failed")
+    } else {
+        (Status::Succeeded, "succeeded")
+    }
 }
 
 /// `blamed` is the index of the failing instruction's account that failed a constraint.
@@ -208,9 +255,24 @@ fn instruction_lines(
 ) -> Vec<String> {
     let culprit = instructions.iter().rposition(|call| call.failed);
     let mut lines = Vec::new();
-    for (index, Call { path, depth, program, program_name, name, .. }) in instructions.iter().enumerate() {
+    for (
+        index,
+        Call {
+            path,
+            depth,
+            program,
+            program_name,
+            name,
+            ..
+        },
+    ) in instructions.iter().enumerate()
+    {
         let name = name.as_ref().map(|name| format!(": {name}")).unwrap_or_default();
-        let mark = if Some(index) == culprit { "   <-- failed here" } else { "" };
+        let mark = if Some(index) == culprit {
+            "   <-- failed here"
+        } else {
+            ""
+        };
         let indent = "  ".repeat(depth + 1);
         let program = program_name.as_ref().or(names.get(program)).unwrap_or(program);
         lines.push(format!("{indent}{path} {program}{name}{mark}"));
@@ -236,11 +298,23 @@ fn log_lines(logs: &[String]) -> Vec<String> {
 
 /// Token accounts, and other accounts whose balance changed.
 fn balance_lines(balances: &[Balance]) -> Vec<String> {
-    let line = |Balance { address, before, after, token }: &Balance| {
-        let token = token.as_ref().map(|token| format!("; {} -> {} of mint {}", token.before, token.after, token.mint));
-        format!("  {address:<44}  {before} -> {after} lamports{}", token.unwrap_or_default())
+    let line = |Balance {
+                    address,
+                    before,
+                    after,
+                    token,
+                }: &Balance| {
+        let token = token
+            .as_ref()
+            .map(|token| format!("; {} -> {} of mint {}", token.before, token.after, token.mint));
+        format!(
+            "  {address:<44}  {before} -> {after} lamports{}",
+            token.unwrap_or_default()
+        )
     };
-    let shown = balances.iter().filter(|balance| balance.before != balance.after || balance.token.is_some());
+    let shown = balances
+        .iter()
+        .filter(|balance| balance.before != balance.after || balance.token.is_some());
     let mut lines: Vec<String> = shown.map(line).collect();
     if lines.len() < balances.len() {
         lines.push(format!("  {} more unchanged", balances.len() - lines.len()));
@@ -259,13 +333,19 @@ mod tests {
             name: format!("node-{node}"),
             facts: serde_json::from_value(facts.clone()).unwrap(),
         };
-        Story::of(&facts.iter().enumerate().map(answer).collect::<Vec<_>>()).expect("it is known").lines()
+        Story::of(&facts.iter().enumerate().map(answer).collect::<Vec<_>>())
+            .expect("it is known")
+            .lines()
     }
 
     #[test]
     fn the_first_of_the_best_reasons_is_the_cause() {
         let step = |at, blame, words| json!({"steps": [{"at": at, "blame": blame, "words": words}]});
-        let facts = [step(1, 1, "was not leading"), step(2, 2, "was overloaded"), step(3, 2, "found no blockhash")];
+        let facts = [
+            step(1, 1, "was not leading"),
+            step(2, 2, "was overloaded"),
+            step(3, 2, "found no blockhash"),
+        ];
         assert_eq!(story(&facts), ["dropped: node-1 was overloaded"]);
     }
 
@@ -278,9 +358,23 @@ mod tests {
         let balances =
             json!([{"address": "a", "before": "9", "after": "4"}, {"address": "b", "before": "1", "after": "1"}]);
         let lines = rejected(balances);
-        assert_eq!(lines[1..4], ["simulated fee: 5000 lamports; simulated compute units: 0", "", "simulated balances"]);
-        assert!(lines[4].ends_with("9 -> 4 lamports") && lines[5..] == ["  1 more unchanged"], "{lines:?}");
-        assert_eq!(rejected(json!([])).len(), 1, "a simulation that never ran has no figures");
+        assert_eq!(
+            lines[1..4],
+            [
+                "simulated fee: 5000 lamports; simulated compute units: 0",
+                "",
+                "simulated balances"
+            ]
+        );
+        assert!(
+            lines[4].ends_with("9 -> 4 lamports") && lines[5..] == ["  1 more unchanged"],
+            "{lines:?}"
+        );
+        assert_eq!(
+            rejected(json!([])).len(),
+            1,
+            "a simulation that never ran has no figures"
+        );
     }
 
     #[test]
@@ -290,7 +384,11 @@ mod tests {
         assert_eq!(instruction_lines(&calls, &[], &BTreeMap::new(), None), ["  1 Vault"]);
 
         let names = [("Vault".to_owned(), "vault".to_owned())].into();
-        assert_eq!(instruction_lines(&calls, &[], &names, None), ["  1 vault"], "a build gives it the stack's name");
+        assert_eq!(
+            instruction_lines(&calls, &[], &names, None),
+            ["  1 vault"],
+            "a build gives it the stack's name"
+        );
     }
 
     #[test]
@@ -309,7 +407,10 @@ mod tests {
         let details = json!([{"accounts": accounts, "data": "", "decoded": {"account_names": ["owner", "till"]}}]);
 
         let lines = story(&[json!({"rejection": {"explanation": explanation, "details": details}})]);
-        assert_eq!(lines[1..5], ["error: 0x7d1", "  account: till (B)", "  left:    1", "  right:   2"]);
+        assert_eq!(
+            lines[1..5],
+            ["error: 0x7d1", "  account: till (B)", "  left:    1", "  right:   2"]
+        );
         assert_eq!(lines[8..10], ["      owner: A", "      till: B   <-- this account"]);
     }
 
@@ -327,7 +428,10 @@ mod tests {
         let explanation = json!({"error": error, "instructions": calls, "logs": logs, "fee": 0, "balances": []});
         let accounts = ["A", "B"].map(|address| json!({"address": address, "signer": false, "writable": false}));
 
-        for (decoded, named) in [(json!({"account_names": ["owner", "till"]}), "till (B)"), (json!(null), "B")] {
+        for (decoded, named) in [
+            (json!({"account_names": ["owner", "till"]}), "till (B)"),
+            (json!(null), "B"),
+        ] {
             let details =
                 json!([{"accounts": accounts, "data": "", "decoded": decoded}, {"accounts": accounts, "data": ""}]);
             let lines = story(&[json!({"rejection": {"explanation": explanation, "details": details}})]);
@@ -338,12 +442,18 @@ mod tests {
     #[test]
     fn a_log_with_a_line_break_takes_two_lines() {
         let logs = ["Program log: panicked at a.rs:5:3:\noverflow".to_owned()];
-        assert_eq!(log_lines(&logs), ["  Program log: panicked at a.rs:5:3:", "      overflow"]);
+        assert_eq!(
+            log_lines(&logs),
+            ["  Program log: panicked at a.rs:5:3:", "      overflow"]
+        );
     }
 
     #[test]
     fn a_block_that_one_node_knows_to_be_abandoned_is_no_success() {
         let block = |fate| json!({"blocks": [{"slot": 8, "fate": fate}]});
-        assert_eq!(story(&[block("open"), block("abandoned")]), ["dropped: its block was abandoned"]);
+        assert_eq!(
+            story(&[block("open"), block("abandoned")]),
+            ["dropped: its block was abandoned"]
+        );
     }
 }

@@ -24,7 +24,15 @@ pub(crate) fn run(file: &Path, dir: &Path, json: bool) -> anyhow::Result<()> {
     let mut pages = Vec::new();
     for (index, node) in cluster.nodes.iter().enumerate() {
         let page = cluster.awake(index).filter(|node| node.client.is_none()).map(ask);
-        pages.push(page.and_then(|page| page.map_err(|why| nodes.miss(Silence { name: node.name.clone(), why })).ok()));
+        pages.push(page.and_then(|page| {
+            page.map_err(|why| {
+                nodes.miss(Silence {
+                    name: node.name.clone(),
+                    why,
+                })
+            })
+            .ok()
+        }));
     }
     if pages.iter().all(Option::is_none) {
         bail!(
@@ -36,20 +44,31 @@ pub(crate) fn run(file: &Path, dir: &Path, json: bool) -> anyhow::Result<()> {
     warn_of(&nodes.silent());
 
     let graph = Graph::new(&cluster.nodes, &pages);
-    sundog_storage::files::write_whole(file, svg::draw(&graph).as_bytes())
-        .with_context(|| format!("cannot write {}; choose a file in an existing directory", file.display()))?;
+    sundog_storage::files::write_whole(file, svg::draw(&graph).as_bytes()).with_context(|| {
+        format!(
+            "cannot write {}; choose a file in an existing directory",
+            file.display()
+        )
+    })?;
 
     if json {
         say_json(&graph);
     } else {
-        say(format_args!("{}: {} nodes, {} arrows", file.display(), graph.nodes.len(), graph.arrows.len()));
+        say(format_args!(
+            "{}: {} nodes, {} arrows",
+            file.display(),
+            graph.nodes.len(),
+            graph.arrows.len()
+        ));
     }
     Ok(())
 }
 
 fn ask(node: &ClusterNode) -> Result<PushPage, String> {
     let url = format!("{}/gossip", node.metrics.trim_end_matches("/metrics"));
-    let text = Client::with_timeout(&url, TIMEOUT).get(&url).map_err(|error| why_silent(error.into()))?;
+    let text = Client::with_timeout(&url, TIMEOUT)
+        .get(&url)
+        .map_err(|error| why_silent(error.into()))?;
     serde_json::from_str(&text).or(Err("does not report its push peers".to_owned()))
 }
 

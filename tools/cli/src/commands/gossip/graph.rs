@@ -63,16 +63,27 @@ impl Graph {
     /// The picture of a localnet, from the page of each of its nodes, if there is one.
     pub(crate) fn new(nodes: &[ClusterNode], pages: &[Option<PushPage>]) -> Self {
         let own: BTreeSet<&str> = nodes.iter().map(|node| node.identity.as_str()).collect();
-        let reporting = nodes.iter().zip(pages).filter_map(|(node, page)| Some((node, page.as_ref()?)));
-        let pushes: Vec<_> =
-            reporting.flat_map(|(node, page)| page.pushes_to.iter().map(move |to| (node, to))).collect();
-        let guests: BTreeSet<&str> =
-            pushes.iter().map(|(_, to)| to.peer.as_str()).filter(|to| !own.contains(to)).collect();
+        let reporting = nodes
+            .iter()
+            .zip(pages)
+            .filter_map(|(node, page)| Some((node, page.as_ref()?)));
+        let pushes: Vec<_> = reporting
+            .flat_map(|(node, page)| page.pushes_to.iter().map(move |to| (node, to)))
+            .collect();
+        let guests: BTreeSet<&str> = pushes
+            .iter()
+            .map(|(_, to)| to.peer.as_str())
+            .filter(|to| !own.contains(to))
+            .collect();
         let members = nodes.iter().zip(pages).map(|(node, page)| Node {
             name: node.name.clone(),
             identity: node.identity.clone(),
             stake: Some(node.stake),
-            standing: if page.is_some() { NodeState::Running } else { NodeState::Silent },
+            standing: if page.is_some() {
+                NodeState::Running
+            } else {
+                NodeState::Silent
+            },
         });
         let shown = guests.iter().take(GUESTS_MAX).map(|guest| Node {
             name: guest.chars().take(SHORT).collect(),
@@ -81,7 +92,11 @@ impl Graph {
             standing: NodeState::Guest,
         });
         let nodes: Vec<Node> = members.chain(shown).collect();
-        let places: BTreeMap<&str, usize> = nodes.iter().enumerate().map(|(at, n)| (n.identity.as_str(), at)).collect();
+        let places: BTreeMap<&str, usize> = nodes
+            .iter()
+            .enumerate()
+            .map(|(at, n)| (n.identity.as_str(), at))
+            .collect();
         let mut arrows: Vec<_> = pushes
             .iter()
             .filter_map(|(from, to)| {
@@ -91,12 +106,19 @@ impl Graph {
                     values: to.values,
                     buckets: to.buckets.clone(),
                 };
-                Some(((*places.get(from.identity.as_str())?, *places.get(to.peer.as_str())?), arrow))
+                Some((
+                    (*places.get(from.identity.as_str())?, *places.get(to.peer.as_str())?),
+                    arrow,
+                ))
             })
             .collect();
         arrows.sort_by_key(|(places, _)| *places);
         let arrows = arrows.into_iter().map(|(_, arrow)| arrow).collect();
-        Self { left_out: guests.len().saturating_sub(GUESTS_MAX), nodes, arrows }
+        Self {
+            left_out: guests.len().saturating_sub(GUESTS_MAX),
+            nodes,
+            arrows,
+        }
     }
 }
 
@@ -115,29 +137,56 @@ pub(crate) mod tests {
     }
 
     fn page(peers: &[(&str, u64)]) -> Option<PushPage> {
-        let to = |(peer, values): &(&str, u64)| PushedTo { peer: (*peer).into(), buckets: vec![0, 9], values: *values };
+        let to = |(peer, values): &(&str, u64)| PushedTo {
+            peer: (*peer).into(),
+            buckets: vec![0, 9],
+            values: *values,
+        };
         let pushes_to = peers.iter().map(to).collect();
-        Some(PushPage { identity: String::new(), pushes_to, counters: BTreeMap::new() })
+        Some(PushPage {
+            identity: String::new(),
+            pushes_to,
+            counters: BTreeMap::new(),
+        })
     }
 
     /// Three nodes, the third of which is silent, and a guest.
     pub(crate) fn graph() -> Graph {
-        let pages =
-            [page(&[("identity2", 10), ("identity1", 400), ("stranger <&>", 0)]), page(&[("identity0", 100)]), None];
+        let pages = [
+            page(&[("identity2", 10), ("identity1", 400), ("stranger <&>", 0)]),
+            page(&[("identity0", 100)]),
+            None,
+        ];
         Graph::new(&[node(0, 1_000), node(1, 600), node(2, 0)], &pages)
     }
 
     #[test]
     fn arrows_are_ordered_by_the_nodes_whatever_the_order_in_which_they_are_told() {
         let graph = graph();
-        let arrows: Vec<_> = graph.arrows.iter().map(|a| (a.from.as_str(), a.to.as_str(), a.values)).collect();
+        let arrows: Vec<_> = graph
+            .arrows
+            .iter()
+            .map(|a| (a.from.as_str(), a.to.as_str(), a.values))
+            .collect();
         let [zero, one, two] = ["identity0", "identity1", "identity2"];
-        assert_eq!(arrows, [(zero, one, 400), (zero, two, 10), (zero, "stranger <&>", 0), (one, zero, 100)]);
+        assert_eq!(
+            arrows,
+            [
+                (zero, one, 400),
+                (zero, two, 10),
+                (zero, "stranger <&>", 0),
+                (one, zero, 100)
+            ]
+        );
     }
 
     #[test]
     fn silent_nodes_and_guests_are_told_apart() {
-        let standings: Vec<_> = graph().nodes.iter().map(|node| (node.name.clone(), node.standing)).collect();
+        let standings: Vec<_> = graph()
+            .nodes
+            .iter()
+            .map(|node| (node.name.clone(), node.standing))
+            .collect();
         let expected = [
             ("node-0", NodeState::Running),
             ("node-1", NodeState::Running),
@@ -152,6 +201,9 @@ pub(crate) mod tests {
         let names: Vec<String> = (0..GUESTS_MAX + 3).map(|n| format!("guest{n:02}")).collect();
         let peers: Vec<(&str, u64)> = names.iter().map(|name| (name.as_str(), 1)).collect();
         let graph = Graph::new(&[node(0, 1)], &[page(&peers)]);
-        assert_eq!((graph.nodes.len(), graph.arrows.len(), graph.left_out), (1 + GUESTS_MAX, GUESTS_MAX, 3));
+        assert_eq!(
+            (graph.nodes.len(), graph.arrows.len(), graph.left_out),
+            (1 + GUESTS_MAX, GUESTS_MAX, 3)
+        );
     }
 }

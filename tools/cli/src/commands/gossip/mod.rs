@@ -128,7 +128,16 @@ pub(crate) fn run(args: &GossipArgs) -> anyhow::Result<()> {
         None => Some(Duration::from_secs(15)),
     };
     let (stakes, registry) = Default::default();
-    let mut search = Search { args, wanted, entrypoints, spy, patience, stakes, registry, started: Instant::now() };
+    let mut search = Search {
+        args,
+        wanted,
+        entrypoints,
+        spy,
+        patience,
+        stakes,
+        registry,
+        started: Instant::now(),
+    };
     search.run_to_end()?;
     let seen = search.seen();
     if !args.watch && !seen.nodes.is_empty() {
@@ -142,7 +151,9 @@ pub(crate) fn run(args: &GossipArgs) -> anyhow::Result<()> {
 }
 
 fn identity(text: &str) -> anyhow::Result<Pubkey> {
-    text.parse().ok().with_context(|| format!("{text} is not an identity; --pubkey takes 32 bytes in base58"))
+    text.parse()
+        .ok()
+        .with_context(|| format!("{text} is not an identity; --pubkey takes 32 bytes in base58"))
 }
 
 /// The addresses to start from.
@@ -156,33 +167,52 @@ fn entrypoints_in(args: &GossipArgs, dir: &Path) -> anyhow::Result<Vec<SocketAdd
         Err(error) if member::is_meant(args.dir.as_deref(), &Layout::new(dir)) => Err(error),
         Err(_) => Ok(vec![USUAL_ENTRYPOINT.to_owned()]),
     };
-    let named = if args.entrypoint.is_empty() { usual()? } else { args.entrypoint.clone() };
+    let named = if args.entrypoint.is_empty() {
+        usual()?
+    } else {
+        args.entrypoint.clone()
+    };
     let mut found = Vec::new();
     for addresses in crate::entrypoints::resolve(&named)? {
         // Only one address family, so that one socket reaches all.
-        let mut fitting =
-            addresses.into_iter().filter(|a| found.first().is_none_or(|f: &SocketAddr| f.is_ipv4() == a.is_ipv4()));
+        let mut fitting = addresses
+            .into_iter()
+            .filter(|a| found.first().is_none_or(|f: &SocketAddr| f.is_ipv4() == a.is_ipv4()));
         found.extend(fitting.next());
     }
     if found.is_empty() {
-        bail!("{} does not resolve to an address; pass a node's gossip address as IP:PORT", named.join(", "));
+        bail!(
+            "{} does not resolve to an address; pass a node's gossip address as IP:PORT",
+            named.join(", ")
+        );
     }
     Ok(found)
 }
 
 /// The gossip addresses of the nodes that can answer; if none is known to run, those of all.
 fn members(localnet: &Cluster, dir: &Path) -> anyhow::Result<Vec<String>> {
-    let running: Vec<_> = localnet.nodes.iter().enumerate().filter(|(_, node)| node.is_running()).collect();
+    let running: Vec<_> = localnet
+        .nodes
+        .iter()
+        .enumerate()
+        .filter(|(_, node)| node.is_running())
+        .collect();
     let awake = running.iter().filter(|(at, _)| !localnet.network.paused.contains(at));
     let awake: Vec<_> = awake.map(|(_, node)| node.gossip.clone()).collect();
     match running.first() {
         Some((at, _)) if awake.is_empty() => {
-            bail!("every running node is paused; resume node-{at} with `sundog localnet resume {at}{}`", dir_flag(dir))
+            bail!(
+                "every running node is paused; resume node-{at} with `sundog localnet resume {at}{}`",
+                dir_flag(dir)
+            )
         }
         Some(_) => Ok(awake),
-        None => {
-            Ok(localnet.nodes.iter().map(|node| node.gossip.clone()).filter(|address| !address.is_empty()).collect())
-        }
+        None => Ok(localnet
+            .nodes
+            .iter()
+            .map(|node| node.gossip.clone())
+            .filter(|address| !address.is_empty())
+            .collect()),
     }
 }
 
@@ -240,8 +270,16 @@ impl Search<'_> {
         if self.args.watch || known.is_empty() {
             return false;
         }
-        let stable = if self.spy.is_public() { STABLE_PUBLIC } else { STABLE_LOCAL };
-        let enough = if aims { self.missed(known).is_none() } else { quiet >= stable };
+        let stable = if self.spy.is_public() {
+            STABLE_PUBLIC
+        } else {
+            STABLE_LOCAL
+        };
+        let enough = if aims {
+            self.missed(known).is_none()
+        } else {
+            quiet >= stable
+        };
         let stakes = self.stakes.is_settled() || quiet >= stable + STAKES_PATIENCE;
         enough && stakes
     }
@@ -273,7 +311,10 @@ impl Search<'_> {
         let asked: Vec<String> = self.entrypoints.iter().map(ToString::to_string).collect();
         let (asked, seconds) = (asked.join(", "), self.started.elapsed().as_secs());
         if seen.nodes.is_empty() {
-            bail!("no nodes were seen through {asked} within {seconds} s; {}", self.spy.silence());
+            bail!(
+                "no nodes were seen through {asked} within {seconds} s; {}",
+                self.spy.silence()
+            );
         }
         let known: Vec<Pubkey> = self.spy.sightings().iter().map(|sighting| sighting.identity).collect();
         match self.missed(&known) {
@@ -314,7 +355,9 @@ mod tests {
     }
 
     fn args(line: &[&str]) -> GossipArgs {
-        Line::try_parse_from(["gossip"].iter().chain(line)).unwrap_or_else(|e| panic!("{e}")).args
+        Line::try_parse_from(["gossip"].iter().chain(line))
+            .unwrap_or_else(|e| panic!("{e}"))
+            .args
     }
 
     #[test]
@@ -323,7 +366,9 @@ mod tests {
         let found = entrypoints_in(&args(&[]), directory.path()).expect("an address");
         assert_eq!(found, [USUAL_ENTRYPOINT.parse().expect("an address")]);
         let dir = directory.path().to_str().expect("UTF-8");
-        let error = entrypoints(&args(&["--dir", dir])).expect_err("no localnet where one was named").to_string();
+        let error = entrypoints(&args(&["--dir", dir]))
+            .expect_err("no localnet where one was named")
+            .to_string();
         assert!(error.contains("no localnet is running"), "{error}");
     }
 
@@ -336,7 +381,12 @@ mod tests {
             std::fs::write(directory.path().join("cluster.json"), text).expect("a file");
         };
         let found = || entrypoints(&args(&["--dir", dir])).map_err(|error| error.to_string());
-        let at = |ports: &[u16]| ports.iter().map(|port| ([127, 0, 0, 1], *port).into()).collect::<Vec<SocketAddr>>();
+        let at = |ports: &[u16]| {
+            ports
+                .iter()
+                .map(|port| ([127, 0, 0, 1], *port).into())
+                .collect::<Vec<SocketAddr>>()
+        };
         // Of four nodes, one is paused and one does not run.
         let node = |at: u16| sundog_localnet::ClusterNode {
             name: format!("node-{at}"),
@@ -344,7 +394,10 @@ mod tests {
             gossip: format!("127.0.0.1:{}", 8_000 + 10 * at),
             ..Default::default()
         };
-        let mut cluster = Cluster { nodes: (0..4).map(node).collect(), ..Cluster::default() };
+        let mut cluster = Cluster {
+            nodes: (0..4).map(node).collect(),
+            ..Cluster::default()
+        };
         cluster.network.paused = vec![2];
         write(&cluster);
         assert_eq!(found(), Ok(at(&[8_000, 8_010])));
@@ -354,11 +407,21 @@ mod tests {
         cluster.network.paused = vec![1, 2];
         write(&cluster);
         let paused = found().expect_err("nobody can answer");
-        assert!(paused.contains(&format!("`sundog localnet resume 1 --dir {dir}`")), "{paused}");
+        assert!(
+            paused.contains(&format!("`sundog localnet resume 1 --dir {dir}`")),
+            "{paused}"
+        );
         cluster.nodes.iter_mut().for_each(|node| node.pid = None);
         write(&cluster);
         assert_eq!(found(), Ok(at(&[8_000, 8_010, 8_020, 8_030])));
-        let named = entrypoints(&args(&["--dir", dir, "--entrypoint", "127.0.0.1:1", "--entrypoint", "127.0.0.1:2"]));
+        let named = entrypoints(&args(&[
+            "--dir",
+            dir,
+            "--entrypoint",
+            "127.0.0.1:1",
+            "--entrypoint",
+            "127.0.0.1:2",
+        ]));
         assert_eq!(named.expect("two").len(), 2, "what is named is taken in its place");
         let commas = entrypoints(&args(&["--entrypoint", "127.0.0.1:1,127.0.0.1:2"]));
         assert_eq!(commas.expect("two").len(), 2, "as for a validator");
@@ -374,8 +437,16 @@ mod tests {
 
     #[test]
     fn a_graph_needs_no_entrypoint_and_no_patience() {
-        for line in [["--entrypoint", "127.0.0.1:1"], ["--timeout", "3"], ["--num", "3"], ["--pubkey", "x"]] {
-            assert!(Line::try_parse_from(["gossip", "--graph", "x.svg"].iter().chain(&line)).is_err(), "{line:?}");
+        for line in [
+            ["--entrypoint", "127.0.0.1:1"],
+            ["--timeout", "3"],
+            ["--num", "3"],
+            ["--pubkey", "x"],
+        ] {
+            assert!(
+                Line::try_parse_from(["gossip", "--graph", "x.svg"].iter().chain(&line)).is_err(),
+                "{line:?}"
+            );
         }
     }
 }

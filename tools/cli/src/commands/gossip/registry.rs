@@ -50,24 +50,43 @@ impl Registry {
     /// An error follows the node's name, as in "is not responding".
     pub(crate) fn new(identity: &Pubkey, reply: Result<PeerList, String>) -> Self {
         let reply = match reply {
-            Ok(PeerList { count, connected_count, max_peers, peers, .. }) => {
-                Reply::Listed { count, connected_count, max_peers, peers }
-            }
+            Ok(PeerList {
+                count,
+                connected_count,
+                max_peers,
+                peers,
+                ..
+            }) => Reply::Listed {
+                count,
+                connected_count,
+                max_peers,
+                peers,
+            },
             Err(error) => Reply::Failed { error },
         };
-        Self { identity: identity.to_string(), reply }
+        Self {
+            identity: identity.to_string(),
+            reply,
+        }
     }
 
     /// What the node knows of a peer.
     pub(crate) fn peer(&self, identity: &str) -> Option<&PeerFacts> {
-        let Reply::Listed { peers, .. } = &self.reply else { return None };
+        let Reply::Listed { peers, .. } = &self.reply else {
+            return None;
+        };
         peers.iter().find(|peer| peer.identity == identity)
     }
 
     /// The line below the table, which says whose connections it shows.
     pub(crate) fn summary(&self, name: &str) -> String {
         match &self.reply {
-            Reply::Listed { count, connected_count, max_peers, .. } => {
+            Reply::Listed {
+                count,
+                connected_count,
+                max_peers,
+                ..
+            } => {
                 let limit = max_peers.map(|max| format!(" (max-peers {max})")).unwrap_or_default();
                 format!(
                     "The entrypoint {name} knows {}, and is connected to {connected_count}{limit}",
@@ -117,7 +136,8 @@ fn first_with_registry(entrypoints: &[SocketAddr], sightings: &[Sighting]) -> Op
 
 fn fetch(rpc: SocketAddr) -> Result<PeerList, String> {
     let url = format!("http://{rpc}{PATH}");
-    let text =
-        Client::untrusted(&url, TIMEOUT, RESPONSE_BYTES_MAX).get(&url).map_err(|error| why_silent(error.into()))?;
+    let text = Client::untrusted(&url, TIMEOUT, RESPONSE_BYTES_MAX)
+        .get(&url)
+        .map_err(|error| why_silent(error.into()))?;
     serde_json::from_str(&text).or(Err("does not report them".to_owned()))
 }

@@ -42,7 +42,10 @@ struct Schedule {
 
 impl Schedule {
     fn next(&mut self, now: Instant, candidates: &[SocketAddr]) -> Option<SocketAddr> {
-        if self.round_began.is_none_or(|began| now.duration_since(began) >= ASK_EVERY) {
+        if self
+            .round_began
+            .is_none_or(|began| now.duration_since(began) >= ASK_EVERY)
+        {
             self.round_began = Some(now);
             self.tries_left = TRIES_MAX;
             if candidates.iter().all(|rpc| self.failed.contains(rpc)) {
@@ -70,12 +73,21 @@ impl Schedule {
 
 /// A node's RPC address, if it may be called.
 pub(super) fn trusted_rpc(node: &Sighting) -> Option<SocketAddr> {
-    Contact { identity: node.identity, gossip: node.addresses.gossip?, rpc: node.addresses.rpc }.trusted_rpc()
+    Contact {
+        identity: node.identity,
+        gossip: node.addresses.gossip?,
+        rpc: node.addresses.rpc,
+    }
+    .trusted_rpc()
 }
 
 /// The addresses to ask. Entrypoints come first, because the user chose them and any other node may make stakes up.
 fn candidates(entrypoints: &[SocketAddr], sightings: &[Sighting]) -> Vec<SocketAddr> {
-    let is_entrypoint = |node: &&Sighting| node.addresses.gossip.is_some_and(|gossip| entrypoints.contains(&gossip));
+    let is_entrypoint = |node: &&Sighting| {
+        node.addresses
+            .gossip
+            .is_some_and(|gossip| entrypoints.contains(&gossip))
+    };
     let (chosen, others): (Vec<_>, Vec<_>) = sightings.iter().partition(is_entrypoint);
     chosen.into_iter().chain(others).filter_map(trusted_rpc).collect()
 }
@@ -148,24 +160,34 @@ mod tests {
     fn vote_accounts_of_one_node_are_added_up_whether_they_vote_or_not() {
         let account = |number, stake: u64| json!({"nodePubkey": node(number).to_string(), "activatedStake": stake});
         let answer = json!({"current": [account(1, 5), account(2, 7)], "delinquent": [account(1, 3)]});
-        let stakes = Stakes { known: read(&answer), ..Stakes::default() };
+        let stakes = Stakes {
+            known: read(&answer),
+            ..Stakes::default()
+        };
         assert_eq!([1, 2, 3].map(|n| stakes.of(&node(n))), [Some(8), Some(7), Some(0)]);
     }
 
     fn addresses(count: u16) -> Vec<SocketAddr> {
-        (0..count).map(|port| SocketAddr::from(([127, 0, 0, 1], port))).collect()
+        (0..count)
+            .map(|port| SocketAddr::from(([127, 0, 0, 1], port)))
+            .collect()
     }
 
     /// The ports that are asked in a round in which no node responds.
     fn failing_round(schedule: &mut Schedule, now: Instant, candidates: &[SocketAddr]) -> Vec<u16> {
-        std::iter::from_fn(|| schedule.next(now, candidates)).map(|rpc| rpc.port()).collect()
+        std::iter::from_fn(|| schedule.next(now, candidates))
+            .map(|rpc| rpc.port())
+            .collect()
     }
 
     #[test]
     fn stakes_are_requested_again_after_every_node_has_failed() {
         let (mut schedule, start, candidates) = (Schedule::default(), Instant::now(), addresses(7));
         let mut round = |number: u32| failing_round(&mut schedule, start + ASK_EVERY * number, &candidates);
-        assert_eq!([0, 0, 1, 2].map(&mut round), [vec![0, 1, 2, 3, 4], vec![], vec![5, 6], vec![0, 1, 2, 3, 4]]);
+        assert_eq!(
+            [0, 0, 1, 2].map(&mut round),
+            [vec![0, 1, 2, 3, 4], vec![], vec![5, 6], vec![0, 1, 2, 3, 4]]
+        );
     }
 
     #[test]
@@ -181,7 +203,10 @@ mod tests {
     fn the_list_of_failed_addresses_is_bounded() {
         let (mut schedule, start, candidates) = (Schedule::default(), Instant::now(), addresses(1_000));
         for number in 0..100 {
-            assert_eq!(failing_round(&mut schedule, start + ASK_EVERY * number, &candidates).len(), TRIES_MAX);
+            assert_eq!(
+                failing_round(&mut schedule, start + ASK_EVERY * number, &candidates).len(),
+                TRIES_MAX
+            );
             assert!(schedule.failed.len() <= FAILED_MAX);
         }
     }
@@ -191,7 +216,11 @@ mod tests {
         let at = |host: u8, port: u16| SocketAddr::from(([127, 0, 0, host], port));
         let sighting = |(gossip, rpc): (u8, u8)| Sighting {
             identity: node(gossip),
-            addresses: Addresses { gossip: Some(at(gossip, 8_000)), rpc: Some(at(rpc, 8_899)), ..Addresses::default() },
+            addresses: Addresses {
+                gossip: Some(at(gossip, 8_000)),
+                rpc: Some(at(rpc, 8_899)),
+                ..Addresses::default()
+            },
             version: Version::default(),
             shred_version: 1,
             outset_us: 0,
@@ -209,7 +238,11 @@ mod tests {
         let (rpc, location) = (node.local_addr().unwrap(), other.local_addr().unwrap());
         let server = std::thread::spawn(move || {
             let (mut stream, _) = node.accept().unwrap();
-            write!(stream, "HTTP/1.1 302 Found\r\nlocation: http://{location}/\r\ncontent-length: 0\r\n\r\n").unwrap();
+            write!(
+                stream,
+                "HTTP/1.1 302 Found\r\nlocation: http://{location}/\r\ncontent-length: 0\r\n\r\n"
+            )
+            .unwrap();
             stream
         });
         assert_eq!(ask(rpc), None);
@@ -221,7 +254,11 @@ mod tests {
 
     #[test]
     fn what_is_no_answer_gives_no_stakes() {
-        for answer in [json!(null), json!({"current": []}), json!({"current": [{"nodePubkey": 5}]})] {
+        for answer in [
+            json!(null),
+            json!({"current": []}),
+            json!({"current": [{"nodePubkey": 5}]}),
+        ] {
             assert_eq!(read(&answer), None, "{answer}");
         }
         assert_eq!(Stakes::default().of(&node(1)), None);

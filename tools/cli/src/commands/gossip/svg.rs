@@ -46,7 +46,10 @@ impl Point {
     fn towards(self, to: Self, distance: f64) -> Self {
         let (dx, dy) = (to.x - self.x, to.y - self.y);
         let length = dx.hypot(dy).max(f64::MIN_POSITIVE);
-        Self { x: self.x + dx / length * distance, y: self.y + dy / length * distance }
+        Self {
+            x: self.x + dx / length * distance,
+            y: self.y + dy / length * distance,
+        }
     }
 
     fn text(self) -> String {
@@ -104,7 +107,11 @@ pub(crate) fn draw(graph: &Graph) -> String {
 
 fn summary(graph: &Graph) -> String {
     let mut text = format!("{} nodes, {} arrows", graph.nodes.len(), graph.arrows.len());
-    let silent = graph.nodes.iter().filter(|node| node.standing == NodeState::Silent).count();
+    let silent = graph
+        .nodes
+        .iter()
+        .filter(|node| node.standing == NodeState::Silent)
+        .count();
     if silent > 0 {
         let _ = write!(text, "; {silent} did not respond");
     }
@@ -122,17 +129,32 @@ fn legend(busiest: u64) -> [String; 2] {
 }
 
 fn discs(graph: &Graph, circle: f64) -> Vec<Disc<'_>> {
-    let most = graph.nodes.iter().filter_map(|node| node.stake).max().unwrap_or(0).max(1) as f64;
+    let most = graph
+        .nodes
+        .iter()
+        .filter_map(|node| node.stake)
+        .max()
+        .unwrap_or(0)
+        .max(1) as f64;
     let count = graph.nodes.len().max(1) as f64;
     let disc = |(at, node)| {
         let node: &Node = node;
         // The first node is at the top, the others follow clockwise.
         let turn = at as f64 / count;
         let angle = turn * TAU - FRAC_PI_2;
-        let centre = Point { x: SIDE + circle * (1.0 + angle.cos()), y: ABOVE + circle * (1.0 + angle.sin()) };
+        let centre = Point {
+            x: SIDE + circle * (1.0 + angle.cos()),
+            y: ABOVE + circle * (1.0 + angle.sin()),
+        };
         let share = node.stake.unwrap_or(0) as f64 / most;
         let colour = format!("hsl({:.0} 60% 52%)", (210.0 + 360.0 * turn) % 360.0);
-        Disc { node, angle, centre, radius: NODE_MIN + NODE_MORE * share.sqrt(), colour }
+        Disc {
+            node,
+            angle,
+            centre,
+            radius: NODE_MIN + NODE_MORE * share.sqrt(),
+            colour,
+        }
     };
     graph.nodes.iter().enumerate().map(disc).collect()
 }
@@ -141,8 +163,14 @@ fn draw_arrow(arrow: &Arrow, from: &Disc<'_>, to: &Disc<'_>, busiest: u64) -> St
     let share = arrow.values as f64 / busiest.max(1) as f64;
     let width = ARROW_MIN + ARROW_MORE * share.sqrt();
     let (a, b) = (from.centre, to.centre);
-    let middle = Point { x: (a.x + b.x) / 2.0, y: (a.y + b.y) / 2.0 };
-    let bent = Point { x: middle.x - (b.y - a.y) * BEND, y: middle.y + (b.x - a.x) * BEND };
+    let middle = Point {
+        x: (a.x + b.x) / 2.0,
+        y: (a.y + b.y) / 2.0,
+    };
+    let bent = Point {
+        x: middle.x - (b.y - a.y) * BEND,
+        y: middle.y + (b.x - a.x) * BEND,
+    };
     let start = a.towards(bent, from.radius + GAP);
     let tip = b.towards(bent, to.radius + GAP);
     let neck = tip.towards(bent, HEAD + width);
@@ -150,8 +178,15 @@ fn draw_arrow(arrow: &Arrow, from: &Disc<'_>, to: &Disc<'_>, busiest: u64) -> St
     let half = width / 2.0 + 3.5;
     let (dx, dy) = (tip.x - neck.x, tip.y - neck.y);
     let length = dx.hypot(dy).max(f64::MIN_POSITIVE);
-    let corner = |side: f64| Point { x: neck.x - dy / length * half * side, y: neck.y + dx / length * half * side };
-    let dashes = if arrow.values == 0 { " stroke-dasharray=\"5 4\"" } else { "" };
+    let corner = |side: f64| Point {
+        x: neck.x - dy / length * half * side,
+        y: neck.y + dx / length * half * side,
+    };
+    let dashes = if arrow.values == 0 {
+        " stroke-dasharray=\"5 4\""
+    } else {
+        ""
+    };
     let buckets: Vec<String> = arrow.buckets.iter().map(ToString::to_string).collect();
     format!(
         "<g class=\"arrow\" opacity=\"0.8\"><title>{} pushes to {}: {} values, stake buckets {}</title>\
@@ -217,15 +252,26 @@ mod tests {
     fn attribute(svg: &str, name: &str) -> Vec<f64> {
         let opening = format!(" {name}=\"");
         let parts = svg.split(&opening).skip(1);
-        parts.map(|part| part.split('"').next().unwrap_or_default().parse().expect("a number")).collect()
+        parts
+            .map(|part| part.split('"').next().unwrap_or_default().parse().expect("a number"))
+            .collect()
     }
 
     #[test]
     fn every_node_and_every_arrow_is_drawn_once_and_named() {
         let svg = draw(&graph());
-        assert_eq!((svg.matches("class=\"node\"").count(), svg.matches("class=\"arrow\"").count()), (4, 4));
+        assert_eq!(
+            (
+                svg.matches("class=\"node\"").count(),
+                svg.matches("class=\"arrow\"").count()
+            ),
+            (4, 4)
+        );
         assert!(svg.starts_with("<svg xmlns=") && svg.ends_with("</svg>\n"), "{svg}");
-        assert!(svg.contains("node-0 pushes to node-1: 400 values, stake buckets 0 9"), "{svg}");
+        assert!(
+            svg.contains("node-0 pushes to node-1: 400 values, stake buckets 0 9"),
+            "{svg}"
+        );
         assert!(svg.contains("4 nodes, 4 arrows; 1 did not respond"), "{svg}");
     }
 
@@ -238,26 +284,46 @@ mod tests {
     fn more_values_make_a_wider_arrow_and_more_stake_a_larger_disc() {
         let svg = draw(&graph());
         let widths = attribute(&svg, "stroke-width");
-        assert!(widths.len() == 4 && widths.is_sorted() && widths[0] < widths[3], "the busiest is on top: {widths:?}");
+        assert!(
+            widths.len() == 4 && widths.is_sorted() && widths[0] < widths[3],
+            "the busiest is on top: {widths:?}"
+        );
         let radii = attribute(&svg, "r");
         assert!(radii[0] > radii[1] && radii[1] > radii[2], "{radii:?}");
-        assert_eq!(svg.matches("stroke-dasharray=\"5 4\"").count(), 1, "the arrow that nothing went along");
+        assert_eq!(
+            svg.matches("stroke-dasharray=\"5 4\"").count(),
+            1,
+            "the arrow that nothing went along"
+        );
     }
 
     #[test]
     fn names_cannot_break_the_file() {
         let svg = draw(&graph());
-        assert!(svg.contains("<title>stranger &lt;&amp;&gt;</title>") && !svg.contains("<&>"), "{svg}");
+        assert!(
+            svg.contains("<title>stranger &lt;&amp;&gt;</title>") && !svg.contains("<&>"),
+            "{svg}"
+        );
     }
 
     #[test]
     fn everything_lies_within_the_picture_however_many_nodes_there_are() {
-        let node = |at: usize| Node { name: format!("node-{at}"), ..graph().nodes[0].clone() };
+        let node = |at: usize| Node {
+            name: format!("node-{at}"),
+            ..graph().nodes[0].clone()
+        };
         for count in [0, 1, 2, 5, 40] {
-            let many = Graph { nodes: (0..count).map(node).collect(), arrows: Vec::new(), left_out: 2 };
+            let many = Graph {
+                nodes: (0..count).map(node).collect(),
+                arrows: Vec::new(),
+                left_out: 2,
+            };
             let svg = draw(&many);
             let (width, height) = (attribute(&svg, "width")[0], attribute(&svg, "height")[0]);
-            assert!(svg.contains("2 external nodes are omitted") && attribute(&svg, "cx").len() == count, "{svg}");
+            assert!(
+                svg.contains("2 external nodes are omitted") && attribute(&svg, "cx").len() == count,
+                "{svg}"
+            );
             assert!(attribute(&svg, "x").iter().all(|x| (0.0..=width).contains(x)), "{svg}");
             assert!(attribute(&svg, "y").iter().all(|y| (0.0..=height).contains(y)), "{svg}");
         }
@@ -266,6 +332,9 @@ mod tests {
     #[test]
     fn it_is_legible_on_light_and_dark_screens() {
         let svg = draw(&graph());
-        assert!(svg.contains("prefers-color-scheme:dark") && svg.contains("class=\"back\""), "{svg}");
+        assert!(
+            svg.contains("prefers-color-scheme:dark") && svg.contains("class=\"back\""),
+            "{svg}"
+        );
     }
 }

@@ -88,12 +88,19 @@ pub(crate) struct Row {
 impl Seen {
     /// What the spy sees at this moment.
     pub(crate) fn new(spy: &Spy, entrypoints: &[SocketAddr], stakes: &Stakes, after: Duration) -> Self {
-        let mut nodes: Vec<Row> = spy.sightings().iter().map(|s| Row::new(s, stakes.of(&s.identity))).collect();
+        let mut nodes: Vec<Row> = spy
+            .sightings()
+            .iter()
+            .map(|s| Row::new(s, stakes.of(&s.identity)))
+            .collect();
         sort(&mut nodes);
         Self {
             entrypoints: entrypoints.to_vec(),
             shred_version: spy.shred_version(),
-            spy: Me { identity: spy.identity().to_string(), gossip: spy.address() },
+            spy: Me {
+                identity: spy.identity().to_string(),
+                gossip: spy.address(),
+            },
             seconds: tenths(after),
             nodes,
             registry: None,
@@ -115,7 +122,11 @@ impl Seen {
 
     /// The localnet's name for a node, or else the start of its identity.
     fn name_of(&self, identity: &str) -> String {
-        let name = self.nodes.iter().find(|row| row.identity == identity).and_then(|row| row.name.clone());
+        let name = self
+            .nodes
+            .iter()
+            .find(|row| row.identity == identity)
+            .and_then(|row| row.name.clone());
         name.unwrap_or_else(|| format!("{identity:.SHORT$}…"))
     }
 
@@ -189,8 +200,12 @@ impl Row {
             format!("{:.0}s", self.last_seen_seconds),
             self.votes_seen.to_string(),
             // The spy may not have heard a vote yet, and Alpenglow's votes never pass through gossip.
-            self.last_voted_slot.or(self.latest_slot).map_or_else(|| NOTHING.to_owned(), |slot| slot.to_string()),
-            self.connected.map_or(NOTHING, |connected| if connected { "yes" } else { "no" }).to_owned(),
+            self.last_voted_slot
+                .or(self.latest_slot)
+                .map_or_else(|| NOTHING.to_owned(), |slot| slot.to_string()),
+            self.connected
+                .map_or(NOTHING, |connected| if connected { "yes" } else { "no" })
+                .to_owned(),
         ]
     }
 }
@@ -264,8 +279,16 @@ const WHOLE_FROM: usize = 110;
 
 /// The page. `rows`: the lines for nodes and messages; `columns`: characters in a line.
 pub(crate) fn page(seen: &Seen, rows: usize, columns: usize) -> String {
-    let stake: u64 = seen.nodes.iter().filter_map(|row| row.stake).fold(0, u64::saturating_add);
-    let stake = if stake > 0 { format!(", {} SOL", sol(stake)) } else { String::new() };
+    let stake: u64 = seen
+        .nodes
+        .iter()
+        .filter_map(|row| row.stake)
+        .fold(0, u64::saturating_add);
+    let stake = if stake > 0 {
+        format!(", {} SOL", sol(stake))
+    } else {
+        String::new()
+    };
     let entrypoints = match &seen.entrypoints[..] {
         [only] => only.to_string(),
         all => format!("{} entrypoints", all.len()),
@@ -276,7 +299,12 @@ pub(crate) fn page(seen: &Seen, rows: usize, columns: usize) -> String {
         seen.shred_version,
         seen.seconds,
     );
-    let cells = seen.nodes.iter().take(rows).map(|row| row.cells(columns < WHOLE_FROM)).collect();
+    let cells = seen
+        .nodes
+        .iter()
+        .take(rows)
+        .map(|row| row.cells(columns < WHOLE_FROM))
+        .collect();
     for line in Table::new(HEAD, cells).lines(columns) {
         let _ = writeln!(text, "{line}");
     }
@@ -287,7 +315,11 @@ pub(crate) fn page(seen: &Seen, rows: usize, columns: usize) -> String {
         text.push_str("* not participating in the chain: a spy, or a node that is starting\n");
     }
     if let Some(registry) = &seen.registry {
-        let _ = writeln!(text, "{}", printable(&registry.summary(&seen.name_of(&registry.identity))));
+        let _ = writeln!(
+            text,
+            "{}",
+            printable(&registry.summary(&seen.name_of(&registry.identity)))
+        );
     }
     if let Some(traffic) = &seen.traffic {
         text.push_str(&traffic.page(rows.saturating_sub(seen.nodes.len())));
@@ -330,7 +362,10 @@ mod tests {
 
     fn seen(mut nodes: Vec<Row>) -> Seen {
         sort(&mut nodes);
-        let me = Me { identity: "me".into(), gossip: SocketAddr::from(([127, 0, 0, 1], 9)) };
+        let me = Me {
+            identity: "me".into(),
+            gossip: SocketAddr::from(([127, 0, 0, 1], 9)),
+        };
         let entrypoints = vec![SocketAddr::from(([127, 0, 0, 1], 8_000))];
         Seen {
             entrypoints,
@@ -345,10 +380,17 @@ mod tests {
     }
 
     fn three() -> Seen {
-        let spy = Addresses { gossip: full(9).gossip, ..Addresses::default() };
+        let spy = Addresses {
+            gossip: full(9).gossip,
+            ..Addresses::default()
+        };
         let mut spy = row(3, Some(0), spy);
         (spy.votes_seen, spy.last_voted_slot) = (0, None);
-        seen(vec![spy, row(1, Some(600_500_000_000), full(8_010)), row(2, Some(1_000_000_000_000), full(8_000))])
+        seen(vec![
+            spy,
+            row(1, Some(600_500_000_000), full(8_010)),
+            row(2, Some(1_000_000_000_000), full(8_000)),
+        ])
     }
 
     #[test]
@@ -370,7 +412,10 @@ CktRuQ2mttgRGkXJtyksdKHjUdc2C4TgDzyB98oEzy8 *      0  Sundog 3.1.12  127.0.0.1:9
     fn a_narrow_page_keeps_who_is_there_and_where() {
         for columns in [59, 79, 109] {
             let text = page(&three(), usize::MAX, columns);
-            assert!(text.lines().skip(2).take(4).all(|line| line.chars().count() <= columns), "{text}");
+            assert!(
+                text.lines().skip(2).take(4).all(|line| line.chars().count() <= columns),
+                "{text}"
+            );
         }
         let expected = "\
 identity     stake  gossip           rpc  seen  voted
@@ -384,11 +429,19 @@ CktRuQ2m… *      0  127.0.0.1:9        -    1s      -
 
     #[test]
     fn nodes_without_known_stake_come_last_and_are_shown_so() {
-        let seen = seen(vec![row(1, None, full(1)), row(2, None, full(1)), row(3, Some(0), full(1))]);
+        let seen = seen(vec![
+            row(1, None, full(1)),
+            row(2, None, full(1)),
+            row(3, Some(0), full(1)),
+        ]);
         let text = page(&seen, 2, usize::MAX);
         assert!(text.starts_with("3 nodes, shred version"), "{text}");
         assert!(text.contains("and 1 more"), "{text}");
-        let order: Vec<_> = seen.nodes.iter().map(|row| (row.stake, row.identity.get(..1))).collect();
+        let order: Vec<_> = seen
+            .nodes
+            .iter()
+            .map(|row| (row.stake, row.identity.get(..1)))
+            .collect();
         assert_eq!(order, [(Some(0), Some("C")), (None, Some("4")), (None, Some("8"))]);
     }
 
@@ -396,7 +449,10 @@ CktRuQ2m… *      0  127.0.0.1:9        -    1s      -
     fn the_json_has_the_shape_that_help_documents() {
         let json = serde_json::to_value(three()).expect("facts serialise");
         let keys = |value: &serde_json::Value| {
-            value.as_object().map(|o| o.keys().cloned().collect::<Vec<_>>().join(" ")).unwrap_or_default()
+            value
+                .as_object()
+                .map(|o| o.keys().cloned().collect::<Vec<_>>().join(" "))
+                .unwrap_or_default()
         };
         assert_eq!(keys(&json), "entrypoints nodes seconds shred_version spy");
         assert_eq!(keys(&json["spy"]), "gossip identity");
@@ -421,7 +477,10 @@ CktRuQ2m… *      0  127.0.0.1:9        -    1s      -
         let with = |reply| {
             let mut seen = three();
             seen.add_registry(Registry::new(&[2; 32].into(), reply));
-            (page(&seen, usize::MAX, usize::MAX), serde_json::to_value(seen).expect("facts serialize"))
+            (
+                page(&seen, usize::MAX, usize::MAX),
+                serde_json::to_value(seen).expect("facts serialize"),
+            )
         };
         let peer = json!({"identity": three().nodes[1].identity, "stake": "1", "version": "", "shredVersion": 1, "connected": true});
         let list = json!({"count": 1, "connectedCount": 1, "maxPeers": 2, "peers": [peer]});
@@ -432,11 +491,20 @@ CktRuQ2m… *      0  127.0.0.1:9        -    1s      -
             text.ends_with("The entrypoint 8qbHbw2B… knows 1 peer, and is connected to 1 (max-peers 2)\n"),
             "{text}"
         );
-        assert_eq!((&json["registry"]["max_peers"], &json["nodes"][1]["connected"]), (&json!(2), &json!(true)));
+        assert_eq!(
+            (&json["registry"]["max_peers"], &json["nodes"][1]["connected"]),
+            (&json!(2), &json!(true))
+        );
 
         let (text, json) = with(Err("is paused".to_owned()));
-        assert!(text.ends_with("Connections are unknown, because the entrypoint 8qbHbw2B… is paused\n"), "{text}");
-        assert_eq!((&json["registry"]["error"], json["registry"].get("count")), (&json!("is paused"), None));
+        assert!(
+            text.ends_with("Connections are unknown, because the entrypoint 8qbHbw2B… is paused\n"),
+            "{text}"
+        );
+        assert_eq!(
+            (&json["registry"]["error"], json["registry"].get("count")),
+            (&json!("is paused"), None)
+        );
     }
 
     #[test]

@@ -16,7 +16,11 @@ use sundog_types::quote::printable;
 /// Each kind of message with its heading, and how many of it a page lists at most.
 const SECTIONS: [(MessageKind, &str, usize); 4] = [
     (MessageKind::Push, "Pushes spread new values", 8),
-    (MessageKind::PullRequest, "Pull requests ask for what the pushes missed", 3),
+    (
+        MessageKind::PullRequest,
+        "Pull requests ask for what the pushes missed",
+        3,
+    ),
     (MessageKind::PullResponse, "Pull responses bring it", 3),
     (MessageKind::Prune, "Prunes turn off redundant paths", 3),
 ];
@@ -47,19 +51,31 @@ impl Traffic {
     /// Asks the running nodes. `spy` is this command's identity.
     pub(crate) fn ask(nodes: &Nodes, spy: &str) -> Result<Self, Unanswered> {
         let reports = query::gossip().ask(nodes)?;
-        Ok(Self { asked_at: unix_ms(), ..Self::merge(reports, nodes.names(), spy) })
+        Ok(Self {
+            asked_at: unix_ms(),
+            ..Self::merge(reports, nodes.names(), spy)
+        })
     }
 
     fn merge(reports: Vec<Reply<GossipReport>>, names: Names<'_>, spy: &str) -> Self {
         let mut all = Self::default();
-        for Reply { node, facts: report, .. } in reports {
+        for Reply {
+            node, facts: report, ..
+        } in reports
+        {
             for (kind, count) in report.totals {
                 let total = all.totals.entry(kind).or_default();
                 *total = total.saturating_add(count);
             }
             for GossipMessage { at, kind, from, text } in report.messages {
                 let [from, text] = [&from, &text].map(|text| with_names(text, names, spy));
-                all.messages.push(Message { at, kind, from, to: names.of(node).to_owned(), text });
+                all.messages.push(Message {
+                    at,
+                    kind,
+                    from,
+                    to: names.of(node).to_owned(),
+                    text,
+                });
             }
         }
         all.messages.sort_by_key(|message| Reverse(message.at));
@@ -74,10 +90,18 @@ impl Traffic {
             let total = self.totals.get(&kind).copied().unwrap_or_default();
             let _ = writeln!(page, "{heading}: {} so far", grouped(total));
 
-            let newest = self.messages.iter().filter(|message| message.kind == kind).take(most.min(rows));
+            let newest = self
+                .messages
+                .iter()
+                .filter(|message| message.kind == kind)
+                .take(most.min(rows));
             for Message { at, from, to, text, .. } in newest {
                 let age = self.asked_at.saturating_sub(*at) as f64 / 1_000.0;
-                let _ = writeln!(page, "{age:>6.1} s ago  {}", printable(&format!("{from} → {to}: {text}")));
+                let _ = writeln!(
+                    page,
+                    "{age:>6.1} s ago  {}",
+                    printable(&format!("{from} → {to}: {text}"))
+                );
             }
             if kind == MessageKind::Prune && total == 0 {
                 let _ = writeln!(page, "   {NO_PRUNES}");
@@ -93,7 +117,11 @@ fn with_names(text: &str, names: Names<'_>, spy: &str) -> String {
     let mut named = String::new();
     for piece in text.split_inclusive(is_separator) {
         let word = piece.trim_end_matches(is_separator);
-        named.push_str(if word == spy { "this command" } else { names.of_identity(word) });
+        named.push_str(if word == spy {
+            "this command"
+        } else {
+            names.of_identity(word)
+        });
         named.push_str(&piece[word.len()..]);
     }
     named
@@ -111,10 +139,17 @@ mod tests {
             let text = format!("{}'s vote for slot 7 (new)", members[1 - to].identity);
             let message = json!({"at": at, "kind": "push", "from": from, "text": text});
             let report = json!({"totals": {"push": 600}, "messages": [message]});
-            Reply { node: members[to].id, name: String::new(), facts: serde_json::from_value(report).unwrap() }
+            Reply {
+                node: members[to].id,
+                name: String::new(),
+                facts: serde_json::from_value(report).unwrap(),
+            }
         };
         let reports = vec![report(0, 500, &members[1].identity), report(1, 1_900, "SpyKey")];
-        Traffic { asked_at: 2_000, ..Traffic::merge(reports, Names::new(&members), "SpyKey") }
+        Traffic {
+            asked_at: 2_000,
+            ..Traffic::merge(reports, Names::new(&members), "SpyKey")
+        }
     }
 
     #[test]

@@ -99,27 +99,62 @@ pub(crate) fn block(args: &BlockArgs) -> anyhow::Result<()> {
         let mut facts = block_facts(slot, &block.meta);
         facts["entries"] = details.entries.len().into();
         facts["transactions"] = block.transactions.iter().map(transaction_facts).collect();
-        facts["account_writes"] =
-            details.writes.iter().map(|write| account_facts(&write.address, &write.account)).collect();
+        facts["account_writes"] = details
+            .writes
+            .iter()
+            .map(|write| account_facts(&write.address, &write.account))
+            .collect();
         say_json(&facts);
         return Ok(());
     }
-    let (SlotMeta { parent, block_height, blockhash, bank_hash, .. }, entries) = (&block.meta, details.entries.len());
-    say(format_args!("slot {slot}, {}, parent {parent}, height {block_height}, {entries} entries", state(&block.meta)));
-    say(format_args!("blockhash  {blockhash}\nbank hash  {bank_hash}\n\n{} transactions", block.transactions.len()));
+    let (
+        SlotMeta {
+            parent,
+            block_height,
+            blockhash,
+            bank_hash,
+            ..
+        },
+        entries,
+    ) = (&block.meta, details.entries.len());
+    say(format_args!(
+        "slot {slot}, {}, parent {parent}, height {block_height}, {entries} entries",
+        state(&block.meta)
+    ));
+    say(format_args!(
+        "blockhash  {blockhash}\nbank hash  {bank_hash}\n\n{} transactions",
+        block.transactions.len()
+    ));
     for executed in &block.transactions {
-        let kind = if is_simple_vote(&executed.transaction) { "vote, " } else { "" };
-        let outcome =
-            executed.meta.status.as_ref().map_or_else(|error| format!("failed: {error}"), |()| "ok".to_owned());
+        let kind = if is_simple_vote(&executed.transaction) {
+            "vote, "
+        } else {
+            ""
+        };
+        let outcome = executed
+            .meta
+            .status
+            .as_ref()
+            .map_or_else(|error| format!("failed: {error}"), |()| "ok".to_owned());
         say(format_args!("{:88}  {kind}{outcome}", executed.signature().to_string()));
     }
-    say(format_args!("\n{} account writes\n{}", details.writes.len(), account_line(HEAD.map(str::to_owned))));
-    details.writes.iter().for_each(|write| say(account_line(account_cells(&write.address, &write.account))));
+    say(format_args!(
+        "\n{} account writes\n{}",
+        details.writes.len(),
+        account_line(HEAD.map(str::to_owned))
+    ));
+    details
+        .writes
+        .iter()
+        .for_each(|write| say(account_line(account_cells(&write.address, &write.account))));
     Ok(())
 }
 
 fn transaction_facts(executed: &ExecutedTransaction) -> Value {
-    let (meta, accounts) = (&executed.meta, executed.addresses().map(Pubkey::to_string).collect::<Vec<_>>());
+    let (meta, accounts) = (
+        &executed.meta,
+        executed.addresses().map(Pubkey::to_string).collect::<Vec<_>>(),
+    );
     json!({
         "signature": executed.signature().to_string(), "is_vote": is_simple_vote(&executed.transaction),
         "error": meta.status.as_ref().err(), "fee": meta.fee, "accounts": accounts, "logs": meta.logs,
@@ -136,13 +171,20 @@ pub(crate) fn accounts(args: &AccountsArgs) -> anyhow::Result<()> {
         let is_named = args.addresses.is_empty() || args.addresses.contains(address);
         if is_named && args.owner.is_none_or(|owner| owner == *account.owner()) {
             (count, lamports) = (count + 1, lamports + u128::from(account.lamports()));
-            if json { say(account_facts(address, account)) } else { say(account_line(account_cells(address, account))) }
+            if json {
+                say(account_facts(address, account))
+            } else {
+                say(account_line(account_cells(address, account)))
+            }
         }
         true
     });
     if !json {
         let accounts = if count == 1 { "account" } else { "accounts" };
-        say(format_args!("{count} {accounts} with {lamports} lamports, as of slot {}", bank.slot()));
+        say(format_args!(
+            "{count} {accounts} with {lamports} lamports, as of slot {}",
+            bank.slot()
+        ));
     }
     Ok(())
 }
@@ -154,7 +196,12 @@ fn account_line([address, lamports, bytes, owner]: [String; 4]) -> String {
 }
 
 fn account_cells(address: &Pubkey, account: &AccountSharedData) -> [String; 4] {
-    [address.to_string(), account.lamports().to_string(), account.data().len().to_string(), account.owner().to_string()]
+    [
+        address.to_string(),
+        account.lamports().to_string(),
+        account.data().len().to_string(),
+        account.owner().to_string(),
+    ]
 }
 
 fn account_facts(address: &Pubkey, account: &AccountSharedData) -> Value {

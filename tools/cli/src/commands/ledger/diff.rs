@@ -27,12 +27,14 @@ const ASKED_MAX: usize = 100;
 
 /// Arguments of `sundog ledger diff`.
 #[derive(Args)]
-#[command(after_help = "`sundog localnet status` shows the first slot at which a node diverged from the others.
+#[command(
+    after_help = "`sundog localnet status` shows the first slot at which a node diverged from the others.
 A node keeps the account writes of its last 512 blocks. An Agave node reports only its current accounts.
 
 Examples:
   sundog ledger diff 118 node-0 node-2
-  sundog ledger diff 118 0 2 --json")]
+  sundog ledger diff 118 0 2 --json"
+)]
 pub(crate) struct DiffArgs {
     /// The slot.
     slot: u64,
@@ -109,7 +111,9 @@ fn of(node: &ClusterNode, slot: Slot) -> anyhow::Result<Option<Written>> {
     }
     let url = node.metrics.replace("/metrics", &format!("/accounts/{slot}"));
     match Client::new(&url).page(&url)? {
-        (200, text) => Ok(Some(serde_json::from_str(&text).context("the node returned an unexpected response")?)),
+        (200, text) => Ok(Some(
+            serde_json::from_str(&text).context("the node returned an unexpected response")?,
+        )),
         (_, text) => bail!("{}: {}", node.name, text.trim_end()),
     }
 }
@@ -120,7 +124,10 @@ fn now(node: &ClusterNode, known: &Written) -> anyhow::Result<BTreeMap<String, W
     let mut found = BTreeMap::new();
     for some in known.accounts.chunks(ASKED_MAX) {
         let addresses: Vec<&str> = some.iter().map(|account| account.address.as_str()).collect();
-        for (address, account) in addresses.iter().zip(client.accounts(&addresses, Commitment::Processed)?) {
+        for (address, account) in addresses
+            .iter()
+            .zip(client.accounts(&addresses, Commitment::Processed)?)
+        {
             found.extend(account.map(|account| ((*address).to_owned(), summarize(address, &account))));
         }
     }
@@ -148,7 +155,11 @@ fn between(one: &Written, other: &Written) -> Report {
         "they diverge at this slot"
     };
     let by_address = |written: &Written| -> BTreeMap<String, WrittenAccount> {
-        written.accounts.iter().map(|account| (account.address.clone(), account.clone())).collect()
+        written
+            .accounts
+            .iter()
+            .map(|account| (account.address.clone(), account.clone()))
+            .collect()
     };
     Report {
         slot: one.slot,
@@ -160,7 +171,11 @@ fn between(one: &Written, other: &Written) -> Report {
 
 /// Compares what a node wrote in a slot with the accounts of another one as they are now.
 fn beside(known: &Written, now: &BTreeMap<String, WrittenAccount>) -> Report {
-    let then = known.accounts.iter().map(|account| (account.address.clone(), account.clone())).collect();
+    let then = known
+        .accounts
+        .iter()
+        .map(|account| (account.address.clone(), account.clone()))
+        .collect();
     Report {
         slot: known.slot,
         bank_hashes: [Some(known.bank_hash.clone()), None],
@@ -174,7 +189,12 @@ fn differences(one: &BTreeMap<String, WrittenAccount>, other: &BTreeMap<String, 
     let addresses: BTreeSet<&String> = one.keys().chain(other.keys()).collect();
     let difference = |address: &String| {
         let (one, other) = (one.get(address).cloned(), other.get(address).cloned());
-        (one != other).then(|| Difference { address: address.clone(), name: None, one, other })
+        (one != other).then(|| Difference {
+            address: address.clone(),
+            name: None,
+            one,
+            other,
+        })
     };
     addresses.into_iter().filter_map(difference).collect()
 }
@@ -183,7 +203,9 @@ impl Report {
     /// The same with the nodes in the other order.
     fn turned(mut self) -> Self {
         self.bank_hashes.reverse();
-        self.accounts.iter_mut().for_each(|account| std::mem::swap(&mut account.one, &mut account.other));
+        self.accounts
+            .iter_mut()
+            .for_each(|account| std::mem::swap(&mut account.one, &mut account.other));
         self
     }
 
@@ -203,8 +225,12 @@ impl Report {
     }
 }
 
-const HEAD: [Column; 4] =
-    [Column::left("account", 0), Column::left("what", 1), Column::left("", 0), Column::left("", 0)];
+const HEAD: [Column; 4] = [
+    Column::left("account", 0),
+    Column::left("what", 1),
+    Column::left("", 0),
+    Column::left("", 0),
+];
 
 fn page(report: &Report, names: [&str; 2], columns: usize) -> String {
     let hash = |at: usize| report.bank_hashes[at].as_deref().unwrap_or("(unknown)");
@@ -224,18 +250,34 @@ const FIELDS: [&str; 4] = ["lamports", "owner", "executable", "data"];
 
 /// The fields of an account, for people.
 fn fields(account: Option<&WrittenAccount>) -> [String; 4] {
-    let Some(account) = account else { return FIELDS.map(|_| "not written".to_owned()) };
+    let Some(account) = account else {
+        return FIELDS.map(|_| "not written".to_owned());
+    };
     let data = format!("{} bytes, {:.8}…", account.data_length, account.data_hash);
-    [account.lamports.to_string(), account.owner.clone(), account.executable.to_string(), data]
+    [
+        account.lamports.to_string(),
+        account.owner.clone(),
+        account.executable.to_string(),
+        data,
+    ]
 }
 
 /// A line for each field that differs.
 fn rows(difference: &Difference) -> Vec<[String; 4]> {
-    let Difference { address, name, one, other } = difference;
-    let account = name.as_ref().map_or_else(|| address.clone(), |name| format!("{address} ({name})"));
+    let Difference {
+        address,
+        name,
+        one,
+        other,
+    } = difference;
+    let account = name
+        .as_ref()
+        .map_or_else(|| address.clone(), |name| format!("{address} ({name})"));
     let both = fields(one.as_ref()).into_iter().zip(fields(other.as_ref()));
     let differing = FIELDS.into_iter().zip(both).filter(|(_, (one, other))| one != other);
-    differing.map(|(field, (one, other))| [account.clone(), field.to_owned(), one, other]).collect()
+    differing
+        .map(|(field, (one, other))| [account.clone(), field.to_owned(), one, other])
+        .collect()
 }
 
 #[cfg(test)]
@@ -244,7 +286,14 @@ mod tests {
 
     fn account(address: &str, lamports: u64) -> WrittenAccount {
         let (owner, data_hash) = ("Vote111".to_owned(), "abcdefghijk".to_owned());
-        WrittenAccount { address: address.to_owned(), lamports, owner, executable: false, data_length: 7, data_hash }
+        WrittenAccount {
+            address: address.to_owned(),
+            lamports,
+            owner,
+            executable: false,
+            data_length: 7,
+            data_hash,
+        }
     }
 
     fn written(hash: &str, parent: &str, accounts: &[(&str, u64)]) -> Written {
@@ -252,7 +301,10 @@ mod tests {
             slot: 118,
             bank_hash: hash.to_owned(),
             parent_hash: parent.to_owned(),
-            accounts: accounts.iter().map(|(address, lamports)| account(address, *lamports)).collect(),
+            accounts: accounts
+                .iter()
+                .map(|(address, lamports)| account(address, *lamports))
+                .collect(),
             left_out: 0,
         }
     }

@@ -103,7 +103,9 @@ pub(crate) fn run(args: &LedgerArgs) -> anyhow::Result<()> {
     if args.json {
         say_json(&shreds);
     } else {
-        let width = args.width.map_or_else(|| Screen::now().columns().min(WIDTH), usize::from);
+        let width = args
+            .width
+            .map_or_else(|| Screen::now().columns().min(WIDTH), usize::from);
         say(picture::page(&shreds, width).trim_end());
     }
     Ok(())
@@ -111,17 +113,27 @@ pub(crate) fn run(args: &LedgerArgs) -> anyhow::Result<()> {
 
 fn from_node(url: &str, number: u64) -> anyhow::Result<SlotShreds> {
     // Without an answer to this query, the number is taken as a ledger slot.
-    let server = Server { name: "the node".to_owned(), id: None, dashboard: Remote::new(url), rpc: None };
+    let server = Server {
+        name: "the node".to_owned(),
+        id: None,
+        dashboard: Remote::new(url),
+        rpc: None,
+    };
     let clocks = query::gulfstream().ask(&server);
     let clock = clocks.iter().flatten().next_back();
-    let reader = clock.map(|clock| SlotReader { tip: clock.ledger_slot, numbering: clock.facts.numbering.clone() });
+    let reader = clock.map(|clock| SlotReader {
+        tip: clock.ledger_slot,
+        numbering: clock.facts.numbering.clone(),
+    });
     let slot = reader.unwrap_or_default().read(number);
 
     let base = &server.dashboard.url;
     let page = format!("{base}/shreds/{slot}");
     let (status, text) = Client::new(base).page(&page)?;
     if let (200, Err(silence)) = (status, &clocks) {
-        tell(printable(&format!("warning: {number} is read as a ledger slot, because {silence}")));
+        tell(printable(&format!(
+            "warning: {number} is read as a ledger slot, because {silence}"
+        )));
     }
     match status {
         200 => serde_json::from_str(&text).with_context(|| {
@@ -138,7 +150,10 @@ fn from_node(url: &str, number: u64) -> anyhow::Result<SlotShreds> {
 fn from_directory(path: &Path, number: u64) -> anyhow::Result<SlotShreds> {
     // Opening would create a missing directory.
     if !FjallStore::is_at(path) {
-        bail!("{} is not a ledger directory; pass a node's ledger, such as localnet/node-0/ledger", path.display());
+        bail!(
+            "{} is not a ledger directory; pass a node's ledger, such as localnet/node-0/ledger",
+            path.display()
+        );
     }
     let store =
         FjallStore::open(path).context("to query a running node, use --node or --metrics-url instead of --ledger")?;
@@ -152,7 +167,10 @@ fn name(shreds: &mut SlotShreds, cluster: &Cluster) {
     let names: BTreeMap<&str, &String> = cluster.nodes.iter().map(|n| (n.identity.as_str(), &n.name)).collect();
     shreds.leader_name = names.get(shreds.leader.as_str()).copied().cloned();
     for arrival in &mut shreds.arrivals {
-        arrival.name = arrival.from.as_deref().and_then(|from| names.get(from).copied().cloned());
+        arrival.name = arrival
+            .from
+            .as_deref()
+            .and_then(|from| names.get(from).copied().cloned());
     }
 }
 
@@ -166,7 +184,10 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let absent = directory.path().join("ledger");
         let error = from_directory(&absent, 1).expect_err("it is not there").to_string();
-        assert!(error.contains("is not a ledger directory") && !absent.exists(), "{error}");
+        assert!(
+            error.contains("is not a ledger directory") && !absent.exists(),
+            "{error}"
+        );
     }
 
     #[test]
@@ -174,9 +195,14 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let ledger = directory.path().join("ledger");
         drop(FjallStore::open(&ledger).expect("opened"));
-        let refused = from_directory(directory.path(), 1).expect_err("the node's directory").to_string();
+        let refused = from_directory(directory.path(), 1)
+            .expect_err("the node's directory")
+            .to_string();
         assert!(refused.contains("is not a ledger directory"), "{refused}");
-        let held: Vec<_> = std::fs::read_dir(directory.path()).expect("a directory").flatten().collect();
+        let held: Vec<_> = std::fs::read_dir(directory.path())
+            .expect("a directory")
+            .flatten()
+            .collect();
         assert_eq!(held.len(), 1, "{held:?}");
         let of_the_ledger = from_directory(&ledger, 1).expect_err("an empty ledger").to_string();
         assert!(of_the_ledger.contains("slot 1"), "{of_the_ledger}");
@@ -184,7 +210,11 @@ mod tests {
 
     #[test]
     fn a_ledger_and_a_node_contradict_each_other() {
-        for line in [["--ledger", "x", "--url", "y"], ["--ledger", "x", "--node", "y"], ["--url", "x", "--node", "y"]] {
+        for line in [
+            ["--ledger", "x", "--url", "y"],
+            ["--ledger", "x", "--node", "y"],
+            ["--url", "x", "--node", "y"],
+        ] {
             assert!(parse::<ShredsArgs>(["7"].iter().chain(&line)).is_err(), "{line:?}");
         }
     }
@@ -194,6 +224,9 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let _node = FjallStore::open(directory.path()).expect("opened");
         let error = format!("{:#}", from_directory(directory.path(), 1).expect_err("in use"));
-        assert!(error.contains("instead of --ledger") && error.contains("in use by another process"), "{error}");
+        assert!(
+            error.contains("instead of --ledger") && error.contains("in use by another process"),
+            "{error}"
+        );
     }
 }

@@ -45,10 +45,16 @@ fn header(shreds: &SlotShreds) -> String {
         .leader_name
         .clone()
         .map_or_else(|| short(&shreds.leader), |n| format!("{n} ({})", short(&shreds.leader)));
-    let parent = shreds.parent.map_or_else(|| "unknown".to_owned(), |parent| parent.to_string());
-    let complete = shreds.complete_ms.map_or_else(|| "not complete".to_owned(), |ms| format!("complete after {ms} ms"));
+    let parent = shreds
+        .parent
+        .map_or_else(|| "unknown".to_owned(), |parent| parent.to_string());
+    let complete = shreds
+        .complete_ms
+        .map_or_else(|| "not complete".to_owned(), |ms| format!("complete after {ms} ms"));
     let mut text = format!("slot {}  leader {leader}  parent {parent}  {complete}\n", shreds.slot);
-    let ways = ArrivedBy::ALL.iter().filter_map(|way| Some(format!("{} {}", shreds.counts.get(way)?, way.name())));
+    let ways = ArrivedBy::ALL
+        .iter()
+        .filter_map(|way| Some(format!("{} {}", shreds.counts.get(way)?, way.name())));
     let ways: Vec<_> = ways.collect();
     let _ = writeln!(
         text,
@@ -66,7 +72,12 @@ fn header(shreds: &SlotShreds) -> String {
 /// The time of day.
 fn clock(unix_ms: u64) -> String {
     let (seconds, ms) = (unix_ms / 1_000, unix_ms % 1_000);
-    format!("{:02}:{:02}:{:02}.{ms:03}", seconds / 3_600 % 24, seconds / 60 % 60, seconds % 60)
+    format!(
+        "{:02}:{:02}:{:02}.{ms:03}",
+        seconds / 3_600 % 24,
+        seconds / 60 % 60,
+        seconds % 60
+    )
 }
 
 fn short(identity: &str) -> String {
@@ -107,7 +118,9 @@ fn sets(shreds: &SlotShreds, width: usize) -> String {
     );
     let beside = if width >= SET_COLUMNS { " | " } else { "\n        " };
     let _ = writeln!(text, "{:>6}  {:<32}{beside}coding", "set", "data");
-    let Some(last) = rows.keys().last().copied() else { return text };
+    let Some(last) = rows.keys().last().copied() else {
+        return text;
+    };
     for set in 0..=last.min(MAX_SHREDS_PER_SLOT / SET) {
         let row = rows.get(&set).copied().unwrap_or(['.'; 2 * SET as usize]);
         let (data, code) = row.split_at(SET as usize);
@@ -120,7 +133,13 @@ fn sets(shreds: &SlotShreds, width: usize) -> String {
 /// How many shreds arrived when: a row for each way, a column for each stretch of time.
 fn histogram(shreds: &SlotShreds, width: usize) -> String {
     let columns = u32::try_from(width.saturating_sub(BESIDE).max(COLUMNS_MIN)).unwrap_or(u32::MAX);
-    let last = shreds.arrivals.iter().map(|a| a.at_ms).chain(shreds.complete_ms).max().unwrap_or(0);
+    let last = shreds
+        .arrivals
+        .iter()
+        .map(|a| a.at_ms)
+        .chain(shreds.complete_ms)
+        .max()
+        .unwrap_or(0);
     let step = last / columns + 1;
     let columns = last / step + 1;
     let mut rows: BTreeMap<ArrivedBy, Vec<usize>> = BTreeMap::new();
@@ -150,7 +169,10 @@ fn bar(count: usize, most: usize) -> char {
 
 /// A line for every arrival.
 fn table(shreds: &SlotShreds) -> String {
-    let mut text = format!("{:>7}  kind    {:>5}  {:<9}  {:>5}  from\n", "+ms", "index", "how", "layer");
+    let mut text = format!(
+        "{:>7}  kind    {:>5}  {:<9}  {:>5}  from\n",
+        "+ms", "index", "how", "layer"
+    );
     for arrival in &shreds.arrivals {
         let layer = arrival.layer.map_or_else(|| "-".to_owned(), |layer| layer.to_string());
         let from = match (&arrival.name, &arrival.from) {
@@ -158,7 +180,11 @@ fn table(shreds: &SlotShreds) -> String {
             (None, Some(from)) => short(from),
             (None, None) => "-".to_owned(),
         };
-        let kind = if arrival.kind == ShredKind::Data { "data" } else { "coding" };
+        let kind = if arrival.kind == ShredKind::Data {
+            "data"
+        } else {
+            "coding"
+        };
         let (at, index, how) = (arrival.at_ms, arrival.index, arrival.how.name());
         let _ = writeln!(text, "{at:>7}  {kind:<6}  {index:>5}  {how:<9}  {layer:>5}  {from}");
     }
@@ -170,16 +196,30 @@ mod tests {
     use super::*;
 
     fn came(at_ms: u32, kind: ShredKind, index: u32, how: ArrivedBy) -> ShredArrival {
-        ShredArrival { at_ms, kind, index, how, layer: None, from: None, name: None }
+        ShredArrival {
+            at_ms,
+            kind,
+            index,
+            how,
+            layer: None,
+            from: None,
+            name: None,
+        }
     }
 
     fn sent(arrival: ShredArrival, layer: u8, from: &str) -> ShredArrival {
-        ShredArrival { layer: Some(layer), from: Some(from.into()), ..arrival }
+        ShredArrival {
+            layer: Some(layer),
+            from: Some(from.into()),
+            ..arrival
+        }
     }
 
     fn of(arrivals: Vec<ShredArrival>) -> SlotShreds {
         let mut counts = BTreeMap::new();
-        arrivals.iter().for_each(|arrival| *counts.entry(arrival.how).or_default() += 1);
+        arrivals
+            .iter()
+            .for_each(|arrival| *counts.entry(arrival.how).or_default() += 1);
         SlotShreds {
             slot: 77,
             leader: "7XSvJnS8kFVGv3bBqYrtjS1k7Gyw9oyLRNFZ7pPVtYcC".into(),
@@ -202,7 +242,10 @@ mod tests {
             sent(came(0, Data, 1, ArrivedBy::Turbine), 1, peer),
             sent(came(2, Code, 3, ArrivedBy::Turbine), 2, "127.0.0.1:8001"),
             came(9, Data, 2, ArrivedBy::Recovered),
-            ShredArrival { from: Some(peer.into()), ..came(31, Data, 33, ArrivedBy::Repair) },
+            ShredArrival {
+                from: Some(peer.into()),
+                ..came(31, Data, 33, ArrivedBy::Repair)
+            },
         ]);
         shreds.arrivals[1].name = Some("node-2".into());
         shreds
@@ -259,13 +302,22 @@ by Turbine
     #[test]
     fn a_wide_page_has_a_column_for_each_millisecond() {
         let text = histogram(&small(), 200);
-        assert!(text.starts_with("arrivals from +0 to +31 ms, 1 ms per column, peak 2\n"), "{text}");
-        assert!(text.contains("turbine   |█ ▄                             |     3\n"), "{text}");
+        assert!(
+            text.starts_with("arrivals from +0 to +31 ms, 1 ms per column, peak 2\n"),
+            "{text}"
+        );
+        assert!(
+            text.contains("turbine   |█ ▄                             |     3\n"),
+            "{text}"
+        );
     }
 
     #[test]
     fn every_way_has_a_letter_of_its_own_and_deep_layers_share_the_nine() {
-        let letters: Vec<char> = ArrivedBy::ALL.iter().map(|way| letter(&came(0, ShredKind::Data, 0, *way))).collect();
+        let letters: Vec<char> = ArrivedBy::ALL
+            .iter()
+            .map(|way| letter(&came(0, ShredKind::Data, 0, *way)))
+            .collect();
         assert_eq!(letters, ['r', 'c', 'p', 's', 'o', 'l']);
         let layers =
             [1, 2, 9, 10, 255].map(|layer| letter(&sent(came(0, ShredKind::Data, 0, ArrivedBy::Turbine), layer, "")));
@@ -307,7 +359,10 @@ by Turbine
             text.starts_with("slot 77  leader node-1 (7XSvJnS8…)  parent unknown  not complete\n0 shreds"),
             "{text}"
         );
-        assert!(text.contains("the leader equivocated, and the proof is stored"), "{text}");
+        assert!(
+            text.contains("the leader equivocated, and the proof is stored"),
+            "{text}"
+        );
         assert!(text.ends_with("12 further arrivals were not recorded\n"), "{text}");
     }
 
@@ -318,10 +373,17 @@ by Turbine
             came(0, ShredKind::Data, 0, ArrivedBy::Repair),
             came(far, ShredKind::Code, far, ArrivedBy::Repair),
         ]);
-        assert!(sets(&late, 100).lines().count() < 1_100, "indexes beyond the limit of a slot are not drawn");
+        assert!(
+            sets(&late, 100).lines().count() < 1_100,
+            "indexes beyond the limit of a slot are not drawn"
+        );
         for width in [0, 10, 500] {
             let rows = histogram(&late, width);
-            assert!(rows.lines().all(|line| line.chars().count() <= width.max(COLUMNS_MIN + BESIDE) + 40), "{rows}");
+            assert!(
+                rows.lines()
+                    .all(|line| line.chars().count() <= width.max(COLUMNS_MIN + BESIDE) + 40),
+                "{rows}"
+            );
         }
     }
 }

@@ -37,7 +37,9 @@ impl Recovery<'_> {
             }
         }
         // Without damage, no node has applied the newest hard fork yet. Applying it reconciles them too.
-        let Some((source, tip)) = heaviest_tip(&surveys) else { return damage.map_or(Ok(Vec::new()), Err) };
+        let Some((source, tip)) = heaviest_tip(&surveys) else {
+            return damage.map_or(Ok(Vec::new()), Err);
+        };
 
         let best = StoppedLedger::new(open(&self.ledgers[source])?);
         best.root_fork(tip)?;
@@ -66,7 +68,12 @@ impl Recovery<'_> {
             return Ok(StoppedNode::default());
         }
         let identities = Vec::from_iter(self.nodes.iter().map(|(identity, _)| *identity));
-        Ok(sundog_node::survey(store, self.tower(node).load()?.as_deref(), &identities, node)?)
+        Ok(sundog_node::survey(
+            store,
+            self.tower(node).load()?.as_deref(),
+            &identities,
+            node,
+        )?)
     }
 
     fn catch_up(&self, node: usize, best: &StoppedLedger) -> anyhow::Result<bool> {
@@ -85,7 +92,10 @@ impl Recovery<'_> {
         drop(hold(path)?);
         let aside = renew::renew(path, Some(&self.ledgers[source]))?;
         self.void_tower(node, &StoppedLedger::new(open(path)?))?;
-        Ok(format!("node-{node} continues from a copy of node-{source}'s ledger; you can delete {}", aside.display()))
+        Ok(format!(
+            "node-{node} continues from a copy of node-{source}'s ledger; you can delete {}",
+            aside.display()
+        ))
     }
 
     fn void_tower(&self, node: usize, ledger: &StoppedLedger) -> anyhow::Result<()> {

@@ -29,7 +29,10 @@ pub(crate) fn run(args: &RenewArgs) -> anyhow::Result<()> {
         Some(from) => format!("the ledger is now a copy of {}", from.display()),
         None => "it will fetch everything from its peers".to_owned(),
     };
-    say(format_args!("the old files are in {}; start the node again: {then}", aside.display()));
+    say(format_args!(
+        "the old files are in {}; start the node again: {then}",
+        aside.display()
+    ));
     say("remove that directory once the node has caught up");
     Ok(())
 }

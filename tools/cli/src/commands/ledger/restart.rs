@@ -25,7 +25,11 @@ impl Ledgers for NodeLedgers {
     fn stopped_node(&self, ledger: &Path, nodes: &[(Pubkey, u64)], node: usize) -> anyhow::Result<StoppedNode> {
         let identities: Vec<Pubkey> = nodes.iter().map(|(identity, _)| *identity).collect();
         // A node that lost its ledger may still have its tower.
-        let store = if FjallStore::is_at(ledger) { open(ledger)? } else { Arc::new(MemoryStore::new()) };
+        let store = if FjallStore::is_at(ledger) {
+            open(ledger)?
+        } else {
+            Arc::new(MemoryStore::new())
+        };
         let tower = TowerFile::new(ledger, &identities[node]).load()?;
         Ok(sundog_node::survey(store, tower.as_deref(), &identities, node)?)
     }
@@ -33,7 +37,9 @@ impl Ledgers for NodeLedgers {
     fn bank_hash(&self, ledger: &Path, forks: &HardForks, slot: Slot) -> anyhow::Result<Hash> {
         let store = open(ledger)?;
         let bank = Bank::restore(Arc::new(RootedAccounts::new(Arc::clone(&store))))?;
-        Ok(way_back(Scheme::Bls, &Ledger::new(store), bank, forks, slot)?.bank.hash())
+        Ok(way_back(Scheme::Bls, &Ledger::new(store), bank, forks, slot)?
+            .bank
+            .hash())
     }
 
     fn numbering(&self, ledger: &Path) -> anyhow::Result<Numbering> {

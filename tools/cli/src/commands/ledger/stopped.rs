@@ -29,11 +29,15 @@ impl Stopped {
             "{} contains no ledger; pass a node's ledger, such as localnet/node-0/ledger",
             self.ledger.display()
         );
-        Ok(Arc::new(progress::during("opening the ledger", || FjallStore::open(&self.ledger))?))
+        Ok(Arc::new(progress::during("opening the ledger", || {
+            FjallStore::open(&self.ledger)
+        })?))
     }
 }
 
 /// The rooted bank, once its accounts are checked against its lattice hash.
 pub(crate) fn bank(store: &Arc<dyn Store>) -> Result<Arc<Bank>, RestoreError> {
-    progress::during("checking the accounts", || Bank::restore(Arc::new(RootedAccounts::new(Arc::clone(store)))))
+    progress::during("checking the accounts", || {
+        Bank::restore(Arc::new(RootedAccounts::new(Arc::clone(store))))
+    })
 }

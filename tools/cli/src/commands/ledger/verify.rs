@@ -37,7 +37,10 @@ pub(crate) fn verify(args: &Stopped) -> anyhow::Result<()> {
     let report = examine(args)?;
     tell(&report, args.json);
     let place = quoted(&args.ledger.to_string_lossy()).to_string();
-    ensure!(report.problem.is_none(), "the ledger is damaged; run `sundog ledger repair {place}` to fix it");
+    ensure!(
+        report.problem.is_none(),
+        "the ledger is damaged; run `sundog ledger repair {place}` to fix it"
+    );
     Ok(())
 }
 
@@ -82,7 +85,15 @@ fn remove_blocks(args: &Stopped, through: Option<Slot>) -> anyhow::Result<String
 }
 
 fn tell(report: &Report, json: bool) {
-    let Report { root, accounts, blocks, transactions, problem, repair, .. } = report;
+    let Report {
+        root,
+        accounts,
+        blocks,
+        transactions,
+        problem,
+        repair,
+        ..
+    } = report;
     if json {
         return say_json(report);
     }
@@ -91,7 +102,9 @@ fn tell(report: &Report, json: bool) {
             "intact: {accounts} accounts at root {root}, and {blocks} blocks with {transactions} transactions"
         ))
     });
-    problem.iter().for_each(|problem| say(format_args!("damaged: {problem}")));
+    problem
+        .iter()
+        .for_each(|problem| say(format_args!("damaged: {problem}")));
     repair.iter().for_each(|repair| say(format_args!("repaired: {repair}")));
 }
 
@@ -133,7 +146,9 @@ fn check(store: &Arc<dyn Store>, report: &mut Report) -> anyhow::Result<()> {
     let (ledger, mut bank, mut lamports) = (Ledger::new(Arc::clone(store)), stopped::bank(store)?, 0);
     let spinner = Spinner::start("adding up the balances");
     let stated = bank.hash();
-    Arc::get_mut(&mut bank).expect("nobody else has it").set_hard_forks(ledger.restarts()?.forks);
+    Arc::get_mut(&mut bank)
+        .expect("nobody else has it")
+        .set_hard_forks(ledger.restarts()?.forks);
     ensure!(
         bank.hash() == stated && ledger.root()? == Some(bank.slot()),
         "the rooted bank does not match the root slot"
@@ -149,11 +164,20 @@ fn check(store: &Arc<dyn Store>, report: &mut Report) -> anyhow::Result<()> {
     );
     report.root = Some(bank.slot());
     let lowest = ledger.lowest_slot()?.unwrap_or(Slot::new(u64::MAX));
-    let mut next = Some(Expected { slot: bank.slot(), blockhash: bank.last_blockhash(), bank_hash: Some(stated) });
+    let mut next = Some(Expected {
+        slot: bank.slot(),
+        blockhash: bank.last_blockhash(),
+        bank_hash: Some(stated),
+    });
     // A node removes old shreds first, so blocks below the first shred were on their way out.
     let first_shred = ledger.shred_slots(Slot::ZERO, 1)?.pop().unwrap_or(Slot::new(u64::MAX));
-    let is_cut = ledger.data_shred(first_shred, sundog_types::ShredIndex::ZERO).is_ok_and(|shred| shred.is_none());
-    let (lowest, verifier) = (lowest.max(first_shred.saturating_add(is_cut.into())), Verifier::of_keys());
+    let is_cut = ledger
+        .data_shred(first_shred, sundog_types::ShredIndex::ZERO)
+        .is_ok_and(|shred| shred.is_none());
+    let (lowest, verifier) = (
+        lowest.max(first_shred.saturating_add(is_cut.into())),
+        Verifier::of_keys(),
+    );
     let authority = bank.cheat_authority();
     while let Some(expected) = next.filter(|expected| expected.slot >= lowest) {
         spinner.step(format!("verifying slot {}, down to slot {lowest}", expected.slot));
@@ -189,7 +213,14 @@ impl Expected {
     ) -> anyhow::Result<(Self, usize)> {
         let (Block { meta, transactions, .. }, details) =
             ledger.whole_block(self.slot)?.context("part of the block is missing")?;
-        let SlotMeta { parent, blockhash, previous_blockhash, bank_hash, rooted, .. } = meta;
+        let SlotMeta {
+            parent,
+            blockhash,
+            previous_blockhash,
+            bank_hash,
+            rooted,
+            ..
+        } = meta;
         let is_linked = rooted && blockhash == self.blockhash && self.bank_hash.is_none_or(|hash| hash == bank_hash);
         ensure!(is_linked, "it is not the parent of the next block");
         ensure!(
@@ -199,7 +230,10 @@ impl Expected {
         let entries = ledger.entries(self.slot)?;
         sundog_poh::verify_entries(previous_blockhash, &entries, u64::MAX)
             .context("its Proof of History is invalid")?;
-        ensure!(entries.last().is_some_and(|last| last.hash == blockhash), "its entries do not end in its blockhash");
+        ensure!(
+            entries.last().is_some_and(|last| last.hash == blockhash),
+            "its entries do not end in its blockhash"
+        );
         let recorded: Vec<_> = entries.into_iter().flat_map(|entry| entry.transactions).collect();
         ensure!(
             recorded.iter().eq(transactions.iter().map(|each| &each.transaction)),
@@ -208,6 +242,13 @@ impl Expected {
         sundog_runtime::verify_signatures(authority, &recorded, verifier)
             .map_err(|index| anyhow!("transaction {index} is not signed"))?;
         let bank_hash = details.header.map(|header| header.parent_hash);
-        Ok((Self { slot: parent, blockhash: previous_blockhash, bank_hash }, recorded.len()))
+        Ok((
+            Self {
+                slot: parent,
+                blockhash: previous_blockhash,
+                bank_hash,
+            },
+            recorded.len(),
+        ))
     }
 }

@@ -95,7 +95,9 @@ enum By {
 }
 
 fn base58<T: FromStr>(text: &str) -> Result<T, &'static str> {
-    text.trim().parse().map_err(|_| "it is not base58 of the right length; check that you copied all of it")
+    text.trim()
+        .parse()
+        .map_err(|_| "it is not base58 of the right length; check that you copied all of it")
 }
 
 /// A result as JSON, and in words.
@@ -104,8 +106,15 @@ type Report = (Value, String);
 pub(crate) fn run(args: &LightArgs) -> anyhow::Result<()> {
     let mut wallet = Wallet::new(&args.asked.url(|node| &node.rpc)?, Duration::from_secs(args.wait));
     wallet.checkpoints.clone_from(&args.checkpoint);
-    wallet.localnet = args.asked.localnet().filter(|_| args.genesis.is_none() && args.checkpoint.is_empty());
-    match args.genesis.clone().or_else(|| Some(wallet.localnet.as_ref()?.genesis())) {
+    wallet.localnet = args
+        .asked
+        .localnet()
+        .filter(|_| args.genesis.is_none() && args.checkpoint.is_empty());
+    match args
+        .genesis
+        .clone()
+        .or_else(|| Some(wallet.localnet.as_ref()?.genesis()))
+    {
         _ if matches!(args.verb, Verb::Checkpoint { .. }) => {}
         Some(genesis) => wallet.trust_genesis(&genesis)?,
         None => ensure!(
@@ -127,8 +136,16 @@ pub(crate) fn run(args: &LightArgs) -> anyhow::Result<()> {
         Verb::Checkpoint { epoch } => checkpoint(&mut wallet, epoch)?,
         Verb::Follow { count } => return follow(&mut wallet, count.unwrap_or(u64::MAX), args.json),
         Verb::Prove { signature, finalized } => prove(&mut wallet, &signature, finalized)?,
-        Verb::Balance { address, by: By::WriteSet, slot } => by_write_set(&mut wallet, &address, slot)?,
-        Verb::Balance { address, by: By::AllAccounts, slot: None } => by_all_accounts(&mut wallet, &address)?,
+        Verb::Balance {
+            address,
+            by: By::WriteSet,
+            slot,
+        } => by_write_set(&mut wallet, &address, slot)?,
+        Verb::Balance {
+            address,
+            by: By::AllAccounts,
+            slot: None,
+        } => by_all_accounts(&mut wallet, &address)?,
         Verb::Balance { .. } => bail!("--by all-accounts uses the latest root that the node serves; omit --slot"),
     };
     if is_proof {
@@ -146,7 +163,11 @@ pub(crate) fn run(args: &LightArgs) -> anyhow::Result<()> {
 fn checkpoint(wallet: &mut Wallet, epoch: Option<u64>) -> anyhow::Result<Report> {
     let all: Vec<Checkpoint> = match epoch {
         Some(epoch) => {
-            vec![wallet.decode::<Stakes>(&wallet.client.request("sundog_getStakes", &json!([epoch]))?)?.checkpoint()]
+            vec![
+                wallet
+                    .decode::<Stakes>(&wallet.client.request("sundog_getStakes", &json!([epoch]))?)?
+                    .checkpoint(),
+            ]
         }
         None => wallet
             .client
@@ -155,12 +176,18 @@ fn checkpoint(wallet: &mut Wallet, epoch: Option<u64>) -> anyhow::Result<Report>
             .map(str::parse)
             .collect::<Result<_, _>>()?,
     };
-    let anchor = match wallet.client.request::<Option<Checkpoint>>("sundog_getAnchor", &json!([])) {
+    let anchor = match wallet
+        .client
+        .request::<Option<Checkpoint>>("sundog_getAnchor", &json!([]))
+    {
         Err(error) if error.code() == Some(METHOD_NOT_FOUND) => None,
         result => result?,
     };
     // Older wallets fetch the stakes of every epoch in the list, so the anchor must not add an epoch.
-    let anchor = anchor.zip(all.last()).map(|(anchor, stakes)| Checkpoint { epoch: stakes.epoch, ..anchor });
+    let anchor = anchor.zip(all.last()).map(|(anchor, stakes)| Checkpoint {
+        epoch: stakes.epoch,
+        ..anchor
+    });
     let value = Checkpoint::join(all.into_iter().chain(anchor));
     Ok((json!({ "checkpoint": value }), value))
 }
@@ -175,7 +202,10 @@ fn follow(wallet: &mut Wallet, count: u64, json: bool) -> anyhow::Result<()> {
         if json {
             say(json!({ "slot": slot, "bank_hash": hash.to_string(), "stake_percent": percent, "root": root }));
         } else {
-            say(format_args!("slot {slot}  {:44}  {percent:3} % of the stake  root {root}", hash.to_string()));
+            say(format_args!(
+                "slot {slot}  {:44}  {percent:3} % of the stake  root {root}",
+                hash.to_string()
+            ));
         }
         last = next;
     }
@@ -198,22 +228,28 @@ fn prove(wallet: &mut Wallet, signature: &Signature, finalized: bool) -> anyhow:
         headers += later.depth + 1;
     }
     let header_bytes = (headers + block.depth + 1) * (wire::encode(&block.header).len() - 1);
-    let (level, proof_bytes) =
-        (if finalized { "finalized" } else { "confirmed" }, wallet.bytes.saturating_sub(header_bytes));
+    let (level, proof_bytes) = (
+        if finalized { "finalized" } else { "confirmed" },
+        wallet.bytes.saturating_sub(header_bytes),
+    );
     let (slot, depth, hash, percent) = (block.voted.0, block.depth, block.header.hash(), block.percent);
     let place = if depth == 0 {
         format!("of slot {slot}")
     } else {
         format!("that is {} before slot {slot}", counted(depth, "block"))
     };
-    let mut lines = vec![format!("proven: the transaction is in the {level} block {place}, bank hash {hash}")];
+    let mut lines = vec![format!(
+        "proven: the transaction is in the {level} block {place}, bank hash {hash}"
+    )];
     lines.extend(
         transfers
             .iter()
             .map(|(from, to, lamports)| format!("  it requests a transfer of {lamports} lamports from {from} to {to}")),
     );
     let (proof_size, header_size) = (kilobytes(proof_bytes), kilobytes(header_bytes));
-    lines.push(format!("  {percent} % of the stake voted; the proof is {proof_size}, plus {header_size} of headers"));
+    lines.push(format!(
+        "  {percent} % of the stake voted; the proof is {proof_size}, plus {header_size} of headers"
+    ));
     lines.push("not proven: that it succeeded; `sundog light balance` shows the effect of its block".to_owned());
     let transfers: Vec<Value> = transfers
         .iter()
@@ -232,13 +268,21 @@ fn kilobytes(bytes: usize) -> String {
 
 /// The transfers of SOL between addresses that the message itself holds.
 fn transfers(transaction: &VersionedTransaction) -> Vec<(Pubkey, Pubkey, u64)> {
-    let key = |index: &u8| transaction.message.static_account_keys().get(usize::from(*index)).copied();
+    let key = |index: &u8| {
+        transaction
+            .message
+            .static_account_keys()
+            .get(usize::from(*index))
+            .copied()
+    };
     let instructions = transaction.message.instructions().iter();
     let of_system = instructions.filter(|each| key(&each.program_id_index) == Some(solana_sdk_ids::system_program::ID));
-    let transfers = of_system.filter_map(|each| match (bincode::deserialize(&each.data).ok()?, &each.accounts[..]) {
-        (SystemInstruction::Transfer { lamports }, [from, to, ..]) => Some((key(from)?, key(to)?, lamports)),
-        _ => None,
-    });
+    let transfers = of_system.filter_map(
+        |each| match (bincode::deserialize(&each.data).ok()?, &each.accounts[..]) {
+            (SystemInstruction::Transfer { lamports }, [from, to, ..]) => Some((key(from)?, key(to)?, lamports)),
+            _ => None,
+        },
+    );
     transfers.collect()
 }
 
@@ -251,8 +295,11 @@ fn by_write_set(wallet: &mut Wallet, address: &Pubkey, mut slot: Option<u64>) ->
         slot = wallet.client.request::<Value>("getSignaturesForAddress", &newest)?[0]["slot"].as_u64();
     }
     let slot = Slot::new(slot.context(TOO_OLD)?);
-    let set: WriteSet =
-        wallet.decode(&wallet.wait_for("write set", "sundog_getWriteSet", &json!([slot])).context(TOO_OLD)?)?;
+    let set: WriteSet = wallet.decode(
+        &wallet
+            .wait_for("write set", "sundog_getWriteSet", &json!([slot]))
+            .context(TOO_OLD)?,
+    )?;
     let block = wallet.block(slot, &Value::Null)?;
     let written = set.verify(&block).map_err(refused)?;
     ensure!(written.slot == slot, refused(Refusal::OtherBlock));
@@ -260,21 +307,33 @@ fn by_write_set(wallet: &mut Wallet, address: &Pubkey, mut slot: Option<u64>) ->
         .get(address)
         .map(|change| [&change.before, &change.after].map(|state| state.as_ref().map_or(0, |state| state.lamports)));
     let (proven, open) = match change {
-        Some([before, after]) => (format!("{after} lamports after slot {slot}, and {before} before"), "later changes"),
-        None => (format!("slot {slot} did not change the account"), "its balance; use --by all-accounts for that"),
+        Some([before, after]) => (
+            format!("{after} lamports after slot {slot}, and {before} before"),
+            "later changes",
+        ),
+        None => (
+            format!("slot {slot} did not change the account"),
+            "its balance; use --by all-accounts for that",
+        ),
     };
     let facts = json!({
         "by": "write-set", "slot": slot, "bank_hash": block.header.hash().to_string(), "changed": change.is_some(),
         "lamports_before": change.map(|both| both[0]), "lamports": change.map(|both| both[1]), "bytes": wallet.bytes,
     });
     let size = kilobytes(wallet.bytes);
-    Ok((facts, format!("proven: {proven}\n  the proof is the block's write set ({size})\nnot proven: {open}")))
+    Ok((
+        facts,
+        format!("proven: {proven}\n  the proof is the block's write set ({size})\nnot proven: {open}"),
+    ))
 }
 
 fn by_all_accounts(wallet: &mut Wallet, address: &Pubkey) -> anyhow::Result<Report> {
     let (slot, block, state) = wallet.among_all(address)?;
-    let (lamports, bytes, hash) =
-        (state.map_or(0, |state| state.lamports), wallet.bytes, block.header.hash().to_string());
+    let (lamports, bytes, hash) = (
+        state.map_or(0, |state| state.lamports),
+        wallet.bytes,
+        block.header.hash().to_string(),
+    );
     let facts = json!({ "by": "all-accounts", "slot": slot, "bank_hash": hash, "lamports": lamports, "bytes": bytes });
     Ok((
         facts,

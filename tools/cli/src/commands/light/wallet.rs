@@ -55,8 +55,15 @@ pub(crate) struct Wallet {
 fn published_checkpoints(layout: &Layout) -> Vec<Checkpoint> {
     let nodes = (0..).take_while(|node| layout.node(*node).is_dir());
     let files = nodes.map(|node| layout.of_node(node, "ledger").join(CHECKPOINT_FILE));
-    let lists: Vec<String> = files.flat_map(std::fs::read_to_string).chain(layout.checkpoints()).collect();
-    lists.iter().flat_map(|list| list.split(',')).flat_map(str::parse).collect()
+    let lists: Vec<String> = files
+        .flat_map(std::fs::read_to_string)
+        .chain(layout.checkpoints())
+        .collect();
+    lists
+        .iter()
+        .flat_map(|list| list.split(','))
+        .flat_map(str::parse)
+        .collect()
 }
 
 /// A refusal with its remedy.
@@ -121,7 +128,11 @@ impl Wallet {
     pub(crate) fn block(&mut self, slot: Slot, wanted: &Value) -> anyhow::Result<Confirmed> {
         let began = Instant::now();
         loop {
-            let result = self.wait_for("supermajority of votes", "sundog_getCertificate", &json!([slot, wanted]))?;
+            let result = self.wait_for(
+                "supermajority of votes",
+                "sundog_getCertificate",
+                &json!([slot, wanted]),
+            )?;
             let certificate: Certificate = self.decode(&result)?;
             // With short epochs, the node may drop the certificate's stakes before they are fetched, and the directory
             // may be a few slots behind.
@@ -138,7 +149,9 @@ impl Wallet {
             return Ok(true);
         }
         let given = self.given();
-        let of_stakes = given.iter().filter(|checkpoint| Anchor::from_checkpoint(checkpoint).is_none());
+        let of_stakes = given
+            .iter()
+            .filter(|checkpoint| Anchor::from_checkpoint(checkpoint).is_none());
         let epochs: BTreeSet<u64> = of_stakes.map(|checkpoint| checkpoint.epoch).collect();
         for epoch in epochs.into_iter().rev() {
             // A node forgets old epochs, and another checkpoint may do.
@@ -168,7 +181,11 @@ impl Wallet {
 
     /// Whether a trusted block is known. A checkpoint of stakes alone names none.
     pub(crate) fn is_anchored(&self) -> bool {
-        self.genesis.is_some() || self.checkpoints.iter().any(|each| Anchor::from_checkpoint(each).is_some())
+        self.genesis.is_some()
+            || self
+                .checkpoints
+                .iter()
+                .any(|each| Anchor::from_checkpoint(each).is_some())
     }
 
     fn verify_chain(&mut self, block: &Confirmed) -> anyhow::Result<()> {
@@ -179,7 +196,11 @@ impl Wallet {
         }
         let mut cause = String::new();
         let verified = verify_ancestry(&anchors, block.voted, &mut |after, last| {
-            let result = self.wait_for(&format!("block of slot {last}"), "sundog_getHeaders", &json!([after, last]));
+            let result = self.wait_for(
+                &format!("block of slot {last}"),
+                "sundog_getHeaders",
+                &json!([after, last]),
+            );
             let result = result.inspect_err(|error| cause = format!(" ({error})")).ok()?;
             let bytes = BASE64_STANDARD.decode(result.as_str()?).ok()?;
             self.ancestry_bytes += bytes.len();
@@ -201,12 +222,21 @@ impl Wallet {
     }
 
     fn given(&self) -> Vec<Checkpoint> {
-        self.localnet.iter().flat_map(published_checkpoints).chain(self.checkpoints.iter().copied()).collect()
+        self.localnet
+            .iter()
+            .flat_map(published_checkpoints)
+            .chain(self.checkpoints.iter().copied())
+            .collect()
     }
 
     /// An account as of the newest root that the node serves, by the sum of all.
     pub(crate) fn among_all(&mut self, address: &Pubkey) -> anyhow::Result<(Slot, Confirmed, Option<State>)> {
-        let newest = self.roots.slots().context("the node does not list its roots")?.into_iter().max();
+        let newest = self
+            .roots
+            .slots()
+            .context("the node does not list its roots")?
+            .into_iter()
+            .max();
         let slot = newest.context("the node does not serve a root yet; a new cluster needs about 250 slots")?;
         let bytes = self.roots.offer(slot, OFFER_BYTES_MAX)?;
         let offer: Offer = wire::decode(&bytes).map_err(refused)?;
@@ -225,7 +255,10 @@ impl Wallet {
                 found = if key == *address { State::of(&account) } else { found };
             }
         }
-        ensure!(all.verify(&block).map_err(refused)? == slot, refused(Refusal::OtherBlock));
+        ensure!(
+            all.verify(&block).map_err(refused)? == slot,
+            refused(Refusal::OtherBlock)
+        );
         Ok((slot, block, found))
     }
 }

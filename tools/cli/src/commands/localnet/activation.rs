@@ -48,13 +48,21 @@ pub(super) fn run(layout: &Layout, called: &Invocation, request: &Activation) ->
     say(gate.sentence());
 
     if gate.slot_time.is_none() && slot_time_gates().any(|(id, _)| id == address) {
-        tell(format_args!("warning: this gate never lengthens slots, so they stay at {} ms", report.slot_ms));
+        tell(format_args!(
+            "warning: this gate never lengthens slots, so they stay at {} ms",
+            report.slot_ms
+        ));
     }
     if !gate.is_in_effect() {
-        let travel = if gate.follows_travel { ", and --travel moves the clock there" } else { "" };
-        tell(
-            called.reworded(&format!("`sundog localnet activate-feature {} --wait` waits for that{travel}", gate.name)),
-        );
+        let travel = if gate.follows_travel {
+            ", and --travel moves the clock there"
+        } else {
+            ""
+        };
+        tell(called.reworded(&format!(
+            "`sundog localnet activate-feature {} --wait` waits for that{travel}",
+            gate.name
+        )));
     }
     Ok(())
 }
@@ -82,12 +90,18 @@ fn check_builds(cluster: &Cluster) -> anyhow::Result<()> {
 /// The report of the node that is furthest.
 fn newest(layout: &Layout, query: &Query<FeatureReport>) -> anyhow::Result<FeatureReport> {
     let replies = query.ask(&Nodes::read(layout)?)?;
-    let newest = replies.into_iter().map(|reply| reply.facts).max_by_key(|report| report.slot);
+    let newest = replies
+        .into_iter()
+        .map(|reply| reply.facts)
+        .max_by_key(|report| report.slot);
     newest.context("no node has reported its feature gates")
 }
 
 fn gate_in(report: &FeatureReport, address: &str) -> anyhow::Result<Gate> {
-    report.gate(address).cloned().context("the chain's rules have no such feature gate")
+    report
+        .gate(address)
+        .cloned()
+        .context("the chain's rules have no such feature gate")
 }
 
 /// Waits until a finalized block has the gate's whole effect.
@@ -100,7 +114,10 @@ fn await_effect(layout: &Layout, address: &str) -> anyhow::Result<Gate> {
         if gate.is_in_effect() {
             return Ok(gate);
         }
-        ensure!(gate.state != GateState::Inactive, "the request was rolled back, as by a restore; make it again");
+        ensure!(
+            gate.state != GateState::Inactive,
+            "the request was rolled back, as by a restore; make it again"
+        );
 
         if report.slot != progress.0 {
             progress = (report.slot, Instant::now());

@@ -53,7 +53,9 @@ pub(crate) fn run(layout: &Layout, cheating: &Cheating) -> anyhow::Result<()> {
     let cheat = cheating.cheat()?;
     let (method, params) = call_of(cheat.clone())?;
     let client = client(layout)?;
-    let result = progress::during("waiting for finality", || client.request(&format!("surfnet_{method}"), &params))?;
+    let result = progress::during("waiting for finality", || {
+        client.request(&format!("surfnet_{method}"), &params)
+    })?;
     say(confirmation(&cheat, &result));
     Ok(())
 }
@@ -70,10 +72,16 @@ fn confirmation(cheat: &Cheat, result: &Value) -> String {
         Cheat::ResumeClock => format!("resumed the clock at {clock}"),
         Cheat::ResetAccount(address) => format!("reset account {address}"),
         Cheat::WriteProgram { program, bytes, .. } => format!("wrote {} bytes to program {program}", bytes.len()),
-        Cheat::SetProgramAuthority { program, authority: Some(authority) } => {
+        Cheat::SetProgramAuthority {
+            program,
+            authority: Some(authority),
+        } => {
             format!("set the upgrade authority of {program} to {authority}")
         }
-        Cheat::SetProgramAuthority { program, authority: None } => format!("made program {program} immutable"),
+        Cheat::SetProgramAuthority {
+            program,
+            authority: None,
+        } => format!("made program {program} immutable"),
         _ => "applied the cheat".to_owned(),
     }
 }
@@ -95,42 +103,82 @@ fn read_code(code: &str, offset: u64) -> anyhow::Result<Vec<u8>> {
 
 /// This is not an error, because the code may be the first of several chunks.
 fn warn_unless_loadable(layout: &Layout, code: &[u8]) {
-    let reports = Nodes::read(layout).ok().and_then(|nodes| query::features().ask(&nodes).ok()).unwrap_or_default();
+    let reports = Nodes::read(layout)
+        .ok()
+        .and_then(|nodes| query::features().ask(&nodes).ok())
+        .unwrap_or_default();
     let was_requested = |gate: &Pubkey| {
-        reports.iter().any(|report| report.gate(&gate.to_string()).is_some_and(|gate| gate.state == GateState::Active))
+        reports.iter().any(|report| {
+            report
+                .gate(&gate.to_string())
+                .is_some_and(|gate| gate.state == GateState::Active)
+        })
     };
     if let Ok(genesis) = files::read_genesis(&layout.genesis())
         && let Err(why) = check_program(code, &|gate| genesis.accounts.contains_key(gate) || was_requested(gate))
     {
-        tell(format_args!("warning: calls to this program will fail unless you write the rest with --offset: {why}"));
+        tell(format_args!(
+            "warning: calls to this program will fail unless you write the rest with --offset: {why}"
+        ));
     }
 }
 
 fn call_of(cheat: Cheat) -> anyhow::Result<(&'static str, Value)> {
     let text = |address: Option<Pubkey>| address.map(|address| address.to_string());
     Ok(match cheat {
-        Cheat::SetAccount { address, change: AccountChange { lamports, data, owner, executable, .. } } => {
+        Cheat::SetAccount {
+            address,
+            change:
+                AccountChange {
+                    lamports,
+                    data,
+                    owner,
+                    executable,
+                    ..
+                },
+        } => {
             let data = data.as_deref().map(to_hex);
             let update = json!({"lamports": lamports, "data": data, "owner": text(owner), "executable": executable});
             ("setAccount", json!([address.to_string(), update]))
         }
-        Cheat::SetTokenAccount { owner, mint, program, change } => {
-            let TokenChange { amount, state, delegate, delegated_amount, .. } = change;
+        Cheat::SetTokenAccount {
+            owner,
+            mint,
+            program,
+            change,
+        } => {
+            let TokenChange {
+                amount,
+                state,
+                delegate,
+                delegated_amount,
+                ..
+            } = change;
             let state = state.map(|state| token::STATES[usize::from(state)]);
             let update = json!({"amount": amount, "state": state, "delegate": text(delegate.flatten()), "delegatedAmount": delegated_amount});
-            ("setTokenAccount", json!([owner.to_string(), mint.to_string(), update, program.to_string()]))
+            (
+                "setTokenAccount",
+                json!([owner.to_string(), mint.to_string(), update, program.to_string()]),
+            )
         }
-        Cheat::TimeTravel(Destination::Timestamp(seconds)) => {
-            ("timeTravel", json!([{"absoluteTimestamp": seconds.saturating_mul(1_000)}]))
-        }
+        Cheat::TimeTravel(Destination::Timestamp(seconds)) => (
+            "timeTravel",
+            json!([{"absoluteTimestamp": seconds.saturating_mul(1_000)}]),
+        ),
         Cheat::TimeTravel(Destination::Slot(slot)) => ("timeTravel", json!([{"absoluteSlot": slot}])),
         Cheat::TimeTravel(Destination::Epoch(epoch)) => ("timeTravel", json!([{"absoluteEpoch": epoch}])),
         Cheat::PauseClock => ("pauseClock", json!([])),
         Cheat::ResumeClock => ("resumeClock", json!([])),
         Cheat::ResetAccount(address) => ("resetAccount", json!([address.to_string()])),
-        Cheat::WriteProgram { program, offset, bytes, authority } => {
-            ("writeProgram", json!([program.to_string(), to_hex(&bytes), offset, text(authority)]))
-        }
+        Cheat::WriteProgram {
+            program,
+            offset,
+            bytes,
+            authority,
+        } => (
+            "writeProgram",
+            json!([program.to_string(), to_hex(&bytes), offset, text(authority)]),
+        ),
         Cheat::SetProgramAuthority { program, authority } => {
             ("setProgramAuthority", json!([program.to_string(), text(authority)]))
         }
@@ -151,7 +199,11 @@ pub(crate) fn export(layout: &Layout, args: &ExportArgs) -> anyhow::Result<()> {
     })?;
     files::write_json(&meant(&args.file), &accounts)?;
     drop(spinner);
-    say(format_args!("wrote {} accounts to {}; load them with --snapshot", accounts.len(), args.file.display()));
+    say(format_args!(
+        "wrote {} accounts to {}; load them with --snapshot",
+        accounts.len(),
+        args.file.display()
+    ));
     Ok(())
 }
 
@@ -199,8 +251,14 @@ mod tests {
         let mut moved = 0;
         let accounts = settled(|after| {
             moved = transfers.min(moved + 1);
-            let next = keys.into_iter().zip([100 - moved, moved]).find(|(key, _)| Some(*key) > after);
-            Ok(next.map(|(key, lamports)| (key.to_string(), json!(lamports))).into_iter().collect())
+            let next = keys
+                .into_iter()
+                .zip([100 - moved, moved])
+                .find(|(key, _)| Some(*key) > after);
+            Ok(next
+                .map(|(key, lamports)| (key.to_string(), json!(lamports)))
+                .into_iter()
+                .collect())
         })?;
         Ok(accounts.into_values().collect())
     }

@@ -40,9 +40,16 @@ pub(crate) fn record(layout: &Layout, args: &RecordArgs) -> anyhow::Result<()> {
     }
     let file = meant(&named);
     let existed = file.symlink_metadata().is_ok();
-    std::fs::File::options().append(true).create(true).open(&file).with_context(|| unwritable(&file))?;
+    std::fs::File::options()
+        .append(true)
+        .create(true)
+        .open(&file)
+        .with_context(|| unwritable(&file))?;
     if !existed {
         std::fs::remove_file(&file).with_context(|| unwritable(&file))?;
     }
-    write_replay(&named, &gather(remote, Duration::from_secs(args.seconds.into()), &interrupt, None, &[])?)
+    write_replay(
+        &named,
+        &gather(remote, Duration::from_secs(args.seconds.into()), &interrupt, None, &[])?,
+    )
 }

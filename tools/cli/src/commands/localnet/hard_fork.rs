@@ -25,7 +25,10 @@ pub(crate) fn ask(layout: &Layout, called: &Invocation, slot: Option<u64>) -> an
     let running = cluster.nodes.iter().enumerate();
     let running = running.filter(|(number, node)| node.pid.is_some() && !gateway::owns_node(layout, *number));
     let nodes = Vec::from_iter(running.map(|(_, node)| (node.name.as_str(), Client::new(&node.rpc))));
-    ensure!(!nodes.is_empty(), "the nodes exited after the restart; see `sundog localnet logs 0`");
+    ensure!(
+        !nodes.is_empty(),
+        "the nodes exited after the restart; see `sundog localnet logs 0`"
+    );
 
     let started = Instant::now();
     let root = progress::during("waiting for a new root", || wait_for_new_root(&nodes))?;
@@ -42,7 +45,11 @@ fn wait_for_new_root(nodes: &[(&str, Client)]) -> anyhow::Result<Slot> {
     let deadline = Instant::now() + ROOT_WAIT;
     let mut first_root = None;
     loop {
-        let roots = Vec::from_iter(nodes.iter().map(|(_, client)| client.ledger_slot(Commitment::Finalized)));
+        let roots = Vec::from_iter(
+            nodes
+                .iter()
+                .map(|(_, client)| client.ledger_slot(Commitment::Finalized)),
+        );
         first_root = first_root.or(roots.iter().flatten().max().copied());
 
         let mut awaited = Vec::new();

@@ -156,7 +156,11 @@ pub(crate) fn run(LocalnetArgs { options: args, verb }: &LocalnetArgs, ledgers: 
     if let Some(verb) = verb.as_ref().filter(|_| !is_start) {
         no_op::beside_command(&args.given).into_iter().for_each(tell);
         let nearest = || {
-            if args.persona == Persona::TestValidator { search::nearest_of(&[default_dir]) } else { search::nearest() }
+            if args.persona == Persona::TestValidator {
+                search::nearest_of(&[default_dir])
+            } else {
+                search::nearest()
+            }
         };
         return control(verb, args.dir.as_deref(), nearest);
     }
@@ -166,7 +170,12 @@ pub(crate) fn run(LocalnetArgs { options: args, verb }: &LocalnetArgs, ledgers: 
         Some(seconds) if !args.awaited => start::run(args, &environment, seconds),
         _ => sundog_localnet::start(args.clone(), &environment, ledgers),
     };
-    done.map_err(|error| Problem::of(&error).spelled_for(args.persona).reworded(&args.invocation()).into())
+    done.map_err(|error| {
+        Problem::of(&error)
+            .spelled_for(args.persona)
+            .reworded(&args.invocation())
+            .into()
+    })
 }
 
 /// Runs a command on the localnet in `dir`, or else on the `nearest` one.
@@ -176,10 +185,15 @@ fn control(verb: &Verb, dir: Option<&Path>, nearest: impl FnOnce() -> PathBuf) -
     }
     let layout = Layout::new(&dir.map_or_else(nearest, invocation::meant));
     // Hints must name a localnet that was found elsewhere, because a start would not find it.
-    let usual = if test_validator::is_called_as_test_validator() { test_validator::DIR } else { USUAL_DIR };
+    let usual = if test_validator::is_called_as_test_validator() {
+        test_validator::DIR
+    } else {
+        USUAL_DIR
+    };
     let elsewhere = (layout.dir != Path::new(usual)).then_some(layout.dir.as_path());
     let called = Invocation::of_this_process().in_directory(dir.or(elsewhere));
-    verb.run(&layout, &called).map_err(|error| Problem::of(&error).reworded(&called).into())
+    verb.run(&layout, &called)
+        .map_err(|error| Problem::of(&error).reworded(&called).into())
 }
 
 impl Verb {
@@ -209,7 +223,10 @@ impl Verb {
 
         if matches!(self, Self::Cheat(_) | Self::ExportSnapshot(_)) && control::is_console(layout) {
             let has_cheatcodes = Cluster::read(&layout.cluster())?.chain.has("cheatcodes");
-            anyhow::ensure!(has_cheatcodes, "cheatcodes need a chain from `sundog genesis --cheatcodes`");
+            anyhow::ensure!(
+                has_cheatcodes,
+                "cheatcodes need a chain from `sundog genesis --cheatcodes`"
+            );
         }
 
         match self {
@@ -223,11 +240,18 @@ impl Verb {
             Self::Restore { name } => ask(format!("restoring {name}"), Request::Restore { name: name.clone() }),
             Self::SetIdentity { node, args } => args.apply_to_node(layout, *node).map(say),
             Self::Order(NodeOrder::Add { sol, region, setup }) => add(layout, called, *sol, *region, setup),
-            Self::Order(NodeOrder::Restart { node, vote_without_tower, resets, setup }) => {
+            Self::Order(NodeOrder::Restart {
+                node,
+                vote_without_tower,
+                resets,
+                setup,
+            }) => {
                 // Without a localnet, this says so before any option is judged.
                 Cluster::read(&layout.cluster())?;
                 let change = setup.change(layout, *resets)?;
-                let Some(node) = node else { return restart::rolling(layout, called, &change) };
+                let Some(node) = node else {
+                    return restart::rolling(layout, called, &change);
+                };
                 restart::one(layout, *node, *vote_without_tower, &change).map(|done| say(called.reworded(&done)))
             }
             Self::Order(NodeOrder::StopAll) => {
@@ -237,14 +261,20 @@ impl Verb {
                 }
                 Ok(())
             }
-            Self::Order(NodeOrder::Order(Order { verb: sundog_faults::FaultCommand::HardFork(slot), .. })) => {
-                hard_fork::ask(layout, called, *slot)
-            }
+            Self::Order(NodeOrder::Order(Order {
+                verb: sundog_faults::FaultCommand::HardFork(slot),
+                ..
+            })) => hard_fork::ask(layout, called, *slot),
             Self::Order(NodeOrder::Order(order)) => {
                 if let Some(warning) = diagnosis::warning(layout, &order.verb) {
                     tell(called.reworded(&warning));
                 }
-                ask(order.to_string(), Request::Order { line: order.to_string() })
+                ask(
+                    order.to_string(),
+                    Request::Order {
+                        line: order.to_string(),
+                    },
+                )
             }
             Self::Cheat(Cheating::ActivateFeature(request)) => activation::run(layout, called, request),
             Self::Cheat(cheating) => cheats::run(layout, cheating),
@@ -267,10 +297,16 @@ fn add(
         return staking::add(layout, called, sol, region, change);
     }
 
-    let request = Request::AddWith { sol: None, region, change };
+    let request = Request::AddWith {
+        sol: None,
+        region,
+        change,
+    };
     let node: usize = progress::during("adding a node", || control::ask(layout, &request))?.parse()?;
     let rpc = &Cluster::read(&layout.cluster())?.nodes[node].rpc;
-    say(format_args!("node-{node} was added as an unstaked node; its RPC is {rpc}"));
+    say(format_args!(
+        "node-{node} was added as an unstaked node; its RPC is {rpc}"
+    ));
     Ok(())
 }
 
@@ -278,8 +314,12 @@ fn add(
 fn logs(layout: &Layout, node: usize, lines: usize) -> anyhow::Result<()> {
     let path = layout.of_node(node, "validator.log");
     let log = LogFile::new(&path).lines();
-    let log =
-        log.with_context(|| format!("{} does not exist; `sundog localnet status` lists the nodes", path.display()))?;
+    let log = log.with_context(|| {
+        format!(
+            "{} does not exist; `sundog localnet status` lists the nodes",
+            path.display()
+        )
+    })?;
     let lines = lines.min(LINES_MAX);
     let mut last = VecDeque::with_capacity(lines + 1);
     for line in log {
@@ -300,9 +340,14 @@ mod tests {
 
     #[test]
     fn stop_means_the_whole_localnet_only_without_a_node() {
-        assert!(matches!(verb("stop --dir other"), Ok(Some(Verb::Order(NodeOrder::StopAll)))));
+        assert!(matches!(
+            verb("stop --dir other"),
+            Ok(Some(Verb::Order(NodeOrder::StopAll)))
+        ));
         for line in ["stop 0", "stop 2 --for 3 slots"] {
-            let Ok(Some(Verb::Order(NodeOrder::Order(order)))) = verb(line) else { panic!("{line}") };
+            let Ok(Some(Verb::Order(NodeOrder::Order(order)))) = verb(line) else {
+                panic!("{line}")
+            };
             assert_eq!(order.to_string(), line);
         }
         assert!(verb("stop --for 3s").is_err() && verb("kill").is_err() && verb("stop ").is_err());

@@ -35,8 +35,14 @@ fn extended(command: Command) -> Command {
 
 fn with_stake(command: Command) -> Command {
     let help = "Create a vote account and delegate this much from the faucet. The node votes and leads in later epochs";
-    let stake = Arg::new("stake").long("stake").value_name("SOL").value_parser(staking::whole_sol).help(help);
-    command.about("Add an unstaked node, or a validator with --stake").arg(stake.allow_negative_numbers(true))
+    let stake = Arg::new("stake")
+        .long("stake")
+        .value_name("SOL")
+        .value_parser(staking::whole_sol)
+        .help(help);
+    command
+        .about("Add an unstaked node, or a validator with --stake")
+        .arg(stake.allow_negative_numbers(true))
 }
 
 fn with_rolling(command: Command) -> Command {
@@ -50,13 +56,17 @@ fn with_rolling(command: Command) -> Command {
         .about("Start a node again, or all of them: in turn with --rolling, or together with --hard-fork")
         .args([rolling, defaults])
         .mut_arg("node", |node| node.required_unless_present("rolling"))
-        .mut_arg("hard_fork", |fork| fork.conflicts_with_all(["rolling", "defaults", "binary", "settings"]))
+        .mut_arg("hard_fork", |fork| {
+            fork.conflicts_with_all(["rolling", "defaults", "binary", "settings"])
+        })
 }
 
 fn with_optional_node(command: Command) -> Command {
     command
         .about("Stop the localnet and keep its ledger, or stop one node")
-        .mut_arg("node", |node| node.required(false).help("Stop only this node: 2 or node-2"))
+        .mut_arg("node", |node| {
+            node.required(false).help("Stop only this node: 2 or node-2")
+        })
         .mut_arg("for", |span| span.requires("node"))
 }
 
@@ -81,7 +91,11 @@ impl FromArgMatches for NodeOrder {
             Some(("add", add)) => {
                 let (sol, setup) = (add.get_one("stake").copied(), SetupArgs::from_arg_matches(add)?);
                 if sol.is_some() || setup != SetupArgs::default() {
-                    return Ok(Self::Add { sol, region: add.get_one("region").copied(), setup });
+                    return Ok(Self::Add {
+                        sol,
+                        region: add.get_one("region").copied(),
+                        setup,
+                    });
                 }
             }
             Some(("restart", restart)) => {

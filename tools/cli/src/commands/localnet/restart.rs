@@ -30,7 +30,14 @@ pub(super) fn one(
             let line = FaultCommand::Act(node, Act::Restart { vote_without_tower }).to_string();
             control::ask(layout, &Request::Order { line })
         } else {
-            control::ask(layout, &Request::RestartWith { node, vote_without_tower, change: change.clone() })
+            control::ask(
+                layout,
+                &Request::RestartWith {
+                    node,
+                    vote_without_tower,
+                    change: change.clone(),
+                },
+            )
         }
     })
 }
@@ -57,7 +64,10 @@ pub(super) fn rolling(layout: &Layout, called: &Invocation, change: &SetupChange
             .context("the rolling restart stopped, and later nodes are unchanged")?;
     }
 
-    say(format_args!("restarted all {count} nodes in {:.0} s", began.elapsed().as_secs_f64()));
+    say(format_args!(
+        "restarted all {count} nodes in {:.0} s",
+        began.elapsed().as_secs_f64()
+    ));
     Ok(())
 }
 
@@ -71,8 +81,13 @@ fn take_turn(layout: &Layout, called: &Invocation, nodes: &[usize], change: &Set
     // The stopped process may have voted for a block or two after `newest` was read.
     let newest = newest.max(newest_slot(&Cluster::read(&layout.cluster())?));
     for node in nodes {
-        let state = progress::during(format!("waiting for node-{node}"), || await_return(layout, *node, newest))?;
-        say(format_args!("node-{node} {state} after {:.1} s", began.elapsed().as_secs_f64()));
+        let state = progress::during(format!("waiting for node-{node}"), || {
+            await_return(layout, *node, newest)
+        })?;
+        say(format_args!(
+            "node-{node} {state} after {:.1} s",
+            began.elapsed().as_secs_f64()
+        ));
     }
     Ok(())
 }
@@ -80,8 +95,11 @@ fn take_turn(layout: &Layout, called: &Invocation, nodes: &[usize], change: &Set
 /// The highest ledger slot that any running node has a block in.
 fn newest_slot(cluster: &Cluster) -> Slot {
     let running = (0..cluster.nodes.len()).filter_map(|node| cluster.awake(node));
-    let slots =
-        running.filter_map(|node| Client::with_timeout(&node.rpc, ASK_TIMEOUT).ledger_slot(Commitment::Processed).ok());
+    let slots = running.filter_map(|node| {
+        Client::with_timeout(&node.rpc, ASK_TIMEOUT)
+            .ledger_slot(Commitment::Processed)
+            .ok()
+    });
     slots.max().unwrap_or_default()
 }
 
@@ -96,7 +114,9 @@ fn await_return(layout: &Layout, node: usize, slot: Slot) -> anyhow::Result<&'st
         }
 
         let client = Client::with_timeout(&listed.rpc, ASK_TIMEOUT);
-        let has_caught_up = client.ledger_slot(Commitment::Confirmed).is_ok_and(|confirmed| confirmed > slot);
+        let has_caught_up = client
+            .ledger_slot(Commitment::Confirmed)
+            .is_ok_and(|confirmed| confirmed > slot);
         if has_caught_up && listed.stake == 0 {
             return Ok("follows the cluster again");
         }
@@ -105,8 +125,15 @@ fn await_return(layout: &Layout, node: usize, slot: Slot) -> anyhow::Result<&'st
         }
 
         if Instant::now() > deadline {
-            let missing = if has_caught_up { "voted" } else { "confirmed a new block" };
-            bail!("node-{node} has not {missing} within {} s; see `sundog localnet status`", RETURN_WAIT.as_secs());
+            let missing = if has_caught_up {
+                "voted"
+            } else {
+                "confirmed a new block"
+            };
+            bail!(
+                "node-{node} has not {missing} within {} s; see `sundog localnet status`",
+                RETURN_WAIT.as_secs()
+            );
         }
         std::thread::sleep(ASK_EVERY);
     }
@@ -114,7 +141,9 @@ fn await_return(layout: &Layout, node: usize, slot: Slot) -> anyhow::Result<&'st
 
 fn last_vote(client: &Client, node: &ClusterNode) -> Option<Slot> {
     let accounts = client.vote_accounts(Commitment::Confirmed, true).ok()?;
-    let account = accounts.all().find(|account| Some(&account.vote_pubkey) == node.vote_account.as_ref())?;
+    let account = accounts
+        .all()
+        .find(|account| Some(&account.vote_pubkey) == node.vote_account.as_ref())?;
     Some(Slot::new(account.last_vote))
 }
 
@@ -124,10 +153,18 @@ fn pause_warning(cluster: &Cluster, nodes: &[usize], consensus: ConsensusKind) -
     let mut needed = Vec::new();
     for ClusterNode { name, stake, .. } in nodes.iter().map(|node| &cluster.nodes[*node]) {
         if *stake > 0 && !consensus.quorum().is_met(total - stake, total) {
-            needed.push(format!("{name} ({:.0}% of the stake)", 100.0 * *stake as f64 / total as f64));
+            needed.push(format!(
+                "{name} ({:.0}% of the stake)",
+                100.0 * *stake as f64 / total as f64
+            ));
         }
     }
-    (!needed.is_empty()).then(|| format!("warning: finality will pause during the restart of {}", needed.join(" and ")))
+    (!needed.is_empty()).then(|| {
+        format!(
+            "warning: finality will pause during the restart of {}",
+            needed.join(" and ")
+        )
+    })
 }
 
 #[cfg(test)]
@@ -142,15 +179,25 @@ mod tests {
                 stake: *stake,
                 ..ClusterNode::default()
             };
-            let cluster = Cluster { nodes: stakes.iter().enumerate().map(node).collect(), ..Cluster::default() };
+            let cluster = Cluster {
+                nodes: stakes.iter().enumerate().map(node).collect(),
+                ..Cluster::default()
+            };
             pause_warning(&cluster, &Vec::from_iter(0..stakes.len()), consensus)
         };
 
         let named = warning(&[1_000, 600, 400, 0], ConsensusKind::Tower);
-        assert_eq!(named.unwrap(), "warning: finality will pause during the restart of node-0 (50% of the stake)");
+        assert_eq!(
+            named.unwrap(),
+            "warning: finality will pause during the restart of node-0 (50% of the stake)"
+        );
         assert_eq!(warning(&[1; 4], ConsensusKind::Tower), None);
         // Exactly two thirds are too little for Tower BFT, and enough for Alpenglow.
-        assert!(warning(&[1; 3], ConsensusKind::Tower).unwrap().contains("node-2 (33% of the stake)"));
+        assert!(
+            warning(&[1; 3], ConsensusKind::Tower)
+                .unwrap()
+                .contains("node-2 (33% of the stake)")
+        );
         assert_eq!(warning(&[1; 3], ConsensusKind::Alpenglow), None);
     }
 }

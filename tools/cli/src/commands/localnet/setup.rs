@@ -20,7 +20,9 @@ pub(crate) struct SetupArgs {
 }
 
 fn key_and_value(text: &str) -> Result<(String, String), String> {
-    let (key, value) = text.split_once('=').ok_or("write KEY=VALUE, such as ledger-slots=512")?;
+    let (key, value) = text
+        .split_once('=')
+        .ok_or("write KEY=VALUE, such as ledger-slots=512")?;
     Ok((key.to_owned(), value.to_owned()))
 }
 
@@ -29,11 +31,17 @@ impl SetupArgs {
     pub(super) fn change(&self, layout: &Layout, resets: bool) -> anyhow::Result<SetupChange> {
         let builds = Cluster::read(&layout.cluster()).unwrap_or_default().builds;
         let has_other_build = builds.iter().any(|build| build.setup.binary.is_some()) && !resets;
-        let origin =
-            if self.binary.is_some() || has_other_build { Origin::CommandForOtherBuild } else { Origin::Command };
+        let origin = if self.binary.is_some() || has_other_build {
+            Origin::CommandForOtherBuild
+        } else {
+            Origin::Command
+        };
         let settings = node_settings::resolve(self.settings.iter().map(|(key, value)| (&**key, &**value)), origin)?;
         let binary = self.binary.as_deref().map(binary_path).transpose()?;
 
-        Ok(SetupChange { resets, new: NodeSetup { binary, settings } })
+        Ok(SetupChange {
+            resets,
+            new: NodeSetup { binary, settings },
+        })
     }
 }

@@ -33,8 +33,11 @@ pub(crate) fn run(args: &StartArgs, environment: &Environment, seconds: u64) -> 
     let layout = &args.layout();
     let called = args.invocation();
     let interrupt = Interrupt::listen(|| ())?;
-    let terminal =
-        if args.quiet { Terminal::silent(called.clone()) } else { Terminal::open(called.clone(), io::stdout()) }?;
+    let terminal = if args.quiet {
+        Terminal::silent(called.clone())
+    } else {
+        Terminal::open(called.clone(), io::stdout())
+    }?;
     terminal.waits_for("starting the validators");
 
     if args.reset {
@@ -47,19 +50,30 @@ pub(crate) fn run(args: &StartArgs, environment: &Environment, seconds: u64) -> 
         bail!(directory::taken(layout));
     }
     if runs {
-        until_ready(None, layout, &Terminal::silent(called.clone())?, || interrupt.is_asked(), seconds)?;
+        until_ready(
+            None,
+            layout,
+            &Terminal::silent(called.clone())?,
+            || interrupt.is_asked(),
+            seconds,
+        )?;
         unmet::check_running(args, environment)?;
     }
 
-    let mut background =
-        if runs { None } else { Some(Background::start(layout, !args.reset && directory::continues(layout))?) };
+    let mut background = if runs {
+        None
+    } else {
+        Some(Background::start(layout, !args.reset && directory::continues(layout))?)
+    };
     let ready = until_ready(background.as_mut(), layout, &terminal, || interrupt.is_asked(), seconds);
     match (ready, background) {
         (Ok(()), None) => {
             if let Some(degraded) = diagnosis::fetch(layout).filter(|found| found.state != Condition::Healthy) {
                 terminal.warn(&degraded.to_string());
             }
-            no_op::warnings(&args.given).iter().for_each(|line| tell(called.reworded(line)));
+            no_op::warnings(&args.given)
+                .iter()
+                .for_each(|line| tell(called.reworded(line)));
             terminal.say("it was already running and keeps its settings and accounts; `sundog localnet stop` stops it");
         }
         (Ok(()), Some(background)) => {
@@ -155,7 +169,11 @@ impl<'a> Background<'a> {
         // Ctrl-C in this terminal is not meant for it.
         #[cfg(unix)]
         std::os::unix::process::CommandExt::process_group(&mut command, 0);
-        Ok(Self { child: command.spawn().context("cannot start the localnet process")?, layout, continues })
+        Ok(Self {
+            child: command.spawn().context("cannot start the localnet process")?,
+            layout,
+            continues,
+        })
     }
 
     /// What it has said to be wrong.
@@ -165,7 +183,9 @@ impl<'a> Background<'a> {
 
     /// Fails with what it said if it has ended.
     fn check(&mut self) -> anyhow::Result<()> {
-        let Some(status) = self.child.try_wait()? else { return Ok(()) };
+        let Some(status) = self.child.try_wait()? else {
+            return Ok(());
+        };
         let said = self.said();
         let _ = fs::remove_file(self.layout.log());
         // A start that came to nothing leaves no directory that was not there before.

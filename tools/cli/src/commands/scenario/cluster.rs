@@ -37,10 +37,20 @@ impl RunningCluster {
             layout.shown()
         );
         let cluster = Cluster::read(&layout.cluster())?;
-        ensure!(cluster.network.is_whole(), "the cluster has faults already; `sundog localnet heal` clears them");
-        let (console, chain) =
-            (cluster.console.clone().context("the console has just stopped")?, cluster.chain.clone());
-        Ok(Self { layout, cluster, console, chain })
+        ensure!(
+            cluster.network.is_whole(),
+            "the cluster has faults already; `sundog localnet heal` clears them"
+        );
+        let (console, chain) = (
+            cluster.console.clone().context("the console has just stopped")?,
+            cluster.chain.clone(),
+        );
+        Ok(Self {
+            layout,
+            cluster,
+            console,
+            chain,
+        })
     }
 
     /// Gives a scenario this cluster's nodes, slots and protocol. Returns a warning if its stakes differ.
@@ -55,15 +65,23 @@ impl RunningCluster {
             "it needs {needed} nodes, and the cluster has {count}; add some, or use --on localnet"
         );
 
-        let protocol = Protocol::ALL.into_iter().find(|protocol| self.console.consensus == (*protocol).into());
+        let protocol = Protocol::ALL
+            .into_iter()
+            .find(|protocol| self.console.consensus == (*protocol).into());
         if let Some(only) = scenario.only_under().filter(|only| Some(*only) != protocol) {
-            bail!("it applies only to {only}, and the cluster runs {}; use --on localnet", self.console.consensus);
+            bail!(
+                "it applies only to {only}, and the cluster runs {}; use --on localnet",
+                self.console.consensus
+            );
         }
         ensure!(
             !scenario.cluster.instant || self.chain.has("instant"),
             "it needs a genesis with --instant; use --on localnet"
         );
-        ensure!(scenario.cluster.regions.is_empty(), "it places its nodes in regions; use --on localnet");
+        ensure!(
+            scenario.cluster.regions.is_empty(),
+            "it places its nodes in regions; use --on localnet"
+        );
         ensure!(
             !scenario.cheats() || self.chain.has("cheatcodes") && !self.cluster.faucet.is_empty(),
             "it needs a chain from `sundog genesis --cheatcodes`, and its faucet's key on the console; use --on localnet"
@@ -97,14 +115,20 @@ impl RunningCluster {
     /// A scenario derives its accounts from its payer, so each run gets a new one. Only the faucet can sign cheats.
     pub(super) fn attach(&self, scenario: &Scenario, interrupt: &Interrupt) -> anyhow::Result<LocalStage> {
         if scenario.cheats() {
-            return LocalStage::attach(&self.layout, files::read_keypair(Path::new(&self.cluster.faucet))?, interrupt);
+            return LocalStage::attach(
+                &self.layout,
+                files::read_keypair(Path::new(&self.cluster.faucet))?,
+                interrupt,
+            );
         }
 
         let (cluster, payer) = (Cluster::read(&self.layout.cluster())?, Keypair::new());
         let client = Client::new(&cluster.own_awake().next().with_context(|| none_awake(&cluster))?.rpc);
         let signature = transfer::airdrop(&cluster, &client, &payer.pubkey(), PAYER_SOL * LAMPORTS_PER_SOL)?;
         ensure!(
-            client.confirm(&signature, FUNDING_TIMEOUT)?.is_some_and(|status| status.err.is_none()),
+            client
+                .confirm(&signature, FUNDING_TIMEOUT)?
+                .is_some_and(|status| status.err.is_none()),
             "the scenario's payer was not funded; `sundog explain {signature}` shows why"
         );
         LocalStage::attach(&self.layout, payer, interrupt)
@@ -115,5 +139,8 @@ impl RunningCluster {
 fn percentages(stakes: &[u64]) -> Vec<u128> {
     let total = stakes.iter().map(|stake| u128::from(*stake)).sum::<u128>().max(1);
     let count = stakes.iter().rposition(|stake| *stake > 0).map_or(0, |last| last + 1);
-    stakes[..count].iter().map(|stake| u128::from(*stake) * 100 / total).collect()
+    stakes[..count]
+        .iter()
+        .map(|stake| u128::from(*stake) * 100 / total)
+        .collect()
 }

@@ -47,14 +47,18 @@ pub(super) fn text(rows: &[Row]) -> String {
             let cells: String = runs.iter().map(|run| format!("{:>12}", cell(run))).collect();
             let _ = writeln!(text, "{label:<28}{cells}");
         };
-        line(&format!("\n{:<28}", printable(&runs[0].scenario)), &|run| run.protocol.to_string());
+        line(&format!("\n{:<28}", printable(&runs[0].scenario)), &|run| {
+            run.protocol.to_string()
+        });
         line("period measured", &|run| time(Some(run.measures.period_ms)));
         line("time to finality, median", &|run| time(run.measures.finality_median_ms));
         line("time to finality, longest", &|run| time(run.measures.finality_max_ms));
         line("skipped slots", &|run| run.measures.skipped_slots.to_string());
         line("rolled-back blocks", &|run| run.measures.rolled_back_blocks.to_string());
         if runs.iter().any(|run| run.measures.undecided_blocks > 0) {
-            line("blocks never finalized", &|run| run.measures.undecided_blocks.to_string());
+            line("blocks never finalized", &|run| {
+                run.measures.undecided_blocks.to_string()
+            });
         }
         line("recovery time", &|run| time(run.measures.recovery_ms));
         text += &plot(runs);

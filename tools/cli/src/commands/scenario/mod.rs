@@ -67,13 +67,16 @@ pub(crate) fn run(command: &Command) -> anyhow::Result<()> {
             let mut found = find(scenarios)?;
             found.sort_by_key(|one| GROUPS.iter().position(|group| one.name.starts_with(group)));
             for Found { name, scenario, .. } in found {
-                let only = scenario.only_under().map(|protocol| format!(" ({protocol} only)")).unwrap_or_default();
+                let only = scenario
+                    .only_under()
+                    .map(|protocol| format!(" ({protocol} only)"))
+                    .unwrap_or_default();
                 say(format_args!("{name}\n    {}{only}", printable(&scenario.title)));
             }
         }
-        Command::Show { scenario } => {
-            find(std::slice::from_ref(scenario))?.iter().for_each(|one| say(one.text.trim_end()))
-        }
+        Command::Show { scenario } => find(std::slice::from_ref(scenario))?
+            .iter()
+            .for_each(|one| say(one.text.trim_end())),
         Command::Check { scenarios } => {
             for Found { name, mut scenario, .. } in find(scenarios)? {
                 resolve_settings(&mut scenario).map_err(|error| error.context(name.clone()))?;
@@ -83,7 +86,10 @@ pub(crate) fn run(command: &Command) -> anyhow::Result<()> {
                     (None, None) => "in the simulator and on a localnet".to_owned(),
                 };
                 let nodes = counted(scenario.nodes(), "node");
-                say(format_args!("{name}: {nodes}, {}; it runs {on}", counted(scenario.steps.len(), "step")));
+                say(format_args!(
+                    "{name}: {nodes}, {}; it runs {on}",
+                    counted(scenario.steps.len(), "step")
+                ));
             }
         }
     }

@@ -104,22 +104,44 @@ pub(crate) fn run(args: &RunArgs) -> anyhow::Result<()> {
         let reports = ["report.json", "junit.xml", "compare.json"].map(|name| dir.join(name));
         files::check_replaceable(&reports, r#""on": ""#)?;
     }
-    let interrupt = if args.on() == On::Sim { Interrupt::default() } else { Interrupt::listen(|| {})? };
+    let interrupt = if args.on() == On::Sim {
+        Interrupt::default()
+    } else {
+        Interrupt::listen(|| {})?
+    };
     let is_one_scenario = found.iter().all(|one| one.name == found[0].name);
-    let player =
-        Player { args, interrupt, cluster, tells: found.len() == 1 && !args.json, names_titles: !is_one_scenario };
+    let player = Player {
+        args,
+        interrupt,
+        cluster,
+        tells: found.len() == 1 && !args.json,
+        names_titles: !is_one_scenario,
+    };
     if is_one_scenario && !args.json {
         story::introduce(&found[0].scenario);
     }
     let mut taken = BTreeSet::new();
     let placed = found.iter().enumerate().map(|(number, one)| {
-        let name = Path::new(&one.name).file_stem().unwrap_or_default().to_string_lossy().replace('.', "-");
-        let name = if taken.insert(name.clone()) { name } else { format!("{name}-{number}") };
+        let name = Path::new(&one.name)
+            .file_stem()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .replace('.', "-");
+        let name = if taken.insert(name.clone()) {
+            name
+        } else {
+            format!("{name}-{number}")
+        };
         (one, dir.as_ref().map(|dir| dir.join(name)))
     });
     let placed: Vec<_> = placed.collect();
-    let groups: Vec<_> = placed.chunk_by(|(one, _), (other, _)| args.compare && one.name == other.name).collect();
-    let runs = groups.into_par_iter().with_max_len(1).map(|group| player.play_group(group));
+    let groups: Vec<_> = placed
+        .chunk_by(|(one, _), (other, _)| args.compare && one.name == other.name)
+        .collect();
+    let runs = groups
+        .into_par_iter()
+        .with_max_len(1)
+        .map(|group| player.play_group(group));
     let pool = rayon::ThreadPoolBuilder::new()
         .num_threads(args.jobs.unwrap_or((args.on() != On::Sim).into()).into())
         .build()?;
@@ -129,7 +151,9 @@ pub(crate) fn run(args: &RunArgs) -> anyhow::Result<()> {
     if let Some(dir) = dir {
         files::write_json(&dir.join("report.json"), &reports)?;
         files::write_whole(&dir.join("junit.xml"), junit(&reports).as_bytes())?;
-        compared.iter().try_for_each(|rows| files::write_json(&dir.join("compare.json"), rows))?;
+        compared
+            .iter()
+            .try_for_each(|rows| files::write_json(&dir.join("compare.json"), rows))?;
     }
     match &compared {
         Some(rows) if args.json => say_json(rows),
@@ -159,7 +183,8 @@ pub(crate) fn run(args: &RunArgs) -> anyhow::Result<()> {
 
 impl RunArgs {
     fn on(&self) -> On {
-        self.on.unwrap_or(if self.command.is_empty() { On::Sim } else { On::Localnet })
+        self.on
+            .unwrap_or(if self.command.is_empty() { On::Sim } else { On::Localnet })
     }
 
     /// Refuses a scenario that needs processes, or a command, that this run does not have.
@@ -198,7 +223,9 @@ impl RunArgs {
             if let Some(what) = scenario.simulated().filter(|_| self.on() != On::Sim) {
                 bail!("{name}: only the simulator supports `{what}`; pass --on sim");
             }
-            self.check_needs(scenario).and_then(|()| resolve_settings(scenario)).with_context(|| name.clone())?;
+            self.check_needs(scenario)
+                .and_then(|()| resolve_settings(scenario))
+                .with_context(|| name.clone())?;
         }
         ensure!(
             self.command.is_empty() || found.iter().any(|one| one.scenario.runs_command()),
@@ -212,7 +239,10 @@ impl RunArgs {
     /// Finds the cluster of `--on cluster`, and refuses before any scenario starts if one cannot run there.
     fn fit_to_cluster(&self, found: &mut [Found]) -> anyhow::Result<Option<RunningCluster>> {
         if self.on() != On::Cluster {
-            ensure!(self.dir.is_none(), "--dir only applies to a console's cluster; add --on cluster");
+            ensure!(
+                self.dir.is_none(),
+                "--dir only applies to a console's cluster; add --on cluster"
+            );
             return Ok(None);
         }
         let given = [
@@ -250,9 +280,17 @@ impl RunArgs {
         let under = |protocol: &Protocol| {
             let mut scenario = one.scenario.clone();
             scenario.rules.protocol = Some(*protocol);
-            Found { name: one.name.clone(), text: one.text.clone(), scenario }
+            Found {
+                name: one.name.clone(),
+                text: one.text.clone(),
+                scenario,
+            }
         };
-        wanted.iter().filter(|protocol| only.is_none_or(|only| only == **protocol)).map(under).collect()
+        wanted
+            .iter()
+            .filter(|protocol| only.is_none_or(|only| only == **protocol))
+            .map(under)
+            .collect()
     }
 }
 
@@ -275,7 +313,10 @@ impl Player<'_> {
             {
                 let longer =
                     SimStage::new(&one.scenario).play(&one.scenario, &|_, _| {}, Period::Decided { min_ms: period_ms });
-                *report = Report { name: report.name.clone(), ..longer };
+                *report = Report {
+                    name: report.name.clone(),
+                    ..longer
+                };
             }
         }
         Ok(played)
@@ -293,7 +334,11 @@ impl Player<'_> {
             report.broken.as_ref().map(Broken::to_string)
         });
         html.as_deref().map(check_replay_file).transpose()?;
-        let period = if self.args.compare { Period::Decided { min_ms: period_ms } } else { Period::Scenario };
+        let period = if self.args.compare {
+            Period::Decided { min_ms: period_ms }
+        } else {
+            Period::Scenario
+        };
         let mut report;
         if self.args.on() != On::Sim {
             let mut stage = self.open_stage(scenario, place)?;
@@ -309,8 +354,13 @@ impl Player<'_> {
             report.on = if self.cluster.is_some() { "cluster" } else { "localnet" };
             ensure!(!self.interrupt.is_asked(), "{name} was interrupted");
             // A localnet that has ended has no page, and the report says why.
-            html.and_then(|html| Some(write_replay(&html, &stage.recording(why(&report), &report.signatures()).ok()?)))
-                .transpose()?;
+            html.and_then(|html| {
+                Some(write_replay(
+                    &html,
+                    &stage.recording(why(&report), &report.signatures()).ok()?,
+                ))
+            })
+            .transpose()?;
         } else if scenario.consensus.is_some() {
             match scenario.consensus_kind() {
                 ConsensusKind::Alpenglow => report = of_consensus(&votor::play(scenario), scenario.rules.allow_halt),
@@ -323,7 +373,8 @@ impl Player<'_> {
         } else {
             let mut stage = SimStage::new(scenario);
             report = stage.play(scenario, &tell, period);
-            html.map(|html| page::write(&html, &mut stage.world, why(&report), &report.signatures())).transpose()?;
+            html.map(|html| page::write(&html, &mut stage.world, why(&report), &report.signatures()))
+                .transpose()?;
         }
         report.name.clone_from(name);
         if let Some(protocol) = scenario.rules.protocol.filter(|_| self.args.compare) {
@@ -340,7 +391,9 @@ impl Player<'_> {
         if let Some(cluster) = &self.cluster {
             return cluster.attach(scenario, &self.interrupt);
         }
-        let kept = place.filter(|_| self.args.record).map(|place| place.with_extension("localnet"));
+        let kept = place
+            .filter(|_| self.args.record)
+            .map(|place| place.with_extension("localnet"));
         let mut localnet = OwnLocalnet::new(kept.as_deref())?;
         localnet.rpc_port = self.args.rpc_port.unwrap_or_default();
         LocalStage::start(localnet, scenario, self.args.record, &self.interrupt)
@@ -357,23 +410,37 @@ impl Player<'_> {
             }
             story::lesson(scenario);
         }
-        say(story::verdict(report, if self.names_titles { &scenario.title } else { "" }));
+        say(story::verdict(
+            report,
+            if self.names_titles { &scenario.title } else { "" },
+        ));
     }
 }
 
 fn of_consensus(outcome: &votes::VotesOutcome, allows_halt: bool) -> Report {
     let history = Some(format!("{:016x}", outcome.history));
-    let mut report = Report { on: "sim", seed: Some(outcome.seed), history, slot: outcome.slots, ..Report::default() };
+    let mut report = Report {
+        on: "sim",
+        seed: Some(outcome.seed),
+        history,
+        slot: outcome.slots,
+        ..Report::default()
+    };
     match &outcome.violation {
         Some(violation) => report.fail(violation.into()),
         None => {
-            [NO_TWO_ROOTS, NO_BROKEN_LOCKOUT].iter().for_each(|rule| report.note(rule, Verdict::Held));
+            [NO_TWO_ROOTS, NO_BROKEN_LOCKOUT]
+                .iter()
+                .for_each(|rule| report.note(rule, Verdict::Held));
             match outcome.standstill {
                 None => report.note(RECOVERS, Verdict::Held),
                 Some(why) if allows_halt => {
                     report.note(RECOVERS, Verdict::Unchecked);
                     report.note_allowed_halt();
-                    report.log.push((outcome.slots, format!("the cluster halted, which the file allows: {why}")));
+                    report.log.push((
+                        outcome.slots,
+                        format!("the cluster halted, which the file allows: {why}"),
+                    ));
                 }
                 Some(why) => report.fail(sundog_scenario::Broken::halted(&why.to_string())),
             }

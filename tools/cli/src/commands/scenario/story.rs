@@ -53,13 +53,21 @@ pub(crate) fn verdict(report: &Report, title: &str) -> String {
         None if report.has_allowed_halt() => "halted",
         None => "ok",
     };
-    format!("{word:<8}{}\n        {}", summary(report), printable(title)).trim_end().to_owned()
+    format!("{word:<8}{}\n        {}", summary(report), printable(title))
+        .trim_end()
+        .to_owned()
 }
 
 /// The result of a run, in one line.
 pub(crate) fn summary(report: &Report) -> String {
-    let on = report.seed.map_or_else(|| format!("on a {}", report.on), |seed| format!("with seed {seed}"));
-    let held = format!("{} held in {}", counted(report.count(Verdict::Held), "rule"), counted(report.slot, "slot"));
+    let on = report
+        .seed
+        .map_or_else(|| format!("on a {}", report.on), |seed| format!("with seed {seed}"));
+    let held = format!(
+        "{} held in {}",
+        counted(report.count(Verdict::Held), "rule"),
+        counted(report.slot, "slot")
+    );
     let unchecked = report.rules.iter().find(|check| check.verdict == Verdict::Unchecked);
     let result = match (&report.broken, unchecked) {
         (Some(broken), _) => format!("slot {} breaks {broken}", report.slot),

@@ -84,9 +84,14 @@ impl ChaosArgs {
 }
 
 pub(super) fn range(text: &str) -> anyhow::Result<Range<u64>> {
-    let (from, to) = text.split_once("..").context("specify seeds as FROM..TO, for example 0..2000")?;
+    let (from, to) = text
+        .split_once("..")
+        .context("specify seeds as FROM..TO, for example 0..2000")?;
     let (from, to) = (from.parse()?, to.parse()?);
-    ensure!(from < to, "{from}..{to} contains no seed; the second number must be larger than the first");
+    ensure!(
+        from < to,
+        "{from}..{to} contains no seed; the second number must be larger than the first"
+    );
     Ok(from..to)
 }
 
@@ -111,9 +116,14 @@ pub(crate) fn run(args: &SimArgs) -> anyhow::Result<()> {
         !args.alpenglow || args.chaos.whole || args.page.is_none(),
         "under Alpenglow only full validators have a dashboard; add --whole, or omit --save-dashboard"
     );
-    for (flag, is_given) in [("--loss", args.loss.is_some()), ("--slots-per-epoch", args.slots_per_epoch.is_some())] {
+    for (flag, is_given) in [
+        ("--loss", args.loss.is_some()),
+        ("--slots-per-epoch", args.slots_per_epoch.is_some()),
+    ] {
         if is_given {
-            tell(format_args!("{flag} has no effect with --chaos, which sets up its own cluster and network"));
+            tell(format_args!(
+                "{flag} has no effect with --chaos, which sets up its own cluster and network"
+            ));
         }
     }
     if args.seed.is_some() && args.chaos.seeds.is_some() {
@@ -127,11 +137,20 @@ pub(crate) fn run(args: &SimArgs) -> anyhow::Result<()> {
         }
         seeds => draw(seeds.map_or(args.seed(), |seeds| seeds.start)),
     };
-    args.chaos.out.iter().try_for_each(|path| search::write(path, &scenario))?;
+    args.chaos
+        .out
+        .iter()
+        .try_for_each(|path| search::write(path, &scenario))?;
     let heartbeat = Heartbeat::start(format!("simulating: seed {}", scenario.sim.seed));
     let trial = Trial::of(scenario);
     let halted_over_a_third = trial.halted_over_a_third();
-    let Trial { scenario, outcome, broken, halt, .. } = trial;
+    let Trial {
+        scenario,
+        outcome,
+        broken,
+        halt,
+        ..
+    } = trial;
     let why = broken.map(|(broken, _)| broken.why);
     match &args.page {
         Some(path) if args.chaos.whole => page::write(path, &mut chaos::play(&scenario).2, why.clone(), &[])?,
@@ -166,7 +185,12 @@ struct SeedJson<'a> {
 impl<'a> SeedJson<'a> {
     fn new(outcome: &'a Outcome, halt: Option<HaltCause>, halted_over_a_third: bool) -> Self {
         let standstill = halt.filter(|_| matches!(outcome, Outcome::Whole(_)));
-        Self { outcome, halted: halt.is_some(), halted_over_a_third, standstill }
+        Self {
+            outcome,
+            halted: halt.is_some(),
+            halted_over_a_third,
+            standstill,
+        }
     }
 }
 
@@ -175,7 +199,10 @@ fn tell_ending(recovered_in: Option<u64>, allowed: Option<u64>, halt: Option<Hal
         say(format_args!("halted, as the protocol permits: {why}"));
         say(example_of(why));
     } else if let Some((slots, allowed)) = recovered_in.zip(allowed) {
-        say(format_args!("all honest nodes recovered in {} (limit: {allowed})", counted(slots, "slot")));
+        say(format_args!(
+            "all honest nodes recovered in {} (limit: {allowed})",
+            counted(slots, "slot")
+        ));
     }
 }
 
@@ -183,10 +210,24 @@ fn tell_whole(outcome: &ChaosOutcome, halt: Option<HaltCause>) {
     for (node, (stake, root)) in outcome.stakes.iter().zip(&outcome.roots).enumerate() {
         say(format_args!("node-{node}  stake {stake:>5}  root {root:>5}"));
     }
-    let ChaosOutcome { slots, blocks, votes, crashes, cuts, .. } = outcome;
+    let ChaosOutcome {
+        slots,
+        blocks,
+        votes,
+        crashes,
+        cuts,
+        ..
+    } = outcome;
     let totals = [counted(slots, "slot"), counted(blocks, "block"), counted(votes, "vote")].join("  ");
-    say(format_args!("{totals}  {}  {}", counted(crashes, "crash"), counted(cuts, "network cut")));
-    say(format_args!("Byzantine leader fault: {}", outcome.lie.unwrap_or("none")));
+    say(format_args!(
+        "{totals}  {}  {}",
+        counted(crashes, "crash"),
+        counted(cuts, "network cut")
+    ));
+    say(format_args!(
+        "Byzantine leader fault: {}",
+        outcome.lie.unwrap_or("none")
+    ));
     tell_ending(outcome.recovered_in, outcome.allowed, halt);
     say(format_args!("history {}", outcome.history));
 }
@@ -195,13 +236,30 @@ fn tell_whole(outcome: &ChaosOutcome, halt: Option<HaltCause>) {
 fn tell_alone(outcome: &VotesOutcome, twin: Option<usize>) {
     for (node, root) in outcome.roots.iter().enumerate() {
         let original = twin.filter(|_| node >= outcome.stakes.len());
-        let stake = outcome.stakes.get(node).map_or_else(|| "-".to_owned(), ToString::to_string);
-        let remark = original.map(|original| format!("  (second instance of node-{original})")).unwrap_or_default();
+        let stake = outcome
+            .stakes
+            .get(node)
+            .map_or_else(|| "-".to_owned(), ToString::to_string);
+        let remark = original
+            .map(|original| format!("  (second instance of node-{original})"))
+            .unwrap_or_default();
         say(format_args!("node-{node}  stake {stake:>7}  root {root:>5}{remark}"));
     }
-    let VotesOutcome { slots, blocks, votes, switches, crashes, duplicates, .. } = outcome;
+    let VotesOutcome {
+        slots,
+        blocks,
+        votes,
+        switches,
+        crashes,
+        duplicates,
+        ..
+    } = outcome;
     let totals = [counted(slots, "slot"), counted(blocks, "block"), counted(votes, "vote")].join("  ");
-    let faults = [counted(switches, "switch"), counted(crashes, "crash"), counted(duplicates, "duplicate proof")];
+    let faults = [
+        counted(switches, "switch"),
+        counted(crashes, "crash"),
+        counted(duplicates, "duplicate proof"),
+    ];
     say(format_args!("{totals}  {}", faults.join("  ")));
     tell_ending(outcome.recovered_in, outcome.allowed, outcome.standstill);
     say(format_args!("history {:016x}", outcome.history));
@@ -218,14 +276,24 @@ fn scenario_of(args: &SimArgs, seed: u64) -> sundog_scenario::Scenario {
     let nodes = args.nodes.map(usize::from);
     let mut scenario = if args.chaos.whole {
         let slots = args.slots.unwrap_or(ChaosConfig::default().slots);
-        let draw = if args.alpenglow { chaos::alpenglow_scenario } else { chaos::scenario };
+        let draw = if args.alpenglow {
+            chaos::alpenglow_scenario
+        } else {
+            chaos::scenario
+        };
         draw(&ChaosConfig { seed, nodes, slots })
     } else if args.alpenglow {
         sundog_sim::votor::scenario(seed, nodes, args.slots.unwrap_or(ALPENGLOW_SLOTS))
     } else {
         let usual = VotesConfig::default();
         let slots = args.slots.unwrap_or(usual.slots);
-        votes::scenario(&VotesConfig { seed, nodes, without: args.chaos.without, slots, ..usual })
+        votes::scenario(&VotesConfig {
+            seed,
+            nodes,
+            without: args.chaos.without,
+            slots,
+            ..usual
+        })
     };
     if args.chaos.instant {
         chaos::make_instant(&mut scenario);

@@ -50,7 +50,11 @@ impl GossipArgs {
                 plans.extend(self.loss.iter().map(|loss| {
                     let usual = Plan::usual(self.output.seed, nodes, *loss, usize::from(*churn));
                     let warm_s = self.warm.unwrap_or(usual.warm_s);
-                    Plan { warm_s, window_s: self.window.unwrap_or(usual.window_s), ..usual }
+                    Plan {
+                        warm_s,
+                        window_s: self.window.unwrap_or(usual.window_s),
+                        ..usual
+                    }
                 }));
             }
         }
@@ -68,14 +72,23 @@ impl GossipArgs {
 
 fn run_one(plan: &Plan) -> Row {
     let row = gossip::measure(plan);
-    let Plan { nodes, loss_percent, churn_percent, .. } = plan;
+    let Plan {
+        nodes,
+        loss_percent,
+        churn_percent,
+        ..
+    } = plan;
     tracing::info!("{nodes} nodes, {loss_percent} % loss, {churn_percent} % churn: done");
     row
 }
 
 pub(crate) fn run(args: &GossipArgs) -> anyhow::Result<()> {
-    let measurement =
-        Measurement { markers: gossip::MARKERS, at_once: RUNS_MAX, run: run_one, columns: &gossip::COLUMNS };
+    let measurement = Measurement {
+        markers: gossip::MARKERS,
+        at_once: RUNS_MAX,
+        run: run_one,
+        columns: &gossip::COLUMNS,
+    };
     let rows = args.output.make(&measurement, &args.plans())?;
     if let Some(path) = &args.output.write {
         let picture = path.with_extension("svg");

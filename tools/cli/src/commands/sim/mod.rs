@@ -109,8 +109,15 @@ pub(crate) fn run(args: &SimArgs, version: &str) -> anyhow::Result<()> {
     sundog_shell::log_to_stderr("warn");
     let (nodes, slots) = (args.nodes.unwrap_or(3).into(), args.slots.unwrap_or(40));
     fits(nodes, sundog_platform::usage::machine_bytes())?;
-    let stakes = [1_000, 600, 400].into_iter().chain(std::iter::repeat(100)).take(nodes).collect();
-    let network = Network { loss_ppm: args.loss.unwrap_or(0) * 10_000, ..Network::default() };
+    let stakes = [1_000, 600, 400]
+        .into_iter()
+        .chain(std::iter::repeat(100))
+        .take(nodes)
+        .collect();
+    let network = Network {
+        loss_ppm: args.loss.unwrap_or(0) * 10_000,
+        ..Network::default()
+    };
     let config = WorldConfig {
         seed: args.seed(),
         stakes,
@@ -121,7 +128,11 @@ pub(crate) fn run(args: &SimArgs, version: &str) -> anyhow::Result<()> {
     };
     // Rooting a slot takes 32 votes after it; four times that, plus a minute, is generous on a bad network.
     let limit = config.slot * u32::try_from((slots + 64) * 4)? + Duration::from_secs(60);
-    let setup = if args.alpenglow { Setup::alpenglow(Scheme::StandIn) } else { Setup::default() };
+    let setup = if args.alpenglow {
+        Setup::alpenglow(Scheme::StandIn)
+    } else {
+        Setup::default()
+    };
     let heartbeat = Heartbeat::start("simulating: starting the validators".to_owned());
     let mut world = World::new(WorldConfig { setup, ..config });
     if args.page.is_some() {
@@ -140,12 +151,22 @@ pub(crate) fn run(args: &SimArgs, version: &str) -> anyhow::Result<()> {
                 node.stake, node.root, node.blocks, node.skipped, node.dead
             ));
         }
-        say(format_args!("{:.1} s of virtual time, {} events", outcome.virtual_ms as f64 / 1e3, outcome.delivered));
+        say(format_args!(
+            "{:.1} s of virtual time, {} events",
+            outcome.virtual_ms as f64 / 1e3,
+            outcome.delivered
+        ));
         say(format_args!("history {}", outcome.history));
     }
-    let conflict = outcome.conflict.map(|conflict| format!("nodes rooted conflicting blocks: {conflict}"));
-    let late = (!done)
-        .then(|| format!("slot {target} was not rooted on every node within {} s of virtual time", limit.as_secs()));
+    let conflict = outcome
+        .conflict
+        .map(|conflict| format!("nodes rooted conflicting blocks: {conflict}"));
+    let late = (!done).then(|| {
+        format!(
+            "slot {target} was not rooted on every node within {} s of virtual time",
+            limit.as_secs()
+        )
+    });
     let broken = conflict.or(outcome.violation).or(late);
     if let Some(path) = &args.page {
         page::write(path, &mut world, broken.clone(), &[])?;
@@ -159,7 +180,11 @@ fn run_to_root(world: &mut World, target: Slot, limit: Duration, heartbeat: &Hea
     world.run_until(limit, |world| {
         let root = world.rooted_everywhere();
         // The first root takes 32 votes, so the root alone would show no progress for most of a short run.
-        let slot = world.hosts[0].observed.view.as_ref().map_or(root, |view| view.processed.slot());
+        let slot = world.hosts[0]
+            .observed
+            .view
+            .as_ref()
+            .map_or(root, |view| view.processed.slot());
         if shown.replace((slot, root)) != Some((slot, root)) {
             heartbeat.set(format!("simulating: slot {slot}, root {root} of {target}"));
         }
@@ -169,9 +194,18 @@ fn run_to_root(world: &mut World, target: Slot, limit: Duration, heartbeat: &Hea
 
 /// Runs this machine's part of a chaos search.
 fn search_chaos(args: &SimArgs) -> anyhow::Result<()> {
-    let (Some(all), Some(own)) = (&args.chaos.seeds, args.chaos.own_seeds()) else { return chaos::run(args) };
-    let command = format!("sundog sim --chaos {}--seeds {}..{}", args.chaos.flags(args), all.start, all.end);
-    shards::search(args.chaos.report.as_deref(), (command, args.chaos.shard), &own, || chaos::run(args))
+    let (Some(all), Some(own)) = (&args.chaos.seeds, args.chaos.own_seeds()) else {
+        return chaos::run(args);
+    };
+    let command = format!(
+        "sundog sim --chaos {}--seeds {}..{}",
+        args.chaos.flags(args),
+        all.start,
+        all.end
+    );
+    shards::search(args.chaos.report.as_deref(), (command, args.chaos.shard), &own, || {
+        chaos::run(args)
+    })
 }
 
 #[cfg(test)]

@@ -21,11 +21,20 @@ impl Monitor {
     pub(crate) fn start(seeds: &Range<u64>, next: u64) -> anyhow::Result<Self> {
         let interrupt = Interrupt::listen(|| {})?;
         let style = ProgressStyle::with_template("{bar:30} {pos}/{len} seeds, {eta} left  {msg}")?;
-        let bar = ProgressBar::new(seeds.end - seeds.start).with_style(style).with_position(next - seeds.start);
+        let bar = ProgressBar::new(seeds.end - seeds.start)
+            .with_style(style)
+            .with_position(next - seeds.start);
         bar.reset_eta();
         bar.enable_steady_tick(Duration::from_millis(250));
-        let heartbeat = bar.is_hidden().then(|| Heartbeat::start(format!("searching from seed {next}")));
-        Ok(Self { interrupt, bar, first_seed: seeds.start, heartbeat })
+        let heartbeat = bar
+            .is_hidden()
+            .then(|| Heartbeat::start(format!("searching from seed {next}")));
+        Ok(Self {
+            interrupt,
+            bar,
+            first_seed: seeds.start,
+            heartbeat,
+        })
     }
 
     /// Counts a seed that has been run.
@@ -39,7 +48,10 @@ impl Monitor {
         let violations = counted(broken, "violation");
         self.bar.set_message(violations.clone());
         if let Some(heartbeat) = &self.heartbeat {
-            heartbeat.set(format!("searching: {} done, {violations}", counted(next - self.first_seed, "seed")));
+            heartbeat.set(format!(
+                "searching: {} done, {violations}",
+                counted(next - self.first_seed, "seed")
+            ));
         }
     }
 

@@ -15,23 +15,32 @@ use sundog_types::Signature;
 pub(crate) fn write(path: &Path, world: &mut World, broken: Option<String>, named: &[Signature]) -> anyhow::Result<()> {
     let marks = world.take_marks();
     let batch = world.end_journal(broken);
-    let foremost =
-        world.hosts.iter().filter_map(|host| host.observed.view.as_ref()).max_by_key(|view| view.confirmed.slot());
+    let foremost = world
+        .hosts
+        .iter()
+        .filter_map(|host| host.observed.view.as_ref())
+        .max_by_key(|view| view.confirmed.slot());
     let numbering = foremost.map(|view| numbers::numbering(view)).unwrap_or_default();
 
     let ask = |question| {
         let answers = world.hosts.iter().enumerate().filter_map(|(number, host)| {
             let ledger = Ledger::new(Arc::<MemoryStore>::clone(&host.store));
             // Only a transaction's report depends on the node's own view. The others outlive a node that is down.
-            let view =
-                if matches!(question, Question::Transaction(_)) { host.observed.view.as_ref()? } else { foremost? };
+            let view = if matches!(question, Question::Transaction(_)) {
+                host.observed.view.as_ref()?
+            } else {
+                foremost?
+            };
             let records = Records {
                 ledger: &ledger,
                 view,
                 failures: &marks.failures(number),
                 marks: &|signature| marks.of(number, signature),
             };
-            Some(Answer { node: NodeId::of(&host.identity.pubkey()), facts: records.answer(question).ok()?? })
+            Some(Answer {
+                node: NodeId::of(&host.identity.pubkey()),
+                facts: records.answer(question).ok()??,
+            })
         });
         answers.collect()
     };
@@ -41,11 +50,16 @@ pub(crate) fn write(path: &Path, world: &mut World, broken: Option<String>, name
 }
 
 fn explore(world: &World, path: &str) -> Vec<Answer> {
-    let Ok(Lookup { subject, .. }) = path.parse() else { return Vec::new() };
+    let Ok(Lookup { subject, .. }) = path.parse() else {
+        return Vec::new();
+    };
     let answers = world.hosts.iter().filter_map(|host| {
         let ledger = Ledger::new(Arc::<MemoryStore>::clone(&host.store));
         let facts = mechanisms::describe(&subject, &ledger, host.observed.view.as_ref()?).ok()??;
-        Some(Answer { node: NodeId::of(&host.identity.pubkey()), facts })
+        Some(Answer {
+            node: NodeId::of(&host.identity.pubkey()),
+            facts,
+        })
     });
     answers.collect()
 }
@@ -54,6 +68,11 @@ fn explore(world: &World, path: &str) -> Vec<Answer> {
 pub(crate) fn write_alone(path: &Path, scenario: &sundog_scenario::Scenario) -> anyhow::Result<()> {
     write_replay(
         path,
-        &Recording::new(sundog_sim::votes::play_with_journal(scenario).1, Default::default(), &[], |_| Vec::new()),
+        &Recording::new(
+            sundog_sim::votes::play_with_journal(scenario).1,
+            Default::default(),
+            &[],
+            |_| Vec::new(),
+        ),
     )
 }

@@ -33,8 +33,14 @@ impl Progress {
     /// Where the search of these arguments stopped, or else its beginning.
     pub(super) fn open(args: &SimArgs, seeds: &Range<u64>) -> anyhow::Result<Self> {
         let flags = format!("{}--seeds {}..", args.chaos.flags(args), seeds.start);
-        let new = Self { flags, next: seeds.start, ..Self::default() };
-        let Some(path) = args.chaos.progress.as_deref().map(meant) else { return Ok(new) };
+        let new = Self {
+            flags,
+            next: seeds.start,
+            ..Self::default()
+        };
+        let Some(path) = args.chaos.progress.as_deref().map(meant) else {
+            return Ok(new);
+        };
         let Some(bytes) = files::read_if_there(&path, FILE_BYTES_MAX)? else {
             // A file that cannot be written is reported before any time is spent.
             return new.save(&path).map(|()| new);
@@ -48,13 +54,21 @@ impl Progress {
             old.flags,
             new.flags
         );
-        ensure!(old.next <= seeds.end, "{file} has already reached seed {}; --seeds must end there or later", old.next);
+        ensure!(
+            old.next <= seeds.end,
+            "{file} has already reached seed {}; --seeds must end there or later",
+            old.next
+        );
         Ok(old)
     }
 
     fn decode(bytes: &[u8]) -> anyhow::Result<Self> {
         let this: Self = serde_json::from_slice(bytes)?;
-        for scenario in this.search.promising().chain(this.failures.iter().map(|(_, scenario)| scenario)) {
+        for scenario in this
+            .search
+            .promising()
+            .chain(this.failures.iter().map(|(_, scenario)| scenario))
+        {
             scenario.check().map_err(|(key, why)| anyhow!("{key}: {why}"))?;
         }
         Ok(this)

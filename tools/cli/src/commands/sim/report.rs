@@ -20,7 +20,9 @@ fn run_all<P: Sync, R: Send>(
     run: impl Fn(&P) -> R + Sync + Send,
 ) -> anyhow::Result<Vec<R>> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let pool = rayon::ThreadPoolBuilder::new().num_threads(at_once.min(cores)).build()?;
+    let pool = rayon::ThreadPoolBuilder::new()
+        .num_threads(at_once.min(cores))
+        .build()?;
     let status = |done| format!("simulating: {done} of {} runs done", plans.len());
     let heartbeat = Heartbeat::start(status(0));
     let done = AtomicUsize::new(0);
@@ -64,7 +66,11 @@ impl Output {
         plans: &[P],
     ) -> anyhow::Result<Vec<R>> {
         sundog_shell::log_to_stderr("info");
-        let page = self.write.as_deref().map(|path| Page::open(path, measurement.markers)).transpose()?;
+        let page = self
+            .write
+            .as_deref()
+            .map(|path| Page::open(path, measurement.markers))
+            .transpose()?;
         let rows = run_all(plans, measurement.at_once, measurement.run)?;
         let table = page::table(measurement.columns, &rows);
         if self.json {
@@ -95,15 +101,28 @@ impl Page {
         let unreadable = || format!("cannot read {}; pass an existing document", path.display());
         let text = String::from_utf8(files::read_bytes(path, PAGE_BYTES_MAX).with_context(unreadable)?)
             .with_context(unreadable)?;
-        let no_markers =
-            || format!("{} is missing the lines `{}` and `{}`; add them", path.display(), markers.begin, markers.end);
+        let no_markers = || {
+            format!(
+                "{} is missing the lines `{}` and `{}`; add them",
+                path.display(),
+                markers.begin,
+                markers.end
+            )
+        };
         markers.insert(&text, "").with_context(no_markers)?;
-        Ok(Self { path: path.to_owned(), text, markers })
+        Ok(Self {
+            path: path.to_owned(),
+            text,
+            markers,
+        })
     }
 
     /// Writes the page with this table.
     fn write(&self, table: &str) -> anyhow::Result<()> {
-        let text = self.markers.insert(&self.text, table).expect("it was opened with its markers");
+        let text = self
+            .markers
+            .insert(&self.text, table)
+            .expect("it was opened with its markers");
         Ok(files::write_whole(&self.path, text.as_bytes())?)
     }
 }
@@ -116,16 +135,28 @@ mod tests {
     fn a_document_without_a_place_for_the_table_is_refused_before_anything_runs() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("page.md");
-        let markers = TableMarkers { begin: "<!-- begin -->", end: "<!-- end -->" };
+        let markers = TableMarkers {
+            begin: "<!-- begin -->",
+            end: "<!-- end -->",
+        };
         let refused = |path: &Path| Page::open(path, markers).err().expect("refused").to_string();
         assert!(refused(&path).contains("cannot read"), "it is not there");
         std::fs::write(&path, "# A page\n").expect("written");
         assert!(refused(&path).contains("add them"));
         std::fs::write(&path, "<!-- end -->\n<!-- begin -->\n").expect("written");
-        assert!(refused(&path).contains("add them"), "the markers are in the wrong order");
+        assert!(
+            refused(&path).contains("add them"),
+            "the markers are in the wrong order"
+        );
         std::fs::write(&path, "<!-- begin -->\nold\n<!-- end -->\n").expect("written");
-        Page::open(&path, markers).expect("good").write("new\n").expect("written");
-        assert_eq!(std::fs::read_to_string(&path).expect("read"), "<!-- begin -->\nnew\n<!-- end -->\n");
+        Page::open(&path, markers)
+            .expect("good")
+            .write("new\n")
+            .expect("written");
+        assert_eq!(
+            std::fs::read_to_string(&path).expect("read"),
+            "<!-- begin -->\nnew\n<!-- end -->\n"
+        );
     }
 
     #[test]

@@ -31,14 +31,28 @@ pub(super) const INTERRUPTED: i32 = 130;
 pub(super) fn run(args: &SimArgs, seeds: &Range<u64>, draw: impl Fn(u64) -> Scenario) -> anyhow::Result<()> {
     let progress = Progress::open(args, seeds)?;
     let monitor = Monitor::start(seeds, progress.next)?;
-    let mut run = Run { args, progress, monitor, first: None };
+    let mut run = Run {
+        args,
+        progress,
+        monitor,
+        first: None,
+    };
     let played = run.play_all(seeds.end, draw);
     run.monitor.finish();
     played?;
 
-    let Run { progress, monitor, first, .. } = run;
+    let Run {
+        progress,
+        monitor,
+        first,
+        ..
+    } = run;
     let broken = progress.broken();
-    let summary = Summary::new(&progress.search, broken, first.as_ref().map(|first| &first.trial.outcome));
+    let summary = Summary::new(
+        &progress.search,
+        broken,
+        first.as_ref().map(|first| &first.trial.outcome),
+    );
     if args.json {
         say_json(&summary);
     } else {
@@ -51,10 +65,17 @@ pub(super) fn run(args: &SimArgs, seeds: &Range<u64>, draw: impl Fn(u64) -> Scen
             Some(_) => "run the same command".to_owned(),
             None => format!("pass --seeds {}..{}", progress.next, seeds.end),
         };
-        tell(format_args!("stopped before seed {}; to continue, {resume}", progress.next));
+        tell(format_args!(
+            "stopped before seed {}; to continue, {resume}",
+            progress.next
+        ));
         std::process::exit(INTERRUPTED);
     }
-    ensure!(broken == 0, "{} broke a rule, too many to keep; search again with a new file", counted(broken, "run"));
+    ensure!(
+        broken == 0,
+        "{} broke a rule, too many to keep; search again with a new file",
+        counted(broken, "run")
+    );
     Ok(())
 }
 
@@ -69,16 +90,25 @@ struct Run<'a> {
 impl Run<'_> {
     fn play_all(&mut self, end: u64, draw: impl Fn(u64) -> Scenario) -> anyhow::Result<()> {
         // Earlier failures are played again, since they may have been fixed.
-        let Some(trials) = self.play(self.progress.failures.clone()) else { return Ok(()) };
+        let Some(trials) = self.play(self.progress.failures.clone()) else {
+            return Ok(());
+        };
         self.progress.failures.clear();
         for (seed, trial) in trials {
             self.note_failure(seed, trial);
         }
-        let most = if self.args.chaos.whole { ROUND_SEEDS_WHOLE } else { ROUND_SEEDS.end };
+        let most = if self.args.chaos.whole {
+            ROUND_SEEDS_WHOLE
+        } else {
+            ROUND_SEEDS.end
+        };
         while self.progress.next < end && !self.has_found_enough() {
             self.monitor.end_round(self.progress.next, self.progress.broken());
             let size = (self.progress.search.sums.seeds / 4).clamp(ROUND_SEEDS.start, most) as usize;
-            let mut round: Vec<_> = (self.progress.next..end).take(size).map(|seed| (seed, draw(seed))).collect();
+            let mut round: Vec<_> = (self.progress.next..end)
+                .take(size)
+                .map(|seed| (seed, draw(seed)))
+                .collect();
             let seeds = round.len();
             round.extend(std::iter::from_fn(|| self.progress.search.variation()).take(seeds / SEEDS_A_VARIATION));
             // An interrupted round is dropped whole, so that a resumed search finds what an uninterrupted one does.
@@ -104,7 +134,11 @@ impl Run<'_> {
 
     /// Plays scenarios on all CPUs. Each comes with the seed that it stems from. `None` if a signal arrives meanwhile.
     fn play(&self, round: Vec<(u64, Scenario)>) -> Option<Vec<(u64, Trial)>> {
-        let Self { monitor, progress: Progress { next, .. }, .. } = self;
+        let Self {
+            monitor,
+            progress: Progress { next, .. },
+            ..
+        } = self;
         let play = |(seed, scenario): (u64, Scenario)| {
             if monitor.interrupt.is_asked() {
                 return None;
@@ -120,7 +154,9 @@ impl Run<'_> {
 
     /// Reports and counts a trial if it broke a rule.
     fn note_failure(&mut self, seed: u64, trial: Trial) {
-        let Some((rule, slot)) = trial.broken.clone() else { return };
+        let Some((rule, slot)) = trial.broken.clone() else {
+            return;
+        };
         let is_varied = trial.scenario.sim.seed != seed;
         let varied = if is_varied { "in a variation of it, " } else { "" };
         let line = format!("seed {seed}: {varied}{}", rule.why);
@@ -129,16 +165,29 @@ impl Run<'_> {
             self.monitor.tell(keep_variation(self.args, seed, &trial.scenario));
         }
         self.progress.failed(seed, &trial.scenario);
-        self.first.get_or_insert(Failure { seed, line, trial, rule, slot });
+        self.first.get_or_insert(Failure {
+            seed,
+            line,
+            trial,
+            rule,
+            slot,
+        });
     }
 }
 
 /// No seed plays a variation again, so it gets a file beside the shrunk one. Returns what to tell the user.
 fn keep_variation(args: &SimArgs, seed: u64, scenario: &Scenario) -> String {
     let name = format!("seed-{seed}-{}.toml", scenario.sim.seed);
-    let path = args.chaos.out.as_ref().map_or_else(|| PathBuf::from(&name), |out| out.with_file_name(&name));
+    let path = args
+        .chaos
+        .out
+        .as_ref()
+        .map_or_else(|| PathBuf::from(&name), |out| out.with_file_name(&name));
     match write(&path, scenario) {
-        Ok(()) => format!("`sundog scenario run {}` reproduces it", quoted(&path.to_string_lossy())),
+        Ok(()) => format!(
+            "`sundog scenario run {}` reproduces it",
+            quoted(&path.to_string_lossy())
+        ),
         Err(error) => format!("{error:#}; here is the scenario:\n{scenario}"),
     }
 }
@@ -154,19 +203,37 @@ struct Failure {
 impl Failure {
     /// Shrinks it into a file, and fails. A signal ends the shrinking early.
     fn keep(self, args: &SimArgs, interrupt: &Interrupt) -> anyhow::Result<()> {
-        let Self { seed, line, trial, rule, slot } = self;
+        let Self {
+            seed,
+            line,
+            trial,
+            rule,
+            slot,
+        } = self;
         let scenario = trial.scenario.clone();
         let size = |of: &Scenario, slot: u64| {
-            [counted(of.nodes(), "node"), counted(of.steps.len(), "step"), counted(slot, "slot")].join(", ")
+            [
+                counted(of.nodes(), "node"),
+                counted(of.steps.len(), "step"),
+                counted(slot, "slot"),
+            ]
+            .join(", ")
         };
         tell(format_args!("shrinking {}", size(&scenario, slot)));
-        let runs = args.chaos.shrink.unwrap_or(if scenario.consensus.is_some() { 5_000 } else { 300 });
+        let runs = args
+            .chaos
+            .shrink
+            .unwrap_or(if scenario.consensus.is_some() { 5_000 } else { 300 });
         let breaks = |(place, smaller): &(usize, &Scenario)| {
-            Trial::of((*smaller).clone()).reproduces(&trial).map(|slot| (*place, slot))
+            Trial::of((*smaller).clone())
+                .reproduces(&trial)
+                .map(|slot| (*place, slot))
         };
         let mut shrunk = shrink(scenario, slot, runs, |tries| {
             let tries: Vec<_> = tries.iter().enumerate().collect();
-            let mut batches = tries.chunks(rayon::current_num_threads()).take_while(|_| !interrupt.is_asked());
+            let mut batches = tries
+                .chunks(rayon::current_num_threads())
+                .take_while(|_| !interrupt.is_asked());
             batches.find_map(|some| some.par_iter().find_map_first(breaks))
         });
         shrunk.title = format!("Seed {seed} breaks `{}`", rule.rule);
@@ -188,8 +255,13 @@ impl Failure {
 /// The default file for a seed's scenario. An earlier one may have been edited since, so it is not replaced.
 fn free_name(seed: u64) -> PathBuf {
     let numbered = (2_u64..).map(|number| format!("seed-{seed}-{number}.toml"));
-    let mut names = [format!("seed-{seed}.toml")].into_iter().chain(numbered).map(PathBuf::from);
-    names.find(|name| !files::has_content(&meant(name))).expect("a directory has finitely many files")
+    let mut names = [format!("seed-{seed}.toml")]
+        .into_iter()
+        .chain(numbered)
+        .map(PathBuf::from);
+    names
+        .find(|name| !files::has_content(&meant(name)))
+        .expect("a directory has finitely many files")
 }
 
 pub(super) fn write(path: &Path, scenario: &Scenario) -> anyhow::Result<()> {

@@ -16,8 +16,10 @@ const ROUND_SEEDS_PER_CPU: u64 = 8;
 
 /// Arguments of `sundog sim stress`.
 #[derive(Args)]
-#[command(after_help = "Examples:\n  sundog sim stress --seed 7\n  sundog sim stress --alpenglow --seeds 0..200\n  \
-    sundog sim stress --all-faults --seeds 0..300")]
+#[command(
+    after_help = "Examples:\n  sundog sim stress --seed 7\n  sundog sim stress --alpenglow --seeds 0..200\n  \
+    sundog sim stress --all-faults --seeds 0..300"
+)]
 pub(crate) struct StressArgs {
     /// Run this seed, and print its plan.
     #[arg(long, default_value_t = 1, conflicts_with = "seeds")]
@@ -65,8 +67,11 @@ impl StressArgs {
 
     /// The command that runs some seeds with these options.
     fn command(&self, seeds: &str) -> String {
-        let flags =
-            [(self.all_faults, " --all-faults"), (self.alpenglow, " --alpenglow"), (self.instant, " --instant")];
+        let flags = [
+            (self.all_faults, " --all-faults"),
+            (self.alpenglow, " --alpenglow"),
+            (self.instant, " --instant"),
+        ];
         let flags = String::from_iter(flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag));
         format!("sundog sim stress {seeds}{flags}")
     }
@@ -114,9 +119,18 @@ impl Totals {
 
     fn print(&self) {
         for failure in &self.failures {
-            failure.violations.iter().for_each(|finding| say(format_args!("seed {} {finding}", failure.seed)));
+            failure
+                .violations
+                .iter()
+                .for_each(|finding| say(format_args!("seed {} {finding}", failure.seed)));
         }
-        let Self { slots, skipped, accepted, landed, .. } = self;
+        let Self {
+            slots,
+            skipped,
+            accepted,
+            landed,
+            ..
+        } = self;
         let seeds = counted(self.seeds, "seed");
         let syncs = counted(u64::from(self.state_syncs), "state sync");
         say(format_args!(
@@ -126,9 +140,14 @@ impl Totals {
 
     fn print_reach(&self) {
         print_counts("faults", self.faults.iter().map(|(fault, seeds)| (*fault, *seeds)));
-        print_counts("rare paths", self.paths.iter().map(|(path, seeds)| (path.as_str(), *seeds)));
+        print_counts(
+            "rare paths",
+            self.paths.iter().map(|(path, seeds)| (path.as_str(), *seeds)),
+        );
         let excess = self.minority_excess_ms;
-        say(format_args!("a minority delayed a confirmation by at most {excess} ms more than its death could"));
+        say(format_args!(
+            "a minority delayed a confirmation by at most {excess} ms more than its death could"
+        ));
     }
 }
 
@@ -136,7 +155,11 @@ impl Totals {
 fn print_counts<'a>(title: &str, counts: impl Iterator<Item = (&'a str, u64)>) {
     let (mut reached, mut missed) = (Vec::new(), Vec::new());
     for (name, seeds) in counts {
-        if seeds > 0 { reached.push(format!("{name} {seeds}")) } else { missed.push(name) }
+        if seeds > 0 {
+            reached.push(format!("{name} {seeds}"))
+        } else {
+            missed.push(name)
+        }
     }
     if !reached.is_empty() {
         say(format_args!("{title} reached: {}", reached.join(", ")));
@@ -152,7 +175,9 @@ pub(crate) fn run(args: &StressArgs) -> anyhow::Result<()> {
         Some(all) => {
             let own = args.shard.map_or(all.clone(), |shard| shard.of(all));
             let command = args.command(&format!("--seeds {}..{}", all.start, all.end));
-            shards::search(args.report.as_deref(), (command, args.shard), &own, || search(args, &own))
+            shards::search(args.report.as_deref(), (command, args.shard), &own, || {
+                search(args, &own)
+            })
         }
         None => run_one(args),
     }
@@ -163,7 +188,10 @@ fn run_one(args: &StressArgs) -> anyhow::Result<()> {
     if let Some(indexes) = &args.episodes {
         let count = plan.episodes.len();
         if let Some(index) = indexes.iter().find(|index| **index >= count) {
-            bail!("seed {} has no episode {index}; it has {count}, which count from 0", args.seed);
+            bail!(
+                "seed {} has no episode {index}; it has {count}, which count from 0",
+                args.seed
+            );
         }
         plan = plan.with_episodes(indexes);
     }
@@ -180,7 +208,11 @@ fn run_one(args: &StressArgs) -> anyhow::Result<()> {
         totals.print();
         say(format_args!("history {}", outcome.history));
     }
-    ensure!(outcome.violations.is_empty(), "seed {} broke a rule; set RUST_LOG=info to see the nodes' logs", args.seed);
+    ensure!(
+        outcome.violations.is_empty(),
+        "seed {} broke a rule; set RUST_LOG=info to see the nodes' logs",
+        args.seed
+    );
     Ok(())
 }
 
@@ -189,16 +221,24 @@ fn search(args: &StressArgs, seeds: &Range<u64>) -> anyhow::Result<()> {
     let mut totals = Totals::default();
     let mut next = seeds.start;
     while next < seeds.end && (args.keep_going || totals.failures.is_empty()) {
-        let end = seeds.end.min(next.saturating_add(ROUND_SEEDS_PER_CPU * rayon::current_num_threads() as u64));
+        let end = seeds
+            .end
+            .min(next.saturating_add(ROUND_SEEDS_PER_CPU * rayon::current_num_threads() as u64));
         let play = |seed| {
             let outcome = (!monitor.interrupt.is_asked()).then(|| stress::run(&args.plan(seed)));
             monitor.advance();
             outcome
         };
-        let round: Option<Vec<_>> = Vec::from_iter(next..end).into_par_iter().with_max_len(1).map(play).collect();
+        let round: Option<Vec<_>> = Vec::from_iter(next..end)
+            .into_par_iter()
+            .with_max_len(1)
+            .map(play)
+            .collect();
         let Some(round) = round else { break };
 
-        round.into_iter().for_each(|outcome| totals.add(&args.plan(outcome.seed), outcome));
+        round
+            .into_iter()
+            .for_each(|outcome| totals.add(&args.plan(outcome.seed), outcome));
         next = end;
         monitor.end_round(next, totals.failures.len() as u64);
     }
@@ -220,13 +260,18 @@ fn search(args: &StressArgs, seeds: &Range<u64>) -> anyhow::Result<()> {
     if let Some(first) = totals.failures.first() {
         let mut command = args.command(&format!("--seed {}", first.seed));
         if let Some(episodes) = &totals.shrunk_episodes {
-            command = format!("{command} --episodes {}", listed(episodes)).trim_end().to_owned();
+            command = format!("{command} --episodes {}", listed(episodes))
+                .trim_end()
+                .to_owned();
         }
         let failed = counted(totals.failures.len() as u64, "seed");
         bail!("{failed} broke a rule; repeat the first with `{command}`");
     }
     if next < seeds.end {
-        tell(format_args!("stopped before seed {next}; to continue, pass --seeds {next}..{}", seeds.end));
+        tell(format_args!(
+            "stopped before seed {next}; to continue, pass --seeds {next}..{}",
+            seeds.end
+        ));
         std::process::exit(INTERRUPTED);
     }
     Ok(())

@@ -39,12 +39,20 @@ impl<'a> Summary<'a> {
     }
 
     pub(super) fn text(&self, lists_missed_branches: bool) -> String {
-        let Sums { seeds, slots, votes, variations, .. } = self.sums;
+        let Sums {
+            seeds,
+            slots,
+            votes,
+            variations,
+            ..
+        } = self.sums;
         let mut lines = vec![[counted(seeds, "seed"), counted(slots, "slot"), counted(votes, "vote")].join("  ")];
 
         if self.slow > 0 {
             let slow = counted(self.slow, "seed");
-            lines.push(format!("{slow} recovered late, because earlier votes held validators on their forks"));
+            lines.push(format!(
+                "{slow} recovered late, because earlier votes held validators on their forks"
+            ));
         }
         lines.extend(self.halts());
 
@@ -66,7 +74,9 @@ impl<'a> Summary<'a> {
             return vec!["no seed halted".to_owned()];
         }
         let halted = counted(self.halted, "seed");
-        let mut lines = vec![format!("{halted} halted after a validator misbehaved, as the protocol permits:")];
+        let mut lines = vec![format!(
+            "{halted} halted after a validator misbehaved, as the protocol permits:"
+        )];
 
         let mut causes = Vec::from_iter(self.halted_by_cause);
         causes.sort_by_key(|(_, seeds)| Reverse(**seeds));
@@ -77,7 +87,9 @@ impl<'a> Summary<'a> {
             uncounted = uncounted.saturating_sub(*seeds);
         }
         if uncounted > 0 {
-            lines.push(format!("{uncounted:>6}  were resumed from a file that does not list their causes"));
+            lines.push(format!(
+                "{uncounted:>6}  were resumed from a file that does not list their causes"
+            ));
         }
 
         if self.halted_over_a_third > 0 {
@@ -95,8 +107,9 @@ impl<'a> Summary<'a> {
         let all = self.branches.len();
         let reached = all - missed.len();
 
-        let mut lines =
-            vec![format!("validators reached {reached} of the {all} cases in the fork choice and voting rules")];
+        let mut lines = vec![format!(
+            "validators reached {reached} of the {all} cases in the fork choice and voting rules"
+        )];
         if lists_missed_branches && !missed.is_empty() {
             lines.push(format!("not reached: {}", missed.join(" ")));
         }
@@ -123,8 +136,17 @@ mod tests {
         let lines: Vec<&str> = text.lines().map(str::trim).collect();
         assert!(lines[1].starts_with("10 seeds halted"), "{text}");
         assert_eq!(lines[2], format!("5  {}", HaltCause::Versions));
-        assert!(lines[3].ends_with("`sundog scenario run halts/duplicate-block`"), "{text}");
+        assert!(
+            lines[3].ends_with("`sundog scenario run halts/duplicate-block`"),
+            "{text}"
+        );
         assert_eq!(lines[4], format!("2  {}", HaltCause::Divided));
-        assert_eq!(lines[6..], ["3  were resumed from a file that does not list their causes", "0 violations"]);
+        assert_eq!(
+            lines[6..],
+            [
+                "3  were resumed from a file that does not list their causes",
+                "0 violations"
+            ]
+        );
     }
 }

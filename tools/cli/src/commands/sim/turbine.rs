@@ -63,13 +63,22 @@ impl TurbineArgs {
 
 fn run_one(plan: &Plan) -> Row {
     let row = spread::measure(plan);
-    let Plan { nodes, fanout, loss_percent, .. } = plan;
+    let Plan {
+        nodes,
+        fanout,
+        loss_percent,
+        ..
+    } = plan;
     tracing::info!("{nodes} nodes, fanout {fanout}, {loss_percent} % loss: done");
     row
 }
 
 pub(crate) fn run(args: &TurbineArgs) -> anyhow::Result<()> {
-    let measurement =
-        Measurement { markers: spread::MARKERS, at_once: RUNS_MAX, run: run_one, columns: &spread::COLUMNS };
+    let measurement = Measurement {
+        markers: spread::MARKERS,
+        at_once: RUNS_MAX,
+        run: run_one,
+        columns: &spread::COLUMNS,
+    };
     args.output.make(&measurement, &args.plans()).map(drop)
 }

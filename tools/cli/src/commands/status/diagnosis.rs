@@ -20,7 +20,10 @@ pub(crate) fn fetch(layout: &Layout) -> Option<Diagnosis> {
 /// The same for a moment that is at least `delay` from now.
 pub(super) fn fetch_after(layout: &Layout, delay: Duration) -> Option<Diagnosis> {
     let started = Instant::now();
-    let remote = control::answers(layout).then(|| control::page(layout))?.ok()?.relaying();
+    let remote = control::answers(layout)
+        .then(|| control::page(layout))?
+        .ok()?
+        .relaying();
 
     // A localnet that nobody watches polls its nodes rarely. Each request makes it catch up, and stay so for a while.
     remote.diagnosis().ok()?;
@@ -44,8 +47,17 @@ impl Chain {
     /// From a console's `cluster.json`, or a localnet's plan.
     fn read(layout: &Layout) -> Option<Self> {
         let cluster = Cluster::read(&layout.cluster()).unwrap_or_default();
-        if let Some(ConsoleInfo { consensus, slots_per_epoch, .. }) = cluster.console {
-            return Some(Self { consensus, slot_ms: cluster.chain.slot_ms, slots_per_epoch });
+        if let Some(ConsoleInfo {
+            consensus,
+            slots_per_epoch,
+            ..
+        }) = cluster.console
+        {
+            return Some(Self {
+                consensus,
+                slot_ms: cluster.chain.slot_ms,
+                slots_per_epoch,
+            });
         }
         let plan = Plan::read(layout)?;
         Some(Self {
@@ -60,18 +72,27 @@ impl Chain {
 pub(crate) fn warning(layout: &Layout, verb: &FaultCommand) -> Option<String> {
     let cluster = Cluster::read(&layout.cluster()).ok()?;
     let nodes = cluster.nodes.iter().enumerate();
-    let stakes: Vec<_> = nodes.map(|(index, node)| (node.stake, cluster.awake(index).is_some())).collect();
+    let stakes: Vec<_> = nodes
+        .map(|(index, node)| (node.stake, cluster.awake(index).is_some()))
+        .collect();
     let chain = Chain::read(layout);
     if chain.is_some_and(|chain| !chain.consensus.has_lockouts()) {
         let stakes: Vec<u64> = stakes.iter().map(|(stake, _)| *stake).collect();
-        return cluster.network.byzantine_risk(verb, &stakes).map(|risk| format!("warning: {risk}."));
+        return cluster
+            .network
+            .byzantine_risk(verb, &stakes)
+            .map(|risk| format!("warning: {risk}."));
     }
     let runs_out_of_leaders = || {
         // Leaders save their slots while stake is absent, but not while it replays their blocks without voting.
         let is_silent = |one: &NodeFault| one.fault == Fault::Withhold { what: Withheld::Votes };
         let has_silent_voter =
             matches!(verb, FaultCommand::Fault(new) if is_silent(new)) || cluster.network.faults.iter().any(is_silent);
-        let Chain { slots_per_epoch, slot_ms, .. } = chain.filter(|_| has_silent_voter)?;
+        let Chain {
+            slots_per_epoch,
+            slot_ms,
+            ..
+        } = chain.filter(|_| has_silent_voter)?;
         let slots = leaders_ahead(slots_per_epoch, Duration::from_millis(slot_ms));
         let is_short = Duration::from_millis(slot_ms.saturating_mul(slots)) < SHORT_SCHEDULE;
         let why = format!("it stops rooting, and the leader schedule ends about {slots} slots after the root");

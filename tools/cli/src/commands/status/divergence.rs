@@ -14,7 +14,11 @@ pub(crate) type Hashes = BTreeMap<u64, String>;
 /// Asks a node for them. Other validators do not tell.
 pub(crate) fn hashes(client: &Client) -> Result<Hashes, RequestError> {
     let forks: ForksFacts = client.request("sundog_getForks", &json!([]))?;
-    Ok(forks.blocks.into_iter().map(|block| (block.slot, block.bank_hash)).collect())
+    Ok(forks
+        .blocks
+        .into_iter()
+        .map(|block| (block.slot, block.bank_hash))
+        .collect())
 }
 
 /// For each node, given with its stake, the first slot in which it has another bank hash than most of the stake. In a
@@ -32,7 +36,11 @@ pub(crate) fn parted(nodes: &[(u64, &Hashes)]) -> Vec<Option<u64>> {
         }
         let mut groups = Vec::from_iter(holders.into_values());
         groups.sort_by_key(|group| {
-            (group.iter().map(|node| nodes[*node].0).sum::<u64>(), group.len(), Reverse(group[0]))
+            (
+                group.iter().map(|node| nodes[*node].0).sum::<u64>(),
+                group.len(),
+                Reverse(group[0]),
+            )
         });
         groups.pop();
         for node in groups.into_iter().flatten() {
@@ -51,7 +59,10 @@ mod tests {
         let hashes = |all: &[(u64, &str)]| all.iter().map(|(slot, hash)| (*slot, (*hash).to_owned())).collect();
         let (one, other): (Hashes, Hashes) = (hashes(&[(5, "a"), (6, "b")]), hashes(&[(5, "a"), (6, "x"), (7, "y")]));
         let unknown = Hashes::new();
-        assert_eq!(parted(&[(600, &one), (1_000, &other), (500, &one), (9, &unknown)]), [None, Some(6), None, None]);
+        assert_eq!(
+            parted(&[(600, &one), (1_000, &other), (500, &one), (9, &unknown)]),
+            [None, Some(6), None, None]
+        );
         assert_eq!(parted(&[(600, &one), (400, &one)]), [None, None]);
     }
 
@@ -59,7 +70,10 @@ mod tests {
     fn only_one_side_has_diverged_when_the_stake_is_split_in_half() {
         let hashes = |all: &[&str]| (5..).zip(all.iter().map(|hash| (*hash).to_owned())).collect::<Hashes>();
         let (alone, ahead, behind) = (hashes(&["z", "a", "x"]), hashes(&["a", "z", "y"]), hashes(&["a", "z"]));
-        assert_eq!(parted(&[(1_000, &alone), (600, &ahead), (400, &behind)]), [Some(5), None, None]);
+        assert_eq!(
+            parted(&[(1_000, &alone), (600, &ahead), (400, &behind)]),
+            [Some(5), None, None]
+        );
         assert_eq!(parted(&[(500, &alone), (500, &ahead)]), [None, Some(5)]);
     }
 }

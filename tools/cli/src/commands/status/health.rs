@@ -36,7 +36,11 @@ impl NodeHealth {
     }
 
     pub(super) fn complaint(&self) -> Option<&str> {
-        if let Self::Behind(complaint) | Self::Unhealthy(complaint) = self { Some(complaint) } else { None }
+        if let Self::Behind(complaint) | Self::Unhealthy(complaint) = self {
+            Some(complaint)
+        } else {
+            None
+        }
     }
 }
 

@@ -124,7 +124,11 @@ pub(crate) struct StatusArgs {
 /// The stake that the table does not show, because it runs on no node or is still warming up.
 fn stake_notices(layout: &Layout, cluster: &Cluster) -> Vec<String> {
     let vacancies = Roster::read(layout, cluster.nodes.len()).map(|roster| roster.vacancies());
-    [vacancies.unwrap_or_default(), staking::pending(layout, cluster).unwrap_or_default()].concat()
+    [
+        vacancies.unwrap_or_default(),
+        staking::pending(layout, cluster).unwrap_or_default(),
+    ]
+    .concat()
 }
 
 /// Prints every node's figures.
@@ -140,16 +144,26 @@ pub(crate) fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> an
         (before, fetching.join().expect("fetching does not panic"))
     });
     // Faults may have ended meanwhile.
-    let has_same_nodes =
-        |new: &Cluster| new.nodes.iter().map(|node| &node.identity).eq(cluster.nodes.iter().map(|node| &node.identity));
-    let cluster = Cluster::read(&layout.cluster()).ok().filter(has_same_nodes).unwrap_or(cluster);
+    let has_same_nodes = |new: &Cluster| {
+        new.nodes
+            .iter()
+            .map(|node| &node.identity)
+            .eq(cluster.nodes.iter().map(|node| &node.identity))
+    };
+    let cluster = Cluster::read(&layout.cluster())
+        .ok()
+        .filter(has_same_nodes)
+        .unwrap_or(cluster);
     let usages = before.into_iter().zip(Usage::of_all(layout, &cluster));
     // All are asked at once, since a silent one takes until its timeout.
     let mut nodes: Vec<NodeStatus> = std::thread::scope(|scope| {
         let cluster = &cluster;
         let ask = |(at, (before, after))| scope.spawn(move || NodeStatus::ask((layout, cluster), at, before, after));
         let asked: Vec<_> = usages.enumerate().map(ask).collect();
-        asked.into_iter().map(|node| node.join().expect("asking does not panic")).collect()
+        asked
+            .into_iter()
+            .map(|node| node.join().expect("asking does not panic"))
+            .collect()
     });
     compare(&mut nodes);
 
@@ -169,7 +183,8 @@ pub(crate) fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> an
         node.host = console.as_ref().and_then(|console| console.hosts.get(number).cloned());
         node.low_disk_space_mib = low_disk_space_mib;
         node.lags_on_purpose = cluster.lags_on_purpose(number);
-        node.catching_up.take_if(|progress| node.lags_on_purpose && matches!(progress, CatchingUp::Fetches { .. }));
+        node.catching_up
+            .take_if(|progress| node.lags_on_purpose && matches!(progress, CatchingUp::Fetches { .. }));
     }
     nodes.retain(|node| !node.host.as_ref().is_some_and(|host| host.has_left));
     drop(spinner);
@@ -178,7 +193,11 @@ pub(crate) fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> an
     if args.json {
         say_json(&nodes);
     } else {
-        let notices = [stake_notices(layout, &cluster), changes::lines(&cluster, features.as_ref())].concat();
+        let notices = [
+            stake_notices(layout, &cluster),
+            changes::lines(&cluster, features.as_ref()),
+        ]
+        .concat();
         print(layout, called, &cluster, &nodes, Remarks { notices, low_disk });
     }
     Ok(())
@@ -192,7 +211,14 @@ struct Remarks {
 
 /// Prints the table and what follows it. Each node has the same facts about the whole cluster.
 fn print(layout: &Layout, called: &Invocation, cluster: &Cluster, nodes: &[NodeStatus], remarks: Remarks) {
-    let Some(NodeStatus { cluster: diagnosis, gateway, chain, host, .. }) = nodes.first() else {
+    let Some(NodeStatus {
+        cluster: diagnosis,
+        gateway,
+        chain,
+        host,
+        ..
+    }) = nodes.first()
+    else {
         return say("the cluster has no nodes");
     };
     say(called.reworded(&Screen::now().once(|room| page(nodes, &cluster.network, room.columns))));
@@ -212,7 +238,10 @@ fn print(layout: &Layout, called: &Invocation, cluster: &Cluster, nodes: &[NodeS
         say(format_args!("consensus: {protocol}"));
     }
     if host.is_some() {
-        chain.iter().flat_map(|chain| chain.lines_from(&cluster.genesis_hash)).for_each(say);
+        chain
+            .iter()
+            .flat_map(|chain| chain.lines_from(&cluster.genesis_hash))
+            .for_each(say);
     } else {
         chain.iter().flat_map(Overview::lines).for_each(say);
         cluster.geography().into_iter().for_each(say);
@@ -263,11 +292,18 @@ impl NodeStatus {
         // Without these, a stranded or diverged node would look healthy.
         let mut missing = Vec::new();
         let mut miss = |what: &str, error: &dyn Display| {
-            missing.push(Silence { name: format!("{}'s {what}", node.name), why: format!("cannot be read ({error})") });
+            missing.push(Silence {
+                name: format!("{}'s {what}", node.name),
+                why: format!("cannot be read ({error})"),
+            });
         };
         let own = client.filter(|_| node.client.is_none());
         let metrics = own.and_then(|own| own.get(&node.metrics).inspect_err(|error| miss("metrics", error)).ok());
-        let hashes = own.and_then(|own| divergence::hashes(own).inspect_err(|error| miss("bank hashes", error)).ok());
+        let hashes = own.and_then(|own| {
+            divergence::hashes(own)
+                .inspect_err(|error| miss("bank hashes", error))
+                .ok()
+        });
 
         let metrics = metrics.unwrap_or_default();
         let seconds = (after.at - before.at).as_secs_f64();
@@ -283,7 +319,9 @@ impl NodeStatus {
             processed: slot(Commitment::Processed),
             confirmed: slot(Commitment::Confirmed),
             finalized: slot(Commitment::Finalized),
-            peers: client.and_then(|client| client.cluster_nodes().ok()).map(|nodes| peers(&nodes)),
+            peers: client
+                .and_then(|client| client.cluster_nodes().ok())
+                .map(|nodes| peers(&nodes)),
             health,
             cluster: None,
             gateway: None,
@@ -292,7 +330,13 @@ impl NodeStatus {
             lags_on_purpose: false,
             paused,
             group: cluster.network.group_of(at),
-            faults: cluster.network.faults.iter().filter(|fault| fault.node == at).map(NodeFault::to_string).collect(),
+            faults: cluster
+                .network
+                .faults
+                .iter()
+                .filter(|fault| fault.node == at)
+                .map(NodeFault::to_string)
+                .collect(),
             catching_up: CatchingUp::read(&metrics),
             parted_at: None,
             hashes: match node.client {
@@ -302,7 +346,10 @@ impl NodeStatus {
             client_name: node.client.clone(),
             disk_slowest_ms: disk_slowest_ms(&metrics),
             memory_mib: after.memory.map(mib),
-            cpu_percent: before.cpu_seconds.zip(after.cpu_seconds).map(|(b, a)| (a - b).max(0.0) / seconds * 100.0),
+            cpu_percent: before
+                .cpu_seconds
+                .zip(after.cpu_seconds)
+                .map(|(b, a)| (a - b).max(0.0) / seconds * 100.0),
             disk_mib: mib(after.disk.unwrap_or_default()),
             disk_mib_per_minute: mib(after
                 .disk
@@ -317,7 +364,11 @@ impl NodeStatus {
 
     /// Its name in the table, with its host's if that is known.
     fn label(&self) -> String {
-        match self.host.as_ref().filter(|host| !host.name.is_empty() && host.name != self.name) {
+        match self
+            .host
+            .as_ref()
+            .filter(|host| !host.name.is_empty() && host.name != self.name)
+        {
             Some(host) => format!("{} ({})", self.name, host.name),
             None => self.name.clone(),
         }
@@ -325,7 +376,10 @@ impl NodeStatus {
 
     /// Whether it runs in a halted cluster, where "ok" and "behind" would both mislead.
     fn is_halted(&self) -> bool {
-        let has_halted = self.cluster.as_ref().is_some_and(|cluster| cluster.state == Condition::Halted);
+        let has_halted = self
+            .cluster
+            .as_ref()
+            .is_some_and(|cluster| cluster.state == Condition::Halted);
         has_halted && matches!(self.health, NodeHealth::Ok | NodeHealth::Behind(_))
     }
 
@@ -357,7 +411,12 @@ impl NodeStatus {
         }
 
         let number = self.name.trim_start_matches("node-");
-        if self.cluster.as_ref().zip(number.parse().ok()).is_some_and(|(diagnosis, node)| diagnosis.restarts(node)) {
+        if self
+            .cluster
+            .as_ref()
+            .zip(number.parse().ok())
+            .is_some_and(|(diagnosis, node)| diagnosis.restarts(node))
+        {
             return String::new();
         }
         format!("; `sundog localnet restart {number}` brings it back")
@@ -377,19 +436,31 @@ impl NodeStatus {
                  execution result"
             )
         });
-        let disk = self
-            .disk_slowest_ms
-            .map(|ms| format!("{name} has a slow disk: a write took {:.1} s in the last minute", ms as f64 / 1_000.0));
-        let offset_ms =
-            self.host.as_ref().map(|host| host.clock_offset_ms).filter(|ms| ms.unsigned_abs() >= CLOCK_OFFSET_SHOWN_MS);
+        let disk = self.disk_slowest_ms.map(|ms| {
+            format!(
+                "{name} has a slow disk: a write took {:.1} s in the last minute",
+                ms as f64 / 1_000.0
+            )
+        });
+        let offset_ms = self
+            .host
+            .as_ref()
+            .map(|host| host.clock_offset_ms)
+            .filter(|ms| ms.unsigned_abs() >= CLOCK_OFFSET_SHOWN_MS);
         let clock = offset_ms.map(|ms| {
             format!("{name} has a clock that is off by {ms:+} ms from the console's; timelines allow for that")
         });
         let foreign = self.host.as_ref().filter(|host| host.has_foreign_faults);
         let foreign =
             foreign.map(|_| format!("{name} has faults from another console; they expire once that has stopped"));
-        let ended = self.ended.as_ref().map(|why| format!("{name} is down: {why}{}", self.restart_hint()));
-        [condition, parted, disk, ended, clock, foreign].into_iter().flatten().collect()
+        let ended = self
+            .ended
+            .as_ref()
+            .map(|why| format!("{name} is down: {why}{}", self.restart_hint()));
+        [condition, parted, disk, ended, clock, foreign]
+            .into_iter()
+            .flatten()
+            .collect()
     }
 }
 
@@ -401,7 +472,11 @@ fn disk_slowest_ms(metrics: &str) -> Option<u64> {
 
 /// How many other nodes take part in the chain. A node that only listens, as `sundog gossip` does, accepts no shreds.
 fn peers(nodes: &[RpcContactInfo]) -> usize {
-    nodes.iter().filter(|node| node.tvu.or(node.tpu).or(node.tpu_quic).is_some()).count().saturating_sub(1)
+    nodes
+        .iter()
+        .filter(|node| node.tvu.or(node.tpu).or(node.tpu_quic).is_some())
+        .count()
+        .saturating_sub(1)
 }
 
 /// The columns of the table. Disk growth is 0 if old blocks were just deleted.
@@ -440,7 +515,11 @@ fn page(nodes: &[NodeStatus], network: &Network, columns: usize) -> String {
     let mut lines = Table::new(HEAD, nodes.iter().map(cells).collect()).lines(columns);
     lines.extend(nodes.iter().flat_map(NodeStatus::more));
     lines.extend(complaints(nodes));
-    lines.extend(network.partitioned(nodes.len()).map(|groups| format!("partitioned: {groups}")));
+    lines.extend(
+        network
+            .partitioned(nodes.len())
+            .map(|groups| format!("partitioned: {groups}")),
+    );
     lines.extend(network.links.iter().map(|link| format!("link {link}")));
     lines.extend(network.faults.iter().map(NodeFault::sentence));
     lines.join("\n")
@@ -454,7 +533,10 @@ fn complaints(nodes: &[NodeStatus]) -> Vec<String> {
             names.entry(complaint).or_default().push(&node.name);
         }
     }
-    names.iter().map(|(complaint, names)| format!("{}: {complaint}", names.join(", "))).collect()
+    names
+        .iter()
+        .map(|(complaint, names)| format!("{}: {complaint}", names.join(", ")))
+        .collect()
 }
 
 fn mib(bytes: u64) -> f64 {
@@ -508,15 +590,27 @@ mod tests {
     }
 
     fn four() -> Vec<NodeStatus> {
-        let catching_up =
-            Some(CatchingUp::Fetches { slots_to_go: 1_200, slots_per_second: Some(52.5), seconds_left: Some(22) });
+        let catching_up = Some(CatchingUp::Fetches {
+            slots_to_go: 1_200,
+            slots_per_second: Some(52.5),
+            seconds_left: Some(22),
+        });
         let stranded = Some(CatchingUp::Stranded { oldest_slot: 900 });
         let mut behind = node("node-3", "Node is behind by 42 slots");
         behind.processed = None;
         vec![
-            NodeStatus { parted_at: Some(118), ..node("node-0", "ok") },
-            NodeStatus { catching_up, ..node("node-1", "Node is unhealthy") },
-            NodeStatus { catching_up: stranded, ..node("node-2", "Node is unhealthy") },
+            NodeStatus {
+                parted_at: Some(118),
+                ..node("node-0", "ok")
+            },
+            NodeStatus {
+                catching_up,
+                ..node("node-1", "Node is unhealthy")
+            },
+            NodeStatus {
+                catching_up: stranded,
+                ..node("node-2", "Node is unhealthy")
+            },
             behind,
         ]
     }
@@ -534,14 +628,21 @@ node-1 is catching up: 1200 slots to go, 52.5 slots/s, 22 s left
 node-2 cannot catch up: no peer has blocks before slot 900; see the node's log for how to recover
 node-3: Node is behind by 42 slots
 partitioned: 0,1 | 2,3";
-        let network = Network { groups: vec![vec![0, 1]], ..Network::default() };
+        let network = Network {
+            groups: vec![vec![0, 1]],
+            ..Network::default()
+        };
         let text = page(&four(), &network, usize::MAX);
         assert_eq!(text, expected, "\n{text}");
     }
 
     #[test]
     fn a_complaint_that_nodes_share_is_stated_once() {
-        let nodes = [node("node-0", "no leader schedule"), node("node-1", "ok"), node("node-2", "no leader schedule")];
+        let nodes = [
+            node("node-0", "no leader schedule"),
+            node("node-1", "ok"),
+            node("node-2", "no leader schedule"),
+        ];
         assert_eq!(complaints(&nodes), ["node-0, node-2: no leader schedule"]);
     }
 
@@ -553,7 +654,12 @@ node-0  ok               54321      54320      54289      2
 ";
         let text = page(&four(), &Network::default(), 59);
         assert!(text.starts_with(expected), "\n{text}");
-        assert!(page(&four(), &Network::default(), 79).lines().take(5).all(|line| line.len() <= 79));
+        assert!(
+            page(&four(), &Network::default(), 79)
+                .lines()
+                .take(5)
+                .all(|line| line.len() <= 79)
+        );
     }
 
     #[test]
@@ -581,8 +687,17 @@ node-0  ok               54321      54320      54289      2
         let hashes = |hash: &str| Hashes::from([(20, hash.to_owned())]);
         let catching_up = Some(CatchingUp::Stranded { oldest_slot: 30 });
         let mut nodes = [
-            NodeStatus { numbering, hashes: hashes("a"), ..node("node-0", "ok") },
-            NodeStatus { catching_up, confirmed: Some(RpcSlot::new(9)), hashes: hashes("b"), ..node("node-1", "ok") },
+            NodeStatus {
+                numbering,
+                hashes: hashes("a"),
+                ..node("node-0", "ok")
+            },
+            NodeStatus {
+                catching_up,
+                confirmed: Some(RpcSlot::new(9)),
+                hashes: hashes("b"),
+                ..node("node-1", "ok")
+            },
         ];
 
         compare(&mut nodes);

@@ -22,7 +22,10 @@ impl Usage {
     pub(super) fn of_all(layout: &Layout, cluster: &Cluster) -> Vec<Self> {
         std::thread::scope(|scope| {
             let measuring = Vec::from_iter(cluster.nodes.iter().map(|node| scope.spawn(|| Self::of(layout, node))));
-            measuring.into_iter().map(|thread| thread.join().expect("measuring does not panic")).collect()
+            measuring
+                .into_iter()
+                .map(|thread| thread.join().expect("measuring does not panic"))
+                .collect()
         })
     }
 
@@ -37,7 +40,11 @@ impl Usage {
             };
         }
 
-        let fetch = || Client::with_timeout(&node.metrics, METRICS_TIMEOUT).get(&node.metrics).ok();
+        let fetch = || {
+            Client::with_timeout(&node.metrics, METRICS_TIMEOUT)
+                .get(&node.metrics)
+                .ok()
+        };
         let page = node.is_running().then(fetch).flatten().unwrap_or_default();
         Self {
             at: Instant::now(),

@@ -29,9 +29,14 @@ pub(crate) struct Database {
 impl Database {
     /// The directory of the chain, unless it is not to be kept.
     pub(crate) fn directory(&self) -> anyhow::Result<Option<PathBuf>> {
-        let Some(db) = self.db.as_deref().filter(|db| *db != ":memory:") else { return Ok(None) };
+        let Some(db) = self.db.as_deref().filter(|db| *db != ":memory:") else {
+            return Ok(None);
+        };
         // A URL may have a password, so it is not quoted.
-        ensure!(!db.contains("://"), "--db cannot keep a chain on a database server; give it a file name");
+        ensure!(
+            !db.contains("://"),
+            "--db cannot keep a chain on a database server; give it a file name"
+        );
 
         let mut path = std::path::absolute(meant(Path::new(db))).context("--db needs a file name")?;
         if self.surfnet_id != DEFAULT_ID {
@@ -43,7 +48,9 @@ impl Database {
 
 /// Makes the workspace's localnet directory lead to a kept chain, or without one, to a chain that may be reset.
 pub(crate) fn select(usual: &Path, kept: Option<&Path>) -> anyhow::Result<()> {
-    let linked = fs::read_link(usual).ok().filter(|target| target.extension().is_some_and(|end| end == EXTENSION));
+    let linked = fs::read_link(usual)
+        .ok()
+        .filter(|target| target.extension().is_some_and(|end| end == EXTENSION));
     if linked.as_deref() == kept {
         return Ok(());
     }
@@ -64,7 +71,11 @@ pub(crate) fn select(usual: &Path, kept: Option<&Path>) -> anyhow::Result<()> {
             None => Ok(()),
         }
     };
-    usual.parent().into_iter().chain(kept).try_for_each(files::make_directory)?;
+    usual
+        .parent()
+        .into_iter()
+        .chain(kept)
+        .try_for_each(files::make_directory)?;
     switch().with_context(|| format!("cannot apply --db to {}; check its permissions", usual.display()))
 }
 
@@ -76,7 +87,11 @@ mod tests {
     fn each_database_and_the_usual_chain_keep_their_own_files() {
         let root = tempfile::tempdir().expect("a directory");
         let usual = root.path().join(".anchor/sundog");
-        let chains = [None, Some(root.path().join("a.sundog")), Some(root.path().join("b.sundog"))];
+        let chains = [
+            None,
+            Some(root.path().join("a.sundog")),
+            Some(root.path().join("b.sundog")),
+        ];
         for (number, chain) in chains.iter().enumerate() {
             select(&usual, chain.as_deref()).expect("it is selected");
             fs::create_dir_all(&usual)

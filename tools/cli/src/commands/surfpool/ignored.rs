@@ -3,8 +3,10 @@
 use clap::Args;
 
 /// Surfpool's flags that a user may miss: the name, and what to do instead.
-const ADVICE: [(&str, &str); 2] =
-    [("--log-path", "see `sundog localnet logs 0`"), ("--skip-blockhash-check", "blockhashes expire")];
+const ADVICE: [(&str, &str); 2] = [
+    ("--log-path", "see `sundog localnet logs 0`"),
+    ("--skip-blockhash-check", "blockhashes expire"),
+];
 
 /// Flags that Anchor and scripts pass for parts of Surfpool that a localnet does not have.
 #[derive(Args)]
@@ -31,13 +33,20 @@ impl Ignored {
     /// Each given flag that has no effect, with advice if there is any.
     pub(crate) fn without_effect(&self, disables_profiling: bool) -> Vec<String> {
         let known = [
-            ("--runbook (the workspace's programs are loaded at genesis)", !self.runbook.is_empty()),
+            (
+                "--runbook (the workspace's programs are loaded at genesis)",
+                !self.runbook.is_empty(),
+            ),
             ("--manifest-file-path", self.manifest_file_path.is_some()),
             // Anchor passes both to turn profiles off.
             ("--max-profiles", self.max_profiles.is_some() && !disables_profiling),
         ];
-        let mut flags =
-            Vec::from_iter(known.iter().filter(|(_, is_given)| *is_given).map(|(flag, _)| flag.to_string()));
+        let mut flags = Vec::from_iter(
+            known
+                .iter()
+                .filter(|(_, is_given)| *is_given)
+                .map(|(flag, _)| flag.to_string()),
+        );
         for name in &self.unknown_flag {
             let flag = match ADVICE.iter().find(|(flag, _)| name == flag) {
                 Some((_, advice)) => format!("{name} ({advice})"),

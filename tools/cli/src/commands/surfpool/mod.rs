@@ -54,15 +54,31 @@ enum Verb {
 fn directory(root: &Path, port: u16) -> PathBuf {
     let usual = Layout::new(&workspace::localnet_dir(root));
     let second = Layout::new(&usual.dir.with_file_name(format!("sundog-{port}")));
-    let has_other_port =
-        |cluster: Cluster| cluster.nodes.first().is_some_and(|node| !node.rpc.ends_with(&format!(":{port}")));
+    let has_other_port = |cluster: Cluster| {
+        cluster
+            .nodes
+            .first()
+            .is_some_and(|node| !node.rpc.ends_with(&format!(":{port}")))
+    };
     let is_taken = port != 0 && Cluster::read(&usual.cluster()).is_ok_and(has_other_port) && control::answers(&usual);
-    if is_taken || control::answers(&second) { second.dir } else { usual.dir }
+    if is_taken || control::answers(&second) {
+        second.dir
+    } else {
+        usual.dir
+    }
 }
 
 fn localnet_args(flags: &[String]) -> anyhow::Result<LocalnetArgs> {
     let mut args: LocalnetArgs = invocation::parse(flags).map_err(|error| {
-        anyhow!("{}", error.to_string().trim_start_matches("error: ").lines().next().unwrap_or_default())
+        anyhow!(
+            "{}",
+            error
+                .to_string()
+                .trim_start_matches("error: ")
+                .lines()
+                .next()
+                .unwrap_or_default()
+        )
     })?;
     args.options.persona = Persona::Surfpool;
     Ok(args)
@@ -76,7 +92,8 @@ pub(crate) fn run(args: &SurfpoolArgs, ledgers: &dyn Ledgers) -> anyhow::Result<
             let mut line = start.translate(&root, &workspace::localnet_dir(&root))?;
             line.notices.iter().for_each(tell);
             // The runner chooses the slot time unless the suite did.
-            line.flags.retain(|flag| start.slot_time.is_some() || !flag.starts_with("--slot-ms="));
+            line.flags
+                .retain(|flag| start.slot_time.is_some() || !flag.starts_with("--slot-ms="));
             return stand_in::start(&localnet_args(&line.flags)?.options, None, false);
         }
         Verb::Stop { port } if stand_in::is_active() => return stand_in::stop(None, *port),
@@ -91,7 +108,10 @@ pub(crate) fn run(args: &SurfpoolArgs, ledgers: &dyn Ledgers) -> anyhow::Result<
             line.flags
         }
         Verb::Stop { port } => {
-            vec![format!("--dir={}", directory(&root, port.unwrap_or(0)).display()), "stop".to_owned()]
+            vec![
+                format!("--dir={}", directory(&root, port.unwrap_or(0)).display()),
+                "stop".to_owned(),
+            ]
         }
     };
     localnet::run(&localnet_args(&flags)?, ledgers)

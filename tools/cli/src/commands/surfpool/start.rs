@@ -156,12 +156,14 @@ impl Start {
         let mut line = Translation::default();
         let kept = self.database.directory()?;
         match &kept {
-            Some(kept) => {
-                line.notices.push(format!("the chain is kept in {}; delete that to start over", kept.display()))
-            }
+            Some(kept) => line.notices.push(format!(
+                "the chain is kept in {}; delete that to start over",
+                kept.display()
+            )),
             None => line.flags.push("--reset".to_owned()),
         }
-        line.flags.extend(["--cheatcodes", "--instant", "--confirm-sends", "--faults"].map(str::to_owned));
+        line.flags
+            .extend(["--cheatcodes", "--instant", "--confirm-sends", "--faults"].map(str::to_owned));
         line.flags.push(format!("--dir={}", directory.display()));
         self.add_runtime(&mut line.flags);
         line.flags.push(match self.source() {
@@ -169,7 +171,8 @@ impl Start {
             // Tests compute slots and times from Surfpool's epochs, which are as long as mainnet's.
             None => "--slots-per-epoch=432000".to_owned(),
         });
-        line.flags.extend(self.snapshot.iter().map(|file| format!("--snapshot={file}")));
+        line.flags
+            .extend(self.snapshot.iter().map(|file| format!("--snapshot={file}")));
         self.add_airdrops(&mut line);
         let mut without_effect = self.without_effect();
         without_effect.extend(self.add_features(&mut line.flags));
@@ -184,38 +187,77 @@ impl Start {
         }
         self.add_workspace(workspace.as_ref(), &mut line)?;
         if !without_effect.is_empty() {
-            line.notices.push(format!("these options have no effect here: {}", without_effect.join(", ")));
+            line.notices.push(format!(
+                "these options have no effect here: {}",
+                without_effect.join(", ")
+            ));
         }
         Ok(line)
     }
 
     /// The cluster to fork.
     pub(super) fn source(&self) -> Option<&str> {
-        let network = self.network.as_deref().map(|name| if name == "mainnet" { "mainnet-beta" } else { name });
-        let url = self.rpc_url.as_deref().or(self.default_rpc_url.as_deref().filter(|url| !url.trim().is_empty()));
+        let network = self
+            .network
+            .as_deref()
+            .map(|name| if name == "mainnet" { "mainnet-beta" } else { name });
+        let url = self
+            .rpc_url
+            .as_deref()
+            .or(self.default_rpc_url.as_deref().filter(|url| !url.trim().is_empty()));
         (!self.offline).then(|| network.or(url).unwrap_or("mainnet-beta"))
     }
 
     fn has_log_level(&self, level: &str) -> bool {
-        self.log_level.as_deref().is_some_and(|given| given.eq_ignore_ascii_case(level))
+        self.log_level
+            .as_deref()
+            .is_some_and(|given| given.eq_ignore_ascii_case(level))
     }
 
     fn add_runtime(&self, flags: &mut Vec<String>) {
         flags.push(format!("--rpc-port={}", self.port));
         flags.extend(self.ws_port.map(|port| format!("--websocket-port={port}")));
-        flags.extend(self.host.iter().filter(|host| !host.is_empty()).map(|host| format!("--bind-address={host}")));
+        flags.extend(
+            self.host
+                .iter()
+                .filter(|host| !host.is_empty())
+                .map(|host| format!("--bind-address={host}")),
+        );
         flags.extend(self.tpu_quic_port.map(|port| format!("--tpu-quic-port={port}")));
-        flags.extend(self.geyser_plugin_config.iter().map(|file| format!("--geyser-plugin-config={file}")));
-        flags.push(format!("--slot-ms={}", self.slot_time.unwrap_or(SLOT_MS).max(SLOT_MS_MIN)));
+        flags.extend(
+            self.geyser_plugin_config
+                .iter()
+                .map(|file| format!("--geyser-plugin-config={file}")),
+        );
+        flags.push(format!(
+            "--slot-ms={}",
+            self.slot_time.unwrap_or(SLOT_MS).max(SLOT_MS_MIN)
+        ));
         flags.extend(self.genesis_hash.iter().map(|hash| format!("--genesis-hash={hash}")));
-        flags.extend(self.lamports_per_byte.map(|lamports| format!("--lamports-per-byte={lamports}")));
+        flags.extend(
+            self.lamports_per_byte
+                .map(|lamports| format!("--lamports-per-byte={lamports}")),
+        );
         flags.extend(self.stakes.iter().map(|stakes| format!("--stakes={stakes}")));
-        flags.extend(self.limit_ledger_size.iter().map(|shreds| format!("--limit-ledger-size={shreds}")));
-        flags.extend(self.dashboard_bind_address.iter().map(|ip| format!("--dashboard-bind-address={ip}")));
-        let log_bytes = self.log_bytes_limit.map(|bytes| if bytes == 0 { u64::MAX } else { bytes });
+        flags.extend(
+            self.limit_ledger_size
+                .iter()
+                .map(|shreds| format!("--limit-ledger-size={shreds}")),
+        );
+        flags.extend(
+            self.dashboard_bind_address
+                .iter()
+                .map(|ip| format!("--dashboard-bind-address={ip}")),
+        );
+        let log_bytes = self
+            .log_bytes_limit
+            .map(|bytes| if bytes == 0 { u64::MAX } else { bytes });
         flags.extend(log_bytes.map(|bytes| format!("--log-messages-bytes-limit={bytes}")));
         let switches = [
-            ("--pace-confirmations", self.block_production_mode.as_deref() != Some("transaction")),
+            (
+                "--pace-confirmations",
+                self.block_production_mode.as_deref() != Some("transaction"),
+            ),
             ("--disable-instruction-profiling", self.disable_instruction_profiling),
             ("--skip-signature-verification", self.skip_signature_verification),
             ("--no-tui", self.no_tui || self.ci),
@@ -223,7 +265,12 @@ impl Start {
             ("--wait", self.daemon),
             ("--awaited", self.awaited),
         ];
-        flags.extend(switches.into_iter().filter(|(_, is_set)| *is_set).map(|(flag, _)| flag.to_owned()));
+        flags.extend(
+            switches
+                .into_iter()
+                .filter(|(_, is_set)| *is_set)
+                .map(|(flag, _)| flag.to_owned()),
+        );
     }
 
     /// Like Surfpool, it skips a recipient that it cannot read.
@@ -239,9 +286,11 @@ impl Start {
         if self.airdrop_amount.is_some() && self.airdrop_keypair_path.is_empty() {
             recipients.extend(address(DEFAULT_KEYPAIR));
         }
-        line.flags.extend(recipients.iter().map(|recipient| format!("--airdrop={recipient}")));
+        line.flags
+            .extend(recipients.iter().map(|recipient| format!("--airdrop={recipient}")));
         let amount = self.airdrop_amount.filter(|_| !recipients.is_empty());
-        line.flags.extend(amount.map(|lamports| format!("--airdrop-lamports={lamports}")));
+        line.flags
+            .extend(amount.map(|lamports| format!("--airdrop-lamports={lamports}")));
     }
 
     /// Adds the flags for feature gates, and returns the options that name a gate which Sundog lacks.
@@ -269,10 +318,18 @@ impl Start {
         if self.features_all {
             let changes_the_cluster =
                 |id: &Address| *id == ALPENGLOW_GATE || slot_time_gates().any(|(gate, _)| gate == *id);
-            let supported = rules.gates().iter().filter(|gate| gate.support == Support::Gated).map(|gate| gate.id);
+            let supported = rules
+                .gates()
+                .iter()
+                .filter(|gate| gate.support == Support::Gated)
+                .map(|gate| gate.id);
             activated.extend(supported.filter(|id| !changes_the_cluster(id)));
         }
-        flags.extend(activated.difference(&deactivated).map(|id| format!("--activate-feature={id}")));
+        flags.extend(
+            activated
+                .difference(&deactivated)
+                .map(|id| format!("--activate-feature={id}")),
+        );
         flags.extend(deactivated.iter().map(|id| format!("--deactivate-feature={id}")));
         unknown
     }
@@ -280,14 +337,16 @@ impl Start {
     fn add_workspace(&self, workspace: Option<&Workspace>, line: &mut Translation) -> anyhow::Result<()> {
         let wallet = workspace.and_then(Workspace::wallet);
         let authority = wallet.as_deref().unwrap_or("none");
-        line.flags.extend(wallet.iter().map(|wallet| format!("--mint={wallet}")));
+        line.flags
+            .extend(wallet.iter().map(|wallet| format!("--mint={wallet}")));
         let suites: Vec<PathBuf> = self.anchor_test_config_path.iter().map(|path| meant(path)).collect();
         let fixtures = Fixtures::read(workspace.map(Workspace::manifest), &suites)?;
         if let Some(workspace) = workspace.filter(|_| !self.no_deploy) {
             let artifacts = self.artifacts_path.as_deref().map(meant);
             let mut notify = |notice| line.notices.push(notice);
             for (address, file) in workspace.programs(artifacts, &fixtures, &mut notify) {
-                line.flags.extend(["--upgradeable-program".to_owned(), address, file, authority.to_owned()]);
+                line.flags
+                    .extend(["--upgradeable-program".to_owned(), address, file, authority.to_owned()]);
             }
         }
         // As in Anchor, a fixture wins over a workspace program at the same address.
@@ -296,9 +355,16 @@ impl Start {
             match fixtures.url.as_deref().or(self.source()) {
                 Some(url) => {
                     line.flags.push(format!("--url={url}"));
-                    line.flags.extend(fixtures.clones.iter().map(|address| format!("--clone-with-data={address}")));
+                    line.flags.extend(
+                        fixtures
+                            .clones
+                            .iter()
+                            .map(|address| format!("--clone-with-data={address}")),
+                    );
                 }
-                None => line.notices.push("nothing is cloned offline; set `url` under [test.validator]".to_owned()),
+                None => line
+                    .notices
+                    .push("nothing is cloned offline; set `url` under [test.validator]".to_owned()),
             }
         }
         Ok(())

@@ -10,8 +10,13 @@ const WALLET: &str = "9hgprgZiRWmy8KkfvUuaVkDGrqo9GzeXMohwq6BazgUY";
 
 fn parsed(line: &str) -> Result<Box<Start>, String> {
     let words = format!("start {line}").split_whitespace().map(OsString::from).collect();
-    let words = set_aside_unknown_flags(words).into_iter().map(|word| word.to_string_lossy().into_owned());
-    match invocation::parse::<SurfpoolArgs>(words).map_err(|why| why.to_string())?.verb {
+    let words = set_aside_unknown_flags(words)
+        .into_iter()
+        .map(|word| word.to_string_lossy().into_owned());
+    match invocation::parse::<SurfpoolArgs>(words)
+        .map_err(|why| why.to_string())?
+        .verb
+    {
         Verb::Start(start) => Ok(start),
         Verb::Stop { .. } => panic!("the verb is `start`"),
     }
@@ -20,13 +25,30 @@ fn parsed(line: &str) -> Result<Box<Start>, String> {
 /// The localnet's flags that depend on a command line and a workspace, and the notices, with short paths.
 fn translated(root: &Path, line: &str) -> Result<(String, String), String> {
     let start = parsed(line)?;
-    let line = start.translate(root, Path::new("net")).map_err(|why| format!("{why:#}"))?;
-    Plan::of(&localnet_args(&line.flags).expect("the localnet takes them").options, None).expect("they are consistent");
-    let short = |text: String| text.replace(&format!("{}/", root.display()), "").replace("--upgradeable-program", "P");
-    let flags = line.flags.join(" ").replace("--reset --cheatcodes --instant --confirm-sends --faults --dir=net ", "");
-    let flags = flags.replace(" --slots-per-epoch=432000", "").replace(" --pace-confirmations", "");
+    let line = start
+        .translate(root, Path::new("net"))
+        .map_err(|why| format!("{why:#}"))?;
+    Plan::of(
+        &localnet_args(&line.flags).expect("the localnet takes them").options,
+        None,
+    )
+    .expect("they are consistent");
+    let short = |text: String| {
+        text.replace(&format!("{}/", root.display()), "")
+            .replace("--upgradeable-program", "P")
+    };
+    let flags = line
+        .flags
+        .join(" ")
+        .replace("--reset --cheatcodes --instant --confirm-sends --faults --dir=net ", "");
+    let flags = flags
+        .replace(" --slots-per-epoch=432000", "")
+        .replace(" --pace-confirmations", "");
     let flags = flags.replace(" --slot-ms=250", "");
-    Ok((short(flags.replace("--rpc-port=8899", "").trim().to_owned()), short(line.notices.join("\n"))))
+    Ok((
+        short(flags.replace("--rpc-port=8899", "").trim().to_owned()),
+        short(line.notices.join("\n")),
+    ))
 }
 
 fn workspace_with(files: &[(&str, &str)]) -> tempfile::TempDir {
@@ -43,13 +65,22 @@ fn workspace_with(files: &[(&str, &str)]) -> tempfile::TempDir {
 fn flags_with_a_counterpart_act() {
     let root = workspace_with(&[]);
     let gate = |name| gate_address(name, Rules::default()).expect("a gate");
-    let (rent, sha) = (gate("deprecate_rent_exemption_threshold"), gate("enable_sha512_syscall"));
+    let (rent, sha) = (
+        gate("deprecate_rent_exemption_threshold"),
+        gate("enable_sha512_syscall"),
+    );
     let anchor = "--offline --block-production-mode transaction --log-level none --no-tui --no-studio \
         --disable-instruction-profiling --max-profiles 1 --feature deprecate_rent_exemption_threshold \
         --legacy-anchor-compatibility";
     for (line, expected) in [
-        (anchor, format!("--disable-instruction-profiling --no-tui --quiet --activate-feature={rent}")),
-        ("--offline --rpc-url http://127.0.0.1:1 --ci -y", "--no-tui --quiet".to_owned()),
+        (
+            anchor,
+            format!("--disable-instruction-profiling --no-tui --quiet --activate-feature={rent}"),
+        ),
+        (
+            "--offline --rpc-url http://127.0.0.1:1 --ci -y",
+            "--no-tui --quiet".to_owned(),
+        ),
         (
             "-u http://127.0.0.1:1 -p 9000 -w 9100",
             "--rpc-port=9000 --websocket-port=9100 --fork=http://127.0.0.1:1".into(),
@@ -59,9 +90,18 @@ fn flags_with_a_counterpart_act() {
             format!("--tpu-quic-port=8004 --genesis-hash={WALLET}"),
         ),
         ("--network mainnet --daemon", "--wait --fork=mainnet-beta".to_owned()),
-        ("--offline --log-bytes-limit 0", format!("--log-messages-bytes-limit={}", u64::MAX)),
-        (&format!("--offline -k {WALLET} -q 7"), format!("--airdrop={WALLET} --airdrop-lamports=7")),
-        (&format!("--offline -f enable-sha512-syscall --disable-feature {sha}"), format!("--deactivate-feature={sha}")),
+        (
+            "--offline --log-bytes-limit 0",
+            format!("--log-messages-bytes-limit={}", u64::MAX),
+        ),
+        (
+            &format!("--offline -k {WALLET} -q 7"),
+            format!("--airdrop={WALLET} --airdrop-lamports=7"),
+        ),
+        (
+            &format!("--offline -f enable-sha512-syscall --disable-feature {sha}"),
+            format!("--deactivate-feature={sha}"),
+        ),
     ] {
         assert_eq!(translated(root.path(), line), Ok((expected, String::new())), "{line}");
     }
@@ -127,7 +167,10 @@ fn confirmations_are_paced_in_every_mode_but_transaction() {
         let line = start.translate(root.path(), Path::new("net")).expect("no workspace");
         line.flags.contains(&"--pace-confirmations".to_owned())
     };
-    assert_eq!(["", "-b clock", "-b manual", "-b transaction"].map(paces), [true, true, true, false]);
+    assert_eq!(
+        ["", "-b clock", "-b manual", "-b transaction"].map(paces),
+        [true, true, true, false]
+    );
 }
 
 #[test]
@@ -149,7 +192,10 @@ fn watch_follows_the_programs_that_are_deployed() {
     assert_eq!(watch(""), ("--watch".to_owned(), String::new()));
     assert_eq!(watch("--artifacts-path out"), ("--watch=out".to_owned(), String::new()));
     let (flags, notice) = watch("--no-deploy");
-    assert!(flags.is_empty() && notice.contains("no effect here: --watch"), "{notice}");
+    assert!(
+        flags.is_empty() && notice.contains("no effect here: --watch"),
+        "{notice}"
+    );
 }
 
 #[test]
@@ -158,9 +204,15 @@ fn other_flags_get_one_notice_without_their_values() {
     let line = "--log-path SECRET --offline --brand-new=SECRET -s 1 -iSECRET --list a b --list c --no-tui -f nothing";
     let notice = "these options have no effect here: --log-path (see `sundog localnet logs \
         0`), --brand-new, -s, -i, --list, --feature nothing (see `sundog features`)";
-    assert_eq!(translated(root.path(), line), Ok(("--no-tui".to_owned(), notice.to_owned())));
+    assert_eq!(
+        translated(root.path(), line),
+        Ok(("--no-tui".to_owned(), notice.to_owned()))
+    );
     let (flags, notices) = translated(root.path(), "--offline -k missing.json").expect("accepted");
-    assert!(flags.is_empty() && notices.starts_with("skipping an airdrop"), "{notices}");
+    assert!(
+        flags.is_empty() && notices.starts_with("skipping an airdrop"),
+        "{notices}"
+    );
     assert!(
         translated(root.path(), "--offline --artifacts-path out")
             .is_ok_and(|(_, notice)| notice.contains("Anchor.toml"))
@@ -172,15 +224,29 @@ fn other_flags_get_one_notice_without_their_values() {
 fn a_workspace_loads_its_listed_programs_and_members_and_no_stray_file() {
     let manifest = "\u{feff}[programs.Localnet]\r\nmy-vault = 'Vault'\r\nother = { address = 'Other' }\r\nunbuilt = 'U'\r\n\
         [provider]\nwallet = 'id.json'\n[[test.genesis]]\naddress = 'G'\nprogram = 'target/deploy/given.so'\n";
-    let built = ["my_vault.so", "other.so", "given.so", "third.so", "third-keypair.json", "old.so", "old-keypair.json"];
+    let built = [
+        "my_vault.so",
+        "other.so",
+        "given.so",
+        "third.so",
+        "third-keypair.json",
+        "old.so",
+        "old-keypair.json",
+    ];
     let built = built.map(|name| format!("target/deploy/{name}"));
-    let mut files =
-        vec![("Anchor.toml", manifest), ("id.json", ""), ("programs/x/Cargo.toml", "[lib]\nname = 'third'")];
+    let mut files = vec![
+        ("Anchor.toml", manifest),
+        ("id.json", ""),
+        ("programs/x/Cargo.toml", "[lib]\nname = 'third'"),
+    ];
     files.extend(built.iter().map(|name| (name.as_str(), "")));
     let root = workspace_with(&files);
     let run = |line: &str| {
         let (flags, notices) = translated(root.path(), line).expect("a workspace");
-        (flags.replace("target/deploy/", "").replace("id.json", "W"), notices.replace("target/deploy/", ""))
+        (
+            flags.replace("target/deploy/", "").replace("id.json", "W"),
+            notices.replace("target/deploy/", ""),
+        )
     };
     let deploy = format!("--offline --artifacts-path {}/target/deploy", root.path().display());
     let (flags, notices) = run(&deploy);
@@ -195,28 +261,44 @@ fn a_workspace_loads_its_listed_programs_and_members_and_no_stray_file() {
     assert_eq!(run("--offline --no-deploy").0, "--mint=W P G given.so none");
 
     fs::remove_dir_all(root.path().join("programs")).expect("it was there");
-    assert!(run(&deploy).0.contains("P old-keypair.json old.so"), "without sources, a keypair marks a program");
+    assert!(
+        run(&deploy).0.contains("P old-keypair.json old.so"),
+        "without sources, a keypair marks a program"
+    );
 }
 
 #[test]
 fn a_suite_extends_its_bases_replaces_the_workspaces_accounts_and_clones_only_what_is_listed() {
     let account = |address, file| format!("[[test.validator.account]]\naddress = '{address}'\nfilename = '{file}'\n");
     let clone = "[[test.validator.clone]]\naddress = 'C'\n";
-    let base = format!("[test.validator]\nurl = 'devnet'\n{clone}{}{}", account("A", "a.json"), account("B", "b.json"));
+    let base = format!(
+        "[test.validator]\nurl = 'devnet'\n{clone}{}{}",
+        account("A", "a.json"),
+        account("B", "b.json")
+    );
     let root = workspace_with(&[
         ("Anchor.toml", &(account("X", "x.json") + clone)),
         ("tests/base.toml", &base),
-        ("tests/one/Test.toml", &format!("extends = ['../base.toml']\n{}", account("B", "mine.json"))),
+        (
+            "tests/one/Test.toml",
+            &format!("extends = ['../base.toml']\n{}", account("B", "mine.json")),
+        ),
         ("tests/loop.toml", "extends = ['loop.toml']"),
         ("tests/broken.toml", "[a]\nurl = \"https://x/SECRET\n"),
     ]);
     let suite = |name| {
-        translated(root.path(), &format!("--offline --anchor-test-config-path {}/{name}", root.path().display()))
+        translated(
+            root.path(),
+            &format!("--offline --anchor-test-config-path {}/{name}", root.path().display()),
+        )
     };
     let flags = "--account A tests/one/../a.json --account B tests/one/mine.json --url=devnet --clone-with-data=C";
     assert_eq!(suite("tests/one/Test.toml"), Ok((flags.to_owned(), String::new())));
     let (flags, notices) = suite("Anchor.toml").expect("a workspace");
-    assert!(flags == "--account X x.json" && notices.starts_with("nothing is cloned"), "{flags}");
+    assert!(
+        flags == "--account X x.json" && notices.starts_with("nothing is cloned"),
+        "{flags}"
+    );
     assert!(suite("tests/loop.toml").is_err_and(|why| why.contains("cycle")));
     assert!(suite("tests/broken.toml").is_err_and(|why| why.contains("line 2") && !why.contains("SECRET")));
 }

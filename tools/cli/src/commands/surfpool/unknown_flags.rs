@@ -7,7 +7,10 @@ use std::ffi::OsString;
 /// Rewrites the arguments after `surfpool`, so that `start` accepts any flag. An unknown flag is kept only by name,
 /// since its values may be secret.
 pub(crate) fn set_aside_unknown_flags(arguments: Vec<OsString>) -> Vec<OsString> {
-    if !arguments.first().is_some_and(|verb| verb == "start" || verb == "simnet") {
+    if !arguments
+        .first()
+        .is_some_and(|verb| verb == "start" || verb == "simnet")
+    {
         return arguments;
     }
 

@@ -72,10 +72,17 @@ fn show(args: &TraceArgs, nodes: &Nodes) -> anyhow::Result<()> {
         None => {
             let layout = target.layout();
             let cluster = Cluster::read(&layout.cluster())?;
-            let node = args.node.as_deref().map(|node| member::awake(&cluster, &layout.dir, node)).transpose()?;
+            let node = args
+                .node
+                .as_deref()
+                .map(|node| member::awake(&cluster, &layout.dir, node))
+                .transpose()?;
             let (signature, node) = transfer::send(&layout, &cluster, node)?;
             if !target.json {
-                say(format_args!("Sent a transfer to {node}\n{}\n", style::dim(&signature.to_string())));
+                say(format_args!(
+                    "Sent a transfer to {node}\n{}\n",
+                    style::dim(&signature.to_string())
+                ));
             }
             signature
         }
@@ -131,7 +138,10 @@ fn follow(args: &TraceArgs, nodes: &Nodes, signature: Signature, printer: &mut P
         }
 
         if !args.target.json {
-            printer.settled(decided_steps(&journey), start.elapsed()).into_iter().for_each(|line| spinner.say(line));
+            printer
+                .settled(decided_steps(&journey), start.elapsed())
+                .into_iter()
+                .for_each(|line| spinner.say(line));
         }
         spinner.step(awaited(&journey));
         // Each answer reads the whole block, so busy nodes are asked less often.
@@ -140,7 +150,10 @@ fn follow(args: &TraceArgs, nodes: &Nodes, signature: Signature, printer: &mut P
 }
 
 fn awaited(journey: &Journey) -> String {
-    let tally = journey.steps.iter().rfind(|step| step.tone == Tone::Waiting && step.mechanism >= Mechanism::Tower);
+    let tally = journey
+        .steps
+        .iter()
+        .rfind(|step| step.tone == Tone::Waiting && step.mechanism >= Mechanism::Tower);
     match (journey.status, tally) {
         (Status::Confirmed | Status::Finalized, _) => "waiting for the root".to_owned(),
         (Status::Processed, Some(tally)) => format!("waiting: {}", printable(&tally.text)),
@@ -157,7 +170,10 @@ fn decided_steps(journey: &Journey) -> &[Step] {
         let is_winner = |step: &Step| step.fork.is_some_and(|fork| fork.outcome == ForkOutcome::Won);
         steps.iter().rposition(is_winner).map_or(steps.len(), |last| last + 1)
     } else {
-        steps.iter().take_while(|step| step.mechanism == Mechanism::GulfStream).count()
+        steps
+            .iter()
+            .take_while(|step| step.mechanism == Mechanism::GulfStream)
+            .count()
     };
     &steps[..count]
 }
@@ -165,7 +181,10 @@ fn decided_steps(journey: &Journey) -> &[Step] {
 fn print_ending(journey: &Journey, target: &Target) {
     say(format_args!("\n{}", style::bold(&printable(&journey.summary))));
     if !journey.silent.is_empty() {
-        say(format_args!("No report from {}.", printable(&journey.silent.join(", "))));
+        say(format_args!(
+            "No report from {}.",
+            printable(&journey.silent.join(", "))
+        ));
     }
     if let Some(slot) = journey.slot {
         let [poh, turbine] = ["poh", "turbine"].map(|name| target.command(&format!("{name} {slot}")));

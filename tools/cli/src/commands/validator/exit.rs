@@ -57,7 +57,10 @@ impl ExitArgs {
 
         let asked = Instant::now();
         while process::is_running(pid) {
-            ensure!(asked.elapsed() < EXIT_WAIT, "process {pid} is still running; see its log, or `kill -9 {pid}`");
+            ensure!(
+                asked.elapsed() < EXIT_WAIT,
+                "process {pid} is still running; see its log, or `kill -9 {pid}`"
+            );
             std::thread::sleep(POLL_EVERY);
         }
         say(format_args!("Done, agave-validator process {pid} has terminated"));

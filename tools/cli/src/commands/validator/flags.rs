@@ -23,9 +23,17 @@ impl Args for SettingFlags {
 impl FromArgMatches for SettingFlags {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         // Clap also lists groups, which have the names of structs.
-        let arguments = matches.ids().map(ToString::to_string).filter(|id| id.starts_with(char::is_lowercase));
-        let given = arguments.filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine)).collect();
-        Ok(Self { settings: Settings::from_arg_matches(matches)?, given })
+        let arguments = matches
+            .ids()
+            .map(ToString::to_string)
+            .filter(|id| id.starts_with(char::is_lowercase));
+        let given = arguments
+            .filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine))
+            .collect();
+        Ok(Self {
+            settings: Settings::from_arg_matches(matches)?,
+            given,
+        })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -49,11 +57,16 @@ mod tests {
     fn a_validators_flags_keep_host_names_and_refuse_a_malformed_entrypoint() {
         let settings = parse("down..invalid:8000, 127.0.0.1:8010").unwrap();
         assert_eq!(settings.entrypoint_names(), ["down..invalid:8000"]);
-        assert_eq!(settings.entrypoint_addresses(), [SocketAddr::from(([127, 0, 0, 1], 8_010))]);
+        assert_eq!(
+            settings.entrypoint_addresses(),
+            [SocketAddr::from(([127, 0, 0, 1], 8_010))]
+        );
         assert_eq!(settings.gossip_port(), 7);
 
         for malformed in ["localhost", ":8000", "localhost:80000", "http://localhost:8000"] {
-            let error = parse(&format!("127.0.0.1:8000,{malformed}")).expect_err(malformed).to_string();
+            let error = parse(&format!("127.0.0.1:8000,{malformed}"))
+                .expect_err(malformed)
+                .to_string();
             assert!(error.contains("HOST:PORT"), "{error}");
         }
     }

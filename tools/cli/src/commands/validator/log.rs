@@ -30,7 +30,9 @@ impl Destination {
             Self::File(path) => log_file(path).take_stderr()?,
             Self::AgaveDefault => {
                 // The start reports a key that cannot be read.
-                let Some(Ok(identity)) = settings.identity.as_deref().map(files::read_keypair) else { return Ok(None) };
+                let Some(Ok(identity)) = settings.identity.as_deref().map(files::read_keypair) else {
+                    return Ok(None);
+                };
                 let path = PathBuf::from(format!("agave-validator-{}.log", identity.pubkey()));
                 let copy = |file| {
                     logging::copy_to(file);

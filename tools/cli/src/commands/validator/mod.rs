@@ -164,7 +164,10 @@ struct Target {
 impl Control {
     fn run(self, configured_ledger: Option<PathBuf>) -> anyhow::Result<()> {
         let ledger = |target: Target| {
-            target.ledger.or(configured_ledger).context("pass the validator's ledger directory with --ledger")
+            target
+                .ledger
+                .or(configured_ledger)
+                .context("pass the validator's ledger directory with --ledger")
         };
         match self {
             Self::SetIdentity { target, args } => args.apply_to_ledger(&ledger(target)?).map(say),
@@ -195,7 +198,11 @@ fn watch(ledger: &Path) -> anyhow::Result<()> {
 /// Scripts pass the test validator's directory, where node 0 stands for the whole localnet.
 fn node_ledger(given: &Path) -> PathBuf {
     let localnet = Layout::new(given);
-    if localnet.plan().exists() { localnet.of_node(0, "ledger") } else { given.to_owned() }
+    if localnet.plan().exists() {
+        localnet.of_node(0, "ledger")
+    } else {
+        given.to_owned()
+    }
 }
 
 fn rpc_service(ledger: &Path) -> anyhow::Result<RpcService> {
@@ -211,7 +218,12 @@ pub(crate) fn run(args: ValidatorArgs, version: &str) -> anyhow::Result<()> {
         args.command.is_none() || args.flags.given.iter().all(|id| id == "ledger" || id == "config"),
         "only --ledger and --config can come before a command such as set-identity; its own options follow it"
     );
-    let file = args.config.as_deref().map(Settings::read).transpose()?.unwrap_or_default();
+    let file = args
+        .config
+        .as_deref()
+        .map(Settings::read)
+        .transpose()?
+        .unwrap_or_default();
     let given = args.flags.settings.over(file);
     if let Some(command) = args.command {
         if !args.agave_flag.is_empty() {
@@ -222,8 +234,16 @@ pub(crate) fn run(args: ValidatorArgs, version: &str) -> anyhow::Result<()> {
 
     logging::set_format(given.log_format());
     let is_agave = agave::is_standing_in() || !args.agave_flag.is_empty();
-    let Translation { settings, notices, log, log_mib } =
-        if is_agave { Translation::new(&args.agave_flag, given)? } else { Translation::unchanged(given) };
+    let Translation {
+        settings,
+        notices,
+        log,
+        log_mib,
+    } = if is_agave {
+        Translation::new(&args.agave_flag, given)?
+    } else {
+        Translation::unchanged(given)
+    };
     for notice in &notices {
         agave::warn(notice);
     }
@@ -231,7 +251,9 @@ pub(crate) fn run(args: ValidatorArgs, version: &str) -> anyhow::Result<()> {
     let settings = with_sole_shred_limit(settings).with_fixed_defaults();
     if args.print_config {
         let text = settings.with_preferred_ports().documented();
-        say(text.context("a setting is too large for TOML; use a smaller number")?.trim_end());
+        say(text
+            .context("a setting is too large for TOML; use a smaller number")?
+            .trim_end());
         return Ok(());
     }
 
@@ -253,7 +275,10 @@ pub(crate) fn run(args: ValidatorArgs, version: &str) -> anyhow::Result<()> {
         agave::warn(&warning);
     }
 
-    let supervision = Supervision { stop_with_stdin: args.stop_with_stdin, fault_rules: args.fault_rules };
+    let supervision = Supervision {
+        stop_with_stdin: args.stop_with_stdin,
+        fault_rules: args.fault_rules,
+    };
     let options = Options {
         when_stranded: args.stranded_file.map_or(WhenStranded::End, WhenStranded::Report),
         rejoin_via: args.rejoin_via,
@@ -270,7 +295,10 @@ pub(crate) fn run(args: ValidatorArgs, version: &str) -> anyhow::Result<()> {
     // Once another build has replaced the file, the system reports a path that does not exist.
     let program = std::env::current_exe();
     let ending = validator::run(&settings, &supervision, &options);
-    if let Some(file) = args.port_taken_file.filter(|_| ending.as_ref().is_err_and(anyhow::Error::is::<PortTaken>)) {
+    if let Some(file) = args
+        .port_taken_file
+        .filter(|_| ending.as_ref().is_err_and(anyhow::Error::is::<PortTaken>))
+    {
         // Without the file, the supervisor reports the error instead of trying other ports.
         let _ = std::fs::File::create(file);
     }
@@ -308,7 +336,11 @@ mod tests {
     #[test]
     fn a_limit_on_shreds_replaces_only_the_default_size() {
         let limits = |limit_ledger_size, ledger_slots| {
-            let settings = with_sole_shred_limit(Settings { limit_ledger_size, ledger_slots, ..Settings::default() });
+            let settings = with_sole_shred_limit(Settings {
+                limit_ledger_size,
+                ledger_slots,
+                ..Settings::default()
+            });
             (settings.ledger_slots, settings.ledger_mib())
         };
         assert_eq!(limits(None, None), (None, 32_768));

@@ -37,7 +37,8 @@ pub(super) struct RestartWindowArgs {
 }
 
 fn address(text: &str) -> anyhow::Result<Pubkey> {
-    text.parse().or_else(|_| Ok(files::read_keypair(&meant(Path::new(text)))?.pubkey()))
+    text.parse()
+        .or_else(|_| Ok(files::read_keypair(&meant(Path::new(text)))?.pubkey()))
 }
 
 /// The slot time once the feature gates that are active or pending have shortened it.
@@ -47,7 +48,10 @@ fn shortest_slot_time(client: &Client, service: RpcService) -> anyhow::Result<Du
 
     let mut shortest = service.slot_time;
     for (account, slot_time) in accounts.iter().zip(slot_times) {
-        if account.as_ref().is_some_and(|account| account.owner == solana_sdk_ids::feature::ID) {
+        if account
+            .as_ref()
+            .is_some_and(|account| account.owner == solana_sdk_ids::feature::ID)
+        {
             shortest = shortest.min(slot_time);
         }
     }
@@ -58,7 +62,9 @@ impl RestartWindowArgs {
     pub(super) fn wait(self, service: RpcService) -> anyhow::Result<()> {
         let client = Client::new(&format!("http://{}", service.address));
         let running = client.identity()?.to_string();
-        let identity = self.identity.map_or_else(|| running.to_owned(), |identity| identity.to_string());
+        let identity = self
+            .identity
+            .map_or_else(|| running.to_owned(), |identity| identity.to_string());
         let idle_time = Duration::from_secs(60) * self.min_idle_time;
         let idle_slots = u64::try_from(idle_time.as_nanos() / shortest_slot_time(&client, service)?.as_nanos().max(1))?;
 
@@ -118,7 +124,9 @@ impl Watch {
             result => result?,
         };
         if self.is_local && *self.old_snapshot.get_or_insert_with(|| snapshot.clone()) == snapshot {
-            return Ok(Some("there is no new snapshot yet; --skip-new-snapshot-check does without one".to_owned()));
+            return Ok(Some(
+                "there is no new snapshot yet; --skip-new-snapshot-check does without one".to_owned(),
+            ));
         }
 
         let percent = delinquent_percent(&self.client.vote_accounts(Commitment::Finalized, false)?);
@@ -144,7 +152,10 @@ impl Watch {
         );
         Ok(match window_from(now.slot_index).map(|start| start - now.slot_index) {
             Some(0) => None,
-            Some(slots) => Some(format!("the next idle window begins in slot {}", now.absolute_slot + slots)),
+            Some(slots) => Some(format!(
+                "the next idle window begins in slot {}",
+                now.absolute_slot + slots
+            )),
             None => Some(format!("epoch {} has no idle window left", now.epoch)),
         })
     }
@@ -153,7 +164,11 @@ impl Watch {
 /// The start of the first run of `length` slots in a range that has none of the leader slots.
 fn next_window(leader_slots: &[u64], range: std::ops::Range<u64>, length: u64) -> Option<u64> {
     let mut start = range.start;
-    for slot in leader_slots.iter().filter(|slot| range.contains(slot)).chain([&range.end]) {
+    for slot in leader_slots
+        .iter()
+        .filter(|slot| range.contains(slot))
+        .chain([&range.end])
+    {
         if slot - start >= length {
             return Some(start);
         }
@@ -163,8 +178,16 @@ fn next_window(leader_slots: &[u64], range: std::ops::Range<u64>, length: u64) -
 }
 
 /// The delinquent share of the stake, rounded down.
-fn delinquent_percent(VoteAccounts { current, delinquent, .. }: &VoteAccounts) -> u128 {
-    let stake = |list: &[VoteAccount]| list.iter().map(|account| u128::from(account.activated_stake)).sum::<u128>();
+fn delinquent_percent(
+    VoteAccounts {
+        current, delinquent, ..
+    }: &VoteAccounts,
+) -> u128 {
+    let stake = |list: &[VoteAccount]| {
+        list.iter()
+            .map(|account| u128::from(account.activated_stake))
+            .sum::<u128>()
+    };
     stake(delinquent) * 100 / (stake(current) + stake(delinquent)).max(1)
 }
 
@@ -175,7 +198,10 @@ mod tests {
     #[test]
     fn a_window_holds_no_leader_slot_and_ends_within_the_epoch() {
         let window = |from, length| next_window(&[4, 5, 6, 7, 16, 17, 18, 19], from..32, length);
-        assert_eq!([0, 1, 5, 12, 13, 28].map(|from| window(from, 4)), [0, 8, 8, 12, 20, 28].map(Some));
+        assert_eq!(
+            [0, 1, 5, 12, 13, 28].map(|from| window(from, 4)),
+            [0, 8, 8, 12, 20, 28].map(Some)
+        );
         assert_eq!([window(29, 4), window(0, 13), window(5, 0)], [None, None, Some(5)]);
     }
 

@@ -52,7 +52,9 @@ impl View {
 
         running(&Client::new(&self.member.url(|node| &node.rpc)?)).map_err(|error| match error {
             RequestError::Unreachable(CallError::Unreachable { url, message })
-            | RequestError::Invalid { url, cause: message, .. } => anyhow!(
+            | RequestError::Invalid {
+                url, cause: message, ..
+            } => anyhow!(
                 "no JSON-RPC at {url} ({message}); {REMEDY}, http://127.0.0.1:8899 by default; for a stopped node, \
                  pass --ledger DIR"
             ),

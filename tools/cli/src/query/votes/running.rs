@@ -10,7 +10,12 @@ pub(crate) fn tower(client: &Client) -> Result<TowerFacts, RequestError> {
 
 pub(crate) fn forks(client: &Client) -> Result<ForksFacts, RequestError> {
     let mut forks: ForksFacts = client.request("sundog_getForks", &json!([]))?;
-    let mut slots = vec![&mut forks.root, &mut forks.confirmed, &mut forks.finalized, &mut forks.heaviest];
+    let mut slots = vec![
+        &mut forks.root,
+        &mut forks.confirmed,
+        &mut forks.finalized,
+        &mut forks.heaviest,
+    ];
     slots.extend(&mut forks.own_vote);
     for block in &mut forks.blocks {
         slots.push(&mut block.slot);

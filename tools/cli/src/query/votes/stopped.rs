@@ -46,7 +46,9 @@ pub(crate) fn tower(path: &Path) -> anyhow::Result<TowerFacts> {
 fn tower_of(path: &Path) -> anyhow::Result<Option<(Pubkey, Tower)>> {
     let unreadable = || format!("cannot read {}; pass a node's ledger directory", path.display());
     let found = TowerFile::in_directory(path).with_context(unreadable)?.into_iter();
-    let found: Vec<(Pubkey, _)> = found.filter_map(|(name, file)| Some((name.parse().ok()?, file))).collect();
+    let found: Vec<(Pubkey, _)> = found
+        .filter_map(|(name, file)| Some((name.parse().ok()?, file)))
+        .collect();
     match found.as_slice() {
         [] => Ok(None),
         [(identity, file)] => {
@@ -62,7 +64,11 @@ fn tower_of(path: &Path) -> anyhow::Result<Option<(Pubkey, Tower)>> {
             Ok(Some((*identity, saved.tower(Pubkey::default()))))
         }
         several => {
-            bail!("{} has tower files for {} identities; keep only one", path.display(), several.len())
+            bail!(
+                "{} has tower files for {} identities; keep only one",
+                path.display(),
+                several.len()
+            )
         }
     }
 }
@@ -78,7 +84,10 @@ fn opened(path: &Path) -> anyhow::Result<(Ledger, Option<Arc<Bank>>)> {
         Err(error) => return Err(error.into()),
     };
     let ledger = Ledger::new(Arc::clone(&store));
-    let root = ledger.root()?.map(|_| Bank::restore(Arc::new(RootedAccounts::new(store)))).transpose()?;
+    let root = ledger
+        .root()?
+        .map(|_| Bank::restore(Arc::new(RootedAccounts::new(store))))
+        .transpose()?;
     Ok((ledger, root))
 }
 
@@ -86,7 +95,10 @@ fn opened(path: &Path) -> anyhow::Result<(Ledger, Option<Arc<Bank>>)> {
 pub(crate) fn forks(path: &Path) -> anyhow::Result<ForksFacts> {
     // Opening would create a missing directory.
     if !FjallStore::is_at(path) {
-        bail!("{} is not a ledger directory; pass a node's ledger, such as localnet/node-0/ledger", path.display());
+        bail!(
+            "{} is not a ledger directory; pass a node's ledger, such as localnet/node-0/ledger",
+            path.display()
+        );
     }
     let (ledger, Some(bank)) = opened(path)? else {
         bail!("the ledger in {} has no root yet; start its node once", path.display())
@@ -95,7 +107,10 @@ pub(crate) fn forks(path: &Path) -> anyhow::Result<ForksFacts> {
         Ok(own) => (own, None),
         Err(error) => (None, Some(format!("{error:#}"))),
     };
-    Ok(ForksFacts { tower_unreadable, ..read(&bank, &ledger, own)? })
+    Ok(ForksFacts {
+        tower_unreadable,
+        ..read(&bank, &ledger, own)?
+    })
 }
 
 fn read(bank: &Arc<Bank>, ledger: &Ledger, own: Option<(Pubkey, Tower)>) -> anyhow::Result<ForksFacts> {
@@ -108,7 +123,8 @@ fn read(bank: &Arc<Bank>, ledger: &Ledger, own: Option<(Pubkey, Tower)>) -> anyh
         }
         for record in ledger.transactions(slot)? {
             let vote = vote::parse_vote(&record.transaction).filter(|_| record.meta.status.is_ok());
-            vote.into_iter().for_each(|vote| tree.vote(vote.vote_account, vote.last_slot));
+            vote.into_iter()
+                .for_each(|vote| tree.vote(vote.vote_account, vote.last_slot));
         }
     }
     let own_votes = own.as_ref().map(|(_, tower)| tower.lockouts());
@@ -124,7 +140,9 @@ fn read(bank: &Arc<Bank>, ledger: &Ledger, own: Option<(Pubkey, Tower)>) -> anyh
     let choice = tree.weighed(&stakes, own_votes.and_then(|votes| votes.root()));
     let total = stakes.total();
     let quorum = ConsensusKind::Tower.quorum();
-    let confirmed = choice.iter().filter(|(_, block)| quorum.is_met(block.stake_subtree, total));
+    let confirmed = choice
+        .iter()
+        .filter(|(_, block)| quorum.is_met(block.stake_subtree, total));
     let confirmed = confirmed.map(|((slot, _), _)| slot).max();
     let (blocks, left_out) = fork_blocks(&choice, &leaders(bank));
     Ok(ForksFacts {
@@ -153,13 +171,17 @@ impl Tree {
         Self {
             choice: ForkChoice::new((root.slot(), root.hash())),
             hashes: BTreeMap::from([(root.slot(), root.hash())]),
-            newest: landed.filter_map(|account| Some((account.pubkey, account.lockouts.last()?.0))).collect(),
+            newest: landed
+                .filter_map(|account| Some((account.pubkey, account.lockouts.last()?.0)))
+                .collect(),
         }
     }
 
     /// Adds a block if its parent is known.
     fn add(&mut self, slot: Slot, hash: Hash, parent: Slot) -> bool {
-        let Some(under) = self.hashes.get(&parent).copied() else { return false };
+        let Some(under) = self.hashes.get(&parent).copied() else {
+            return false;
+        };
         self.hashes.insert(slot, hash);
         self.choice.add((slot, hash), (parent, under))
     }

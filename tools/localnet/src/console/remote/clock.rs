@@ -23,15 +23,27 @@ impl ClockOffset {
     /// Takes a node's reading of its clock, which it made between two readings of ours.
     pub(super) fn observe(&mut self, sent_ms: u64, theirs_ms: u64, received_ms: u64) {
         // Our own clock may have been set meanwhile.
-        let Some(round_trip_ms) = received_ms.checked_sub(sent_ms) else { return };
-        let Some(offset_ms) = theirs_ms.checked_signed_diff(sent_ms + round_trip_ms / 2) else { return };
+        let Some(round_trip_ms) = received_ms.checked_sub(sent_ms) else {
+            return;
+        };
+        let Some(offset_ms) = theirs_ms.checked_signed_diff(sent_ms + round_trip_ms / 2) else {
+            return;
+        };
         if self.samples.len() == SAMPLES_MAX {
             self.samples.pop_front();
         }
-        self.samples.push_back(Sample { round_trip_ms, offset_ms });
+        self.samples.push_back(Sample {
+            round_trip_ms,
+            offset_ms,
+        });
 
         // An offset that followed every sample would reorder events that are a millisecond apart.
-        let best = self.samples.iter().rev().min_by_key(|sample| sample.round_trip_ms).expect("one was just added");
+        let best = self
+            .samples
+            .iter()
+            .rev()
+            .min_by_key(|sample| sample.round_trip_ms)
+            .expect("one was just added");
         if best.offset_ms.abs_diff(self.offset_ms) > 1 + (best.round_trip_ms / 2).min(TOLERANCE_MAX_MS) {
             self.offset_ms = best.offset_ms;
         }
@@ -49,7 +61,11 @@ mod tests {
 
     fn observe(clock: &mut ClockOffset, offset_ms: i64, there_ms: u64, back_ms: u64) -> i64 {
         let sent = 1_000_000;
-        clock.observe(sent, (sent + there_ms).saturating_add_signed(offset_ms), sent + there_ms + back_ms);
+        clock.observe(
+            sent,
+            (sent + there_ms).saturating_add_signed(offset_ms),
+            sent + there_ms + back_ms,
+        );
         clock.ms()
     }
 
@@ -69,6 +85,9 @@ mod tests {
         let mut clock = ClockOffset::default();
         observe(&mut clock, 500, 1, 1);
         let later = Vec::from_iter((0..SAMPLES_MAX).map(|_| observe(&mut clock, 0, 2, 2)));
-        assert_eq!((&later[SAMPLES_MAX - 2..], clock.samples.len()), (&[500, 0][..], SAMPLES_MAX));
+        assert_eq!(
+            (&later[SAMPLES_MAX - 2..], clock.samples.len()),
+            (&[500, 0][..], SAMPLES_MAX)
+        );
     }
 }

@@ -54,7 +54,12 @@ pub(super) struct Dispatch {
 impl Dispatch {
     pub(super) fn new(operator: Option<Operator>) -> Self {
         let random = Keypair::new().to_bytes()[..8].try_into().expect("8 of 64 bytes");
-        Self { operator, console: u64::from_le_bytes(random), orders: BTreeMap::new(), applied: BTreeMap::new() }
+        Self {
+            operator,
+            console: u64::from_le_bytes(random),
+            orders: BTreeMap::new(),
+            applied: BTreeMap::new(),
+        }
     }
 
     /// Gives new rules to the nodes that lack them, and renews the others' leases. Returns a line for each node that
@@ -63,14 +68,23 @@ impl Dispatch {
         if network.is_whole() && self.applied.is_empty() && audience == Audience::Affected {
             return Vec::new();
         }
-        let Some(operator) = self.operator.clone() else { return Vec::new() };
+        let Some(operator) = self.operator.clone() else {
+            return Vec::new();
+        };
 
         let deliveries = self.plan(network, members, audience);
         let outcomes: Vec<_> = thread::scope(|scope| {
-            let send =
-                |Delivery { identity, address, request, .. }: &Delivery| operator.send(*address, identity, request);
+            let send = |Delivery {
+                            identity,
+                            address,
+                            request,
+                            ..
+                        }: &Delivery| operator.send(*address, identity, request);
             let sending = Vec::from_iter(deliveries.iter().map(|delivery| scope.spawn(move || send(delivery))));
-            sending.into_iter().map(|thread| thread.join().expect("sending does not panic")).collect()
+            sending
+                .into_iter()
+                .map(|thread| thread.join().expect("sending does not panic"))
+                .collect()
         });
 
         let mut failures = Vec::new();
@@ -92,7 +106,8 @@ impl Dispatch {
     fn plan(&mut self, network: &Network, members: &[Member], audience: Audience) -> Vec<Delivery> {
         let is_member = |identity: &Pubkey| members.iter().any(|member| member.identity == *identity);
         self.orders.retain(|identity, _| is_member(identity));
-        self.applied.retain(|identity, applied| is_member(identity) && applied.renewed.elapsed() < LEASE);
+        self.applied
+            .retain(|identity, applied| is_member(identity) && applied.renewed.elapsed() < LEASE);
 
         let (console, lease_ms) = (self.console, LEASE.as_millis() as u32);
         let mut deliveries = Vec::new();
@@ -104,16 +119,31 @@ impl Dispatch {
                 None if rules == Rules::default() && audience == Audience::Affected => continue,
                 Some(applied) if applied.rules == rules && applied.renewed.elapsed() < RENEW_EVERY => continue,
                 Some(applied) if applied.rules == rules => Request::Renew { console, lease_ms },
-                _ => Request::Apply { console, lease_ms, rules: Rules { order: self.next_order(member), ..rules } },
+                _ => Request::Apply {
+                    console,
+                    lease_ms,
+                    rules: Rules {
+                        order: self.next_order(member),
+                        ..rules
+                    },
+                },
             };
-            deliveries.push(Delivery { node, identity: member.identity, address, request });
+            deliveries.push(Delivery {
+                node,
+                identity: member.identity,
+                address,
+                request,
+            });
         }
         deliveries
     }
 
     /// An expiry raises a node's number by one, perhaps since its last report.
     fn next_order(&mut self, member: &Member) -> u64 {
-        let reported = member.report().and_then(|report| report.fault_order).unwrap_or_default();
+        let reported = member
+            .report()
+            .and_then(|report| report.fault_order)
+            .unwrap_or_default();
         let order = self.orders.entry(member.identity).or_default();
         *order = reported.max(*order).saturating_add(2);
         *order
@@ -148,14 +178,31 @@ fn rules_of(network: &Network, members: &[Member]) -> Vec<Rules> {
         let identity = member.identity.to_string();
         // Anybody can join gossip. Only a node that accepts this operator belongs to the cluster, and may be flooded.
         targets.push(
-            member.operator().map(|address| Target::on_host(&identity, address.ip()).to_string()).unwrap_or_default(),
+            member
+                .operator()
+                .map(|address| Target::on_host(&identity, address.ip()).to_string())
+                .unwrap_or_default(),
         );
         // The address of a node that is down may have gone to another one.
-        let gossip_of = |member: &Member| member.observation.as_ref().map(|observation| observation.contact.gossip);
-        let is_replaced =
-            !member.is_up() && members.iter().any(|other| other.is_up() && gossip_of(other) == gossip_of(member));
-        let addresses = member.bound().filter(|_| !is_replaced).map(|bound| bound.between_nodes().to_vec());
-        endpoints.push(Endpoint { identity, addresses: addresses.unwrap_or_default(), region: None });
+        let gossip_of = |member: &Member| {
+            member
+                .observation
+                .as_ref()
+                .map(|observation| observation.contact.gossip)
+        };
+        let is_replaced = !member.is_up()
+            && members
+                .iter()
+                .any(|other| other.is_up() && gossip_of(other) == gossip_of(member));
+        let addresses = member
+            .bound()
+            .filter(|_| !is_replaced)
+            .map(|bound| bound.between_nodes().to_vec());
+        endpoints.push(Endpoint {
+            identity,
+            addresses: addresses.unwrap_or_default(),
+            region: None,
+        });
     }
 
     let mut all = Vec::new();
@@ -190,17 +237,38 @@ mod tests {
         let (members, mut network) = (members(), Network::default());
         network.apply(&verb("flood votes --from 0"), 3).unwrap();
         let on_host = |node: usize| format!("{}@10.0.0.{}", members[node].identity, node + 1);
-        assert_eq!(rules_of(&network, &members)[0].conduct.identities, [on_host(0), on_host(1), String::new()]);
+        assert_eq!(
+            rules_of(&network, &members)[0].conduct.identities,
+            [on_host(0), on_host(1), String::new()]
+        );
     }
 
     #[test]
     fn a_nodes_rules_are_numbered_from_its_own_report_alone() {
         let (mut members, mut dispatch) = (members(), Dispatch::new(None));
-        members[1].observation.as_mut().unwrap().report.as_mut().unwrap().fault_order = Some(u64::MAX);
-        let order =
-            |delivery: &Delivery| if let Request::Apply { rules, .. } = &delivery.request { rules.order } else { 0 };
-        let mut orders =
-            || Vec::from_iter(dispatch.plan(&Network::default(), &members, Audience::All).iter().map(order));
+        members[1]
+            .observation
+            .as_mut()
+            .unwrap()
+            .report
+            .as_mut()
+            .unwrap()
+            .fault_order = Some(u64::MAX);
+        let order = |delivery: &Delivery| {
+            if let Request::Apply { rules, .. } = &delivery.request {
+                rules.order
+            } else {
+                0
+            }
+        };
+        let mut orders = || {
+            Vec::from_iter(
+                dispatch
+                    .plan(&Network::default(), &members, Audience::All)
+                    .iter()
+                    .map(order),
+            )
+        };
         assert_eq!([orders(), orders()], [[2, u64::MAX], [4, u64::MAX]]);
     }
 
@@ -209,17 +277,33 @@ mod tests {
         let (mut members, mut network, mut dispatch) = (members(), Network::default(), Dispatch::new(None));
         network.apply(&verb("partition 0"), 3).unwrap();
         let mut round = |members: &[Member], has_lost_rules: bool| {
-            dispatch.applied.values_mut().for_each(|applied| applied.renewed -= RENEW_EVERY);
+            dispatch
+                .applied
+                .values_mut()
+                .for_each(|applied| applied.renewed -= RENEW_EVERY);
             let mut kinds = String::new();
             for delivery in dispatch.plan(&network, members, Audience::Affected) {
-                kinds.push(if matches!(delivery.request, Request::Apply { .. }) { 'A' } else { 'r' });
-                let order =
-                    dispatch.applied.get(&delivery.identity).map(|applied| applied.order).filter(|_| !has_lost_rules);
-                dispatch.record(delivery, &Ok(serde_json::from_value(serde_json::json!({"order": order})).unwrap()));
+                kinds.push(if matches!(delivery.request, Request::Apply { .. }) {
+                    'A'
+                } else {
+                    'r'
+                });
+                let order = dispatch
+                    .applied
+                    .get(&delivery.identity)
+                    .map(|applied| applied.order)
+                    .filter(|_| !has_lost_rules);
+                dispatch.record(
+                    delivery,
+                    &Ok(serde_json::from_value(serde_json::json!({"order": order})).unwrap()),
+                );
             }
             kinds
         };
-        assert_eq!([false, false, true, false].map(|lost| round(&members, lost)), ["AA", "rr", "rr", "AA"]);
+        assert_eq!(
+            [false, false, true, false].map(|lost| round(&members, lost)),
+            ["AA", "rr", "rr", "AA"]
+        );
 
         members[1].observation.as_mut().unwrap().contact.gossip = ([10, 0, 0, 9], 8_000).into();
         assert_eq!(round(&members, false), "Ar");

@@ -44,7 +44,9 @@ impl Member {
     /// Its operator port, or why it takes no faults from this console.
     pub(super) fn operator(&self) -> Result<SocketAddr, String> {
         let unknown = || Err("has never responded; see `sundog status`".to_owned());
-        self.observation.as_ref().map_or_else(unknown, |observation| observation.operator.clone())
+        self.observation
+            .as_ref()
+            .map_or_else(unknown, |observation| observation.operator.clone())
     }
 
     pub(super) fn listed(&self, number: usize) -> ClusterNode {
@@ -53,17 +55,29 @@ impl Member {
             identity: self.identity.to_string(),
             vote_account: self.vote_account.clone(),
             stake: self.stake_sol,
-            ended: (!self.is_up()).then(|| self.silence.clone().unwrap_or_else(|| "it has not responded".to_owned())),
+            ended: (!self.is_up()).then(|| {
+                self.silence
+                    .clone()
+                    .unwrap_or_else(|| "it has not responded".to_owned())
+            }),
             ..ClusterNode::default()
         };
         if let Some(bound) = self.bound() {
             node.bound(&bound);
-        } else if let Some(Observation { contact, metrics_port, .. }) = &self.observation {
+        } else if let Some(Observation {
+            contact, metrics_port, ..
+        }) = &self.observation
+        {
             let metrics = metrics_port.map(|port| SocketAddr::new(contact.gossip.ip(), port));
             node.client = metrics.is_none().then(|| agave::CLIENT.to_owned());
             node.gossip = contact.gossip.to_string();
-            node.rpc = contact.trusted_rpc().map(|address| format!("http://{address}")).unwrap_or_default();
-            node.metrics = metrics.map(|address| format!("http://{address}/metrics")).unwrap_or_default();
+            node.rpc = contact
+                .trusted_rpc()
+                .map(|address| format!("http://{address}"))
+                .unwrap_or_default();
+            node.metrics = metrics
+                .map(|address| format!("http://{address}/metrics"))
+                .unwrap_or_default();
         }
         node
     }
@@ -76,7 +90,10 @@ impl Member {
             has_foreign_faults: self.is_up()
                 && !was_given_faults
                 && self.report().is_some_and(|report| report.has_faults),
-            clock_offset_ms: self.observation.as_ref().map_or(0, |observation| observation.clock_offset_ms),
+            clock_offset_ms: self
+                .observation
+                .as_ref()
+                .map_or(0, |observation| observation.clock_offset_ms),
             refuses_faults: self.operator().err(),
             has_left: self.has_left,
         }
@@ -92,9 +109,17 @@ impl Member {
     fn rank(&self) -> impl Ord + use<> {
         let is_validator = self.stake_sol > 0 || self.report().is_some_and(|report| report.is_validator);
         let host = self.host_name();
-        let words = host.as_bytes().chunk_by(|one, next| one.is_ascii_digit() == next.is_ascii_digit());
+        let words = host
+            .as_bytes()
+            .chunk_by(|one, next| one.is_ascii_digit() == next.is_ascii_digit());
         let words = words.map(|word| (if word[0].is_ascii_digit() { word.len() } else { 0 }, word.to_vec()));
-        (!is_validator, host.is_empty(), Vec::from_iter(words), self.first_address, self.identity)
+        (
+            !is_validator,
+            host.is_empty(),
+            Vec::from_iter(words),
+            self.first_address,
+            self.identity,
+        )
     }
 }
 
@@ -174,7 +199,9 @@ pub(super) mod tests {
         let at = |port: u16| SocketAddr::from(([10, 0, 0, number], port));
         let names = "gossip tvu repair tpu_quic serve_repair tvu_quic tpu_vote tpu rpc websocket metrics".split(' ');
         let bound = serde_json::Map::from_iter(
-            names.zip(8_000..).map(|(name, port)| (name.to_owned(), json!(format!("0.0.0.0:{port}")))),
+            names
+                .zip(8_000..)
+                .map(|(name, port)| (name.to_owned(), json!(format!("0.0.0.0:{port}")))),
         );
         let chain = json!({"genesis_hash": "", "consensus": "tower", "slot_ms": 400, "slots_per_epoch": 32, "is_instant": false, "has_cheatcodes": false});
         let report = json!({
@@ -182,7 +209,11 @@ pub(super) mod tests {
             "bound": bound, "operator_port": 8_903, "fault_order": 0, "has_faults": false, "chain": chain,
         });
         let observation = Observation {
-            contact: Contact { identity, gossip: at(8_000), rpc: None },
+            contact: Contact {
+                identity,
+                gossip: at(8_000),
+                rpc: None,
+            },
             metrics_port: Some(8_010),
             report: Some(serde_json::from_value(report).unwrap()),
             clock_offset_ms: 0,
@@ -209,14 +240,21 @@ pub(super) mod tests {
 
     #[test]
     fn validators_come_first_in_the_natural_order_of_their_hosts() {
-        let found =
-            vec![member(1, "rpc-0", false), member(2, "v-10", true), member(3, "v-2\n", true), member(4, "v-0", true)];
+        let found = vec![
+            member(1, "rpc-0", false),
+            member(2, "v-10", true),
+            member(3, "v-2\n", true),
+            member(4, "v-0", true),
+        ];
         let mut members = Members::default();
         assert!(!members.update(found, false, 9));
         assert_eq!(hosts(&members), "v-0 v-2 v-10 rpc-0");
 
         let node = members.listed()[1].listed(1);
-        assert_eq!((node.name.as_str(), node.rpc.as_str(), node.pid), ("node-1", "http://10.0.0.3:8008", None));
+        assert_eq!(
+            (node.name.as_str(), node.rpc.as_str(), node.pid),
+            ("node-1", "http://10.0.0.3:8008", None)
+        );
         assert!(node.is_running());
     }
 
@@ -244,7 +282,11 @@ pub(super) mod tests {
         assert_eq!(survey(&[&c, &b]), ("b c".into(), false));
         assert_eq!(survey(&[&a, &b, &c]), ("b c a".into(), false));
         assert_eq!(survey(&[&c]), ("b! c".into(), true));
-        assert_eq!(survey(&[&c, &d]), ("b! c a! d".into(), false), "a new node takes nobody's number");
+        assert_eq!(
+            survey(&[&c, &d]),
+            ("b! c a! d".into(), false),
+            "a new node takes nobody's number"
+        );
         assert_eq!(survey(&[&a, &b, &c, &d]), ("b c a d".into(), false));
     }
 
@@ -261,10 +303,20 @@ pub(super) mod tests {
 
     #[test]
     fn the_first_numbers_wait_for_every_validators_host_but_not_forever() {
-        let staked = Member { stake_sol: 1, ..member(1, "b", true) };
-        let silent = Member { observation: None, stake_sol: 1, ..member(2, "a", true) };
+        let staked = Member {
+            stake_sol: 1,
+            ..member(1, "b", true)
+        };
+        let silent = Member {
+            observation: None,
+            stake_sol: 1,
+            ..member(2, "a", true)
+        };
         let (mut members, start) = (Members::default(), Instant::now());
-        assert!(!members.can_number(&[member(1, "b", true)], start), "the stakes are unknown");
+        assert!(
+            !members.can_number(&[member(1, "b", true)], start),
+            "the stakes are unknown"
+        );
         assert!(members.can_number(std::slice::from_ref(&staked), start));
 
         let found = [staked, silent];

@@ -53,13 +53,18 @@ pub struct ConsoleSpec {
 impl ConsoleSpec {
     fn bind(&self, port: u16, flag: &str) -> anyhow::Result<TcpListener> {
         let address = SocketAddr::new(self.bind_address, port);
-        bind_exclusively(address)
-            .with_context(|| format!("cannot listen on {}; check --bind-address and {flag}", self.bind_address))
+        bind_exclusively(address).with_context(|| {
+            format!(
+                "cannot listen on {}; check --bind-address and {flag}",
+                self.bind_address
+            )
+        })
     }
 
     fn bind_dashboard(&self) -> anyhow::Result<TcpListener> {
         let at = |port| self.bind(port, "--dashboard-port");
-        self.dashboard_port.map_or_else(|| at(DASHBOARD_PORT).or_else(|_| at(0)), at)
+        self.dashboard_port
+            .map_or_else(|| at(DASHBOARD_PORT).or_else(|_| at(0)), at)
     }
 }
 
@@ -98,7 +103,15 @@ pub fn run(spec: &ConsoleSpec, gossip: Arc<Mutex<GossipView>>) -> anyhow::Result
     let operator = operator_key.as_ref().map(Operator::new).transpose()?;
     let surveys = Surveyor::new(gossip, operator.clone()).start()?;
     // Commands may run in any directory.
-    let faucet = spec.faucet.as_deref().map(std::path::absolute).transpose()?.unwrap_or_default();
-    let faucet = faucet.to_str().context("the path of --faucet is not UTF-8; rename the file")?.to_owned();
+    let faucet = spec
+        .faucet
+        .as_deref()
+        .map(std::path::absolute)
+        .transpose()?
+        .unwrap_or_default();
+    let faucet = faucet
+        .to_str()
+        .context("the path of --faucet is not UTF-8; rename the file")?
+        .to_owned();
     Session::new(layout, hub, operator, page, faucet).run(&requests, &surveys, &interrupt)
 }

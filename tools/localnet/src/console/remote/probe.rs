@@ -98,15 +98,19 @@ impl Probe {
                 self.metrics = None;
                 if self.observation.is_none() || self.answered.elapsed() >= DOWN_AFTER {
                     let why = quote(&why);
-                    self.silence
-                        .get_or_insert(format!("it does not respond at {} ({why:.200})", self.contact.gossip.ip()));
+                    self.silence.get_or_insert(format!(
+                        "it does not respond at {} ({why:.200})",
+                        self.contact.gossip.ip()
+                    ));
                 }
             }
         }
     }
 
     fn observe(&mut self, operator: Option<&Operator>) -> Result<Observation, String> {
-        let Some((port, client)) = self.find_metrics()? else { return self.without_report(None) };
+        let Some((port, client)) = self.find_metrics()? else {
+            return self.without_report(None);
+        };
         let sent_ms = unix_ms();
         let report: NodeReport = match client.page(&format!("{}{}", self.url(port), node_report::PATH)) {
             Ok((200, text)) => serde_json::from_str(&text).map_err(|_| "its report cannot be read")?,
@@ -148,7 +152,11 @@ impl Probe {
         if rpc.identity().map_err(|error| error.to_string())? != self.contact.identity {
             return Err("another node has that address".to_owned());
         }
-        let why = if metrics_port.is_some() { "runs an older Sundog; upgrade it" } else { "does not run Sundog" };
+        let why = if metrics_port.is_some() {
+            "runs an older Sundog; upgrade it"
+        } else {
+            "does not run Sundog"
+        };
         Ok(Observation {
             contact: self.contact,
             metrics_port,
@@ -165,7 +173,9 @@ impl Probe {
         let port = report
             .operator_port
             .ok_or("accepts no operator; give `sundog validator --operator` the address of the console's key")?;
-        report.fault_order.ok_or("has fault injection off; start it with `sundog validator --faults true`")?;
+        report
+            .fault_order
+            .ok_or("has fault injection off; start it with `sundog validator --faults true`")?;
 
         let address = SocketAddr::new(self.contact.gossip.ip(), port);
         let is_known = self.observation.as_ref().is_some_and(|last| {
@@ -173,14 +183,20 @@ impl Probe {
             last.operator == Ok(address) && started == Some(report.started_unix_ms)
         });
         if !is_known {
-            operator.send(address, &self.contact.identity, &Request::Hello).map_err(|error| error.to_string())?;
+            operator
+                .send(address, &self.contact.identity, &Request::Hello)
+                .map_err(|error| error.to_string())?;
         }
         Ok(address)
     }
 
     fn rpc(&self) -> Option<Client> {
         let address = self.contact.trusted_rpc()?;
-        Some(Client::untrusted(&self.url(address.port()), TIMEOUT, RESPONSE_BYTES_MAX))
+        Some(Client::untrusted(
+            &self.url(address.port()),
+            TIMEOUT,
+            RESPONSE_BYTES_MAX,
+        ))
     }
 
     fn url(&self, port: u16) -> String {

@@ -63,7 +63,11 @@ impl<'a> Session<'a> {
             hub,
             members: Members::default(),
             chain: None,
-            cluster: Cluster { page, faucet, ..Cluster::default() },
+            cluster: Cluster {
+                page,
+                faucet,
+                ..Cluster::default()
+            },
             timers: OrderTimers::new(0),
             dispatch: Dispatch::new(operator),
             written: None,
@@ -97,20 +101,36 @@ impl<'a> Session<'a> {
                 self.take(survey);
                 surveyed = Instant::now();
             } else if surveyed.elapsed() >= SURVEY_LATE {
-                self.dispatch.sync(&self.cluster.network, self.members.listed(), Audience::Affected);
+                self.dispatch
+                    .sync(&self.cluster.network, self.members.listed(), Audience::Affected);
                 surveyed = Instant::now();
             }
         }
         self.reduce_to(Network::default(), Audience::Affected)
     }
 
-    fn take(&mut self, Survey { members, silence, is_truncated }: Survey) {
+    fn take(
+        &mut self,
+        Survey {
+            members,
+            silence,
+            is_truncated,
+        }: Survey,
+    ) {
         self.adopt_chain(&members);
         let mut has_any_left = false;
         if self.members.can_number(&members, Instant::now()) {
-            has_any_left = self.members.update(members, !self.cluster.network.is_whole(), NODES_MAX);
+            has_any_left = self
+                .members
+                .update(members, !self.cluster.network.is_whole(), NODES_MAX);
         }
-        let nodes = self.members.listed().iter().enumerate().map(|(number, member)| member.listed(number)).collect();
+        let nodes = self
+            .members
+            .listed()
+            .iter()
+            .enumerate()
+            .map(|(number, member)| member.listed(number))
+            .collect();
         let before = std::mem::replace(&mut self.cluster.nodes, nodes);
         // The dashboard would otherwise miss that node for good.
         if has_any_left {
@@ -119,8 +139,11 @@ impl<'a> Session<'a> {
 
         self.announce(&before);
 
-        let mut warnings =
-            BTreeSet::from_iter(self.dispatch.sync(&self.cluster.network, self.members.listed(), Audience::Affected));
+        let mut warnings = BTreeSet::from_iter(self.dispatch.sync(
+            &self.cluster.network,
+            self.members.listed(),
+            Audience::Affected,
+        ));
         warnings.extend(silence.map(|why| format!("waiting for the cluster: {why}")));
         warnings.extend(is_truncated.then(|| format!("only {NODES_MAX} nodes are followed, and gossip has more")));
         warnings.extend(self.publish().err().map(|error| format!("{error:#}")));
@@ -133,33 +156,55 @@ impl<'a> Session<'a> {
     /// Prints the nodes that are new, have moved, or have gone down.
     fn announce(&self, before: &[ClusterNode]) {
         for (node, member) in self.cluster.nodes.iter().zip(self.members.listed()) {
-            let old = before.iter().find(|old| old.identity == node.identity && old.is_running());
+            let old = before
+                .iter()
+                .find(|old| old.identity == node.identity && old.is_running());
             match (&node.ended, old) {
                 (Some(why), Some(_)) => say(format_args!("{}  {}  is down: {why}", node.name, node.identity)),
                 (Some(_), None) => {}
                 (None, Some(old)) if (&old.name, &old.gossip) == (&node.name, &node.gossip) => {}
-                (None, _) => {
-                    say(format_args!("{}  {}  {}  rpc {}", node.name, node.identity, member.host_name(), node.rpc))
-                }
+                (None, _) => say(format_args!(
+                    "{}  {}  {}  rpc {}",
+                    node.name,
+                    node.identity,
+                    member.host_name(),
+                    node.rpc
+                )),
             }
         }
     }
 
     /// `None` until the cluster has been found.
     fn console(&self) -> Option<ConsoleInfo> {
-        let ChainReport { consensus, slots_per_epoch, .. } = *self.chain.as_ref()?;
+        let ChainReport {
+            consensus,
+            slots_per_epoch,
+            ..
+        } = *self.chain.as_ref()?;
         if self.members.listed().is_empty() {
             return None;
         }
-        let hosts =
-            self.members.listed().iter().map(|member| member.host(self.dispatch.has_given_faults(member))).collect();
-        Some(ConsoleInfo { consensus, slots_per_epoch, hosts })
+        let hosts = self
+            .members
+            .listed()
+            .iter()
+            .map(|member| member.host(self.dispatch.has_given_faults(member)))
+            .collect();
+        Some(ConsoleInfo {
+            consensus,
+            slots_per_epoch,
+            hosts,
+        })
     }
 
     /// Takes the chain of the heaviest node. If the cluster was created anew, the old one's faults and numbers mean nothing.
     fn adopt_chain(&mut self, members: &[Member]) {
-        let reporters = members.iter().filter(|member| member.is_up() && member.report().is_some());
-        let Some(report) = reporters.max_by_key(|member| member.stake_sol).and_then(Member::report) else { return };
+        let reporters = members
+            .iter()
+            .filter(|member| member.is_up() && member.report().is_some());
+        let Some(report) = reporters.max_by_key(|member| member.stake_sol).and_then(Member::report) else {
+            return;
+        };
         if self.cluster.genesis_hash != report.chain.genesis_hash {
             say(format_args!(
                 "following the chain {:.44}, which runs {}",
@@ -179,7 +224,9 @@ impl<'a> Session<'a> {
 
     /// Updates the dashboard and `cluster.json`, which is absent until the cluster has been found.
     fn publish(&mut self) -> anyhow::Result<()> {
-        let Some((chain, console)) = self.chain.as_ref().zip(self.console()) else { return Ok(()) };
+        let Some((chain, console)) = self.chain.as_ref().zip(self.console()) else {
+            return Ok(());
+        };
         let has_faults = self.members.listed().iter().any(|member| member.operator().is_ok());
         self.cluster.chain = Overview::reported(chain, has_faults);
         self.cluster.console = Some(console);
@@ -209,7 +256,9 @@ impl<'a> Session<'a> {
     }
 
     fn obey(&mut self, order: &Order) -> anyhow::Result<String> {
-        let console = self.console().context("the console has not found the cluster yet; see its output")?;
+        let console = self
+            .console()
+            .context("the console has not found the cluster yet; see its output")?;
         orders::check_is_real(&order.verb)?;
         self.timers.check(order)?;
         let (network, done) = orders::changed_network(&self.cluster, &order.verb)?;
@@ -226,7 +275,12 @@ impl<'a> Session<'a> {
         }
 
         let mut report = orders::with_ending(done, order);
-        for node in order.verb.nodes().into_iter().filter(|node| self.cluster.awake(*node).is_none()) {
+        for node in order
+            .verb
+            .nodes()
+            .into_iter()
+            .filter(|node| self.cluster.awake(*node).is_none())
+        {
             report += &format!("\nnode-{node} is down, and gets the fault when it returns");
         }
         Ok(report)
@@ -236,7 +290,8 @@ impl<'a> Session<'a> {
     fn set_or_keep(&mut self, network: Network) -> anyhow::Result<()> {
         let failures = self.dispatch.sync(&network, self.members.listed(), Audience::Affected);
         if let Some(failure) = failures.first() {
-            self.dispatch.sync(&self.cluster.network, self.members.listed(), Audience::Affected);
+            self.dispatch
+                .sync(&self.cluster.network, self.members.listed(), Audience::Affected);
             bail!("{failure}");
         }
         self.cluster.network = network;
@@ -256,7 +311,11 @@ impl<'a> Session<'a> {
     /// Sets faults that are fewer than before. A node that misses this loses the others with its lease.
     fn reduce_to(&mut self, network: Network, audience: Audience) -> anyhow::Result<()> {
         self.cluster.network = network;
-        match self.dispatch.sync(&self.cluster.network, self.members.listed(), audience).first() {
+        match self
+            .dispatch
+            .sync(&self.cluster.network, self.members.listed(), audience)
+            .first()
+        {
             Some(failure) => bail!("{failure}; faults that nobody renews end within {} s", LEASE.as_secs()),
             None => Ok(()),
         }

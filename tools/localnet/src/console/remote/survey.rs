@@ -63,7 +63,12 @@ pub(super) struct Surveyor {
 
 impl Surveyor {
     pub(super) fn new(gossip: Arc<Mutex<GossipView>>, operator: Option<Operator>) -> Self {
-        Self { gossip, operator, probes: BTreeMap::new(), stakes: BTreeMap::new() }
+        Self {
+            gossip,
+            operator,
+            probes: BTreeMap::new(),
+            stakes: BTreeMap::new(),
+        }
     }
 
     /// Surveys on a thread of its own, which waits while its last survey has not been taken.
@@ -89,7 +94,9 @@ impl Surveyor {
         thread::scope(|scope| {
             for probe in self.probes.values_mut() {
                 // Without a thread, the node keeps its last state until the next round.
-                let _ = thread::Builder::new().name("probe".into()).spawn_scoped(scope, move || probe.poll(operator));
+                let _ = thread::Builder::new()
+                    .name("probe".into())
+                    .spawn_scoped(scope, move || probe.poll(operator));
             }
         });
         self.read_stakes();
@@ -97,7 +104,11 @@ impl Surveyor {
         let members = self.members();
         let first_silence = || self.probes.values().find_map(|probe| probe.silence.clone());
         let silence = silence.or_else(|| Some(format!("a node is in gossip, but {}", first_silence()?)));
-        Survey { silence: silence.filter(|_| !members.iter().any(Member::is_up)), members, is_truncated }
+        Survey {
+            silence: silence.filter(|_| !members.iter().any(Member::is_up)),
+            members,
+            is_truncated,
+        }
     }
 
     /// Follows the nodes in gossip, and forgets those that have left. Returns whether all had room.
@@ -132,15 +143,24 @@ impl Surveyor {
         let mut clients = addresses
             .take(STAKE_SOURCES_MAX)
             .map(|address| Client::untrusted(&format!("http://{address}"), TIMEOUT, VOTE_ACCOUNTS_BYTES_MAX));
-        let Some(client) = clients.find(|client| self.stakes.is_empty() || client.is_healthy()) else { return };
-        let Ok(accounts) = client.vote_accounts(Commitment::Confirmed, false) else { return };
+        let Some(client) = clients.find(|client| self.stakes.is_empty() || client.is_healthy()) else {
+            return;
+        };
+        let Ok(accounts) = client.vote_accounts(Commitment::Confirmed, false) else {
+            return;
+        };
 
         let mut accounts = Vec::from_iter(accounts.all().filter(|account| account.activated_stake > 0));
         accounts.sort_by_key(|account| Reverse(account.activated_stake));
         self.stakes.clear();
         for account in accounts.into_iter().take(NODES_MAX) {
-            let Ok(identity) = account.node_pubkey.parse() else { continue };
-            let first = || Stake { vote_account: account.vote_pubkey.clone(), lamports: 0 };
+            let Ok(identity) = account.node_pubkey.parse() else {
+                continue;
+            };
+            let first = || Stake {
+                vote_account: account.vote_pubkey.clone(),
+                lamports: 0,
+            };
             let stake = self.stakes.entry(identity).or_insert_with(first);
             stake.lamports = stake.lamports.saturating_add(account.activated_stake);
         }
@@ -148,8 +168,11 @@ impl Surveyor {
 
     /// The nodes that have ever answered, and the validators that have not.
     fn members(&self) -> Vec<Member> {
-        let answered =
-            self.probes.iter().filter(|(_, probe)| probe.observation.is_some()).map(|(identity, _)| identity);
+        let answered = self
+            .probes
+            .iter()
+            .filter(|(_, probe)| probe.observation.is_some())
+            .map(|(identity, _)| identity);
         let mut members = BTreeMap::new();
         for identity in answered.chain(self.stakes.keys()) {
             let (probe, stake) = (self.probes.get(identity), self.stakes.get(identity));
@@ -177,7 +200,11 @@ mod tests {
         let contact = |number: usize| {
             let mut identity = [0; 32];
             identity[..8].copy_from_slice(&number.to_le_bytes());
-            Contact { identity: identity.into(), gossip: ([127, 0, 0, 1], 1).into(), rpc: None }
+            Contact {
+                identity: identity.into(),
+                gossip: ([127, 0, 0, 1], 1).into(),
+                rpc: None,
+            }
         };
         let mut surveyor = Surveyor::new(Arc::default(), None);
         surveyor.stakes.insert(contact(NODES_MAX).identity, Stake::default());

@@ -36,7 +36,9 @@ pub struct Disk<'a> {
 }
 
 impl Disk<'_> {
-    pub(crate) const REAL: Disk<'static> = Disk { fault_point: &|_| Ok(()) };
+    pub(crate) const REAL: Disk<'static> = Disk {
+        fault_point: &|_| Ok(()),
+    };
 
     pub fn create_dir(self, path: &Path) -> io::Result<()> {
         (self.fault_point)(Step::Write)?;
@@ -73,7 +75,11 @@ impl Disk<'_> {
             }
         }
         (self.fault_point)(Step::Remove)?;
-        if metadata.is_dir() { fs::remove_dir(path) } else { fs::remove_file(path) }
+        if metadata.is_dir() {
+            fs::remove_dir(path)
+        } else {
+            fs::remove_file(path)
+        }
     }
 
     /// Copies a file, and returns the checksum of what it read.
@@ -102,6 +108,9 @@ impl Disk<'_> {
         }
         let bytes = source.stream_position()?;
         target.set_len(bytes)?;
-        Ok(Checksum { bytes, xxh3: hasher.digest() })
+        Ok(Checksum {
+            bytes,
+            xxh3: hasher.digest(),
+        })
     }
 }

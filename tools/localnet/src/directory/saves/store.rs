@@ -45,7 +45,10 @@ pub struct Store<'a> {
 
 impl<'a> Store<'a> {
     pub const fn new(layout: &'a Layout) -> Self {
-        Self { layout, disk: Disk::REAL }
+        Self {
+            layout,
+            disk: Disk::REAL,
+        }
     }
 
     fn directory(self, name: &str) -> anyhow::Result<PathBuf> {
@@ -75,8 +78,12 @@ impl<'a> Store<'a> {
     fn names(self) -> BTreeSet<String> {
         let mut names = BTreeSet::new();
         for entry in fs::read_dir(self.layout.saves()).into_iter().flatten().flatten() {
-            let Ok(name) = entry.file_name().into_string() else { continue };
-            let draft = name.strip_prefix('.').and_then(|name| name.strip_suffix(".new").or(name.strip_suffix(".old")));
+            let Ok(name) = entry.file_name().into_string() else {
+                continue;
+            };
+            let draft = name
+                .strip_prefix('.')
+                .and_then(|name| name.strip_suffix(".new").or(name.strip_suffix(".old")));
             if let Some(name) = draft.or(is_save(&entry.path()).then_some(&name)) {
                 names.extend(super::name(name));
             }
@@ -114,7 +121,10 @@ impl<'a> Store<'a> {
     pub(crate) fn clean_up(self) -> anyhow::Result<()> {
         let cleaned = self.finish_saves().and_then(|()| self.remove_restore_drafts());
         cleaned.with_context(|| {
-            format!("cannot clean up after `save` or `restore` in {}; check its permissions", self.layout.dir.display())
+            format!(
+                "cannot clean up after `save` or `restore` in {}; check its permissions",
+                self.layout.dir.display()
+            )
         })
     }
 
@@ -184,7 +194,13 @@ impl<'a> Store<'a> {
                 }
             }
             let path = draft.join(manifest::FILE);
-            self.disk.write_json(&path.with_extension("new"), &Manifest { ledgers: Some(ledgers), ..manifest })?;
+            self.disk.write_json(
+                &path.with_extension("new"),
+                &Manifest {
+                    ledgers: Some(ledgers),
+                    ..manifest
+                },
+            )?;
             self.disk.flush(std::slice::from_ref(&draft))?;
             self.disk.rename(&path.with_extension("new"), &path)
         };
@@ -207,8 +223,15 @@ impl<'a> Store<'a> {
         names.sort_by_key(|other| strsim::damerau_levenshtein(name, other));
         let more = names.len().saturating_sub(LISTED_MAX);
         names.truncate(LISTED_MAX);
-        let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-        let text = format!("there is no save named {name}; choose one of: {}{more}", names.join(", "));
+        let more = if more > 0 {
+            format!(" and {more} more")
+        } else {
+            String::new()
+        };
+        let text = format!(
+            "there is no save named {name}; choose one of: {}{more}",
+            names.join(", ")
+        );
         bail!(Problem::new(Code::NoSuchSave).text(text))
     }
 
@@ -283,7 +306,9 @@ fn is_save(directory: &Path) -> bool {
         let is_node = entry.file_name().to_str().is_some_and(|name| name.starts_with("node-"));
         entry.file_name() == manifest::FILE || (is_node && entry.path().join("lock").is_file())
     };
-    let Ok(entries) = fs::read_dir(directory) else { return false };
+    let Ok(entries) = fs::read_dir(directory) else {
+        return false;
+    };
     let parts = Vec::from_iter(entries.flatten().map(is_part));
     Manifest::read(directory).is_ok() || (parts.len() > 1 && !parts.contains(&false))
 }

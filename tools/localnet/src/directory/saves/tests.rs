@@ -27,7 +27,11 @@ fn tree(top: &Path) -> Tree {
     for entry in fs::read_dir(top).into_iter().flatten() {
         let entry = entry.unwrap();
         let name = PathBuf::from(entry.file_name());
-        found.extend(tree(&entry.path()).into_iter().map(|(path, bytes)| (name.join(path), bytes)));
+        found.extend(
+            tree(&entry.path())
+                .into_iter()
+                .map(|(path, bytes)| (name.join(path), bytes)),
+        );
         found.insert(name, fs::read(entry.path()).ok());
     }
     found
@@ -43,7 +47,10 @@ struct Fixture {
 impl Fixture {
     fn new() -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let fixture = Self { layout: Layout::new(directory.path()), _directory: directory };
+        let fixture = Self {
+            layout: Layout::new(directory.path()),
+            _directory: directory,
+        };
         fixture.write_chain(2, "saved", &[]);
         fixture.save(Disk::REAL).unwrap();
         fixture.write_chain(3, "live", &[7]);
@@ -65,14 +72,24 @@ impl Fixture {
     }
 
     fn save(&self, disk: Disk<'_>) -> anyhow::Result<()> {
-        let store = Store { layout: &self.layout, disk };
+        let store = Store {
+            layout: &self.layout,
+            disk,
+        };
         store.commit_save("funded", Manifest::default())?;
         store.clean_up()
     }
 
     fn restore(&self, disk: Disk<'_>) -> anyhow::Result<()> {
-        let store = Store { layout: &self.layout, disk };
-        store.commit_restore("funded", &store.manifest("funded")?, &plan(&["--validators", "2"], None))?;
+        let store = Store {
+            layout: &self.layout,
+            disk,
+        };
+        store.commit_restore(
+            "funded",
+            &store.manifest("funded")?,
+            &plan(&["--validators", "2"], None),
+        )?;
         store.recover()
     }
 
@@ -101,9 +118,18 @@ fn run_failing(fixture: &Fixture, command: Command, allowed: usize, fails: fn(St
     let steps = Cell::new(0);
     let fault_point = |step| {
         steps.set(steps.get() + 1);
-        if steps.get() > allowed && fails(step) { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
+        if steps.get() > allowed && fails(step) {
+            Err(io::ErrorKind::StorageFull.into())
+        } else {
+            Ok(())
+        }
     };
-    command(fixture, Disk { fault_point: &fault_point })
+    command(
+        fixture,
+        Disk {
+            fault_point: &fault_point,
+        },
+    )
 }
 
 /// The directory before and after a command that succeeds.
@@ -118,7 +144,13 @@ fn before_and_after(command: Command) -> (Tree, Tree) {
 
 fn assert_survives_kills(command: Command) {
     let (old, new) = before_and_after(command);
-    let recover: Command = |fixture, disk| Store { layout: &fixture.layout, disk }.recover();
+    let recover: Command = |fixture, disk| {
+        Store {
+            layout: &fixture.layout,
+            disk,
+        }
+        .recover()
+    };
     let mut outcomes = Vec::new();
     for allowed in 0.. {
         let fixture = Fixture::new();
@@ -126,12 +158,18 @@ fn assert_survives_kills(command: Command) {
             break;
         }
         // The recovery is killed too, after each of its steps.
-        assert!((0..100).any(|_| run_failing(&fixture, recover, 1, |_| true).is_ok()), "step {allowed}");
+        assert!(
+            (0..100).any(|_| run_failing(&fixture, recover, 1, |_| true).is_ok()),
+            "step {allowed}"
+        );
         let left = fixture.tree();
         assert!(left == old || left == new, "step {allowed}: {:#?}", left.keys());
         outcomes.push(left == new);
     }
-    assert!(outcomes.is_sorted() && outcomes.contains(&false) && outcomes.contains(&true), "{outcomes:?}");
+    assert!(
+        outcomes.is_sorted() && outcomes.contains(&false) && outcomes.contains(&true),
+        "{outcomes:?}"
+    );
 }
 
 fn assert_survives_a_full_disk(command: Command) {
@@ -143,7 +181,10 @@ fn assert_survives_a_full_disk(command: Command) {
             break;
         };
         let error = error.to_string();
-        assert!(error.contains("nothing was changed") && error.contains("free some disk space"), "{error}");
+        assert!(
+            error.contains("nothing was changed") && error.contains("free some disk space"),
+            "{error}"
+        );
         assert!(fixture.tree() == old, "step {allowed}: {:#?}", fixture.tree().keys());
     }
 }
@@ -167,10 +208,17 @@ fn a_disk_that_fills_at_any_step_changes_nothing_and_gets_its_space_back() {
 #[test]
 fn a_restore_brings_back_exactly_the_saved_files_and_hard_forks() {
     let fixture = Fixture::new();
-    let saved = [tree(&fixture.saved("node-0")), tree(&fixture.saved("node-1")), Tree::new()];
+    let saved = [
+        tree(&fixture.saved("node-0")),
+        tree(&fixture.saved("node-1")),
+        Tree::new(),
+    ];
     fs::write(fixture.saved("node-0/keyspaces/.DS_Store"), "added by a file browser").unwrap();
     fixture.restore(Disk::REAL).unwrap();
-    assert_eq!([0, 1, 2].map(|node| tree(&fixture.layout.of_node(node, "ledger"))), saved);
+    assert_eq!(
+        [0, 1, 2].map(|node| tree(&fixture.layout.of_node(node, "ledger"))),
+        saved
+    );
     assert!(saved[0].contains_key(Path::new("keyspaces/empty")));
     let plan: serde_json::Value = serde_json::from_slice(&fs::read(fixture.layout.plan()).unwrap()).unwrap();
     assert_eq!(plan["hard_forks"], serde_json::json!([]));
@@ -178,7 +226,13 @@ fn a_restore_brings_back_exactly_the_saved_files_and_hard_forks() {
 
 #[test]
 fn a_save_with_any_file_missing_or_changed_is_refused() {
-    for file in ["save.json", "node-0/0.jnl", "node-0/keyspaces/table", "node-1/0.jnl", "node-1/keyspaces/table"] {
+    for file in [
+        "save.json",
+        "node-0/0.jnl",
+        "node-0/keyspaces/table",
+        "node-1/0.jnl",
+        "node-1/keyspaces/table",
+    ] {
         let fixture = Fixture::new();
         let path = fixture.saved(file);
         let mut bytes = fs::read(&path).unwrap();
@@ -207,11 +261,19 @@ fn a_save_without_checksums_restores_only_if_its_ledgers_are_whole() {
     for node in ["node-0", "node-1"] {
         let mut batch = Batch::default();
         sundog_ledger::set_root(&mut batch, Slot::new(9), &[]);
-        FjallStore::open(&fixture.saved(node)).unwrap().commit(&batch, true).unwrap();
-        TowerFile::new(&fixture.saved(node), &Pubkey::default()).save(b"tower").unwrap();
+        FjallStore::open(&fixture.saved(node))
+            .unwrap()
+            .commit(&batch, true)
+            .unwrap();
+        TowerFile::new(&fixture.saved(node), &Pubkey::default())
+            .save(b"tower")
+            .unwrap();
     }
-    fs::write(fixture.saved("save.json"), r#"{"genesis_hash":"","hard_forks":[],"confirmed":9,"finalized":9}"#)
-        .unwrap();
+    fs::write(
+        fixture.saved("save.json"),
+        r#"{"genesis_hash":"","hard_forks":[],"confirmed":9,"finalized":9}"#,
+    )
+    .unwrap();
     fixture.restore(Disk::REAL).unwrap();
     assert!(tree(&fixture.layout.of_node(1, "ledger")) == tree(&fixture.saved("node-1")));
 
@@ -229,17 +291,31 @@ fn a_mistyped_name_lists_the_saves_with_the_closest_first() {
     store.commit_save("empty", Manifest::default()).unwrap();
     assert_eq!(error(), "there is no save named fundde; choose one of: funded, empty");
     for number in 0..20 {
-        store.commit_save(&format!("save-{number}"), Manifest::default()).unwrap();
+        store
+            .commit_save(&format!("save-{number}"), Manifest::default())
+            .unwrap();
     }
-    assert!(error().contains("one of: funded, ") && error().ends_with(" and 2 more"), "{}", error());
+    assert!(
+        error().contains("one of: funded, ") && error().ends_with(" and 2 more"),
+        "{}",
+        error()
+    );
     fs::remove_dir_all(fixture.layout.saves()).unwrap();
-    assert!(error().contains("`sundog localnet save fundde` creates it"), "{}", error());
+    assert!(
+        error().contains("`sundog localnet save fundde` creates it"),
+        "{}",
+        error()
+    );
 }
 
 #[test]
 fn a_name_cannot_leave_the_directory_of_saves() {
     assert!(["funded", "after_init-2"].iter().all(|text| name(text).is_ok()));
-    assert!(["", "..", "a/b", "a.new", "/", &"x".repeat(65)].iter().all(|text| name(text).is_err()));
+    assert!(
+        ["", "..", "a/b", "a.new", "/", &"x".repeat(65)]
+            .iter()
+            .all(|text| name(text).is_err())
+    );
 }
 
 #[test]
@@ -250,7 +326,10 @@ fn a_copy_has_the_same_bytes_around_and_after_runs_of_zeros() {
     fs::write(&from, &bytes).unwrap();
     let checksum = Disk::REAL.copy(&from, &to).unwrap();
     assert!(fs::read(to).unwrap() == bytes);
-    assert_eq!((checksum.bytes, checksum.xxh3), (bytes.len() as u64, xxhash_rust::xxh3::xxh3_64(&bytes)));
+    assert_eq!(
+        (checksum.bytes, checksum.xxh3),
+        (bytes.len() as u64, xxhash_rust::xxh3::xxh3_64(&bytes))
+    );
 }
 
 #[test]
@@ -258,8 +337,16 @@ fn a_signal_ends_a_save_and_leaves_the_directory_as_it_was() {
     let (fixture, interrupt) = (Fixture::new(), crate::Interrupt::default());
     let before = tree(&fixture.layout.dir);
     interrupt.ask();
-    let error = fixture.save(Disk { fault_point: &super::stop_on(interrupt) }).unwrap_err().to_string();
-    assert!(error.contains("nothing was changed: the localnet is stopping"), "{error}");
+    let error = fixture
+        .save(Disk {
+            fault_point: &super::stop_on(interrupt),
+        })
+        .unwrap_err()
+        .to_string();
+    assert!(
+        error.contains("nothing was changed: the localnet is stopping"),
+        "{error}"
+    );
     assert!(tree(&fixture.layout.dir) == before);
 }
 

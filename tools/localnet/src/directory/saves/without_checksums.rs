@@ -8,12 +8,21 @@ use sundog_storage::ledger_files;
 pub(crate) fn copy_checked(disk: Disk<'_>, from: &Path, to: &Path, is_staked: bool) -> io::Result<Result<(), String>> {
     if !from.is_dir() {
         // Only unstaked nodes can be added after a save.
-        return Ok(if is_staked { Err(format!("{} is missing", from.display())) } else { Ok(()) });
+        return Ok(if is_staked {
+            Err(format!("{} is missing", from.display()))
+        } else {
+            Ok(())
+        });
     }
     Contents::copy_all(disk, from, to)?;
     let found = match ledger_files::look(to) {
         Ok(found) => found,
-        Err(problem) => return Ok(Err(format!("the ledger in {} is incomplete: {problem}", from.display()))),
+        Err(problem) => {
+            return Ok(Err(format!(
+                "the ledger in {} is incomplete: {problem}",
+                from.display()
+            )));
+        }
     };
     // A young ledger without its journal looks like a new one. `lose N ledger` leaves a new one on purpose.
     if is_staked && !found.written && !from.join("aside-1").is_dir() {

@@ -39,7 +39,9 @@ pub fn wallet(home: Option<&Path>, settings: Option<&Path>) -> anyhow::Result<Op
         Some(settings) => wallet_in(&meant(settings)).context("--config")?,
         None => home.and_then(|home| wallet_in(&home.join(SETTINGS)).ok()?),
     };
-    let Some(path) = named.or_else(|| Some(home?.join(WALLET))) else { return Ok(None) };
+    let Some(path) = named.or_else(|| Some(home?.join(WALLET))) else {
+        return Ok(None);
+    };
     let keypair = read_keypair(&path);
     if let Err(error) = &keypair
         && settings.is_some()
@@ -52,8 +54,13 @@ pub fn wallet(home: Option<&Path>, settings: Option<&Path>) -> anyhow::Result<Op
 /// The wallet that a settings file names.
 fn wallet_in(settings: &Path) -> anyhow::Result<Option<PathBuf>> {
     // The parser's own message may quote the file, whose URLs can contain API keys.
-    let documents = YamlLoader::load_from_str(&read_text(settings)?.text)
-        .map_err(|error| anyhow!("{} is not valid YAML; check line {}", settings.display(), error.marker().line()))?;
+    let documents = YamlLoader::load_from_str(&read_text(settings)?.text).map_err(|error| {
+        anyhow!(
+            "{} is not valid YAML; check line {}",
+            settings.display(),
+            error.marker().line()
+        )
+    })?;
     let path = documents.first().and_then(|document| document[WALLET_KEY].as_str());
     Ok(path.filter(|path| !path.is_empty()).map(|path| meant(Path::new(path))))
 }
@@ -71,10 +78,16 @@ mod tests {
         write_keypair(&file, &keypair, false).expect("written");
         let path = file.to_str().expect("UTF-8");
         assert_eq!(address(path).expect("a keypair"), keypair.pubkey());
-        assert_eq!(address(&format!(" {}\r\n", keypair.pubkey())).expect("an address"), keypair.pubkey());
+        assert_eq!(
+            address(&format!(" {}\r\n", keypair.pubkey())).expect("an address"),
+            keypair.pubkey()
+        );
         let short = &keypair.pubkey().to_string()[..20];
         let refused = address(short).expect_err("cut off").to_string();
-        assert!(refused.contains("neither an address") && refused.contains("typos"), "{refused}");
+        assert!(
+            refused.contains("neither an address") && refused.contains("typos"),
+            "{refused}"
+        );
         std::fs::write(&file, "{}").expect("written");
         assert!(address(path).is_err_and(|why| why.to_string().contains("does not contain a keypair")));
     }
@@ -87,7 +100,10 @@ mod tests {
         assert!(refusal().contains("does not exist"), "{}", refusal());
         for (text, expected) in [
             ("# keypair_path: /old\nkeypair_path: /a.json # mine\n", Some("/a.json")),
-            ("\u{FEFF}---\r\nkeypair_path: '/a #1.json' # mine\r\n", Some("/a #1.json")),
+            (
+                "\u{FEFF}---\r\nkeypair_path: '/a #1.json' # mine\r\n",
+                Some("/a #1.json"),
+            ),
             ("keypair_path:\n  /a#1.json\n", Some("/a#1.json")),
             ("keypair_path: # none\n", None),
             ("", None),
@@ -97,7 +113,11 @@ mod tests {
         }
         for broken in ["json_rpc_url: 'SECRET", "SECRET: 1\nSECRET: 2"] {
             std::fs::write(&file, broken).expect("written");
-            assert!(refusal().contains("not valid YAML") && !refusal().contains("SECRET"), "{}", refusal());
+            assert!(
+                refusal().contains("not valid YAML") && !refusal().contains("SECRET"),
+                "{}",
+                refusal()
+            );
         }
     }
 
@@ -114,7 +134,10 @@ mod tests {
         assert_eq!(wallet(Some(home), None), Some(usual.pubkey()));
         let named = home.join("other.json");
         write_keypair(&named, &other, false).expect("written");
-        let settings = format!("---\njson_rpc_url: x\nkeypair_path: {}\ncommitment: confirmed\n", named.display());
+        let settings = format!(
+            "---\njson_rpc_url: x\nkeypair_path: {}\ncommitment: confirmed\n",
+            named.display()
+        );
         std::fs::write(home.join("mine.yml"), &settings).expect("written");
         assert_eq!(wallet(Some(home), Some(&home.join("mine.yml"))), Some(other.pubkey()));
         assert_eq!(wallet(Some(home), None), Some(usual.pubkey()));

@@ -54,8 +54,10 @@ impl Brought {
             }
         }
 
-        let newer =
-            Rules::default().gates().iter().filter(|gate| active.contains(&gate.id) && rules.gate(&gate.id).is_none());
+        let newer = Rules::default()
+            .gates()
+            .iter()
+            .filter(|gate| active.contains(&gate.id) && rules.gate(&gate.id).is_none());
         left_out.extend(newer.map(|gate| format!("{} (not in the {rules} rules)", gate.name)));
         (!left_out.is_empty()).then(|| format!("--clone-feature-set leaves out {}", left_out.join(", ")))
     }

@@ -51,7 +51,12 @@ pub(crate) struct CloneArgs {
 
 /// Parses the slot at which a chain begins.
 fn slot(text: &str) -> Result<u64, String> {
-    let slot = text.trim().replace('_', "").parse().ok().filter(|slot| *slot <= MAX_FIRST_SLOT);
+    let slot = text
+        .trim()
+        .replace('_', "")
+        .parse()
+        .ok()
+        .filter(|slot| *slot <= MAX_FIRST_SLOT);
     slot.ok_or_else(|| format!("the first slot must be between 0 and {MAX_FIRST_SLOT}"))
 }
 
@@ -60,13 +65,26 @@ type Cloned = (BTreeMap<Address, Account>, Option<BTreeSet<Address>>);
 impl CloneArgs {
     /// The copies, and with --clone-feature-set the gates that are active there.
     pub(crate) fn fetch(&self, rules: Rules, progress: &dyn Progress) -> anyhow::Result<Cloned> {
-        let Some(url) = &self.url else { return Ok(Default::default()) };
+        let Some(url) = &self.url else {
+            return Ok(Default::default());
+        };
         let accounts = addresses(&self.accounts)?;
         let programs = addresses(&self.clone_upgradeable_program)?;
         let with_data = addresses(&self.clone_with_data)?;
         let tables = addresses(&self.tables)?;
-        let named = [&accounts[..], &programs, &with_data, &tables, &addresses(&self.maybe_clone)?].concat();
-        let known = rules.gates().iter().chain(Rules::default().gates()).filter(|_| self.clone_feature_set);
+        let named = [
+            &accounts[..],
+            &programs,
+            &with_data,
+            &tables,
+            &addresses(&self.maybe_clone)?,
+        ]
+        .concat();
+        let known = rules
+            .gates()
+            .iter()
+            .chain(Rules::default().gates())
+            .filter(|_| self.clone_feature_set);
         let gates = Vec::from_iter(known.map(|gate| gate.id).collect::<BTreeSet<Address>>());
         if named.is_empty() && gates.is_empty() {
             return Ok(Default::default());
@@ -104,8 +122,15 @@ impl CloneArgs {
         }
 
         let mut found = download.accounts;
-        let active = gates.into_iter().filter(|id| found.get(id).is_some_and(is_active_gate)).collect();
-        let copies = named.iter().chain(&referenced).filter_map(|address| found.remove_entry(address)).collect();
+        let active = gates
+            .into_iter()
+            .filter(|id| found.get(id).is_some_and(is_active_gate))
+            .collect();
+        let copies = named
+            .iter()
+            .chain(&referenced)
+            .filter_map(|address| found.remove_entry(address))
+            .collect();
         Ok((copies, self.clone_feature_set.then_some(active)))
     }
 
@@ -117,7 +142,10 @@ impl CloneArgs {
             (Some(None), Some(url)) => {
                 let reached =
                     Remote::new(&resolved(url)?, progress)?.call("getSlot", &json!([{"commitment": "finalized"}]))?;
-                reached.as_u64().map(Some).context("the cluster at --url returned no slot; pass a slot to --warp-slot")
+                reached
+                    .as_u64()
+                    .map(Some)
+                    .context("the cluster at --url returned no slot; pass a slot to --warp-slot")
             }
             (Some(None), None) => {
                 bail!(
@@ -139,13 +167,20 @@ impl CloneArgs {
         ];
         let mut unmet = Vec::new();
         for (flag, given) in parts {
-            if !addresses(given)?.iter().all(|address| genesis.accounts.contains_key(address)) {
+            if !addresses(given)?
+                .iter()
+                .all(|address| genesis.accounts.contains_key(address))
+            {
                 unmet.push(flag.to_owned());
             }
         }
         let begins_as_asked =
             |asked: Option<u64>| asked.map_or(genesis.first_slot > 0, |slot| slot == genesis.first_slot);
-        unmet.extend(self.warp_slot.filter(|asked| !begins_as_asked(*asked)).map(|_| "--warp-slot".to_owned()));
+        unmet.extend(
+            self.warp_slot
+                .filter(|asked| !begins_as_asked(*asked))
+                .map(|_| "--warp-slot".to_owned()),
+        );
         Ok(unmet)
     }
 }

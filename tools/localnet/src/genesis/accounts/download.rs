@@ -47,14 +47,21 @@ impl<'a> Download<'a> {
 
     /// Downloads the accounts that were not requested before.
     pub(crate) fn fetch(&mut self, addresses: &[Address]) -> anyhow::Result<()> {
-        let new: Vec<Address> = addresses.iter().copied().filter(|address| self.requested.insert(*address)).collect();
+        let new: Vec<Address> = addresses
+            .iter()
+            .copied()
+            .filter(|address| self.requested.insert(*address))
+            .collect();
         let total = self.requested.len();
         let mut pending = new.as_slice();
         while !pending.is_empty() {
             let (batch, rest) = pending.split_at(pending.len().min(self.batch_size).min(self.batch_limit));
             let first = total - pending.len() + 1;
             let last = total - rest.len();
-            let line = format!("cloning accounts {first} to {last} of {total} from {}", self.remote.endpoint);
+            let line = format!(
+                "cloning accounts {first} to {last} of {total} from {}",
+                self.remote.endpoint
+            );
             self.remote.progress.step(&line);
             let Err(error) = self.fetch_batch(batch) else {
                 pending = rest;
@@ -82,7 +89,11 @@ impl<'a> Download<'a> {
         let names: Vec<String> = batch.iter().map(ToString::to_string).collect();
         let config = json!({"encoding": "base64+zstd", "commitment": "confirmed"});
         let mut result = self.remote.call("getMultipleAccounts", &json!([names, config]))?;
-        let values = result.get_mut("value").and_then(Value::as_array_mut).map(std::mem::take).unwrap_or_default();
+        let values = result
+            .get_mut("value")
+            .and_then(Value::as_array_mut)
+            .map(std::mem::take)
+            .unwrap_or_default();
         ensure!(
             values.len() == batch.len(),
             "{} returned {} accounts instead of {}; use another --url",
@@ -109,7 +120,10 @@ impl<'a> Download<'a> {
 
 /// The slot in a result's context, or 0 if it has none that a chain can reach.
 pub(crate) fn context_slot(result: &Value) -> u64 {
-    result["context"]["slot"].as_u64().filter(|slot| *slot <= MAX_FIRST_SLOT).unwrap_or_default()
+    result["context"]["slot"]
+        .as_u64()
+        .filter(|slot| *slot <= MAX_FIRST_SLOT)
+        .unwrap_or_default()
 }
 
 /// An account in another cluster's response.

@@ -40,11 +40,17 @@ pub(crate) fn parse_json(bytes: &[u8], remedy: &str) -> Result<Value, String> {
 fn parse(bytes: &[u8]) -> Result<(Option<Address>, Account), String> {
     let mut value = parse_json(bytes, WRITE)?;
     let address = match value.get("pubkey").and_then(Value::as_str) {
-        Some(text) => Some(text.trim().parse().map_err(|_| format!("its `pubkey`, `{text}`, is not an address"))?),
+        Some(text) => Some(
+            text.trim()
+                .parse()
+                .map_err(|_| format!("its `pubkey`, `{text}`, is not an address"))?,
+        ),
         None => None,
     };
     let account = value.get_mut("account").filter(|account| account.is_object());
-    let account = account.ok_or_else(|| format!("it has no `account` field; {WRITE}"))?.take();
+    let account = account
+        .ok_or_else(|| format!("it has no `account` field; {WRITE}"))?
+        .take();
     Ok((address, decode(account)?))
 }
 
@@ -77,15 +83,30 @@ pub fn decode(mut value: Value) -> Result<Account, String> {
         }
         data => data.decode().ok_or_else(corrupt)?,
     };
-    let UiAccount { lamports, executable, rent_epoch, .. } = account;
-    Ok(Account { lamports, data, owner, executable, rent_epoch })
+    let UiAccount {
+        lamports,
+        executable,
+        rent_epoch,
+        ..
+    } = account;
+    Ok(Account {
+        lamports,
+        data,
+        owner,
+        executable,
+        rent_epoch,
+    })
 }
 
 /// Decompresses at most one byte more than an account can hold. A few kilobytes of zstd can expand to gigabytes.
 fn decompress(text: &str) -> Option<Vec<u8>> {
     let frame = BASE64_STANDARD.decode(text).ok()?;
     let mut data = Vec::new();
-    zstd::Decoder::new(frame.as_slice()).ok()?.take(ACCOUNT_BYTES_MAX as u64 + 1).read_to_end(&mut data).ok()?;
+    zstd::Decoder::new(frame.as_slice())
+        .ok()?
+        .take(ACCOUNT_BYTES_MAX as u64 + 1)
+        .read_to_end(&mut data)
+        .ok()?;
     Some(data)
 }
 
@@ -101,7 +122,12 @@ mod tests {
     const OWNER: &str = "TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA";
 
     fn account() -> Account {
-        Account { lamports: 5, data: vec![7; 100], owner: OWNER.parse().expect("an address"), ..Account::default() }
+        Account {
+            lamports: 5,
+            data: vec![7; 100],
+            owner: OWNER.parse().expect("an address"),
+            ..Account::default()
+        }
     }
 
     fn dump(encoding: UiAccountEncoding) -> Value {
@@ -113,12 +139,21 @@ mod tests {
     #[test]
     fn an_account_is_read_in_every_encoding_and_however_the_text_was_saved() {
         let expected = Ok((Some(Address::new_from_array([3; 32])), account()));
-        for encoding in [UiAccountEncoding::Base58, UiAccountEncoding::Base64, UiAccountEncoding::Base64Zstd] {
+        for encoding in [
+            UiAccountEncoding::Base58,
+            UiAccountEncoding::Base64,
+            UiAccountEncoding::Base64Zstd,
+        ] {
             assert_eq!(parse(dump(encoding).to_string().as_bytes()), expected, "{encoding:?}");
         }
-        let text = serde_json::to_string_pretty(&dump(UiAccountEncoding::Base64)).expect("JSON").replace('\n', "\r\n");
+        let text = serde_json::to_string_pretty(&dump(UiAccountEncoding::Base64))
+            .expect("JSON")
+            .replace('\n', "\r\n");
         assert_eq!(parse(format!("\u{FEFF}{text}\r\n ").as_bytes()), expected);
-        let wide: Vec<u8> = format!("\u{FEFF}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let wide: Vec<u8> = format!("\u{FEFF}{text}")
+            .encode_utf16()
+            .flat_map(u16::to_le_bytes)
+            .collect();
         assert_eq!(parse(&wide), expected);
     }
 
@@ -128,7 +163,13 @@ mod tests {
             .to_string()
             .replace("\"rentEpoch\":0", "\"rentEpoch\":18446744073709552000");
         assert!(text.contains("709552000"), "{text}");
-        assert_eq!(parse(text.as_bytes()).expect("an account").1, Account { rent_epoch: u64::MAX, ..account() });
+        assert_eq!(
+            parse(text.as_bytes()).expect("an account").1,
+            Account {
+                rent_epoch: u64::MAX,
+                ..account()
+            }
+        );
     }
 
     #[test]
@@ -143,10 +184,22 @@ mod tests {
             (vec![0xFF; 9], "it is not text"),
             (b"Public Key: 3".to_vec(), "it is not JSON"),
             (b"[1, 2]".to_vec(), "no `account` field"),
-            (changed(&|dump| dump["pubkey"] = json!("abc")), "`abc`, is not an address"),
-            (changed(&|dump| dump["account"]["owner"] = json!("abc")), "its `owner`, `abc`"),
-            (changed(&|dump| dump["account"]["lamports"] = json!("many")), "its `account` is invalid: invalid type"),
-            (changed(&|dump| dump["account"]["data"][0] = json!("?")), "`data` is corrupt"),
+            (
+                changed(&|dump| dump["pubkey"] = json!("abc")),
+                "`abc`, is not an address",
+            ),
+            (
+                changed(&|dump| dump["account"]["owner"] = json!("abc")),
+                "its `owner`, `abc`",
+            ),
+            (
+                changed(&|dump| dump["account"]["lamports"] = json!("many")),
+                "its `account` is invalid: invalid type",
+            ),
+            (
+                changed(&|dump| dump["account"]["data"][0] = json!("?")),
+                "`data` is corrupt",
+            ),
             (
                 changed(&|dump| dump["account"]["data"] = json!({"program": "x", "parsed": 1, "space": 1})),
                 "parsed JSON",

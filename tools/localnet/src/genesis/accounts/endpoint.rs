@@ -15,7 +15,10 @@ impl Endpoint {
     pub(crate) fn parse(text: &str) -> anyhow::Result<Self> {
         let url = Url::parse(text)
             .map_err(|why| anyhow!("--url is not a valid URL ({why}); percent-encode any /, ? or # in a password"))?;
-        ensure!(matches!(url.scheme(), "http" | "https"), "--url must start with http:// or https://");
+        ensure!(
+            matches!(url.scheme(), "http" | "https"),
+            "--url must start with http:// or https://"
+        );
         Ok(Self(url))
     }
 

@@ -6,7 +6,9 @@ use solana_address_lookup_table_interface::state::{AddressLookupTable, LookupTab
 use solana_sdk_ids::address_lookup_table;
 
 fn parse(account: &Account) -> Option<AddressLookupTable<'_>> {
-    AddressLookupTable::deserialize(&account.data).ok().filter(|_| address_lookup_table::check_id(&account.owner))
+    AddressLookupTable::deserialize(&account.data)
+        .ok()
+        .filter(|_| address_lookup_table::check_id(&account.owner))
 }
 
 /// The addresses in a lookup table, if the account is one.
@@ -17,11 +19,17 @@ pub(crate) fn entries(table: &Account) -> Option<Vec<Address>> {
 /// Backdates an active table that was extended after the chain's first slot, because its newest entries would be
 /// unusable until then. Every other account keeps its bytes.
 pub(crate) fn backdate(account: &mut Account, first_slot: u64) {
-    let Some(AddressLookupTable { meta, addresses }) = parse(account) else { return };
+    let Some(AddressLookupTable { meta, addresses }) = parse(account) else {
+        return;
+    };
     if meta.deactivation_slot == u64::MAX && meta.last_extended_slot > first_slot {
         // Preflight at `finalized` runs in slot 0 until the first root, and sees only the entries below this index.
         let last_extended_slot_start_index = u8::try_from(addresses.len()).unwrap_or(u8::MAX);
-        let meta = LookupTableMeta { last_extended_slot: 0, last_extended_slot_start_index, ..meta };
+        let meta = LookupTableMeta {
+            last_extended_slot: 0,
+            last_extended_slot_start_index,
+            ..meta
+        };
         AddressLookupTable::overwrite_meta_data(&mut account.data, meta).expect("it was parsed, so it has a header");
     }
 }
@@ -38,7 +46,12 @@ pub(crate) mod tests {
         let mut data = [&ACTIVE[..], &extended.to_le_bytes(), &[start_index]].concat();
         data.resize(HEADER_BYTES, 0);
         data.extend(addresses.iter().flat_map(Address::to_bytes));
-        Account { lamports: 1, data, owner: address_lookup_table::ID, ..Account::default() }
+        Account {
+            lamports: 1,
+            data,
+            owner: address_lookup_table::ID,
+            ..Account::default()
+        }
     }
 
     #[test]
@@ -53,8 +66,14 @@ pub(crate) mod tests {
         assert_eq!(backdated(future.clone()), table(&addresses, 0, 2));
         let mut deactivated = future.clone();
         deactivated.data[11] = 0;
-        let truncated = Account { data: ACTIVE.to_vec(), ..future.clone() };
-        let foreign = Account { owner: addresses[0], ..future };
+        let truncated = Account {
+            data: ACTIVE.to_vec(),
+            ..future.clone()
+        };
+        let foreign = Account {
+            owner: addresses[0],
+            ..future
+        };
         for kept in [table(&addresses, 499, 0), deactivated, truncated, foreign] {
             assert_eq!(backdated(kept.clone()), kept);
         }

@@ -122,14 +122,29 @@ impl AccountArgs {
                 })?,
             );
         }
-        let mint = self.mint.as_deref().map(address).transpose().context(Problem::invalid("--mint", ""))?;
-        let mut brought = Brought { accounts, faucet_lamports: self.faucet_sol, ..Brought::default() };
-        let airdrops = self.airdrops.iter().map(|given| address(given).context(Problem::invalid("--airdrop", "")));
+        let mint = self
+            .mint
+            .as_deref()
+            .map(address)
+            .transpose()
+            .context(Problem::invalid("--mint", ""))?;
+        let mut brought = Brought {
+            accounts,
+            faucet_lamports: self.faucet_sol,
+            ..Brought::default()
+        };
+        let airdrops = self
+            .airdrops
+            .iter()
+            .map(|given| address(given).context(Problem::invalid("--airdrop", "")));
         let airdrops = airdrops.collect::<anyhow::Result<Vec<_>>>()?;
         // The mint keeps its larger balance, unless an amount was asked for.
         brought.fund(mint.filter(|mint| self.airdrop_lamports.is_none() || !airdrops.contains(mint)));
         for recipient in airdrops {
-            let account = Account { lamports: self.airdrop_lamports.unwrap_or(AIRDROP_LAMPORTS), ..Account::default() };
+            let account = Account {
+                lamports: self.airdrop_lamports.unwrap_or(AIRDROP_LAMPORTS),
+                ..Account::default()
+            };
             brought.accounts.entry(recipient).or_insert(account);
         }
         brought.settle()?;
@@ -152,7 +167,10 @@ impl AccountArgs {
             brought.accounts.entry(address).or_insert(account);
         }
         if let Some(active) = active {
-            brought.take_feature_set(features.rules, &active).into_iter().for_each(tell);
+            brought
+                .take_feature_set(features.rules, &active)
+                .into_iter()
+                .for_each(tell);
         } else if let Some(active) = forked_gates {
             // A fork words its own notices, once its genesis is known.
             brought.take_feature_set(features.rules, active);
@@ -173,14 +191,24 @@ impl AccountArgs {
         let mut builds = BTreeMap::new();
         for words in self.programs.chunks_exact(2).chain(self.upgradeable.chunks_exact(3)) {
             let authority = program::upgrade_authority(words.get(2).map_or("none", String::as_str))?;
-            builds.insert(address(&words[0])?, Build { file: named(&words[1]), authority });
+            builds.insert(
+                address(&words[0])?,
+                Build {
+                    file: named(&words[1]),
+                    authority,
+                },
+            );
         }
         Ok(builds)
     }
 
     /// The same flags without the programs.
     pub(crate) fn without_programs(&self) -> Self {
-        Self { programs: Vec::new(), upgradeable: Vec::new(), ..self.clone() }
+        Self {
+            programs: Vec::new(),
+            upgradeable: Vec::new(),
+            ..self.clone()
+        }
     }
 
     /// Whether the address that starts with SOL was given.
@@ -192,33 +220,90 @@ impl AccountArgs {
     pub fn unmet(&self, genesis: &GenesisConfig, faucet: &Address) -> anyhow::Result<Vec<String>> {
         let has = |(address, account): (&Address, &Account)| genesis.accounts.get(address) == Some(account);
         let part = |flag: &str, args: Self| {
-            let mut brought = Brought { first_slot: genesis.first_slot, ..args.read()? };
+            let mut brought = Brought {
+                first_slot: genesis.first_slot,
+                ..args.read()?
+            };
             brought.backdate_tables();
             anyhow::Ok((!brought.accounts.iter().all(has)).then(|| flag.to_owned()))
         };
         let parts = [
-            ("--bpf-program", Self { programs: self.programs.clone(), ..Self::default() }),
-            ("--upgradeable-program", Self { upgradeable: self.upgradeable.clone(), ..Self::default() }),
-            ("--account", Self { files: self.files.clone(), ..Self::default() }),
-            ("--account-dir", Self { directories: self.directories.clone(), ..Self::default() }),
-            ("--snapshot", Self { snapshots: self.snapshots.clone(), ..Self::default() }),
+            (
+                "--bpf-program",
+                Self {
+                    programs: self.programs.clone(),
+                    ..Self::default()
+                },
+            ),
+            (
+                "--upgradeable-program",
+                Self {
+                    upgradeable: self.upgradeable.clone(),
+                    ..Self::default()
+                },
+            ),
+            (
+                "--account",
+                Self {
+                    files: self.files.clone(),
+                    ..Self::default()
+                },
+            ),
+            (
+                "--account-dir",
+                Self {
+                    directories: self.directories.clone(),
+                    ..Self::default()
+                },
+            ),
+            (
+                "--snapshot",
+                Self {
+                    snapshots: self.snapshots.clone(),
+                    ..Self::default()
+                },
+            ),
             (
                 "--airdrop",
-                Self { airdrops: self.airdrops.clone(), airdrop_lamports: self.airdrop_lamports, ..Self::default() },
+                Self {
+                    airdrops: self.airdrops.clone(),
+                    airdrop_lamports: self.airdrop_lamports,
+                    ..Self::default()
+                },
             ),
-            ("--mint", Self { mint: self.mint.clone(), ..Self::default() }),
+            (
+                "--mint",
+                Self {
+                    mint: self.mint.clone(),
+                    ..Self::default()
+                },
+            ),
         ];
-        let parts = parts.into_iter().map(|(flag, args)| part(flag, args)).collect::<anyhow::Result<Vec<_>>>()?;
+        let parts = parts
+            .into_iter()
+            .map(|(flag, args)| part(flag, args))
+            .collect::<anyhow::Result<Vec<_>>>()?;
         let faucet = genesis.accounts.get(faucet).map(|account| account.lamports);
-        let faucet = self.faucet_sol.filter(|asked| Some(*asked) != faucet).map(|_| "--faucet-sol".to_owned());
-        Ok(parts.into_iter().flatten().chain(faucet).chain(self.cloned.unmet(genesis)?).collect())
+        let faucet = self
+            .faucet_sol
+            .filter(|asked| Some(*asked) != faucet)
+            .map(|_| "--faucet-sol".to_owned());
+        Ok(parts
+            .into_iter()
+            .flatten()
+            .chain(faucet)
+            .chain(self.cloned.unmet(genesis)?)
+            .collect())
     }
 }
 
 impl Brought {
     /// Gives an address what the mint has at the start, unless an account was brought for it.
     pub fn fund(&mut self, mint: Option<Address>) {
-        let account = || Account { lamports: MINT_LAMPORTS, ..Account::default() };
+        let account = || Account {
+            lamports: MINT_LAMPORTS,
+            ..Account::default()
+        };
         if let Some(mint) = mint {
             self.accounts.entry(mint).or_insert_with(account);
         }
@@ -239,7 +324,10 @@ impl Brought {
     pub fn warn_of_missing_syscalls(&self, features: &FeatureChoice) -> Vec<String> {
         let (rules, deactivated) = features.for_genesis(Duration::MAX, self);
         let sentences = missing_syscalls::in_genesis(&self.accounts, &|gate| rules.activates(gate, &deactivated));
-        sentences.into_iter().map(|text| events::warning(&Problem::new(Code::MissingSyscall).text(text))).collect()
+        sentences
+            .into_iter()
+            .map(|text| events::warning(&Problem::new(Code::MissingSyscall).text(text)))
+            .collect()
     }
 
     fn backdate_tables(&mut self) {
@@ -253,7 +341,9 @@ impl Brought {
     fn settle(&mut self) -> anyhow::Result<()> {
         let own = |account: &Account| CHAINS_OWN.contains(&account.owner);
         for (address, _) in self.accounts.extract_if(.., |_, account| own(account)) {
-            tell(format_args!("skipping account {address}: every chain maintains its own copy"));
+            tell(format_args!(
+                "skipping account {address}: every chain maintains its own copy"
+            ));
         }
         for (address, account) in &mut self.accounts {
             if account.data.len() > ACCOUNT_BYTES_MAX {
@@ -277,14 +367,22 @@ impl Brought {
 /// The file that an argument names. A script with the line ends of Windows adds a character to it.
 fn named(file: &str) -> PathBuf {
     let path = meant(Path::new(file));
-    if path.exists() { path } else { meant(Path::new(file.trim_end())) }
+    if path.exists() {
+        path
+    } else {
+        meant(Path::new(file.trim_end()))
+    }
 }
 
 /// An account from a file, at the address that was given, or with `-` at the one in the file.
 fn dumped(given: &str, file: &str) -> anyhow::Result<(Address, Account)> {
     let path = named(file);
     let fixture = meant(&Path::new(FIXTURES).join(file.trim_end()));
-    let (own, account) = dump::read(if !path.exists() && fixture.exists() { &fixture } else { &path })?;
+    let (own, account) = dump::read(if !path.exists() && fixture.exists() {
+        &fixture
+    } else {
+        &path
+    })?;
     let address = match given.trim() {
         "-" => own.ok_or_else(|| anyhow!("the file has no address in `pubkey`; pass one instead of `-`"))?,
         given => address(given)?,
@@ -331,7 +429,11 @@ mod tests {
 
     fn genesis(faucet: Address, brought: Brought) -> GenesisConfig {
         let plan = GenesisPlan {
-            founders: vec![Founder { identity: Keypair::new(), vote: Keypair::new(), stake: 1 }],
+            founders: vec![Founder {
+                identity: Keypair::new(),
+                vote: Keypair::new(),
+                stake: 1,
+            }],
             faucet,
             slot: Duration::from_millis(400),
             slots_per_epoch: 8_192,
@@ -355,16 +457,32 @@ mod tests {
         write(5_000_000);
         let (path, faucet) = (file.to_str().expect("UTF-8"), Address::new_from_array([8; 32]));
         let mint = &Address::new_from_array([9; 32]).to_string();
-        let args = parsed(&["--account", "-", &format!("{path}\r"), "--mint", mint, "--faucet-sol", "7"]);
+        let args = parsed(&[
+            "--account",
+            "-",
+            &format!("{path}\r"),
+            "--mint",
+            mint,
+            "--faucet-sol",
+            "7",
+        ]);
         let built = genesis(faucet, args.read().expect("accounts"));
         let lamports = |address: &str| built.accounts[&address.parse::<Address>().expect("an address")].lamports;
         assert_eq!((lamports(SOMEONE), lamports(mint)), (5_000_000, MINT_LAMPORTS));
         assert_eq!(built.accounts[&faucet].lamports, 7_000_000_000);
         assert_eq!(args.unmet(&built, &faucet).expect("the same"), Vec::<String>::new());
         write(6_000_000);
-        let more = parsed(&["--account-dir", directory.path().to_str().expect("UTF-8"), "--faucet-sol", "8"]);
+        let more = parsed(&[
+            "--account-dir",
+            directory.path().to_str().expect("UTF-8"),
+            "--faucet-sol",
+            "8",
+        ]);
         assert_eq!(args.unmet(&built, &faucet).expect("changed"), ["--account"]);
-        assert_eq!(more.unmet(&built, &faucet).expect("changed"), ["--account-dir", "--faucet-sol"]);
+        assert_eq!(
+            more.unmet(&built, &faucet).expect("changed"),
+            ["--account-dir", "--faucet-sol"]
+        );
     }
 
     #[test]
@@ -372,16 +490,45 @@ mod tests {
         sundog_terminal::mute();
         let mut brought = Brought::default();
         let address = Address::new_from_array([3; 32]);
-        brought.accounts.insert(address, Account { lamports: 1, data: vec![0; 10], ..Account::default() });
+        brought.accounts.insert(
+            address,
+            Account {
+                lamports: 1,
+                data: vec![0; 10],
+                ..Account::default()
+            },
+        );
         brought.settle().expect("it is small");
         assert_eq!(brought.accounts[&address].lamports, 1);
-        brought.accounts.insert(address, Account { data: vec![0; 10], ..Account::default() });
+        brought.accounts.insert(
+            address,
+            Account {
+                data: vec![0; 10],
+                ..Account::default()
+            },
+        );
         brought.settle().expect("it is small");
         brought.fund(Some(address));
         assert_eq!(brought.accounts[&address], Account::default());
-        brought.accounts.insert(address, Account { data: vec![0; ACCOUNT_BYTES_MAX + 1], ..Account::default() });
-        assert!(brought.settle().is_err_and(|why| why.to_string().contains("exceeds the maximum account size")));
-        brought.accounts.insert(address, Account { owner: CHAINS_OWN[0], ..Account::default() });
+        brought.accounts.insert(
+            address,
+            Account {
+                data: vec![0; ACCOUNT_BYTES_MAX + 1],
+                ..Account::default()
+            },
+        );
+        assert!(
+            brought
+                .settle()
+                .is_err_and(|why| why.to_string().contains("exceeds the maximum account size"))
+        );
+        brought.accounts.insert(
+            address,
+            Account {
+                owner: CHAINS_OWN[0],
+                ..Account::default()
+            },
+        );
         brought.settle().expect("it is left out");
         assert_eq!(brought, Brought::default());
     }

@@ -28,7 +28,11 @@ pub fn read(at: &str, file: &str, authority: &str) -> anyhow::Result<[(Address, 
 }
 
 pub(super) fn upgrade_authority(given: &str) -> anyhow::Result<Option<Address>> {
-    if given.trim() == "none" { Ok(None) } else { address(given).map(Some) }
+    if given.trim() == "none" {
+        Ok(None)
+    } else {
+        address(given).map(Some)
+    }
 }
 
 fn read_elf(path: &Path) -> anyhow::Result<Vec<u8>> {
@@ -71,7 +75,11 @@ pub fn check(elf: &[u8]) -> Result<(), &'static str> {
         [] => Err("it is empty; rebuild it"),
         [0x7F, b'E', b'L', b'F', 2, 1, ..] if elf.len() > MACHINE.end => {
             let machine = u16::from_le_bytes([elf[MACHINE.start], elf[MACHINE.start + 1]]);
-            if MACHINES.contains(&machine) { Ok(()) } else { Err(BUILD_HERE) }
+            if MACHINES.contains(&machine) {
+                Ok(())
+            } else {
+                Err(BUILD_HERE)
+            }
         }
         _ => Err(BUILD),
     }

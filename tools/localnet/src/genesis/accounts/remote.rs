@@ -39,8 +39,12 @@ const METHOD_NOT_FOUND: i64 = -32_601;
 /// How providers refuse to scan a large program, in lowercase. They document no code for it.
 const LARGE_SCAN_PHRASES: [&str; 2] = ["too many accounts requested", "getprogramaccountsv2"];
 /// How Agave rejects a token scan for a mint or program that it does not have, in lowercase.
-const UNKNOWN_TOKEN_PHRASES: [&str; 4] =
-    ["could not find mint", "not a token mint", "mint could not be unpacked", "unrecognized token program"];
+const UNKNOWN_TOKEN_PHRASES: [&str; 4] = [
+    "could not find mint",
+    "not a token mint",
+    "mint could not be unpacked",
+    "unrecognized token program",
+];
 
 /// How cloning reports to the user and waits.
 pub trait Progress {
@@ -116,9 +120,13 @@ impl Failure {
 
     /// Whether the provider does not offer the scan that failed. A wrong API key is not such a refusal.
     pub(crate) fn refuses_scan(&self) -> bool {
-        let Some(status) = self.status.filter(|status| *status != 401) else { return false };
+        let Some(status) = self.status.filter(|status| *status != 401) else {
+            return false;
+        };
         matches!(status, 402 | 403 | 405 | 410)
-            || self.code.is_some_and(|code| status == 400 || METHOD_CODES.contains(&code))
+            || self
+                .code
+                .is_some_and(|code| status == 400 || METHOD_CODES.contains(&code))
             || self.rejects_parameters()
             || mentions(&self.reason, &LARGE_SCAN_PHRASES)
     }
@@ -134,7 +142,10 @@ impl Failure {
     /// The batch limit to try next, if the provider may have refused `sent` addresses as too many. It is the number
     /// in the provider's message, or else half.
     pub(crate) fn batch_limit(&self, sent: usize) -> Option<usize> {
-        let mut numbers = self.reason.split(|c: char| !c.is_ascii_digit()).filter_map(|digits| digits.parse().ok());
+        let mut numbers = self
+            .reason
+            .split(|c: char| !c.is_ascii_digit())
+            .filter_map(|digits| digits.parse().ok());
         let named = numbers.find(|limit| (1..sent).contains(limit));
         (sent > 1 && (self.status == Some(413) || self.rejects_parameters())).then(|| named.unwrap_or(sent / 2))
     }
@@ -167,13 +178,20 @@ impl Connection {
     /// Connects on first use. `timeout` limits the time of one response.
     pub(crate) fn new(url: &str, timeout: Duration) -> anyhow::Result<Self> {
         let endpoint = Endpoint::parse(url)?;
-        let roots = if endpoint.is_https() { trusted_roots()? } else { RootCerts::WebPki };
+        let roots = if endpoint.is_https() {
+            trusted_roots()?
+        } else {
+            RootCerts::WebPki
+        };
         let config = sundog_net::proxy::agent_config(&endpoint.target())
             .timeout_global(Some(timeout))
             .http_status_as_error(false)
             .max_redirects(0)
             .tls_config(TlsConfig::builder().root_certs(roots).build());
-        Ok(Self { endpoint, agent: config.build().into() })
+        Ok(Self {
+            endpoint,
+            agent: config.build().into(),
+        })
     }
 }
 
@@ -193,12 +211,20 @@ impl<'a> Remote<'a> {
 
     /// The same over connections that outlive it.
     pub(crate) fn over(connection: &Connection, progress: &'a dyn Progress) -> Self {
-        Self { endpoint: connection.endpoint.clone(), progress, agent: connection.agent.clone(), timeout: None }
+        Self {
+            endpoint: connection.endpoint.clone(),
+            progress,
+            agent: connection.agent.clone(),
+            timeout: None,
+        }
     }
 
     /// The same with another limit on the time of one response.
     pub(super) fn with_timeout(self, timeout: Duration) -> Self {
-        Self { timeout: Some(timeout), ..self }
+        Self {
+            timeout: Some(timeout),
+            ..self
+        }
     }
 
     /// Calls a method. An error that was not retried is a [`Failure`].
@@ -211,7 +237,9 @@ impl<'a> Remote<'a> {
                 Ok(result) => return Ok(result),
                 Err(failure) => failure,
             };
-            let Recovery::Retry(delay) = failure.recovery else { return Err(failure.into()) };
+            let Recovery::Retry(delay) = failure.recovery else {
+                return Err(failure.into());
+            };
             let delay = delay.unwrap_or(BACKOFF * 2_u32.pow(retries));
             let seconds = delay.as_secs_f64();
             if delay > DELAY_MAX {
@@ -221,7 +249,10 @@ impl<'a> Remote<'a> {
                 bail!("{failure}, even after {RETRIES_MAX} retries; try again later, or use another --url");
             }
             retries += 1;
-            self.progress.back_off(&format!("{failure}; retry {retries} of {RETRIES_MAX} in {seconds:.1} s"), delay);
+            self.progress.back_off(
+                &format!("{failure}; retry {retries} of {RETRIES_MAX} in {seconds:.1} s"),
+                delay,
+            );
         }
     }
 
@@ -234,8 +265,15 @@ impl<'a> Remote<'a> {
             result = self.attempt(&request);
         }
         match result {
-            Err(failure) if hung_up(&failure) => Err(Failure { recovery: Recovery::Nothing, ..failure }.into()),
-            Err(Failure { recovery: Recovery::Retry(_), .. }) => self.call(method, params),
+            Err(failure) if hung_up(&failure) => Err(Failure {
+                recovery: Recovery::Nothing,
+                ..failure
+            }
+            .into()),
+            Err(Failure {
+                recovery: Recovery::Retry(_),
+                ..
+            }) => self.call(method, params),
             result => Ok(result?),
         }
     }
@@ -255,7 +293,11 @@ impl<'a> Remote<'a> {
         }
 
         let mut response = request.send(body).map_err(|error| self.transport_failure(&error))?;
-        let bytes = response.body_mut().with_config().limit(RESPONSE_BYTES_MAX).read_to_vec();
+        let bytes = response
+            .body_mut()
+            .with_config()
+            .limit(RESPONSE_BYTES_MAX)
+            .read_to_vec();
         let bytes = bytes.map_err(|error| self.transport_failure(&error))?;
         if bytes.iter().filter(|byte| matches!(byte, b',' | b'[' | b'{')).count() > RESPONSE_VALUES_MAX {
             return Err(self.transport_failure(&ureq::Error::BodyExceedsLimit(bytes.len() as u64)));
@@ -264,7 +306,10 @@ impl<'a> Remote<'a> {
         if response.status().is_success() && !reply["result"].is_null() {
             return Ok(reply["result"].take());
         }
-        let header = response.headers().get("retry-after").and_then(|value| value.to_str().ok());
+        let header = response
+            .headers()
+            .get("retry-after")
+            .and_then(|value| value.to_str().ok());
         let delay = header.and_then(|value| retry_after(value, SystemTime::now()));
         Err(self.refusal(response.status(), &reply["error"], delay))
     }
@@ -291,23 +336,40 @@ impl<'a> Remote<'a> {
             None => String::new(),
         };
         let message = format!("{} returned HTTP {status}{detail}{remedy}", self.endpoint);
-        Failure { message, recovery, status: Some(status.as_u16()), code, reason }
+        Failure {
+            message,
+            recovery,
+            status: Some(status.as_u16()),
+            code,
+            reason,
+        }
     }
 
     fn transport_failure(&self, error: &ureq::Error) -> Failure {
         let cause = self.quote(&error.to_string());
-        let dropped = [ErrorKind::ConnectionReset, ErrorKind::UnexpectedEof, ErrorKind::BrokenPipe];
+        let dropped = [
+            ErrorKind::ConnectionReset,
+            ErrorKind::UnexpectedEof,
+            ErrorKind::BrokenPipe,
+        ];
         let (recovery, remedy) = match error {
             ureq::Error::BodyExceedsLimit(_) => (Recovery::SmallerBatch, "; use another --url"),
             ureq::Error::Io(error) if dropped.contains(&error.kind()) => (Recovery::Retry(None), ""),
             _ if cause.contains("certificate") => (Recovery::Nothing, "; set SSL_CERT_FILE to trust a private CA"),
-            _ if self.agent.config().proxy().is_some() => {
-                (Recovery::Nothing, "; check --url and the proxy in ALL_PROXY, HTTPS_PROXY or HTTP_PROXY")
-            }
+            _ if self.agent.config().proxy().is_some() => (
+                Recovery::Nothing,
+                "; check --url and the proxy in ALL_PROXY, HTTPS_PROXY or HTTP_PROXY",
+            ),
             _ => (Recovery::Nothing, "; check --url and the network"),
         };
         let message = format!("the request to {} failed ({cause}){remedy}", self.endpoint);
-        Failure { message, recovery, status: None, code: None, reason: String::new() }
+        Failure {
+            message,
+            recovery,
+            status: None,
+            code: None,
+            reason: String::new(),
+        }
     }
 
     /// Makes foreign text safe to print.
@@ -341,10 +403,18 @@ fn trusted_roots() -> anyhow::Result<RootCerts> {
     };
     let loaded = rustls_native_certs::load_native_certs();
     if loaded.certs.is_empty() {
-        let cause = loaded.errors.first().map(|error| format!(" ({error})")).unwrap_or_default();
+        let cause = loaded
+            .errors
+            .first()
+            .map(|error| format!(" ({error})"))
+            .unwrap_or_default();
         bail!("{variable} provides no certificate{cause}; point it at PEM text without a byte order mark, or unset it");
     }
-    let certificates: Vec<_> = loaded.certs.iter().map(|der| Certificate::from_der(der).to_owned()).collect();
+    let certificates: Vec<_> = loaded
+        .certs
+        .iter()
+        .map(|der| Certificate::from_der(der).to_owned())
+        .collect();
     Ok(RootCerts::new_with_certs(&certificates))
 }
 
@@ -356,7 +426,10 @@ mod tests {
     fn retry_after_is_seconds_or_a_future_date() {
         let now = SystemTime::UNIX_EPOCH + Duration::from_secs(10);
         assert_eq!(retry_after("7", now), Some(Duration::from_secs(7)));
-        assert_eq!(retry_after("Thu, 01 Jan 1970 00:00:30 GMT", now), Some(Duration::from_secs(20)));
+        assert_eq!(
+            retry_after("Thu, 01 Jan 1970 00:00:30 GMT", now),
+            Some(Duration::from_secs(20))
+        );
         for useless in ["Thu, 01 Jan 1970 00:00:01 GMT", "-1", "soon"] {
             assert_eq!(retry_after(useless, now), None);
         }

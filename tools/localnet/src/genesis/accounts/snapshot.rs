@@ -25,7 +25,9 @@ fn parse(bytes: &[u8]) -> anyhow::Result<Vec<(Address, Account)>> {
     for wrapper in ["result", "value"] {
         map = map.get_mut(wrapper).map(Value::take).unwrap_or(map);
     }
-    let Value::Object(map) = map else { bail!("it is not a JSON object of accounts by address; {WRITE}") };
+    let Value::Object(map) = map else {
+        bail!("it is not a JSON object of accounts by address; {WRITE}")
+    };
     let mut accounts = Vec::new();
     for (key, mut entry) in map.into_iter().filter(|(_, entry)| !entry.is_null()) {
         let address = key.parse().map_err(|_| anyhow!("a key is not an address; {WRITE}"))?;
@@ -54,13 +56,33 @@ mod tests {
         let map = json!({
             address.to_string(): entry(address), sysvar::clock::ID.to_string(): entry(sysvar::ID), feature::ID.to_string(): null,
         });
-        let account =
-            Account { lamports: 5, data: vec![1, 2], owner: address, executable: false, rent_epoch: u64::MAX };
-        for text in [format!("\u{feff}{map}\r\n"), json!({"result": {"value": map}}).to_string()] {
-            assert_eq!(parse(text.as_bytes()).expect("a snapshot"), [(address, account.clone())]);
+        let account = Account {
+            lamports: 5,
+            data: vec![1, 2],
+            owner: address,
+            executable: false,
+            rent_epoch: u64::MAX,
+        };
+        for text in [
+            format!("\u{feff}{map}\r\n"),
+            json!({"result": {"value": map}}).to_string(),
+        ] {
+            assert_eq!(
+                parse(text.as_bytes()).expect("a snapshot"),
+                [(address, account.clone())]
+            );
         }
-        for text in ["", "[]", "{", r#"{"x": {}}"#, &json!({address.to_string(): {"lamports": 1}}).to_string()] {
-            assert!(parse(text.as_bytes()).is_err_and(|why| why.to_string().contains("export-snapshot")), "{text}");
+        for text in [
+            "",
+            "[]",
+            "{",
+            r#"{"x": {}}"#,
+            &json!({address.to_string(): {"lamports": 1}}).to_string(),
+        ] {
+            assert!(
+                parse(text.as_bytes()).is_err_and(|why| why.to_string().contains("export-snapshot")),
+                "{text}"
+            );
         }
     }
 }

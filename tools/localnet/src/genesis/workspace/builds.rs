@@ -36,7 +36,12 @@ impl Builds {
     pub(crate) fn new(root: PathBuf, deploy_dir: Option<PathBuf>, named: BTreeMap<Address, Build>) -> Self {
         let target = cargo_target_dir(&root, moved_target().as_deref());
         let deploy_dir = deploy_dir.unwrap_or_else(|| target.join("deploy"));
-        Self { root, deploy_dir, idl_dir: target.join("idl"), named }
+        Self {
+            root,
+            deploy_dir,
+            idl_dir: target.join("idl"),
+            named,
+        }
     }
 
     /// Every file whose change can matter.
@@ -45,13 +50,18 @@ impl Builds {
         files.extend(entries_of(&self.deploy_dir));
         files.extend(entries_of(&self.deploy_dir.join(DEBUG_DIR)));
         files.extend(entries_of(&self.idl_dir));
-        files.extend(self.named.values().flat_map(|build| [build.file.clone(), debug_build_of(&build.file)]));
+        files.extend(
+            self.named
+                .values()
+                .flat_map(|build| [build.file.clone(), debug_build_of(&build.file)]),
+        );
         files
     }
 
     /// Where Anchor writes a program's IDL.
     pub(crate) fn idl_of(&self, build: &Build) -> PathBuf {
-        self.idl_dir.join(build.file.with_extension("json").file_name().unwrap_or_default())
+        self.idl_dir
+            .join(build.file.with_extension("json").file_name().unwrap_or_default())
     }
 
     /// The programs as they are now, and a notice for each file that is left out.
@@ -61,7 +71,9 @@ impl Builds {
             let debug = debug_build_of(file);
             if modified(&debug) > modified(file) {
                 let (debug, file) = (debug.display(), file.display());
-                notices.push(format!("{debug} is newer, but is not loaded; pass it instead of {file} to watch it"));
+                notices.push(format!(
+                    "{debug} is newer, but is not loaded; pass it instead of {file} to watch it"
+                ));
             }
         }
         if let Err(error) = self.add_workspace(&mut programs, &mut notices) {
@@ -72,17 +84,25 @@ impl Builds {
 
     fn add_workspace(&self, programs: &mut BTreeMap<Address, Build>, notices: &mut Vec<String>) -> anyhow::Result<()> {
         let workspace = Workspace::read(&self.root)?;
-        let authority = workspace.as_ref().and_then(Workspace::wallet).map(|file| address(&file)).transpose()?;
+        let authority = workspace
+            .as_ref()
+            .and_then(Workspace::wallet)
+            .map(|file| address(&file))
+            .transpose()?;
         let found = match &workspace {
             Some(workspace) => {
                 let fixtures = Fixtures::read(Some(workspace.manifest()), &[])?;
-                workspace.programs_among(&self.deploy_dir, self.newest(), &fixtures, &mut |notice| notices.push(notice))
+                workspace.programs_among(&self.deploy_dir, self.newest(), &fixtures, &mut |notice| {
+                    notices.push(notice)
+                })
             }
             None => self.beside_keypairs(),
         };
         if found.len() > PROGRAMS_MAX {
-            notices
-                .push(format!("only the first {PROGRAMS_MAX} programs in {} are watched", self.deploy_dir.display()));
+            notices.push(format!(
+                "only the first {PROGRAMS_MAX} programs in {} are watched",
+                self.deploy_dir.display()
+            ));
         }
 
         for (given, file) in found.into_iter().take(PROGRAMS_MAX) {
@@ -90,7 +110,12 @@ impl Builds {
                 continue;
             }
             match address(&given) {
-                Ok(address) => _ = programs.entry(address).or_insert(Build { file: file.into(), authority }),
+                Ok(address) => {
+                    _ = programs.entry(address).or_insert(Build {
+                        file: file.into(),
+                        authority,
+                    })
+                }
                 Err(_) => notices.push(format!("{file} has no address in {given}; pass it with --bpf-program")),
             }
         }
@@ -113,9 +138,17 @@ impl Builds {
     /// For each program in the deploy directory, the newer of its ordinary build and its debug build.
     fn newest(&self) -> Vec<PathBuf> {
         let mut newest = BTreeMap::new();
-        for file in [files_in(&self.deploy_dir, "so"), files_in(&self.deploy_dir.join(DEBUG_DIR), "so")].concat() {
+        for file in [
+            files_in(&self.deploy_dir, "so"),
+            files_in(&self.deploy_dir.join(DEBUG_DIR), "so"),
+        ]
+        .concat()
+        {
             let name = file.file_name().unwrap_or_default().to_owned();
-            if newest.get(&name).is_none_or(|known: &PathBuf| modified(&file) > modified(known)) {
+            if newest
+                .get(&name)
+                .is_none_or(|known: &PathBuf| modified(&file) > modified(known))
+            {
                 newest.insert(name, file);
             }
         }
@@ -125,14 +158,20 @@ impl Builds {
     /// Whether the command line names either build of this file's program.
     fn is_named(&self, file: &Path) -> bool {
         let ordinary = self.deploy_dir.join(file.file_name().unwrap_or_default());
-        let files =
-            Vec::from_iter([debug_build_of(&ordinary), ordinary].iter().filter_map(|file| file.canonicalize().ok()));
-        self.named.values().any(|build| build.file.canonicalize().is_ok_and(|named| files.contains(&named)))
+        let files = Vec::from_iter(
+            [debug_build_of(&ordinary), ordinary]
+                .iter()
+                .filter_map(|file| file.canonicalize().ok()),
+        );
+        self.named
+            .values()
+            .any(|build| build.file.canonicalize().is_ok_and(|named| files.contains(&named)))
     }
 }
 
 fn debug_build_of(file: &Path) -> PathBuf {
-    file.with_file_name(DEBUG_DIR).join(file.file_name().unwrap_or_default())
+    file.with_file_name(DEBUG_DIR)
+        .join(file.file_name().unwrap_or_default())
 }
 
 fn modified(file: &Path) -> Option<SystemTime> {
@@ -148,7 +187,11 @@ mod tests {
     fn build(directory: &Path, name: &str) -> Address {
         let keypair = Keypair::new();
         std::fs::write(directory.join(format!("{name}.so")), "").unwrap();
-        std::fs::write(directory.join(format!("{name}-keypair.json")), format!("{:?}", keypair.to_bytes())).unwrap();
+        std::fs::write(
+            directory.join(format!("{name}-keypair.json")),
+            format!("{:?}", keypair.to_bytes()),
+        )
+        .unwrap();
         keypair.pubkey()
     }
 
@@ -158,11 +201,20 @@ mod tests {
         let root = directory.path();
         let [found, _] = ["found", "named"].map(|name| build(root, name));
         std::fs::write(root.join("stray.so"), "").unwrap();
-        let named = [(Address::default(), Build { file: root.join("./named.so"), authority: None })];
+        let named = [(
+            Address::default(),
+            Build {
+                file: root.join("./named.so"),
+                authority: None,
+            },
+        )];
 
         let (programs, notices) = Builds::new(root.into(), Some(root.into()), named.into()).programs();
         assert_eq!(Vec::from_iter(programs.into_keys()), [Address::default(), found]);
-        assert!(matches!(&notices[..], [stray] if stray.contains("stray.so has no address")), "{notices:?}");
+        assert!(
+            matches!(&notices[..], [stray] if stray.contains("stray.so has no address")),
+            "{notices:?}"
+        );
     }
 
     #[test]
@@ -187,14 +239,26 @@ mod tests {
             for (seconds, expected) in [(1, &ordinary), (3, &debug)] {
                 touch(&debug, seconds);
                 let (programs, notices) = builds.programs();
-                assert_eq!((&programs[&shop].file, programs.len(), notices), (expected, 2, Vec::new()));
+                assert_eq!(
+                    (&programs[&shop].file, programs.len(), notices),
+                    (expected, 2, Vec::new())
+                );
                 assert!(programs.contains_key(&new) && builds.files().contains(expected));
             }
 
-            let named = [(Address::default(), Build { file: ordinary.clone(), authority: None })];
+            let named = [(
+                Address::default(),
+                Build {
+                    file: ordinary.clone(),
+                    authority: None,
+                },
+            )];
             let (programs, notices) = Builds::new(root.into(), Some(root.into()), named.into()).programs();
             assert_eq!((&programs[&Address::default()].file, programs.len()), (&ordinary, 2));
-            assert!(matches!(&notices[..], [notice] if notice.contains("debug/shop.so is newer")), "{notices:?}");
+            assert!(
+                matches!(&notices[..], [notice] if notice.contains("debug/shop.so is newer")),
+                "{notices:?}"
+            );
         }
     }
 

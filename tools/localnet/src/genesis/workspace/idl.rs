@@ -42,9 +42,16 @@ pub fn idl_warnings(root: &Path) -> Vec<String> {
     let workspace = Workspace::read(root).ok().flatten();
     let directory = target_of(root, workspace.as_ref()).join("idl");
     let paths = files_in(&directory, "json");
-    let mut warnings: Vec<String> = paths.iter().take(IDLS_MAX).filter_map(|path| idl_warning(path)).collect();
+    let mut warnings: Vec<String> = paths
+        .iter()
+        .take(IDLS_MAX)
+        .filter_map(|path| idl_warning(path))
+        .collect();
     if paths.len() > IDLS_MAX {
-        warnings.push(format!("warning: only the first {IDLS_MAX} IDLs in {} are used", directory.display()));
+        warnings.push(format!(
+            "warning: only the first {IDLS_MAX} IDLs in {} are used",
+            directory.display()
+        ));
     }
     warnings
 }
@@ -60,7 +67,10 @@ pub fn idl_warning(path: &Path) -> Option<String> {
         Ok(_) => "it is not a JSON object".to_owned(),
         Err(error) => error.root_cause().to_string(),
     };
-    let warning = format!("warning: {} is not a valid IDL ({why}); rebuild it with `anchor build`", path.display());
+    let warning = format!(
+        "warning: {} is not a valid IDL ({why}); rebuild it with `anchor build`",
+        path.display()
+    );
     Some(printable(&warning))
 }
 
@@ -71,13 +81,18 @@ fn target_of(root: &Path, workspace: Option<&Workspace>) -> PathBuf {
 fn add_idls(idls: &mut Idls, root: &Path, workspace: Option<&Workspace>) {
     let target = target_of(root, workspace);
     for path in files_in(&target.join("idl"), "json").iter().take(IDLS_MAX) {
-        let Ok(mut idl @ Value::Object(_)) = read_json(path) else { continue };
+        let Ok(mut idl @ Value::Object(_)) = read_json(path) else {
+            continue;
+        };
         // Anchor 0.29 adds the address only when it deploys.
         if idl["address"].is_null() && idl["metadata"]["address"].is_null() {
             let name = path.file_stem().unwrap_or_default().to_string_lossy();
             let given = workspace.and_then(|workspace| workspace.address_of(&name, &target.join("deploy")));
-            idl["address"] =
-                json!(given.and_then(|given| crate::genesis::accounts::address(&given).ok()).map(|it| it.to_string()));
+            idl["address"] = json!(
+                given
+                    .and_then(|given| crate::genesis::accounts::address(&given).ok())
+                    .map(|it| it.to_string())
+            );
         }
         idls.add(idl);
     }
@@ -86,7 +101,10 @@ fn add_idls(idls: &mut Idls, root: &Path, workspace: Option<&Workspace>) {
 /// Adds the discriminators that Anchor 0.29 leaves out, and turns error codes in text into numbers.
 fn modernize(idl: &mut Value) {
     for instruction in entries(idl, "instructions") {
-        if let Some(name) = instruction["name"].as_str().filter(|_| instruction["discriminator"].is_null()) {
+        if let Some(name) = instruction["name"]
+            .as_str()
+            .filter(|_| instruction["discriminator"].is_null())
+        {
             instruction["discriminator"] = json!(Sha256::digest(format!("global:{}", snake_case(name)))[..8]);
         }
     }
@@ -155,7 +173,10 @@ mod tests {
         add_idls(&mut idls, root, Some(&workspace));
         idls.annotate(&mut explanation);
         let named = json!(explanation);
-        assert_eq!([&named["instructions"][0]["name"], &named["error"]["name"]], ["swapV2", "Locked"]);
+        assert_eq!(
+            [&named["instructions"][0]["name"], &named["error"]["name"]],
+            ["swapV2", "Locked"]
+        );
     }
 
     #[test]
@@ -167,10 +188,16 @@ mod tests {
             let open = json!({"name": "open", "accounts": [], "args": [{"name": "amount", "type": ty}]});
             json!({"name": "vault", "version": "1", "instructions": [open]}).to_string()
         };
-        for (name, text) in [("cut.json", "{".to_owned()), ("good.json", idl("u64")), ("typo.json", idl("u65"))] {
+        for (name, text) in [
+            ("cut.json", "{".to_owned()),
+            ("good.json", idl("u64")),
+            ("typo.json", idl("u65")),
+        ] {
             std::fs::write(directory.join(name), text).expect("a file");
         }
-        let [cut, typo] = &idl_warnings(root.path())[..] else { panic!("expected two warnings") };
+        let [cut, typo] = &idl_warnings(root.path())[..] else {
+            panic!("expected two warnings")
+        };
         assert!(cut.contains("cut.json is not a valid IDL (EOF"), "{cut}");
         assert!(typo.contains(r#"field open.amount has unknown type "u65""#), "{typo}");
     }

@@ -22,7 +22,10 @@ impl Manifest {
     pub fn read(path: &Path) -> anyhow::Result<Self> {
         let table = files::read_text(path)?.toml::<toml::Table>();
         let table = table.map_err(|why| anyhow!("{} is not valid TOML; check {why}", path.display()))?;
-        Ok(Self { path: path.to_owned(), table: table.into() })
+        Ok(Self {
+            path: path.to_owned(),
+            table: table.into(),
+        })
     }
 
     pub fn get(&self, keys: &[&str]) -> Option<&toml::Value> {
@@ -34,17 +37,28 @@ impl Manifest {
     }
 
     pub fn list(&self, keys: &[&str]) -> &[toml::Value] {
-        self.get(keys).and_then(toml::Value::as_array).map_or(&[], Vec::as_slice)
+        self.get(keys)
+            .and_then(toml::Value::as_array)
+            .map_or(&[], Vec::as_slice)
     }
 
     /// The file that a path in this manifest names.
     pub fn file(&self, text: &str) -> PathBuf {
-        if text.starts_with('~') { meant(Path::new(text)) } else { self.path.with_file_name(text) }
+        if text.starts_with('~') {
+            meant(Path::new(text))
+        } else {
+            self.path.with_file_name(text)
+        }
     }
 
     fn field(&self, row: &toml::Value, key: &str) -> anyhow::Result<String> {
         let text = row.get(key).and_then(toml::Value::as_str).map(str::to_owned);
-        text.ok_or_else(|| anyhow!("an entry under [test] in {} has no `{key}`; add it", self.path.display()))
+        text.ok_or_else(|| {
+            anyhow!(
+                "an entry under [test] in {} has no `{key}`; add it",
+                self.path.display()
+            )
+        })
     }
 }
 
@@ -80,7 +94,11 @@ impl Fixtures {
     }
 
     fn add_suite(&mut self, path: &Path, depth: usize) -> anyhow::Result<()> {
-        ensure!(depth < EXTENDS_DEPTH_MAX, "{} is part of a cycle of `extends`; remove one", path.display());
+        ensure!(
+            depth < EXTENDS_DEPTH_MAX,
+            "{} is part of a cycle of `extends`; remove one",
+            path.display()
+        );
         let suite = Manifest::read(path)?;
         for base in suite.list(&["extends"]).iter().filter_map(toml::Value::as_str) {
             self.add_suite(&suite.file(base), depth + 1)?;
@@ -92,12 +110,17 @@ impl Fixtures {
         let file = |row, key| manifest.field(row, key).map(|text| manifest.file(&text));
         for row in manifest.list(&["test", "genesis"]) {
             let is_upgradeable = row.get("upgradeable").and_then(toml::Value::as_bool) == Some(true);
-            self.programs.insert(manifest.field(row, "address")?, (file(row, "program")?, is_upgradeable));
+            self.programs
+                .insert(manifest.field(row, "address")?, (file(row, "program")?, is_upgradeable));
         }
         for row in manifest.list(&["test", "validator", "account"]) {
             let (address, file) = (manifest.field(row, "address")?, file(row, "filename")?);
             // With `-`, each file names its own address.
-            let key = if address == "-" { format!("-{}", file.display()) } else { address };
+            let key = if address == "-" {
+                format!("-{}", file.display())
+            } else {
+                address
+            };
             self.accounts.insert(key, file);
         }
         for row in manifest.list(&["test", "validator", "account_dir"]) {
@@ -114,7 +137,9 @@ impl Fixtures {
 
     /// Whether `[[test.genesis]]` loads a file of this name.
     pub fn loads(&self, program: &Path) -> bool {
-        self.programs.values().any(|(file, _)| file.file_name() == program.file_name())
+        self.programs
+            .values()
+            .any(|(file, _)| file.file_name() == program.file_name())
     }
 
     /// The flags of `sundog localnet` that load the programs and accounts from files.
@@ -128,7 +153,11 @@ impl Fixtures {
             let address = if key.starts_with('-') { "-" } else { key };
             flags.extend(["--account", address, &file.to_string_lossy()].map(str::to_owned));
         }
-        flags.extend(self.directories.iter().map(|directory| format!("--account-dir={}", directory.display())));
+        flags.extend(
+            self.directories
+                .iter()
+                .map(|directory| format!("--account-dir={}", directory.display())),
+        );
         flags
     }
 }

@@ -27,7 +27,10 @@ const TARGET_VARIABLE: &str = "CARGO_TARGET_DIR";
 /// The nearest directory with an `Anchor.toml`, or else the current one.
 pub fn root() -> PathBuf {
     let here = std::path::absolute(meant(Path::new("."))).unwrap_or_default();
-    here.ancestors().find(|directory| directory.join(MANIFEST).is_file()).unwrap_or(&here).to_owned()
+    here.ancestors()
+        .find(|directory| directory.join(MANIFEST).is_file())
+        .unwrap_or(&here)
+        .to_owned()
 }
 
 /// Where the localnet is that Anchor starts. Anchor's `.gitignore` covers it.
@@ -37,13 +40,20 @@ pub fn localnet_dir(root: &Path) -> PathBuf {
 
 /// The entries of a directory, in order.
 fn entries_of(directory: &Path) -> BTreeSet<PathBuf> {
-    let paths = std::fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
+    let paths = std::fs::read_dir(directory)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path());
     paths.filter(|path| !is_mac_metadata(path)).collect()
 }
 
 /// The files with an extension in a directory, in order.
 fn files_in(directory: &Path, extension: &str) -> Vec<PathBuf> {
-    entries_of(directory).into_iter().filter(|path| path.extension().is_some_and(|found| found == extension)).collect()
+    entries_of(directory)
+        .into_iter()
+        .filter(|path| path.extension().is_some_and(|found| found == extension))
+        .collect()
 }
 
 pub(crate) fn moved_target() -> Option<OsString> {
@@ -57,13 +67,25 @@ pub(crate) fn cargo_target_dir(root: &Path, moved: Option<&OsStr>) -> PathBuf {
     }
     let ask_cargo = || {
         let mut cargo = Command::new("cargo");
-        cargo.args(["metadata", "--no-deps", "--offline", "--format-version=1"]).current_dir(root);
+        cargo
+            .args(["metadata", "--no-deps", "--offline", "--format-version=1"])
+            .current_dir(root);
         cargo.env_remove(TARGET_VARIABLE);
         // A toolchain file must not make this download a compiler.
-        let output = cargo.env("RUSTUP_AUTO_INSTALL", "0").stdin(Stdio::null()).output().ok()?;
-        serde_json::from_slice::<Value>(&output.stdout).ok()?["target_directory"].as_str().map(PathBuf::from)
+        let output = cargo
+            .env("RUSTUP_AUTO_INSTALL", "0")
+            .stdin(Stdio::null())
+            .output()
+            .ok()?;
+        serde_json::from_slice::<Value>(&output.stdout).ok()?["target_directory"]
+            .as_str()
+            .map(PathBuf::from)
     };
-    root.join("Cargo.toml").exists().then(ask_cargo).flatten().unwrap_or_else(|| root.join("target"))
+    root.join("Cargo.toml")
+        .exists()
+        .then(ask_cargo)
+        .flatten()
+        .unwrap_or_else(|| root.join("target"))
 }
 
 /// A directory with an `Anchor.toml`.
@@ -81,7 +103,11 @@ impl Workspace {
         if !path.exists() {
             return Ok(None);
         }
-        Ok(Some(Self { root: root.to_owned(), manifest: Manifest::read(&path)?, moved_target: moved_target() }))
+        Ok(Some(Self {
+            root: root.to_owned(),
+            manifest: Manifest::read(&path)?,
+            moved_target: moved_target(),
+        }))
     }
 
     pub const fn manifest(&self) -> &Manifest {
@@ -100,7 +126,12 @@ impl Workspace {
 
     /// The addresses under `[programs.localnet]`, by library name. Anchor reads a cluster's name in any case.
     fn declared(&self) -> BTreeMap<String, &str> {
-        let clusters = self.manifest.get(&["programs"]).and_then(toml::Value::as_table).into_iter().flatten();
+        let clusters = self
+            .manifest
+            .get(&["programs"])
+            .and_then(toml::Value::as_table)
+            .into_iter()
+            .flatten();
         let mut declared = BTreeMap::new();
         for (_, programs) in clusters.filter(|(name, _)| matches!(name.to_lowercase().as_str(), "localnet" | "l")) {
             for (name, entry) in programs.as_table().into_iter().flatten() {
@@ -115,7 +146,12 @@ impl Workspace {
     fn members(&self) -> BTreeSet<String> {
         let directories = |key: &str| {
             let mut found = BTreeSet::new();
-            for pattern in self.manifest.list(&["workspace", key]).iter().filter_map(toml::Value::as_str) {
+            for pattern in self
+                .manifest
+                .list(&["workspace", key])
+                .iter()
+                .filter_map(toml::Value::as_str)
+            {
                 match pattern.strip_suffix("/*") {
                     Some(parent) => found.extend(entries_of(&self.root.join(parent))),
                     None => found.extend([self.root.join(pattern)]),
@@ -129,15 +165,24 @@ impl Workspace {
         }
         let library = |directory: &PathBuf| {
             let cargo = Manifest::read(&directory.join("Cargo.toml")).ok()?;
-            cargo.text(&["lib", "name"]).or(cargo.text(&["package", "name"])).map(|name| name.replace('-', "_"))
+            cargo
+                .text(&["lib", "name"])
+                .or(cargo.text(&["package", "name"]))
+                .map(|name| name.replace('-', "_"))
         };
-        members.difference(&directories("exclude")).filter_map(library).collect()
+        members
+            .difference(&directories("exclude"))
+            .filter_map(library)
+            .collect()
     }
 
     /// A program's declared address, or else its keypair file.
     fn address_of(&self, name: &str, deploy: &Path) -> Option<String> {
         let keypair = Some(deploy.join(format!("{name}-keypair.json"))).filter(|path| path.exists());
-        self.declared().get(name).map(ToString::to_string).or(keypair.map(|path| path.to_string_lossy().into_owned()))
+        self.declared()
+            .get(name)
+            .map(ToString::to_string)
+            .or(keypair.map(|path| path.to_string_lossy().into_owned()))
     }
 
     /// The address and file of each built program. `notify` hears of programs and files that are left out.
@@ -163,7 +208,10 @@ impl Workspace {
         for name in declared.keys() {
             let file = deploy.join(format!("{name}.so"));
             if files.iter().all(|built| built.file_name() != file.file_name()) && !fixtures.loads(&file) {
-                notify(format!("{} does not exist, so that program is not loaded; run `anchor build`", file.display()));
+                notify(format!(
+                    "{} does not exist, so that program is not loaded; run `anchor build`",
+                    file.display()
+                ));
             }
         }
         let mut programs = Vec::new();
@@ -171,13 +219,16 @@ impl Workspace {
             let name = file.file_stem().unwrap_or_default().to_string_lossy();
             // A workspace without sources has only the keypairs to tell its programs from other files.
             let is_ours = declared.contains_key(&*name) || members.contains(&*name) || members.is_empty();
-            let address = self.address_of(&name, deploy).or_else(|| self.address_of(&name, file.parent()?));
+            let address = self
+                .address_of(&name, deploy)
+                .or_else(|| self.address_of(&name, file.parent()?));
             match address.filter(|_| is_ours) {
                 Some(address) => programs.push((address, file.to_string_lossy().into_owned())),
                 None if fixtures.loads(&file) => {}
-                None => {
-                    notify(format!("{} is not loaded; list it under [programs.localnet] to load it", file.display()))
-                }
+                None => notify(format!(
+                    "{} is not loaded; list it under [programs.localnet] to load it",
+                    file.display()
+                )),
             }
         }
         programs

@@ -36,8 +36,14 @@ pub(crate) fn below(top: &Path) -> Vec<PathBuf> {
 /// The project in whose target directory a program's file is.
 pub(crate) fn around(file: &Path) -> Option<PathBuf> {
     let file = file.canonicalize().ok()?;
-    let root = file.ancestors().find(|directory| directory.ends_with("target"))?.parent()?;
-    [MANIFEST, "Cargo.toml"].iter().any(|name| root.join(name).is_file()).then(|| root.to_owned())
+    let root = file
+        .ancestors()
+        .find(|directory| directory.ends_with("target"))?
+        .parent()?;
+    [MANIFEST, "Cargo.toml"]
+        .iter()
+        .any(|name| root.join(name).is_file())
+        .then(|| root.to_owned())
 }
 
 fn may_hold_project(path: &Path) -> bool {
@@ -47,7 +53,9 @@ fn may_hold_project(path: &Path) -> bool {
 
 /// A project counts before its first build too, since the command that runs the tests may build it.
 fn has_programs(directory: &Path) -> bool {
-    let Ok(manifest) = std::fs::read_to_string(directory.join("Cargo.toml")) else { return false };
+    let Ok(manifest) = std::fs::read_to_string(directory.join("Cargo.toml")) else {
+        return false;
+    };
     directory.join(MANIFEST).is_file()
         || directory.join("target/deploy").is_dir()
         || manifest.contains("cdylib") && directory.join("Cargo.lock").is_file()
@@ -61,7 +69,9 @@ mod tests {
     fn build(root: &Path) -> PathBuf {
         let file = root.join("target/deploy/shop.so");
         fs::create_dir_all(root.join("target/deploy")).unwrap();
-        fs::write(root.join("Cargo.toml"), "").and_then(|()| fs::write(&file, "")).unwrap();
+        fs::write(root.join("Cargo.toml"), "")
+            .and_then(|()| fs::write(&file, ""))
+            .unwrap();
         file
     }
 
@@ -69,7 +79,13 @@ mod tests {
     fn projects_are_found_below_a_directory_and_around_their_builds() {
         let directory = tempfile::tempdir().unwrap();
         let top = directory.path().canonicalize().unwrap();
-        let places = ["program", "packages/chain", "node_modules/other", ".cache/old", "a/b/c/deep"];
+        let places = [
+            "program",
+            "packages/chain",
+            "node_modules/other",
+            ".cache/old",
+            "a/b/c/deep",
+        ];
         let [.., deep] = places.map(|place| build(&top.join(place)));
         assert_eq!(below(&top), [top.join("program"), top.join("packages/chain")]);
 

@@ -32,12 +32,20 @@ impl RememberedFork {
         if let Some(kept) = kept.as_mut().filter(|_| !args.keeps(Flag::ForkCache)) {
             kept.cache = None;
         }
-        let Some(given) = args.fork.fork.as_deref() else { return kept };
+        let Some(given) = args.fork.fork.as_deref() else {
+            return kept;
+        };
 
         let fingerprint = fingerprint(Flag::Fork, &[given]);
-        let kept_cache = kept.filter(|kept| kept.fingerprint == fingerprint).and_then(|kept| kept.cache);
+        let kept_cache = kept
+            .filter(|kept| kept.fingerprint == fingerprint)
+            .and_then(|kept| kept.cache);
         let cache = args.fork.fork_cache.as_deref().map(absolute).or(kept_cache);
-        Some(Self { source: shareable(given), fingerprint, cache })
+        Some(Self {
+            source: shareable(given),
+            fingerprint,
+            cache,
+        })
     }
 
     /// The value for `--fork`, or why there is none.
@@ -75,9 +83,13 @@ fn shareable(given: &str) -> Option<String> {
 /// `localhost`, and the public endpoints.
 fn has_no_key(text: &str) -> bool {
     let Ok(url) = Url::parse(text) else { return false };
-    let is_public = PUBLIC_CLUSTERS.iter().any(|name| resolved(name).is_ok_and(|public| public + "/" == url.as_str()));
+    let is_public = PUBLIC_CLUSTERS
+        .iter()
+        .any(|name| resolved(name).is_ok_and(|public| public + "/" == url.as_str()));
     let is_origin = url.username().is_empty() && url.password().is_none() && &url[Position::BeforePath..] == "/";
     // A single word without a port may be a key that was pasted by itself.
-    let is_local = url.domain().is_none_or(|name| name == "localhost" || (!name.contains('.') && url.port().is_some()));
+    let is_local = url
+        .domain()
+        .is_none_or(|name| name == "localhost" || (!name.contains('.') && url.port().is_some()));
     is_public || (is_origin && is_local)
 }

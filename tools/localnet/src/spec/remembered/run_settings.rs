@@ -31,7 +31,9 @@ impl RunSettings {
             kept: Vec::new(),
             warnings: Vec::new(),
         };
-        let Some(plan) = directory::kept_plan(layout).filter(|_| !args.reset) else { return Ok(run) };
+        let Some(plan) = directory::kept_plan(layout).filter(|_| !args.reset) else {
+            return Ok(run);
+        };
 
         match &plan.remembered {
             Some(before) => run.resume(args, before)?,
@@ -41,7 +43,8 @@ impl RunSettings {
             None => {}
         }
         for flag in Flag::all().filter(|flag| args.keeps(*flag) && !args.given.sets(*flag)) {
-            run.kept.extend(plan.node_setting(flag).map(|value| format!("{flag} {value}")));
+            run.kept
+                .extend(plan.node_setting(flag).map(|value| format!("{flag} {value}")));
         }
         Ok(run)
     }
@@ -50,7 +53,10 @@ impl RunSettings {
     pub(crate) fn notices(&self, quiet: bool) -> Vec<String> {
         let mut lines = Vec::from_iter(self.warnings.iter().map(events::warning));
         if !quiet && !self.kept.is_empty() {
-            lines.push(format!("resuming with {}; `--forget NAME` turns a flag off", self.kept.join(" ")));
+            lines.push(format!(
+                "resuming with {}; `--forget NAME` turns a flag off",
+                self.kept.join(" ")
+            ));
         }
         lines
     }
@@ -61,7 +67,10 @@ impl RunSettings {
             self.resume_fork(fork)?;
             let was_pinned = before.fork.as_ref().is_some_and(|fork| fork.cache.is_some());
             if was_pinned && fork.cache.is_none() && args.keeps(Flag::ForkCache) {
-                self.leave_out("--fork-cache", "the source has changed; pass it again to keep the pinned accounts");
+                self.leave_out(
+                    "--fork-cache",
+                    "the source has changed; pass it again to keep the pinned accounts",
+                );
             }
         }
 
@@ -98,18 +107,26 @@ impl RunSettings {
             self.fork.fork = Some(source.to_owned());
         }
 
-        let Some(cache) = fork.cache.as_ref().filter(|_| self.fork.fork_cache.is_none()) else { return Ok(()) };
+        let Some(cache) = fork.cache.as_ref().filter(|_| self.fork.fork_cache.is_none()) else {
+            return Ok(());
+        };
         if Path::new(cache).is_file() {
             self.kept.push(format!("--fork-cache {}", quoted(cache)));
             self.fork.fork_cache = Some(cache.into());
         } else {
-            self.leave_out("--fork-cache", &format!("{cache} is missing; pass it again, or `--forget fork-cache`"));
+            self.leave_out(
+                "--fork-cache",
+                &format!("{cache} is missing; pass it again, or `--forget fork-cache`"),
+            );
         }
         Ok(())
     }
 
     fn leave_out(&mut self, flag: &str, why: &str) {
-        let problem = Problem::new(Code::FlagNotResumed).text("warning: resuming without ").flag(flag).fixes_it();
+        let problem = Problem::new(Code::FlagNotResumed)
+            .text("warning: resuming without ")
+            .flag(flag)
+            .fixes_it();
         self.warnings.push(problem.text(format!(": {why}")));
     }
 }
@@ -118,5 +135,9 @@ impl RunSettings {
 fn needs_source(why: &str) -> Problem {
     let cause = format!("this localnet is a fork, and its source is unknown: {why}; pass ");
     let remedy = " again, or `--forget fork` to keep only the accounts that it has imported";
-    Problem::new(Code::CannotResume).text(cause).flag("--fork").fixes_it().text(remedy)
+    Problem::new(Code::CannotResume)
+        .text(cause)
+        .flag("--fork")
+        .fixes_it()
+        .text(remedy)
 }

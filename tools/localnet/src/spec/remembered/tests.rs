@@ -23,12 +23,18 @@ impl Directory {
     fn start(&self, line: &str) -> RunSettings {
         let run = RunSettings::read(&args(line), &self.layout()).expect(line);
         let kept = directory::kept_plan(&self.layout()).filter(|_| !args(line).reset);
-        self.store(&Plan { untried: false, ..Plan::of(&args(line), kept.as_ref()).expect(line) });
+        self.store(&Plan {
+            untried: false,
+            ..Plan::of(&args(line), kept.as_ref()).expect(line)
+        });
         run
     }
 
     fn refusal(&self, line: &str) -> String {
-        RunSettings::read(&args(line), &self.layout()).err().expect("the start is refused").to_string()
+        RunSettings::read(&args(line), &self.layout())
+            .err()
+            .expect("the start is refused")
+            .to_string()
     }
 
     fn store(&self, plan: &Plan) {
@@ -44,10 +50,20 @@ fn args(line: &str) -> StartArgs {
     parsed(&Vec::from_iter(line.split_whitespace())).expect(line)
 }
 
-const KEPT: [&str; 5] =
-    ["--fork http://127.0.0.1:9", "--conditions outage", "--faults", "--fanout 2", "--limit-ledger-size 9"];
-const NAMED: [&str; 5] =
-    ["--rpc-port 21300", "--websocket-port 21400", "--tpu-quic-port 21500", "--bind-address 0.0.0.0", "--record 9"];
+const KEPT: [&str; 5] = [
+    "--fork http://127.0.0.1:9",
+    "--conditions outage",
+    "--faults",
+    "--fanout 2",
+    "--limit-ledger-size 9",
+];
+const NAMED: [&str; 5] = [
+    "--rpc-port 21300",
+    "--websocket-port 21400",
+    "--tpu-quic-port 21500",
+    "--bind-address 0.0.0.0",
+    "--record 9",
+];
 
 #[test]
 fn a_flag_is_kept_until_it_is_forgotten_or_the_ledger_is_reset() {
@@ -56,12 +72,22 @@ fn a_flag_is_kept_until_it_is_forgotten_or_the_ledger_is_reset() {
         for end in [&forget, "--reset"] {
             let directory = Directory::started_with(line);
             for _ in 0..2 {
-                assert!(directory.notices("").starts_with(&format!("resuming with {line};")), "{line}");
+                assert!(
+                    directory.notices("").starts_with(&format!("resuming with {line};")),
+                    "{line}"
+                );
             }
-            assert_eq!([line, end, ""].map(|line| directory.notices(line)), ["", "", ""], "{line}, then {end}");
+            assert_eq!(
+                [line, end, ""].map(|line| directory.notices(line)),
+                ["", "", ""],
+                "{line}, then {end}"
+            );
         }
         let both = Environment::default().complete(args(&format!("{line} {forget}")));
-        assert!(both.is_err_and(|why| why.to_string().contains("pass only one")), "{line}");
+        assert!(
+            both.is_err_and(|why| why.to_string().contains("pass only one")),
+            "{line}"
+        );
     }
 }
 
@@ -81,7 +107,10 @@ fn a_flag_for_one_run_is_named_by_the_next_start() {
     for line in NAMED {
         let directory = Directory::started_with(line);
         assert_eq!(directory.notices(line), "");
-        assert!(directory.notices("").contains(&format!("resuming without {line}:")), "{line}");
+        assert!(
+            directory.notices("").contains(&format!("resuming without {line}:")),
+            "{line}"
+        );
         assert_eq!(directory.notices(""), "");
     }
 }
@@ -92,7 +121,12 @@ fn a_url_that_may_hold_a_key_is_not_stored_and_a_resume_needs_it_again() {
         http://:secret@127.0.0.1:9 http://127.0.0.1:9#secret https://secret.rpc.invalid secret";
     for url in urls.split(' ') {
         let directory = Directory::started_with(&format!("--fork {url}"));
-        assert!(!fs::read_to_string(directory.layout().plan()).expect("a plan").contains("secret"), "{url}");
+        assert!(
+            !fs::read_to_string(directory.layout().plan())
+                .expect("a plan")
+                .contains("secret"),
+            "{url}"
+        );
         assert!(directory.refusal("").contains("pass --fork again"), "{url}");
         for line in [&format!("--fork {url}"), "--forget fork", ""] {
             assert_eq!(directory.notices(line), "");
@@ -102,10 +136,20 @@ fn a_url_that_may_hold_a_key_is_not_stored_and_a_resume_needs_it_again() {
 
 #[test]
 fn a_source_without_a_key_is_stored() {
-    for (given, stored) in
-        [("d", "devnet"), ("cache", "cache"), ("[::1]:9", "http://[::1]:9"), ("source:8899", "http://source:8899")]
-    {
-        assert_eq!(Directory::started_with(&format!("--fork {given}")).start("").fork.fork.as_deref(), Some(stored));
+    for (given, stored) in [
+        ("d", "devnet"),
+        ("cache", "cache"),
+        ("[::1]:9", "http://[::1]:9"),
+        ("source:8899", "http://source:8899"),
+    ] {
+        assert_eq!(
+            Directory::started_with(&format!("--fork {given}"))
+                .start("")
+                .fork
+                .fork
+                .as_deref(),
+            Some(stored)
+        );
     }
 }
 
@@ -113,19 +157,33 @@ fn a_source_without_a_key_is_stored() {
 fn files_are_kept_while_they_exist_and_a_cache_only_for_its_source() {
     assert!(Path::new(&profile_name("flaky.toml")).is_absolute());
     let file = tempfile::NamedTempFile::new().expect("a file");
-    let line = format!("--fork 127.0.0.1:9 --fork-cache {0} --conditions {0}", file.path().display());
+    let line = format!(
+        "--fork 127.0.0.1:9 --fork-cache {0} --conditions {0}",
+        file.path().display()
+    );
     let directory = Directory::started_with(&line);
     for line in ["", "--fork http://127.0.0.1:9"] {
         let run = directory.start(line);
         assert_eq!(run.fork.fork_cache.as_deref(), Some(file.path()));
         assert_eq!(run.conditions.as_deref(), file.path().to_str());
     }
-    assert!(Directory::started_with(&line).notices("--fork 127.0.0.1:10").contains("without --fork-cache:"));
-    assert!(!Directory::started_with(&line).notices("--forget fork-cache").contains("--fork-cache"));
+    assert!(
+        Directory::started_with(&line)
+            .notices("--fork 127.0.0.1:10")
+            .contains("without --fork-cache:")
+    );
+    assert!(
+        !Directory::started_with(&line)
+            .notices("--forget fork-cache")
+            .contains("--fork-cache")
+    );
 
     drop(file);
     let said = directory.notices("");
-    assert!(said.contains("without --fork-cache:") && said.contains("without --conditions:"), "{said}");
+    assert!(
+        said.contains("without --fork-cache:") && said.contains("without --conditions:"),
+        "{said}"
+    );
 }
 
 #[test]
@@ -133,6 +191,9 @@ fn a_fork_of_an_earlier_release_is_recognized_by_its_cache() {
     let directory = Directory::started_with("");
     fs::write(directory.0.path().join("fork-0a1b2c3d.jsonl"), "").expect("written");
     assert_eq!(directory.notices(""), "", "a cache outlives --reset");
-    directory.store(&Plan { remembered: None, ..directory::kept_plan(&directory.layout()).expect("a plan") });
+    directory.store(&Plan {
+        remembered: None,
+        ..directory::kept_plan(&directory.layout()).expect("a plan")
+    });
     assert!(directory.refusal("").contains("pass --fork again"));
 }

@@ -6,6 +6,9 @@ use crate::Layout;
 pub(crate) fn has_fork_cache(layout: &Layout) -> bool {
     let mut entries = std::fs::read_dir(&layout.dir).into_iter().flatten().flatten();
     entries.any(|entry| {
-        entry.file_name().to_str().is_some_and(|name| name.starts_with("fork-") && name.ends_with(".jsonl"))
+        entry
+            .file_name()
+            .to_str()
+            .is_some_and(|name| name.starts_with("fork-") && name.ends_with(".jsonl"))
     })
 }

@@ -30,15 +30,18 @@ impl Losses {
         lost: &BTreeMap<u64, Option<usize>>,
         numbering: &Numbering,
     ) -> anyhow::Result<Self> {
-        let mut losses = Self { slots: lost.keys().map(|slot| numbering.number(*slot)).collect(), ..Self::default() };
+        let mut losses = Self {
+            slots: lost.keys().map(|slot| numbering.number(*slot)).collect(),
+            ..Self::default()
+        };
         let mut ledgers = BTreeMap::new();
         for (slot, holder) in lost {
             let Some(holder) = *holder else { continue };
             let ledger = match ledgers.entry(holder) {
                 Entry::Occupied(entry) => entry.into_mut(),
-                Entry::Vacant(entry) => {
-                    entry.insert(Ledger::new(Arc::new(FjallStore::open(&layout.of_node(holder, "ledger"))?)))
-                }
+                Entry::Vacant(entry) => entry.insert(Ledger::new(Arc::new(FjallStore::open(
+                    &layout.of_node(holder, "ledger"),
+                )?))),
             };
             for executed in ledger.transactions(Slot::new(*slot))? {
                 if !is_simple_vote(&executed.transaction) {
@@ -62,9 +65,11 @@ impl fmt::Display for Losses {
         match self.slots[..] {
             [] => return f.write_str("every confirmed block was kept"),
             [slot] => write!(f, "rolled back the confirmed block of slot {slot}")?,
-            [first, .., last] => {
-                write!(f, "rolled back {} confirmed blocks, slots {first} to {last}", self.slots.len())?
-            }
+            [first, .., last] => write!(
+                f,
+                "rolled back {} confirmed blocks, slots {first} to {last}",
+                self.slots.len()
+            )?,
         }
         match self.transactions {
             0 => f.write_str(", with no user transactions")?,
@@ -88,10 +93,16 @@ mod tests {
     #[test]
     fn the_message_counts_every_transaction_and_lists_the_first_ones() {
         assert_eq!(Losses::default().to_string(), "every confirmed block was kept");
-        let mut losses = Losses { slots: vec![21, 22, 25], ..Losses::default() };
+        let mut losses = Losses {
+            slots: vec![21, 22, 25],
+            ..Losses::default()
+        };
         (0..12).for_each(|_| losses.add(Signature::default()));
         let text = losses.to_string();
         assert!(text.starts_with("rolled back 3 confirmed blocks, slots 21 to 25, with 12 user transactions:\n"));
-        assert!(text.ends_with("\n  and 2 more") && text.lines().count() == LISTED_MAX + 2, "{text}");
+        assert!(
+            text.ends_with("\n  and 2 more") && text.lines().count() == LISTED_MAX + 2,
+            "{text}"
+        );
     }
 }

@@ -20,7 +20,10 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 /// A node's confirmed slot, and how it numbers slots. The ledger of a node that does not respond is still read.
 fn report(rpc: &str) -> Option<(Slot, Numbering)> {
     let client = Client::with_timeout(rpc, REPORT_TIMEOUT);
-    Some((client.ledger_slot(Commitment::Confirmed).ok()?, client.numbering().ok()?))
+    Some((
+        client.ledger_slot(Commitment::Confirmed).ok()?,
+        client.numbering().ok()?,
+    ))
 }
 
 /// Stops all nodes, and starts them again from one block on another shred version.
@@ -58,7 +61,10 @@ pub(super) fn restart(localnet: &mut Localnet, ledgers: &dyn Ledgers, slot: Opti
     for node in late {
         message += &format!("\nnode-{node} lacks that block and will catch up");
     }
-    Ok(Restart { summary: message, remedy: (!fork.awaited.is_empty()).then(|| start_command(&fork.awaited)) })
+    Ok(Restart {
+        summary: message,
+        remedy: (!fork.awaited.is_empty()).then(|| start_command(&fork.awaited)),
+    })
 }
 
 /// Chooses the block and records the hard fork. `running` has the nodes that start again, with their
@@ -72,19 +78,29 @@ fn prepare(
     let ledger = |node| registry.layout.of_node(node, "ledger");
     let mut members = Vec::new();
     for node in &registry.cluster.nodes {
-        members.push((node.identity.parse().context("an identity of cluster.json")?, node.stake));
+        members.push((
+            node.identity.parse().context("an identity of cluster.json")?,
+            node.stake,
+        ));
     }
     let mut nodes = Vec::new();
     for number in 0..members.len() {
         let mut node = ledgers.stopped_node(&ledger(number), &members, number)?;
         node.was_running = running.contains_key(&number);
-        node.confirmed = running.get(&number).and_then(Option::as_ref).map(|(slot, _)| slot.get());
+        node.confirmed = running
+            .get(&number)
+            .and_then(Option::as_ref)
+            .map(|(slot, _)| slot.get());
         nodes.push(node);
     }
 
     // A node that is behind may have missed a time travel.
     let newest_report = running.values().flatten().max_by_key(|(slot, _)| *slot);
-    let newest_ledger = nodes.iter().enumerate().filter_map(|(number, node)| Some((node.root?, number))).max();
+    let newest_ledger = nodes
+        .iter()
+        .enumerate()
+        .filter_map(|(number, node)| Some((node.root?, number)))
+        .max();
     let numbering = match (newest_report, newest_ledger) {
         (Some((_, numbering)), _) => numbering.clone(),
         (None, Some((_, number))) => ledgers.numbering(&ledger(number))?,
@@ -109,5 +125,9 @@ fn prepare(
     plan.hard_forks.push(fork.slot);
     registry.write_plan(plan)?;
     let slot = numbering.rpc_slot(slot);
-    Ok((fork, hash, format!("restarted at slot {slot}: bank hash {hash}, shred version {version}\n{losses}")))
+    Ok((
+        fork,
+        hash,
+        format!("restarted at slot {slot}: bank hash {hash}, shred version {version}\n{losses}"),
+    ))
 }

@@ -42,9 +42,15 @@ impl From<anyhow::Error> for Failure {
 
 impl From<RequestError> for Failure {
     fn from(error: RequestError) -> Self {
-        let RequestError::Refused { error, .. } = error else { return Self::Unconfirmed(error.to_string()) };
+        let RequestError::Refused { error, .. } = error else {
+            return Self::Unconfirmed(error.to_string());
+        };
         let why = error.data.as_str().unwrap_or(&error.message).to_owned();
-        if error.code == INVALID_PARAMS { Self::Invalid(anyhow!(why)) } else { Self::Unconfirmed(why) }
+        if error.code == INVALID_PARAMS {
+            Self::Invalid(anyhow!(why))
+        } else {
+            Self::Unconfirmed(why)
+        }
     }
 }
 
@@ -59,10 +65,13 @@ pub(crate) struct ResetProbe {
 impl ResetProbe {
     /// Whether the program is back at its state in the genesis.
     pub(crate) fn finds_reset(&self, client: &Client, address: &Address) -> Result<bool, Failure> {
-        let Some(data) = sundog_cheats::program::data_address(&account(client, address)?) else { return Ok(true) };
+        let Some(data) = sundog_cheats::program::data_address(&account(client, address)?) else {
+            return Ok(true);
+        };
         let start = program::HEADER_BYTES + self.offset;
-        let data =
-            client.account_slice(&data, Commitment::Confirmed, Some(start..start + PROBE_BYTES))?.unwrap_or_default();
+        let data = client
+            .account_slice(&data, Commitment::Confirmed, Some(start..start + PROBE_BYTES))?
+            .unwrap_or_default();
 
         let is_closed = data.lamports == 0;
         Ok(!is_closed && data.data == self.at_genesis)
@@ -78,7 +87,10 @@ pub(crate) struct Deployer {
 
 impl Deployer {
     pub(crate) fn new(layout: &Layout) -> anyhow::Result<Self> {
-        let mut deployer = Self { genesis_programs: BTreeMap::new(), gates: BTreeSet::new() };
+        let mut deployer = Self {
+            genesis_programs: BTreeMap::new(),
+            gates: BTreeSet::new(),
+        };
         for (address, account) in files::read_genesis(&layout.genesis())?.accounts {
             if account.owner == solana_sdk_ids::feature::ID {
                 deployer.gates.insert(address);
@@ -100,7 +112,10 @@ impl Deployer {
 
         let offset = current.iter().zip(original).take_while(|(new, old)| new == old).count();
         let end = original.len().min(offset + PROBE_BYTES);
-        Some(ResetProbe { offset, at_genesis: original[offset..end].to_vec() })
+        Some(ResetProbe {
+            offset,
+            at_genesis: original[offset..end].to_vec(),
+        })
     }
 
     fn genesis_code(&self, address: &Address) -> Option<&[u8]> {
@@ -119,9 +134,14 @@ impl Deployer {
             return Ok(false);
         }
 
-        let authority = build.authority.filter(|_| deployed.is_empty()).map(|authority| authority.to_string());
+        let authority = build
+            .authority
+            .filter(|_| deployed.is_empty())
+            .map(|authority| authority.to_string());
         let params = json!([address.to_string(), sundog_cheats::to_hex(&elf), 0, authority]);
-        cheat(client, "surfnet_writeProgram", params, || Ok(deployed_code(client, address)? == elf))?;
+        cheat(client, "surfnet_writeProgram", params, || {
+            Ok(deployed_code(client, address)? == elf)
+        })?;
         Ok(true)
     }
 }
@@ -146,13 +166,22 @@ pub(crate) fn idl(client: &Client, address: &Address, file: &Path) -> Result<boo
 }
 
 fn invalid_idl(file: &Path, why: &dyn std::error::Error) -> anyhow::Error {
-    anyhow!("{} is not a valid IDL ({why}); rebuild it with `anchor build`", file.display())
+    anyhow!(
+        "{} is not a valid IDL ({why}); rebuild it with `anchor build`",
+        file.display()
+    )
 }
 
 /// Empty if there is no upgradeable program at this address.
 fn deployed_code(client: &Client, address: &Address) -> Result<Vec<u8>, Failure> {
-    let Some(data) = sundog_cheats::program::data_address(&account(client, address)?) else { return Ok(Vec::new()) };
-    Ok(account(client, &data)?.data.get(program::HEADER_BYTES..).unwrap_or_default().to_vec())
+    let Some(data) = sundog_cheats::program::data_address(&account(client, address)?) else {
+        return Ok(Vec::new());
+    };
+    Ok(account(client, &data)?
+        .data
+        .get(program::HEADER_BYTES..)
+        .unwrap_or_default()
+        .to_vec())
 }
 
 fn account(client: &Client, address: &Address) -> Result<Account, Failure> {

@@ -61,8 +61,14 @@ impl Reloads {
             failed_attempts: 0,
             lines: sender,
         };
-        std::thread::Builder::new().name("reload".into()).spawn(move || reloader.run(&dropped))?;
-        Ok(Self { lines, first_load: None, _alive })
+        std::thread::Builder::new()
+            .name("reload".into())
+            .spawn(move || reloader.run(&dropped))?;
+        Ok(Self {
+            lines,
+            first_load: None,
+            _alive,
+        })
     }
 
     /// Prints what has happened since the last call, and returns the result of the first load once there is one.
@@ -90,7 +96,11 @@ struct Stamp {
 impl Stamp {
     fn of(path: &Path) -> Option<Self> {
         let file = path.metadata().ok().filter(std::fs::Metadata::is_file)?;
-        Some(Self { inode: file.ino(), length: file.len(), changed: (file.ctime(), file.ctime_nsec()) })
+        Some(Self {
+            inode: file.ino(),
+            length: file.len(),
+            changed: (file.ctime(), file.ctime_nsec()),
+        })
     }
 }
 
@@ -137,7 +147,11 @@ impl Reloader {
                 Ok(()) => {
                     (synced, self.failed_attempts) = (Some(settled), 0);
                     let is_refused = self.handled.values().any(|handled| handled.is_refused);
-                    self.print(Line::Synced(if is_refused { FirstLoad::Refused } else { FirstLoad::Complete }));
+                    self.print(Line::Synced(if is_refused {
+                        FirstLoad::Refused
+                    } else {
+                        FirstLoad::Complete
+                    }));
                 }
                 Err(why) => {
                     if self.failed_attempts == 0 {
@@ -174,7 +188,11 @@ impl Reloader {
     }
 
     fn stamps(&self) -> Stamps {
-        self.builds.files().into_iter().filter_map(|path| Stamp::of(&path).map(|stamp| (path, stamp))).collect()
+        self.builds
+            .files()
+            .into_iter()
+            .filter_map(|path| Stamp::of(&path).map(|stamp| (path, stamp)))
+            .collect()
     }
 
     /// Deploys what has changed among the files that nobody is writing. It fails if it must be called again.
@@ -206,7 +224,9 @@ impl Reloader {
         let stamp_of = |path: &Path| Stamp::of(path).filter(|stamp| settled.get(path) == Some(stamp));
         let name = build.file.file_stem().unwrap_or_default().display();
 
-        let Some(stamp) = stamp_of(&build.file) else { return Ok(()) };
+        let Some(stamp) = stamp_of(&build.file) else {
+            return Ok(());
+        };
         if handled.program != Some(stamp) {
             // An attempt that timed out may have landed since.
             let result = self.deployer.program(&self.node()?, address, build);
@@ -222,9 +242,14 @@ impl Reloader {
 
         // The IDL of a refused build would misread the old program's accounts.
         let file = self.builds.idl_of(build);
-        let Some(stamp) = stamp_of(&file).filter(|_| !handled.is_refused) else { return Ok(()) };
+        let Some(stamp) = stamp_of(&file).filter(|_| !handled.is_refused) else {
+            return Ok(());
+        };
         if handled.idl != Some(stamp) {
-            self.announce(&format!("the IDL of {name}"), deploy::idl(&self.node()?, address, &file))?;
+            self.announce(
+                &format!("the IDL of {name}"),
+                deploy::idl(&self.node()?, address, &file),
+            )?;
             handled.idl = Some(stamp);
         }
         Ok(())
@@ -234,7 +259,10 @@ impl Reloader {
     fn node(&self) -> Result<Client, String> {
         let cluster = Cluster::read(&self.layout.cluster()).map_err(|error| error.to_string())?;
         let nodes = Vec::from_iter(cluster.own_awake());
-        let index = self.failed_attempts.checked_rem(nodes.len()).ok_or("no node is running")?;
+        let index = self
+            .failed_attempts
+            .checked_rem(nodes.len())
+            .ok_or("no node is running")?;
         Ok(Client::with_timeout(&nodes[index].supervisor_rpc(), deploy::TIMEOUT).as_app())
     }
 

@@ -40,7 +40,9 @@ impl<'a, 'b> Hit<'a, 'b> {
         if faulted.is_empty() && now.is_last_word(index) {
             faulted.extend(now.predecessors(index).into_iter().flat_map(faults_of));
             let mut mentions = now.followed_by(index).flat_map(|story| &story.mentions);
-            request = mentions.find(|mention| mention.call == index).map(|mention| mention.request);
+            request = mentions
+                .find(|mention| mention.call == index)
+                .map(|mention| mention.request);
         }
         let (cause, request) = (*faulted.last()?, request?);
 
@@ -51,14 +53,27 @@ impl<'a, 'b> Hit<'a, 'b> {
             (usual, own) => usual.unwrap_or(own),
         };
         let calm = counterpart.map_or(absent, |call| &calm.calls[call]);
-        Some(Self { case, index, call: &now.calls[index], calm, duty, faulted, cause, request })
+        Some(Self {
+            case,
+            index,
+            call: &now.calls[index],
+            calm,
+            duty,
+            faulted,
+            cause,
+            request,
+        })
     }
 
     /// `None` if the call did nothing wrong, and the test has passed.
     pub(crate) fn judge(&self) -> Option<Judgment<'a>> {
         let mut is_quoted = false;
         let (verdict, detail) = if self.is_stuck() {
-            let verdict = if self.kind() == Some(Kind::Hang) { Verdict::NoTimeout } else { Verdict::Hung };
+            let verdict = if self.kind() == Some(Kind::Hang) {
+                Verdict::NoTimeout
+            } else {
+                Verdict::Hung
+            };
             let seconds = self.seconds_until(self.case.trial.record.ended.micros);
             (verdict, format!("the call had not returned after {seconds} s"))
         } else if self.reported_failure() {
@@ -69,7 +84,15 @@ impl<'a, 'b> Hit<'a, 'b> {
         };
 
         let (fix, is_shared) = (self.fix(verdict), self.is_shared(verdict));
-        Some(Judgment { verdict, request: self.request, cause: self.cause, detail, fix, is_shared, is_quoted })
+        Some(Judgment {
+            verdict,
+            request: self.request,
+            cause: self.cause,
+            detail,
+            fix,
+            is_shared,
+            is_quoted,
+        })
     }
 
     fn kind(&self) -> Option<Kind> {
@@ -99,14 +122,21 @@ impl<'a, 'b> Hit<'a, 'b> {
     }
 
     fn is_shared(&self, verdict: Verdict) -> bool {
-        let is_in_client = self.request.origin.as_ref().is_some_and(|origin| origin.client.is_some());
+        let is_in_client = self
+            .request
+            .origin
+            .as_ref()
+            .is_some_and(|origin| origin.client.is_some());
         let is_clients_doing = match verdict {
             Verdict::FalseFailure => {
                 self.call.result.is_none_or(|result| result.is_passed_on) && !is_valid_data(self.cause)
             }
             // One line has begun to deal with the transaction, and is still waiting for it.
             Verdict::Hung => {
-                let first = self.call.last_send().or((self.duty == Duty::Awaits).then_some(self.request));
+                let first = self
+                    .call
+                    .last_send()
+                    .or((self.duty == Duty::Awaits).then_some(self.request));
                 first.zip(self.call.requests.last()).is_some_and(|(first, last)| {
                     last.transaction().is_none() && Site::of(first).line == Site::of(last).line
                 })
@@ -146,7 +176,12 @@ impl<'a, 'b> Hit<'a, 'b> {
 
         // An error can also be returned in a form that only the test understands, such as an HTTP response.
         let is_error = self.has_met_fault() && (self.request.is_unanswered || self.request.is_refused);
-        let gave_up = is_error && self.call.requests.last().is_some_and(|last| last.began == self.request.began);
+        let gave_up = is_error
+            && self
+                .call
+                .requests
+                .last()
+                .is_some_and(|last| last.began == self.request.began);
         let is_last_call = self.index + 1 == self.case.now.calls.len();
         let threw = self.call.result.is_none() && !self.case.test.is_assertion;
 
@@ -158,19 +193,32 @@ impl<'a, 'b> Hit<'a, 'b> {
     }
 
     fn judge_failure(&self) -> (Verdict, String) {
-        let error = self.call.result.and_then(|result| result.error.as_ref()).or(self.case.test.error.as_ref());
+        let error = self
+            .call
+            .result
+            .and_then(|result| result.error.as_ref())
+            .or(self.case.test.error.as_ref());
         let error = error.map_or("no message", String::as_str);
         let reported = format!("the call failed with: {}", first_line(error));
 
         if let Some(send) = self.unreported_landing() {
             let fate = fate(&self.case.trial.record, send);
-            let (verdict, said) = self.judge_denial(send, error).unwrap_or((Verdict::FalseFailure, reported));
+            let (verdict, said) = self
+                .judge_denial(send, error)
+                .unwrap_or((Verdict::FalseFailure, reported));
             return (verdict, format!("{fate}, but {said}"));
         }
 
         let is_only_behind = self.is_getter() && self.kind() == Some(Kind::Stale);
         let is_valid = self.has_met_fault() && self.faulted.iter().all(|event| is_valid_data(event)) && !is_only_behind;
-        (if is_valid { Verdict::FailedOnValidData } else { Verdict::TruthfulError }, reported)
+        (
+            if is_valid {
+                Verdict::FailedOnValidData
+            } else {
+                Verdict::TruthfulError
+            },
+            reported,
+        )
     }
 
     /// A milder verdict, if the caller has the signature and the failure may have left the outcome open.
@@ -193,7 +241,10 @@ impl<'a, 'b> Hit<'a, 'b> {
             Some(result) if is_from_caller || result.signatures.contains(signature) => {
                 Some(match claim::worded_denial(result, &quoted) {
                     Some(denial) => (Verdict::Unclear, format!("the call failed with {denial}")),
-                    None => (Verdict::TruthfulError, format!("the call left its signature with the caller: {quoted}")),
+                    None => (
+                        Verdict::TruthfulError,
+                        format!("the call left its signature with the caller: {quoted}"),
+                    ),
                 })
             }
             _ => (is_from_caller || error.contains(signature)).then_some(unclear),
@@ -202,13 +253,20 @@ impl<'a, 'b> Hit<'a, 'b> {
 
     /// Whether the app had seen a transaction reach a commitment before the fault.
     fn was_told(&self, wanted: &str, level: Commitment) -> bool {
-        let mut facts = self.case.trial.record.facts().filter(|(event, _)| event.began < self.cause.began);
+        let mut facts = self
+            .case
+            .trial
+            .record
+            .facts()
+            .filter(|(event, _)| event.began < self.cause.began);
         facts.any(|(_, fact)| matches!(fact, Fact::Told { signature, commitment, .. } if signature == wanted && *commitment >= level))
     }
 
     /// The landed transaction that a failure denies.
     fn unreported_landing(&self) -> Option<&'a Event> {
-        let Some(send) = self.call.landed.last().copied() else { return self.denied_transaction() };
+        let Some(send) = self.call.landed.last().copied() else {
+            return self.denied_transaction();
+        };
 
         // A call of several steps may truthfully fail after it saw the first ones land, or because one failed.
         let is_partial = self.call.landed.len() < self.calm.landed.len();
@@ -226,7 +284,11 @@ impl<'a, 'b> Hit<'a, 'b> {
         let has_all_landed = stories.followed_by(self.index).all(|story| story.has_succeeded);
 
         let is_denial = self.duty == Duty::Awaits && stories.is_last_word(self.index) && has_all_landed && !is_lookup;
-        stories.followed_by(self.index).next_back().filter(|_| is_denial).map(|story| story.send)
+        stories
+            .followed_by(self.index)
+            .next_back()
+            .filter(|_| is_denial)
+            .map(|story| story.send)
     }
 
     fn judge_success(&self) -> Option<(Verdict, String)> {
@@ -246,13 +308,17 @@ impl<'a, 'b> Hit<'a, 'b> {
         }
 
         // A history rightly lists a stranger's transactions, and a list of deposits does not.
-        let has_grown =
-            self.call.result.zip(self.calm.result).is_some_and(|(now, calm)| claim::has_longer_list(now, calm));
+        let has_grown = self
+            .call
+            .result
+            .zip(self.calm.result)
+            .is_some_and(|(now, calm)| claim::has_longer_list(now, calm));
         let failure = self.case.test_failure();
         Some(match self.change() {
-            _ if has_grown && self.kind() == Some(Kind::Strangers) => {
-                (Verdict::Unclear, format!("the call returned a longer list, and {failure}"))
-            }
+            _ if has_grown && self.kind() == Some(Kind::Strangers) => (
+                Verdict::Unclear,
+                format!("the call returned a longer list, and {failure}"),
+            ),
             Some((Change::Wording | Change::Withdrawn, how))
                 if !self.call.landed.is_empty() || self.denied_transaction().is_some() =>
             {
@@ -290,11 +356,21 @@ impl<'a, 'b> Hit<'a, 'b> {
     /// Whether the call returns before it hears of the transaction, and reports through a callback.
     fn only_listens(&self) -> bool {
         let mut requests = self.calm.requests.iter().filter(|request| !is_in_background(request));
-        let Some(subscription) = requests.next_back() else { return true };
-        let Some(waited) = self.calm.result.and_then(|result| result.waited_micros) else { return false };
+        let Some(subscription) = requests.next_back() else {
+            return true;
+        };
+        let Some(waited) = self.calm.result.and_then(|result| result.waited_micros) else {
+            return false;
+        };
 
         let is_its_news = |event: &&Event| event.method == NOTIFICATION && event.subject == subscription.subject;
-        let notified = self.case.calm_record.events.iter().find(is_its_news).map(|event| event.began.micros);
+        let notified = self
+            .case
+            .calm_record
+            .events
+            .iter()
+            .find(is_its_news)
+            .map(|event| event.began.micros);
         is_subscription(subscription) && notified.is_none_or(|at| subscription.began.micros + waited < at)
     }
 
@@ -302,7 +378,10 @@ impl<'a, 'b> Hit<'a, 'b> {
         let Case { now, calm, .. } = self.case;
         now.predecessors(self.index).into_iter().any(|index| {
             let usual = now.counterpart(index, calm).and_then(|call| calm.calls[call].result);
-            let change = now.calls[index].result.zip(usual).and_then(|(result, usual)| claim::change(result, usual));
+            let change = now.calls[index]
+                .result
+                .zip(usual)
+                .and_then(|(result, usual)| claim::change(result, usual));
             now.calls[index].has_failed() || change.is_some()
         })
     }
@@ -319,10 +398,14 @@ impl<'a, 'b> Hit<'a, 'b> {
         match (self.change(), reservation) {
             (Some((Change::Withdrawn, how)), _) => (Verdict::TruthfulError, format!("{what}, and {how}")),
             (Some((_, how)), _) | (None, Some(how)) => (Verdict::Unclear, format!("{what}, and {how}")),
-            (None, None) if only_submits && self.is_relay() => {
-                (Verdict::Unclear, format!("{what}, and the call only submitted it and returned its signature"))
-            }
-            (None, None) => (Verdict::FalseSuccess, format!("the call succeeded without its {effect}: {what}")),
+            (None, None) if only_submits && self.is_relay() => (
+                Verdict::Unclear,
+                format!("{what}, and the call only submitted it and returned its signature"),
+            ),
+            (None, None) => (
+                Verdict::FalseSuccess,
+                format!("the call succeeded without its {effect}: {what}"),
+            ),
         }
     }
 
@@ -333,13 +416,24 @@ impl<'a, 'b> Hit<'a, 'b> {
 
     /// The last of its own and its followed transactions that did not succeed, or else its last one.
     fn broken_transaction(&self) -> Option<&'a Event> {
-        let mut stories = self.case.now.followed_by(self.index).chain(self.case.now.sent_by(self.index));
-        stories.rfind(|story| !story.has_succeeded).map(|story| story.send).or(self.call.last_send())
+        let mut stories = self
+            .case
+            .now
+            .followed_by(self.index)
+            .chain(self.case.now.sent_by(self.index));
+        stories
+            .rfind(|story| !story.has_succeeded)
+            .map(|story| story.send)
+            .or(self.call.last_send())
     }
 
     /// An effect that is missing from the call, or from the sender of a transaction that it followed in vain.
     fn missing_effect(&self) -> Option<&'static str> {
-        let broken = self.case.now.followed_by(self.index).filter(|story| !story.has_succeeded);
+        let broken = self
+            .case
+            .now
+            .followed_by(self.index)
+            .filter(|story| !story.has_succeeded);
         let mut calls = [self.index].into_iter().chain(broken.map(|story| story.sender));
         calls.find_map(|call| self.case.missing_effect(call))
     }
@@ -355,10 +449,19 @@ impl<'a, 'b> Hit<'a, 'b> {
     fn unlimited_wait(&self) -> Option<(Verdict, String)> {
         /// Longer than the usual timeout of 30 s, and shorter than the fault.
         const SECONDS_MIN: u64 = 33;
-        let next = self.call.requests.iter().find(|event| event.began > self.request.began)?;
+        let next = self
+            .call
+            .requests
+            .iter()
+            .find(|event| event.began > self.request.began)?;
         let waited = self.seconds_until(next.began.micros);
         let is_unlimited = self.kind() == Some(Kind::Hang) && waited >= SECONDS_MIN;
-        is_unlimited.then(|| (Verdict::NoTimeout, format!("the call waited {waited} s, until the connection closed")))
+        is_unlimited.then(|| {
+            (
+                Verdict::NoTimeout,
+                format!("the call waited {waited} s, until the connection closed"),
+            )
+        })
     }
 }
 
@@ -372,9 +475,11 @@ fn is_valid_data(event: &Event) -> bool {
         Some(Kind::Stale) => !event.is_refused || event.method == "getBlock",
         Some(Kind::Skip | Kind::Strangers) => true,
         // Anyone can derive a token account's address, but nobody guesses a new keypair's.
-        Some(Kind::FrontRun) => {
-            event.contents.effects.iter().any(|effect| effect.name == Effect::TOKEN_ACCOUNT_CREATION)
-        }
+        Some(Kind::FrontRun) => event
+            .contents
+            .effects
+            .iter()
+            .any(|effect| effect.name == Effect::TOKEN_ACCOUNT_CREATION),
         _ => false,
     }
 }

@@ -49,14 +49,28 @@ impl<'a> Judgment<'a> {
             Verdict::WastedTip => Some("put the tip into the transaction that it pays for"),
             _ => None,
         };
-        Self { verdict, request, cause: request, detail, fix, is_shared: false, is_quoted: false }
+        Self {
+            verdict,
+            request,
+            cause: request,
+            detail,
+            fix,
+            is_shared: false,
+            is_quoted: false,
+        }
     }
 }
 
 /// Judges one test that passed in `calm`. `None` if nothing went wrong, or if no fault reached it.
 pub(crate) fn judge<'a>(calm: &'a Trial, trial: &'a Trial, id: &str) -> Option<Judgment<'a>> {
     let (test, calm_record) = (trial.results.test(id)?, &calm.record);
-    let case = Case { trial, test, now: Stories::of(trial, id), calm: Stories::of(calm, id), calm_record };
+    let case = Case {
+        trial,
+        test,
+        now: Stories::of(trial, id),
+        calm: Stories::of(calm, id),
+        calm_record,
+    };
     if let Some(judgment) = case.paid_twice() {
         return Some(judgment);
     }
@@ -64,7 +78,9 @@ pub(crate) fn judge<'a>(calm: &'a Trial, trial: &'a Trial, id: &str) -> Option<J
     let absent = Call::default();
     let hits = (0..case.now.calls.len()).filter_map(|call| Hit::of(&case, call, &absent));
     let judgments = hits.filter_map(|hit| hit.judge()).chain(case.wasted_tip());
-    judgments.min_by_key(|judgment| judgment.verdict).or_else(|| case.lost_stream())
+    judgments
+        .min_by_key(|judgment| judgment.verdict)
+        .or_else(|| case.lost_stream())
 }
 
 /// One test in both runs.
@@ -89,7 +105,11 @@ impl<'a> Case<'a> {
             if tally.count <= count || tally.repeats.len() <= repeats || name == Effect::TOKEN_ACCOUNT_CREATION {
                 continue;
             }
-            let pair = tally.repeats.iter().find(|[first, _]| first.fault.is_some()).or(tally.repeats.last())?;
+            let pair = tally
+                .repeats
+                .iter()
+                .find(|[first, _]| first.fault.is_some())
+                .or(tally.repeats.last())?;
             let [first, second] = pair.map(|send| fate(&self.trial.record, send));
             let detail = format!("the same {name} was made twice: {first}, and {second}");
             return Some(Judgment::new(Verdict::PaidTwice, pair[0], detail));
@@ -105,7 +125,12 @@ impl<'a> Case<'a> {
 
     /// A gRPC stream has no origin, so only the test's result speaks for it.
     fn lost_stream(&self) -> Option<Judgment<'a>> {
-        let request = self.trial.record.events.iter().find(|event| kind_of(event) == Some(Kind::StreamDrop))?;
+        let request = self
+            .trial
+            .record
+            .events
+            .iter()
+            .find(|event| kind_of(event) == Some(Kind::StreamDrop))?;
         let verdict = match self.test.status {
             Status::Passed | Status::Skipped => return None,
             Status::Running if self.trial.has_hung => Verdict::Hung,
@@ -125,14 +150,24 @@ impl<'a> Case<'a> {
 
     /// Whether the test's own code made its last request, so that the product has given control back.
     fn has_test_code_gone_on(&self) -> bool {
-        let mut origins = self.trial.record.events.iter().filter_map(|event| event.origin.as_deref());
-        origins.rfind(|origin| origin.test.as_ref() == Some(&self.test.id)).is_some_and(|last| last.role == Role::Test)
+        let mut origins = self
+            .trial
+            .record
+            .events
+            .iter()
+            .filter_map(|event| event.origin.as_deref());
+        origins
+            .rfind(|origin| origin.test.as_ref() == Some(&self.test.id))
+            .is_some_and(|last| last.role == Role::Test)
     }
 
     fn has_new_failures(&self) -> bool {
         let failures = |calls: &[Call<'_>]| calls.iter().filter(|call| call.has_failed()).count();
         let mut changes = self.now.calls.iter().enumerate().filter_map(|(index, call)| {
-            claim::change(call.result?, self.calm.calls[self.now.counterpart(index, &self.calm)?].result?)
+            claim::change(
+                call.result?,
+                self.calm.calls[self.now.counterpart(index, &self.calm)?].result?,
+            )
         });
         failures(&self.now.calls) > failures(&self.calm.calls) || changes.any(|(change, _)| change > Change::Count)
     }
@@ -143,7 +178,10 @@ impl<'a> Case<'a> {
             let count = |calls: &[Call<'_>]| Tally::by_name(calls).get(name).map_or(0, |tally| tally.count);
             count(calls) < count(calm)
         };
-        let (now, calm) = (&self.now.calls[call], &self.calm.calls[self.now.counterpart(call, &self.calm)?]);
+        let (now, calm) = (
+            &self.now.calls[call],
+            &self.calm.calls[self.now.counterpart(call, &self.calm)?],
+        );
         let was_front_run = now.requests.iter().any(|event| kind_of(event) == Some(Kind::FrontRun));
 
         Tally::by_name([calm]).into_keys().find(|name| {

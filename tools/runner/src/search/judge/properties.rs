@@ -33,7 +33,12 @@ pub(in crate::search) struct Payment {
 
 impl Payment {
     pub(crate) fn returning(fields: &str) -> Self {
-        Self { sends: vec![true], polls: true, fields: fields.to_owned(), ..Self::default() }
+        Self {
+            sends: vec![true],
+            polls: true,
+            fields: fields.to_owned(),
+            ..Self::default()
+        }
     }
 
     fn with(mut self, fields: &str) -> Self {
@@ -51,17 +56,34 @@ impl Payment {
             signature = format!("s{call}.{attempt}");
             let mut send = Event::default();
             (send.method, send.facts) = ("sendTransaction".to_owned(), vec![sent(&signature, true)]);
-            (send.began, send.origin) =
-                (Stamp { micros: slot, slot }, serde_json::from_value(origin.clone()).ok().map(Arc::new));
+            (send.began, send.origin) = (
+                Stamp { micros: slot, slot },
+                serde_json::from_value(origin.clone()).ok().map(Arc::new),
+            );
             let mut poll = send.clone();
             poll.method = "getSignatureStatuses".to_owned();
             (poll.facts, poll.began.micros) = (vec![told(&signature, slot, Commitment::Confirmed)], slot + 1);
 
-            let trigger = Trigger { transaction: 1, method: send.method.clone(), nth: 1 };
-            send.fault = self.fault.filter(|_| attempt == 0).map(|kind| Fault::new(kind, 0, trigger));
-            send.contents.effects.push(Effect::new("SOL transfer", self.function, 100 + self.function));
-            trial.record.events.extend([send].into_iter().chain(self.polls.then_some(poll)));
-            trial.record.landed.insert(signature.clone(), Landing { slot, succeeded });
+            let trigger = Trigger {
+                transaction: 1,
+                method: send.method.clone(),
+                nth: 1,
+            };
+            send.fault = self
+                .fault
+                .filter(|_| attempt == 0)
+                .map(|kind| Fault::new(kind, 0, trigger));
+            send.contents
+                .effects
+                .push(Effect::new("SOL transfer", self.function, 100 + self.function));
+            trial
+                .record
+                .events
+                .extend([send].into_iter().chain(self.polls.then_some(poll)));
+            trial
+                .record
+                .landed
+                .insert(signature.clone(), Landing { slot, succeeded });
         }
 
         let mut line = json!({"event": "call", "call": call, "failed": self.error.is_some(), "error": self.error});
@@ -83,7 +105,10 @@ pub(in crate::search) fn trial_of(payments: &[Payment], status: &str) -> Trial {
     for payment in payments {
         payment.add_to(&mut trial);
     }
-    report(&mut trial, &json!({"event": "end", "test": "pays", "status": status, "is_assertion": true}));
+    report(
+        &mut trial,
+        &json!({"event": "end", "test": "pays", "status": status, "is_assertion": true}),
+    );
     trial
 }
 
@@ -91,21 +116,52 @@ pub(in crate::search) fn trial_of(payments: &[Payment], status: &str) -> Trial {
 type Story = (Payment, Payment, Option<Verdict>);
 
 fn lost(calm: &Payment, fields: &str, verdict: Verdict) -> Story {
-    let faulted = Payment { fault: Some(Kind::Drop), sends: vec![false], fields: fields.to_owned(), ..calm.clone() };
+    let faulted = Payment {
+        fault: Some(Kind::Drop),
+        sends: vec![false],
+        fields: fields.to_owned(),
+        ..calm.clone()
+    };
     (calm.clone(), faulted, Some(verdict))
 }
 
 fn bugs() -> Vec<Story> {
     let paid = Payment::returning("result.success=true");
-    let timed_out = Payment { fault: Some(Kind::GatewayTimeout), ..paid.clone() };
+    let timed_out = Payment {
+        fault: Some(Kind::GatewayTimeout),
+        ..paid.clone()
+    };
     vec![
         lost(&paid, "result.success=true", FalseSuccess),
-        lost(&Payment { polls: false, gives_signature: true, ..paid.clone() }, "result.success=true", FalseSuccess),
-        lost(&Payment::returning("result.status='refunded'"), "result.status='refunded'", FalseSuccess),
-        (paid.clone(), Payment { sends: vec![true, true], ..timed_out.clone() }, Some(PaidTwice)),
+        lost(
+            &Payment {
+                polls: false,
+                gives_signature: true,
+                ..paid.clone()
+            },
+            "result.success=true",
+            FalseSuccess,
+        ),
+        lost(
+            &Payment::returning("result.status='refunded'"),
+            "result.status='refunded'",
+            FalseSuccess,
+        ),
+        (
+            paid.clone(),
+            Payment {
+                sends: vec![true, true],
+                ..timed_out.clone()
+            },
+            Some(PaidTwice),
+        ),
         (
             paid,
-            Payment { error: Some("no"), fields: "result.success=false".to_owned(), ..timed_out },
+            Payment {
+                error: Some("no"),
+                fields: "result.success=false".to_owned(),
+                ..timed_out
+            },
             Some(FalseFailure),
         ),
     ]
@@ -114,15 +170,34 @@ fn bugs() -> Vec<Story> {
 fn correct_code() -> Vec<Story> {
     let paid = Payment::returning("result.ok=true result.confirmed=true result.lage='bezahlt'");
     let submits = |fields| {
-        let calm = Payment { polls: false, gives_signature: true, ..Payment::returning(fields) };
+        let calm = Payment {
+            polls: false,
+            gives_signature: true,
+            ..Payment::returning(fields)
+        };
         lost(&calm, fields, Unclear)
     };
-    let timed_out = Payment { fault: Some(Kind::GatewayTimeout), ..paid.clone() };
-    let open =
-        Payment { error: Some("it may still land"), gives_signature: true, fields: String::new(), ..timed_out.clone() };
+    let timed_out = Payment {
+        fault: Some(Kind::GatewayTimeout),
+        ..paid.clone()
+    };
+    let open = Payment {
+        error: Some("it may still land"),
+        gives_signature: true,
+        fields: String::new(),
+        ..timed_out.clone()
+    };
     vec![
-        lost(&paid, "result.ok=true result.confirmed=false result.lage='bezahlt'", TruthfulError),
-        lost(&paid, "result.ok=true result.confirmed=true result.lage='offen'", Unclear),
+        lost(
+            &paid,
+            "result.ok=true result.confirmed=false result.lage='bezahlt'",
+            TruthfulError,
+        ),
+        lost(
+            &paid,
+            "result.ok=true result.confirmed=true result.lage='offen'",
+            Unclear,
+        ),
         lost(&Payment::returning("result.txId=text"), "result.txId=null", Unclear),
         submits("result.ok=true result.status='pending'"),
         submits("result.ok=true result.isConfirmed=false"),
@@ -131,7 +206,14 @@ fn correct_code() -> Vec<Story> {
         submits("result.ok=true result.confirmationStatus='processed'"),
         submits("result.ok=true result.kind='submitted'"),
         submits("result.signature=text"),
-        (paid.clone(), Payment { sends: vec![false, true], ..timed_out.clone() }, None),
+        (
+            paid.clone(),
+            Payment {
+                sends: vec![false, true],
+                ..timed_out.clone()
+            },
+            None,
+        ),
         (paid.clone(), timed_out, None),
         (paid, open, Some(TruthfulError)),
     ]
@@ -236,14 +318,37 @@ fn a_denial_is_quoted_although_it_has_the_signature() {
     let paid = Payment::returning("result.success=true");
     let calm = passing(paid.clone());
     for (error, fields, expected, quote) in [
-        ("returned success: false", "result.success=false result.reason='payment_failed'", Unclear, "payment_failed"),
+        (
+            "returned success: false",
+            "result.success=false result.reason='payment_failed'",
+            Unclear,
+            "payment_failed",
+        ),
         ("the payment failed", "", Unclear, "the payment failed"),
-        ("returned success: false", "result.success=false result.reason='still_pending'", TruthfulError, "signature"),
+        (
+            "returned success: false",
+            "result.success=false result.reason='still_pending'",
+            TruthfulError,
+            "signature",
+        ),
         ("It is unknown if it succeeded or failed", "", TruthfulError, "unknown"),
     ] {
         let (fault, error, fields) = (Some(Kind::GatewayTimeout), Some(error), fields.to_owned());
-        let faulted = trial_of(&[Payment { fault, error, fields, gives_signature: true, ..paid.clone() }], "failed");
+        let faulted = trial_of(
+            &[Payment {
+                fault,
+                error,
+                fields,
+                gives_signature: true,
+                ..paid.clone()
+            }],
+            "failed",
+        );
         let judgment = judge(&calm, &faulted, "pays").expect("a judgment");
-        assert!(judgment.verdict == expected && judgment.detail.contains(quote), "{}", judgment.detail);
+        assert!(
+            judgment.verdict == expected && judgment.detail.contains(quote),
+            "{}",
+            judgment.detail
+        );
     }
 }

@@ -18,10 +18,25 @@ pub(crate) fn mark_random_fields(calm: &mut Trial, trials: &mut Trials<'_>) -> a
     let mut open = tests_with_unknown_labels(calm);
     for speed in [Speed::Instant, Speed::RealTime] {
         // A test may build on any earlier one.
-        let Some(last) = calm.results.tests.iter().rposition(|test| open.contains(&test.id)) else { break };
-        let tests = Vec::from_iter(calm.results.tests[..=last].iter().filter(|test| test.status == Status::Passed));
-        let watched = tests.iter().map(|test| (test.id.clone(), PATIENCE + 2 * test.duration)).collect();
-        let setup = Setup { plan: Plan::CALM, selection: Selection::of_tests(tests), watched, speed, deadline: None };
+        let Some(last) = calm.results.tests.iter().rposition(|test| open.contains(&test.id)) else {
+            break;
+        };
+        let tests = Vec::from_iter(
+            calm.results.tests[..=last]
+                .iter()
+                .filter(|test| test.status == Status::Passed),
+        );
+        let watched = tests
+            .iter()
+            .map(|test| (test.id.clone(), PATIENCE + 2 * test.duration))
+            .collect();
+        let setup = Setup {
+            plan: Plan::CALM,
+            selection: Selection::of_tests(tests),
+            watched,
+            speed,
+            deadline: None,
+        };
 
         show_progress("calm");
         let again = match trials.run(&setup, &[]) {

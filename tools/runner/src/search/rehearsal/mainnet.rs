@@ -39,7 +39,10 @@ pub(super) fn diagnose<'b>(
 
     let (broken, unexplained) = isolate(suspects, &mut |differences| {
         show_progress("mainnet");
-        let trial = suite.has_time_for(time).then(|| job.run(&setup, differences)).transpose()?;
+        let trial = suite
+            .has_time_for(time)
+            .then(|| job.run(&setup, differences))
+            .transpose()?;
         Ok(trial.filter(|trial| !trial.is_cut_short))
     })?;
     if let Some(first) = unexplained.first() {
@@ -49,7 +52,10 @@ pub(super) fn diagnose<'b>(
              to be the cause; try --like mainnet --alpenglow"
         ));
     }
-    broken.into_iter().map(|(difference, test, trial)| Breakage::of(suite, difference, test, trial)).collect()
+    broken
+        .into_iter()
+        .map(|(difference, test, trial)| Breakage::of(suite, difference, test, trial))
+        .collect()
 }
 
 /// Runs the tests with these differences. `None` if the time has run out.
@@ -63,12 +69,16 @@ fn isolate<'b>(
     attempt: &mut Attempt<'_>,
 ) -> anyhow::Result<(Broken<'b>, BTreeSet<&'b str>)> {
     let mut broken = Vec::new();
-    let Some(with_all) = attempt(&Difference::ALL)? else { return Ok((broken, open)) };
+    let Some(with_all) = attempt(&Difference::ALL)? else {
+        return Ok((broken, open));
+    };
     open.retain(|id| has_broken(&with_all, id));
     if open.is_empty() {
         return Ok((broken, open));
     }
-    let Some(with_none) = attempt(&[])? else { return Ok((broken, open)) };
+    let Some(with_none) = attempt(&[])? else {
+        return Ok((broken, open));
+    };
     open.retain(|id| with_none.has_passed(id));
 
     for difference in Difference::ALL {
@@ -85,7 +95,10 @@ fn isolate<'b>(
 
 /// A test that never started was broken by its hooks, unless an earlier test hung.
 fn has_broken(trial: &Trial, id: &str) -> bool {
-    trial.results.test(id).map_or(!trial.has_hung, |test| test.status != Status::Passed)
+    trial
+        .results
+        .test(id)
+        .map_or(!trial.has_hung, |test| test.status != Status::Passed)
 }
 
 impl Breakage {
@@ -100,12 +113,24 @@ impl Breakage {
             Difference::BlockhashLifetime => "fetch the blockhash just before signing, and go by lastValidBlockHeight",
         };
         let given = &suite.args.localnet;
-        let users_slot = given.sets_slots.then(|| FlagLine::parse(&given.words)?.slot_time()).transpose()?;
+        let users_slot = given
+            .sets_slots
+            .then(|| FlagLine::parse(&given.words)?.slot_time())
+            .transpose()?;
         let cluster = difference.flags(users_slot)?.join(" ");
-        let repeat = suite.args.repeat_line(&format!("--conditions calm {} {cluster}", suite.whole_suite_flags(test)));
+        let repeat = suite.args.repeat_line(&format!(
+            "--conditions calm {} {cluster}",
+            suite.whole_suite_flags(test)
+        ));
         let result = Line::Result(format!("with {}, {what}", difference.describe()?));
         let cause = Cause::new(test, [result, Line::Fix(fix.to_owned()), repeat]);
-        Ok(Self { label: difference.label(), site, verdict, cause, trial })
+        Ok(Self {
+            label: difference.label(),
+            site,
+            verdict,
+            cause,
+            trial,
+        })
     }
 }
 
@@ -115,16 +140,31 @@ fn blame(calm: &Trial, trial: &Trial, id: &str) -> (Verdict, Site, String) {
     for (index, call) in calls.iter().enumerate() {
         let has_succeeded = |calm: usize| calm_calls[calm].result.is_some() && !calm_calls[calm].has_failed();
         if call.has_failed() && Call::counterpart(&calls, index, &calm_calls).is_some_and(has_succeeded) {
-            let error = call.result.and_then(|result| result.error.as_deref()).unwrap_or("no message");
+            let error = call
+                .result
+                .and_then(|result| result.error.as_deref())
+                .unwrap_or("no message");
             let site = Site::of(call.last_send().unwrap_or(call.requests[call.requests.len() - 1]));
-            return (Verdict::FailedOnValidData, site, format!("the call failed with: {}", first_line(error)));
+            return (
+                Verdict::FailedOnValidData,
+                site,
+                format!("the call failed with: {}", first_line(error)),
+            );
         }
     }
 
     let error = trial.results.test(id).and_then(|test| test.error.as_deref());
-    let what = error
-        .map_or("the test did not finish".to_owned(), |error| format!("the test failed with: {}", first_line(error)));
-    (Verdict::TestFailed, Site { line: id.to_owned(), method: "(test)".to_owned() }, what)
+    let what = error.map_or("the test did not finish".to_owned(), |error| {
+        format!("the test failed with: {}", first_line(error))
+    });
+    (
+        Verdict::TestFailed,
+        Site {
+            line: id.to_owned(),
+            method: "(test)".to_owned(),
+        },
+        what,
+    )
 }
 
 #[cfg(test)]
@@ -156,7 +196,10 @@ mod tests {
         let (broken, open) =
             isolate(tests.clone(), &mut |differences| Ok(Some(run_of(differences)))).expect("no error");
         let named = Vec::from_iter(broken.iter().map(|(difference, test, _)| (*difference, *test)));
-        assert_eq!(named, [(Difference::Rent, "rent"), (Difference::BlockhashLifetime, "blockhash")]);
+        assert_eq!(
+            named,
+            [(Difference::Rent, "rent"), (Difference::BlockhashLifetime, "blockhash")]
+        );
         assert_eq!(open, ["two at once"].into());
 
         let (broken, open) = isolate(tests.clone(), &mut |_| Ok(None)).expect("no error");
@@ -169,7 +212,10 @@ mod tests {
         let calm = trial_of(std::slice::from_ref(&paid), "passed");
         let verdict = |payment: Payment| blame(&calm, &trial_of(&[payment], "failed"), "pays").0;
         assert_eq!(
-            verdict(Payment { error: Some("insufficient lamports"), ..paid.clone() }),
+            verdict(Payment {
+                error: Some("insufficient lamports"),
+                ..paid.clone()
+            }),
             Verdict::FailedOnValidData
         );
         assert_eq!(verdict(paid), Verdict::TestFailed);

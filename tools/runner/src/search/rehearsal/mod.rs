@@ -39,12 +39,20 @@ impl<'a, 'b> Rehearsal<'a, 'b> {
         } else if jobs > 1 && suite.calm.results.uses_uvloop {
             tell("the suite uses uvloop, whose connections Sundog cannot redirect, so it gets one job");
         } else if jobs > 1 {
-            tell(format_args!("up to {jobs} copies of the suite will run at once, and share its files and databases"));
+            tell(format_args!(
+                "up to {jobs} copies of the suite will run at once, and share its files and databases"
+            ));
             for _ in 1..jobs {
                 others.push(first.sibling()?);
             }
         }
-        Ok(Self { others, passed: None, mainnet_suspects: None, bears_mainnet: false, error: None })
+        Ok(Self {
+            others,
+            passed: None,
+            mainnet_suspects: None,
+            bears_mainnet: false,
+            error: None,
+        })
     }
 
     /// Makes a run on the first job, and a calm one beside it if there is a second job.
@@ -55,10 +63,20 @@ impl<'a, 'b> Rehearsal<'a, 'b> {
         setup: &Setup,
     ) -> anyhow::Result<Trial> {
         let calm = suite.calm_setup(&suite.quick_tests, Speed::Instant);
-        let differences: &[Difference] = if self.mainnet_suspects.is_none() { &Difference::ALL } else { &[] };
+        let differences: &[Difference] = if self.mainnet_suspects.is_none() {
+            &Difference::ALL
+        } else {
+            &[]
+        };
         let (own, beside) = std::thread::scope(|scope| {
-            let beside = self.others.first_mut().map(|second| scope.spawn(|| second.run(&calm, differences)));
-            (first.run(setup, &[]), beside.map(|thread| thread.join().expect("a job does not panic")))
+            let beside = self
+                .others
+                .first_mut()
+                .map(|second| scope.spawn(|| second.run(&calm, differences)));
+            (
+                first.run(setup, &[]),
+                beside.map(|thread| thread.join().expect("a job does not panic")),
+            )
         });
         let own = self.settle(first, own)?;
         let Some(beside) = beside else { return Ok(own) };
@@ -66,15 +84,25 @@ impl<'a, 'b> Rehearsal<'a, 'b> {
 
         // The calm run proves nothing if it won a fight over a port or a file, and so kept the other run from its faults.
         let is_fair = own.record.faults().len() >= setup.watched.len() || setup.plan.kinds().is_empty();
-        let passed =
-            if differences.is_empty() { Some(suite.unchanged_in(&beside)) } else { self.note_mainnet(suite, &beside) };
+        let passed = if differences.is_empty() {
+            Some(suite.unchanged_in(&beside))
+        } else {
+            self.note_mainnet(suite, &beside)
+        };
         self.passed = passed.filter(|_| is_fair);
         Ok(own)
     }
 
     /// Returns the tests that bear the shortcuts, unless a failure leaves it open whether mainnet is to blame.
     fn note_mainnet(&mut self, suite: &Suite<'b>, trial: &Trial) -> Option<BTreeSet<&'b str>> {
-        self.mainnet_suspects = Some(suite.quick_tests.iter().copied().filter(|id| !trial.has_passed(id)).collect());
+        self.mainnet_suspects = Some(
+            suite
+                .quick_tests
+                .iter()
+                .copied()
+                .filter(|id| !trial.has_passed(id))
+                .collect(),
+        );
         self.bears_mainnet = self.mainnet_suspects.as_ref().is_some_and(BTreeSet::is_empty);
         Some(suite.unchanged_in(trial)).filter(|passed| *passed == suite.quick_tests)
     }
@@ -124,8 +152,11 @@ impl<'a, 'b> Rehearsal<'a, 'b> {
             return Ok(Vec::new());
         }
         if passed != all && !self.others.is_empty() {
-            let why =
-                if self.error.take().is_some() { "two runs could not take place" } else { "the tests do not pass" };
+            let why = if self.error.take().is_some() {
+                "two runs could not take place"
+            } else {
+                "the tests do not pass"
+            };
             let alone = first.run(&calm, &[]);
             let alone = suite.unchanged_in(&self.settle(first, alone)?);
             if alone.len() > passed.len() || alone.is_empty() {
@@ -136,8 +167,14 @@ impl<'a, 'b> Rehearsal<'a, 'b> {
         }
         if passed != all {
             let tests = counted(all.len() - passed.len(), "test");
-            let why = if self.error.is_some() { "could not be tried" } else { "did not pass" };
-            tell(format_args!("{tests} {why} on an instant chain, and will run in real time"));
+            let why = if self.error.is_some() {
+                "could not be tried"
+            } else {
+                "did not pass"
+            };
+            tell(format_args!(
+                "{tests} {why} on an instant chain, and will run in real time"
+            ));
         }
         suite.quick_tests = passed;
         Ok(self.others)

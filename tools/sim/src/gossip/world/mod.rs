@@ -45,7 +45,10 @@ pub struct Datagram {
 
 impl Datagram {
     fn new(bytes: Bytes) -> Arc<Self> {
-        Arc::new(Self { bytes, packet: OnceLock::new() })
+        Arc::new(Self {
+            bytes,
+            packet: OnceLock::new(),
+        })
     }
 }
 
@@ -86,7 +89,9 @@ impl GossipWorld {
         let mut rng = ChaCha8Rng::seed_from_u64(config.seed);
         let keypairs = keypairs(config.nodes, &mut rng).into_iter().map(Arc::new);
         let staked = keypairs.zip(stakes::of_few(config.nodes));
-        let hosts: Vec<_> = staked.map(|(keypair, stake)| GossipHost::new(keypair, stake, START)).collect();
+        let hosts: Vec<_> = staked
+            .map(|(keypair, stake)| GossipHost::new(keypair, stake, START))
+            .collect();
         let mut engine = Engine::new(START, config.seed, config.network, GRAIN);
         engine.by_host = true;
         for node in 0..config.nodes {
@@ -124,11 +129,16 @@ impl GossipWorld {
         if host.superseded.is_some() {
             return;
         }
-        let contact =
-            Contact { addresses: Port::advertised(node), version: Version::default(), outset_us: now.unix_ms * 1_000 };
+        let contact = Contact {
+            addresses: Port::advertised(node),
+            version: Version::default(),
+            outset_us: now.unix_ms * 1_000,
+        };
         let mut config = GossipConfig::new(SHRED_VERSION, contact);
         config.allow_private = true;
-        config.entrypoints = (0..ENTRYPOINTS.min(self.config.nodes)).map(|node| Port::Gossip.address(node)).collect();
+        config.entrypoints = (0..ENTRYPOINTS.min(self.config.nodes))
+            .map(|node| Port::Gossip.address(node))
+            .collect();
         config.roster = self.roster.clone();
         (self.config.tune)(&mut config);
         let signer = Arc::new(FakeSigner::new(&host.keypair));
@@ -142,7 +152,11 @@ impl GossipWorld {
         let (twin, host) = (self.hosts.len(), &self.hosts[node]);
         let group = self.engine.cuts.groups.get(&node).copied();
         self.engine.cuts.groups.extend(group.map(|group| (twin, group)));
-        self.hosts.push(GossipHost::new(Arc::clone(&host.keypair), host.stake, self.engine.now()));
+        self.hosts.push(GossipHost::new(
+            Arc::clone(&host.keypair),
+            host.stake,
+            self.engine.now(),
+        ));
         self.start(twin);
         twin
     }
@@ -159,7 +173,8 @@ impl GossipWorld {
 
     fn arrive(&mut self, from: SocketAddr, to: usize, datagram: &Datagram) {
         let (now, bytes) = (self.engine.now(), &datagram.bytes);
-        self.engine.add_to_history([from.port().into(), to as u64], &bytes[..bytes.len().min(HASHED_BYTES)]);
+        self.engine
+            .add_to_history([from.port().into(), to as u64], &bytes[..bytes.len().min(HASHED_BYTES)]);
         let host = &mut self.hosts[to];
         let Some(gossip) = host.gossip.as_mut() else { return };
         host.traffic.received[class(bytes)] += bytes.len() as u64;
@@ -225,8 +240,12 @@ impl Play for GossipWorld {
             match effect {
                 Effect::Send { to, bytes } => {
                     self.hosts[node].traffic.sent[class(&bytes)] += bytes.len() as u64;
-                    let Some((to, Port::Gossip)) = Port::resolve(to) else { continue };
-                    let same = sent.iter().position(|datagram| datagram.bytes.as_ptr() == bytes.as_ptr());
+                    let Some((to, Port::Gossip)) = Port::resolve(to) else {
+                        continue;
+                    };
+                    let same = sent
+                        .iter()
+                        .position(|datagram| datagram.bytes.as_ptr() == bytes.as_ptr());
                     let same = same.unwrap_or_else(|| {
                         sent.push(Datagram::new(bytes));
                         sent.len() - 1
@@ -252,5 +271,8 @@ fn roster(hosts: &[GossipHost], tracked: usize) -> Roster {
     peers.compact_sort_by_key(|peer| peer.identity);
     let tracked = tracked.min(hosts.len());
     let tracked = (0..tracked).map(|index| hosts[index * hosts.len() / tracked].key());
-    Roster { peers: Arc::new(peers), tracked: Arc::new(tracked.collect_set()) }
+    Roster {
+        peers: Arc::new(peers),
+        tracked: Arc::new(tracked.collect_set()),
+    }
 }

@@ -51,7 +51,11 @@ impl GossipWorld {
         let surplus = host.voted.len().saturating_sub(TOWER);
         host.voted.drain(..surplus);
         let count = host.voted.len() as u32;
-        let slots = host.voted.iter().enumerate().map(|(index, slot)| (*slot, count - index as u32));
+        let slots = host
+            .voted
+            .iter()
+            .enumerate()
+            .map(|(index, slot)| (*slot, count - index as u32));
         let vote = VoteOnWire {
             vote_account: host.key(),
             slots: slots.collect(),
@@ -67,16 +71,33 @@ impl GossipWorld {
         let transaction = tower_sync_transaction(&vote, Hash::new_from_array(mark), &host.keypair, &host.keypair);
         let mut ms = vec![u16::MAX; self.hosts.len()];
         ms[node] = 0;
-        self.probes.push(Probe { at: self.engine.now(), ms });
+        self.probes.push(Probe {
+            at: self.engine.now(),
+            ms,
+        });
         self.tally.published[0] += 1;
-        self.input(node, Input::PublishVote { transaction, slot: Slot::new(slot) });
+        self.input(
+            node,
+            Input::PublishVote {
+                transaction,
+                slot: Slot::new(slot),
+            },
+        );
     }
 
     /// Makes a node publish which slots it has.
     fn publish_slots(&mut self, node: usize, slot: u64) {
-        let slots: Vec<_> = (slot.saturating_sub(SLOTS_REPORTED)..=slot).filter(|slot| slot % 13 != 0).collect();
-        let Some(part) = CompressedSlots::pack(&slots) else { return };
-        let slots = EpochSlots { from: self.hosts[node].key(), parts: vec![part], wallclock: 0 };
+        let slots: Vec<_> = (slot.saturating_sub(SLOTS_REPORTED)..=slot)
+            .filter(|slot| slot % 13 != 0)
+            .collect();
+        let Some(part) = CompressedSlots::pack(&slots) else {
+            return;
+        };
+        let slots = EpochSlots {
+            from: self.hosts[node].key(),
+            parts: vec![part],
+            wallclock: 0,
+        };
         let index = (slot % EPOCH_SLOTS_INDEXES) as u8;
         self.tally.published[2] += u64::from(self.hosts[node].runs());
         self.input(node, Input::Publish(Box::new(CrdsData::EpochSlots(index, slots))));
@@ -84,10 +105,22 @@ impl GossipWorld {
 
     /// A vote arrived at a node.
     pub(super) fn note_arrival(&mut self, node: usize, transaction: &VersionedTransaction) {
-        let mark = transaction.message.recent_blockhash().as_bytes().first_chunk().expect("32 bytes");
-        let Some(probe) = self.probes.get_mut(u64::from_le_bytes(*mark) as usize) else { return };
+        let mark = transaction
+            .message
+            .recent_blockhash()
+            .as_bytes()
+            .first_chunk()
+            .expect("32 bytes");
+        let Some(probe) = self.probes.get_mut(u64::from_le_bytes(*mark) as usize) else {
+            return;
+        };
         if let Some(ms) = probe.ms.get_mut(node).filter(|ms| **ms == u16::MAX) {
-            *ms = self.engine.now().since(probe.at).as_millis().min(u128::from(u16::MAX - 1)) as u16;
+            *ms = self
+                .engine
+                .now()
+                .since(probe.at)
+                .as_millis()
+                .min(u128::from(u16::MAX - 1)) as u16;
         }
     }
 }

@@ -36,7 +36,9 @@ impl Play for SpreadWorld {
             Event::Datagram(datagram) => self.arrive(node, datagram),
             Event::Answer(answer) => self.input(node, *answer),
             Event::Tick => {
-                let Some(actor) = self.hosts[node].actor.as_mut() else { return };
+                let Some(actor) = self.hosts[node].actor.as_mut() else {
+                    return;
+                };
                 let sendings = actor.tick(self.engine.now());
                 self.post_all(node, sendings);
                 self.engine.push(ACTOR_TICK, node, Event::Tick);
@@ -66,7 +68,10 @@ impl SpreadWorld {
         let host = &mut self.hosts[node];
         match effect {
             Effect::Verify { id, items } => {
-                let answer = Input::Verified { id, valid: self.work.verify(&items) };
+                let answer = Input::Verified {
+                    id,
+                    valid: self.work.verify(&items),
+                };
                 return self.answer(node, answer);
             }
             Effect::Recover(job) => {
@@ -74,12 +79,21 @@ impl SpreadWorld {
                 return self.answer(node, Input::Recovered { id, outcome });
             }
             Effect::Store { shreds } => host.stored.store(&shreds),
-            Effect::Send { to, shred, kind, layer, .. } => {
+            Effect::Send {
+                to, shred, kind, layer, ..
+            } => {
                 let to = self.numbers[&to];
                 if !matches!(kind, SendKind::Broadcast | SendKind::NextLeader) && self.config.note_copies {
                     self.note_copy(node, to, &shred);
                 }
-                if self.post(node, Sending { to, port: Port::TvuQuic, bytes: shred }) {
+                if self.post(
+                    node,
+                    Sending {
+                        to,
+                        port: Port::TvuQuic,
+                        bytes: shred,
+                    },
+                ) {
                     let hops = usize::from(layer) + 1;
                     self.hops.resize(self.hops.len().max(hops + 1), 0);
                     self.hops[hops] += 1;
@@ -90,12 +104,25 @@ impl SpreadWorld {
                 self.post_to(node, to, bytes);
             }
             Effect::SendServed { to, bytes, .. } => self.post_to(node, to, bytes),
-            Effect::Complete { slot, shreds, recovered, repaired, block_id, .. } => {
+            Effect::Complete {
+                slot,
+                shreds,
+                recovered,
+                repaired,
+                block_id,
+                ..
+            } => {
                 let at = self.engine.now();
                 match host.reports.complete.entry(slot) {
                     Entry::Occupied(_) => host.reports.completed_again += 1,
                     Entry::Vacant(new) => {
-                        new.insert(Completed { at, shreds, recovered, repaired, block_id });
+                        new.insert(Completed {
+                            at,
+                            shreds,
+                            recovered,
+                            repaired,
+                            block_id,
+                        });
                     }
                 }
             }
@@ -119,7 +146,15 @@ impl SpreadWorld {
     fn note_copy(&mut self, from: usize, to: usize, shred: &Bytes) {
         let Ok(view) = View::read(shred) else { return };
         let version = *shred.first_chunk().expect("it begins with a signature");
-        *self.copies.entry(PassedOn { from, to, shred: view.id(), version }).or_default() += 1;
+        *self
+            .copies
+            .entry(PassedOn {
+                from,
+                to,
+                shred: view.id(),
+                version,
+            })
+            .or_default() += 1;
     }
 
     /// Returns the result of a node's job at once, or schedules it for when the pool's one core has finished all
@@ -131,7 +166,8 @@ impl SpreadWorld {
         }
         let (now, host) = (self.engine.now(), &mut self.hosts[node]);
         host.pool_free = host.pool_free.max(now).after(job);
-        self.engine.push(host.pool_free.since(now), node, Event::Answer(Box::new(answer)));
+        self.engine
+            .push(host.pool_free.since(now), node, Event::Answer(Box::new(answer)));
         None
     }
 }

@@ -100,10 +100,15 @@ impl SpreadWorld {
     pub fn new(config: SpreadConfig) -> Self {
         // Separate from the network's random numbers, so that runs with and without repair have the same nodes.
         let mut rng = ChaCha8Rng::seed_from_u64(config.seed);
-        let keypairs = keypairs(config.nodes, &mut rng).into_iter().map(|keypair| Arc::new(FakeSigner::new(&keypair)));
+        let keypairs = keypairs(config.nodes, &mut rng)
+            .into_iter()
+            .map(|keypair| Arc::new(FakeSigner::new(&keypair)));
         let nodes: Vec<_> = keypairs.zip(stakes::of_most(config.nodes)).collect();
         let epoch = epoch(&nodes);
-        let registry = nodes.iter().enumerate().map(|(node, (key, stake))| peer(node, key.identity(), *stake));
+        let registry = nodes
+            .iter()
+            .enumerate()
+            .map(|(node, (key, stake))| peer(node, key.identity(), *stake));
         let registry = Arc::new(registry.collect::<Vec<_>>());
         let orders = ORDERS_MAX.min(POSITIONS_MAX / config.nodes).max(512);
         let trees = Arc::new(TreeCache::with_registry(orders, Arc::clone(&registry)));
@@ -118,13 +123,20 @@ impl SpreadWorld {
             work: Work::default(),
             rng,
             schedule: Arc::clone(&epoch.leaders),
-            numbers: nodes.iter().enumerate().map(|(number, (key, _))| (key.identity(), number)).collect_map(),
+            numbers: nodes
+                .iter()
+                .enumerate()
+                .map(|(number, (key, _))| (key.identity(), number))
+                .collect_map(),
             tails: BTreeMap::new(),
         };
         for (number, (identity, _)) in nodes.into_iter().enumerate() {
             world.add(identity, Arc::new(StoredShreds::new(Arc::clone(&shared))), &trees);
             let others = shuffle.clone().shuffle(&mut world.rng).filter(|other| *other != number);
-            let known = others.take(REPAIR_PEERS).map(|other| Peer { stake: 1, ..registry[other] });
+            let known = others.take(REPAIR_PEERS).map(|other| Peer {
+                stake: 1,
+                ..registry[other]
+            });
             let known = known.filter(|_| config.repair).collect();
             world.input(number, Input::Epoch(epoch.clone()));
             world.input(number, Input::Peers(Arc::new(known)));
@@ -133,7 +145,10 @@ impl SpreadWorld {
     }
 
     fn add(&mut self, identity: Arc<FakeSigner>, stored: Arc<StoredShreds>, trees: &Arc<TreeCache>) {
-        let config = TurbineConfig { fanout: Some(self.config.fanout), ..TurbineConfig::new(SHRED_VERSION) };
+        let config = TurbineConfig {
+            fanout: Some(self.config.fanout),
+            ..TurbineConfig::new(SHRED_VERSION)
+        };
         let signer = Arc::clone(&identity) as Arc<dyn Sign>;
         let mut turbine = Turbine::new(config, signer, Arc::clone(&stored) as _, self.rng.r#gen());
         turbine.share_trees(Arc::clone(trees));
@@ -158,7 +173,9 @@ impl SpreadWorld {
     /// Stops `count` random nodes, but none that leads one of the `spared` slots.
     pub fn kill(&mut self, count: usize, spared: impl IntoIterator<Item = Slot>) {
         let leaders: Vec<_> = spared.into_iter().map(|slot| self.leader(slot)).collect();
-        let mortal: Vec<_> = (0..self.hosts.len()).filter(|number| !leaders.contains(number)).collect();
+        let mortal: Vec<_> = (0..self.hosts.len())
+            .filter(|number| !leaders.contains(number))
+            .collect();
         for position in index::sample(&mut self.rng, mortal.len(), count.min(mortal.len())) {
             self.hosts[mortal[position]].alive = false;
         }
@@ -176,7 +193,12 @@ impl SpreadWorld {
     /// # Panics
     /// If the slot is not after the parent, or the block is too large.
     pub fn block(&mut self, block: Block) -> Vec<FecSet> {
-        let Block { slot, parent, sets, version } = block;
+        let Block {
+            slot,
+            parent,
+            sets,
+            version,
+        } = block;
         let chained = self.tails.get(&parent).copied().unwrap_or_default();
         let mut shredder = Shredder::new(slot, parent, SHRED_VERSION, chained).expect("the parent lies before");
         let signer = &*self.hosts[self.leader(slot)].identity;
@@ -203,7 +225,14 @@ impl SpreadWorld {
     pub fn hand_out(&mut self, from: usize, to: &[usize], datagrams: &[Bytes]) {
         for bytes in datagrams {
             for to in to {
-                self.post(from, Sending { to: *to, port: Port::TvuQuic, bytes: bytes.clone() });
+                self.post(
+                    from,
+                    Sending {
+                        to: *to,
+                        port: Port::TvuQuic,
+                        bytes: bytes.clone(),
+                    },
+                );
             }
         }
     }
@@ -223,7 +252,10 @@ impl SpreadWorld {
     #[must_use]
     pub fn complete_everywhere(&self, slot: Slot) -> bool {
         let honest = |host: &&SpreadHost| host.alive && host.actor.is_none();
-        self.hosts.iter().filter(honest).all(|host| host.reports.complete.contains_key(&slot))
+        self.hosts
+            .iter()
+            .filter(honest)
+            .all(|host| host.reports.complete.contains_key(&slot))
     }
 
     fn arrive(&mut self, to: usize, datagram: Datagram) {
@@ -232,7 +264,8 @@ impl SpreadWorld {
             return;
         }
         let Datagram { from, bytes, .. } = &datagram;
-        self.engine.add_to_history([*from as u64, to as u64], &bytes[..bytes.len().min(80)]);
+        self.engine
+            .add_to_history([*from as u64, to as u64], &bytes[..bytes.len().min(80)]);
         if let Some(actor) = host.actor.as_mut() {
             let sendings = actor.receive(self.engine.now(), &datagram);
             let honest = actor.also_honest();
@@ -243,9 +276,18 @@ impl SpreadWorld {
         }
         let Datagram { from, port, bytes } = datagram;
         let input = match port {
-            Port::TvuQuic => Input::Shred { bytes, from: Sender::Peer(self.hosts[from].key()) },
-            Port::Repair => Input::RepairResponse { from: Port::ServeRepair.address(from), bytes },
-            Port::ServeRepair => Input::RepairRequest { from: Port::Repair.address(from), bytes },
+            Port::TvuQuic => Input::Shred {
+                bytes,
+                from: Sender::Peer(self.hosts[from].key()),
+            },
+            Port::Repair => Input::RepairResponse {
+                from: Port::ServeRepair.address(from),
+                bytes,
+            },
+            Port::ServeRepair => Input::RepairRequest {
+                from: Port::Repair.address(from),
+                bytes,
+            },
             _ => return,
         };
         self.input(to, input);
@@ -262,7 +304,9 @@ impl SpreadWorld {
         let Sending { to, port, bytes } = sending;
         self.hosts[from].traffic.bytes += bytes.len() as u64;
         let runs = self.hosts.get(to).is_some_and(|host| host.alive);
-        runs && self.engine.send(from, to, Event::Datagram(Datagram { from, port, bytes }))
+        runs && self
+            .engine
+            .send(from, to, Event::Datagram(Datagram { from, port, bytes }))
     }
 }
 
@@ -270,9 +314,18 @@ fn epoch(nodes: &[(Arc<FakeSigner>, u64)]) -> EpochInfo {
     let votes = nodes.iter().filter(|(_, stake)| *stake > 0).map(|(key, stake)| {
         let node = key.identity();
         // The vote account's key does not matter here, so the node's own is used.
-        (node, VoteStake { node, authorized_voter: node, stake: *stake })
+        (
+            node,
+            VoteStake {
+                node,
+                authorized_voter: node,
+                stake: *stake,
+            },
+        )
     });
-    let stakes = Arc::new(EpochStakes { by_vote_account: votes.collect_map() });
+    let stakes = Arc::new(EpochStakes {
+        by_vote_account: votes.collect_map(),
+    });
     EpochInfo {
         epoch: Epoch::ZERO,
         first_slot: Slot::ZERO,

@@ -41,7 +41,12 @@ pub fn draw_all_faults(seed: u64, alpenglow: bool) -> Plan {
     rng.set_stream(STREAM);
     let mut plan = Plan::calm(seed);
     plan.alpenglow = alpenglow;
-    let mut draw = Draw { plan, rng, validators: 0, suspect: 0 };
+    let mut draw = Draw {
+        plan,
+        rng,
+        validators: 0,
+        suspect: 0,
+    };
 
     draw.cluster();
     if seed % DIRECTED_EVERY == DIRECTED_EVERY - 1 {
@@ -76,8 +81,12 @@ pub fn draw_all_faults(seed: u64, alpenglow: bool) -> Plan {
     }
 
     // These come last, so that they change no other family's draws.
-    let operations: [Family; 4] =
-        [(0.2, Draw::key_rotation), (0.06, Draw::overload), (0.3, Draw::large_minority), (0.15, Draw::gates)];
+    let operations: [Family; 4] = [
+        (0.2, Draw::key_rotation),
+        (0.06, Draw::overload),
+        (0.3, Draw::large_minority),
+        (0.15, Draw::gates),
+    ];
     for (chance, family) in operations {
         if draw.rng.gen_bool(chance) {
             family(&mut draw);
@@ -113,7 +122,10 @@ impl Draw {
             _ => Vec::from_iter((0..rng.gen_range(2..=4)).map(|_| rng.gen_range(1..=10_u64))),
         };
         let all_shares: u64 = shares.iter().sum();
-        self.plan.stakes = shares.iter().map(|share| (TOTAL_SOL - suspect) * share / all_shares).collect();
+        self.plan.stakes = shares
+            .iter()
+            .map(|share| (TOTAL_SOL - suspect) * share / all_shares)
+            .collect();
         self.suspect = self.plan.stakes.len();
         self.plan.stakes.push(suspect);
         self.validators = self.plan.stakes.len();
@@ -128,27 +140,58 @@ impl Draw {
     fn slow_minority(&mut self) {
         for host in self.plan.minority.clone() {
             let disruption = match self.rng.gen_range(0..6) {
-                0 | 1 => Disruption::Dawdle { host, batch_ms: pick(&mut self.rng, &[500, 1_500, 5_000, 25_000]) },
-                2 | 3 => Disruption::Slow { hosts: vec![host], factor: pick(&mut self.rng, &[30, 200]) },
-                4 => Disruption::Starve { hosts: vec![host], run_ms: 80, stall_ms: pick(&mut self.rng, &[500, 1_200]) },
+                0 | 1 => Disruption::Dawdle {
+                    host,
+                    batch_ms: pick(&mut self.rng, &[500, 1_500, 5_000, 25_000]),
+                },
+                2 | 3 => Disruption::Slow {
+                    hosts: vec![host],
+                    factor: pick(&mut self.rng, &[30, 200]),
+                },
+                4 => Disruption::Starve {
+                    hosts: vec![host],
+                    run_ms: 80,
+                    stall_ms: pick(&mut self.rng, &[500, 1_200]),
+                },
                 _ => Disruption::Absence { host },
             };
             self.add(EARLY, 40..120, disruption);
         }
 
         // One call that takes a slow leader many seconds.
-        let call = HeavyCall { is_large: true, ..HeavyCall::new(5_000) };
-        self.add(EARLY.end..LATE.start, 0..1, Disruption::Burst { host: 0, count: 1, call });
+        let call = HeavyCall {
+            is_large: true,
+            ..HeavyCall::new(5_000)
+        };
+        self.add(
+            EARLY.end..LATE.start,
+            0..1,
+            Disruption::Burst {
+                host: 0,
+                count: 1,
+                call,
+            },
+        );
     }
 
     fn byzantine_leader(&mut self) {
         let fault = match self.rng.gen_range(0..6) {
             0 | 1 => self.spoiled_blocks(),
-            2 => pick(&mut self.rng, &[Withheld::Shreds, Withheld::Votes].map(|what| Fault::Withhold { what })),
+            2 => pick(
+                &mut self.rng,
+                &[Withheld::Shreds, Withheld::Votes].map(|what| Fault::Withhold { what }),
+            ),
             _ => Fault::Equivocate { to: self.some_honest() },
         };
         let start = if self.rng.gen_bool(0.5) { EARLY } else { LATE };
-        self.add(start, 10..80, Disruption::Fault { host: self.suspect, fault });
+        self.add(
+            start,
+            10..80,
+            Disruption::Fault {
+                host: self.suspect,
+                fault,
+            },
+        );
     }
 
     fn byzantine_voter(&mut self) {
@@ -158,12 +201,31 @@ impl Draw {
         }
 
         let twin = self.add_host();
-        let side = if self.rng.gen_bool(0.7) { vec![self.smallest_honest()] } else { self.some_honest() };
+        let side = if self.rng.gen_bool(0.7) {
+            vec![self.smallest_honest()]
+        } else {
+            self.some_honest()
+        };
         let (start, length) = (self.rng.gen_range(LATE), pick(&mut self.rng, &[12, 30, 60, 100]));
-        self.plan.add(start, length, Disruption::Twin { host: self.suspect, twin, side });
+        self.plan.add(
+            start,
+            length,
+            Disruption::Twin {
+                host: self.suspect,
+                twin,
+                side,
+            },
+        );
         if self.rng.gen_bool(0.5) {
             let fault = self.spoiled_blocks();
-            self.plan.add(start, length, Disruption::Fault { host: self.suspect, fault });
+            self.plan.add(
+                start,
+                length,
+                Disruption::Fault {
+                    host: self.suspect,
+                    fault,
+                },
+            );
         }
     }
 
@@ -171,9 +233,17 @@ impl Draw {
         for _ in 0..self.rng.gen_range(1..=3) {
             let from = self.any_validator();
             let disruption = match self.rng.gen_range(0..4) {
-                0 => Disruption::Loss { percent: self.rng.gen_range(1..10), jitter_ms: self.rng.gen_range(10..300) },
-                1 => Disruption::Cut { from, to: (from + self.rng.gen_range(1..self.validators)) % self.validators },
-                _ => Disruption::Partition { hosts: self.some_honest() },
+                0 => Disruption::Loss {
+                    percent: self.rng.gen_range(1..10),
+                    jitter_ms: self.rng.gen_range(10..300),
+                },
+                1 => Disruption::Cut {
+                    from,
+                    to: (from + self.rng.gen_range(1..self.validators)) % self.validators,
+                },
+                _ => Disruption::Partition {
+                    hosts: self.some_honest(),
+                },
             };
             let length = pick(&mut self.rng, &[4, 12, 40, 100]);
             self.add(LATE, length..2 * length, disruption);
@@ -184,11 +254,22 @@ impl Draw {
         for _ in 0..self.rng.gen_range(1..=4) {
             let host = self.any_validator();
             let disruption = match self.rng.gen_range(0..8) {
-                0..3 => Disruption::PowerCut { host, writes: self.rng.gen_range(0..24) },
+                0..3 => Disruption::PowerCut {
+                    host,
+                    writes: self.rng.gen_range(0..24),
+                },
                 3 | 4 => Disruption::Absence { host },
                 5 => Disruption::Pause { host },
-                6 => Disruption::Fault { host, fault: Fault::FullDisk },
-                _ => Disruption::Fault { host, fault: Fault::SlowDisk { ms: self.rng.gen_range(20..300) } },
+                6 => Disruption::Fault {
+                    host,
+                    fault: Fault::FullDisk,
+                },
+                _ => Disruption::Fault {
+                    host,
+                    fault: Fault::SlowDisk {
+                        ms: self.rng.gen_range(20..300),
+                    },
+                },
             };
             self.add(LATE, 2..30, disruption);
         }
@@ -219,7 +300,8 @@ impl Draw {
         let host = self.smallest_honest();
         self.plan.ledger_slots = Some(SHORT_RETENTION_SLOTS);
         let start = self.rng.gen_range(LATE);
-        self.plan.add(start, self.rng.gen_range(200..300), Disruption::Absence { host });
+        self.plan
+            .add(start, self.rng.gen_range(200..300), Disruption::Absence { host });
         if self.rng.gen_bool(0.5) {
             self.plan.add(start, 0, Disruption::ForeignState { host });
         }
@@ -237,14 +319,26 @@ impl Draw {
         let (host, twin) = (self.suspect, self.add_host());
         let (start, length) = (self.rng.gen_range(EARLY), self.rng.gen_range(60..120));
         let spoil = Fault::Spoil { how: Flaw::Transaction };
-        self.plan.add(start, length, Disruption::Twin { host, twin, side: vec![2] });
-        self.plan.add(start + 8, length - 8, Disruption::Fault { host, fault: spoil });
+        self.plan.add(
+            start,
+            length,
+            Disruption::Twin {
+                host,
+                twin,
+                side: vec![2],
+            },
+        );
+        self.plan
+            .add(start + 8, length - 8, Disruption::Fault { host, fault: spoil });
         self.plan.add(start, length, Disruption::LateStart { host: twin });
         // With the twin's votes, a third of the stake would name every block's ID.
         self.plan.add(
             start,
             length,
-            Disruption::Fault { host: twin, fault: Fault::Withhold { what: Withheld::Votes } },
+            Disruption::Fault {
+                host: twin,
+                fault: Fault::Withhold { what: Withheld::Votes },
+            },
         );
         self.departure();
     }
@@ -262,7 +356,11 @@ impl Draw {
         for host in [0, 2] {
             self.plan.add(start, 0, Disruption::Burst { host, count: 100, call });
         }
-        self.plan.add(start, self.rng.gen_range(280..340), Disruption::Partition { hosts: vec![2] });
+        self.plan.add(
+            start,
+            self.rng.gen_range(280..340),
+            Disruption::Partition { hosts: vec![2] },
+        );
     }
 
     fn finish(mut self) -> Plan {
@@ -273,8 +371,15 @@ impl Draw {
     /// The Byzantine validator falls silent once its other disruptions are over, so the honest validators must recover
     /// by themselves.
     fn departure(&mut self) {
-        let own = self.plan.episodes.iter().filter(|episode| episode.trouble.hosts().contains(&self.suspect));
-        let start = own.map(|episode| episode.start + episode.length).max().unwrap_or_default();
+        let own = self
+            .plan
+            .episodes
+            .iter()
+            .filter(|episode| episode.trouble.hosts().contains(&self.suspect));
+        let start = own
+            .map(|episode| episode.start + episode.length)
+            .max()
+            .unwrap_or_default();
         self.plan.add(start, 0, Disruption::Departure { host: self.suspect });
     }
 
@@ -284,7 +389,8 @@ impl Draw {
         plain.stakes = self.plan.stakes[..self.validators].to_vec();
         draw(&mut plain, &mut self.rng);
         for episode in plain.episodes {
-            self.plan.add(LATE.start + episode.start, episode.length, episode.trouble);
+            self.plan
+                .add(LATE.start + episode.start, episode.length, episode.trouble);
         }
     }
 
@@ -299,7 +405,12 @@ impl Draw {
     }
 
     fn spoiled_blocks(&mut self) -> Fault {
-        Fault::Spoil { how: pick(&mut self.rng, &[Flaw::Hash, Flaw::Ticks, Flaw::Transaction, Flaw::Erasure]) }
+        Fault::Spoil {
+            how: pick(
+                &mut self.rng,
+                &[Flaw::Hash, Flaw::Ticks, Flaw::Transaction, Flaw::Erasure],
+            ),
+        }
     }
 
     fn any_validator(&mut self) -> usize {
@@ -307,7 +418,9 @@ impl Draw {
     }
 
     fn smallest_honest(&self) -> usize {
-        (0..self.suspect).min_by_key(|host| self.plan.stakes[*host]).expect("there are validators")
+        (0..self.suspect)
+            .min_by_key(|host| self.plan.stakes[*host])
+            .expect("there are validators")
     }
 
     /// At least one of the validators other than the suspect, and not all of them.
@@ -329,9 +442,13 @@ mod tests {
         for (alpenglow, divisor) in [(false, 3), (true, 5)] {
             for plan in (0..2_000).map(|seed| draw_all_faults(seed, alpenglow)) {
                 let total: u64 = plan.stakes.iter().sum();
-                assert!(3 * plan.minority.iter().map(|host| plan.stakes[*host]).sum::<u64>() < total, "{plan}");
                 assert!(
-                    plan.byzantine_host().is_none_or(|byzantine| divisor * plan.stakes[byzantine] < total),
+                    3 * plan.minority.iter().map(|host| plan.stakes[*host]).sum::<u64>() < total,
+                    "{plan}"
+                );
+                assert!(
+                    plan.byzantine_host()
+                        .is_none_or(|byzantine| divisor * plan.stakes[byzantine] < total),
                     "{plan}"
                 );
             }

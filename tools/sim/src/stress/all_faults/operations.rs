@@ -14,13 +14,22 @@ const LONG_OUTAGE_SLOTS: u64 = 100;
 impl Draw {
     /// Delegates to a validator outside the minority, for long enough that the leader schedule changes twice.
     pub(super) fn stake_change(&mut self) {
-        let largest = (0..self.suspect).max_by_key(|host| self.plan.stakes[*host]).expect("there are validators");
+        let largest = (0..self.suspect)
+            .max_by_key(|host| self.plan.stakes[*host])
+            .expect("there are validators");
         let others = Vec::from_iter((0..self.suspect).filter(|host| !self.plan.minority.contains(host)));
         let host = others.choose(&mut self.rng).copied().unwrap_or(largest);
 
         let ahead = self.shorten_epochs();
-        let disruption = Disruption::Delegation { host, sol: pick(&mut self.rng, &[500, 3_000]) };
-        self.plan.add(self.rng.gen_range(0..LATE.start), ahead + 2 * SHORT_EPOCH_SLOTS, disruption);
+        let disruption = Disruption::Delegation {
+            host,
+            sol: pick(&mut self.rng, &[500, 3_000]),
+        };
+        self.plan.add(
+            self.rng.gen_range(0..LATE.start),
+            ahead + 2 * SHORT_EPOCH_SLOTS,
+            disruption,
+        );
     }
 
     /// Requests a gate, and runs for three epochs after its activation, and until the stakes fixed then are in force.
@@ -29,7 +38,8 @@ impl Draw {
         let any = pick(&mut self.rng, &gates::requestable_gates());
         let name = pick(&mut self.rng, &[gates::RAISES_RENT, gates::SHORTENS_SLOTS, any]);
         let length = SHORT_EPOCH_SLOTS + (ahead + SHORT_EPOCH_SLOTS).max(3 * SHORT_EPOCH_SLOTS);
-        self.plan.add(self.rng.gen_range(0..LATE.start), length, Disruption::Gate { name });
+        self.plan
+            .add(self.rng.gen_range(0..LATE.start), length, Disruption::Gate { name });
     }
 
     /// Lets several epochs pass in the run. Returns how many slots ahead their leaders are fixed.
@@ -68,7 +78,13 @@ impl Draw {
             && let Some(host) = (0..self.suspect).find(fits)
         {
             let length = self.long_outage();
-            self.add(LATE, length..length + 1, Disruption::Partition { hosts: vec![host, self.suspect] });
+            self.add(
+                LATE,
+                length..length + 1,
+                Disruption::Partition {
+                    hosts: vec![host, self.suspect],
+                },
+            );
         }
     }
 

@@ -38,7 +38,11 @@ pub(crate) fn find_blocker<'a>(
     }
     let fork = main_fork(checker);
     let views = checker.views(node, stored_parent);
-    views.iter().map(|view| blocker_of(checker, view, fork)).min().unwrap_or(Blocker::NoProgress)
+    views
+        .iter()
+        .map(|view| blocker_of(checker, view, fork))
+        .min()
+        .unwrap_or(Blocker::NoProgress)
 }
 
 /// A block on the fork with the most honest stake that every validator has had time to receive.
@@ -46,7 +50,9 @@ fn main_fork(checker: &Checker) -> BlockId {
     let tree = &checker.tree;
     let newest = tree.all().map(|block| checker.slot(block)).max().unwrap_or_default();
     let support = |block: BlockId| -> u64 {
-        let backers = checker.honest().filter(|voter| tree.descends(block, last_vote(checker, *voter)));
+        let backers = checker
+            .honest()
+            .filter(|voter| tree.descends(block, last_vote(checker, *voter)));
         backers.map(|voter| checker.voters[voter].stake).sum()
     };
     let votes = checker.honest().map(|voter| last_vote(checker, voter));

@@ -34,17 +34,38 @@ pub(super) struct Forecast {
 
 impl Forecast {
     pub(super) fn new(checker: &Checker, views: Vec<View>, wait_out: WaitOut) -> Self {
-        let slot = checker.tree.all().map(|block| checker.slot(block)).max().unwrap_or_default();
+        let slot = checker
+            .tree
+            .all()
+            .map(|block| checker.slot(block))
+            .max()
+            .unwrap_or_default();
         let holds = |&&(voted, count): &&(u64, u32)| {
             let until = last_locked_out(voted, count);
             wait_out == WaitOut::Short && until - voted > LONGEST_SLOTS && until >= slot.get()
         };
         let locked_to = |vote: &SentVote| {
-            let voted = vote.stack.iter().filter(holds).map(|(voted, _)| *voted).chain([vote.root]);
-            voted.map(|voted| checker.slot(checker.tree.not_above(vote.block, Slot::new(voted)))).collect()
+            let voted = vote
+                .stack
+                .iter()
+                .filter(holds)
+                .map(|(voted, _)| *voted)
+                .chain([vote.root]);
+            voted
+                .map(|voted| checker.slot(checker.tree.not_above(vote.block, Slot::new(voted))))
+                .collect()
         };
-        let locked_to = checker.newest.iter().map(|vote| vote.as_ref().map_or_else(Vec::new, locked_to)).collect();
-        Self { chain: checker.clone(), views, locked_to, slot }
+        let locked_to = checker
+            .newest
+            .iter()
+            .map(|vote| vote.as_ref().map_or_else(Vec::new, locked_to))
+            .collect();
+        Self {
+            chain: checker.clone(),
+            views,
+            locked_to,
+            slot,
+        }
     }
 
     /// Whether more than two thirds of the stake come to vote on one fresh block that everybody can replay.
@@ -72,17 +93,25 @@ impl Forecast {
     }
 
     fn votes(&self) -> impl Iterator<Item = &SentVote> {
-        self.views.iter().filter_map(|view| self.chain.newest[view.voter].as_ref())
+        self.views
+            .iter()
+            .filter_map(|view| self.chain.newest[view.voter].as_ref())
     }
 
     fn voters_at(&self, block: BlockId) -> Voters {
-        self.votes().filter(|vote| vote.block == block).map(|vote| vote.voter).collect()
+        self.votes()
+            .filter(|vote| vote.block == block)
+            .map(|vote| vote.voter)
+            .collect()
     }
 
     /// Everybody hears the newest honest votes and repairs their blocks. Older votes may have left gossip.
     fn gossip(&mut self) {
         let voted = self.votes().map(|vote| vote.block).collect_set();
-        let confirmed = voted.iter().copied().find(|block| self.chain.has_won(*block, |_| self.voters_at(*block)));
+        let confirmed = voted
+            .iter()
+            .copied()
+            .find(|block| self.chain.has_won(*block, |_| self.voters_at(*block)));
         for node in 0..self.views.len() {
             let confirmed = confirmed.filter(|block| {
                 !self.chain.is_stranded(&self.views[node], &self.views, *block) || self.can_name_block_id(*block)
@@ -104,7 +133,11 @@ impl Forecast {
             |view: &&View| voters.contains(view.voter) || self.chain.tree.descends(self.reset_block(view), block);
         self.views.iter().filter(builds_on_it).any(|leader| {
             let names_id = |voter: &usize| *voter != leader.voter || self.chain.counts_leaders_votes;
-            let others = self.chain.honest().filter(|voter| voters.contains(*voter)).filter(names_id);
+            let others = self
+                .chain
+                .honest()
+                .filter(|voter| voters.contains(*voter))
+                .filter(names_id);
             let (stake, total) = self.chain.stake(others.collect(), self.slot);
             stake * 3 > total
         })
@@ -113,7 +146,11 @@ impl Forecast {
     /// The blocks that a node needs to replay `tip`, unless one is invalid, lost, or conflicts with its root.
     fn missing(&self, node: usize, tip: BlockId) -> Option<Vec<BlockId>> {
         let view = &self.views[node];
-        let missing = self.chain.tree.line(tip).take_while(|block| !view.replayed.contains(block));
+        let missing = self
+            .chain
+            .tree
+            .line(tip)
+            .take_while(|block| !view.replayed.contains(block));
         let can_get = |block: &BlockId| {
             let serves = |peer: &View| peer.replayed.contains(block) || self.chain.tree.descends(peer.root, *block);
             self.chain.slot(*block) > self.chain.slot(view.root)
@@ -126,13 +163,18 @@ impl Forecast {
     /// Repair asks by slot, so it cannot replace one version of a duplicate block with another.
     fn repair(&mut self, node: usize, tip: BlockId) {
         let missing = self.missing(node, tip).unwrap_or_default();
-        let replayable = missing.into_iter().rev().take_while(|block| !self.chain.is_contested(*block));
+        let replayable = missing
+            .into_iter()
+            .rev()
+            .take_while(|block| !self.chain.is_contested(*block));
         self.views[node].replayed.extend(replayable);
     }
 
     /// A node sees a block duplicate-confirmed, and dumps its own versions of that block and its ancestors.
     fn adopt(&mut self, node: usize, confirmed: BlockId) {
-        let Some(missing) = self.missing(node, confirmed) else { return };
+        let Some(missing) = self.missing(node, confirmed) else {
+            return;
+        };
         let view = &mut self.views[node];
         for rival in missing.iter().flat_map(|block| self.chain.others(*block)) {
             if view.replayed.contains(&rival) {
@@ -140,7 +182,8 @@ impl Forecast {
             }
         }
         view.replayed.extend(missing);
-        view.excluded.retain(|block| !self.chain.tree.descends(confirmed, *block));
+        view.excluded
+            .retain(|block| !self.chain.tree.descends(confirmed, *block));
     }
 
     /// By block: the stake whose landed votes are for it or a descendant. A vote has the stake of its own epoch, as in
@@ -164,7 +207,9 @@ impl Forecast {
         let weights = self.weights(view);
         let is_candidate = |block: &BlockId| view.replayed.contains(block) && !view.excluded.contains(block);
         let next = |block: &BlockId| {
-            tree.children(*block).filter(is_candidate).max_by_key(|child| (weights[*child], Reverse(tree.key(*child))))
+            tree.children(*block)
+                .filter(is_candidate)
+                .max_by_key(|child| (weights[*child], Reverse(tree.key(*child))))
         };
         std::iter::successors(Some(from), next).last().unwrap_or(from)
     }
@@ -185,7 +230,10 @@ impl Forecast {
         };
         tree.one_line(block, last)
             || view.proven.is_some_and(|proven| tree.descends(block, proven))
-            || is_proof(self.chain.locked_out_elsewhere(last, block, self.votes().filter(is_evidence)))
+            || is_proof(
+                self.chain
+                    .locked_out_elsewhere(last, block, self.votes().filter(is_evidence)),
+            )
     }
 
     /// The block that a node builds on.
@@ -224,17 +272,25 @@ impl Forecast {
         let mut nodes: Vec<usize> = (0..self.views.len()).collect();
         nodes.iter().for_each(|node| self.repair(*node, parent));
         nodes.retain(|node| self.views[*node].replayed.contains(&parent));
-        let (stake, total) = self.chain.stake(nodes.iter().map(|node| self.views[*node].voter).collect(), self.slot);
+        let (stake, total) = self
+            .chain
+            .stake(nodes.iter().map(|node| self.views[*node].voter).collect(), self.slot);
         if stake * 3 <= total {
             return None;
         }
         self.slot = self.slot.next();
-        let block = self.chain.tree.add((self.slot, Hash::default()), parent, Votes::default());
+        let block = self
+            .chain
+            .tree
+            .add((self.slot, Hash::default()), parent, Votes::default());
         let landing = self.votes().filter(|vote| self.chain.tree.descends(parent, vote.block));
         let landing: Vec<(usize, BlockId)> = landing.map(|vote| (vote.voter, vote.block)).collect();
         let is_confirmed = |duplicate: BlockId| {
-            let above = landing.iter().filter(|(_, voted)| self.chain.tree.descends(*voted, duplicate));
-            self.chain.has_won(duplicate, |_| above.clone().map(|(voter, _)| *voter).collect())
+            let above = landing
+                .iter()
+                .filter(|(_, voted)| self.chain.tree.descends(*voted, duplicate));
+            self.chain
+                .has_won(duplicate, |_| above.clone().map(|(voter, _)| *voter).collect())
         };
         for node in nodes {
             let view = &mut self.views[node];
@@ -256,13 +312,20 @@ impl Forecast {
             let block = self.heaviest(view, view.root);
             // Towers hold slots, so another version of the same slot satisfies a lockout. That version can have other
             // ancestors, so each lockout is checked, as in Agave's `Tower::is_locked_out`.
-            let is_locked_out = self.locked_to[voter].iter().any(|slot| !self.chain.is_on_line(block, *slot));
+            let is_locked_out = self.locked_to[voter]
+                .iter()
+                .any(|slot| !self.chain.is_on_line(block, *slot));
             if self.chain.slot(block) != self.slot || is_locked_out || !self.may_move_to(view, block) {
                 continue;
             }
             switched |= !self.chain.tree.descends(block, self.last_vote(view));
             self.views[node].proven = None;
-            self.chain.newest[voter] = Some(SentVote { voter, block, stack: vec![(self.slot.get(), 1)], root: 0 });
+            self.chain.newest[voter] = Some(SentVote {
+                voter,
+                block,
+                stack: vec![(self.slot.get(), 1)],
+                root: 0,
+            });
         }
         switched
     }

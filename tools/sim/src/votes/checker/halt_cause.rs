@@ -88,9 +88,15 @@ impl Checker {
         let voted = self.honest().map(|voter| self.voted(voter).unwrap_or_default());
         let common = voted.reduce(|a, b| self.tree.fork_point(a, b)).unwrap_or_default();
         let is_dumped = |block: &BlockId| {
-            views.iter().all(|view| self.slot(*block) > self.slot(view.root) && !view.replayed.contains(block))
+            views
+                .iter()
+                .all(|view| self.slot(*block) > self.slot(view.root) && !view.replayed.contains(block))
         };
-        let mut rivals = self.tree.line(common).take_while(is_dumped).flat_map(|block| self.others(block));
+        let mut rivals = self
+            .tree
+            .line(common)
+            .take_while(is_dumped)
+            .flat_map(|block| self.others(block));
         is_dumped(&common) && !rivals.any(|rival| self.has_won(rival, |votes| votes.exact))
     }
 
@@ -100,7 +106,10 @@ impl Checker {
             self.slot(block) > self.slot(view.root)
                 && (view.excluded.contains(&block) || !view.replayed.contains(&block))
         };
-        let voted = self.honest().filter_map(|voter| self.voted(voter)).flat_map(|block| self.tree.line(block));
+        let voted = self
+            .honest()
+            .filter_map(|voter| self.voted(voter))
+            .flat_map(|block| self.tree.line(block));
         voted
             .filter(|block| self.is_contested(*block) && !self.is_invalid(*block))
             .any(|block| views.iter().any(|view| rejects(view, block)))
@@ -127,8 +136,15 @@ impl Checker {
     /// lockout.
     pub(crate) fn locked_out_until(&self) -> u64 {
         let votes = self.newest.iter().flatten();
-        let common = votes.clone().map(|vote| vote.block).reduce(|a, b| self.tree.fork_point(a, b)).unwrap_or(0);
-        votes.map(|vote| self.locked_above(vote, common)).max().unwrap_or_default()
+        let common = votes
+            .clone()
+            .map(|vote| vote.block)
+            .reduce(|a, b| self.tree.fork_point(a, b))
+            .unwrap_or(0);
+        votes
+            .map(|vote| self.locked_above(vote, common))
+            .max()
+            .unwrap_or_default()
     }
 
     /// As [`Self::locked_out_until`], but only for votes on conflicting forks: no lockout holds up a voter that merely lags.
@@ -136,7 +152,9 @@ impl Checker {
         let votes = || self.newest.iter().flatten();
         let until = |vote: &SentVote| {
             let rivals = votes().filter(|other| !self.tree.one_line(vote.block, other.block));
-            let common = rivals.map(|other| self.tree.fork_point(vote.block, other.block)).min()?;
+            let common = rivals
+                .map(|other| self.tree.fork_point(vote.block, other.block))
+                .min()?;
             Some(self.locked_above(vote, common))
         };
         votes().filter_map(until).max().unwrap_or_default()
@@ -144,7 +162,10 @@ impl Checker {
 
     fn locked_above(&self, vote: &SentVote, ancestor: BlockId) -> u64 {
         let above = vote.stack.iter().filter(|(slot, _)| *slot > self.slot(ancestor).get());
-        above.map(|&(slot, count)| last_locked_out(slot, count)).max().unwrap_or_default()
+        above
+            .map(|&(slot, count)| last_locked_out(slot, count))
+            .max()
+            .unwrap_or_default()
     }
 }
 
@@ -164,12 +185,20 @@ mod tests {
 
     /// Three honest voters and a Byzantine one, blocks with their parents, and votes as voter and block.
     fn cluster(stakes: [u64; 4], blocks: &[(u8, u8)], votes: &[(usize, u8)]) -> Checker {
-        let voter = |(n, stake)| Voter { account: Pubkey::new_from_array([n; 32]), stake, honest: n < 3 };
+        let voter = |(n, stake)| Voter {
+            account: Pubkey::new_from_array([n; 32]),
+            stake,
+            honest: n < 3,
+        };
         let mut checker = Checker::new((0..).zip(stakes).map(voter).collect(), key(0));
         for &(block, parent) in blocks {
-            checker.block(key(block).0, key(block).1, key(parent)).expect("a new block");
+            checker
+                .block(key(block).0, key(block).1, key(parent))
+                .expect("a new block");
         }
-        votes.iter().for_each(|&(voter, block)| vote(&mut checker, voter, block, 1));
+        votes
+            .iter()
+            .for_each(|&(voter, block)| vote(&mut checker, voter, block, 1));
         checker
     }
 
@@ -196,12 +225,19 @@ mod tests {
         };
         assert_eq!(halt([40, 31, 29, 0]), None);
         assert_eq!(halt([55, 25, 20, 0]), Some(HaltCause::Divided));
-        assert_eq!(halt([70, 20, 10, 0]), Some(HaltCause::Divided), "no majority makes the block valid");
+        assert_eq!(
+            halt([70, 20, 10, 0]),
+            Some(HaltCause::Divided),
+            "no majority makes the block valid"
+        );
     }
 
     #[test]
     fn expired_votes_on_the_heaviest_fork_are_no_halt() {
-        assert_eq!(cluster([40, 30, 30, 0], &[(1, 0), (50, 0)], &[(0, 50), (1, 1), (2, 1)]).halt_cause(), None);
+        assert_eq!(
+            cluster([40, 30, 30, 0], &[(1, 0), (50, 0)], &[(0, 50), (1, 1), (2, 1)]).halt_cause(),
+            None
+        );
     }
 
     #[test]
@@ -209,7 +245,11 @@ mod tests {
         let halt = |stakes| cluster(stakes, &[(1, 0), (2, 0)], &[(0, 2), (1, 1), (3, 2)]).halt_cause();
         assert_eq!(halt([38, 32, 0, 30]), Some(HaltCause::Divided));
         assert_eq!(halt([39, 31, 0, 30]), None);
-        assert_eq!(halt([38, 31, 1, 30]), None, "a validator that has not voted yet completes the proof");
+        assert_eq!(
+            halt([38, 31, 1, 30]),
+            None,
+            "a validator that has not voted yet completes the proof"
+        );
     }
 
     #[test]
@@ -242,7 +282,10 @@ mod tests {
         let halt =
             |blocks: &[(u8, u8)]| cluster([30, 20, 20, 30], blocks, &[(0, 1), (1, 2), (2, 3), (3, 2)]).halt_cause();
         assert_eq!(halt(&[(1, 0), (2, 0), (3, 0)]), None);
-        assert_eq!(halt(&[(1, 0), (2, 0), (3, 0), (101, 0), (103, 0)]), Some(HaltCause::Versions));
+        assert_eq!(
+            halt(&[(1, 0), (2, 0), (3, 0), (101, 0), (103, 0)]),
+            Some(HaltCause::Versions)
+        );
     }
 
     /// Voters 0 and 1 confirm the fork 1, 4, 5, and need voter 2, which has only replayed block 1. Slot 4 has other
@@ -250,7 +293,10 @@ mod tests {
     fn halt_with_ledgers(stakes: [u64; 4], stored: &[(usize, u64, u64)]) -> Option<HaltCause> {
         let blocks = [(1, 0), (101, 0), (2, 101), (3, 0), (4, 1), (104, 2), (204, 3), (5, 4)];
         let stored_parent = |voter, slot: Slot| {
-            stored.iter().find(|entry| (entry.0, entry.1) == (voter, slot.get())).map(|entry| Slot::new(entry.2))
+            stored
+                .iter()
+                .find(|entry| (entry.0, entry.1) == (voter, slot.get()))
+                .map(|entry| Slot::new(entry.2))
         };
         cluster(stakes, &blocks, &[(0, 5), (1, 5), (2, 1)]).halt(|_| None, stored_parent)
     }
@@ -259,7 +305,11 @@ mod tests {
     fn a_duplicate_on_a_dead_fork_strands_a_node_unless_a_third_names_a_block_id() {
         for stored in [&[(2, 4, 2), (2, 2, 1)][..], &[(2, 4, 2)]] {
             assert_eq!(halt_with_ledgers([24, 33, 16, 27], stored), Some(HaltCause::Versions));
-            assert_eq!(halt_with_ledgers([23, 34, 16, 27], stored), None, "a node that fails to trace is to blame");
+            assert_eq!(
+                halt_with_ledgers([23, 34, 16, 27], stored),
+                None,
+                "a node that fails to trace is to blame"
+            );
         }
     }
 
@@ -278,8 +328,11 @@ mod tests {
         let blocker = |votes: &[(usize, u8)], stored_parent_of_4: Option<u64>| {
             let blocks = [(1, 0), (2, 1), (4, 1), (104, 2), (5, 4), (40, 5)];
             let checker = cluster([30, 30, 21, 32], &blocks, &[&[(0, 5), (1, 5)], votes].concat());
-            let stored =
-                |voter, slot: Slot| stored_parent_of_4.filter(|_| (voter, slot.get()) == (2, 4)).map(Slot::new);
+            let stored = |voter, slot: Slot| {
+                stored_parent_of_4
+                    .filter(|_| (voter, slot.get()) == (2, 4))
+                    .map(Slot::new)
+            };
             find_blocker(&checker, |_| None, stored)
         };
         assert_eq!(blocker(&[(2, 5)], None), Blocker::NoProgress);
@@ -292,7 +345,10 @@ mod tests {
     fn a_duplicate_that_byzantine_votes_confirmed_is_a_blocker_of_its_own() {
         let blocks = [(1, 0), (101, 0), (2, 1), (40, 2)];
         let checker = cluster([23, 23, 22, 32], &blocks, &[(0, 2), (1, 2), (2, 101), (3, 101)]);
-        assert_eq!(find_blocker(&checker, |_| None, |_, _| None), Blocker::ConfirmedDuplicate);
+        assert_eq!(
+            find_blocker(&checker, |_| None, |_, _| None),
+            Blocker::ConfirmedDuplicate
+        );
     }
 
     #[test]
@@ -312,7 +368,12 @@ mod tests {
             let blocks = [(1, 0), (2, 1), (102, parent), (3, 102)];
             let mut checker = cluster([20, 30, 25, 25], &blocks, &[(1, 3), (2, 3)]);
             let block = checker.tree.find(key(2)).expect("the first version");
-            checker.newest[0] = Some(SentVote { voter: 0, block, stack: vec![(1, 11), (2, 10)], root: 0 });
+            checker.newest[0] = Some(SentVote {
+                voter: 0,
+                block,
+                stack: vec![(1, 11), (2, 10)],
+                root: 0,
+            });
             checker.halt_cause()
         };
         assert_eq!(halt(0), Some(HaltCause::Bound));

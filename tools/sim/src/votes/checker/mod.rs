@@ -99,11 +99,17 @@ impl Checker {
     /// If there are more than 256 voters.
     #[must_use]
     pub fn new(voters: Vec<Voter>, start: (Slot, Hash)) -> Self {
-        assert!(voters.len() <= MAX_VOTERS, "{} voters, but at most {MAX_VOTERS} can be counted", voters.len());
+        assert!(
+            voters.len() <= MAX_VOTERS,
+            "{} voters, but at most {MAX_VOTERS} can be counted",
+            voters.len()
+        );
         Self {
             broken: None,
             abandoned: 0,
-            stakes: [(Slot::ZERO, voters.iter().map(|voter| voter.stake).collect())].into_iter().collect_map(),
+            stakes: [(Slot::ZERO, voters.iter().map(|voter| voter.stake).collect())]
+                .into_iter()
+                .collect_map(),
             byzantine: (0..voters.len()).filter(|&voter| !voters[voter].honest).collect(),
             tree: Tree::new(start, Votes::default()),
             executed: BTreeMap::new(),
@@ -139,7 +145,9 @@ impl Checker {
     /// # Errors
     /// If the same block was reported with another parent before.
     pub fn block(&mut self, slot: Slot, hash: Hash, parent: (Slot, Hash)) -> Result<(), Violation> {
-        let Some(parent) = self.tree.find(parent) else { return Ok(()) };
+        let Some(parent) = self.tree.find(parent) else {
+            return Ok(());
+        };
         let known = match self.tree.find((slot, hash)) {
             Some(known) => self.tree[known].parent,
             None => {
@@ -148,7 +156,11 @@ impl Checker {
             }
         };
         let parents = [known, parent].map(|parent| self.slot(parent));
-        if known == parent { Ok(()) } else { Err(Violation::TwoParents { slot, hash, parents }) }
+        if known == parent {
+            Ok(())
+        } else {
+            Err(Violation::TwoParents { slot, hash, parents })
+        }
     }
 
     /// A node executed the content with the block id `content` and got this bank hash.
@@ -163,7 +175,11 @@ impl Checker {
         if first == hash || self.has_diverged {
             Ok(())
         } else {
-            Err(Violation::HashesDiffer { node, slot, hashes: [first, hash] })
+            Err(Violation::HashesDiffer {
+                node,
+                slot,
+                hashes: [first, hash],
+            })
         }
     }
 
@@ -172,7 +188,9 @@ impl Checker {
     /// # Errors
     /// The rule that the vote breaks.
     pub fn vote(&mut self, node: usize, vote: &VoteOnWire) -> Result<(), Violation> {
-        let Some(slot) = vote.last_slot().map(Slot::new) else { return Ok(()) };
+        let Some(slot) = vote.last_slot().map(Slot::new) else {
+            return Ok(());
+        };
         let Some(voter) = self.voters.iter().position(|voter| voter.account == vote.vote_account) else {
             return Ok(());
         };
@@ -181,17 +199,28 @@ impl Checker {
             Ok(block) => block,
             Err(unknown) => return if honest { Err(unknown) } else { Ok(()) },
         };
-        let result = if honest { self.check_vote(voter, block, vote) } else { Ok(()) };
+        let result = if honest {
+            self.check_vote(voter, block, vote)
+        } else {
+            Ok(())
+        };
         self.tree[block].notes.exact.insert(voter);
         let mut at = block;
         while !self.tree[at].notes.behind.contains(voter) {
             self.tree[at].notes.behind.insert(voter);
             at = self.tree[at].parent;
         }
-        let sent = SentVote { voter, block, stack: vote.slots.clone(), root: vote.root.unwrap_or(0) };
+        let sent = SentVote {
+            voter,
+            block,
+            stack: vote.slots.clone(),
+            root: vote.root.unwrap_or(0),
+        };
         self.sent_votes.push(sent.clone());
         // If two machines vote for one Byzantine validator, the newer vote counts.
-        let newest = self.newest[voter].as_ref().is_none_or(|sent| self.slot(sent.block) <= slot);
+        let newest = self.newest[voter]
+            .as_ref()
+            .is_none_or(|sent| self.slot(sent.block) <= slot);
         if newest || honest {
             self.newest[voter] = Some(sent);
         }
@@ -204,7 +233,9 @@ impl Checker {
     }
 
     fn known(&self, node: usize, slot: Slot, hash: Hash) -> Result<BlockId, Violation> {
-        self.tree.find((slot, hash)).ok_or(Violation::UnknownBlock { node, slot, hash })
+        self.tree
+            .find((slot, hash))
+            .ok_or(Violation::UnknownBlock { node, slot, hash })
     }
 
     /// A node computes other bank hashes from now on. Its votes are for blocks that nobody else has, and are not
@@ -257,12 +288,18 @@ impl Checker {
         let block = self.known(node, slot, hash)?;
         let before = self.roots[node];
         if !self.tree.descends(block, before) {
-            return Err(Violation::RootWentBack { node, from: self.slot(before), to: slot });
+            return Err(Violation::RootWentBack {
+                node,
+                from: self.slot(before),
+                to: slot,
+            });
         }
         self.roots[node] = block;
         let (top, other) = self.top_root;
         if !self.tree.one_line(block, top) {
-            return Err(Violation::RootConflict { roots: [(other, self.slot(top)), (node, slot)] });
+            return Err(Violation::RootConflict {
+                roots: [(other, self.slot(top)), (node, slot)],
+            });
         }
         if self.tree.descends(block, top) {
             self.top_root = (block, node);
@@ -276,14 +313,22 @@ impl Checker {
             return Ok(());
         }
         let confirmed = std::mem::replace(&mut self.top_confirmed, root);
-        self.abandon(Violation::Abandoned { node, confirmed: self.slot(confirmed), root: self.slot(root) })
+        self.abandon(Violation::Abandoned {
+            node,
+            confirmed: self.slot(confirmed),
+            root: self.slot(root),
+        })
     }
 
     /// A confirmed block is left behind.
     fn abandon(&mut self, violation: Violation) -> Result<(), Violation> {
         self.abandoned += 1;
         let (byzantine_stake, total) = self.stake(self.byzantine, self.slot(self.top_confirmed));
-        if byzantine_stake * 100 <= total * 4 { Err(violation) } else { Ok(()) }
+        if byzantine_stake * 100 <= total * 4 {
+            Err(violation)
+        } else {
+            Ok(())
+        }
     }
 
     /// A node reports a block as optimistically confirmed.
@@ -294,10 +339,18 @@ impl Checker {
         let block = self.known(node, slot, hash)?;
         let (stake, total) = self.stake(self.tree[block].notes.exact, slot);
         if stake * 3 <= total * 2 && slot > self.slot(self.top_root.0) {
-            return Err(Violation::Unconfirmed { node, slot, stake, total });
+            return Err(Violation::Unconfirmed {
+                node,
+                slot,
+                stake,
+                total,
+            });
         }
         if !self.tree.one_line(block, self.top_confirmed) {
-            return self.abandon(Violation::ConfirmedConflict { node, slots: [self.slot(self.top_confirmed), slot] });
+            return self.abandon(Violation::ConfirmedConflict {
+                node,
+                slots: [self.slot(self.top_confirmed), slot],
+            });
         }
         if self.tree.descends(block, self.top_confirmed) {
             self.top_confirmed = block;
@@ -311,8 +364,16 @@ impl Checker {
 
     /// The stake of these voters in the epoch of a slot, and the total stake.
     fn stake(&self, voters: Voters, slot: Slot) -> (u64, u64) {
-        let (_, stakes) = self.stakes.range(..=slot).next_back().expect("there is an epoch from the first slot on");
-        let theirs = stakes.iter().enumerate().filter(|(n, _)| voters.contains(*n)).map(|(_, stake)| *stake);
+        let (_, stakes) = self
+            .stakes
+            .range(..=slot)
+            .next_back()
+            .expect("there is an epoch from the first slot on");
+        let theirs = stakes
+            .iter()
+            .enumerate()
+            .filter(|(n, _)| voters.contains(*n))
+            .map(|(_, stake)| *stake);
         (theirs.sum(), stakes.iter().sum())
     }
 }
@@ -333,7 +394,11 @@ mod tests {
     }
 
     fn key(slot: u64, version: u8) -> BlockKey {
-        if slot == 0 { START } else { (Slot::new(slot), hash(slot, version)) }
+        if slot == 0 {
+            START
+        } else {
+            (Slot::new(slot), hash(slot, version))
+        }
     }
 
     fn account(voter: usize) -> Pubkey {
@@ -343,12 +408,18 @@ mod tests {
     /// Honest voters with 40, 30, 20 and 7 % of the stake, and a Byzantine validator with 3 %. Version 0 is a chain of
     /// blocks for slots 1 to 40; version 1 is a chain for slots 2 to 40 on top of block 1.
     fn checker_of(stakes: [u64; 5]) -> Checker {
-        let voter = |(n, stake)| Voter { account: account(n), stake, honest: n < 4 };
+        let voter = |(n, stake)| Voter {
+            account: account(n),
+            stake,
+            honest: n < 4,
+        };
         let mut checker = Checker::new(stakes.into_iter().enumerate().map(voter).collect(), START);
         for version in [0, 1] {
             for slot in 1 + u64::from(version)..=40 {
                 let parent = if slot == 2 { key(1, 0) } else { key(slot - 1, version) };
-                checker.block(Slot::new(slot), hash(slot, version), parent).expect("a new block");
+                checker
+                    .block(Slot::new(slot), hash(slot, version), parent)
+                    .expect("a new block");
             }
         }
         checker
@@ -375,7 +446,9 @@ mod tests {
     fn last(checker: &mut Checker, votes: &[Told<'_>]) -> Result<(), Violation> {
         let (last, before) = votes.split_last().expect("some votes");
         for (voter, version, slots) in before {
-            checker.vote(*voter, &vote(*voter, *version, slots)).expect("a fine vote");
+            checker
+                .vote(*voter, &vote(*voter, *version, slots))
+                .expect("a fine vote");
         }
         checker.vote(last.0, &vote(last.0, last.1, last.2))
     }
@@ -392,7 +465,9 @@ mod tests {
         checker.epoch(Slot::new(21), vec![3, 30, 20, 40, 7]);
         for voter in [0, 1] {
             checker.vote(voter, &vote(voter, 0, &[(20, 1)])).expect("a fine vote");
-            checker.vote(voter, &vote(voter, 0, &[(20, 2), (21, 1)])).expect("another");
+            checker
+                .vote(voter, &vote(voter, 0, &[(20, 2), (21, 1)]))
+                .expect("another");
         }
         let confirmed = |checker: &mut Checker, slot| checker.confirmed(0, Slot::new(slot), hash(slot, 0));
         assert_eq!(confirmed(&mut checker, 20), Ok(()), "70 %");
@@ -403,40 +478,83 @@ mod tests {
 
     #[test]
     fn a_voter_that_follows_one_fork_is_fine() {
-        let votes: &[Told<'_>] =
-            &[(0, 0, &[(1, 1)]), (0, 0, &[(1, 2), (2, 1)]), (0, 0, &[(1, 2), (2, 1)]), (0, 0, &[(1, 2), (5, 1)])];
-        assert_eq!(last(&mut checker(), votes), Ok(()), "it votes, sends it again, and skips slots");
+        let votes: &[Told<'_>] = &[
+            (0, 0, &[(1, 1)]),
+            (0, 0, &[(1, 2), (2, 1)]),
+            (0, 0, &[(1, 2), (2, 1)]),
+            (0, 0, &[(1, 2), (5, 1)]),
+        ];
+        assert_eq!(
+            last(&mut checker(), votes),
+            Ok(()),
+            "it votes, sends it again, and skips slots"
+        );
     }
 
     #[test]
     fn a_vote_on_another_fork_during_a_lockout_is_a_violation() {
-        found("PromiseBroken", last(&mut checker(), &[(0, 0, &[(2, 1)]), (0, 1, &[(3, 1)])]));
+        found(
+            "PromiseBroken",
+            last(&mut checker(), &[(0, 0, &[(2, 1)]), (0, 1, &[(3, 1)])]),
+        );
         // Towers contain only slots: a tower can keep the slot although the voter left the block.
-        found("NoSwitchProof", last(&mut checker(), &[(0, 0, &[(2, 1)]), (0, 1, &[(2, 2), (3, 1)])]));
+        found(
+            "NoSwitchProof",
+            last(&mut checker(), &[(0, 0, &[(2, 1)]), (0, 1, &[(2, 2), (3, 1)])]),
+        );
     }
 
     #[test]
     fn a_switch_needs_more_than_38_percent_locked_out_on_other_forks() {
         let votes: &[Told<'_>] = &[(0, 0, &[(2, 1)]), (1, 1, &[(5, 1)]), (0, 1, &[(9, 1)])];
         found("NoSwitchProof", last(&mut checker(), votes));
-        let more: &[Told<'_>] = &[(0, 0, &[(2, 1)]), (1, 1, &[(5, 1)]), (2, 1, &[(5, 1)]), (0, 1, &[(9, 1)])];
+        let more: &[Told<'_>] = &[
+            (0, 0, &[(2, 1)]),
+            (1, 1, &[(5, 1)]),
+            (2, 1, &[(5, 1)]),
+            (0, 1, &[(9, 1)]),
+        ];
         assert_eq!(last(&mut checker(), more), Ok(()), "50 % are");
-        let expired: &[Told<'_>] = &[(1, 1, &[(5, 1)]), (2, 1, &[(5, 1)]), (0, 0, &[(20, 1)]), (0, 1, &[(30, 1)])];
+        let expired: &[Told<'_>] = &[
+            (1, 1, &[(5, 1)]),
+            (2, 1, &[(5, 1)]),
+            (0, 0, &[(20, 1)]),
+            (0, 1, &[(30, 1)]),
+        ];
         found("NoSwitchProof", last(&mut checker(), expired));
     }
 
     #[test]
     fn leaving_a_losing_duplicate_needs_no_switch_proof() {
-        let votes: &[Told<'_>] = &[(3, 0, &[(2, 1)]), (0, 1, &[(2, 1)]), (1, 1, &[(2, 1)]), (3, 1, &[(9, 1)])];
+        let votes: &[Told<'_>] = &[
+            (3, 0, &[(2, 1)]),
+            (0, 1, &[(2, 1)]),
+            (1, 1, &[(2, 1)]),
+            (3, 1, &[(9, 1)]),
+        ];
         assert_eq!(last(&mut checker(), votes), Ok(()), "70 % have the other");
     }
 
     #[test]
     fn voting_twice_in_a_slot_or_going_back_is_a_violation() {
-        found("VotedTwice", last(&mut checker(), &[(0, 0, &[(2, 1)]), (0, 1, &[(2, 1)])]));
-        found("WentBack", last(&mut checker(), &[(0, 0, &[(3, 1)]), (0, 0, &[(2, 1)])]));
+        found(
+            "VotedTwice",
+            last(&mut checker(), &[(0, 0, &[(2, 1)]), (0, 1, &[(2, 1)])]),
+        );
+        found(
+            "WentBack",
+            last(&mut checker(), &[(0, 0, &[(3, 1)]), (0, 0, &[(2, 1)])]),
+        );
         let mut checker = checker();
-        checker.vote(0, &VoteOnWire { root: Some(1), ..vote(0, 0, &[(3, 1)]) }).expect("fine");
+        checker
+            .vote(
+                0,
+                &VoteOnWire {
+                    root: Some(1),
+                    ..vote(0, 0, &[(3, 1)])
+                },
+            )
+            .expect("fine");
         found("WentBack", checker.vote(0, &vote(0, 0, &[(4, 1)])));
     }
 
@@ -445,10 +563,19 @@ mod tests {
         found("NoTower", last(&mut checker(), &[(0, 0, &[(2, 1), (3, 1)])]));
         found("NoTower", last(&mut checker(), &[(0, 0, &[(2, 0)])]));
         found("NoTower", last(&mut checker(), &[(0, 0, &[(2, 2), (9, 1)])]));
-        found("NoTower", last(&mut checker(), &[(0, 0, &[(1, 3), (2, 2), (3, 1)]), (0, 0, &[(1, 3), (2, 2), (4, 1)])]));
+        found(
+            "NoTower",
+            last(
+                &mut checker(),
+                &[(0, 0, &[(1, 3), (2, 2), (3, 1)]), (0, 0, &[(1, 3), (2, 2), (4, 1)])],
+            ),
+        );
         let many: Vec<(u64, u32)> = (1..=32).map(|slot| (slot, 33 - slot as u32)).collect();
         found("NoTower", checker().vote(0, &vote(0, 0, &many)));
-        let rooted = VoteOnWire { root: Some(1), ..vote(0, 0, &[(1, 2), (2, 1)]) };
+        let rooted = VoteOnWire {
+            root: Some(1),
+            ..vote(0, 0, &[(1, 2), (2, 1)])
+        };
         found("NoTower", checker().vote(0, &rooted));
     }
 
@@ -458,7 +585,11 @@ mod tests {
         found("Buried", last(&mut checker(), &[(0, 0, &nine)]));
         let behind: &[Told<'_>] = &[(0, 0, &[(1, 1)]), (1, 0, &[(2, 1)]), (0, 0, &nine)];
         assert_eq!(last(&mut checker(), behind), Ok(()), "70 % with its own");
-        assert_eq!(last(&mut checker(), &[(0, 0, &nine[..8])]), Ok(()), "eight are not deep");
+        assert_eq!(
+            last(&mut checker(), &[(0, 0, &nine[..8])]),
+            Ok(()),
+            "eight are not deep"
+        );
     }
 
     #[test]
@@ -480,7 +611,11 @@ mod tests {
         found("UnknownBlock", last(&mut checker(), &[(0, 7, &[(2, 1)])]));
         found("UnknownBlock", checker().root(0, Slot::new(2), hash(2, 7)));
         found("UnknownBlock", checker().confirmed(0, Slot::new(2), hash(2, 7)));
-        assert_eq!(last(&mut checker(), &[(4, 7, &[(2, 1)])]), Ok(()), "a Byzantine voter may");
+        assert_eq!(
+            last(&mut checker(), &[(4, 7, &[(2, 1)])]),
+            Ok(()),
+            "a Byzantine voter may"
+        );
     }
 
     #[test]
@@ -499,7 +634,11 @@ mod tests {
         found("RootWentBack", root(&mut checker, 0, key(4, 0)));
         found("RootConflict", root(&mut checker, 2, key(2, 1)));
         checker.died(1);
-        assert_eq!(root(&mut checker, 1, key(1, 0)), Ok(()), "after a crash it starts from an older one");
+        assert_eq!(
+            root(&mut checker, 1, key(1, 0)),
+            Ok(()),
+            "after a crash it starts from an older one"
+        );
     }
 
     #[test]
@@ -559,10 +698,15 @@ mod tests {
     #[test]
     fn a_votes_root_must_be_an_ancestor_of_its_block() {
         let rooted = |version, slot| {
-            let vote = VoteOnWire { root: Some(3), ..vote(0, version, &[(slot, 1)]) };
+            let vote = VoteOnWire {
+                root: Some(3),
+                ..vote(0, version, &[(slot, 1)])
+            };
             let mut checker = checker();
             // Slot 3 was skipped on the way to this block.
-            checker.block(Slot::new(41), hash(41, 2), key(2, 1)).expect("a new block");
+            checker
+                .block(Slot::new(41), hash(41, 2), key(2, 1))
+                .expect("a new block");
             checker.vote(0, &vote)
         };
         assert_eq!(rooted(1, 4), Ok(()));
@@ -593,7 +737,11 @@ mod tests {
             let votes: &[Told<'_>] = &[(0, 0, &[(1, 1)]), (1, 0, &[(1, 1)])];
             let mut checker = checker_of(stakes);
             last(&mut checker, votes).expect("fine");
-            assert_eq!(checker.clone().confirmed(2, Slot::new(1), hash(1, 0)).is_ok(), enough, "{stakes:?}");
+            assert_eq!(
+                checker.clone().confirmed(2, Slot::new(1), hash(1, 0)).is_ok(),
+                enough,
+                "{stakes:?}"
+            );
             assert_eq!(last(&mut checker, &[(0, 0, &nine)]).is_ok(), enough, "{stakes:?}");
         }
     }
@@ -603,13 +751,26 @@ mod tests {
         let mut checker = checker();
         last(
             &mut checker,
-            &[(0, 0, &[(2, 1)]), (1, 0, &[(2, 1)]), (0, 0, &[(2, 2), (3, 1)]), (1, 0, &[(2, 2), (3, 1)])],
+            &[
+                (0, 0, &[(2, 1)]),
+                (1, 0, &[(2, 1)]),
+                (0, 0, &[(2, 2), (3, 1)]),
+                (1, 0, &[(2, 2), (3, 1)]),
+            ],
         )
         .expect("fine");
         assert_eq!(checker.confirmed(0, Slot::new(3), hash(3, 0)), Ok(()));
-        assert_eq!(checker.confirmed(1, Slot::new(2), hash(2, 0)), Ok(()), "who hears late tells late");
+        assert_eq!(
+            checker.confirmed(1, Slot::new(2), hash(2, 0)),
+            Ok(()),
+            "who hears late tells late"
+        );
         assert_eq!(checker.root(0, Slot::new(5), hash(5, 0)), Ok(()));
-        assert_eq!(checker.confirmed(2, Slot::new(4), hash(4, 0)), Ok(()), "its votes ran out before they left");
+        assert_eq!(
+            checker.confirmed(2, Slot::new(4), hash(4, 0)),
+            Ok(()),
+            "its votes ran out before they left"
+        );
         found("Unconfirmed", checker.confirmed(2, Slot::new(6), hash(6, 0)));
     }
 
@@ -631,7 +792,10 @@ mod tests {
         let mut checker = checker();
         assert_eq!(checker.executed(0, Slot::new(2), hash(2, 9), hash(2, 0)), Ok(()));
         assert_eq!(checker.executed(1, Slot::new(2), hash(2, 9), hash(2, 0)), Ok(()));
-        found("HashesDiffer", checker.executed(2, Slot::new(2), hash(2, 9), hash(2, 1)));
+        found(
+            "HashesDiffer",
+            checker.executed(2, Slot::new(2), hash(2, 9), hash(2, 1)),
+        );
         assert_eq!(checker.block(Slot::new(3), hash(3, 0), key(2, 0)), Ok(()));
         found("TwoParents", checker.block(Slot::new(3), hash(3, 0), key(2, 1)));
     }

@@ -13,7 +13,10 @@ pub(crate) fn last_locked_out(slot: u64, count: u32) -> u64 {
 
 /// Adds a vote. Returns the oldest one if there is no more room for it: it becomes the root.
 pub(crate) fn push(stack: &mut Stack, slot: u64) -> Option<u64> {
-    while stack.last().is_some_and(|&(old, count)| last_locked_out(old, count) < slot) {
+    while stack
+        .last()
+        .is_some_and(|&(old, count)| last_locked_out(old, count) < slot)
+    {
         stack.pop();
     }
     let root = (stack.len() == DEPTH).then(|| stack.remove(0).0);

@@ -29,7 +29,11 @@ impl Checker {
             if let Some(parent) = replayed(parent) {
                 // Only a Byzantine leader can cause a dead block. Otherwise the node should have replayed it.
                 let is_dead = is_suspect(parent) || self.tree.versions(slot).any(is_suspect);
-                return is_dead && !self.tree.versions(slot).any(|block| self.has_won(block, |votes| votes.behind));
+                return is_dead
+                    && !self
+                        .tree
+                        .versions(slot)
+                        .any(|block| self.has_won(block, |votes| votes.behind));
             }
             slot = parent;
         }

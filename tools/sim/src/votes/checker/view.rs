@@ -38,7 +38,9 @@ impl Checker {
         let mut views: Vec<View> = self.honest().map(view).collect();
         for view in &mut views {
             let slots = self.tree.all().map(|block| self.slot(block));
-            view.stored_parents = slots.filter_map(|slot| Some((slot, stored_parent(view.voter, slot)?))).collect_map();
+            view.stored_parents = slots
+                .filter_map(|slot| Some((slot, stored_parent(view.voter, slot)?)))
+                .collect_map();
         }
         views
     }
@@ -47,8 +49,15 @@ impl Checker {
     /// are never read.
     pub(super) fn observed_view(&self, voter: usize, node: &Consensus) -> View {
         let choice = node.fork_choice();
-        let Some(root) = self.tree.find(choice.root()) else { return self.inferred_view(voter) };
-        let mut view = View { voter, root, landed: vec![None; self.voters.len()], ..View::default() };
+        let Some(root) = self.tree.find(choice.root()) else {
+            return self.inferred_view(voter);
+        };
+        let mut view = View {
+            voter,
+            root,
+            landed: vec![None; self.voters.len()],
+            ..View::default()
+        };
         for (key, status) in choice.iter() {
             let Some(block) = self.tree.find(key) else { continue };
             view.replayed.insert(block);

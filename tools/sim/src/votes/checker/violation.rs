@@ -24,13 +24,24 @@ pub enum Violation {
     Abandoned { node: usize, confirmed: Slot, root: Slot },
     /// A node reports a block as confirmed although too little stake voted for exactly this block.
     #[error("node-{node} considers slot {slot} confirmed with only {stake} of {total} stake")]
-    Unconfirmed { node: usize, slot: Slot, stake: u64, total: u64 },
+    Unconfirmed {
+        node: usize,
+        slot: Slot,
+        stake: u64,
+        total: u64,
+    },
     /// An honest node voted for, rooted or confirmed a block that no node executed.
     #[error("node-{node} refers to a block in slot {slot} that no node replayed: {hash}")]
     UnknownBlock { node: usize, slot: Slot, hash: Hash },
     /// A vote for an older slot than the previous vote, or with an older root.
     #[error("node-{node} voted for slot {slot} on root {root} after slot {before} on root {root_before}")]
-    WentBack { node: usize, before: Slot, root_before: Slot, slot: Slot, root: Slot },
+    WentBack {
+        node: usize,
+        before: Slot,
+        root_before: Slot,
+        slot: Slot,
+        root: Slot,
+    },
     /// Two votes for different versions of the same slot's block.
     #[error("node-{node} voted for two different blocks in slot {slot}")]
     VotedTwice { node: usize, slot: Slot },
@@ -40,25 +51,46 @@ pub enum Violation {
         "node-{node} voted for slot {voted} while its vote for slot {promise} on another fork locked it out until \
          {until}"
     )]
-    PromiseBroken { node: usize, promise: Slot, until: Slot, voted: Slot },
+    PromiseBroken {
+        node: usize,
+        promise: Slot,
+        until: Slot,
+        voted: Slot,
+    },
     /// A tower, as slots and confirmation counts, shows a weaker lockout for a vote than an earlier tower did, or is
     /// not valid.
     #[error(
         "node-{node} voted for slot {voted} with the tower {slots:?}, which does not follow from its earlier votes"
     )]
-    NoTower { node: usize, voted: Slot, slots: Vec<(u64, u32)> },
+    NoTower {
+        node: usize,
+        voted: Slot,
+        slots: Vec<(u64, u32)>,
+    },
     /// A vote on another fork than the previous vote, when too little stake was visibly locked out on other forks.
     #[error(
         "node-{node} switched from slot {from} to slot {to} with only {stake} of {total} stake locked out on other \
          forks"
     )]
-    NoSwitchProof { node: usize, from: Slot, to: Slot, stake: u64, total: u64 },
+    NoSwitchProof {
+        node: usize,
+        from: Slot,
+        to: Slot,
+        stake: u64,
+        total: u64,
+    },
     /// A vote buries an earlier one eight deep in the tower although too little stake voted for that one or above it.
     #[error(
         "node-{node} voted for slot {voted} although slot {buried}, at the threshold depth, has only {stake} of \
          {total} stake"
     )]
-    Buried { node: usize, voted: Slot, buried: Slot, stake: u64, total: u64 },
+    Buried {
+        node: usize,
+        voted: Slot,
+        buried: Slot,
+        stake: u64,
+        total: u64,
+    },
     /// The same content resulted in two bank hashes: the one that was reported first, and this node's.
     #[error("node-{node} replayed slot {slot} and got {}, but others got {}", hashes[1], hashes[0])]
     HashesDiffer { node: usize, slot: Slot, hashes: [Hash; 2] },

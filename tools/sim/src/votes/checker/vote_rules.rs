@@ -16,7 +16,11 @@ impl Checker {
     pub(super) fn check_vote(&self, node: usize, block: BlockId, vote: &VoteOnWire) -> Result<(), Violation> {
         let voted = self.slot(block);
         if !is_tower(&vote.slots) || vote.slots.iter().any(|(slot, _)| Some(*slot) <= vote.root) {
-            return Err(Violation::NoTower { node, voted, slots: vote.slots.clone() });
+            return Err(Violation::NoTower {
+                node,
+                voted,
+                slots: vote.slots.clone(),
+            });
         }
         let root = Slot::new(vote.root.unwrap_or(0));
         let (mut at, mut off_line) = (block, None);
@@ -26,10 +30,20 @@ impl Checker {
         }
         if let Some((slot, count)) = off_line {
             let until = Slot::new(last_locked_out(slot, count));
-            return Err(Violation::PromiseBroken { node, promise: Slot::new(slot), until, voted });
+            return Err(Violation::PromiseBroken {
+                node,
+                promise: Slot::new(slot),
+                until,
+                voted,
+            });
         }
         if root <= voted && !self.is_on_line(block, root) {
-            return Err(Violation::PromiseBroken { node, promise: root, until: Slot::new(u64::MAX), voted });
+            return Err(Violation::PromiseBroken {
+                node,
+                promise: root,
+                until: Slot::new(u64::MAX),
+                voted,
+            });
         }
         if let Some(before) = &self.newest[node] {
             self.follows(before, block, vote)?;
@@ -50,11 +64,21 @@ impl Checker {
         let last = self.slot(before.block);
         if voted < last || root < before.root {
             let (root_before, root) = (Slot::new(before.root), Slot::new(root));
-            return Err(Violation::WentBack { node, before: last, root_before, slot: voted, root });
+            return Err(Violation::WentBack {
+                node,
+                before: last,
+                root_before,
+                slot: voted,
+                root,
+            });
         }
         if voted == last {
             let same = block == before.block;
-            return if same { Ok(()) } else { Err(Violation::VotedTwice { node, slot: voted }) };
+            return if same {
+                Ok(())
+            } else {
+                Err(Violation::VotedTwice { node, slot: voted })
+            };
         }
         let mut stack = before.stack.clone();
         for &(slot, _) in vote.slots.iter().filter(|(slot, _)| *slot > last.get()) {
@@ -63,13 +87,22 @@ impl Checker {
         for (slot, count) in stack {
             match vote.slots.iter().find(|(voted, _)| *voted == slot) {
                 Some(&(_, confirmations)) if confirmations < count => {
-                    return Err(Violation::NoTower { node, voted, slots: vote.slots.clone() });
+                    return Err(Violation::NoTower {
+                        node,
+                        voted,
+                        slots: vote.slots.clone(),
+                    });
                 }
                 Some(_) => {}
                 None if slot <= root && self.is_on_line(block, Slot::new(slot)) => {}
                 None => {
                     let until = Slot::new(last_locked_out(slot, count));
-                    return Err(Violation::PromiseBroken { node, promise: Slot::new(slot), until, voted });
+                    return Err(Violation::PromiseBroken {
+                        node,
+                        promise: Slot::new(slot),
+                        until,
+                        voted,
+                    });
                 }
             }
         }
@@ -86,7 +119,13 @@ impl Checker {
         if is_proof((stake, total)) {
             return Ok(());
         }
-        Err(Violation::NoSwitchProof { node, from: self.slot(from), to: self.slot(to), stake, total })
+        Err(Violation::NoSwitchProof {
+            node,
+            from: self.slot(from),
+            to: self.slot(to),
+            stake,
+            total,
+        })
     }
 
     /// Returns the stake that was locked out on forks other than that of `from` and counts for leaving `from` for `to`,
@@ -109,7 +148,12 @@ impl Checker {
                 continue;
             }
             let mut at = sent.block;
-            for &(slot, _) in sent.stack.iter().rev().filter(|(slot, count)| last_locked_out(*slot, *count) >= last) {
+            for &(slot, _) in sent
+                .stack
+                .iter()
+                .rev()
+                .filter(|(slot, count)| last_locked_out(*slot, *count) >= last)
+            {
                 at = self.tree.not_above(at, Slot::new(slot));
                 let counts = self.slot(at).get() == slot && *known[at].get_or_insert_with(|| counts(at));
                 if counts {
@@ -122,7 +166,9 @@ impl Checker {
 
     /// The other versions of a block.
     pub(super) fn others(&self, block: BlockId) -> impl Iterator<Item = BlockId> + '_ {
-        self.tree.versions(self.slot(block)).filter(move |other| *other != block)
+        self.tree
+            .versions(self.slot(block))
+            .filter(move |other| *other != block)
     }
 
     /// Whether more than 52 % of the stake is among these votes for a block.
@@ -134,22 +180,38 @@ impl Checker {
     /// forks diverged or since the node's root. Byzantine validators can bring two versions that far, and a node may
     /// hear of either first.
     fn lost(&self, node: usize, from: BlockId, to: BlockId) -> bool {
-        let since = self.slot(self.tree.fork_point(from, to)).min(self.slot(self.roots[node]));
+        let since = self
+            .slot(self.tree.fork_point(from, to))
+            .min(self.slot(self.roots[node]));
         let mut left = self.tree.line(from).take_while(|block| self.slot(*block) > since);
-        left.any(|block| self.others(block).any(|other| self.has_won(other, |votes| votes.behind)))
+        left.any(|block| {
+            self.others(block)
+                .any(|other| self.has_won(other, |votes| votes.behind))
+        })
     }
 
     /// A vote that is no deeper than before adds no lockout, even if it now stands for another version of its block.
     fn buries(&self, node: usize, block: BlockId, vote: &VoteOnWire) -> Result<(), Violation> {
-        let is_deeper =
-            |deep: &&(u64, u32)| self.newest[node].as_ref().is_none_or(|before| !before.stack.contains(deep));
-        let Some(&(slot, _)) = vote.slots.iter().rev().nth(SHALLOW).filter(is_deeper) else { return Ok(()) };
+        let is_deeper = |deep: &&(u64, u32)| {
+            self.newest[node]
+                .as_ref()
+                .is_none_or(|before| !before.stack.contains(deep))
+        };
+        let Some(&(slot, _)) = vote.slots.iter().rev().nth(SHALLOW).filter(is_deeper) else {
+            return Ok(());
+        };
         let (voted, buried) = (self.slot(block), Slot::new(slot));
         let (stake, total) = self.stake(self.tree[self.tree.not_above(block, buried)].notes.behind, voted);
         if stake * 3 > total * 2 {
             return Ok(());
         }
-        Err(Violation::Buried { node, voted, buried, stake, total })
+        Err(Violation::Buried {
+            node,
+            voted,
+            buried,
+            stake,
+            total,
+        })
     }
 }
 

@@ -38,11 +38,18 @@ pub(super) fn check_saved_votes(checker: &mut Checker, index: usize, node: &Node
     if policy.vote_without {
         checker.distrust(index);
     }
-    node.votor().expect("the chain uses Alpenglow").history().votes().try_for_each(|vote| checker.vote(index, vote))
+    node.votor()
+        .expect("the chain uses Alpenglow")
+        .history()
+        .votes()
+        .try_for_each(|vote| checker.vote(index, vote))
 }
 
 /// The block that a host has replayed in this slot, as votes identify it.
 fn block_at(host: &Host, slot: Slot) -> Option<BlockRef> {
     let frozen = host.node.as_ref()?.slots().get(slot)?;
-    Some(BlockRef { slot, id: frozen.bank.block_id().unwrap_or_default() })
+    Some(BlockRef {
+        slot,
+        id: frozen.bank.block_id().unwrap_or_default(),
+    })
 }

@@ -17,7 +17,8 @@ impl AtomicityChecker {
     /// Watches a bundle from now on, and returns its index.
     pub(crate) fn watch(&mut self, signatures: Vec<Signature>) -> usize {
         let index = self.bundles.len();
-        self.bundle_of.extend(signatures.iter().map(|signature| (*signature, index)));
+        self.bundle_of
+            .extend(signatures.iter().map(|signature| (*signature, index)));
         self.bundles.push(signatures);
         index
     }
@@ -32,7 +33,10 @@ impl AtomicityChecker {
 
             // The whole bundle must start here.
             let bundle = &self.bundles[index];
-            let succeeded = block.iter().take(bundle.len()).filter(|executed| executed.meta.status.is_ok());
+            let succeeded = block
+                .iter()
+                .take(bundle.len())
+                .filter(|executed| executed.meta.status.is_ok());
             if !succeeded.map(|executed| &executed.transaction.signatures[0]).eq(bundle) {
                 return Some(index);
             }

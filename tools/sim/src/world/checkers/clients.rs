@@ -31,7 +31,11 @@ impl ClientChecker {
             Effect::Event(Event::Voted { slot, .. }) => {
                 self.last_votes.insert(host, *slot);
             }
-            Effect::Event(Event::Ballot { vote: Vote::Notarize(block), mine: true, .. }) => {
+            Effect::Event(Event::Ballot {
+                vote: Vote::Notarize(block),
+                mine: true,
+                ..
+            }) => {
                 self.last_votes.insert(host, block.slot);
             }
             // A dumped block takes its descendants with it, and a vote for one can no longer be served.
@@ -43,7 +47,8 @@ impl ClientChecker {
                     && !transactions.iter().all(VerifiedTransaction::is_vote) =>
             {
                 let slot = bank.slot();
-                self.mixed_batch.get_or_insert(format!("node-{host} mixed them with transactions in slot {slot}"));
+                self.mixed_batch
+                    .get_or_insert(format!("node-{host} mixed them with transactions in slot {slot}"));
             }
             Effect::Publish(view) => self.check_view(host, view),
             _ => {}
@@ -56,14 +61,20 @@ impl ClientChecker {
     }
 
     fn check_view(&mut self, host: usize, view: &View) {
-        for mark in view.marks.iter().filter(|mark| mark.step == Step::Dropped(DropReason::Expired)) {
+        for mark in view
+            .marks
+            .iter()
+            .filter(|mark| mark.step == Step::Dropped(DropReason::Expired))
+        {
             self.expired.extend(mark.lost().map(|signature| (host, *signature)));
         }
 
         if self.byzantine.contains(&host) {
             return;
         }
-        let Some(&voted) = self.last_votes.get(&host).filter(|voted| **voted > view.root) else { return };
+        let Some(&voted) = self.last_votes.get(&host).filter(|voted| **voted > view.root) else {
+            return;
+        };
         let first = self.voted_forks.get(&host).filter(|(_, fork)| fork.contains(&voted));
         if view.fork.contains(&voted) {
             if first.is_none() {
@@ -78,7 +89,9 @@ impl ClientChecker {
         // Under Alpenglow, a vote is reported only once it is durable, and the next one may be on another fork by then.
         let has_voted_again = view.processed.consensus().has_certificates() && processed > voted;
         if !is_pruned && !has_voted_again {
-            self.stale_view.get_or_insert(format!("node-{host} voted for slot {voted}, and then served {processed}"));
+            self.stale_view.get_or_insert(format!(
+                "node-{host} voted for slot {voted}, and then served {processed}"
+            ));
         }
     }
 }

@@ -41,7 +41,9 @@ pub(crate) struct Checkers {
 impl Checkers {
     pub(super) fn new(config: &WorldConfig, setup: Setup, hosts: &[Host], genesis: &GenesisConfig) -> Self {
         let tower = tower::new_checker(hosts, &config.stakes, genesis);
-        let votor = setup.alpenglow.map(|_| votor::Checker::new(&config.stakes, Slot::new(config.first_slot)));
+        let votor = setup
+            .alpenglow
+            .map(|_| votor::Checker::new(&config.stakes, Slot::new(config.first_slot)));
         Self {
             tower,
             votor,
@@ -72,7 +74,8 @@ impl Checkers {
         // replayed.
         let is_byzantine_root = self.distrusted.contains(&index) && matches!(event, Event::Rooted { .. });
         if !has_certificate && !is_byzantine_root {
-            self.tower.hear(|checker| tower::check_event(checker, index, &hosts[index], event));
+            self.tower
+                .hear(|checker| tower::check_event(checker, index, &hosts[index], event));
         }
 
         if let Event::Dead { slot, .. } | Event::Duplicate { slot, .. } | Event::BlockComplete { slot, .. } = event
@@ -129,8 +132,11 @@ impl Checkers {
             if let Some(votor) = &mut self.votor {
                 votor.restarted(root);
             }
-            if let Some(parent) =
-                host.observed.parents.get(&root).and_then(|slot| tower::block_at(&self.tower, host, *slot))
+            if let Some(parent) = host
+                .observed
+                .parents
+                .get(&root)
+                .and_then(|slot| tower::block_at(&self.tower, host, *slot))
             {
                 self.tower.hear(|checker| checker.block(root, hash, parent));
             }
@@ -146,7 +152,10 @@ impl Checkers {
         let has_lied = !self.distrusted.is_empty() || hosts.iter().any(|host| !host.byzantine_slots().is_empty());
         if self.votor.is_none() && has_lied {
             let consensus = |voter: usize| hosts[voter].node.as_ref()?.tower_bft();
-            watch.update(elapsed, || self.tower.halt(consensus, |voter, slot| hosts[voter].stored_parent(slot)));
+            watch.update(elapsed, || {
+                self.tower
+                    .halt(consensus, |voter, slot| hosts[voter].stored_parent(slot))
+            });
         }
     }
 

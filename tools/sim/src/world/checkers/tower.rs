@@ -15,15 +15,29 @@ pub(super) fn new_checker(hosts: &[Host], stakes: &[u64], genesis: &GenesisConfi
     let accounts = Arc::new(RootedAccounts::new(Arc::new(MemoryStore::new())));
     let bank = Bank::genesis_block(genesis, accounts).expect("a world's genesis can be run");
 
-    let voter = |(host, stake): (&Host, &u64)| Voter { account: host.vote.pubkey(), stake: *stake, honest: true };
-    Checker::new(hosts.iter().zip(stakes).map(voter).collect(), (bank.slot(), bank.hash()))
+    let voter = |(host, stake): (&Host, &u64)| Voter {
+        account: host.vote.pubkey(),
+        stake: *stake,
+        honest: true,
+    };
+    Checker::new(
+        hosts.iter().zip(stakes).map(voter).collect(),
+        (bank.slot(), bank.hash()),
+    )
 }
 
 /// Checks an event of `host`, which the checker knows as voter `index`.
 pub(super) fn check_event(checker: &mut Checker, index: usize, host: &Host, event: &Event) -> Result<(), Violation> {
     match event {
-        Event::BlockComplete { slot, parent, bank_hash, .. } => {
-            let Some(parent) = block_at(checker, host, *parent) else { return Ok(()) };
+        Event::BlockComplete {
+            slot,
+            parent,
+            bank_hash,
+            ..
+        } => {
+            let Some(parent) = block_at(checker, host, *parent) else {
+                return Ok(());
+            };
             checker.block(*slot, *bank_hash, parent)?;
             check_bank_hash(checker, index, host, (*slot, *bank_hash))
         }
@@ -38,18 +52,23 @@ pub(super) fn check_event(checker: &mut Checker, index: usize, host: &Host, even
             }
         }
         Event::Rooted { slot } => {
-            let Some((slot, hash)) = block_at(checker, host, *slot) else { return Ok(()) };
+            let Some((slot, hash)) = block_at(checker, host, *slot) else {
+                return Ok(());
+            };
             check_bank_hash(checker, index, host, (slot, hash))?;
             checker.root(index, slot, hash)
         }
         Event::Confirmed { slot } => {
-            let Some((slot, hash)) = block_at(checker, host, *slot) else { return Ok(()) };
+            let Some((slot, hash)) = block_at(checker, host, *slot) else {
+                return Ok(());
+            };
             checker.confirmed(index, slot, hash)
         }
         // A node may report a bank hash mismatch only if a fault has caused one.
-        Event::Diverged(divergence) if !checker.has_diverged => {
-            Err(Violation::FalseAlarm { node: index, slot: divergence.slot })
-        }
+        Event::Diverged(divergence) if !checker.has_diverged => Err(Violation::FalseAlarm {
+            node: index,
+            slot: divergence.slot,
+        }),
         _ => Ok(()),
     }
 }
@@ -57,14 +76,19 @@ pub(super) fn check_event(checker: &mut Checker, index: usize, host: &Host, even
 /// The block that a host has in this slot. Every host has the genesis block, although none reports it.
 pub(super) fn block_at(checker: &Checker, host: &Host, slot: Slot) -> Option<BlockKey> {
     let genesis = checker.tree.key(0);
-    if slot == genesis.0 { Some(genesis) } else { host.observed.blocks.get(&slot).map(|hash| (slot, *hash)) }
+    if slot == genesis.0 {
+        Some(genesis)
+    } else {
+        host.observed.blocks.get(&slot).map(|hash| (slot, *hash))
+    }
 }
 
 /// A Byzantine leader's own block in this slot, once any node has marked the slot dead or duplicate.
 pub(super) fn disputed_block(hosts: &[Host], slot: Slot) -> Option<BlockKey> {
     let leader = hosts.iter().find(|host| host.byzantine_slots().contains(&slot))?;
-    let is_detected =
-        hosts.iter().any(|host| host.observed.dead.contains_key(&slot) || host.observed.duplicates.contains_key(&slot));
+    let is_detected = hosts
+        .iter()
+        .any(|host| host.observed.dead.contains_key(&slot) || host.observed.duplicates.contains_key(&slot));
     is_detected.then_some((slot, *leader.observed.blocks.get(&slot)?))
 }
 
@@ -74,13 +98,20 @@ pub(super) fn disputed_block(hosts: &[Host], slot: Slot) -> Option<BlockKey> {
 /// fork, and Agave lets it switch on any evidence (protocol/votes.md#switching).
 fn is_on_own_dead_fork(checker: &Checker, host: &Host, vote: Option<BlockId>) -> bool {
     let is_own_dead = |slot: Slot| host.byzantine_slots().contains(&slot) && host.observed.dead.contains_key(&slot);
-    vote.is_some_and(|block| checker.tree.line(block).any(|ancestor| is_own_dead(checker.tree[ancestor].slot)))
+    vote.is_some_and(|block| {
+        checker
+            .tree
+            .line(block)
+            .any(|ancestor| is_own_dead(checker.tree[ancestor].slot))
+    })
 }
 
 /// Checks that the same block id gives the same bank hash on every node. The id may not be known yet.
 fn check_bank_hash(checker: &mut Checker, index: usize, host: &Host, (slot, hash): BlockKey) -> Result<(), Violation> {
     let frozen = host.node.as_ref().and_then(|node| node.slots().get(slot));
-    let block_id = frozen.filter(|frozen| frozen.bank.hash() == hash).and_then(|frozen| frozen.block_id);
+    let block_id = frozen
+        .filter(|frozen| frozen.bank.hash() == hash)
+        .and_then(|frozen| frozen.block_id);
     block_id.map_or(Ok(()), |block_id| checker.executed(index, slot, block_id, hash))
 }
 
@@ -93,17 +124,39 @@ mod tests {
 
     #[test]
     fn a_divergence_report_is_a_false_alarm_but_a_duplicate_report_is_not() {
-        let mut world = World::new(WorldConfig { on_violation: OnViolation::Stop, ..WorldConfig::default() });
+        let mut world = World::new(WorldConfig {
+            on_violation: OnViolation::Stop,
+            ..WorldConfig::default()
+        });
         let slot = Slot::new(7);
         let mut hear = |event: &Event| {
             world.checkers.check_event(1, &world.hosts, event);
             world.violation().cloned()
         };
         let hash = Hash::default();
-        assert_eq!(hear(&Event::Duplicate { slot, why: "two versions".to_owned() }), None);
+        assert_eq!(
+            hear(&Event::Duplicate {
+                slot,
+                why: "two versions".to_owned()
+            }),
+            None
+        );
         assert_eq!(hear(&Event::Lost { slot, hash }), None);
-        assert_eq!(hear(&Event::Dead { slot, why: "a bad tick".to_owned() }), None);
-        let divergence = Divergence { slot, ours: hash, theirs: hash, stake: 40, total: 100, voters: Vec::new() };
+        assert_eq!(
+            hear(&Event::Dead {
+                slot,
+                why: "a bad tick".to_owned()
+            }),
+            None
+        );
+        let divergence = Divergence {
+            slot,
+            ours: hash,
+            theirs: hash,
+            stake: 40,
+            total: 100,
+            voters: Vec::new(),
+        };
         let alarm = Violation::FalseAlarm { node: 1, slot };
         assert_eq!(hear(&Event::Diverged(Box::new(divergence))), Some(alarm));
     }

@@ -20,7 +20,12 @@ pub(crate) struct Clock {
 
 impl Default for Clock {
     fn default() -> Self {
-        Self { ahead_us: 0, wall_error_ms: 0, poh_percent: 100, poh_since: Now { mono_us: 0, unix_ms: 0 } }
+        Self {
+            ahead_us: 0,
+            wall_error_ms: 0,
+            poh_percent: 100,
+            poh_since: Now { mono_us: 0, unix_ms: 0 },
+        }
     }
 }
 
@@ -42,21 +47,30 @@ impl Clock {
 
     /// Converts a local deadline to world time. Timers use only the monotonic clock.
     pub(super) fn world_time(&self, due: Now) -> Now {
-        Now { mono_us: due.mono_us.saturating_sub(self.ahead_us), ..due }
+        Now {
+            mono_us: due.mono_us.saturating_sub(self.ahead_us),
+            ..due
+        }
     }
 
     /// Converts local time to PoH time.
     pub(super) fn poh_time(&self, local: Now) -> Now {
         let elapsed_us = local.mono_us.saturating_sub(self.poh_since.mono_us);
         let scaled_us = elapsed_us.saturating_mul(self.poh_percent.into()) / 100;
-        Now { mono_us: local.mono_us.min(self.poh_since.mono_us).saturating_add(scaled_us), ..local }
+        Now {
+            mono_us: local.mono_us.min(self.poh_since.mono_us).saturating_add(scaled_us),
+            ..local
+        }
     }
 
     /// Converts a PoH deadline to local time. It rounds up, so that the recorder never wakes too early.
     pub(super) fn poh_due(&self, due: Now) -> Now {
         let elapsed_us = due.mono_us.saturating_sub(self.poh_since.mono_us);
         let scaled_us = elapsed_us.saturating_mul(100).div_ceil(self.poh_percent.into());
-        Now { mono_us: due.mono_us.min(self.poh_since.mono_us).saturating_add(scaled_us), ..due }
+        Now {
+            mono_us: due.mono_us.min(self.poh_since.mono_us).saturating_add(scaled_us),
+            ..due
+        }
     }
 }
 
@@ -65,24 +79,48 @@ mod tests {
     use super::*;
 
     const fn at(mono_us: u64) -> Now {
-        Now { mono_us, unix_ms: 5_000 + mono_us / 1_000 }
+        Now {
+            mono_us,
+            unix_ms: 5_000 + mono_us / 1_000,
+        }
     }
 
     #[test]
     fn a_wall_clock_may_be_set_either_way_and_the_monotonic_one_never_runs_back() {
         let mut clock = Clock::default();
         clock.skew(-2_000);
-        assert_eq!(clock.read(at(1_000)), Now { mono_us: 1_000, unix_ms: 3_001 });
+        assert_eq!(
+            clock.read(at(1_000)),
+            Now {
+                mono_us: 1_000,
+                unix_ms: 3_001
+            }
+        );
         clock.skew(2_000);
-        assert_eq!(clock.read(at(1_000)), Now { mono_us: 4_001_000, unix_ms: 7_001 });
+        assert_eq!(
+            clock.read(at(1_000)),
+            Now {
+                mono_us: 4_001_000,
+                unix_ms: 7_001
+            }
+        );
         clock.skew(0);
-        assert_eq!(clock.read(at(1_000)), Now { mono_us: 4_001_000, unix_ms: 5_001 });
+        assert_eq!(
+            clock.read(at(1_000)),
+            Now {
+                mono_us: 4_001_000,
+                unix_ms: 5_001
+            }
+        );
         assert_eq!(clock.world_time(at(4_001_500)).mono_us, 1_500);
     }
 
     #[test]
     fn a_fast_poh_clock_runs_ahead_and_wakes_the_recorder_earlier() {
-        let mut clock = Clock { poh_since: at(1_000), ..Clock::default() };
+        let mut clock = Clock {
+            poh_since: at(1_000),
+            ..Clock::default()
+        };
         assert_eq!(clock.poh_time(at(1_100)).mono_us, 1_100, "nothing is wrong yet");
         clock.poh_percent = 110;
         assert_eq!(clock.poh_time(at(2_000)).mono_us, 2_100);

@@ -29,7 +29,12 @@ pub(crate) struct Cpu {
 impl Cpu {
     pub(super) fn new(slot_hashing: Duration) -> Self {
         let hash = slot_hashing / (HASHES_PER_TICK * TICKS_PER_SLOT);
-        Self { slowdown: 1, hash, dawdling: Duration::ZERO, loaded: BTreeSet::new() }
+        Self {
+            slowdown: 1,
+            hash,
+            dawdling: Duration::ZERO,
+            loaded: BTreeSet::new(),
+        }
     }
 
     /// How long one hash takes now.
@@ -47,7 +52,12 @@ impl Cpu {
     pub(crate) fn time(&mut self, done: &Done, base: Duration) -> Duration {
         let mut time = base;
         match done {
-            Done::Executed { bank, transactions, executed, .. } => {
+            Done::Executed {
+                bank,
+                transactions,
+                executed,
+                ..
+            } => {
                 time += self.dawdling;
                 for (transaction, cost) in transactions.iter().zip(executed.costs()) {
                     if let Some(cost) = cost {

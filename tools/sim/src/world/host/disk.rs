@@ -59,12 +59,23 @@ impl Disk {
     /// Saves a new start time and the staked peers of the previous run. Returns what gossip starts from.
     pub(super) fn prepare_gossip_start(&mut self, last_view: Option<&View>, now: Now) -> GossipSettings {
         self.started_at_us = GossipSettings::outset_after(self.started_at_us, now.unix_ms);
-        for peer in last_view.iter().flat_map(|view| view.peers.iter()).filter(|peer| peer.stake > 0) {
-            self.known_peers.extend(peer.addresses.gossip.map(|gossip| KnownPeer { identity: peer.identity, gossip }));
+        for peer in last_view
+            .iter()
+            .flat_map(|view| view.peers.iter())
+            .filter(|peer| peer.stake > 0)
+        {
+            self.known_peers.extend(peer.addresses.gossip.map(|gossip| KnownPeer {
+                identity: peer.identity,
+                gossip,
+            }));
         }
 
         let known = self.known_peers.iter().copied().collect();
-        GossipSettings { known, outset_us: Some(self.started_at_us), ..GossipSettings::default() }
+        GossipSettings {
+            known,
+            outset_us: Some(self.started_at_us),
+            ..GossipSettings::default()
+        }
     }
 }
 
@@ -72,7 +83,9 @@ impl Disk {
 pub(super) fn block_batch(ledger: &Ledger, block: &FrozenBlock) -> Batch {
     let mut batch = ledger.block_batch(block).expect("the in-memory store cannot fail");
     if block.meta.block_height.is_multiple_of(32) {
-        batch.writes.extend(ledger.merge_indexes().expect("the in-memory store cannot fail").writes);
+        batch
+            .writes
+            .extend(ledger.merge_indexes().expect("the in-memory store cannot fail").writes);
     }
     batch
 }

@@ -38,7 +38,11 @@ impl HostFaults {
     }
 
     pub(crate) fn is_flooding(&self) -> bool {
-        self.saboteur.conduct().faults.iter().any(|fault| matches!(fault, Fault::Flood { .. }))
+        self.saboteur
+            .conduct()
+            .faults
+            .iter()
+            .any(|fault| matches!(fault, Fault::Flood { .. }))
     }
 }
 
@@ -65,5 +69,8 @@ impl Pause {
 
 const fn is_datagram(input: &Input) -> bool {
     use Input::{Gossip, RepairRequest, RepairResponse, Shred, Transactions};
-    matches!(input, Gossip { .. } | Shred { .. } | RepairResponse { .. } | RepairRequest { .. } | Transactions { .. })
+    matches!(
+        input,
+        Gossip { .. } | Shred { .. } | RepairResponse { .. } | RepairRequest { .. } | Transactions { .. }
+    )
 }

@@ -33,7 +33,11 @@ impl Hashing {
 
     pub(super) fn start(&mut self, since: Now, now: Now, hash_time: Duration) {
         let tick_work = hash_time * self.hashes_per_tick;
-        self.run = (!tick_work.is_zero()).then_some(Run { since, started: now, tick_work });
+        self.run = (!tick_work.is_zero()).then_some(Run {
+            since,
+            started: now,
+            tick_work,
+        });
     }
 
     /// The time up to which the recorder has hashed by `now`.
@@ -66,7 +70,13 @@ mod tests {
         });
         hashing.start(at(0), at(100), Duration::from_millis(1));
 
-        assert_eq!([8, 80, 400].map(|due| hashing.done(at(due))), [at(104), at(140), at(400)]);
-        assert_eq!([104, 140, 400].map(|now| hashing.reached(at(now))), [at(8), at(80), at(400)]);
+        assert_eq!(
+            [8, 80, 400].map(|due| hashing.done(at(due))),
+            [at(104), at(140), at(400)]
+        );
+        assert_eq!(
+            [104, 140, 400].map(|now| hashing.reached(at(now))),
+            [at(8), at(80), at(400)]
+        );
     }
 }

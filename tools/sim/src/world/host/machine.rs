@@ -51,7 +51,10 @@ impl Host {
         Boot {
             genesis,
             identity: Arc::clone(&self.identity),
-            voter: self.is_voter.then(|| Voter { account: self.vote.pubkey(), keys: vec![Arc::clone(&self.vote)] }),
+            voter: self.is_voter.then(|| Voter {
+                account: self.vote.pubkey(),
+                keys: vec![Arc::clone(&self.vote)],
+            }),
             store: self.store.clone(),
             tower: self.tower.clone(),
             tower_policy: self.tower_policy,
@@ -60,9 +63,14 @@ impl Host {
             entrypoints: Vec::new(),
             allow_private: true,
             fanout: None,
-            gossip: self.disk.prepare_gossip_start(self.observed.view.as_deref(), self.faults.clock.read(now)),
+            gossip: self
+                .disk
+                .prepare_gossip_start(self.observed.view.as_deref(), self.faults.clock.read(now)),
             sync: SyncBounds::default(),
-            retention: Retention { slots: self.process.setup.ledger_slots.unwrap_or(usual.slots), ..usual },
+            retention: Retention {
+                slots: self.process.setup.ledger_slots.unwrap_or(usual.slots),
+                ..usual
+            },
             health_distance_slots: 32,
             seed,
         }
@@ -111,12 +119,16 @@ impl Host {
         match &input {
             RecorderInput::Start { since, .. } => {
                 clock.poh_since = *since;
-                self.process.hashing.start(*since, clock.poh_time(clock.read(now)), self.cpu.hash_time());
+                self.process
+                    .hashing
+                    .start(*since, clock.poh_time(clock.read(now)), self.cpu.hash_time());
             }
             RecorderInput::Pace(pace) => self.process.hashing.set_pace(*pace),
             RecorderInput::Sleep | RecorderInput::Record { .. } | RecorderInput::Finish { .. } => {}
         }
-        let Some(recorder) = &mut self.recorder else { return Vec::new() };
+        let Some(recorder) = &mut self.recorder else {
+            return Vec::new();
+        };
 
         let poh_now = self.process.hashing.reached(clock.poh_time(clock.read(now)));
         let responds = matches!(input, RecorderInput::Finish { .. } | RecorderInput::Record { .. });
@@ -144,7 +156,9 @@ impl Host {
 
         let loses_power = self.disk.count_down_to_power_cut();
         let flushes_database = id.is_some() && tower.is_none() && !loses_power;
-        self.store.commit(&batch, flushes_database).expect("memory does not fail");
+        self.store
+            .commit(&batch, flushes_database)
+            .expect("memory does not fail");
 
         if loses_power {
             // The database keeps its batches up to the first torn one. The tower file is replaced whole or not at all.
@@ -156,8 +170,13 @@ impl Host {
         }
 
         let Some(id) = id else { return WriteOutcome::Buffered };
-        let delay = self.disk.draw_flush_time(now, self.faults.saboteur.conduct().disk_delay(), rng);
-        let event = tower.map_or(Event::Input(Input::Durable { id }), |bytes| Event::TowerSaved { id, bytes });
+        let delay = self
+            .disk
+            .draw_flush_time(now, self.faults.saboteur.conduct().disk_delay(), rng);
+        let event = tower.map_or(Event::Input(Input::Durable { id }), |bytes| Event::TowerSaved {
+            id,
+            bytes,
+        });
         WriteOutcome::Flushing(delay, Box::new(event))
     }
 }
@@ -172,7 +191,11 @@ impl Machine for Host {
         self.faults.saboteur.handle(node, local_now, input, out);
         // A real node does what is due whenever it is awake, which is why it may sleep through some timeouts.
         if self.process.setup.real_timers
-            && self.faults.saboteur.poll_timeout(node).is_some_and(|due| local_now.reached(due))
+            && self
+                .faults
+                .saboteur
+                .poll_timeout(node)
+                .is_some_and(|due| local_now.reached(due))
         {
             self.faults.saboteur.handle_timeout(node, local_now, out);
         }
@@ -184,7 +207,9 @@ impl Machine for Host {
 
         let mut ticks = Vec::new();
         if let Some(recorder) = &mut self.recorder
-            && recorder.poll_timeout_with_slack(self.process.poh_slack).is_some_and(|due| poh_now.reached(due))
+            && recorder
+                .poll_timeout_with_slack(self.process.poh_slack)
+                .is_some_and(|due| poh_now.reached(due))
         {
             recorder.handle_timeout(poh_now, &mut ticks);
             if self.process.setup.real_timers {
@@ -200,9 +225,16 @@ impl Machine for Host {
     }
 
     fn poll_timeout(&self) -> Option<Now> {
-        let poll = if self.process.setup.real_timers { Saboteur::poll_wakeup } else { Saboteur::poll_timeout };
+        let poll = if self.process.setup.real_timers {
+            Saboteur::poll_wakeup
+        } else {
+            Saboteur::poll_timeout
+        };
         let node = poll(&self.faults.saboteur, self.node.as_ref()?);
-        let tick = self.recorder.as_ref().and_then(|recorder| recorder.poll_timeout_with_slack(self.process.poh_slack));
+        let tick = self
+            .recorder
+            .as_ref()
+            .and_then(|recorder| recorder.poll_timeout_with_slack(self.process.poh_slack));
         let tick = tick.map(|due| self.faults.clock.poh_due(self.process.hashing.done(due)));
         earliest(node, tick).map(|due| self.faults.clock.world_time(due))
     }

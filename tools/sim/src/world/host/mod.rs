@@ -69,7 +69,10 @@ impl Host {
             leads_without_vote: false,
             tower_policy: TowerPolicy::default(),
             restart: RestartOrder::default(),
-            process: Process { setup, ..Process::default() },
+            process: Process {
+                setup,
+                ..Process::default()
+            },
             cpu: cpu::Cpu::new(setup.slot_hashing),
             disk: Disk::default(),
             faults: HostFaults::default(),

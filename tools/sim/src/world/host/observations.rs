@@ -57,7 +57,9 @@ impl Host {
         let mut slot = root;
         while slot > Slot::ZERO {
             chain.push(slot);
-            let Some(parent) = self.observed.parents.get(&slot) else { return Vec::new() };
+            let Some(parent) = self.observed.parents.get(&slot) else {
+                return Vec::new();
+            };
             slot = *parent;
         }
 
@@ -92,8 +94,18 @@ impl Host {
             Event::SlotStarted { slot, leader, .. } => {
                 self.observed.started.insert(*slot, *leader);
             }
-            Event::BlockComplete { slot, parent, bank_hash, .. } => {
-                if self.observed.blocks.insert(*slot, *bank_hash).is_some_and(|previous| previous != *bank_hash) {
+            Event::BlockComplete {
+                slot,
+                parent,
+                bank_hash,
+                ..
+            } => {
+                if self
+                    .observed
+                    .blocks
+                    .insert(*slot, *bank_hash)
+                    .is_some_and(|previous| previous != *bank_hash)
+                {
                     self.observed.refrozen.insert(*slot);
                 }
                 self.observed.parents.insert(*slot, *parent);
@@ -102,7 +114,9 @@ impl Host {
             Event::Lost { slot, hash } => {
                 self.observed.blocks.remove(slot);
                 self.observed.lost.insert(*slot, *hash);
-                self.observed.lost_parents.extend(self.observed.parents.remove_entry(slot));
+                self.observed
+                    .lost_parents
+                    .extend(self.observed.parents.remove_entry(slot));
             }
             Event::Dead { slot, why } => {
                 self.observed.dead.insert(*slot, why.clone());

@@ -19,7 +19,9 @@ pub enum SyncFault {
 impl SyncFault {
     /// The frame that is sent instead of this one, if any.
     pub(crate) fn tamper(self, frame: Bytes) -> Option<Bytes> {
-        let Ok(mut message) = Message::decode(&frame) else { return Some(frame) };
+        let Ok(mut message) = Message::decode(&frame) else {
+            return Some(frame);
+        };
 
         match (self, &mut message) {
             (Self::Silent, _) => return None,
@@ -31,7 +33,12 @@ impl SyncFault {
                     *shred = bytes.into();
                 }
             }
-            (Self::CutsOff, Message::Blocks { blocks, more: false, .. }) => drop(blocks.pop()),
+            (
+                Self::CutsOff,
+                Message::Blocks {
+                    blocks, more: false, ..
+                },
+            ) => drop(blocks.pop()),
             (Self::Boasts, Message::Hello(hello)) => exaggerate(&mut hello.held),
             (Self::Boasts, Message::Ping(held) | Message::Pong(held)) => exaggerate(held),
             _ => return Some(frame),

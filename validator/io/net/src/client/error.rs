@@ -31,7 +31,11 @@ impl RequestError {
     /// The JSON-RPC error code, if the node refused the call.
     #[must_use]
     pub const fn code(&self) -> Option<i64> {
-        if let Self::Refused { error, .. } = self { Some(error.code) } else { None }
+        if let Self::Refused { error, .. } = self {
+            Some(error.code)
+        } else {
+            None
+        }
     }
 }
 
@@ -48,7 +52,10 @@ impl ErrorObject {
     /// What to tell a person. An internal error has a fixed message, and its cause in the data.
     #[must_use]
     pub fn reason(&self) -> &str {
-        self.data.as_str().filter(|_| self.code == INTERNAL_ERROR).unwrap_or(&self.message)
+        self.data
+            .as_str()
+            .filter(|_| self.code == INTERNAL_ERROR)
+            .unwrap_or(&self.message)
     }
 
     /// Makes the texts that the server at `url` has sent safe to print.
@@ -87,7 +94,10 @@ impl CallError {
             ureq::Error::BadUri(_) => "it is not an http:// or https:// URL".to_owned(),
             error => quote_from(url, &error.to_string()),
         };
-        Self::Unreachable { url: origin_of(url), message }
+        Self::Unreachable {
+            url: origin_of(url),
+            message,
+        }
     }
 }
 
@@ -106,12 +116,20 @@ pub fn quote_from(url: &str, text: &str) -> String {
     let (authority, target) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     let user_info = authority.rsplit_once('@').map(|(user_info, _)| user_info);
-    let (user, password) = user_info.map(|info| info.split_once(':').unwrap_or((info, ""))).unwrap_or_default();
+    let (user, password) = user_info
+        .map(|info| info.split_once(':').unwrap_or((info, "")))
+        .unwrap_or_default();
 
     let decoded = |part: &str| percent_decode_str(part).decode_utf8_lossy().into_owned();
     let mut secrets = Vec::from_iter(user_info.map(|_| BASE64_STANDARD.encode(decoded(&format!("{user}:{password}")))));
-    let values = query.split('&').map(|pair| pair.split_once('=').map_or(pair, |(_, value)| value));
-    let parts = path.split('/').chain(values).chain([user]).filter(|part| part.len() >= KEY_CHARS_MIN);
+    let values = query
+        .split('&')
+        .map(|pair| pair.split_once('=').map_or(pair, |(_, value)| value));
+    let parts = path
+        .split('/')
+        .chain(values)
+        .chain([user])
+        .filter(|part| part.len() >= KEY_CHARS_MIN);
     for part in parts.chain([password]) {
         secrets.extend([part.to_owned(), decoded(part)]);
     }
@@ -119,7 +137,10 @@ pub fn quote_from(url: &str, text: &str) -> String {
 }
 
 pub(super) fn origin_of(url: &str) -> String {
-    let scheme = url.split_once("://").map(|(scheme, _)| format!("{scheme}://")).unwrap_or_default();
+    let scheme = url
+        .split_once("://")
+        .map(|(scheme, _)| format!("{scheme}://"))
+        .unwrap_or_default();
     scheme + host_of(url)
 }
 
@@ -131,7 +152,10 @@ mod tests {
     fn an_error_names_the_host_and_no_key() {
         for url in ["http://me:KEY@host:1", "https://host:1/KEY", "host:1?api-key=KEY"] {
             let message = CallError::unreachable(url, &ureq::Error::BadUri(url.to_owned())).to_string();
-            assert!(message.contains("host:1 is not responding") && !message.contains("KEY"), "{message}");
+            assert!(
+                message.contains("host:1 is not responding") && !message.contains("KEY"),
+                "{message}"
+            );
         }
     }
 }

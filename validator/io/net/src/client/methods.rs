@@ -60,7 +60,10 @@ impl TryFrom<UiAccount> for Decoded {
     type Error = &'static str;
 
     fn try_from(account: UiAccount) -> std::result::Result<Self, Self::Error> {
-        account.to_account().map(Self).ok_or("an account's data or owner cannot be decoded")
+        account
+            .to_account()
+            .map(Self)
+            .ok_or("an account's data or owner cannot be decoded")
     }
 }
 
@@ -71,7 +74,11 @@ impl Client {
             Ok(_) => Ok(Health::Ok),
             Err(RequestError::Refused { error, .. }) if error.code == NODE_UNHEALTHY => {
                 let is_behind = error.data["numSlotsBehind"].is_u64();
-                Ok(if is_behind { Health::Behind(error.message) } else { Health::Unhealthy(error.message) })
+                Ok(if is_behind {
+                    Health::Behind(error.message)
+                } else {
+                    Health::Unhealthy(error.message)
+                })
             }
             Err(error) => Err(error),
         }
@@ -86,7 +93,10 @@ impl Client {
     /// Whether transactions can be sent to the node: it is healthy, and `payer` has lamports there.
     #[must_use]
     pub fn is_ready(&self, payer: &str) -> bool {
-        self.is_healthy() && self.balance(&payer, Commitment::Confirmed).is_ok_and(|lamports| lamports > 0)
+        self.is_healthy()
+            && self
+                .balance(&payer, Commitment::Confirmed)
+                .is_ok_and(|lamports| lamports > 0)
     }
 
     /// The node's identity.
@@ -130,7 +140,9 @@ impl Client {
 
     /// The leaders of `count` slots.
     pub fn slot_leaders(&self, first: Slot, count: u64) -> Result<Vec<Pubkey>> {
-        let leaders: Vec<Address> = self.in_ledger_view().request("getSlotLeaders", &json!([first, count]))?;
+        let leaders: Vec<Address> = self
+            .in_ledger_view()
+            .request("getSlotLeaders", &json!([first, count]))?;
         Ok(leaders.into_iter().map(|leader| leader.0).collect())
     }
 
@@ -157,7 +169,10 @@ impl Client {
 
     /// An account's lamports.
     pub fn balance(&self, address: &dyn Display, commitment: Commitment) -> Result<u64> {
-        self.value("getBalance", &json!([address.to_string(), {"commitment": level(commitment)}]))
+        self.value(
+            "getBalance",
+            &json!([address.to_string(), {"commitment": level(commitment)}]),
+        )
     }
 
     /// An account, or `None` if it does not exist.
@@ -196,7 +211,10 @@ impl Client {
         let filters = bytes.map(|bytes| json!([{"dataSize": bytes}]));
         let config = json!({"commitment": level(commitment), "encoding": "base64", "filters": filters});
         let accounts: Vec<Keyed> = self.request("getProgramAccounts", &json!([program.to_string(), config]))?;
-        Ok(accounts.into_iter().map(|keyed| (keyed.pubkey.0, keyed.account.0)).collect())
+        Ok(accounts
+            .into_iter()
+            .map(|keyed| (keyed.pubkey.0, keyed.account.0))
+            .collect())
     }
 
     /// Sends a serialized transaction, and returns its signature. Without `retries`, the node resends it until it expires.
@@ -234,7 +252,10 @@ impl Client {
     pub fn confirm(&self, signature: &str, timeout: Duration) -> Result<Option<SignatureStatus>> {
         let deadline = Instant::now() + timeout;
         loop {
-            let status = self.signature_statuses(&[signature], false)?.remove(0).filter(SignatureStatus::is_confirmed);
+            let status = self
+                .signature_statuses(&[signature], false)?
+                .remove(0)
+                .filter(SignatureStatus::is_confirmed);
             if status.is_some() || Instant::now() >= deadline {
                 return Ok(status);
             }
@@ -243,7 +264,10 @@ impl Client {
     }
 
     fn in_ledger_view(&self) -> Self {
-        Self { wants_ledger_view: true, ..self.clone() }
+        Self {
+            wants_ledger_view: true,
+            ..self.clone()
+        }
     }
 
     fn value<T: DeserializeOwned>(&self, method: &str, params: &Value) -> Result<T> {
@@ -254,9 +278,10 @@ impl Client {
         let keys = Vec::from_iter(keys.iter().map(ToString::to_string));
         let values: Vec<T> = self.value(method, &json!([keys, config]))?;
         if values.len() != keys.len() {
-            return Err(
-                self.invalid(method, &format_args!("it has {} entries instead of {}", values.len(), keys.len()))
-            );
+            return Err(self.invalid(
+                method,
+                &format_args!("it has {} entries instead of {}", values.len(), keys.len()),
+            ));
         }
         Ok(values)
     }

@@ -57,27 +57,43 @@ impl Client {
     /// A client that waits at most `timeout` for an answer.
     #[must_use]
     pub fn with_timeout(url: &str, timeout: Duration) -> Self {
-        Self::with(url, proxy::agent_config(url).timeout_global(Some(timeout)), ANSWER_BYTES_MAX)
+        Self::with(
+            url,
+            proxy::agent_config(url).timeout_global(Some(timeout)),
+            ANSWER_BYTES_MAX,
+        )
     }
 
     /// A client of a server that an unverified peer may have advertised. It follows no redirect, and reads only short
     /// responses.
     #[must_use]
     pub fn untrusted(url: &str, timeout: Duration, answer_bytes_max: u64) -> Self {
-        Self::with(url, proxy::agent_config(url).timeout_global(Some(timeout)).max_redirects(0), answer_bytes_max)
+        Self::with(
+            url,
+            proxy::agent_config(url).timeout_global(Some(timeout)).max_redirects(0),
+            answer_bytes_max,
+        )
     }
 
     fn with(url: &str, config: ConfigBuilder<AgentScope>, answer_bytes_max: u64) -> Self {
         let config = config.http_status_as_error(false).build();
         let agent = ureq::Agent::with_parts(config, DefaultConnector::new(), DirectResolver::default());
-        Self { agent, url: url.to_owned(), wants_ledger_view: true, answer_bytes_max }
+        Self {
+            agent,
+            url: url.to_owned(),
+            wants_ledger_view: true,
+            answer_bytes_max,
+        }
     }
 
     /// The same client, with the responses that an app gets. Otherwise it sees ledger slots and strict commitments even
     /// on a chain with cheatcodes, as the logs and metrics do.
     #[must_use]
     pub fn as_app(self) -> Self {
-        Self { wants_ledger_view: false, ..self }
+        Self {
+            wants_ledger_view: false,
+            ..self
+        }
     }
 
     /// Calls a method that has no function of its own.
@@ -85,13 +101,27 @@ impl Client {
     /// # Errors
     /// If the node does not respond, refuses the call, or returns something other than a `T`.
     pub fn request<T: DeserializeOwned>(&self, method: &str, params: &Value) -> Result<T, RequestError> {
-        match self.post(method, &Request { jsonrpc: "2.0", id: 1, method, params })? {
-            Answer { result: Some(result), .. } => Ok(result),
-            Answer { error: Some(error), .. } => {
-                Err(RequestError::Refused { method: method.to_owned(), error: error.quoted(&self.url) })
-            }
+        match self.post(
+            method,
+            &Request {
+                jsonrpc: "2.0",
+                id: 1,
+                method,
+                params,
+            },
+        )? {
+            Answer {
+                result: Some(result), ..
+            } => Ok(result),
+            Answer { error: Some(error), .. } => Err(RequestError::Refused {
+                method: method.to_owned(),
+                error: error.quoted(&self.url),
+            }),
             Answer { id: Some(_), .. } if let Ok(null) = T::deserialize(Value::Null) => Ok(null),
-            _ => Err(RequestError::Empty { url: error::origin_of(&self.url), method: method.to_owned() }),
+            _ => Err(RequestError::Empty {
+                url: error::origin_of(&self.url),
+                method: method.to_owned(),
+            }),
         }
     }
 
@@ -108,14 +138,21 @@ impl Client {
     /// # Errors
     /// If the node does not answer.
     pub fn call_each<P: Serialize>(&self, method: &str, params: &[P]) -> Result<Vec<bool>, RequestError> {
-        let requests = params.iter().enumerate().map(|(id, params)| Request { jsonrpc: "2.0", id, method, params });
+        let requests = params.iter().enumerate().map(|(id, params)| Request {
+            jsonrpc: "2.0",
+            id,
+            method,
+            params,
+        });
         let mut answers: Vec<Answer<serde::de::IgnoredAny>> = self.post(method, &requests.collect::<Vec<_>>())?;
         answers.compact_sort_by_key(|answer| answer.id);
         Ok(answers.iter().map(|answer| answer.result.is_some()).collect())
     }
 
     fn post<T: DeserializeOwned>(&self, method: &str, request: &impl Serialize) -> Result<T, RequestError> {
-        let body = serde_json::to_vec(request).map_err(ureq::Error::from).and_then(|body| self.exchange(body));
+        let body = serde_json::to_vec(request)
+            .map_err(ureq::Error::from)
+            .and_then(|body| self.exchange(body));
         let body = body.map_err(|error| CallError::unreachable(&self.url, &error))?;
         serde_json::from_slice(&body).map_err(|error| self.invalid(method, &error))
     }
@@ -125,13 +162,21 @@ impl Client {
         if self.wants_ledger_view {
             post = post.header(LEDGER_VIEW, "1");
         }
-        post.send(body)?.body_mut().with_config().limit(self.answer_bytes_max).read_to_vec()
+        post.send(body)?
+            .body_mut()
+            .with_config()
+            .limit(self.answer_bytes_max)
+            .read_to_vec()
     }
 
     fn invalid(&self, method: &str, cause: &dyn Display) -> RequestError {
         // A parser's message quotes the response.
         let cause = quote_from(&self.url, &cause.to_string());
-        RequestError::Invalid { url: error::origin_of(&self.url), method: method.to_owned(), cause }
+        RequestError::Invalid {
+            url: error::origin_of(&self.url),
+            method: method.to_owned(),
+            cause,
+        }
     }
 
     /// Gets a page as text.
@@ -153,6 +198,12 @@ impl Client {
 
     pub(crate) fn fetch(&self, url: &str) -> Result<(ureq::http::response::Parts, String), ureq::Error> {
         let (head, body) = proxy::get(&self.agent, url).call()?.into_parts();
-        Ok((head, body.into_with_config().limit(self.answer_bytes_max).lossy_utf8(true).read_to_string()?))
+        Ok((
+            head,
+            body.into_with_config()
+                .limit(self.answer_bytes_max)
+                .lossy_utf8(true)
+                .read_to_string()?,
+        ))
     }
 }

@@ -37,11 +37,16 @@ fn a_response_of_the_wrong_shape_is_an_error_that_names_the_node_and_no_key() {
             move |_| response.clone(),
             |client| {
                 let slot = client.ledger_slot(Commitment::Confirmed).unwrap_err();
-                for error in
-                    [slot, client.numbering().unwrap_err(), client.signature_statuses(&["1"], false).unwrap_err()]
-                {
+                for error in [
+                    slot,
+                    client.numbering().unwrap_err(),
+                    client.signature_statuses(&["1"], false).unwrap_err(),
+                ] {
                     let message = error.to_string();
-                    assert!(message.starts_with("http://127.0.0.1:") && !message.contains("KEY"), "{message}");
+                    assert!(
+                        message.starts_with("http://127.0.0.1:") && !message.contains("KEY"),
+                        "{message}"
+                    );
                 }
             },
         );

@@ -24,7 +24,11 @@ pub(crate) struct DelayedPacket {
 /// Where a packet leaves.
 pub(crate) enum Egress {
     Udp(Arc<UdpSocket>),
-    Quic { socket: Arc<dyn AsyncUdpSocket>, ecn: Option<udp::EcnCodepoint>, source: Option<IpAddr> },
+    Quic {
+        socket: Arc<dyn AsyncUdpSocket>,
+        ecn: Option<udp::EcnCodepoint>,
+        source: Option<IpAddr>,
+    },
 }
 
 impl DelayedPacket {
@@ -111,7 +115,12 @@ mod tests {
 
     fn packet(due: Instant, byte: u8) -> DelayedPacket {
         let socket = Arc::new(UdpSocket::bind("127.0.0.1:0").expect("a free port"));
-        DelayedPacket { due, to: ([127, 0, 0, 1], 9).into(), bytes: vec![byte].into(), egress: Egress::Udp(socket) }
+        DelayedPacket {
+            due,
+            to: ([127, 0, 0, 1], 9).into(),
+            bytes: vec![byte].into(),
+            egress: Egress::Udp(socket),
+        }
     }
 
     #[test]
@@ -121,7 +130,11 @@ mod tests {
             assert!(queue.push(packet(now + Duration::from_millis(after), byte)));
         }
         assert!(queue.pop_due(now).is_none());
-        let mut left = |after| queue.pop_due(now + Duration::from_millis(after)).map(|packet| packet.bytes[0]);
+        let mut left = |after| {
+            queue
+                .pop_due(now + Duration::from_millis(after))
+                .map(|packet| packet.bytes[0])
+        };
         assert_eq!([left(10), left(10), left(10)], [Some(1), Some(4), None]);
         assert_eq!([left(99), left(99), left(99)], [Some(2), Some(3), None]);
     }
@@ -130,7 +143,9 @@ mod tests {
     fn a_full_delay_queue_drops_new_packets() {
         let (mut queue, now) = (DelayQueue::default(), Instant::now());
         let first = packet(now, 1);
-        let Egress::Udp(socket) = &first.egress else { panic!("it leaves over UDP") };
+        let Egress::Udp(socket) = &first.egress else {
+            panic!("it leaves over UDP")
+        };
         let again = || DelayedPacket {
             due: now,
             to: first.to,

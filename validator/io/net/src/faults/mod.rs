@@ -157,7 +157,10 @@ impl Faults {
     fn divert(&self, diversion: Diversion) -> Result<(), RulesError> {
         let mut diversions = lock(&self.0.as_ref().ok_or(RulesError::Off)?.diversions);
         if diversions.len() >= DIVERSIONS_MAX {
-            return Err(RulesError::TooMany { what: "waiting diversions", most: DIVERSIONS_MAX });
+            return Err(RulesError::TooMany {
+                what: "waiting diversions",
+                most: DIVERSIONS_MAX,
+            });
         }
         diversions.push(diversion);
         Ok(())
@@ -166,13 +169,18 @@ impl Faults {
     /// The diversions that were ordered since the last call, oldest first.
     #[must_use]
     pub fn take_diversions(&self) -> Vec<Diversion> {
-        self.0.as_ref().map(|injector| std::mem::take(&mut *lock(&injector.diversions))).unwrap_or_default()
+        self.0
+            .as_ref()
+            .map(|injector| std::mem::take(&mut *lock(&injector.diversions)))
+            .unwrap_or_default()
     }
 
     /// How often something was done.
     #[must_use]
     pub fn done(&self, what: Done) -> u64 {
-        self.0.as_ref().map_or(0, |injector| injector.done[what as usize].load(Ordering::Relaxed))
+        self.0
+            .as_ref()
+            .map_or(0, |injector| injector.done[what as usize].load(Ordering::Relaxed))
     }
 
     /// Whether a packet that has arrived is heard.
@@ -197,12 +205,22 @@ impl Faults {
 
     /// Sends a datagram after some time.
     pub(crate) fn send_later(&self, after: Duration, socket: &Arc<std::net::UdpSocket>, to: SocketAddr, bytes: &[u8]) {
-        self.later(after, to, Bytes::copy_from_slice(bytes), Egress::Udp(Arc::clone(socket)));
+        self.later(
+            after,
+            to,
+            Bytes::copy_from_slice(bytes),
+            Egress::Udp(Arc::clone(socket)),
+        );
     }
 
     fn later(&self, after: Duration, to: SocketAddr, bytes: Bytes, egress: Egress) {
         let Some(injector) = &self.0 else { return };
-        let packet = DelayedPacket { due: Instant::now() + after, to, bytes, egress };
+        let packet = DelayedPacket {
+            due: Instant::now() + after,
+            to,
+            bytes,
+            egress,
+        };
         if injector.delay_queue.try_send(packet).is_err() {
             injector.count(Done::Overflowed);
         }
@@ -232,7 +250,9 @@ impl Faults {
 
     /// Waits until connections over TCP with this identity are refused; forever if faults are off.
     pub async fn cut(&self, flow: Flow, peer: &Pubkey) {
-        let Some(injector) = &self.0 else { return std::future::pending().await };
+        let Some(injector) = &self.0 else {
+            return std::future::pending().await;
+        };
         let mut changed = injector.changed.subscribe();
         while !self.refuses_identity(flow, peer) {
             if changed.changed().await.is_err() {
@@ -270,7 +290,11 @@ mod tests {
             outbound,
             ..PeerRules::default()
         };
-        Rules { order, peers: vec![peer], ..Rules::default() }
+        Rules {
+            order,
+            peers: vec![peer],
+            ..Rules::default()
+        }
     }
 
     #[test]
@@ -285,14 +309,37 @@ mod tests {
     #[tokio::test]
     async fn invalid_fault_rules_leave_the_old_ones_in_force() {
         let to = SocketAddr::from(([127, 0, 0, 1], 1));
-        let faults =
-            Faults::on(&rules(1, to, LinkFaults { block: true, ..LinkFaults::default() })).expect("good rules");
-        assert_eq!((faults.fate(Flow::Votes, to, 1), faults.done(Done::Blocked)), (Fate::Never, 1));
-        let bad = rules(2, to, LinkFaults { loss_percent: 101.0, ..LinkFaults::default() });
+        let faults = Faults::on(&rules(
+            1,
+            to,
+            LinkFaults {
+                block: true,
+                ..LinkFaults::default()
+            },
+        ))
+        .expect("good rules");
+        assert_eq!(
+            (faults.fate(Flow::Votes, to, 1), faults.done(Done::Blocked)),
+            (Fate::Never, 1)
+        );
+        let bad = rules(
+            2,
+            to,
+            LinkFaults {
+                loss_percent: 101.0,
+                ..LinkFaults::default()
+            },
+        );
         assert!(faults.set(&bad).is_err());
         assert_eq!(faults.order(), Some(1));
         assert_eq!(faults.fate(Flow::Votes, to, 1), Fate::Never);
-        faults.set(&Rules { order: 3, peers: Vec::new(), ..Rules::default() }).expect("good rules");
+        faults
+            .set(&Rules {
+                order: 3,
+                peers: Vec::new(),
+                ..Rules::default()
+            })
+            .expect("good rules");
         assert_eq!((faults.order(), faults.fate(Flow::Votes, to, 1)), (Some(3), Fate::Now));
     }
 
@@ -300,9 +347,18 @@ mod tests {
     async fn a_delayed_datagram_arrives_and_one_sent_meanwhile_overtakes_it() {
         let (here, there) = (bind(), bind());
         let to = address(&there);
-        let faults =
-            Faults::on(&rules(1, to, LinkFaults { delay_ms: 60, ..LinkFaults::default() })).expect("good rules");
-        let Fate::Later(after, None) = faults.fate(Flow::Gossip, to, 1) else { panic!("it is delayed") };
+        let faults = Faults::on(&rules(
+            1,
+            to,
+            LinkFaults {
+                delay_ms: 60,
+                ..LinkFaults::default()
+            },
+        ))
+        .expect("good rules");
+        let Fate::Later(after, None) = faults.fate(Flow::Gossip, to, 1) else {
+            panic!("it is delayed")
+        };
         let begun = Instant::now();
         faults.send_later(after, &here, to, b"late");
         here.send_to(b"soon", to).expect("sent");
@@ -327,7 +383,16 @@ mod tests {
         };
         tokio::task::yield_now().await;
         assert!(!waiting.is_finished());
-        faults.set(&rules(1, to, LinkFaults { block: true, ..LinkFaults::default() })).expect("good rules");
+        faults
+            .set(&rules(
+                1,
+                to,
+                LinkFaults {
+                    block: true,
+                    ..LinkFaults::default()
+                },
+            ))
+            .expect("good rules");
         waiting.await.expect("it ends");
         assert!(faults.refuses_address(Flow::Sync, to));
     }

@@ -12,7 +12,10 @@ use sundog_faults::{Diversion, LINE_BYTES_MAX, Rules};
 pub fn follow(faults: &Faults, mut orders: impl BufRead) -> io::Result<()> {
     loop {
         let mut line = Vec::new();
-        let length = orders.by_ref().take(LINE_BYTES_MAX as u64).read_until(b'\n', &mut line)?;
+        let length = orders
+            .by_ref()
+            .take(LINE_BYTES_MAX as u64)
+            .read_until(b'\n', &mut line)?;
         if length == 0 {
             return Ok(());
         }
@@ -60,6 +63,9 @@ mod tests {
         let faults = Faults::on(&Rules::default()).expect("good rules");
         let line = format!("{{\"signature\":{:?},\"step\":\"lose\"}}\n", [7; 64]);
         follow(&faults, line.repeat(crate::faults::DIVERSIONS_MAX + 1).as_bytes()).expect("read");
-        assert_eq!([(); 2].map(|()| faults.take_diversions().len()), [crate::faults::DIVERSIONS_MAX, 0]);
+        assert_eq!(
+            [(); 2].map(|()| faults.take_diversions().len()),
+            [crate::faults::DIVERSIONS_MAX, 0]
+        );
     }
 }

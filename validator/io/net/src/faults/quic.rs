@@ -24,7 +24,11 @@ pub struct QuicSocket {
 
 impl From<UdpSocket> for QuicSocket {
     fn from(socket: UdpSocket) -> Self {
-        Self { socket, faults: Faults::off(), flow: Flow::Turbine }
+        Self {
+            socket,
+            faults: Faults::off(),
+            flow: Flow::Turbine,
+        }
     }
 }
 
@@ -32,7 +36,11 @@ impl QuicSocket {
     /// A socket whose packets belong to this protocol.
     #[must_use]
     pub fn new(socket: UdpSocket, faults: &Faults, flow: Flow) -> Self {
-        Self { socket, faults: faults.clone(), flow }
+        Self {
+            socket,
+            faults: faults.clone(),
+            flow,
+        }
     }
 
     /// The socket that the library works with; without faults, it is the library's own. Must be called inside a Tokio
@@ -44,7 +52,11 @@ impl QuicSocket {
         let inner = quinn::TokioRuntime.wrap_udp_socket(self.socket)?;
         match self.faults.order() {
             None => Ok(inner),
-            Some(_) => Ok(Arc::new(Faulty { inner, faults: self.faults, flow: self.flow })),
+            Some(_) => Ok(Arc::new(Faulty {
+                inner,
+                faults: self.faults,
+                flow: self.flow,
+            })),
         }
     }
 }
@@ -62,15 +74,21 @@ impl AsyncUdpSocket for Faulty {
     }
 
     fn try_send(&self, transmit: &Transmit<'_>) -> io::Result<()> {
-        match self.faults.fate(self.flow, transmit.destination, transmit.contents.len()) {
+        match self
+            .faults
+            .fate(self.flow, transmit.destination, transmit.contents.len())
+        {
             Fate::Now => self.inner.try_send(transmit),
             // To QUIC, the packet was sent and then lost by the network.
             Fate::Never => Ok(()),
             Fate::Later(first, second) => {
                 let bytes = Bytes::copy_from_slice(transmit.contents);
                 for after in [Some(first), second].into_iter().flatten() {
-                    let egress =
-                        Egress::Quic { socket: Arc::clone(&self.inner), ecn: transmit.ecn, source: transmit.src_ip };
+                    let egress = Egress::Quic {
+                        socket: Arc::clone(&self.inner),
+                        ecn: transmit.ecn,
+                        source: transmit.src_ip,
+                    };
                     self.faults.later(after, transmit.destination, bytes.clone(), egress);
                 }
                 Ok(())

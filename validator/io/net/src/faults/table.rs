@@ -63,7 +63,10 @@ impl Table {
         rules.validate()?;
         let (mut by_address, mut by_identity, mut peers) = (HashMap::new(), HashMap::new(), Vec::new());
         for (index, peer) in rules.peers.iter().enumerate() {
-            let identity: Pubkey = peer.identity.parse().map_err(|_| RulesError::Identity(peer.identity.clone()))?;
+            let identity: Pubkey = peer
+                .identity
+                .parse()
+                .map_err(|_| RulesError::Identity(peer.identity.clone()))?;
             by_identity.insert(identity, index);
             by_address.extend(peer.addresses.iter().map(|address| (canonical(*address), index)));
             peers.push(Peer {
@@ -72,7 +75,12 @@ impl Table {
                 free: Mutex::default(),
             });
         }
-        Ok(Self { order: rules.order, by_address, by_identity, peers })
+        Ok(Self {
+            order: rules.order,
+            by_address,
+            by_identity,
+            peers,
+        })
     }
 
     pub(crate) fn order(&self) -> u64 {
@@ -96,13 +104,17 @@ impl Table {
     }
 
     pub(crate) fn cuts_identity(&self, flow: Flow, peer: &Pubkey) -> bool {
-        self.by_identity.get(peer).is_some_and(|index| self.peers[*index].cut(flow))
+        self.by_identity
+            .get(peer)
+            .is_some_and(|index| self.peers[*index].cut(flow))
     }
 
     /// What happens to a packet, and what is to be counted for it.
     pub(crate) fn fate(&self, flow: Flow, to: SocketAddr, bytes: usize, now: Instant) -> (Fate, [Option<Done>; 2]) {
         let treated = self.at(to).and_then(|peer| Some((peer, peer.outbound[flow as usize]?)));
-        let Some((peer, treatment)) = treated else { return (Fate::Now, [None; 2]) };
+        let Some((peer, treatment)) = treated else {
+            return (Fate::Now, [None; 2]);
+        };
         if treatment.block {
             return (Fate::Never, [Some(Done::Blocked), None]);
         }
@@ -125,7 +137,10 @@ impl Table {
             return (Fate::Now, [None; 2]);
         }
         let delayed = (!first.is_zero()).then_some(Done::Delayed);
-        (Fate::Later(first, twice.then(after)), [delayed, twice.then_some(Done::Duplicated)])
+        (
+            Fate::Later(first, twice.then(after)),
+            [delayed, twice.then_some(Done::Duplicated)],
+        )
     }
 }
 
@@ -146,7 +161,12 @@ mod tests {
             unheard: unheard.iter().copied().collect(),
             outbound: outbound.iter().copied().collect::<BTreeMap<_, _>>(),
         };
-        Table::new(&Rules { order: 1, peers: vec![peer], ..Rules::default() }).expect("good rules")
+        Table::new(&Rules {
+            order: 1,
+            peers: vec![peer],
+            ..Rules::default()
+        })
+        .expect("good rules")
     }
 
     fn fate(table: &Table, flow: Flow, port: u16) -> Fate {
@@ -155,11 +175,23 @@ mod tests {
 
     #[test]
     fn a_block_applies_only_to_its_addresses_protocol_and_direction() {
-        let table = table(&[Flow::Gossip], &[(Flow::Turbine, LinkFaults { block: true, ..LinkFaults::default() })]);
+        let table = table(
+            &[Flow::Gossip],
+            &[(
+                Flow::Turbine,
+                LinkFaults {
+                    block: true,
+                    ..LinkFaults::default()
+                },
+            )],
+        );
         assert!(!table.hears(Flow::Gossip, to(1)) && !table.hears(Flow::Gossip, to(2)));
         assert!(table.hears(Flow::Gossip, to(3)) && table.hears(Flow::Turbine, to(1)));
         assert_eq!(fate(&table, Flow::Turbine, 2), Fate::Never);
-        assert_eq!((fate(&table, Flow::Turbine, 3), fate(&table, Flow::Gossip, 1)), (Fate::Now, Fate::Now));
+        assert_eq!(
+            (fate(&table, Flow::Turbine, 3), fate(&table, Flow::Gossip, 1)),
+            (Fate::Now, Fate::Now)
+        );
     }
 
     #[test]
@@ -171,13 +203,25 @@ mod tests {
 
     #[test]
     fn a_block_in_either_direction_cuts_tcp_connections() {
-        let block = LinkFaults { block: true, ..LinkFaults::default() };
+        let block = LinkFaults {
+            block: true,
+            ..LinkFaults::default()
+        };
         let peer = Pubkey::from([7; 32]);
         for table in [table(&[Flow::Sync], &[]), table(&[], &[(Flow::Sync, block)])] {
             assert!(table.cuts_identity(Flow::Sync, &peer) && table.cuts_address(Flow::Sync, to(1)));
             assert!(!table.cuts_identity(Flow::Gossip, &peer) && !table.cuts_identity(Flow::Sync, &Pubkey::default()));
         }
-        let slow = table(&[], &[(Flow::Sync, LinkFaults { delay_ms: 5, ..LinkFaults::default() })]);
+        let slow = table(
+            &[],
+            &[(
+                Flow::Sync,
+                LinkFaults {
+                    delay_ms: 5,
+                    ..LinkFaults::default()
+                },
+            )],
+        );
         assert!(!slow.cuts_identity(Flow::Sync, &peer));
     }
 
@@ -187,28 +231,53 @@ mod tests {
             let table = table(&[], &[(Flow::Votes, treatment)]);
             (0..10_000).filter(|_| is(&fate(&table, Flow::Votes, 1))).count()
         };
-        let lost = share(LinkFaults { loss_percent: 30.0, ..LinkFaults::default() }, |fate| *fate == Fate::Never);
-        let twice = share(LinkFaults { duplicate_percent: 30.0, ..LinkFaults::default() }, |fate| {
-            *fate == Fate::Later(Duration::ZERO, Some(Duration::ZERO))
-        });
+        let lost = share(
+            LinkFaults {
+                loss_percent: 30.0,
+                ..LinkFaults::default()
+            },
+            |fate| *fate == Fate::Never,
+        );
+        let twice = share(
+            LinkFaults {
+                duplicate_percent: 30.0,
+                ..LinkFaults::default()
+            },
+            |fate| *fate == Fate::Later(Duration::ZERO, Some(Duration::ZERO)),
+        );
         // Far beyond any chance: the deviation is 46.
         for count in [lost, twice] {
             assert!((2_500..3_500).contains(&count), "{count} of 10000");
         }
         assert_eq!(
-            share(LinkFaults { loss_percent: 100.0, ..LinkFaults::default() }, |fate| *fate == Fate::Never),
+            share(
+                LinkFaults {
+                    loss_percent: 100.0,
+                    ..LinkFaults::default()
+                },
+                |fate| *fate == Fate::Never
+            ),
             10_000
         );
     }
 
     #[test]
     fn a_delay_lies_between_its_bounds_and_varies() {
-        let treatment = LinkFaults { delay_ms: 50, jitter_ms: 20, ..LinkFaults::default() };
+        let treatment = LinkFaults {
+            delay_ms: 50,
+            jitter_ms: 20,
+            ..LinkFaults::default()
+        };
         let table = table(&[], &[(Flow::Repair, treatment)]);
         let mut seen = std::collections::BTreeSet::new();
         for _ in 0..100 {
-            let Fate::Later(after, None) = fate(&table, Flow::Repair, 1) else { panic!("it is delayed") };
-            assert!((Duration::from_millis(50)..=Duration::from_millis(70)).contains(&after), "{after:?}");
+            let Fate::Later(after, None) = fate(&table, Flow::Repair, 1) else {
+                panic!("it is delayed")
+            };
+            assert!(
+                (Duration::from_millis(50)..=Duration::from_millis(70)).contains(&after),
+                "{after:?}"
+            );
             seen.insert(after);
         }
         assert!(seen.len() > 50);
@@ -216,14 +285,28 @@ mod tests {
 
     #[test]
     fn a_rate_limited_link_delays_packets_and_drops_a_long_backlog() {
-        let table = table(&[], &[(Flow::Turbine, LinkFaults { rate_kbit: Some(80), ..LinkFaults::default() })]);
+        let table = table(
+            &[],
+            &[(
+                Flow::Turbine,
+                LinkFaults {
+                    rate_kbit: Some(80),
+                    ..LinkFaults::default()
+                },
+            )],
+        );
         let now = Instant::now();
         // 80 kilobits a second are ten packets of 1,000 bytes.
-        let fates: Vec<Fate> = (0..20).map(|_| table.fate(Flow::Turbine, to(1), 1_000, now).0).collect();
+        let fates: Vec<Fate> = (0..20)
+            .map(|_| table.fate(Flow::Turbine, to(1), 1_000, now).0)
+            .collect();
         assert_eq!(fates[0], Fate::Later(Duration::from_millis(100), None));
         assert_eq!(fates[9], Fate::Later(Duration::from_secs(1), None));
         assert_eq!(fates[11..], [Fate::Never; 9]);
         let later = now + Duration::from_secs(10);
-        assert_eq!(table.fate(Flow::Turbine, to(1), 1_000, later).0, Fate::Later(Duration::from_millis(100), None));
+        assert_eq!(
+            table.fate(Flow::Turbine, to(1), 1_000, later).0,
+            Fate::Later(Duration::from_millis(100), None)
+        );
     }
 }

@@ -51,10 +51,15 @@ fn tried(tcp: &[u16]) -> String {
 pub fn ask(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<Answer, EchoError> {
     let four = |ports: &[u16]| {
         let mut four = [0; PORTS_MAX];
-        four.get_mut(..ports.len()).ok_or(EchoError::TooManyPorts(ports.len()))?.copy_from_slice(ports);
+        four.get_mut(..ports.len())
+            .ok_or(EchoError::TooManyPorts(ports.len()))?
+            .copy_from_slice(ports);
         Ok(four)
     };
-    let request = Request { tcp: four(tcp)?, udp: four(udp)? };
+    let request = Request {
+        tcp: four(tcp)?,
+        udp: four(udp)?,
+    };
     let silent = |source| EchoError::Silent { address, source };
     let mut stream = TcpStream::connect_timeout(&address, TIMEOUT).map_err(silent)?;
     stream.set_write_timeout(Some(TIMEOUT)).map_err(silent)?;
@@ -64,7 +69,10 @@ pub fn ask(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<Answer, Echo
     let length = read(&mut stream, &mut answer).map_err(silent)?;
     let _ = stream.shutdown(Shutdown::Both);
     match &answer[..length] {
-        [] => Err(EchoError::NoAnswer { address, tcp: tcp.to_vec() }),
+        [] => Err(EchoError::NoAnswer {
+            address,
+            tcp: tcp.to_vec(),
+        }),
         [b'H', b'T', b'T', b'P', ..] => Err(EchoError::Http { address }),
         bytes => Answer::decode(bytes).ok_or(EchoError::Foreign { address }),
     }
@@ -75,7 +83,9 @@ fn read(stream: &mut TcpStream, buffer: &mut [u8]) -> io::Result<usize> {
     let deadline = Instant::now() + TIMEOUT;
     let mut length = 0;
     while length < buffer.len() {
-        let left = deadline.saturating_duration_since(Instant::now()).max(Duration::from_millis(1));
+        let left = deadline
+            .saturating_duration_since(Instant::now())
+            .max(Duration::from_millis(1));
         stream.set_read_timeout(Some(left))?;
         match stream.read(&mut buffer[length..]) {
             Ok(0) => break,
@@ -116,21 +126,38 @@ mod tests {
     #[test]
     fn a_fragmented_response_is_reassembled() {
         let answer = told(b"\0\0\0\0\0\0\0\0\x7F\0\0\x01\x01\x39\x05\0\0\0\0\0\0\0\0\0\0\0\0").expect("an answer");
-        assert_eq!(answer, Answer { public_ip: [127, 0, 0, 1].into(), shred_version: Some(1_337) });
+        assert_eq!(
+            answer,
+            Answer {
+                public_ip: [127, 0, 0, 1].into(),
+                shred_version: Some(1_337)
+            }
+        );
     }
 
     #[test]
     fn an_http_response_is_reported_with_its_remedy() {
         let error = told(b"HTTP/1.1 400 Bad Request\r\n\r\n").unwrap_err();
-        assert!(matches!(error, EchoError::Http { .. }) && error.to_string().contains("gossip address"), "{error}");
+        assert!(
+            matches!(error, EchoError::Http { .. }) && error.to_string().contains("gossip address"),
+            "{error}"
+        );
     }
 
     #[test]
     fn missing_and_invalid_responses_have_distinct_errors() {
         assert!(matches!(told(b"").unwrap_err(), EchoError::NoAnswer { .. }));
-        assert!(matches!(told(b"\0\0\0\0\x09\0\0\0").unwrap_err(), EchoError::Foreign { .. }));
-        let nobody = TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr()).expect("a free port");
+        assert!(matches!(
+            told(b"\0\0\0\0\x09\0\0\0").unwrap_err(),
+            EchoError::Foreign { .. }
+        ));
+        let nobody = TcpListener::bind("127.0.0.1:0")
+            .and_then(|free| free.local_addr())
+            .expect("a free port");
         assert!(matches!(ask(nobody, &[], &[]).unwrap_err(), EchoError::Silent { .. }));
-        assert!(matches!(ask(nobody, &[1; 5], &[]).unwrap_err(), EchoError::TooManyPorts(5)));
+        assert!(matches!(
+            ask(nobody, &[1; 5], &[]).unwrap_err(),
+            EchoError::TooManyPorts(5)
+        ));
     }
 }

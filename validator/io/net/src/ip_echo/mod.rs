@@ -85,9 +85,14 @@ mod tests {
 
     #[test]
     fn the_request_encoding_matches_agave() {
-        let request = Request { tcp: [0x1F40, 0, 0, 0], udp: [1, 2, 3, 0x1F41] };
+        let request = Request {
+            tcp: [0x1F40, 0, 0, 0],
+            udp: [1, 2, 3, 0x1F41],
+        };
         let bytes = request.encode();
-        let expected = [0, 0, 0, 0, 0x40, 0x1F, 0, 0, 0, 0, 0, 0, 1, 0, 2, 0, 3, 0, 0x41, 0x1F, b'\n'];
+        let expected = [
+            0, 0, 0, 0, 0x40, 0x1F, 0, 0, 0, 0, 0, 0, 1, 0, 2, 0, 3, 0, 0x41, 0x1F, b'\n',
+        ];
         assert_eq!(bytes, expected);
         assert_eq!(Request::decode(&bytes), Some(request));
         for (index, value) in [(0, b'G'), (3, 1), (20, 0)] {
@@ -99,14 +104,20 @@ mod tests {
 
     #[test]
     fn the_response_encoding_matches_agave() {
-        let answer = Answer { public_ip: [10, 1, 2, 3].into(), shred_version: Some(0x1234) };
+        let answer = Answer {
+            public_ip: [10, 1, 2, 3].into(),
+            shred_version: Some(0x1234),
+        };
         let mut expected = vec![0, 0, 0, 0, 0, 0, 0, 0, 10, 1, 2, 3, 1, 0x34, 0x12];
         expected.resize(27, 0);
         assert_eq!(answer.encode().to_vec(), expected);
         let six = IpAddr::V6(Ipv6Addr::new(1, 2, 3, 4, 5, 6, 7, 8));
         for public_ip in [answer.public_ip, six] {
             for shred_version in [None, Some(0), Some(u16::MAX)] {
-                let answer = Answer { public_ip, shred_version };
+                let answer = Answer {
+                    public_ip,
+                    shred_version,
+                };
                 assert_eq!(Answer::decode(&answer.encode()), Some(answer));
             }
         }
@@ -114,7 +125,11 @@ mod tests {
 
     #[test]
     fn truncated_responses_are_rejected_and_corrupt_ones_do_not_panic() {
-        let whole = Answer { public_ip: [10, 1, 2, 3].into(), shred_version: Some(7) }.encode();
+        let whole = Answer {
+            public_ip: [10, 1, 2, 3].into(),
+            shred_version: Some(7),
+        }
+        .encode();
         for length in 0..15 {
             assert_eq!(Answer::decode(&whole[..length]), None, "{length} bytes");
         }

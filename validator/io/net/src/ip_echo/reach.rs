@@ -52,7 +52,11 @@ pub fn unreachable(address: SocketAddr, ports: &Ports<'_>) -> Result<Vec<Unreach
     }
     for (key, port) in ports.tcp {
         if ask_with_retries(address, &[*port], &[]).is_err() {
-            silent.push(Unreached { protocol: "TCP", port: *port, key });
+            silent.push(Unreached {
+                protocol: "TCP",
+                port: *port,
+                key,
+            });
         }
     }
     Ok(silent)
@@ -86,7 +90,14 @@ fn silent_udp(address: SocketAddr, sockets: &[(&'static str, &UdpSocket)]) -> Re
             break;
         }
     }
-    Ok(waiting.into_iter().map(|(key, socket)| Unreached { protocol: "UDP", port: port(socket), key }).collect())
+    Ok(waiting
+        .into_iter()
+        .map(|(key, socket)| Unreached {
+            protocol: "UDP",
+            port: port(socket),
+            key,
+        })
+        .collect())
 }
 
 /// Whether the byte came. Anything else that arrives comes from senders that this node does not know yet, and is
@@ -126,10 +137,14 @@ mod tests {
         let walled = bind();
         walled.connect("127.0.0.1:9").expect("a filter");
         let listening = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
-        let closed =
-            std::net::TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr()).expect("a free port");
+        let closed = std::net::TcpListener::bind("127.0.0.1:0")
+            .and_then(|free| free.local_addr())
+            .expect("a free port");
         let walled_port = walled.local_addr().expect("bound").port();
-        let tcp = [("open", listening.local_addr().expect("bound").port()), ("closed", closed.port())];
+        let tcp = [
+            ("open", listening.local_addr().expect("bound").port()),
+            ("closed", closed.port()),
+        ];
         let unreached = tokio::task::spawn_blocking(move || {
             let open = open.iter().map(|socket| ("open", socket));
             let udp: Vec<_> = open.chain([("walled", &walled)]).collect();
@@ -137,7 +152,10 @@ mod tests {
         });
         let unreached = unreached.await.expect("no panic").expect("an answer");
         let named: Vec<String> = unreached.iter().map(Unreached::to_string).collect();
-        let expected = [format!("UDP port {walled_port} (--walled)"), format!("TCP port {} (--closed)", closed.port())];
+        let expected = [
+            format!("UDP port {walled_port} (--walled)"),
+            format!("TCP port {} (--closed)", closed.port()),
+        ];
         assert_eq!(named, expected);
     }
 }

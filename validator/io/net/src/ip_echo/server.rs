@@ -43,7 +43,10 @@ impl ActiveAddresses {
     /// At most [`CONNECTIONS_MAX`] addresses are listed: each has a connection.
     fn try_acquire(&self, ip: IpAddr) -> Option<AddressPermit> {
         let free = ip.is_loopback() || lock(&self.0).insert(ip);
-        free.then(|| AddressPermit { active: self.clone(), ip })
+        free.then(|| AddressPermit {
+            active: self.clone(),
+            ip,
+        })
     }
 }
 
@@ -105,7 +108,10 @@ async fn answer(mut stream: TcpStream, from: SocketAddr, shred_version: u16) -> 
     let ip = from.ip();
     try_udp(stream.local_addr()?.ip(), ip, &request.udp).await?;
     try_tcp(ip, &request.tcp).await?;
-    let answer = Answer { public_ip: ip.to_canonical(), shred_version: Some(shred_version) };
+    let answer = Answer {
+        public_ip: ip.to_canonical(),
+        shred_version: Some(shred_version),
+    };
     // In one piece: Agave's client reads once.
     stream.write_all(&answer.encode()).await?;
     stream.shutdown().await
@@ -147,7 +153,9 @@ mod tests {
 
     async fn asked(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<Answer, EchoError> {
         let (tcp, udp) = (tcp.to_vec(), udp.to_vec());
-        tokio::task::spawn_blocking(move || ask(address, &tcp, &udp)).await.expect("no panic")
+        tokio::task::spawn_blocking(move || ask(address, &tcp, &udp))
+            .await
+            .expect("no panic")
     }
 
     #[tokio::test]
@@ -155,9 +163,18 @@ mod tests {
         let (address, _) = server().await;
         let udp = UdpSocket::bind("127.0.0.1:0").await.expect("a free port");
         let tcp = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let ports = (tcp.local_addr().expect("bound").port(), udp.local_addr().expect("bound").port());
+        let ports = (
+            tcp.local_addr().expect("bound").port(),
+            udp.local_addr().expect("bound").port(),
+        );
         let answer = asked(address, &[ports.0], &[ports.1]).await.expect("an answer");
-        assert_eq!(answer, Answer { public_ip: [127, 0, 0, 1].into(), shred_version: Some(1_337) });
+        assert_eq!(
+            answer,
+            Answer {
+                public_ip: [127, 0, 0, 1].into(),
+                shred_version: Some(1_337)
+            }
+        );
         let mut byte = [9; 2];
         let (length, _) = udp.recv_from(&mut byte).await.expect("a byte");
         assert_eq!((length, byte[0]), (1, 0));
@@ -171,7 +188,10 @@ mod tests {
         let port = free.local_addr().expect("bound").port();
         drop(free);
         let error = asked(address, &[port], &[]).await.unwrap_err();
-        assert!(matches!(&error, EchoError::NoAnswer { tcp, .. } if *tcp == [port]), "{error}");
+        assert!(
+            matches!(&error, EchoError::NoAnswer { tcp, .. } if *tcp == [port]),
+            "{error}"
+        );
         while traffic.refused(Refused::Stream) == 0 {
             tokio::task::yield_now().await;
         }
@@ -188,7 +208,11 @@ mod tests {
         let text = String::from_utf8(text).expect("text");
         let (head, body) = text.split_once("\r\n\r\n").expect("a head and a body");
         assert!(head.starts_with("HTTP/1.1 400 "), "{head}");
-        assert!(head.contains(&format!("Content-Length: {}\r\n", body.len())), "{head} of {}", body.len());
+        assert!(
+            head.contains(&format!("Content-Length: {}\r\n", body.len())),
+            "{head} of {}",
+            body.len()
+        );
     }
 
     #[tokio::test]
@@ -227,7 +251,13 @@ mod tests {
         drop(address_permit);
         assert!(active.try_acquire(far).is_some());
         let here = IpAddr::from([127, 0, 0, 1]);
-        let permits: Vec<_> = (0..CONNECTIONS_MAX + 1).filter_map(|_| active.try_acquire(here)).collect();
-        assert_eq!(permits.len(), CONNECTIONS_MAX + 1, "the capacity of all is the semaphore's");
+        let permits: Vec<_> = (0..CONNECTIONS_MAX + 1)
+            .filter_map(|_| active.try_acquire(here))
+            .collect();
+        assert_eq!(
+            permits.len(),
+            CONNECTIONS_MAX + 1,
+            "the capacity of all is the semaphore's"
+        );
     }
 }

@@ -73,7 +73,10 @@ impl Operator {
 
     fn connect(&self, address: SocketAddr) -> io::Result<StreamOwned<ClientConnection, TimedSocket>> {
         let deadline = Instant::now() + EXCHANGE_TIMEOUT;
-        let mut socket = TimedSocket { stream: TcpStream::connect_timeout(&address, EXCHANGE_TIMEOUT)?, deadline };
+        let mut socket = TimedSocket {
+            stream: TcpStream::connect_timeout(&address, EXCHANGE_TIMEOUT)?,
+            deadline,
+        };
         socket.stream.set_nodelay(true)?;
 
         let name = ServerName::from(address.ip());
@@ -94,7 +97,11 @@ struct TimedSocket {
 impl TimedSocket {
     fn time_left(&self) -> io::Result<Duration> {
         let left = self.deadline.saturating_duration_since(Instant::now());
-        if left.is_zero() { Err(io::ErrorKind::TimedOut.into()) } else { Ok(left) }
+        if left.is_zero() {
+            Err(io::ErrorKind::TimedOut.into())
+        } else {
+            Ok(left)
+        }
     }
 }
 
@@ -118,7 +125,11 @@ impl Write for TimedSocket {
 
 /// Unix reports a socket's timeout as `WouldBlock`.
 fn as_timeout(error: io::Error) -> io::Error {
-    if error.kind() == io::ErrorKind::WouldBlock { io::ErrorKind::TimedOut.into() } else { error }
+    if error.kind() == io::ErrorKind::WouldBlock {
+        io::ErrorKind::TimedOut.into()
+    } else {
+        error
+    }
 }
 
 fn exchange(mut stream: StreamOwned<ClientConnection, TimedSocket>, request: &[u8]) -> io::Result<Response> {
@@ -133,8 +144,9 @@ fn exchange(mut stream: StreamOwned<ClientConnection, TimedSocket>, request: &[u
 fn outcome(response: Response) -> Result<Accepted, OrderError> {
     match response {
         Response::Accepted(accepted) => Ok(accepted),
-        Response::Refused { reason, explanation } => {
-            Err(OrderError::Refused { reason, explanation: quote(&explanation) })
-        }
+        Response::Refused { reason, explanation } => Err(OrderError::Refused {
+            reason,
+            explanation: quote(&explanation),
+        }),
     }
 }

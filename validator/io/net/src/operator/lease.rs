@@ -22,7 +22,10 @@ struct Holder {
 
 impl Holder {
     fn new(console: u64, lease_ms: u32, now: Instant) -> Self {
-        Self { console, until: now + Duration::from_millis(lease_ms.into()).min(LEASE_MAX) }
+        Self {
+            console,
+            until: now + Duration::from_millis(lease_ms.into()).min(LEASE_MAX),
+        }
     }
 }
 
@@ -36,16 +39,20 @@ impl Lease {
         self.expire(now);
         match *request {
             Request::Hello => {}
-            Request::Apply { console, lease_ms, ref rules } => {
-                self.apply(Holder::new(console, lease_ms, now), rules)?
-            }
+            Request::Apply {
+                console,
+                lease_ms,
+                ref rules,
+            } => self.apply(Holder::new(console, lease_ms, now), rules)?,
             Request::Renew { console, lease_ms } => {
                 if self.holder.is_some_and(|holder| holder.console == console) {
                     self.holder = Some(Holder::new(console, lease_ms, now));
                 }
             }
         }
-        Ok(Accepted { order: self.faults.order() })
+        Ok(Accepted {
+            order: self.faults.order(),
+        })
     }
 
     fn apply(&mut self, holder: Holder, rules: &Rules) -> Result<(), Refusal> {
@@ -69,7 +76,12 @@ impl Lease {
             return;
         }
         let order = self.faults.order().unwrap_or_default().saturating_add(1);
-        self.faults.set(&Rules { order, ..Rules::default() }).expect("a lease needs faults, and empty rules are valid");
+        self.faults
+            .set(&Rules {
+                order,
+                ..Rules::default()
+            })
+            .expect("a lease needs faults, and empty rules are valid");
         tracing::warn!("the faults have expired, because their console stopped renewing them");
     }
 }

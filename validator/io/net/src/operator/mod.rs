@@ -78,9 +78,10 @@ impl From<Result<Accepted, Refusal>> for Response {
     fn from(outcome: Result<Accepted, Refusal>) -> Self {
         match outcome {
             Ok(accepted) => Self::Accepted(accepted),
-            Err(refusal) => {
-                Self::Refused { reason: refusal.name().to_owned(), explanation: explanation(refusal).to_owned() }
-            }
+            Err(refusal) => Self::Refused {
+                reason: refusal.name().to_owned(),
+                explanation: explanation(refusal).to_owned(),
+            },
         }
     }
 }

@@ -51,7 +51,12 @@ impl OperatorPort {
         traffic: Arc<Traffic>,
     ) -> Result<Self, TlsError> {
         let tls = ArcSwap::new(credentials.tls_server(ALPN)?);
-        Ok(Self(Arc::new(Shared { operators, tls, lease: Mutex::new(Lease::new(faults)), traffic })))
+        Ok(Self(Arc::new(Shared {
+            operators,
+            tls,
+            lease: Mutex::new(Lease::new(faults)),
+            traffic,
+        })))
     }
 
     /// Presents another identity on later connections.
@@ -89,7 +94,9 @@ impl Shared {
             return self.count(Refusal::Handshake, from);
         };
 
-        let outcome = timeout(EXCHANGE_TIMEOUT, self.obey(&mut stream)).await.unwrap_or(Err(Refusal::Handshake));
+        let outcome = timeout(EXCHANGE_TIMEOUT, self.obey(&mut stream))
+            .await
+            .unwrap_or(Err(Refusal::Handshake));
         if let Err(refusal) = outcome {
             self.count(refusal, from);
         }
@@ -114,7 +121,10 @@ impl Shared {
 
         let mut line = Vec::new();
         let mut reader = BufReader::new(stream.take(REQUEST_BYTES_MAX as u64));
-        reader.read_until(b'\n', &mut line).await.map_err(|_| Refusal::Handshake)?;
+        reader
+            .read_until(b'\n', &mut line)
+            .await
+            .map_err(|_| Refusal::Handshake)?;
         let request = decode(&line)?;
         lock(&self.lease).handle(Instant::now(), &request)
     }

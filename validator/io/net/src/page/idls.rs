@@ -26,7 +26,10 @@ impl WorkspaceIdls {
     /// Takes the files as they were read.
     #[must_use]
     pub const fn new(files: Idls) -> Self {
-        Self { files, parsed: BTreeMap::new() }
+        Self {
+            files,
+            parsed: BTreeMap::new(),
+        }
     }
 
     /// Adds names, arguments and fields to a part of a reply.
@@ -61,7 +64,9 @@ fn decode_execution(explanation: &mut Explanation, details: &mut [InstructionDet
     for (index, call) in explanation.instructions.iter_mut().enumerate() {
         let Some(idl) = find(&call.program) else { continue };
         fill(&mut call.program_name, || Some(idl.name().to_owned()));
-        fill(&mut call.name, || Some(idl.describe_instruction(&call.head)?["name"].as_str()?.to_owned()));
+        fill(&mut call.name, || {
+            Some(idl.describe_instruction(&call.head)?["name"].as_str()?.to_owned())
+        });
         if let Some(InstructionDetails { data, decoded, .. }) = details.get_mut(index) {
             fill(decoded, || idl.describe_instruction(&STANDARD.decode(data).ok()?));
         }
@@ -124,16 +129,29 @@ mod tests {
             assert_eq!(details[1]["decoded"]["account_names"], json!(["owner", "pool.mint"]));
             assert_eq!(details[2]["decoded"]["problem"], "the data is shorter than its type");
             assert_eq!(explanation["instructions"][1]["name"], "open");
-            assert_eq!([&explanation["error"]["name"], &explanation["error"]["message"]], ["Locked", "Not yet"]);
+            assert_eq!(
+                [&explanation["error"]["name"], &explanation["error"]["message"]],
+                ["Locked", "Not yet"]
+            );
         }
     }
 
     #[test]
     fn an_idl_decodes_accounts_and_outlines_its_program() {
         let (mut decoded, mut outline) = (None, None);
-        idls().decode(Part::Account { owner: "Vault", data: &STANDARD.encode([2, 7]), decoded: &mut decoded });
-        idls().decode(Part::Program { address: "Vault", outline: &mut outline });
-        assert_eq!(decoded, Some(json!({"program": "vault", "name": "Safe", "fields": {"amount": 7}})));
+        idls().decode(Part::Account {
+            owner: "Vault",
+            data: &STANDARD.encode([2, 7]),
+            decoded: &mut decoded,
+        });
+        idls().decode(Part::Program {
+            address: "Vault",
+            outline: &mut outline,
+        });
+        assert_eq!(
+            decoded,
+            Some(json!({"program": "vault", "name": "Safe", "fields": {"amount": 7}}))
+        );
         assert_eq!(outline.unwrap()["instructions"][0]["arguments"], json!(["amount"]));
     }
 }

@@ -35,14 +35,23 @@ impl FromStr for Lookup {
     fn from_str(path: &str) -> Result<Self, Self::Err> {
         let (name, query) = path.split_once('?').unwrap_or((path, ""));
         let pairs = query.split('&').filter(|pair| !pair.is_empty());
-        let mut parameters = Parameters(pairs.map(|pair| pair.split_once('=').unwrap_or((pair, ""))).collect_map());
+        let mut parameters = Parameters(
+            pairs
+                .map(|pair| pair.split_once('=').unwrap_or((pair, "")))
+                .collect_map(),
+        );
         let subject = Subject::parse(name, &mut parameters)?;
         let node = parameters.take("node", "`node` must be a member's id")?.map(NodeId);
         let commitment = commitment(&mut parameters)?;
         if !parameters.0.is_empty() {
             return Err("the query has a parameter that this lookup does not take");
         }
-        Ok(Self { subject, node, commitment, path: path.to_owned() })
+        Ok(Self {
+            subject,
+            node,
+            commitment,
+            path: path.to_owned(),
+        })
     }
 }
 
@@ -61,13 +70,17 @@ mod tests {
     #[test]
     fn a_lookup_is_read_from_its_path_and_a_wrong_one_is_refused() {
         let program = Pubkey::new_from_array([3; 32]);
-        let lookup: Lookup =
-            format!("feed?outcome=failed&program={program}&before=7.2&commitment=confirmed&node=9").parse().unwrap();
+        let lookup: Lookup = format!("feed?outcome=failed&program={program}&before=7.2&commitment=confirmed&node=9")
+            .parse()
+            .unwrap();
         let mut filter = FeedFilter::default();
         (filter.outcome, filter.program, filter.before) =
             (Some(FeedOutcome::Failed), Some(program), Some((Slot::new(7), 2)));
         assert_eq!(lookup.subject, Subject::Feed(filter));
-        assert_eq!((lookup.node, lookup.commitment), (Some(NodeId(9)), Commitment::Confirmed));
+        assert_eq!(
+            (lookup.node, lookup.commitment),
+            (Some(NodeId(9)), Commitment::Confirmed)
+        );
         let wrong = "|feed/1|feed?outcome=x|feed?before=7|feed?skip=1|feed?commitment=max|block|block/-1|block/1?votes|\
                      account/0|holdings|abilities?node=x|gossip/1|gossip?until=now|gossip?limit=-1|../act";
         for path in wrong.split('|') {

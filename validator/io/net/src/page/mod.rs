@@ -134,25 +134,40 @@ pub fn router(site: Arc<dyn Site>, address: SocketAddr) -> Router {
 /// If the system refuses.
 pub fn serve(listener: TcpListener, site: Arc<dyn Site>) -> io::Result<()> {
     let router = router(site, listener.local_addr()?);
-    let runtime =
-        tokio::runtime::Builder::new_current_thread().max_blocking_threads(CONNECTIONS_MAX).enable_all().build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .max_blocking_threads(CONNECTIONS_MAX)
+        .enable_all()
+        .build()?;
     listener.set_nonblocking(true)?;
     let listener = runtime.block_on(async { tokio::net::TcpListener::from_std(listener) })?;
-    let serving =
-        http_server::serve(Capped::new(listener, CONNECTIONS_MAX, SILENCE, Arc::default()), move |_, _| router.clone());
-    std::thread::Builder::new().name("page".into()).spawn(move || runtime.block_on(serving)).map(drop)
+    let serving = http_server::serve(
+        Capped::new(listener, CONNECTIONS_MAX, SILENCE, Arc::default()),
+        move |_, _| router.clone(),
+    );
+    std::thread::Builder::new()
+        .name("page".into())
+        .spawn(move || runtime.block_on(serving))
+        .map(drop)
 }
 
 /// Whether a request is for this server, and from its own page or from no page. Another site can point its name at this
 /// machine, so the host must be `localhost` or an address. Its port may be a forwarded one. A page on another port of
 /// this machine is another site.
 fn is_own(headers: &HeaderMap, address: SocketAddr) -> bool {
-    let Some(host) = headers.get(header::HOST).and_then(|host| host.to_str().ok()) else { return false };
-    let Ok(named) = host.replacen("localhost:", "127.0.0.1:", 1).parse::<SocketAddr>() else { return false };
+    let Some(host) = headers.get(header::HOST).and_then(|host| host.to_str().ok()) else {
+        return false;
+    };
+    let Ok(named) = host.replacen("localhost:", "127.0.0.1:", 1).parse::<SocketAddr>() else {
+        return false;
+    };
 
     let is_bound = address.ip().is_unspecified() || address.ip() == named.ip();
     let is_here = named.ip().is_loopback() || is_bound && !named.ip().is_unspecified();
-    is_here && headers.get_all(header::ORIGIN).iter().all(|origin| *origin == format!("http://{host}"))
+    is_here
+        && headers
+            .get_all(header::ORIGIN)
+            .iter()
+            .all(|origin| *origin == format!("http://{host}"))
 }
 
 /// The body of the response to a request with a foreign `Host` or `Origin`.
@@ -183,16 +198,29 @@ async fn answer(
             trace(&*site, &follower, signature, &head)
         }
         (&Method::GET, Some(path)) => match path.strip_prefix("notes/").and_then(|next| next.parse().ok()) {
-            Some(next) => Ok(json(&NumberedBatch { batch: site.notes(next), numbering: site.numbering() })),
-            None => Ok(respond(&head, site.ask(path.parse().map_err(|why| (StatusCode::NOT_FOUND, why))?))),
+            Some(next) => Ok(json(&NumberedBatch {
+                batch: site.notes(next),
+                numbering: site.numbering(),
+            })),
+            None => Ok(respond(
+                &head,
+                site.ask(path.parse().map_err(|why| (StatusCode::NOT_FOUND, why))?),
+            )),
         },
-        _ => Err((StatusCode::METHOD_NOT_ALLOWED, "Use GET to read, and POST to /watch/act to send commands.")),
+        _ => Err((
+            StatusCode::METHOD_NOT_ALLOWED,
+            "Use GET to read, and POST to /watch/act to send commands.",
+        )),
     };
-    tokio::task::spawn_blocking(work).await.or(Err((StatusCode::INTERNAL_SERVER_ERROR, "See the log.")))?
+    tokio::task::spawn_blocking(work)
+        .await
+        .or(Err((StatusCode::INTERNAL_SERVER_ERROR, "See the log.")))?
 }
 
 fn trace(site: &dyn Site, follower: &Mutex<Follower>, signature: &str, request: &Parts) -> Result<Response, Refusal> {
-    let signature = signature.parse().or(Err((StatusCode::NOT_FOUND, "the signature must be 64 bytes in base58")))?;
+    let signature = signature
+        .parse()
+        .or(Err((StatusCode::NOT_FOUND, "the signature must be 64 bytes in base58")))?;
     let members = lock(follower).catch_up(site).about.members.clone();
     let mut gathered = site.ask(Question::Transaction(signature));
     if let Ok(Gathered { answers, .. }) = &mut gathered {
@@ -202,8 +230,14 @@ fn trace(site: &dyn Site, follower: &Mutex<Follower>, signature: &str, request: 
 }
 
 fn explore(site: &dyn Site, request: &Parts) -> Result<Response, Refusal> {
-    let path = request.uri.path_and_query().and_then(|path| path.as_str().strip_prefix("/watch/explore/"));
-    let lookup: Lookup = path.unwrap_or_default().parse().map_err(|why| (StatusCode::BAD_REQUEST, why))?;
+    let path = request
+        .uri
+        .path_and_query()
+        .and_then(|path| path.as_str().strip_prefix("/watch/explore/"));
+    let lookup: Lookup = path
+        .unwrap_or_default()
+        .parse()
+        .map_err(|why| (StatusCode::BAD_REQUEST, why))?;
     let mut gathered = site.explore(&lookup);
     if let (Subject::Poh(_), Ok(Gathered { answers, .. })) = (lookup.subject, &mut gathered) {
         rank_poh(answers);
@@ -216,18 +250,28 @@ fn respond(request: &Parts, gathered: Result<Gathered, Unanswered>) -> Response 
     let (mut response, silent) = match gathered {
         Ok(Gathered { answers, silent }) => (json(&answers), silent),
         Err(error) if request.headers.contains_key(SILENT_HEADER) => (json(&Vec::<Answer>::new()), error.0),
-        Err(error) => ((StatusCode::SERVICE_UNAVAILABLE, error.to_string()).into_response(), error.0),
+        Err(error) => (
+            (StatusCode::SERVICE_UNAVAILABLE, error.to_string()).into_response(),
+            error.0,
+        ),
     };
     if !silent.is_empty() {
-        let list = serde_json::to_string(&silent).expect("text serializes").replace(|c| !matches!(c, ' '..='~'), "?");
-        response.headers_mut().insert(SILENT_HEADER, HeaderValue::from_str(&list).expect("it is printable ASCII"));
+        let list = serde_json::to_string(&silent)
+            .expect("text serializes")
+            .replace(|c| !matches!(c, ' '..='~'), "?");
+        response.headers_mut().insert(
+            SILENT_HEADER,
+            HeaderValue::from_str(&list).expect("it is printable ASCII"),
+        );
     }
     response
 }
 
 fn act(site: &dyn Site, headers: &HeaderMap, order: &[u8]) -> Result<Response, Refusal> {
-    let control =
-        site.control().ok_or((StatusCode::FORBIDDEN, "A node does not accept commands; send them to its localnet."))?;
+    let control = site.control().ok_or((
+        StatusCode::FORBIDDEN,
+        "A node does not accept commands; send them to its localnet.",
+    ))?;
     // Hashes are compared, so that the time that it takes tells nothing of the token.
     if headers.get(TOKEN_HEADER).map(Sha256::digest) != Some(Sha256::digest(control.token())) {
         return Err((
@@ -249,7 +293,9 @@ mod tests {
     use super::*;
 
     fn own(bound: &str, host: &str, origin: Option<&str>) -> bool {
-        let named = [(header::HOST, host)].into_iter().chain(origin.map(|origin| (header::ORIGIN, origin)));
+        let named = [(header::HOST, host)]
+            .into_iter()
+            .chain(origin.map(|origin| (header::ORIGIN, origin)));
         is_own(
             &named.map(|(name, text)| (name, text.parse().expect("text"))).collect(),
             bound.parse().expect("an address"),
@@ -261,12 +307,23 @@ mod tests {
         for host in ["127.0.0.1:8901", "localhost:8901", "[::1]:8901", "10.0.0.5:8901"] {
             assert!(own("10.0.0.5:8901", host, None) && own("10.0.0.5:8901", host, Some(&format!("http://{host}"))));
         }
-        for host in ["", "localhost", "localhost:89010", "localhost.example:8901", "example.com:8901", "0.0.0.0:8901"] {
+        for host in [
+            "",
+            "localhost",
+            "localhost:89010",
+            "localhost.example:8901",
+            "example.com:8901",
+            "0.0.0.0:8901",
+        ] {
             assert!(!own("0.0.0.0:8901", host, None), "{host}");
         }
-        for origin in
-            ["null", "http://localhost:3000", "http://localhost", "https://localhost:8901", "http://127.0.0.1:8901"]
-        {
+        for origin in [
+            "null",
+            "http://localhost:3000",
+            "http://localhost",
+            "https://localhost:8901",
+            "http://127.0.0.1:8901",
+        ] {
             assert!(!own("127.0.0.1:8901", "localhost:8901", Some(origin)), "{origin}");
         }
     }

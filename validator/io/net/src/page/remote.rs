@@ -29,20 +29,34 @@ impl Remote {
     pub fn new(link: &str) -> Self {
         let (url, rest) = link.split_once('#').unwrap_or((link, ""));
         let url = url.trim_end_matches('/').trim_end_matches("/metrics").to_owned();
-        let token = rest.split('&').find_map(|part| part.strip_prefix("token=")).map(str::to_owned);
-        Self { client: Client::with_timeout(&url, TIMEOUT), url, token, next: 0, numbering: Numbering::default() }
+        let token = rest
+            .split('&')
+            .find_map(|part| part.strip_prefix("token="))
+            .map(str::to_owned);
+        Self {
+            client: Client::with_timeout(&url, TIMEOUT),
+            url,
+            token,
+            next: 0,
+            numbering: Numbering::default(),
+        }
     }
 
     /// The same for a localnet's dashboard, which responds only after it has waited for its own silent nodes.
     #[must_use]
     pub fn relaying(self) -> Self {
-        Self { client: Client::with_timeout(&self.url, 3 * TIMEOUT), ..self }
+        Self {
+            client: Client::with_timeout(&self.url, 3 * TIMEOUT),
+            ..self
+        }
     }
 
     /// The link to the page. A browser does not send what follows the `#`, so the token gets into no log.
     #[must_use]
     pub fn link(&self) -> String {
-        self.token.iter().fold(format!("{}/", self.url), |link, token| format!("{link}#token={token}"))
+        self.token
+            .iter()
+            .fold(format!("{}/", self.url), |link, token| format!("{link}#token={token}"))
     }
 
     fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
@@ -79,19 +93,26 @@ impl Remote {
     /// # Errors
     /// Why there is no answer, in words that follow the server's name.
     pub fn gather(&self, path: &str) -> Result<Gathered, String> {
-        let (head, body) = self.client.fetch(&format!("{}/watch/{path}", self.url)).map_err(|error| match error {
-            ureq::Error::Timeout(_) => "did not respond in time".to_owned(),
-            // Its text repeats the URL.
-            ureq::Error::BadUri(_) => "has an invalid URL".to_owned(),
-            error => format!("is not responding ({error})"),
-        })?;
+        let (head, body) = self
+            .client
+            .fetch(&format!("{}/watch/{path}", self.url))
+            .map_err(|error| match error {
+                ureq::Error::Timeout(_) => "did not respond in time".to_owned(),
+                // Its text repeats the URL.
+                ureq::Error::BadUri(_) => "has an invalid URL".to_owned(),
+                error => format!("is not responding ({error})"),
+            })?;
         match head.status.as_u16() {
             200 => {}
             400 | 404 => return Err("does not know this query, and needs a restart after an upgrade".to_owned()),
             _ => return Err(format!("cannot answer ({})", quote(&body))),
         }
 
-        let silent = head.headers.get(SILENT_HEADER).and_then(|list| list.to_str().ok()).unwrap_or("[]");
+        let silent = head
+            .headers
+            .get(SILENT_HEADER)
+            .and_then(|list| list.to_str().ok())
+            .unwrap_or("[]");
         match (serde_json::from_str(&body), serde_json::from_str(silent)) {
             (Ok(answers), Ok(silent)) => Ok(Gathered { answers, silent }),
             _ => Err("sent something other than a dashboard's response".to_owned()),
@@ -103,9 +124,15 @@ impl Remote {
     pub fn act(&self, order: &serde_json::Value) -> Outcome {
         let request = ureq::post(format!("{}/watch/act", self.url))
             .header(TOKEN_HEADER, self.token.as_deref().unwrap_or_default());
-        let request =
-            request.config().timeout_global(Some(ORDER_TIMEOUT)).http_status_as_error(false).proxy(None).build();
-        let text = request.send_json(order).and_then(|mut answer| answer.body_mut().read_to_string());
+        let request = request
+            .config()
+            .timeout_global(Some(ORDER_TIMEOUT))
+            .http_status_as_error(false)
+            .proxy(None)
+            .build();
+        let text = request
+            .send_json(order)
+            .and_then(|mut answer| answer.body_mut().read_to_string());
         let message = text.unwrap_or_else(|error| format!("the localnet is not responding: {error}"));
         serde_json::from_str(&message).unwrap_or(Outcome { ok: false, message })
     }

@@ -34,7 +34,11 @@ impl Stock {
     #[must_use]
     pub fn new(url: &str) -> Self {
         let title = host_of(url).to_owned();
-        let about = About { title, began: unix_ms(), ..About::default() };
+        let about = About {
+            title,
+            began: unix_ms(),
+            ..About::default()
+        };
         Self {
             client: Client::new(url),
             about,
@@ -57,7 +61,11 @@ impl Stock {
             self.numbering = self.client.numbering().unwrap_or_else(|_| self.numbering.clone());
             self.due = Instant::now() + began.elapsed() * REST;
         }
-        Ok(Batch { about: self.about.clone(), notes, ..Batch::default() })
+        Ok(Batch {
+            about: self.about.clone(),
+            notes,
+            ..Batch::default()
+        })
     }
 
     fn round(&mut self) -> Result<Vec<Note>, RequestError> {
@@ -76,7 +84,10 @@ impl Stock {
             self.identity = self.client.identity().unwrap_or_default();
         }
         let from = tip - tip % LEADERS_AT_ONCE;
-        let leaders = self.client.slot_leaders(Slot::new(from), 3 * LEADERS_AT_ONCE).unwrap_or_default();
+        let leaders = self
+            .client
+            .slot_leaders(Slot::new(from), 3 * LEADERS_AT_ONCE)
+            .unwrap_or_default();
         let accounts = self.client.vote_accounts(Commitment::Processed, false).ok();
 
         let me = self.identity;
@@ -88,8 +99,14 @@ impl Stock {
             holds: Vec::new(),
             trouble,
         };
-        let leaders = NoteKind::Leaders { from, leaders: leaders.iter().map(NodeId::of).collect() };
-        let totals = Totals { blocks: epoch.block_height, transactions: epoch.transaction_count.unwrap_or(0) };
+        let leaders = NoteKind::Leaders {
+            from,
+            leaders: leaders.iter().map(NodeId::of).collect(),
+        };
+        let totals = Totals {
+            blocks: epoch.block_height,
+            transactions: epoch.transaction_count.unwrap_or(0),
+        };
         let own = self
             .meter
             .note(at, &state, totals)
@@ -102,15 +119,27 @@ impl Stock {
 
     fn voters(&mut self, me: Pubkey, accounts: Option<VoteAccounts>) -> Vec<(NodeId, NoteKind)> {
         let (mut stakes, mut notes) = ([(me, 0_u64)].into_iter().collect_map(), Vec::new());
-        if accounts.is_none() && self.about.members.first().is_some_and(|first| first.id == NodeId::of(&me)) {
+        if accounts.is_none()
+            && self
+                .about
+                .members
+                .first()
+                .is_some_and(|first| first.id == NodeId::of(&me))
+        {
             return notes;
         }
         let before = std::mem::take(&mut self.delinquent);
         let VoteAccounts { current, delinquent } = accounts.unwrap_or_default();
         for (accounts, is_delinquent) in [(current, false), (delinquent, true)] {
-            let words = if is_delinquent { "is delinquent: its votes are not landing" } else { "votes again" };
+            let words = if is_delinquent {
+                "is delinquent: its votes are not landing"
+            } else {
+                "votes again"
+            };
             for account in accounts {
-                let Ok(node) = account.node_pubkey.parse() else { continue };
+                let Ok(node) = account.node_pubkey.parse() else {
+                    continue;
+                };
                 let voter = NodeId::of(&node);
                 let stake = stakes.entry(node).or_default();
                 *stake = stake.saturating_add(account.activated_stake);
@@ -121,14 +150,24 @@ impl Stock {
                 }
                 self.delinquent.insert(voter, is_delinquent);
                 let (block, root) = (BlockKey(account.last_vote, 0), account.root_slot);
-                notes.push((voter, NoteKind::Vote(Vote { voter, block, root, tower: Vec::new() })));
+                notes.push((
+                    voter,
+                    NoteKind::Vote(Vote {
+                        voter,
+                        block,
+                        root,
+                        tower: Vec::new(),
+                    }),
+                ));
                 if before.get(&voter) == Some(&!is_delinquent) {
                     notes.push((voter, NoteKind::Event(Event::plain(words))));
                 }
             }
         }
         self.about.members = stakes.iter().map(|(node, stake)| Member::new(node, *stake)).collect();
-        self.about.members.compact_sort_by_key(|member| (member.id != NodeId::of(&me), Reverse(member.stake)));
+        self.about
+            .members
+            .compact_sort_by_key(|member| (member.id != NodeId::of(&me), Reverse(member.stake)));
         notes
     }
 }

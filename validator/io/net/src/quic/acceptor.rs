@@ -50,7 +50,15 @@ impl Acceptor {
             Protocol::Tpu => IdentityPolicy::EvictIdle,
         };
         let table = Mutex::new(ConnectionTable::new(port.limits, policy));
-        Arc::new(Self { port, clock: Clock::start(), inbox, stake_of, dialer, table, throttle: Throttle::new() })
+        Arc::new(Self {
+            port,
+            clock: Clock::start(),
+            inbox,
+            stake_of,
+            dialer,
+            table,
+            throttle: Throttle::new(),
+        })
     }
 
     /// Accepts connections until the endpoint is closed.
@@ -72,7 +80,12 @@ impl Acceptor {
             };
 
             let identity_change = self.port.client_config.subscribe();
-            let handshake = Handshake { incoming, id, pending: Arc::clone(&pending), identity_change };
+            let handshake = Handshake {
+                incoming,
+                id,
+                pending: Arc::clone(&pending),
+                identity_change,
+            };
             tokio::spawn(Arc::clone(&self).run_connection(handshake));
         }
     }
@@ -95,7 +108,12 @@ impl Acceptor {
 
     /// Runs one connection from its handshake to its end.
     async fn run_connection(self: Arc<Self>, handshake: Handshake) {
-        let Handshake { incoming, id, pending, mut identity_change } = handshake;
+        let Handshake {
+            incoming,
+            id,
+            pending,
+            mut identity_change,
+        } = handshake;
         let result = timeout(ACCEPT_TIMEOUT, incoming).await;
         drop(pending);
 
@@ -119,8 +137,12 @@ impl Acceptor {
             Closing::Identity.close(protocol, connection);
             return;
         };
-        let Some(bucket) = self.admit_or_close(connection, id, peer) else { return };
-        let Some(lease) = self.port.lease_or_close(&peer, connection) else { return };
+        let Some(bucket) = self.admit_or_close(connection, id, peer) else {
+            return;
+        };
+        let Some(lease) = self.port.lease_or_close(&peer, connection) else {
+            return;
+        };
         self.dialer.alive(&peer);
 
         let inbound = Inbound {
@@ -147,7 +169,11 @@ impl Acceptor {
 
     /// Enters a connection in the table and returns its peer's token bucket, or closes it if a limit is reached.
     fn admit_or_close(&self, connection: &Connection, id: EntryId, peer: Pubkey) -> Option<SharedBucket> {
-        let peer_type = if (self.stake_of)(&peer).stake > 0 { PeerType::Staked } else { PeerType::Unstaked };
+        let peer_type = if (self.stake_of)(&peer).stake > 0 {
+            PeerType::Staked
+        } else {
+            PeerType::Unstaked
+        };
         let result = lock(&self.table).admit(id, peer, peer_type, connection.clone());
         match result {
             Ok(Admitted { bucket, evicted }) => {
@@ -163,9 +189,15 @@ impl Acceptor {
     }
 
     fn close_evicted(&self, evicted: Option<Evicted<Connection>>) {
-        let Some(Evicted { connection, why }) = evicted else { return };
+        let Some(Evicted { connection, why }) = evicted else {
+            return;
+        };
         self.port.traffic.refuse(why);
-        let closing = if why == Refused::ConnectionOfIdentity { Closing::Replaced } else { Closing::Pruned };
+        let closing = if why == Refused::ConnectionOfIdentity {
+            Closing::Replaced
+        } else {
+            Closing::Pruned
+        };
         closing.close(self.port.protocol, &connection);
     }
 }

@@ -95,7 +95,12 @@ pub(super) enum CloseCause {
 
 impl<C: Clone> ConnectionCache<C> {
     pub(crate) fn new(limits: QuicLimits) -> Self {
-        Self { limits, links: HashMap::new(), queued: 0, last_attempt: 0 }
+        Self {
+            limits,
+            links: HashMap::new(),
+            queued: 0,
+            last_attempt: 0,
+        }
     }
 
     /// Decides what happens to a message.
@@ -108,7 +113,10 @@ impl<C: Clone> ConnectionCache<C> {
             let is_backoff_over = link.is_backoff_over(now);
             match &mut link.state {
                 State::Open { connection, .. } => {
-                    return SendAction::Transmit { connection: connection.clone(), bytes };
+                    return SendAction::Transmit {
+                        connection: connection.clone(),
+                        bytes,
+                    };
                 }
                 State::Connecting { queue } if may_queue && queue.len() < self.limits.waiting_per_link_max => {
                     queue.push(bytes);
@@ -127,13 +135,18 @@ impl<C: Clone> ConnectionCache<C> {
         }
 
         let queue = if may_queue { vec![bytes] } else { Vec::new() };
-        SendAction::Dial { dial: self.start_dial(now, key, queue), evicted }
+        SendAction::Dial {
+            dial: self.start_dial(now, key, queue),
+            evicted,
+        }
     }
 
     /// Records a completed handshake, and returns the queued messages. `None` if the connection is no longer wanted.
     pub(crate) fn on_connected(&mut self, now: Instant, dial: &Dial, connection: C) -> Option<Vec<Bytes>> {
         let link = self.link_of(dial)?;
-        let State::Connecting { queue } = &mut link.state else { return None };
+        let State::Connecting { queue } = &mut link.state else {
+            return None;
+        };
 
         let queue = std::mem::take(queue);
         link.state = State::Open { connection, since: now };
@@ -156,7 +169,9 @@ impl<C: Clone> ConnectionCache<C> {
     pub(crate) fn on_closed(&mut self, now: Instant, dial: &Dial, cause: CloseCause) -> Option<Dial> {
         let limits = self.limits;
         let link = self.link_of(dial)?;
-        let State::Open { since, .. } = link.state else { return None };
+        let State::Open { since, .. } = link.state else {
+            return None;
+        };
 
         let was_stable = now.saturating_duration_since(since) >= limits.settled;
         if was_stable {
@@ -182,7 +197,9 @@ impl<C: Clone> ConnectionCache<C> {
                 due.push(*key);
             }
         }
-        due.into_iter().map(|key| self.start_dial(now, key, Vec::new())).collect()
+        due.into_iter()
+            .map(|key| self.start_dial(now, key, Vec::new()))
+            .collect()
     }
 
     /// Keeps links open to at most [`QuicLimits::warm_max`] of these peers, and removes the links that are not needed.
@@ -202,7 +219,11 @@ impl<C: Clone> ConnectionCache<C> {
             }
         }
 
-        let mut update = WarmUpdate { dials: Vec::new(), evicted: Vec::new(), dropped_messages: 0 };
+        let mut update = WarmUpdate {
+            dials: Vec::new(),
+            evicted: Vec::new(),
+            dropped_messages: 0,
+        };
         for key in stale {
             let Some(link) = self.remove(&key) else { continue };
             update.dropped_messages += link.queue_len();
@@ -210,7 +231,10 @@ impl<C: Clone> ConnectionCache<C> {
         }
 
         for (identity, address) in peers.iter().take(self.limits.warm_max) {
-            let key = LinkKey { address: *address, identity: Some(*identity) };
+            let key = LinkKey {
+                address: *address,
+                identity: Some(*identity),
+            };
             if let Some(link) = self.links.get(&key) {
                 if !link.is_backoff_over(now) {
                     continue;
@@ -243,7 +267,9 @@ impl<C: Clone> ConnectionCache<C> {
 
     /// The link of a dial, unless it has been removed or dialed again.
     fn link_of(&mut self, dial: &Dial) -> Option<&mut Link<C>> {
-        self.links.get_mut(&dial.key).filter(|link| link.attempt == dial.attempt)
+        self.links
+            .get_mut(&dial.key)
+            .filter(|link| link.attempt == dial.attempt)
     }
 
     /// Starts the next attempt of a link, which keeps its backoff, or the first attempt of a new link.
@@ -257,7 +283,16 @@ impl<C: Clone> ConnectionCache<C> {
             link.state = state;
             link.attempt = attempt;
         } else {
-            self.links.insert(key, Link { state, attempt, last_used: now, is_warm: false, backoff: Duration::ZERO });
+            self.links.insert(
+                key,
+                Link {
+                    state,
+                    attempt,
+                    last_used: now,
+                    is_warm: false,
+                    backoff: Duration::ZERO,
+                },
+            );
         }
         Dial { key, attempt }
     }
@@ -268,7 +303,10 @@ impl<C: Clone> ConnectionCache<C> {
             return Ok(None);
         }
 
-        let candidates = self.links.iter().filter_map(|(key, link)| Some((*key, link.eviction_rank(now)?)));
+        let candidates = self
+            .links
+            .iter()
+            .filter_map(|(key, link)| Some((*key, link.eviction_rank(now)?)));
         let (victim, _) = candidates.min_by_key(|(_, rank)| *rank).ok_or(CacheFull)?;
         Ok(self.remove(&victim).and_then(Link::into_connection))
     }
@@ -356,8 +394,13 @@ impl<C> Link<C> {
 mod tests {
     use super::{IfNotOpen::Queue, *};
 
-    const LIMITS: QuicLimits =
-        QuicLimits { links_max: 8, warm_max: 4, waiting_per_link_max: 3, waiting_max: 10, ..QuicLimits::DEFAULT };
+    const LIMITS: QuicLimits = QuicLimits {
+        links_max: 8,
+        warm_max: 4,
+        waiting_per_link_max: 3,
+        waiting_max: 10,
+        ..QuicLimits::DEFAULT
+    };
 
     /// Connections are numbers here.
     type Cache = ConnectionCache<u64>;
@@ -373,7 +416,10 @@ mod tests {
     }
 
     fn key(number: u16) -> LinkKey {
-        LinkKey { address: address(number), identity: Some(identity(number)) }
+        LinkKey {
+            address: address(number),
+            identity: Some(identity(number)),
+        }
     }
 
     fn shred() -> Bytes {
@@ -406,7 +452,10 @@ mod tests {
             dial(&mut cache, now, number);
         }
         for number in 8..1_000 {
-            assert_eq!(cache.send(now, key(number), shred(), Queue), SendAction::Dropped(Unsent::LinksFull));
+            assert_eq!(
+                cache.send(now, key(number), shred(), Queue),
+                SendAction::Dropped(Unsent::LinksFull)
+            );
         }
         assert_eq!(cache.len(), 8);
     }
@@ -416,11 +465,22 @@ mod tests {
         let (start, mut cache) = (Instant::now(), Cache::new(LIMITS));
         let dials = Vec::from_iter((0..8).map(|number| open(&mut cache, start + seconds(number.into()), number)));
         let (now, closed) = (start + seconds(20), dials[5]);
-        assert!(matches!(cache.send(now, key(5), shred(), Queue), SendAction::Transmit { .. }));
+        assert!(matches!(
+            cache.send(now, key(5), shred(), Queue),
+            SendAction::Transmit { .. }
+        ));
         cache.on_closed(now, &closed, CloseCause::Other);
         assert_eq!(closed.key, key(5));
-        assert_eq!(dial(&mut cache, now, 100).1, None, "the failed one had no connection left");
-        assert_eq!(dial(&mut cache, now, 101).1, Some(0), "the connection that was idle for the longest");
+        assert_eq!(
+            dial(&mut cache, now, 100).1,
+            None,
+            "the failed one had no connection left"
+        );
+        assert_eq!(
+            dial(&mut cache, now, 101).1,
+            Some(0),
+            "the connection that was idle for the longest"
+        );
         for number in 0..500 {
             drop(cache.send(now, key(200 + number), shred(), Queue));
             assert!(cache.len() <= 8);
@@ -438,7 +498,10 @@ mod tests {
         for number in 4..8 {
             open(&mut cache, now, number);
         }
-        assert_eq!(cache.send(now, key(9), shred(), Queue), SendAction::Dropped(Unsent::LinksFull));
+        assert_eq!(
+            cache.send(now, key(9), shred(), Queue),
+            SendAction::Dropped(Unsent::LinksFull)
+        );
         let later = now + seconds(1);
         assert!(matches!(dial(&mut cache, later, 9).1, Some(4..8)));
     }
@@ -448,7 +511,9 @@ mod tests {
         let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
         let dials: Vec<Dial> = (0..5).map(|number| dial(&mut cache, now, number).0).collect();
         let more = (0..5).flat_map(|number| [number; 10]);
-        let kept = more.filter(|number| cache.send(now, key(*number), shred(), Queue) == SendAction::Queued).count();
+        let kept = more
+            .filter(|number| cache.send(now, key(*number), shred(), Queue) == SendAction::Queued)
+            .count();
         assert_eq!((5 + kept, cache.queued), (10, 10));
         let lost: usize = dials.iter().map(|dial| cache.on_dial_failed(now, dial)).sum();
         assert_eq!((lost, cache.queued), (10, 0));
@@ -498,8 +563,17 @@ mod tests {
                     }
                 }
             }
-            let within = |from: &Instant| dials.iter().filter(|at| (*from..*from + seconds(60)).contains(*at)).count();
-            assert!(dials.len() > 10 && dials.iter().all(|from| within(from) < 8), "{:?}", dials.len());
+            let within = |from: &Instant| {
+                dials
+                    .iter()
+                    .filter(|at| (*from..*from + seconds(60)).contains(*at))
+                    .count()
+            };
+            assert!(
+                dials.len() > 10 && dials.iter().all(|from| within(from) < 8),
+                "{:?}",
+                dials.len()
+            );
         }
     }
 
@@ -509,9 +583,15 @@ mod tests {
         let SendAction::Dial { dial, .. } = cache.send(now, key(1), shred(), IfNotOpen::Drop) else {
             panic!("a new link")
         };
-        assert_eq!(cache.send(now, key(1), shred(), IfNotOpen::Drop), SendAction::Dropped(Unsent::Waiting));
+        assert_eq!(
+            cache.send(now, key(1), shred(), IfNotOpen::Drop),
+            SendAction::Dropped(Unsent::Waiting)
+        );
         assert_eq!((cache.queued, cache.on_connected(now, &dial, 1)), (0, Some(Vec::new())));
-        assert!(matches!(cache.send(now, key(1), shred(), IfNotOpen::Drop), SendAction::Transmit { .. }));
+        assert!(matches!(
+            cache.send(now, key(1), shred(), IfNotOpen::Drop),
+            SendAction::Transmit { .. }
+        ));
     }
 
     #[test]
@@ -519,16 +599,25 @@ mod tests {
         let (start, mut cache) = (Instant::now(), Cache::new(LIMITS));
         let first = open(&mut cache, start, 1);
         let now = start + LIMITS.settled;
-        let second = cache.on_closed(now, &first, CloseCause::StatelessReset).expect("dialed at once");
+        let second = cache
+            .on_closed(now, &first, CloseCause::StatelessReset)
+            .expect("dialed at once");
         assert_eq!(second.key, key(1));
-        assert_eq!(cache.on_closed(now, &first, CloseCause::StatelessReset), None, "that one ended already");
+        assert_eq!(
+            cache.on_closed(now, &first, CloseCause::StatelessReset),
+            None,
+            "that one ended already"
+        );
         cache.on_connected(now, &second, 7).expect("wanted");
         assert_eq!(
             cache.on_closed(now, &second, CloseCause::StatelessReset),
             None,
             "it was reset as soon as it was open"
         );
-        assert_eq!(cache.send(now, key(1), shred(), Queue), SendAction::Dropped(Unsent::BackingOff));
+        assert_eq!(
+            cache.send(now, key(1), shred(), Queue),
+            SendAction::Dropped(Unsent::BackingOff)
+        );
     }
 
     #[test]
@@ -541,7 +630,10 @@ mod tests {
         }
         let (last, _) = dial(&mut cache, now, 1);
         cache.on_dial_failed(now, &last);
-        assert!(cache.on_peer_alive(now, &identity(1)).is_empty(), "it failed this very moment");
+        assert!(
+            cache.on_peer_alive(now, &identity(1)).is_empty(),
+            "it failed this very moment"
+        );
         now += LIMITS.backoff.0;
         assert!(cache.on_peer_alive(now, &identity(2)).is_empty());
         assert_eq!(cache.on_peer_alive(now, &identity(1)).len(), 1);
@@ -555,25 +647,48 @@ mod tests {
         let update = cache.set_warm_peers(now, &HashMap::from([(identity(1), address(2))]));
         assert_eq!(update.evicted, [1]);
         let dialed: Vec<LinkKey> = update.dials.iter().map(|dial| dial.key).collect();
-        assert_eq!(dialed, [LinkKey { address: address(2), identity: Some(identity(1)) }]);
-        assert_eq!(cache.on_connected(now, &old, 9), None, "the old connection is no longer wanted");
+        assert_eq!(
+            dialed,
+            [LinkKey {
+                address: address(2),
+                identity: Some(identity(1))
+            }]
+        );
+        assert_eq!(
+            cache.on_connected(now, &old, 9),
+            None,
+            "the old connection is no longer wanted"
+        );
     }
 
     #[test]
     fn a_peer_advertising_another_peers_address_does_not_block_its_link() {
         let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
-        let theirs = LinkKey { address: address(1), identity: Some(identity(66)) };
-        let SendAction::Dial { dial, .. } = cache.send(now, theirs, shred(), Queue) else { panic!("a new link") };
+        let theirs = LinkKey {
+            address: address(1),
+            identity: Some(identity(66)),
+        };
+        let SendAction::Dial { dial, .. } = cache.send(now, theirs, shred(), Queue) else {
+            panic!("a new link")
+        };
         cache.on_dial_failed(now, &dial);
         open(&mut cache, now, 1);
-        assert!(matches!(cache.send(now, key(1), shred(), Queue), SendAction::Transmit { .. }));
+        assert!(matches!(
+            cache.send(now, key(1), shred(), Queue),
+            SendAction::Transmit { .. }
+        ));
     }
 
     #[test]
     fn an_unused_link_is_closed_after_a_minute() {
         let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
         open(&mut cache, now, 1);
-        assert!(cache.set_warm_peers(now + seconds(59), &HashMap::new()).evicted.is_empty());
+        assert!(
+            cache
+                .set_warm_peers(now + seconds(59), &HashMap::new())
+                .evicted
+                .is_empty()
+        );
         assert_eq!(cache.set_warm_peers(now + seconds(60), &HashMap::new()).evicted, [1]);
         assert_eq!(cache.len(), 0);
     }

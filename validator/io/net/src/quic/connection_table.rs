@@ -127,7 +127,10 @@ impl<C> ConnectionTable<C> {
     ///
     /// The new peer has not proved its identity yet, so it can evict only an unstaked one.
     pub(crate) fn reserve(&mut self, address: IpAddr) -> Result<Reserved<C>, Refused> {
-        let is_address_full = self.addresses.get(&address).is_some_and(|count| *count >= self.limits.per_address_max);
+        let is_address_full = self
+            .addresses
+            .get(&address)
+            .is_some_and(|count| *count >= self.limits.per_address_max);
         let evicted = if is_address_full {
             Some(self.evict_idle(Eligible::UnstakedFrom(address), Refused::ConnectionOfAddress)?)
         } else if self.entries.len() >= self.limits.connections_max {
@@ -165,20 +168,30 @@ impl<C> ConnectionTable<C> {
 
         let now = self.next_sequence();
         if let Some(entry) = self.entries.get_mut(&id) {
-            entry.session = Some(Session { identity, peer_type, connection, idle_since: Some(now) });
+            entry.session = Some(Session {
+                identity,
+                peer_type,
+                connection,
+                idle_since: Some(now),
+            });
             self.idle.insert(now, id);
             self.unstaked += usize::from(is_unstaked);
         }
 
         let identity_entry = self.identities.entry(identity).or_default();
         identity_entry.connections.push_back(id);
-        Ok(Admitted { bucket: Arc::clone(&identity_entry.bucket), evicted })
+        Ok(Admitted {
+            bucket: Arc::clone(&identity_entry.bucket),
+            evicted,
+        })
     }
 
     /// Records what an admitted connection is doing.
     pub(crate) fn set_activity(&mut self, id: EntryId, activity: Activity) {
         let now = self.next_sequence();
-        let Some(session) = self.entries.get_mut(&id).and_then(|entry| entry.session.as_mut()) else { return };
+        let Some(session) = self.entries.get_mut(&id).and_then(|entry| entry.session.as_mut()) else {
+            return;
+        };
 
         if let Some(since) = session.idle_since.take() {
             self.idle.remove(&since);
@@ -289,7 +302,11 @@ mod tests {
         let admitted = table.admit(id, identity(peer), peer_type, id.0).inspect_err(|_| {
             table.remove(id);
         })?;
-        let evicted = evicted.into_iter().chain(admitted.evicted).map(|evicted| evicted.connection).collect();
+        let evicted = evicted
+            .into_iter()
+            .chain(admitted.evicted)
+            .map(|evicted| evicted.connection)
+            .collect();
         Ok(Connected { id, evicted })
     }
 
@@ -297,14 +314,29 @@ mod tests {
     fn a_full_address_evicts_its_longest_idle_connection_and_never_a_busy_one() {
         let mut table = Table::new(LIMITS, EvictIdle);
         let connected = [1, 2, 3].map(|peer| connect(&mut table, 1, peer, Unstaked));
-        assert_eq!(connected, [1, 3, 5].map(|id| Ok(Connected { id: EntryId(id), evicted: vec![] })));
+        assert_eq!(
+            connected,
+            [1, 3, 5].map(|id| Ok(Connected {
+                id: EntryId(id),
+                evicted: vec![]
+            }))
+        );
 
         table.set_activity(EntryId(1), Busy);
         assert_eq!(connect(&mut table, 1, 4, Unstaked).expect("one is idle").evicted, [3]);
-        assert!(connect(&mut table, 2, 9, Unstaked).expect("another address").evicted.is_empty());
+        assert!(
+            connect(&mut table, 2, 9, Unstaked)
+                .expect("another address")
+                .evicted
+                .is_empty()
+        );
 
         table.set_activity(EntryId(1), Idle);
-        assert_eq!(connect(&mut table, 1, 5, Unstaked).expect("one is idle").evicted, [5], "1 became idle later");
+        assert_eq!(
+            connect(&mut table, 1, 5, Unstaked).expect("one is idle").evicted,
+            [5],
+            "1 became idle later"
+        );
 
         let idle: Vec<EntryId> = table.idle.values().copied().collect();
         for id in idle {
@@ -313,7 +345,12 @@ mod tests {
         assert_eq!(connect(&mut table, 1, 6, Unstaked), Err(Refused::ConnectionOfAddress));
 
         table.remove(EntryId(1));
-        assert!(connect(&mut table, 1, 6, Unstaked).expect("an entry is free").evicted.is_empty());
+        assert!(
+            connect(&mut table, 1, 6, Unstaked)
+                .expect("an entry is free")
+                .evicted
+                .is_empty()
+        );
     }
 
     #[test]
@@ -322,7 +359,10 @@ mod tests {
         connect(&mut table, 1, 1, Staked).expect("below the limit");
         connect(&mut table, 1, 2, Staked).expect("below the limit");
         table.reserve(address(1)).expect("below the limit");
-        assert_eq!(table.reserve(address(1)).map(|reserved| reserved.id), Err(Refused::ConnectionOfAddress));
+        assert_eq!(
+            table.reserve(address(1)).map(|reserved| reserved.id),
+            Err(Refused::ConnectionOfAddress)
+        );
     }
 
     #[test]
@@ -349,7 +389,10 @@ mod tests {
         let mut table = Table::new(LIMITS, EvictOldest);
         let mut evicted = 0;
         for peer in 0..100 {
-            evicted += connect(&mut table, peer, peer, Unstaked).expect("the oldest is evicted").evicted.len();
+            evicted += connect(&mut table, peer, peer, Unstaked)
+                .expect("the oldest is evicted")
+                .evicted
+                .len();
         }
         assert_eq!((evicted, table.unstaked, table.entries.len()), (95, 5, 5));
 

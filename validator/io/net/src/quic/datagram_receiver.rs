@@ -23,7 +23,11 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 /// Delivers datagrams to the node until the connection ends. Those over the peer's rate are dropped.
 pub(super) async fn receive(inbound: &Inbound<'_>, bucket: &SharedBucket, clock: &Clock) {
     let Inbound { connection, port, .. } = *inbound;
-    let kind = if port.protocol == Protocol::Votes { TrafficKind::AlpenglowQuicIn } else { TrafficKind::TurbineQuicIn };
+    let kind = if port.protocol == Protocol::Votes {
+        TrafficKind::AlpenglowQuicIn
+    } else {
+        TrafficKind::TurbineQuicIn
+    };
     let mut stake = inbound.stake();
     let mut rate = port.limits.rate(stake);
     let mut refreshed = clock.now();

@@ -32,7 +32,11 @@ impl DatagramSender {
             has_backlog: Notify::new(),
             opened: Instant::now(),
             traffic: Arc::clone(&port.traffic),
-            kind: if is_votes { TrafficKind::AlpenglowQuicOut } else { TrafficKind::TurbineQuicOut },
+            kind: if is_votes {
+                TrafficKind::AlpenglowQuicOut
+            } else {
+                TrafficKind::TurbineQuicOut
+            },
         }
     }
 

@@ -63,16 +63,27 @@ impl Dialer {
         let runtime = Handle::current();
         let cache = Mutex::new(ConnectionCache::new(port.limits));
         let streams = StreamSender::new(&port, runtime.clone());
-        Arc::new(Self { port, cache, streams, runtime })
+        Arc::new(Self {
+            port,
+            cache,
+            streams,
+            runtime,
+        })
     }
 
     /// Sends a message now if the connection is open, or else as soon as it is. A message that cannot wait is dropped.
     ///
     /// If `expect` names an identity, a peer that presents another one gets nothing.
     pub fn send(self: &Arc<Self>, to: SocketAddr, expect: Option<Pubkey>, bytes: Bytes) {
-        if let Err(why) =
-            self.try_send(LinkKey { address: to, identity: expect }, bytes, IfNotOpen::Queue, Priority::Normal)
-        {
+        if let Err(why) = self.try_send(
+            LinkKey {
+                address: to,
+                identity: expect,
+            },
+            bytes,
+            IfNotOpen::Queue,
+            Priority::Normal,
+        ) {
             self.port.traffic.lose(why, 1);
         }
     }
@@ -86,17 +97,34 @@ impl Dialer {
         bytes: Bytes,
         priority: Priority,
     ) -> bool {
-        self.try_send(LinkKey { address: to, identity: expect }, bytes, IfNotOpen::Drop, priority).is_ok()
+        self.try_send(
+            LinkKey {
+                address: to,
+                identity: expect,
+            },
+            bytes,
+            IfNotOpen::Drop,
+            priority,
+        )
+        .is_ok()
     }
 
     /// Sends transactions like [`Self::send`], but as one batch, so that they share packets.
     pub fn send_all(self: &Arc<Self>, to: SocketAddr, expect: Option<Pubkey>, transactions: Vec<Bytes>) {
-        let key = LinkKey { address: to, identity: expect };
+        let key = LinkKey {
+            address: to,
+            identity: expect,
+        };
         let mut rest = transactions.into_iter();
         while let Some(bytes) = rest.next() {
             let action = lock(&self.cache).send(Instant::now(), key, bytes, IfNotOpen::Queue);
-            if let SendAction::Transmit { connection: sender, bytes } = action {
-                self.streams.send(&sender.connection, iter::once(bytes).chain(rest).collect());
+            if let SendAction::Transmit {
+                connection: sender,
+                bytes,
+            } = action
+            {
+                self.streams
+                    .send(&sender.connection, iter::once(bytes).chain(rest).collect());
                 return;
             }
 
@@ -139,7 +167,10 @@ impl Dialer {
         priority: Priority,
     ) -> Result<(), Unsent> {
         match action {
-            SendAction::Transmit { connection: sender, bytes } => {
+            SendAction::Transmit {
+                connection: sender,
+                bytes,
+            } => {
                 self.transmit(&sender, bytes, priority);
                 Ok(())
             }
@@ -208,7 +239,11 @@ impl Dialer {
             if self.port.protocol == Protocol::Turbine
                 && let Some(address) = peer.addresses.tvu_quic
             {
-                candidates.push(WarmCandidate { stake: Reverse(peer.stake), identity: peer.identity, address });
+                candidates.push(WarmCandidate {
+                    stake: Reverse(peer.stake),
+                    identity: peer.identity,
+                    address,
+                });
             }
         }
 
@@ -217,11 +252,15 @@ impl Dialer {
             candidates.select_nth_unstable(warm_max);
             candidates.truncate(warm_max);
         }
-        candidates.into_iter().map(|candidate| (candidate.identity, candidate.address)).collect()
+        candidates
+            .into_iter()
+            .map(|candidate| (candidate.identity, candidate.address))
+            .collect()
     }
 
     fn spawn_connection(self: &Arc<Self>, dial: Dial) {
-        self.runtime.spawn(run_connection(Arc::downgrade(self), self.port.clone(), dial));
+        self.runtime
+            .spawn(run_connection(Arc::downgrade(self), self.port.clone(), dial));
     }
 
     /// Caches a new connection and sends the messages that waited for it. Closes it and returns false if the cache no
@@ -255,7 +294,11 @@ impl Dialer {
             _ => self.port.traffic.end(Ended::Peer),
         }
 
-        let cause = if *error == ConnectionError::Reset { CloseCause::StatelessReset } else { CloseCause::Other };
+        let cause = if *error == ConnectionError::Reset {
+            CloseCause::StatelessReset
+        } else {
+            CloseCause::Other
+        };
         let redial = lock(&self.cache).on_closed(Instant::now(), dial, cause);
         if let Some(dial) = redial {
             self.spawn_connection(dial);

@@ -122,7 +122,15 @@ mod tests {
 
     #[test]
     fn the_rate_grows_with_the_share_of_the_stake_up_to_the_line_rate() {
-        let rate = |stake, total| QuicLimits::DEFAULT.rate(PeerStake { known: true, stake, total }).per_second;
+        let rate = |stake, total| {
+            QuicLimits::DEFAULT
+                .rate(PeerStake {
+                    known: true,
+                    stake,
+                    total,
+                })
+                .per_second
+        };
         assert_eq!(rate(0, 1_000_000), 2_000);
         assert_eq!(rate(1, 1_000_000_000), 20_000);
         assert_eq!(rate(500, 1_000), 20_000 + (163_840 - 20_000) / 2);

@@ -13,7 +13,12 @@ pub(super) fn check(port: &Port, to: SocketAddr) {
         return;
     }
     let bytes = packet_bytes(port.protocol);
-    if !port.endpoint.local_addr().and_then(|from| is_too_large(from, to, bytes)).unwrap_or(false) {
+    if !port
+        .endpoint
+        .local_addr()
+        .and_then(|from| is_too_large(from, to, bytes))
+        .unwrap_or(false)
+    {
         return;
     }
 
@@ -34,7 +39,13 @@ fn is_too_large(from: SocketAddr, to: SocketAddr, bytes: u16) -> io::Result<bool
     let socket = UdpSocket::bind((from.ip(), 0))?;
     let state = UdpSocketState::new((&socket).into())?;
     let send = |contents: &[u8]| {
-        let transmit = Transmit { destination: to, ecn: None, contents, segment_size: None, src_ip: None };
+        let transmit = Transmit {
+            destination: to,
+            ecn: None,
+            contents,
+            segment_size: None,
+            src_ip: None,
+        };
         state.try_send((&socket).into(), &transmit)
     };
     Ok(send(&vec![0; bytes.into()]).is_err() && send(&[0]).is_ok())
@@ -48,6 +59,9 @@ mod tests {
     fn only_a_packet_that_the_system_refuses_is_too_large() {
         let peer = UdpSocket::bind("127.0.0.1:0").expect("a free port");
         let at = peer.local_addr().expect("bound");
-        assert_eq!([1_200, u16::MAX].map(|bytes| is_too_large(at, at, bytes).expect("a socket")), [false, true]);
+        assert_eq!(
+            [1_200, u16::MAX].map(|bytes| is_too_large(at, at, bytes).expect("a socket")),
+            [false, true]
+        );
     }
 }

@@ -43,13 +43,24 @@ impl Port {
         let endpoint = transport::endpoint(protocol, credentials, socket.into(), &limits)?;
         let client_config = watch::Sender::new(transport::client_config(protocol, credentials)?);
         let mtu_warning = Arc::new(Once::new());
-        Ok(Self { protocol, endpoint, client_config, limits, traffic, mtu_warning, registry: None })
+        Ok(Self {
+            protocol,
+            endpoint,
+            client_config,
+            limits,
+            traffic,
+            mtu_warning,
+            registry: None,
+        })
     }
 
     /// Reports connections to a registry, and obeys its peer limit. Call it before the port is cloned.
     #[must_use]
     pub fn with_registry(self, registry: Arc<PeerRegistry>) -> Self {
-        Self { registry: Some(registry), ..self }
+        Self {
+            registry: Some(registry),
+            ..self
+        }
     }
 
     /// Switches to another identity, and closes the connections of the old one.
@@ -57,8 +68,13 @@ impl Port {
     /// # Errors
     /// If the certificate cannot be used.
     pub fn set_identity(&self, credentials: &Credentials) -> Result<(), QuicError> {
-        self.endpoint.set_server_config(Some(transport::server_config(self.protocol, credentials, &self.limits)?));
-        self.client_config.send_replace(transport::client_config(self.protocol, credentials)?);
+        self.endpoint.set_server_config(Some(transport::server_config(
+            self.protocol,
+            credentials,
+            &self.limits,
+        )?));
+        self.client_config
+            .send_replace(transport::client_config(self.protocol, credentials)?);
         Ok(())
     }
 
@@ -88,7 +104,9 @@ impl Port {
     }
 
     fn lease(&self, peer: &Pubkey) -> Option<Lease> {
-        let Some(registry) = &self.registry else { return Some(Lease::default()) };
+        let Some(registry) = &self.registry else {
+            return Some(Lease::default());
+        };
         match self.protocol {
             Protocol::Turbine => registry.admit(registry.now(), peer),
             Protocol::Tpu => Some(registry.follow(peer)),

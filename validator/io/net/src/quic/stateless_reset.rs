@@ -20,7 +20,9 @@ pub(super) fn endpoint_config(protocol: Protocol, credentials: &Credentials) -> 
     // Each protocol has its own key, so that one port does not reveal the tokens of another.
     let key = credentials.secret(&[protocol.alpn(), b" resets"].concat());
     let mut config = EndpointConfig::new(Arc::new(ResetKey(key)));
-    config.cid_generator(|| Box::new(RandomConnectionIds)).min_reset_interval(RESET_INTERVAL_MIN);
+    config
+        .cid_generator(|| Box::new(RandomConnectionIds))
+        .min_reset_interval(RESET_INTERVAL_MIN);
     config
 }
 
@@ -56,6 +58,10 @@ impl HmacKey for ResetKey {
 
     fn verify(&self, data: &[u8], signature: &[u8]) -> Result<(), CryptoError> {
         // quinn only signs with this key. A peer checks a reset against the token that it got in the handshake.
-        if tls::hmac_sha256(&self.0, data) == signature { Ok(()) } else { Err(CryptoError) }
+        if tls::hmac_sha256(&self.0, data) == signature {
+            Ok(())
+        } else {
+            Err(CryptoError)
+        }
     }
 }

@@ -26,7 +26,10 @@ const RTT_STEPS_MAX: u32 = 16;
 /// Delivers transactions to the node until the connection ends, or until the peer violates the protocol.
 pub(super) async fn receive(inbound: &Inbound<'_>, throttle: &Throttle) {
     let mut streams = Streams::new(inbound.connection);
-    let mut batch = Batch { inbound, transactions: Vec::new() };
+    let mut batch = Batch {
+        inbound,
+        transactions: Vec::new(),
+    };
     loop {
         streams.follow_rtt();
         let Some(first) = streams.next().await else { return };
@@ -66,7 +69,11 @@ struct Streams<'a> {
 
 impl<'a> Streams<'a> {
     fn new(connection: &'a Connection) -> Self {
-        Self { connection, unfinished: FuturesUnordered::new(), limit: STREAMS_MAX }
+        Self {
+            connection,
+            unfinished: FuturesUnordered::new(),
+            limit: STREAMS_MAX,
+        }
     }
 
     /// Lets a distant peer open more streams, so that it can send as fast as a nearby one. The connection's receive
@@ -91,7 +98,11 @@ impl<'a> Streams<'a> {
             // Nearly every stream arrives whole, and needs no timer.
             let mut bytes = Vec::new();
             if let Some(result) = read_to_end(&mut stream, &mut bytes).now_or_never() {
-                return Some(if result.is_ok() { Read::Complete(bytes) } else { Read::Broken });
+                return Some(if result.is_ok() {
+                    Read::Complete(bytes)
+                } else {
+                    Read::Broken
+                });
             }
             self.unfinished.push(Box::pin(async move {
                 match timeout(STREAM_TIMEOUT, read_to_end(&mut stream, &mut bytes)).await {
@@ -164,7 +175,11 @@ impl Batch<'_> {
         }
 
         // A peer that gossip knows is a node that forwards transactions. Any other peer is a client.
-        let source = if self.inbound.stake().known { Source::Forwarded(peer) } else { Source::Client(Some(peer)) };
+        let source = if self.inbound.stake().known {
+            Source::Forwarded(peer)
+        } else {
+            Source::Client(Some(peer))
+        };
         inbox.transactions(source, transactions);
     }
 }
@@ -183,7 +198,11 @@ async fn read_to_end(stream: &mut RecvStream, bytes: &mut Vec<u8>) -> Result<(),
 
 /// The size limit, in bytes, of a stream that starts with `prefix`.
 fn size_limit(prefix: &[u8]) -> usize {
-    if bundles::is_message(prefix) { bundles::MESSAGE_BYTES_MAX } else { TRANSACTION_BYTES_MAX }
+    if bundles::is_message(prefix) {
+        bundles::MESSAGE_BYTES_MAX
+    } else {
+        TRANSACTION_BYTES_MAX
+    }
 }
 
 #[cfg(test)]
@@ -206,9 +225,12 @@ mod tests {
         };
         let (client, server) = (open(), open());
         let config = client.client_config.borrow().clone();
-        let dialing = client.endpoint.connect_with(config, server.endpoint.local_addr().unwrap(), "localhost");
-        let (dialed, accepted) =
-            tokio::join!(dialing.unwrap(), async { server.endpoint.accept().await.unwrap().await });
+        let dialing = client
+            .endpoint
+            .connect_with(config, server.endpoint.local_addr().unwrap(), "localhost");
+        let (dialed, accepted) = tokio::join!(dialing.unwrap(), async {
+            server.endpoint.accept().await.unwrap().await
+        });
         (dialed.unwrap(), accepted.unwrap())
     }
 

@@ -78,7 +78,11 @@ impl StreamSender {
     fn send_lock(&self, connection: &Connection) -> Arc<Semaphore> {
         let mut send_locks = lock(&self.send_locks);
         send_locks.retain(|_, send_lock| Arc::strong_count(send_lock) > 1);
-        Arc::clone(send_locks.entry(connection.stable_id()).or_insert_with(|| Arc::new(Semaphore::new(1))))
+        Arc::clone(
+            send_locks
+                .entry(connection.stable_id())
+                .or_insert_with(|| Arc::new(Semaphore::new(1))),
+        )
     }
 }
 

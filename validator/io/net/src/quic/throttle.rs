@@ -25,7 +25,12 @@ struct Balance {
 
 impl Throttle {
     pub(super) fn new() -> Self {
-        Self { balance: Mutex::new(Balance { transactions: 0.0, updated: Instant::now() }) }
+        Self {
+            balance: Mutex::new(Balance {
+                transactions: 0.0,
+                updated: Instant::now(),
+            }),
+        }
     }
 
     /// Takes a token for each transaction that was read, and waits until the balance is no longer negative. `interval`
@@ -63,11 +68,17 @@ mod tests {
     #[test]
     fn the_throttle_refills_at_the_current_rate_up_to_one_burst() {
         let start = Instant::now();
-        let mut balance = Balance { transactions: -64.0, updated: start };
+        let mut balance = Balance {
+            transactions: -64.0,
+            updated: start,
+        };
         let mut after = |ms, interval_ms| {
             balance.refill(start + Duration::from_millis(ms), Duration::from_millis(interval_ms));
             balance.transactions
         };
-        assert_eq!([after(100, 10), after(154, 1), after(60_000, 1), after(60_000, 10)], [-54.0, 0.0, 100.0, 10.0]);
+        assert_eq!(
+            [after(100, 10), after(154, 1), after(60_000, 1), after(60_000, 10)],
+            [-54.0, 0.0, 100.0, 10.0]
+        );
     }
 }

@@ -62,7 +62,12 @@ pub(super) fn endpoint(
 ) -> Result<Endpoint, QuicError> {
     let server = server_config(protocol, credentials, limits)?;
     let config = stateless_reset::endpoint_config(protocol, credentials);
-    Ok(Endpoint::new_with_abstract_socket(config, Some(server), socket.open()?, Arc::new(quinn::TokioRuntime))?)
+    Ok(Endpoint::new_with_abstract_socket(
+        config,
+        Some(server),
+        socket.open()?,
+        Arc::new(quinn::TokioRuntime),
+    )?)
 }
 
 pub(super) fn server_config(
@@ -95,8 +100,14 @@ pub(super) const fn packet_bytes(protocol: Protocol) -> u16 {
 fn transport_config(protocol: Protocol, side: Side) -> Arc<TransportConfig> {
     let mut config = TransportConfig::default();
     let mtu = packet_bytes(protocol);
-    config.initial_mtu(mtu).min_mtu(mtu).mtu_discovery_config(None).initial_rtt(INITIAL_RTT);
-    config.congestion_controller_factory(Arc::new(WindowFactory)).packet_threshold(REORDERED_PACKETS_MAX);
+    config
+        .initial_mtu(mtu)
+        .min_mtu(mtu)
+        .mtu_discovery_config(None)
+        .initial_rtt(INITIAL_RTT);
+    config
+        .congestion_controller_factory(Arc::new(WindowFactory))
+        .packet_threshold(REORDERED_PACKETS_MAX);
 
     match protocol {
         Protocol::Turbine | Protocol::Votes => allow_only_datagrams(&mut config),

@@ -30,7 +30,9 @@ pub(crate) struct Lease(Option<watch::Receiver<()>>);
 impl Lease {
     /// Completes when the connection must be closed.
     pub(crate) async fn revoked(self) {
-        let Some(mut membership) = self.0 else { return std::future::pending().await };
+        let Some(mut membership) = self.0 else {
+            return std::future::pending().await;
+        };
         // Nothing is ever sent, so this returns only when the member is dropped.
         let _ = membership.changed().await;
     }
@@ -72,7 +74,10 @@ pub(super) struct Admission {
 
 impl Admission {
     pub(crate) fn new(capacity: usize) -> Self {
-        Self { members: HashMap::new(), capacity }
+        Self {
+            members: HashMap::new(),
+            capacity,
+        }
     }
 
     pub(crate) fn has_room(&self) -> bool {
@@ -88,7 +93,11 @@ impl Admission {
     }
 
     pub(crate) fn connected(&self) -> HashSet<Pubkey> {
-        self.members.iter().filter(|(_, member)| member.is_connected()).map(|(identity, _)| *identity).collect()
+        self.members
+            .iter()
+            .filter(|(_, member)| member.is_connected())
+            .map(|(identity, _)| *identity)
+            .collect()
     }
 
     /// Admits a peer that we are about to dial.
@@ -110,7 +119,9 @@ impl Admission {
 
     /// Keeps a peer from becoming idle. Returns whether it is a member.
     pub(crate) fn mark_used(&mut self, identity: &Pubkey) -> bool {
-        let Some(member) = self.members.get_mut(identity) else { return false };
+        let Some(member) = self.members.get_mut(identity) else {
+            return false;
+        };
         member.is_used = true;
         true
     }
@@ -147,7 +158,10 @@ impl Admission {
     }
 
     fn member(&mut self, now: Now, identity: Pubkey) -> &mut Member {
-        assert!(self.has_room() || self.contains(&identity), "the caller makes room first");
+        assert!(
+            self.has_room() || self.contains(&identity),
+            "the caller makes room first"
+        );
         self.members.entry(identity).or_insert_with(|| Member::new(now))
     }
 }

@@ -74,7 +74,13 @@ impl PeerRegistry {
     #[must_use]
     pub fn new(clock: Clock, max_peers: Option<usize>, entrypoints: Vec<SocketAddr>) -> Self {
         let admission = Mutex::new(Admission::new(max_peers.unwrap_or(CONNECTED_MAX)));
-        Self { peers: DashMap::new(), admission, max_peers, entrypoints: ArcSwap::from_pointee(entrypoints), clock }
+        Self {
+            peers: DashMap::new(),
+            admission,
+            max_peers,
+            entrypoints: ArcSwap::from_pointee(entrypoints),
+            clock,
+        }
     }
 
     /// Replaces the gossip addresses of the peers that rank first.
@@ -100,8 +106,15 @@ impl PeerRegistry {
         self.peers.retain(|identity, _| current.contains(identity));
 
         for &peer in others {
-            let mut entry = self.peers.entry(peer.identity).or_insert(Entry { peer, latest_slot: None, lost_at: None });
-            entry.peer = Peer { last_seen: entry.peer.last_seen.max(peer.last_seen), ..peer };
+            let mut entry = self.peers.entry(peer.identity).or_insert(Entry {
+                peer,
+                latest_slot: None,
+                lost_at: None,
+            });
+            entry.peer = Peer {
+                last_seen: entry.peer.last_seen.max(peer.last_seen),
+                ..peer
+            };
         }
     }
 
@@ -139,7 +152,9 @@ impl PeerRegistry {
         }
 
         while admission.has_room() || admission.idlest(now).is_some() {
-            let Some(candidate) = self.best_candidate(now, &admission) else { return };
+            let Some(candidate) = self.best_candidate(now, &admission) else {
+                return;
+            };
             if !admission.has_room()
                 && let Some(idle) = admission.idlest(now)
             {
@@ -157,8 +172,14 @@ impl PeerRegistry {
             if self.peers.get(identity).is_some_and(|entry| entry.is_cooling_down(now)) {
                 return None;
             }
-            let rank = |identity: &Pubkey| self.peers.get(identity).map_or(Rank::default(), |of| self.rank(&of.peer));
-            let evicted = admission.idlest(now).or_else(|| admission.lowest_below(rank(identity), &rank))?;
+            let rank = |identity: &Pubkey| {
+                self.peers
+                    .get(identity)
+                    .map_or(Rank::default(), |of| self.rank(&of.peer))
+            };
+            let evicted = admission
+                .idlest(now)
+                .or_else(|| admission.lowest_below(rank(identity), &rank))?;
             self.evict(now, &mut admission, &evicted);
         }
         Some(admission.connect(now, *identity))
@@ -166,7 +187,11 @@ impl PeerRegistry {
 
     /// The lease of a TPU connection. Under a limit, it ends when an admitted peer is lost. Clients are not affected.
     pub(crate) fn follow(&self, identity: &Pubkey) -> Lease {
-        if self.max_peers.is_none() { Lease::default() } else { lock(&self.admission).follow(identity) }
+        if self.max_peers.is_none() {
+            Lease::default()
+        } else {
+            lock(&self.admission).follow(identity)
+        }
     }
 
     /// Whether we may dial a peer's Turbine port.
@@ -217,7 +242,9 @@ impl PeerRegistry {
     fn best_candidate(&self, now: Now, admission: &Admission) -> Option<Pubkey> {
         let mut best = None;
         for entry in &self.peers {
-            let Peer { identity, addresses, .. } = &entry.peer;
+            let Peer {
+                identity, addresses, ..
+            } = &entry.peer;
             if addresses.tvu_quic.is_some() && !entry.is_cooling_down(now) && !admission.contains(identity) {
                 best = best.max(Some((self.rank(&entry.peer), *identity)));
             }
@@ -226,7 +253,13 @@ impl PeerRegistry {
     }
 
     fn rank(&self, peer: &Peer) -> Rank {
-        let is_entrypoint = peer.addresses.gossip.is_some_and(|address| self.entrypoints.load().contains(&address));
-        Rank { is_entrypoint, stake: peer.stake }
+        let is_entrypoint = peer
+            .addresses
+            .gossip
+            .is_some_and(|address| self.entrypoints.load().contains(&address));
+        Rank {
+            is_entrypoint,
+            stake: peer.stake,
+        }
     }
 }

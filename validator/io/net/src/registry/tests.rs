@@ -22,11 +22,19 @@ fn peer(number: u16) -> Peer {
     let at = Some(address(number));
     Peer {
         identity: id(number),
-        addresses: Addresses { gossip: at, tvu_quic: at, tpu: at, ..Addresses::default() },
+        addresses: Addresses {
+            gossip: at,
+            tvu_quic: at,
+            tpu: at,
+            ..Addresses::default()
+        },
         stake: number.into(),
         last_seen: START,
         shred_version: 1,
-        version: Version { client: CLIENT_ID, ..Version::default() },
+        version: Version {
+            client: CLIENT_ID,
+            ..Version::default()
+        },
         outset_us: 0,
         lowest_slot: Slot::ZERO,
     }
@@ -62,8 +70,14 @@ fn a_gossip_update_keeps_the_live_facts_of_remaining_peers() {
     registry.set_peers(&[peer(0), peer(2), peer(3)], &id(0));
 
     let listed = list(&registry, START.after(Duration::from_secs(5)));
-    let facts = listed.peers.iter().map(|peer| (peer.latest_slot, peer.last_heard_ms_ago, peer.connected));
-    assert_eq!(Vec::from_iter(facts), [(Some(7), Some(1_000), true), (None, Some(5_000), false)]);
+    let facts = listed
+        .peers
+        .iter()
+        .map(|peer| (peer.latest_slot, peer.last_heard_ms_ago, peer.connected));
+    assert_eq!(
+        Vec::from_iter(facts),
+        [(Some(7), Some(1_000), true), (None, Some(5_000), false)]
+    );
     assert_eq!((listed.count, listed.connected_count), (2, 1));
 
     drop(lease);
@@ -75,7 +89,10 @@ fn a_full_registry_leaves_out_the_least_stake() {
     let registry = registry(None);
     registry.set_peers(&Vec::from_iter((0..=PEERS_MAX as u16 + 2).map(peer)), &id(0));
     assert_eq!(registry.peers.len(), PEERS_MAX);
-    assert_eq!([2, 3].map(|number| registry.peers.contains_key(&id(number))), [false, true]);
+    assert_eq!(
+        [2, 3].map(|number| registry.peers.contains_key(&id(number))),
+        [false, true]
+    );
 }
 
 #[test]
@@ -111,7 +128,10 @@ fn only_a_higher_ranked_peer_evicts_the_lowest_one_at_the_peer_limit() {
 
     let _entrypoint = registry.admit(START, &id(1)).expect("it outranks any stake");
     assert_eq!(list(&registry, START).connected_count, 2);
-    assert_eq!([low, low_again, tpu, high, client].map(is_revoked), [true, true, true, false, false]);
+    assert_eq!(
+        [low, low_again, tpu, high, client].map(is_revoked),
+        [true, true, true, false, false]
+    );
 }
 
 #[test]
@@ -130,9 +150,22 @@ fn an_idle_peer_is_replaced_whatever_its_stake_and_cannot_return_at_once() {
 #[test]
 fn unconnected_peers_are_reached_over_udp_if_they_listen_there() {
     let registry = registry(Some(1));
-    registry.set_peers(&[peer(1), peer(2), Peer { version: Version::default(), ..peer(3) }], &id(0));
+    registry.set_peers(
+        &[
+            peer(1),
+            peer(2),
+            Peer {
+                version: Version::default(),
+                ..peer(3)
+            },
+        ],
+        &id(0),
+    );
     let _lease = registry.admit(START, &id(1));
-    assert_eq!([1, 2, 3].map(|number| registry.udp_tpu_of(&id(number))), [None, Some(address(2)), None]);
+    assert_eq!(
+        [1, 2, 3].map(|number| registry.udp_tpu_of(&id(number))),
+        [None, Some(address(2)), None]
+    );
     assert_eq!([1, 2].map(|number| registry.try_send(&id(number))), [true, false]);
 }
 

@@ -31,7 +31,11 @@ impl ConnectionLimit {
     /// Allows this many connections, and a few more that are accepted only to be told why they are refused.
     pub(crate) fn new(all_max: usize, per_address_max: usize) -> Arc<Self> {
         let (all_max, per_address_max) = (all_max + REFUSALS_MAX, per_address_max + REFUSALS_PER_ADDRESS_MAX);
-        Arc::new(Self { all_max, per_address_max, counts: Mutex::default() })
+        Arc::new(Self {
+            all_max,
+            per_address_max,
+            counts: Mutex::default(),
+        })
     }
 
     /// Gets a permit for a connection from this address.
@@ -50,7 +54,10 @@ impl ConnectionLimit {
         }
         *from_address += 1;
         counts.all += 1;
-        Ok(ConnectionPermit { limit: Arc::clone(self), address })
+        Ok(ConnectionPermit {
+            limit: Arc::clone(self),
+            address,
+        })
     }
 }
 
@@ -92,22 +99,31 @@ mod tests {
     #[test]
     fn the_per_address_limit_counts_only_live_permits() {
         let limit = ConnectionLimit::new(100, 3);
-        let permits: Vec<ConnectionPermit> =
-            (0..4).map(|_| limit.try_acquire(ip("10.0.0.1")).expect("a permit")).collect();
+        let permits: Vec<ConnectionPermit> = (0..4)
+            .map(|_| limit.try_acquire(ip("10.0.0.1")).expect("a permit"))
+            .collect();
         assert_eq!(limit.try_acquire(ip("10.0.0.1")).err(), Some(Fault::AddressFull));
-        assert_eq!(limit.try_acquire(ip("::ffff:10.0.0.1")).err(), Some(Fault::AddressFull), "the same address");
+        assert_eq!(
+            limit.try_acquire(ip("::ffff:10.0.0.1")).err(),
+            Some(Fault::AddressFull),
+            "the same address"
+        );
         assert!(limit.try_acquire(ip("10.0.0.2")).is_ok());
         drop(permits);
         assert!(limit.try_acquire(ip("10.0.0.1")).is_ok());
-        assert!(lock(&limit.counts).by_address.is_empty(), "nothing is remembered of addresses without connections");
+        assert!(
+            lock(&limit.counts).by_address.is_empty(),
+            "nothing is remembered of addresses without connections"
+        );
     }
 
     #[test]
     fn all_addresses_share_a_limit() {
         let limit = ConnectionLimit::new(2, 3);
         let addresses = (0..10u8).map(|n| IpAddr::from([10, 0, 0, n]));
-        let _permits: Vec<ConnectionPermit> =
-            addresses.map(|address| limit.try_acquire(address).expect("a permit")).collect();
+        let _permits: Vec<ConnectionPermit> = addresses
+            .map(|address| limit.try_acquire(address).expect("a permit"))
+            .collect();
         assert_eq!(limit.try_acquire(ip("10.0.1.1")).err(), Some(Fault::LinksFull));
     }
 

@@ -58,7 +58,9 @@ impl<R: AsyncRead + Unpin> Frames<'_, R> {
             Err(_) => return Err(NoFrame::Fault(Fault::Lost)),
         };
         let frame_timeout = self.frame_timeout;
-        timeout(frame_timeout, self.rest(length, got)).await.unwrap_or(Err(NoFrame::Fault(Fault::Stalled)))
+        timeout(frame_timeout, self.rest(length, got))
+            .await
+            .unwrap_or(Err(NoFrame::Fault(Fault::Stalled)))
     }
 
     async fn rest(&mut self, mut length: [u8; LENGTH_BYTES], got: usize) -> Result<(Bytes, MemoryPermit), NoFrame> {
@@ -79,7 +81,11 @@ impl<R: AsyncRead + Unpin> Frames<'_, R> {
             let end = body.len() + step;
             while body.len() < end {
                 let missing = (end - body.len()) as u64;
-                let read = (&mut self.stream).take(missing).read_buf(&mut body).await.map_err(lost)?;
+                let read = (&mut self.stream)
+                    .take(missing)
+                    .read_buf(&mut body)
+                    .await
+                    .map_err(lost)?;
                 if read == 0 {
                     return Err(NoFrame::Fault(Fault::Lost));
                 }
@@ -91,7 +97,10 @@ impl<R: AsyncRead + Unpin> Frames<'_, R> {
     /// Waits until the budget allows one more step.
     async fn reserve_step(&self, permit: &mut MemoryPermit) {
         let Some(frame_memory) = self.frame_memory else { return };
-        let more = Arc::clone(frame_memory).acquire_owned().await.expect("it is never closed");
+        let more = Arc::clone(frame_memory)
+            .acquire_owned()
+            .await
+            .expect("it is never closed");
         match permit {
             Some(permit) => permit.merge(more),
             None => *permit = Some(more),
@@ -108,7 +117,13 @@ mod tests {
     const LONG: Duration = Duration::from_secs(60);
 
     fn frames<R>(stream: R) -> Frames<'static, R> {
-        Frames { stream, bytes_max: 1 << 20, idle_timeout: LONG, frame_timeout: LONG, frame_memory: None }
+        Frames {
+            stream,
+            bytes_max: 1 << 20,
+            idle_timeout: LONG,
+            frame_timeout: LONG,
+            frame_memory: None,
+        }
     }
 
     async fn all(bytes: &[u8]) -> (Vec<usize>, NoFrame) {
@@ -137,25 +152,38 @@ mod tests {
     async fn a_truncated_frame_is_a_lost_connection() {
         let bytes = frame(100);
         for end in 1..bytes.len() {
-            assert_eq!(all(&bytes[..end]).await, (vec![], NoFrame::Fault(Fault::Lost)), "cut after {end} bytes");
+            assert_eq!(
+                all(&bytes[..end]).await,
+                (vec![], NoFrame::Fault(Fault::Lost)),
+                "cut after {end} bytes"
+            );
         }
     }
 
     #[tokio::test]
     async fn an_oversized_claim_is_refused_before_its_body() {
         let claim = (1u32 << 20) + 1;
-        assert_eq!(all(&claim.to_le_bytes()).await, (vec![], NoFrame::Oversized(claim.into())));
+        assert_eq!(
+            all(&claim.to_le_bytes()).await,
+            (vec![], NoFrame::Oversized(claim.into()))
+        );
         assert_eq!(all(&[0xff; 4]).await, (vec![], NoFrame::Oversized(u32::MAX.into())));
     }
 
     #[tokio::test]
     async fn a_silent_peer_and_a_stalled_frame_time_out() {
         let (_peer, stream) = tokio::io::duplex(64);
-        let mut silent = Frames { idle_timeout: SHORT, ..frames(stream) };
+        let mut silent = Frames {
+            idle_timeout: SHORT,
+            ..frames(stream)
+        };
         assert_eq!(silent.next().await.err(), Some(NoFrame::Fault(Fault::Silent)));
         let (mut peer, stream) = tokio::io::duplex(64);
         peer.write_all(&frame(40)[..30]).await.expect("room");
-        let mut stalled = Frames { frame_timeout: SHORT, ..frames(stream) };
+        let mut stalled = Frames {
+            frame_timeout: SHORT,
+            ..frames(stream)
+        };
         assert_eq!(stalled.next().await.err(), Some(NoFrame::Fault(Fault::Stalled)));
     }
 
@@ -163,11 +191,19 @@ mod tests {
     async fn only_large_frames_use_the_shared_memory_budget() {
         let frame_memory = Arc::new(Semaphore::new(2));
         let bytes = [frame(3 * STEP_BYTES), frame(STEP_BYTES), frame(STEP_BYTES + 1)].concat();
-        let mut limited = Frames { frame_timeout: SHORT, frame_memory: Some(&frame_memory), ..frames(&bytes[..]) };
+        let mut limited = Frames {
+            frame_timeout: SHORT,
+            frame_memory: Some(&frame_memory),
+            ..frames(&bytes[..])
+        };
         let large = limited.next().await.expect("there is room for it");
         assert_eq!(frame_memory.available_permits(), 0);
         assert!(limited.next().await.is_ok(), "a small frame always has room");
-        assert_eq!(limited.next().await.err(), Some(NoFrame::Fault(Fault::Stalled)), "a large one waits");
+        assert_eq!(
+            limited.next().await.err(),
+            Some(NoFrame::Fault(Fault::Stalled)),
+            "a large one waits"
+        );
         drop(large);
         assert_eq!(frame_memory.available_permits(), 2);
     }

@@ -62,7 +62,17 @@ impl Drop for Queued {
 pub(crate) fn handle() -> (Handle, Commands) {
     let (queue, queue_end) = mpsc::channel(QUEUE_FRAMES_MAX);
     let (cut, cut_end) = watch::channel(());
-    (Handle { queue, queued: Arc::default(), cut }, Commands { queue: queue_end, cut: cut_end })
+    (
+        Handle {
+            queue,
+            queued: Arc::default(),
+            cut,
+        },
+        Commands {
+            queue: queue_end,
+            cut: cut_end,
+        },
+    )
 }
 
 impl Handle {
@@ -71,7 +81,10 @@ impl Handle {
         let before = self.queued.fetch_add(bytes.len(), Ordering::Relaxed);
         all.fetch_add(bytes.len(), Ordering::Relaxed);
         let fits = before == 0 || before + bytes.len() <= QUEUE_BYTES_MAX;
-        let queued = Queued { bytes, counts: [Arc::clone(&self.queued), Arc::clone(all)] };
+        let queued = Queued {
+            bytes,
+            counts: [Arc::clone(&self.queued), Arc::clone(all)],
+        };
         // A link that has just ended accepts the frame and drops it: the node is about to hear that it ended.
         fits && !matches!(self.queue.try_send(queued), Err(mpsc::error::TrySendError::Full(_)))
     }
@@ -162,7 +175,9 @@ impl Link<'_> {
             let link = self.id;
             match frames.next().await {
                 Ok((bytes, _memory)) => {
-                    self.owner.traffic.count(TrafficKind::SyncTcpIn, LENGTH_BYTES + bytes.len());
+                    self.owner
+                        .traffic
+                        .count(TrafficKind::SyncTcpIn, LENGTH_BYTES + bytes.len());
                     if !self.owner.inbox.sync(Input::Frame { link, bytes }).await {
                         return Stop::Ended(Ended::Over);
                     }
@@ -187,7 +202,10 @@ impl Link<'_> {
                 stream.flush().await
             };
             match timeout(WRITE_TIMEOUT, writing).await {
-                Ok(Ok(())) => self.owner.traffic.count(TrafficKind::SyncTcpOut, LENGTH_BYTES + bytes.len()),
+                Ok(Ok(())) => self
+                    .owner
+                    .traffic
+                    .count(TrafficKind::SyncTcpOut, LENGTH_BYTES + bytes.len()),
                 Ok(Err(_)) => return Ended::Fault(Fault::Lost),
                 Err(_) => return Ended::Fault(Fault::Slow),
             }

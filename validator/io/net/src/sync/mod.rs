@@ -77,7 +77,11 @@ pub struct SyncLimits {
 
 impl Default for SyncLimits {
     fn default() -> Self {
-        Self { frame_bytes_max: 10_000_000, per_address_max: 3, links_max: 64 }
+        Self {
+            frame_bytes_max: 10_000_000,
+            per_address_max: 3,
+            links_max: 64,
+        }
     }
 }
 
@@ -149,7 +153,9 @@ impl SyncNet {
     pub fn set_identity(&self, credentials: &Credentials) -> Result<(), SyncNetError> {
         *lock(&self.acceptor) = credentials.tls_server(ALPN_SYNC)?.into();
         *lock(&self.connector) = credentials.tls_client(ALPN_SYNC)?.into();
-        std::mem::take(&mut *lock(&self.links)).into_values().for_each(Handle::cut);
+        std::mem::take(&mut *lock(&self.links))
+            .into_values()
+            .for_each(Handle::cut);
         Ok(())
     }
 
@@ -181,7 +187,10 @@ impl SyncNet {
         let over = || self.owner.traffic.sync.queued() > QUEUED_BYTES_MAX;
         let victim = match fault {
             Some(fault) => Some((link, fault)),
-            None if over() => links.iter().max_by_key(|(_, h)| h.queued()).map(|(id, _)| (*id, Fault::Slow)),
+            None if over() => links
+                .iter()
+                .max_by_key(|(_, h)| h.queued())
+                .map(|(id, _)| (*id, Fault::Slow)),
             None => None,
         };
         if let Some((victim, fault)) = victim {
@@ -220,7 +229,10 @@ impl SyncNet {
             Some(peer) if self.owner.faults.refuses_identity(Flow::Sync, &peer) => {
                 self.owner.traffic.sync.count(Fault::Cut)
             }
-            Some(peer) => self.run_link(stream.into(), peer, Origin { address, dialed: false }).await,
+            Some(peer) => {
+                self.run_link(stream.into(), peer, Origin { address, dialed: false })
+                    .await
+            }
             None => self.owner.traffic.sync.count(Fault::NotIdentified),
         }
     }
@@ -235,7 +247,9 @@ impl SyncNet {
         {
             return Err(Fault::Cut);
         }
-        let permit = Arc::clone(&self.dials).try_acquire_owned().map_err(|_| Fault::LinksFull)?;
+        let permit = Arc::clone(&self.dials)
+            .try_acquire_owned()
+            .map_err(|_| Fault::LinksFull)?;
         let name = ServerName::try_from("localhost").expect("a host's name");
         let connecting = async {
             let stream = TcpStream::connect(address).await.map_err(|_| Fault::Unreachable)?;
@@ -243,7 +257,9 @@ impl SyncNet {
             let handshake = lock(&self.connector).connect(name, stream);
             handshake.await.map_err(|_| Fault::Handshake)
         };
-        let stream = timeout(HANDSHAKE_TIMEOUT, connecting).await.map_err(|_| Fault::Unreachable)??;
+        let stream = timeout(HANDSHAKE_TIMEOUT, connecting)
+            .await
+            .map_err(|_| Fault::Unreachable)??;
         match tls::tcp_identity(stream.get_ref().1, ALPN_SYNC) {
             Some(peer) if peer == expect => Ok((stream.into(), permit)),
             Some(peer) => {
@@ -261,7 +277,17 @@ impl SyncNet {
         let Origin { address, dialed } = origin;
         lock(&self.links).insert(id, handle);
         let _open = self.owner.traffic.sync.open(dialed);
-        if self.owner.inbox.sync(Input::Opened { link: id, peer, address, dialed }).await {
+        if self
+            .owner
+            .inbox
+            .sync(Input::Opened {
+                link: id,
+                peer,
+                address,
+                dialed,
+            })
+            .await
+        {
             let link = Link {
                 id,
                 owner: &self.owner,

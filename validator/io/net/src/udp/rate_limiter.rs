@@ -20,17 +20,26 @@ struct Limits {
 
 /// Enough for a full block of today's size, in bursts of up to a quarter of the input queue. The table has an entry for
 /// each node of a large cluster, and takes less than a megabyte.
-const SHRED_LIMITS: Limits =
-    Limits { per_host: Rate::new(20_000, 4_096), overflow: Rate::new(20_000, 4_096), hosts_max: 8_192 };
+const SHRED_LIMITS: Limits = Limits {
+    per_host: Rate::new(20_000, 4_096),
+    overflow: Rate::new(20_000, 4_096),
+    hosts_max: 8_192,
+};
 
 /// As much as gossip itself allows a verified peer (`sundog_gossip::PacketLimits`). Gossip is stricter with other peers.
 /// The table is large enough for a cluster of 10,000 nodes.
-const GOSSIP_LIMITS: Limits =
-    Limits { per_host: Rate::new(4_096, 1_024), overflow: Rate::new(8_192, 2_048), hosts_max: 16_384 };
+const GOSSIP_LIMITS: Limits = Limits {
+    per_host: Rate::new(4_096, 1_024),
+    overflow: Rate::new(8_192, 2_048),
+    hosts_max: 16_384,
+};
 
 /// As many transactions as a busy leader executes. Gulf Stream applies its own limit to unstaked senders after this one.
-const TPU_LIMITS: Limits =
-    Limits { per_host: Rate::new(4_096, 1_024), overflow: Rate::new(8_192, 2_048), hosts_max: 4_096 };
+const TPU_LIMITS: Limits = Limits {
+    per_host: Rate::new(4_096, 1_024),
+    overflow: Rate::new(8_192, 2_048),
+    hosts_max: 4_096,
+};
 
 /// A token bucket for each host that sends to one socket.
 pub(super) struct RateLimiter {
@@ -47,12 +56,16 @@ impl RateLimiter {
             Arrival::Tpu => TPU_LIMITS,
             Arrival::Node(Socket::TpuVote) => return None,
         };
-        Some(Self { limits, buckets: Buckets::new(limits.hosts_max) })
+        Some(Self {
+            limits,
+            buckets: Buckets::new(limits.hosts_max),
+        })
     }
 
     /// Takes a token for a datagram. Returns false if its sender is over its rate.
     pub(crate) fn admit(&mut self, now: Now, from: SocketAddr) -> bool {
-        self.buckets.take_or_share(now, Host::of(&from), self.limits.per_host, self.limits.overflow)
+        self.buckets
+            .take_or_share(now, Host::of(&from), self.limits.per_host, self.limits.overflow)
     }
 }
 
@@ -82,14 +95,21 @@ mod tests {
     #[test]
     fn one_host_fills_at_most_a_quarter_of_the_gossip_queue() {
         let mut limiter = limiter();
-        assert_eq!((0..100_000).filter(|_| limiter.admit(NOW, address(1, 9))).count(), 1_024);
+        assert_eq!(
+            (0..100_000).filter(|_| limiter.admit(NOW, address(1, 9))).count(),
+            1_024
+        );
         assert!(limiter.admit(NOW, address(2, 9)));
     }
 
     #[test]
     fn loopback_senders_are_rate_limited_per_port() {
         let mut limiter = limiter();
-        let mut admitted = |port| (0..2_000).filter(|_| limiter.admit(NOW, ([127, 0, 0, 1], port).into())).count();
+        let mut admitted = |port| {
+            (0..2_000)
+                .filter(|_| limiter.admit(NOW, ([127, 0, 0, 1], port).into()))
+                .count()
+        };
         assert_eq!([1, 2].map(&mut admitted), [1_024; 2]);
     }
 }

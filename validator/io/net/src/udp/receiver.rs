@@ -14,7 +14,9 @@ pub async fn receive(socket: Arc<UdpSocket>, arrival: Arrival, endpoint: impl En
     let mut buffer = [0; DATAGRAM_BYTES_MAX + 1];
 
     loop {
-        let Ok((len, from)) = socket.recv_from(&mut buffer).await else { continue };
+        let Ok((len, from)) = socket.recv_from(&mut buffer).await else {
+            continue;
+        };
         if !endpoint.faults().hears(kind.flow(), from) {
             continue;
         }

@@ -54,7 +54,12 @@ impl<E: Endpoint> Outgoing<E> {
 
     /// Sends a shred to a peer: as a QUIC datagram if the connection is open, and otherwise over UDP.
     pub fn send_shred(&self, turbine: &Arc<Dialer>, shred: OutgoingShred) {
-        let OutgoingShred { to, route, bytes: shred, priority } = shred;
+        let OutgoingShred {
+            to,
+            route,
+            bytes: shred,
+            priority,
+        } = shred;
         let Some(udp_address) = route.tvu else {
             // Without a UDP address to fall back on, the shred waits for the handshake.
             if let Some(quic_address) = route.tvu_quic {

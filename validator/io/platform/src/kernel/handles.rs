@@ -11,7 +11,15 @@ pub fn raise() -> usize {
     let limit = getrlimit(Resource::Nofile);
     let before = limit.current.unwrap_or(u64::MAX);
     let wanted = WANTED.min(limit.maximum.unwrap_or(u64::MAX));
-    let raised = wanted > before && setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), ..limit }).is_ok();
+    let raised = wanted > before
+        && setrlimit(
+            Resource::Nofile,
+            Rlimit {
+                current: Some(wanted),
+                ..limit
+            },
+        )
+        .is_ok();
     usize::try_from(if raised { wanted } else { before }).unwrap_or(usize::MAX)
 }
 

@@ -15,7 +15,14 @@ use std::{
 };
 
 /// The signals that are meant for the command.
-const FORWARDED: [Signal; 6] = [Signal::TERM, Signal::INT, Signal::HUP, Signal::QUIT, Signal::USR1, Signal::USR2];
+const FORWARDED: [Signal; 6] = [
+    Signal::TERM,
+    Signal::INT,
+    Signal::HUP,
+    Signal::QUIT,
+    Signal::USR1,
+    Signal::USR2,
+];
 /// A shell adds this to the number of the signal that ended a process.
 const SIGNALED: i32 = 128;
 
@@ -38,7 +45,10 @@ pub fn supervise() -> io::Result<ExitCode> {
             Ok(())
         });
     }
-    let child = command.spawn().inspect_err(|_| _ = change_mask(libc::SIG_SETMASK, &inherited))?.id();
+    let child = command
+        .spawn()
+        .inspect_err(|_| _ = change_mask(libc::SIG_SETMASK, &inherited))?
+        .id();
 
     loop {
         if let Some(code) = reap(child) {
@@ -55,8 +65,13 @@ pub fn supervise() -> io::Result<ExitCode> {
 fn reap(child: u32) -> Option<ExitCode> {
     while let Ok(Some((pid, status))) = wait(WaitOptions::NOHANG) {
         if pid.as_raw_nonzero().get().unsigned_abs() == child {
-            let code = status.exit_status().or(status.terminating_signal().map(|signal| SIGNALED + signal));
-            return Some(code.and_then(|code| u8::try_from(code).ok()).map_or(ExitCode::FAILURE, ExitCode::from));
+            let code = status
+                .exit_status()
+                .or(status.terminating_signal().map(|signal| SIGNALED + signal));
+            return Some(
+                code.and_then(|code| u8::try_from(code).ok())
+                    .map_or(ExitCode::FAILURE, ExitCode::from),
+            );
         }
     }
     None

@@ -62,7 +62,12 @@ impl Backend for Linux {
 
     fn machine_bytes() -> Option<u64> {
         let text = fs::read_to_string("/proc/meminfo").ok()?;
-        let kibibytes: u64 = text.strip_prefix("MemTotal:")?.split_whitespace().next()?.parse().ok()?;
+        let kibibytes: u64 = text
+            .strip_prefix("MemTotal:")?
+            .split_whitespace()
+            .next()?
+            .parse()
+            .ok()?;
         let physical = kibibytes * 1_024;
 
         // In a container, that file describes the host.
@@ -71,10 +76,18 @@ impl Backend for Linux {
     }
 
     fn load_average() -> Option<(f64, usize)> {
-        let load = fs::read_to_string("/proc/loadavg").ok()?.split_whitespace().next()?.parse().ok()?;
+        let load = fs::read_to_string("/proc/loadavg")
+            .ok()?
+            .split_whitespace()
+            .next()?
+            .parse()
+            .ok()?;
         // A container sees the load of the whole host, so its own CPU quota is the wrong measure.
         let stat = fs::read_to_string("/proc/stat").ok()?;
-        let cpus = stat.lines().filter(|line| line.starts_with("cpu") && !line.starts_with("cpu ")).count();
+        let cpus = stat
+            .lines()
+            .filter(|line| line.starts_with("cpu") && !line.starts_with("cpu "))
+            .count();
         (cpus > 0).then_some((load, cpus))
     }
 
@@ -100,7 +113,12 @@ impl Backend for Linux {
         };
         for thread in threads.flatten() {
             if fs::read_to_string(thread.path().join("comm")).is_ok_and(|name| name.trim_end() == thread_name)
-                && let Some(id) = thread.file_name().to_string_lossy().parse().ok().and_then(Pid::from_raw)
+                && let Some(id) = thread
+                    .file_name()
+                    .to_string_lossy()
+                    .parse()
+                    .ok()
+                    .and_then(Pid::from_raw)
             {
                 let _ = setpriority_process(Some(id), main + BACKGROUND_NICER);
             }
@@ -151,7 +169,11 @@ mod tests {
     fn niceness() -> i64 {
         let stat = std::fs::read_to_string("/proc/thread-self/stat").expect("Linux has it");
         let (_, fields) = stat.rsplit_once(") ").expect("a name in brackets");
-        fields.split(' ').nth(16).and_then(|field| field.parse().ok()).expect("a number")
+        fields
+            .split(' ')
+            .nth(16)
+            .and_then(|field| field.parse().ok())
+            .expect("a number")
     }
 
     #[test]
@@ -176,7 +198,10 @@ mod tests {
             });
             thread.expect("it starts").join().expect("it ends")
         };
-        assert_eq!(niceness_of("chores"), (niceness() + i64::from(BACKGROUND_NICER)).min(19));
+        assert_eq!(
+            niceness_of("chores"),
+            (niceness() + i64::from(BACKGROUND_NICER)).min(19)
+        );
         assert_eq!(niceness_of("chores-2"), niceness());
     }
 
@@ -199,7 +224,10 @@ mod tests {
             command.spawn().expect("there is `sleep`")
         });
         let status = started.join().expect("no panic").wait().expect("it is ours");
-        assert_eq!(std::os::unix::process::ExitStatusExt::signal(&status), Some(Signal::KILL.as_raw()));
+        assert_eq!(
+            std::os::unix::process::ExitStatusExt::signal(&status),
+            Some(Signal::KILL.as_raw())
+        );
     }
 
     #[test]

@@ -33,7 +33,10 @@ impl Backend for MacOs {
     }
 
     fn load_average() -> Option<(f64, usize)> {
-        Some((System::load_average().one, std::thread::available_parallelism().ok()?.get()))
+        Some((
+            System::load_average().one,
+            std::thread::available_parallelism().ok()?.get(),
+        ))
     }
 
     fn is_running(pid: u32) -> bool {
@@ -42,7 +45,11 @@ impl Backend for MacOs {
 
     fn send_to_drive(file: &File) -> io::Result<()> {
         // SAFETY: the descriptor stays open while `file` is borrowed.
-        if unsafe { libc::fsync(file.as_raw_fd()) } == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+        if unsafe { libc::fsync(file.as_raw_fd()) } == 0 {
+            Ok(())
+        } else {
+            Err(io::Error::last_os_error())
+        }
     }
 
     fn lower_thread_priority() {

@@ -44,21 +44,35 @@ unsafe impl GlobalAlloc for Allocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count_allocation();
         // SAFETY: see the `impl`.
-        unsafe { if layout.size() <= SMALL_BYTES { MiMalloc.alloc(layout) } else { System.alloc(layout) } }
+        unsafe {
+            if layout.size() <= SMALL_BYTES {
+                MiMalloc.alloc(layout)
+            } else {
+                System.alloc(layout)
+            }
+        }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         count_allocation();
         // SAFETY: see the `impl`.
         unsafe {
-            if layout.size() <= SMALL_BYTES { MiMalloc.alloc_zeroed(layout) } else { System.alloc_zeroed(layout) }
+            if layout.size() <= SMALL_BYTES {
+                MiMalloc.alloc_zeroed(layout)
+            } else {
+                System.alloc_zeroed(layout)
+            }
         }
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         // SAFETY: see the `impl`.
         unsafe {
-            if layout.size() <= SMALL_BYTES { MiMalloc.dealloc(block, layout) } else { System.dealloc(block, layout) }
+            if layout.size() <= SMALL_BYTES {
+                MiMalloc.dealloc(block, layout)
+            } else {
+                System.dealloc(block, layout)
+            }
         }
     }
 
@@ -141,9 +155,16 @@ mod tests {
         for length in (1..4 * SMALL_BYTES / 64).chain((1..4 * SMALL_BYTES / 64).rev()) {
             lines.resize(length, Line(length - 1));
             lines.shrink_to_fit();
-            assert!(lines.as_ptr().is_aligned() && lines.iter().copied().eq((0..length).map(Line)), "{lines:?}");
+            assert!(
+                lines.as_ptr().is_aligned() && lines.iter().copied().eq((0..length).map(Line)),
+                "{lines:?}"
+            );
         }
-        assert!([SMALL_BYTES, SMALL_BYTES + 1].iter().all(|size| vec![0_u8; *size].iter().all(|byte| *byte == 0)));
+        assert!(
+            [SMALL_BYTES, SMALL_BYTES + 1]
+                .iter()
+                .all(|size| vec![0_u8; *size].iter().all(|byte| *byte == 0))
+        );
     }
 
     #[test]
@@ -157,8 +178,12 @@ mod tests {
                 kept.push(block);
             }
         }
-        let others =
-            std::thread::spawn(|| (0..2_000_usize).map(|number| vec![3; number]).map(|v| v.len()).sum::<usize>());
+        let others = std::thread::spawn(|| {
+            (0..2_000_usize)
+                .map(|number| vec![3; number])
+                .map(|v| v.len())
+                .sum::<usize>()
+        });
         trim();
         trim();
         assert_eq!(others.join().expect("it ends"), 1_999_000);

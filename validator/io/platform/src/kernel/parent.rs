@@ -37,7 +37,11 @@ impl Watchdog {
         let mut shell = Command::new("/bin/sh");
         shell.args(["-c", "read -r _; kill -s KILL \"$0\"", &child.id().to_string()]);
         // In a group of its own, it survives the Ctrl-C that ends this process.
-        shell.process_group(0).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+        shell
+            .process_group(0)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null());
         shell.spawn().map(Self)
     }
 }

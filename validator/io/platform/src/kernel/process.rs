@@ -12,7 +12,10 @@ pub use rustix::process::Signal;
 /// If there is no such process, or it belongs to another user.
 pub fn signal(pid: u32, signal: Signal) -> io::Result<()> {
     // Zero and negative ids would address whole process groups.
-    let pid = i32::try_from(pid).ok().and_then(Pid::from_raw).ok_or(io::ErrorKind::InvalidInput)?;
+    let pid = i32::try_from(pid)
+        .ok()
+        .and_then(Pid::from_raw)
+        .ok_or(io::ErrorKind::InvalidInput)?;
     Ok(kill_process(pid, signal)?)
 }
 
@@ -22,7 +25,10 @@ pub fn signal(pid: u32, signal: Signal) -> io::Result<()> {
 /// If it is no child of this process.
 pub fn suspend(pid: u32) -> io::Result<()> {
     signal(pid, Signal::STOP)?;
-    let pid = i32::try_from(pid).ok().and_then(Pid::from_raw).ok_or(io::ErrorKind::InvalidInput)?;
+    let pid = i32::try_from(pid)
+        .ok()
+        .and_then(Pid::from_raw)
+        .ok_or(io::ErrorKind::InvalidInput)?;
     // NOWAIT leaves an exit status for whoever owns the child.
     let options = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
     Ok(rustix::io::retry_on_intr(|| waitid(WaitId::Pid(pid), options)).map(drop)?)
@@ -40,7 +46,10 @@ mod tests {
 
     #[test]
     fn a_process_runs_until_it_is_killed() {
-        let mut child = std::process::Command::new("sleep").arg("600").spawn().expect("there is `sleep`");
+        let mut child = std::process::Command::new("sleep")
+            .arg("600")
+            .spawn()
+            .expect("there is `sleep`");
         assert!(is_running(child.id()));
         signal(child.id(), Signal::KILL).expect("it runs");
         child.wait().expect("it is ours");
@@ -50,7 +59,10 @@ mod tests {
     #[test]
     fn ids_of_process_groups_are_refused() {
         for pid in [0, u32::MAX] {
-            assert_eq!(signal(pid, Signal::CONT).map_err(|error| error.kind()), Err(io::ErrorKind::InvalidInput));
+            assert_eq!(
+                signal(pid, Signal::CONT).map_err(|error| error.kind()),
+                Err(io::ErrorKind::InvalidInput)
+            );
         }
     }
 }

@@ -20,7 +20,9 @@ mod tests {
     fn a_thread_is_charged_for_its_own_work_only() {
         const WORK: Duration = Duration::from_millis(100);
         let before = cpu_time();
-        std::thread::spawn(|| while cpu_time() < WORK {}).join().expect("it ends");
+        std::thread::spawn(|| while cpu_time() < WORK {})
+            .join()
+            .expect("it ends");
         assert!(cpu_time() - before < WORK);
     }
 }

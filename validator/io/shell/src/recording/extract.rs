@@ -31,7 +31,9 @@ pub fn extract(path: &Path, directory: &Path) -> anyhow::Result<Extracted> {
     ensure!(!has_files, "{} is not empty; name a new directory", directory.display());
 
     // A first pass that writes nothing, so that a damaged recording leaves no partial ledger behind.
-    let start = Reader::open(path)?.read_start(|_| Ok(()))?.context("it ends before its ledger does")?;
+    let start = Reader::open(path)?
+        .read_start(|_| Ok(()))?
+        .context("it ends before its ledger does")?;
 
     let store = FjallStore::open(directory)?;
     let (mut batch, mut bytes) = (Batch::default(), 0);
@@ -52,5 +54,7 @@ pub fn extract(path: &Path, directory: &Path) -> anyhow::Result<Extracted> {
     if let Some(tower) = &start.tower {
         TowerFile::new(directory, &start.identity()).save(tower)?;
     }
-    Ok(Extracted { root: Ledger::new(Arc::new(store)).root()? })
+    Ok(Extracted {
+        root: Ledger::new(Arc::new(store)).root()?,
+    })
 }

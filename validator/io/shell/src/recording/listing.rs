@@ -34,8 +34,17 @@ struct Description(&'static str, String, Vec<Bytes>);
 /// If the file is not a recording, or is damaged.
 pub fn list(path: &Path, mut show: impl FnMut(Listed)) -> anyhow::Result<()> {
     let mut reader = Reader::open(path)?;
-    let Some(start) = reader.read_start(|_| Ok(()))? else { return Ok(()) };
-    let mut show = |elapsed, Description(kind, details, packets)| show(Listed { elapsed, kind, details, packets });
+    let Some(start) = reader.read_start(|_| Ok(()))? else {
+        return Ok(());
+    };
+    let mut show = |elapsed, Description(kind, details, packets)| {
+        show(Listed {
+            elapsed,
+            kind,
+            details,
+            packets,
+        })
+    };
 
     let mut elapsed = Duration::ZERO;
     show(elapsed, describe_start(&start, &reader.build));
@@ -44,7 +53,10 @@ pub fn list(path: &Path, mut show: impl FnMut(Listed)) -> anyhow::Result<()> {
             Record::Round { now, faults, inputs } => {
                 elapsed = Duration::from_micros(now.mono_us.saturating_sub(start.now.mono_us));
                 if let Some(faults) = faults {
-                    show(elapsed, plain("faults", serde_json::to_string(&NodeFaults::from(faults).faults)?));
+                    show(
+                        elapsed,
+                        plain("faults", serde_json::to_string(&NodeFaults::from(faults).faults)?),
+                    );
                 }
                 for input in inputs {
                     show(elapsed, describe(input));
@@ -52,14 +64,26 @@ pub fn list(path: &Path, mut show: impl FnMut(Listed)) -> anyhow::Result<()> {
             }
             Record::Diversion(diversion) => {
                 let Diversion { signature, step } = diversion.into();
-                show(elapsed, plain("diversion", format!("{} {signature}", serde_json::to_string(&step)?)));
+                show(
+                    elapsed,
+                    plain("diversion", format!("{} {signature}", serde_json::to_string(&step)?)),
+                );
             }
             Record::Pause => show(elapsed, plain("pause", "the user paused the node".to_owned())),
             Record::Entrypoints(addresses) => show(elapsed, plain("entrypoints", format!("{addresses:?}"))),
             Record::Timing(timing) => {
-                let machine = if timing.shares_machine { "a shared machine" } else { "its own machine" };
-                let rate = timing.hashes_per_second.map(|rate| format!(", {rate} hashes per second"));
-                show(elapsed, plain("timing", format!("{machine}{}", rate.unwrap_or_default())));
+                let machine = if timing.shares_machine {
+                    "a shared machine"
+                } else {
+                    "its own machine"
+                };
+                let rate = timing
+                    .hashes_per_second
+                    .map(|rate| format!(", {rate} hashes per second"));
+                show(
+                    elapsed,
+                    plain("timing", format!("{machine}{}", rate.unwrap_or_default())),
+                );
             }
             Record::LeadWithoutVote => show(elapsed, plain("setting", "the node leads without a vote".to_owned())),
             Record::Full => show(elapsed, plain("full", "the recording reached its limit".to_owned())),
@@ -75,7 +99,14 @@ const fn plain(kind: &'static str, details: String) -> Description {
 }
 
 fn describe_start(start: &Start, build: &Build) -> Description {
-    plain("start", format!("{}, recorded by Sundog {build} at Unix time {} ms", start.identity(), start.now.unix_ms))
+    plain(
+        "start",
+        format!(
+            "{}, recorded by Sundog {build} at Unix time {} ms",
+            start.identity(),
+            start.now.unix_ms
+        ),
+    )
 }
 
 fn describe(input: Input) -> Description {
@@ -87,23 +118,36 @@ fn describe(input: Input) -> Description {
         Input::Serves { oldest } => plain("serves", format!("from slot {oldest}")),
 
         Input::Gossip { from, bytes } => Description("gossip", format!("from {from}"), vec![bytes]),
-        Input::Shred { from: Sender::Peer(from), bytes } => Description("shred", format!("from {from}"), vec![bytes]),
-        Input::Shred { from: Sender::Address(from), bytes } => {
-            Description("shred", format!("from {from}"), vec![bytes])
-        }
+        Input::Shred {
+            from: Sender::Peer(from),
+            bytes,
+        } => Description("shred", format!("from {from}"), vec![bytes]),
+        Input::Shred {
+            from: Sender::Address(from),
+            bytes,
+        } => Description("shred", format!("from {from}"), vec![bytes]),
         Input::RepairResponse { from, bytes } => Description("repair-response", format!("from {from}"), vec![bytes]),
         Input::RepairRequest { from, bytes } => Description("repair-request", format!("from {from}"), vec![bytes]),
         Input::Vote { from, bytes } => Description("vote", format!("from {from}"), vec![bytes]),
         Input::Stored { shreds } => Description("stored", "shreds from the ledger".to_owned(), shreds),
         Input::Transactions { source, packets } => Description("transactions", describe_source(source), packets),
-        Input::Submit { packet, last_valid_block_height, retries_max } => {
+        Input::Submit {
+            packet,
+            last_valid_block_height,
+            retries_max,
+        } => {
             let height = last_valid_block_height.map(|height| format!(", valid through height {height}"));
             let retries = retries_max.map(|retries| format!(", at most {retries} retries"));
             let details = format!("from RPC{}{}", height.unwrap_or_default(), retries.unwrap_or_default());
             Description("submit", details, vec![packet])
         }
 
-        Input::Opened { link, peer, address, dialed } => {
+        Input::Opened {
+            link,
+            peer,
+            address,
+            dialed,
+        } => {
             let direction = if dialed { "to" } else { "from" };
             plain("sync-opened", format!("link {link} {direction} {peer} at {address}"))
         }

@@ -79,7 +79,10 @@ fn replay_breakpoint(slot: Slot) {
 /// If the file is not a recording, or is damaged.
 pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyhow::Result<Played> {
     let mut reader = Reader::open(path)?;
-    let mut player = Player { is_foreign: reader.build != *this_build, ..Player::default() };
+    let mut player = Player {
+        is_foreign: reader.build != *this_build,
+        ..Player::default()
+    };
     player.played.build = reader.build.clone();
 
     let start = reader.read_start(|row| Ok(player.store.commit(&Batch { writes: vec![row] }, true)?))?;
@@ -103,9 +106,17 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
                     replay_breakpoint(slot);
                 }
 
-                let inputs = inputs.into_iter().map(|input| input.into_live(|job| player.answers.remove(&job)));
-                let Some(inputs) = inputs.collect() else { break Ending::Differs };
-                let round = Round { now, conduct: faults.map(Into::into), inputs };
+                let inputs = inputs
+                    .into_iter()
+                    .map(|input| input.into_live(|job| player.answers.remove(&job)));
+                let Some(inputs) = inputs.collect() else {
+                    break Ending::Differs;
+                };
+                let round = Round {
+                    now,
+                    conduct: faults.map(Into::into),
+                    inputs,
+                };
                 if !player.step(&mut driven, round, reader.read()?, &mut effects) {
                     break Ending::Differs;
                 }
@@ -120,14 +131,21 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
             None => break Ending::End,
         }
     };
-    Ok(Played { ending, ..player.played })
+    Ok(Played {
+        ending,
+        ..player.played
+    })
 }
 
 impl Player {
     /// Takes the node through a round, and returns whether it did what the record after that round says.
     fn step(&self, driven: &mut Driven, mut round: Round, outcome: Option<Record>, effects: &mut Vec<Effect>) -> bool {
         let step = || driven.step(&mut round, effects);
-        let Some(Record::Outcome { reads, digest: expected }) = outcome else {
+        let Some(Record::Outcome {
+            reads,
+            digest: expected,
+        }) = outcome
+        else {
             // The last round of a node that died has no outcome.
             reads::during(Vec::new(), step);
             return true;

@@ -26,7 +26,10 @@ impl Reader {
     pub(super) fn open(path: &Path) -> anyhow::Result<Self> {
         let mut file = BufReader::new(File::open(path)?);
         let build = header::read(&mut file)?;
-        Ok(Self { build, records: BufReader::new(zstd::Decoder::with_buffer(file)?) })
+        Ok(Self {
+            build,
+            records: BufReader::new(zstd::Decoder::with_buffer(file)?),
+        })
     }
 
     /// Hands each row of the starting ledger to `restore`, and returns the rest of what the node started from. `None` if

@@ -25,7 +25,9 @@ type Rows = Result<Vec<(Bytes, Bytes)>, StoreError>;
 fn once(space: Space, question: &[&[u8]], read: impl FnOnce() -> Rows) -> Rows {
     // A bank hides how much of it is on disk.
     ROUND.with_borrow_mut(|reads| {
-        let Some(reads) = reads.as_mut().filter(|_| space != Space::Accounts) else { return read() };
+        let Some(reads) = reads.as_mut().filter(|_| space != Space::Accounts) else {
+            return read();
+        };
         let question = hash(question.iter().copied().chain([space.name().as_bytes()]));
         match reads.iter().find(|(known, _)| *known == question) {
             Some((_, rows)) => Ok(rows.clone()),
@@ -36,16 +38,27 @@ fn once(space: Space, question: &[&[u8]], read: impl FnOnce() -> Rows) -> Rows {
 
 impl Store for Remembering {
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        let read = || Ok(self.0.get(space, key)?.map(|value| (Bytes::new(), value)).into_iter().collect());
+        let read = || {
+            Ok(self
+                .0
+                .get(space, key)?
+                .map(|value| (Bytes::new(), value))
+                .into_iter()
+                .collect())
+        };
         Ok(once(space, &[b"=", key], read)?.pop().map(|(_, value)| value))
     }
 
     fn range(&self, space: Space, from: &[u8], to: &[u8], limit: usize) -> Rows {
-        once(space, &[b">", from, b"..", to, &limit.to_le_bytes()], || self.0.range(space, from, to, limit))
+        once(space, &[b">", from, b"..", to, &limit.to_le_bytes()], || {
+            self.0.range(space, from, to, limit)
+        })
     }
 
     fn range_back(&self, space: Space, from: &[u8], to: &[u8], limit: usize) -> Rows {
-        once(space, &[b"<", from, b"..", to, &limit.to_le_bytes()], || self.0.range_back(space, from, to, limit))
+        once(space, &[b"<", from, b"..", to, &limit.to_le_bytes()], || {
+            self.0.range_back(space, from, to, limit)
+        })
     }
 
     fn scan(&self, space: Space, each: &mut Visit<'_>) -> Result<(), StoreError> {

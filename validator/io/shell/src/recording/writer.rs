@@ -55,10 +55,18 @@ impl Writer {
         }
         let file =
             create(ledger, build).with_context(|| format!("cannot create a recording in {}", ledger.display()))?;
-        let mut writer = Self { file: Some(file), bytes_max: u64::from(mib) << 20, jobs: 0 };
+        let mut writer = Self {
+            file: Some(file),
+            bytes_max: u64::from(mib) << 20,
+            jobs: 0,
+        };
         for space in Space::ALL {
             boot.store.scan(space, &mut |key, value| {
-                writer.write(&Record::Row(space.into(), Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)));
+                writer.write(&Record::Row(
+                    space.into(),
+                    Bytes::copy_from_slice(key),
+                    Bytes::copy_from_slice(value),
+                ));
                 writer.file.is_some()
             })?;
         }
@@ -92,7 +100,11 @@ impl Writer {
     /// The job as it is handed out.
     pub fn number(&mut self, job: Job) -> Job {
         self.jobs += 1;
-        if self.file.is_some() { Job::Numbered(self.jobs, Box::new(job)) } else { job }
+        if self.file.is_some() {
+            Job::Numbered(self.jobs, Box::new(job))
+        } else {
+            job
+        }
     }
 
     /// Diverts a transaction from the next round on, and records that.
@@ -135,11 +147,24 @@ impl Writer {
             return driven.step(round, effects);
         }
         let inputs = round.inputs.iter().filter_map(inputs::Input::of).collect();
-        self.write(&Record::Round { now: round.now.into(), faults: round.conduct.clone().map(Into::into), inputs });
-        let bare = |input| if let Input::Done(Done::Numbered(_, done)) = input { Input::Done(*done) } else { input };
+        self.write(&Record::Round {
+            now: round.now.into(),
+            faults: round.conduct.clone().map(Into::into),
+            inputs,
+        });
+        let bare = |input| {
+            if let Input::Done(Done::Numbered(_, done)) = input {
+                Input::Done(*done)
+            } else {
+                input
+            }
+        };
         round.inputs = round.inputs.drain(..).map(bare).collect();
         let reads = reads::during(Vec::new(), || driven.step(round, effects));
-        self.write(&Record::Outcome { reads, digest: digest(effects) });
+        self.write(&Record::Outcome {
+            reads,
+            digest: digest(effects),
+        });
     }
 }
 
@@ -152,12 +177,19 @@ impl Drop for Writer {
 
 fn create(ledger: &Path, build: &Build) -> std::io::Result<zstd::Encoder<'static, File>> {
     let earlier = recordings(ledger);
-    earlier.iter().rev().skip(STARTS_MAX - 1).try_for_each(|(_, path)| fs::remove_file(path))?;
+    earlier
+        .iter()
+        .rev()
+        .skip(STARTS_MAX - 1)
+        .try_for_each(|(_, path)| fs::remove_file(path))?;
     disk::create_dir_all(&ledger.join(DIRECTORY))?;
     let mut options = File::options();
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let name = format!("{}.inputs", earlier.last().map_or(1, |(number, _)| number.saturating_add(1)));
+    let name = format!(
+        "{}.inputs",
+        earlier.last().map_or(1, |(number, _)| number.saturating_add(1))
+    );
     let path = ledger.join(DIRECTORY).join(name);
     let mut file = options.write(true).create_new(true).open(&path)?;
     disk::flush_name(&path)?;
@@ -173,9 +205,17 @@ mod tests {
     fn a_recording_ends_at_its_limit_and_only_those_of_the_last_starts_are_kept() {
         let ledger = tempfile::tempdir().unwrap();
         for _ in 0..STARTS_MAX + 2 {
-            let mut writer = Writer { file: create(ledger.path(), &Build::default()).ok(), bytes_max: 500, jobs: 0 };
+            let mut writer = Writer {
+                file: create(ledger.path(), &Build::default()).ok(),
+                bytes_max: 500,
+                jobs: 0,
+            };
             (0..500).for_each(|_| {
-                writer.write(&Record::Round { now: Now::default().into(), faults: None, inputs: Vec::new() })
+                writer.write(&Record::Round {
+                    now: Now::default().into(),
+                    faults: None,
+                    inputs: Vec::new(),
+                })
             });
         }
         let (numbers, paths): (Vec<_>, Vec<_>) = recordings(ledger.path()).into_iter().unzip();

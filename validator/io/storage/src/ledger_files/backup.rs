@@ -23,13 +23,21 @@ pub(crate) fn keep_copy(ledger: &Path, prepare: &dyn Fn(&Path) -> anyhow::Result
     let backup = backup_dir(ledger, last_backup_number(ledger).saturating_add(1));
 
     let write = || -> anyhow::Result<()> {
-        disk::remove_tree(&draft).and_then(|()| fs::create_dir(&draft)).map_err(failed(&draft))?;
+        disk::remove_tree(&draft)
+            .and_then(|()| fs::create_dir(&draft))
+            .map_err(failed(&draft))?;
         for name in database_files(ledger)? {
             let (from, to) = (ledger.join(&name), draft.join(&name));
-            if name == segments::DIRECTORY { share_segments(&from, &to)? } else { copy(&from, &to)? }
+            if name == segments::DIRECTORY {
+                share_segments(&from, &to)?
+            } else {
+                copy(&from, &to)?
+            }
         }
         prepare(&draft)?;
-        Ok(disk::flush_trees(&[&draft]).and_then(|()| disk::rename(&draft, &backup)).map_err(failed(ledger))?)
+        Ok(disk::flush_trees(&[&draft])
+            .and_then(|()| disk::rename(&draft, &backup))
+            .map_err(failed(ledger))?)
     };
     write().inspect_err(|_| drop(disk::remove_tree(&draft)))?;
     Ok(backup)

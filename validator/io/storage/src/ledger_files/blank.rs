@@ -42,7 +42,12 @@ mod tests {
     /// The format version, and the names and options of all keyspaces.
     fn settings(ledger: &Path) -> (Vec<u8>, Vec<lsm_tree::KvPair>) {
         let config = lsm_tree::Config::new(ledger.join("keyspaces/0"), Default::default(), Default::default());
-        let rows = config.open().unwrap().iter(u64::MAX, None).map(|row| row.into_inner().unwrap()).collect();
+        let rows = config
+            .open()
+            .unwrap()
+            .iter(u64::MAX, None)
+            .map(|row| row.into_inner().unwrap())
+            .collect();
         (fs::read(ledger.join("version")).unwrap(), rows)
     }
 
@@ -57,12 +62,19 @@ mod tests {
             tar.mode(tar::HeaderMode::Deterministic);
             tar.append_dir_all("", &created).unwrap();
             let archive = zstd::bulk::compress(&tar.into_inner().unwrap(), 19).unwrap();
-            return fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/src/ledger_files/blank.tar.zst"), archive).unwrap();
+            return fs::write(
+                concat!(env!("CARGO_MANIFEST_DIR"), "/src/ledger_files/blank.tar.zst"),
+                archive,
+            )
+            .unwrap();
         }
 
         install(&unpacked).unwrap();
         assert!(settings(&created).1.len() > Space::COUNT);
-        assert!(settings(&unpacked) == settings(&created), "run this test with SUNDOG_WRITE_BLANK=1");
+        assert!(
+            settings(&unpacked) == settings(&created),
+            "run this test with SUNDOG_WRITE_BLANK=1"
+        );
     }
 
     #[test]

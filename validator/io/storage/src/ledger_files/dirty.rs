@@ -22,5 +22,9 @@ pub fn is_marked(ledger: &Path) -> bool {
 
 /// Removes the marker. The ledger and the tower must be on disk.
 pub fn clear(ledger: &Path) -> io::Result<()> {
-    if is_marked(ledger) { disk::remove_file(&ledger.join(FILE)) } else { Ok(()) }
+    if is_marked(ledger) {
+        disk::remove_file(&ledger.join(FILE))
+    } else {
+        Ok(())
+    }
 }

@@ -87,7 +87,10 @@ impl Journal {
 
 /// Whether a whole batch begins anywhere in these bytes. Each but the first follows the end of another.
 fn holds_batch(bytes: &[u8]) -> bool {
-    let mut ends = bytes.windows(MAGIC.len()).enumerate().filter(|(_, window)| *window == MAGIC);
+    let mut ends = bytes
+        .windows(MAGIC.len())
+        .enumerate()
+        .filter(|(_, window)| *window == MAGIC);
     ends.any(|(at, _)| batch(&bytes[at + MAGIC.len()..]).is_some())
 }
 
@@ -109,7 +112,10 @@ fn batch(bytes: &[u8]) -> Option<Batch<'_>> {
     }
     let (items, sequence) = (rest.u32().ok()?, rest.u64().ok()?);
     let first = rest.rest();
-    let mut batch = Batch { sequence, ..Batch::default() };
+    let mut batch = Batch {
+        sequence,
+        ..Batch::default()
+    };
     for _ in 0..items {
         match rest.u8().ok()? {
             ITEM => read_item(&mut rest, &mut batch).ok()?,
@@ -121,7 +127,10 @@ fn batch(bytes: &[u8]) -> Option<Batch<'_>> {
     }
     let items = &first[..first.len() - rest.rest().len()];
     let is_whole = rest.u8() == Ok(END) && rest.u64() == Ok(xxh3_64(items)) && rest.array() == Ok(*MAGIC);
-    is_whole.then(|| Batch { length: bytes.len() - rest.rest().len(), ..batch })
+    is_whole.then(|| Batch {
+        length: bytes.len() - rest.rest().len(),
+        ..batch
+    })
 }
 
 /// Reads an item, whose tag was read before, and notes it if it is a seal or may concern a segment.

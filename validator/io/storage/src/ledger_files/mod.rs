@@ -99,12 +99,24 @@ pub(crate) fn look_with_segments(ledger: &Path, on_damage: OnDamage) -> Result<(
     }
     let mut room = TABLE_BYTES_MAX;
     // The last spaces are small, and everything depends on them.
-    keyspaces.iter().rev().try_for_each(|(_, path)| tables::check(path, &mut room))?;
+    keyspaces
+        .iter()
+        .rev()
+        .try_for_each(|(_, path)| tables::check(path, &mut room))?;
     let survey = values.finish()?;
     journals.last().map_or(Ok(()), cut_torn_end)?;
     let sequence = journals.iter().rev().find_map(|file| file.holds.sequence);
     let journal = journals.last().map_or(0, |file| file.number);
-    Ok((Found { written, needed: needed(&journals), sequence, synced, journal }, survey))
+    Ok((
+        Found {
+            written,
+            needed: needed(&journals),
+            sequence,
+            synced,
+            journal,
+        },
+        survey,
+    ))
 }
 
 /// Locks a directory as the database does, so that nobody opens it in the meantime. `None` if somebody has it open.
@@ -114,8 +126,17 @@ pub(crate) fn look_with_segments(ledger: &Path, on_damage: OnDamage) -> Result<(
 pub fn hold(ledger: &Path) -> Result<Option<File>, Problem> {
     ownership::check(ledger)?;
     let path = ledger.join(LOCK_FILE);
-    let failed = |source| Problem::Io { path: path.clone(), source };
-    let file = File::options().read(true).write(true).create(true).truncate(false).open(&path).map_err(failed)?;
+    let failed = |source| Problem::Io {
+        path: path.clone(),
+        source,
+    };
+    let file = File::options()
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .open(&path)
+        .map_err(failed)?;
     match file.try_lock() {
         Ok(()) => Ok(Some(file)),
         Err(fs::TryLockError::WouldBlock) => Ok(None),
@@ -126,12 +147,16 @@ pub fn hold(ledger: &Path) -> Result<Option<File>, Problem> {
 /// Every journal continues where the one before it ends. Only the newest may end in the middle of a batch, and only
 /// after what was on disk.
 fn check_journals(files: &[JournalFile], synced: &Synced) -> Result<(), Problem> {
-    let Some((newest, older)) = files.split_last() else { return Err(Damage::NoJournal.into()) };
+    let Some((newest, older)) = files.split_last() else {
+        return Err(Damage::NoJournal.into());
+    };
     let (mut number, mut batch) = (None, None);
     for file in files {
         let holds = &file.holds;
         let follows = number.is_none_or(|number: u64| file.number == number + 1)
-            && batch.zip(holds.numbers).is_none_or(|(batch, (first, _)): (u64, _)| first == batch + 1);
+            && batch
+                .zip(holds.numbers)
+                .is_none_or(|(batch, (first, _)): (u64, _)| first == batch + 1);
         if holds.has_gap || !follows {
             return Err(Damage::Journal(file.path.clone()).into());
         }
@@ -160,7 +185,8 @@ fn cut_torn_end(journal: &JournalFile) -> Result<(), Problem> {
     if holds.is_torn {
         tracing::warn!(journal = %path.display(), "truncated a torn write at the end of the journal, probably from a power failure");
         let file = File::options().write(true).open(path);
-        file.and_then(|file| file.set_len(holds.whole as u64)).map_err(Problem::at(path))?;
+        file.and_then(|file| file.set_len(holds.whole as u64))
+            .map_err(Problem::at(path))?;
     }
     Ok(())
 }
@@ -200,7 +226,9 @@ fn journals(ledger: &Path, values: &mut Journaled<'_>) -> Result<Vec<JournalFile
         let path = ledger.join(&name);
         if path.extension().is_some_and(|end| end.eq_ignore_ascii_case(JOURNAL)) {
             let number = name.strip_suffix(".jnl").and_then(|number| number.parse().ok());
-            let Some(number) = number.filter(|_| path.is_file()) else { return Err(Problem::Stranger(path)) };
+            let Some(number) = number.filter(|_| path.is_file()) else {
+                return Err(Problem::Stranger(path));
+            };
             let holds = Journal::read_with_values(&path, values)?;
             journals.push(JournalFile { number, path, holds });
         }
@@ -229,7 +257,9 @@ fn keyspaces(ledger: &Path) -> Result<Vec<(u64, PathBuf)>, Problem> {
     for name in entries(&directory)? {
         let path = directory.join(&name);
         if path.is_dir() {
-            let Ok(number) = name.parse() else { return Err(Problem::Stranger(path)) };
+            let Ok(number) = name.parse() else {
+                return Err(Problem::Stranger(path));
+            };
             keyspaces.push((number, path));
         }
     }

@@ -26,7 +26,9 @@ const WORKING_FILES: [&str; 15] = [
 const PROVIDED_PREFIXES: [&str; 3] = ["tower-1_9-", "retired-", "last-holder-"];
 
 fn is_working_file(name: &str) -> bool {
-    let is_journal = name.split_once('.').is_some_and(|(number, end)| end == JOURNAL && number.parse::<u64>().is_ok());
+    let is_journal = name
+        .split_once('.')
+        .is_some_and(|(number, end)| end == JOURNAL && number.parse::<u64>().is_ok());
     is_journal || WORKING_FILES.contains(&name)
 }
 
@@ -42,13 +44,20 @@ pub fn is_state(name: &str) -> bool {
 /// Refuses a directory that no node has used, if it has files that a node would replace.
 pub(super) fn check(ledger: &Path) -> Result<(), Problem> {
     // A node creates the lock before anything else, and never writes to it. A copy of a ledger may lack it.
-    let has_lock = ledger.join(LOCK_FILE).metadata().is_ok_and(|lock| lock.is_file() && lock.len() == 0);
+    let has_lock = ledger
+        .join(LOCK_FILE)
+        .metadata()
+        .is_ok_and(|lock| lock.is_file() && lock.len() == 0);
     if has_lock || files::read_head(&ledger.join(VERSION_FILE)).starts_with(VERSION) {
         return Ok(());
     }
 
     for entry in fs::read_dir(ledger).into_iter().flatten().flatten() {
-        if entry.file_name().to_str().is_some_and(|name| name == LOCK_FILE || is_working_file(name)) {
+        if entry
+            .file_name()
+            .to_str()
+            .is_some_and(|name| name == LOCK_FILE || is_working_file(name))
+        {
             return Err(Problem::Stranger(entry.path()));
         }
     }
@@ -62,7 +71,11 @@ pub(super) fn check(ledger: &Path) -> Result<(), Problem> {
 pub fn erase(ledger: &Path) -> io::Result<()> {
     for entry in fs::read_dir(ledger).into_iter().flatten() {
         let entry = entry?;
-        if entry.file_name().to_str().is_some_and(|name| is_state(name) || swap::backup_number(name).is_some()) {
+        if entry
+            .file_name()
+            .to_str()
+            .is_some_and(|name| is_state(name) || swap::backup_number(name).is_some())
+        {
             disk::remove_tree(&entry.path())?;
         }
     }

@@ -59,7 +59,9 @@ pub fn renew(ledger: &Path, from: Option<&Path>) -> Result<PathBuf, RenewError> 
     let [incoming, outgoing] = [INCOMING, OUTGOING].map(|name| ledger.join(name));
     let _ = fs::remove_dir_all(&incoming);
     let prepare = || {
-        fs::create_dir(&incoming).and_then(|()| fs::create_dir_all(&outgoing)).map_err(failed(ledger))?;
+        fs::create_dir(&incoming)
+            .and_then(|()| fs::create_dir_all(&outgoing))
+            .map_err(failed(ledger))?;
         from.map_or(Ok(()), |other| copy_ledger(other, &incoming))?;
         disk::flush_trees(&[&incoming, &outgoing]).map_err(failed(ledger))
     };
@@ -68,7 +70,9 @@ pub fn renew(ledger: &Path, from: Option<&Path>) -> Result<PathBuf, RenewError> 
         return Err(error);
     }
 
-    disk::rename(&incoming, &ledger.join(READY)).and_then(|()| swap(ledger)).map_err(failed(ledger))?;
+    disk::rename(&incoming, &ledger.join(READY))
+        .and_then(|()| swap(ledger))
+        .map_err(failed(ledger))?;
     Ok(backup_dir(ledger, last_backup_number(ledger)))
 }
 
@@ -95,7 +99,10 @@ fn copy_ledger(other: &Path, to: &Path) -> Result<(), RenewError> {
     match FjallStore::open(to) {
         Ok(store) => drop(store),
         Err(OpenError::Damaged { damage, .. }) => {
-            return Err(RenewError::Other { path: other.into(), problem: damage.into() });
+            return Err(RenewError::Other {
+                path: other.into(),
+                problem: damage.into(),
+            });
         }
         Err(error) => return Err(failed(to)(io::Error::other(error))),
     }
@@ -113,7 +120,10 @@ pub fn has_files(ledger: &Path) -> bool {
 /// # Errors
 /// If the system refuses.
 pub fn remove(ledger: &Path) -> Result<(), RenewError> {
-    let files = database_files(ledger).map_err(|problem| RenewError::Other { path: ledger.into(), problem })?;
+    let files = database_files(ledger).map_err(|problem| RenewError::Other {
+        path: ledger.into(),
+        problem,
+    })?;
     for path in files.into_iter().map(|name| ledger.join(name)) {
         disk::remove_tree(&path).map_err(failed(&path))?;
     }
@@ -122,7 +132,10 @@ pub fn remove(ledger: &Path) -> Result<(), RenewError> {
 
 /// A ledger to copy, its lock, which is held while it is copied, and the names of its files.
 fn intact(other: &Path) -> Result<(&Path, fs::File, Vec<String>), RenewError> {
-    let wrong = |problem| RenewError::Other { path: other.into(), problem };
+    let wrong = |problem| RenewError::Other {
+        path: other.into(),
+        problem,
+    };
     let names = database_files(other).map_err(wrong)?;
     if names.is_empty() {
         return Err(RenewError::Nothing(other.into()));
@@ -133,8 +146,13 @@ fn intact(other: &Path) -> Result<(&Path, fs::File, Vec<String>), RenewError> {
 }
 
 pub(super) fn held(ledger: &Path) -> Result<fs::File, RenewError> {
-    let wrong = |problem| RenewError::Other { path: ledger.into(), problem };
-    hold(ledger).map_err(wrong)?.ok_or_else(|| RenewError::InUse(ledger.into()))
+    let wrong = |problem| RenewError::Other {
+        path: ledger.into(),
+        problem,
+    };
+    hold(ledger)
+        .map_err(wrong)?
+        .ok_or_else(|| RenewError::InUse(ledger.into()))
 }
 
 pub(super) fn copy(from: &Path, to: &Path) -> Result<(), RenewError> {
@@ -150,7 +168,10 @@ pub(super) fn copy(from: &Path, to: &Path) -> Result<(), RenewError> {
 }
 
 pub(super) fn failed(path: &Path) -> impl FnOnce(io::Error) -> RenewError + '_ {
-    move |source| RenewError::Io { path: path.into(), source }
+    move |source| RenewError::Io {
+        path: path.into(),
+        source,
+    }
 }
 
 #[cfg(test)]
@@ -168,7 +189,11 @@ mod tests {
     }
 
     fn content(ledger: &Path) -> u8 {
-        FjallStore::open(ledger).unwrap().get(Space::FecSets, &[0]).unwrap().unwrap()[0]
+        FjallStore::open(ledger)
+            .unwrap()
+            .get(Space::FecSets, &[0])
+            .unwrap()
+            .unwrap()[0]
     }
 
     /// Each rename is followed by a flush, so failing each flush in turn stops the work after every step.

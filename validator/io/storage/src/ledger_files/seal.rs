@@ -40,7 +40,10 @@ pub(crate) struct SpaceProgress {
 impl SpaceProgress {
     /// What may be recorded once the newest batch is on disk.
     pub(crate) const fn synced(&self) -> Synced {
-        Synced { batch: self.newest(), journal: self.journal }
+        Synced {
+            batch: self.newest(),
+            journal: self.journal,
+        }
     }
 
     pub(crate) const fn newest(&self) -> u64 {
@@ -76,7 +79,12 @@ impl Row {
             }
             _ => return None,
         };
-        Some(Self { batch: number(head)?, reached: number(&head[8..])?, space: usize::from(head[16]), all })
+        Some(Self {
+            batch: number(head)?,
+            reached: number(&head[8..])?,
+            space: usize::from(head[16]),
+            all,
+        })
     }
 
     /// The row as it is stored.
@@ -85,7 +93,10 @@ impl Row {
         bytes.extend(self.batch.to_be_bytes());
         bytes.extend(self.reached.to_be_bytes());
         bytes.push(u8::try_from(self.space).expect("there are a few spaces"));
-        self.all.iter().flatten().for_each(|number| bytes.extend(number.to_be_bytes()));
+        self.all
+            .iter()
+            .flatten()
+            .for_each(|number| bytes.extend(number.to_be_bytes()));
         bytes
     }
 }
@@ -94,7 +105,14 @@ impl Row {
 /// sequence number that the database may give the batch.
 #[cfg(test)]
 pub(crate) fn next(now: &SpaceProgress, batch: &Batch, sequence: u64) -> (Vec<Row>, SpaceProgress) {
-    next_changing(now, batch.writes.iter().map(|(Write::Put(space, ..) | Write::Delete(space, _))| *space), sequence)
+    next_changing(
+        now,
+        batch
+            .writes
+            .iter()
+            .map(|(Write::Put(space, ..) | Write::Delete(space, _))| *space),
+        sequence,
+    )
 }
 
 /// Like [`next`], for a batch that changes these spaces.
@@ -111,8 +129,19 @@ pub(crate) fn next_changing(
         after.reached[space] = sequence;
     }
     let all = |space| (space == singles).then_some(after.batches);
-    let row = |space: usize| Row { batch: number, reached: now.reached[space], space, all: all(space) };
-    ((0..SPACES).filter(|space| after.batches[*space] == number).map(row).collect(), after)
+    let row = |space: usize| Row {
+        batch: number,
+        reached: now.reached[space],
+        space,
+        all: all(space),
+    };
+    (
+        (0..SPACES)
+            .filter(|space| after.batches[*space] == number)
+            .map(row)
+            .collect(),
+        after,
+    )
 }
 
 /// Where the spaces stand, according to the rows found in them; `None` if they are not from the same moment. In a
@@ -144,10 +173,16 @@ impl Synced {
         let read = |bytes: Vec<u8>| {
             let (read, sum) = bytes.split_first_chunk::<16>()?;
             let (batch, journal) = read.split_first_chunk::<8>()?;
-            let read = Self { batch: u64::from_be_bytes(*batch), journal: u64::from_be_bytes(*journal.first_chunk()?) };
+            let read = Self {
+                batch: u64::from_be_bytes(*batch),
+                journal: u64::from_be_bytes(*journal.first_chunk()?),
+            };
             (sum == read.sum()).then_some(read)
         };
-        fs::read(ledger.join(SYNCED_FILE)).ok().and_then(read).unwrap_or_default()
+        fs::read(ledger.join(SYNCED_FILE))
+            .ok()
+            .and_then(read)
+            .unwrap_or_default()
     }
 
     /// The content of the file.
@@ -183,7 +218,8 @@ mod tests {
         for (change, sequence) in changes.into_iter().zip([3, 4, 9, 11]) {
             let (rows, after) = next(&now, &batch(change), sequence);
             assert!(rows.iter().all(|row| row.reached == now.reached[row.space]));
-            rows.into_iter().for_each(|row| found[row.space] = Row::decode(&row.encode()));
+            rows.into_iter()
+                .for_each(|row| found[row.space] = Row::decode(&row.encode()));
             now = after;
             history.push(found);
         }
@@ -205,7 +241,11 @@ mod tests {
                     mixed[space] = history[old][space];
                     // Without the newest batch, if that changed one space alone, it is another moment as a whole.
                     let same = history.contains(&mixed);
-                    assert_eq!(agreed(&mixed).is_some(), same, "space {space} of {old} among those of {new}");
+                    assert_eq!(
+                        agreed(&mixed).is_some(),
+                        same,
+                        "space {space} of {old} among those of {new}"
+                    );
                     refused += usize::from(!same);
                 }
             }

@@ -30,7 +30,10 @@ pub(crate) fn swap(ledger: &Path) -> io::Result<bool> {
     let outgoing = ledger.join(OUTGOING);
     if outgoing.try_exists()? {
         move_files(ledger, &outgoing)?;
-        disk::rename(&outgoing, &backup_dir(ledger, last_backup_number(ledger).saturating_add(1)))?;
+        disk::rename(
+            &outgoing,
+            &backup_dir(ledger, last_backup_number(ledger).saturating_add(1)),
+        )?;
     }
 
     move_files(&ready, ledger)?;
@@ -41,7 +44,9 @@ pub(crate) fn swap(ledger: &Path) -> io::Result<bool> {
 
 fn move_files(from: &Path, to: &Path) -> io::Result<()> {
     let names = database_files(from).map_err(io::Error::other)?;
-    names.iter().try_for_each(|name| disk::rename(&from.join(name), &to.join(name)))
+    names
+        .iter()
+        .try_for_each(|name| disk::rename(&from.join(name), &to.join(name)))
 }
 
 /// Where the files of a replaced ledger are kept.

@@ -47,7 +47,12 @@ mod tests {
 
     #[test]
     fn a_full_cache_keeps_what_is_read_again_and_again() {
-        let at = |offset| Pointer { segment: 0, offset, length: 1, checksum: 0 };
+        let at = |offset| Pointer {
+            segment: 0,
+            offset,
+            length: 1,
+            checksum: 0,
+        };
         let (mut cache, value) = (Cache::default(), Bytes::from(vec![0; 100_000]));
         for offset in 0..500 {
             cache.insert(at(offset), value.clone());

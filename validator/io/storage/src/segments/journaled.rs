@@ -19,7 +19,11 @@ pub(crate) struct Journaled<'a> {
 
 impl<'a> Journaled<'a> {
     pub(crate) fn new(ledger: &'a Path, synced: u64, on_damage: OnDamage) -> Result<Self, Problem> {
-        Ok(Self { survey: Survey::new(ledger, on_damage)?, synced, live: Default::default() })
+        Ok(Self {
+            survey: Survey::new(ledger, on_damage)?,
+            synced,
+            live: Default::default(),
+        })
     }
 
     /// Takes the next batch. Returns false if it never reached the disk whole, because a power cut took its values.

@@ -66,11 +66,23 @@ struct Head {
 impl Segments {
     /// Continues with the segments of a survey that has checked every pointer of the database.
     pub(crate) fn new(survey: &Survey<'_>) -> Self {
-        let end = survey.segments.last_key_value().map_or((0, 0), |(number, segment)| (*number, segment.length));
-        let live = survey.segments.iter().map(|(number, segment)| (*number, segment.pointers)).collect_map();
+        let end = survey
+            .segments
+            .last_key_value()
+            .map_or((0, 0), |(number, segment)| (*number, segment.length));
+        let live = survey
+            .segments
+            .iter()
+            .map(|(number, segment)| (*number, segment.pointers))
+            .collect_map();
         Self {
             ledger: survey.ledger.to_owned(),
-            head: Mutex::new(Head { end, file: None, live, buffer: Vec::new() }),
+            head: Mutex::new(Head {
+                end,
+                file: None,
+                live,
+                buffer: Vec::new(),
+            }),
             synced: Mutex::default(),
             start: end,
             cache: Mutex::default(),
@@ -83,7 +95,11 @@ impl Segments {
             return Ok(Vec::new());
         }
         let head = &mut *lock(&self.head);
-        let (segment, start) = if head.end.1 < SEGMENT_BYTES { head.end } else { (head.end.0 + 1, 0) };
+        let (segment, start) = if head.end.1 < SEGMENT_BYTES {
+            head.end
+        } else {
+            (head.end.0 + 1, 0)
+        };
         let file = match head.file.take() {
             Some(file) if segment == head.end.0 => file,
             _ => self.create(segment)?,
@@ -116,7 +132,11 @@ impl Segments {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
             _ => {}
         }
-        File::options().write(true).create(true).truncate(false).open(segment_path(&self.ledger, segment))
+        File::options()
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(segment_path(&self.ledger, segment))
     }
 
     /// Notes that the rows with these pointers were removed or replaced.
@@ -135,7 +155,9 @@ impl Segments {
             return Ok(value);
         }
         let path = segment_path(&self.ledger, pointer.segment);
-        let compressed = File::open(&path).and_then(|file| pointer.read(&file)).map_err(Problem::at(&path))?;
+        let compressed = File::open(&path)
+            .and_then(|file| pointer.read(&file))
+            .map_err(Problem::at(&path))?;
         let value = compressed.and_then(|bytes| lz4_flex::block::decompress_size_prepended(&bytes).ok());
         let value = Bytes::from(value.ok_or(Damage::Changed(path))?);
         lock(&self.cache).insert(pointer, value.clone());
@@ -169,7 +191,11 @@ impl Segments {
     /// The complete segments that no row points into.
     pub(crate) fn unused(&self) -> Vec<u32> {
         let head = lock(&self.head);
-        head.live.range(..head.end.0).filter(|(_, rows)| **rows == 0).map(|(segment, _)| *segment).collect()
+        head.live
+            .range(..head.end.0)
+            .filter(|(_, rows)| **rows == 0)
+            .map(|(segment, _)| *segment)
+            .collect()
     }
 
     /// Deletes an unused segment.

@@ -45,13 +45,22 @@ impl Pointer {
         threshold(space).filter(|_| row.len() == POINTER_BYTES)?;
         let mut row = Reader::new(row.strip_prefix(&MAGIC)?);
         let (segment, offset, length) = (row.u32().ok()?, row.u32().ok()?, row.u32().ok()?);
-        Some(Self { segment, offset, length, checksum: row.u64().ok()? })
+        Some(Self {
+            segment,
+            offset,
+            length,
+            checksum: row.u64().ok()?,
+        })
     }
 
     pub(crate) fn encode(self) -> Vec<u8> {
         let mut row = Vec::with_capacity(POINTER_BYTES);
         row.extend(MAGIC);
-        row.extend([self.segment, self.offset, self.length].map(u32::to_le_bytes).as_flattened());
+        row.extend(
+            [self.segment, self.offset, self.length]
+                .map(u32::to_le_bytes)
+                .as_flattened(),
+        );
         row.extend(self.checksum.to_le_bytes());
         row
     }

@@ -37,23 +37,45 @@ impl<'a> Survey<'a> {
         let mut segments = BTreeMap::new();
         for name in entries(&ledger.join(DIRECTORY))? {
             // Other files, such as a file browser's, do no harm.
-            let Some(number) = name.parse().ok().filter(|number: &u32| number.to_string() == name) else { continue };
+            let Some(number) = name.parse().ok().filter(|number: &u32| number.to_string() == name) else {
+                continue;
+            };
             let path = segment_path(ledger, number);
             let metadata = path.metadata().map_err(Problem::at(&path))?;
             if !metadata.is_file() {
                 return Err(Problem::Stranger(path));
             }
-            segments.insert(number, Segment { length: metadata.len(), pointers: 0 });
+            segments.insert(
+                number,
+                Segment {
+                    length: metadata.len(),
+                    pointers: 0,
+                },
+            );
         }
-        let room = if on_damage == OnDamage::List { u64::MAX } else { CONTENT_BYTES_MAX };
-        Ok(Self { on_damage, ledger, segments, open: None, room, read_from: None })
+        let room = if on_damage == OnDamage::List {
+            u64::MAX
+        } else {
+            CONTENT_BYTES_MAX
+        };
+        Ok(Self {
+            on_damage,
+            ledger,
+            segments,
+            open: None,
+            room,
+            read_from: None,
+        })
     }
 
     /// Checks that a value is there, and counts it.
     pub(crate) fn check(&mut self, pointer: Pointer) -> Result<(), Problem> {
         let ledger = self.ledger;
         let path = || segment_path(ledger, pointer.segment);
-        let segment = self.segments.get_mut(&pointer.segment).ok_or_else(|| Damage::Missing(path()))?;
+        let segment = self
+            .segments
+            .get_mut(&pointer.segment)
+            .ok_or_else(|| Damage::Missing(path()))?;
         segment.pointers += 1;
         if pointer.end() > segment.length {
             return Err(Damage::Changed(path()).into());
@@ -61,14 +83,19 @@ impl<'a> Survey<'a> {
         if self.read_from.is_some_and(|first| pointer >= first) {
             return Ok(());
         }
-        let Some(room) = self.room.checked_sub(pointer.length.into()) else { return Ok(()) };
+        let Some(room) = self.room.checked_sub(pointer.length.into()) else {
+            return Ok(());
+        };
         self.room = room;
         let failed = |source| Problem::Io { path: path(), source };
         let file = match self.open.take() {
             Some((number, file)) if number == pointer.segment => file,
             _ => File::open(path()).map_err(failed)?,
         };
-        pointer.read(&file).map_err(failed)?.ok_or_else(|| Damage::Changed(path()))?;
+        pointer
+            .read(&file)
+            .map_err(failed)?
+            .ok_or_else(|| Damage::Changed(path()))?;
         self.open = Some((pointer.segment, file));
         Ok(())
     }
@@ -83,7 +110,9 @@ impl<'a> Survey<'a> {
     pub(super) fn sync(&self) -> Result<(), Problem> {
         for (number, _) in self.segments.iter().filter(|(_, segment)| segment.pointers > 0) {
             let path = segment_path(self.ledger, *number);
-            File::open(&path).and_then(|file| file.sync_all()).map_err(Problem::at(&path))?;
+            File::open(&path)
+                .and_then(|file| file.sync_all())
+                .map_err(Problem::at(&path))?;
         }
         Ok(())
     }

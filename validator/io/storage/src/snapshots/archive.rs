@@ -33,7 +33,11 @@ pub fn pack(bank: &Bank, root: &Root, directory: &Path) -> Result<(Name, Vec<Sub
         subtotals.push(subtotal);
         Ok(())
     })?;
-    let Parts { bank: fields, statuses, hash } = snapshot::parts(bank, &accounts);
+    let Parts {
+        bank: fields,
+        statuses,
+        hash,
+    } = snapshot::parts(bank, &accounts);
     let slot = bank.slot().get();
     let [bank_file, status_file, accounts_file] = files(slot);
     let mut tar = tar::Builder::new(Vec::new());

@@ -29,7 +29,10 @@ pub fn unpack_genesis(archive: &[u8]) -> io::Result<Vec<u8>> {
             return Ok(genesis);
         }
     }
-    Err(io::Error::new(io::ErrorKind::InvalidData, "there is no genesis.bin in it"))
+    Err(io::Error::new(
+        io::ErrorKind::InvalidData,
+        "there is no genesis.bin in it",
+    ))
 }
 
 #[cfg(test)]

@@ -53,15 +53,23 @@ pub struct Name {
 impl Name {
     /// Reads a file name. `None` if no snapshot of this node has it.
     pub fn parse(name: &str) -> Option<Self> {
-        let (slot, hash) = name.strip_prefix("snapshot-")?.strip_suffix(".tar.zst")?.split_once('-')?;
-        let parsed = Self { slot: slot.parse().ok()?, hash: hash.parse().ok()? };
+        let (slot, hash) = name
+            .strip_prefix("snapshot-")?
+            .strip_suffix(".tar.zst")?
+            .split_once('-')?;
+        let parsed = Self {
+            slot: slot.parse().ok()?,
+            hash: hash.parse().ok()?,
+        };
         (parsed.to_string() == name).then_some(parsed)
     }
 
     /// The snapshots in a directory, the oldest first.
     pub fn all_in(directory: &Path) -> Vec<Self> {
         let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-        let mut names: Vec<Self> = entries.filter_map(|entry| Self::parse(entry.file_name().to_str()?)).collect();
+        let mut names: Vec<Self> = entries
+            .filter_map(|entry| Self::parse(entry.file_name().to_str()?))
+            .collect();
         names.compact_sort();
         names
     }
@@ -86,11 +94,16 @@ mod tests {
 
     #[test]
     fn only_names_of_snapshots_are_read() {
-        let name = Name { slot: 70, hash: Hash::new_from_array([3; 32]) };
+        let name = Name {
+            slot: 70,
+            hash: Hash::new_from_array([3; 32]),
+        };
         assert_eq!(Name::parse(&name.to_string()), Some(name));
-        for other in
-            ["snapshot-70", "../snapshot-70-x.tar.zst", "snapshot-070-11111111111111111111111111111111.tar.zst"]
-        {
+        for other in [
+            "snapshot-70",
+            "../snapshot-70-x.tar.zst",
+            "snapshot-070-11111111111111111111111111111111.tar.zst",
+        ] {
             assert_eq!(Name::parse(other), None, "{other}");
         }
     }

@@ -40,7 +40,10 @@ pub struct Root {
 impl Root {
     /// That of a slot, in a directory of snapshots.
     pub fn new(snapshots: &Path, slot: Slot) -> Self {
-        Self { slot, path: snapshots.join(format!("root-{slot}")) }
+        Self {
+            slot,
+            path: snapshots.join(format!("root-{slot}")),
+        }
     }
 
     /// Those that are there, the oldest first.
@@ -54,13 +57,19 @@ impl Root {
 
     /// Those of them that have an offer.
     pub fn served_in(snapshots: &Path) -> Vec<Self> {
-        Self::all_in(snapshots).into_iter().filter(|root| root.offer().exists()).collect()
+        Self::all_in(snapshots)
+            .into_iter()
+            .filter(|root| root.offer().exists())
+            .collect()
     }
 
     /// Removes the served roots that nobody needs any more.
     pub fn prune(snapshots: &Path, now: SystemTime) {
-        let is_within =
-            |file: PathBuf, time| fs::metadata(file).and_then(|file| file.modified()).is_ok_and(|at| now < at + time);
+        let is_within = |file: PathBuf, time| {
+            fs::metadata(file)
+                .and_then(|file| file.modified())
+                .is_ok_and(|at| now < at + time)
+        };
         let (served, mut fetched) = (Self::served_in(snapshots), 0);
         for root in &served[..served.len().saturating_sub(KEPT)] {
             if fetched < FETCHED_MAX && is_within(root.asked(), ASKED_WITHIN) && is_within(root.offer(), SERVED_MAX) {
@@ -135,10 +144,15 @@ mod tests {
         }
         (2..=8).for_each(|slot| root(slot).touch());
         let old = SystemTime::now() - SERVED_MAX;
-        fs::File::create(root(2).offer()).and_then(|file| file.set_modified(old)).expect("a file");
+        fs::File::create(root(2).offer())
+            .and_then(|file| file.set_modified(old))
+            .expect("a file");
         let left = |after| {
             Root::prune(directory.path(), SystemTime::now() + after);
-            Root::all_in(directory.path()).iter().map(|root| root.slot.get()).collect::<Vec<_>>()
+            Root::all_in(directory.path())
+                .iter()
+                .map(|root| root.slot.get())
+                .collect::<Vec<_>>()
         };
         assert_eq!(left(Duration::ZERO), [3, 4, 5, 6, 7, 9, 10, 11]);
         assert_eq!(left(ASKED_WITHIN), [9, 10, 11]);

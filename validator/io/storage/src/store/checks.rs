@@ -22,7 +22,10 @@ pub(super) fn check_pointers(
     survey: &mut Survey<'_>,
 ) -> Result<DamagedRows, Problem> {
     let mut damaged = DamagedRows::new();
-    for space in Space::ALL.into_iter().filter(|space| segments::threshold(*space).is_some()) {
+    for space in Space::ALL
+        .into_iter()
+        .filter(|space| segments::threshold(*space).is_some())
+    {
         for row in keyspaces[space as usize].iter() {
             let (key, row) = row.into_inner().map_err(|cause| unread(path, cause))?;
             match Pointer::decode(space, &row).map_or(Ok(()), |pointer| survey.check(pointer)) {
@@ -39,9 +42,14 @@ pub(super) fn check_pointers(
 /// Where the spaces stand, if they are from the same moment and nothing is lost before or after what the journals hold.
 pub(super) fn progress(keyspaces: &[Keyspace], found: &Found) -> fjall::Result<Result<SpaceProgress, Problem>> {
     // This comes first, before the database writes more tables.
-    let tables: Vec<u64> = keyspaces.iter().map(|k| k.tree.get_highest_persisted_seqno().unwrap_or(0)).collect();
+    let tables: Vec<u64> = keyspaces
+        .iter()
+        .map(|k| k.tree.get_highest_persisted_seqno().unwrap_or(0))
+        .collect();
     let whole = tables.iter().zip(&found.needed).all(|(table, needed)| table >= needed);
-    let ahead = found.sequence.is_some_and(|sequence| tables.iter().any(|table| *table > sequence));
+    let ahead = found
+        .sequence
+        .is_some_and(|sequence| tables.iter().any(|table| *table > sequence));
     let (mut rows, mut reached) = ([None; Space::ALL.len()], seal::Numbers::default());
     for (space, keyspace) in keyspaces.iter().enumerate() {
         rows[space] = keyspace.get(seal::KEY)?.and_then(|row| Row::decode(&row));
@@ -49,8 +57,14 @@ pub(super) fn progress(keyspaces: &[Keyspace], found: &Found) -> fjall::Result<R
         let sealed = rows[space].and_then(|_| keyspace.tree.get_highest_seqno());
         reached[space] = sealed.unwrap_or(0);
     }
-    let Some(batches) = seal::agreed(&rows).filter(|_| whole && !ahead) else { return Ok(Err(Damage::Mixed.into())) };
-    let progress = SpaceProgress { batches, reached, journal: found.journal };
+    let Some(batches) = seal::agreed(&rows).filter(|_| whole && !ahead) else {
+        return Ok(Err(Damage::Mixed.into()));
+    };
+    let progress = SpaceProgress {
+        batches,
+        reached,
+        journal: found.journal,
+    };
     Ok(match found.synced.batch.checked_sub(progress.newest()) {
         None | Some(0) => Ok(progress),
         Some(lost) => Err(Damage::Older(lost).into()),

@@ -20,7 +20,9 @@ type Rows = BTreeMap<(Space, Bytes), Bytes>;
 
 fn rows(store: &dyn Store) -> Rows {
     let spaces = everything(store).into_iter();
-    spaces.flat_map(|(space, rows)| rows.into_iter().map(move |(key, value)| ((space, key), value))).collect()
+    spaces
+        .flat_map(|(space, rows)| rows.into_iter().map(move |(key, value)| ((space, key), value)))
+        .collect()
 }
 
 fn digest(rows: &Rows) -> u64 {
@@ -45,13 +47,20 @@ fn change(from: &Rows, to: &Rows) -> Batch {
 /// What a simulated node had in its store, moment by moment: blocks with payments, roots, accounts.
 fn history() -> Vec<Rows> {
     let seed = 73;
-    let mut world = World::new(WorldConfig { seed, ..WorldConfig::default() });
+    let mut world = World::new(WorldConfig {
+        seed,
+        ..WorldConfig::default()
+    });
     let (faucet, mut moments) = (World::faucet(seed), Vec::new());
     for number in 0..60 {
         if let Some(view) = world.hosts[0].observed.view.clone() {
             let to = solana_keypair::Keypair::new_from_array([number; 32]).pubkey();
-            let payment =
-                numbered_transfer(&faucet, &to, 1_000_000_000, (view.confirmed.last_blockhash(), u32::from(number)));
+            let payment = numbered_transfer(
+                &faucet,
+                &to,
+                1_000_000_000,
+                (view.confirmed.last_blockhash(), u32::from(number)),
+            );
             world.submit(0, vec![bincode::serialize(&payment).expect("it serialises").into()]);
         }
         world.run_until(Duration::from_millis(700), |_| false);
@@ -134,12 +143,20 @@ fn damages(whole: &Files, random: &mut ChaCha8Rng) -> Vec<(String, Files)> {
         let at = random.gen_range(0..bytes.len().max(1));
         if !bytes.is_empty() {
             let bit = 1 << random.gen_range(0..8);
-            with(format!("flipped at {at}"), &mut |files| files.get_mut(*name).expect("there")[at] ^= bit);
-            with(format!("cut at {at}"), &mut |files| files.get_mut(*name).expect("there").truncate(at));
+            with(format!("flipped at {at}"), &mut |files| {
+                files.get_mut(*name).expect("there")[at] ^= bit
+            });
+            with(format!("cut at {at}"), &mut |files| {
+                files.get_mut(*name).expect("there").truncate(at)
+            });
             let end = bytes.len().min(at + 512);
-            with(format!("blank from {at}"), &mut |files| files.get_mut(*name).expect("there")[at..end].fill(0));
+            with(format!("blank from {at}"), &mut |files| {
+                files.get_mut(*name).expect("there")[at..end].fill(0)
+            });
         }
-        with("empty".into(), &mut |files| files.get_mut(*name).expect("there").clear());
+        with("empty".into(), &mut |files| {
+            files.get_mut(*name).expect("there").clear()
+        });
         with("removed".into(), &mut |files| drop(files.remove(*name)));
         let other = names[(place + random.gen_range(1..names.len())) % names.len()];
         with(format!("in the place of {}", other.display()), &mut |files| {
@@ -150,7 +167,10 @@ fn damages(whole: &Files, random: &mut ChaCha8Rng) -> Vec<(String, Files)> {
     let directories = (0..=Space::ALL.len()).map(|keyspace| format!("keyspaces/{keyspace}"));
     for directory in directories.chain(["keyspaces".into()]) {
         let files = whole.iter().filter(|(name, _)| !name.starts_with(&directory));
-        damaged.push((format!("{directory} removed"), files.map(|(n, b)| (n.clone(), b.clone())).collect()));
+        damaged.push((
+            format!("{directory} removed"),
+            files.map(|(n, b)| (n.clone(), b.clone())).collect(),
+        ));
     }
     damaged
 }
@@ -171,11 +191,18 @@ fn a_damaged_ledger_opens_as_it_was_or_is_refused_with_what_to_do_and_left_alone
         let before = files(copy.path());
         match FjallStore::open(copy.path()) {
             Ok(store) => {
-                assert_eq!(Some(&digest(&rows(&store))), held.last(), "{what}: something else is served");
+                assert_eq!(
+                    Some(&digest(&rows(&store))),
+                    held.last(),
+                    "{what}: something else is served"
+                );
                 opened += 1;
             }
             Err(error) => {
-                let (error, remedy) = (error.to_string(), format!("sundog ledger renew {}", copy.path().display()));
+                let (error, remedy) = (
+                    error.to_string(),
+                    format!("sundog ledger renew {}", copy.path().display()),
+                );
                 assert!(error.contains(&remedy), "{what}: {error}");
                 assert!(
                     files(copy.path())
@@ -215,7 +242,10 @@ fn a_journal_torn_behind_what_was_on_disk_opens_as_of_the_last_whole_batch() {
             Ok(store) => {
                 let digest = digest(&rows(&store));
                 let moment = held.iter().rposition(|held| *held == digest);
-                assert!(moment >= Some(held.len() - 1 - lazy), "torn at {at} of {length}: as of {moment:?}");
+                assert!(
+                    moment >= Some(held.len() - 1 - lazy),
+                    "torn at {at} of {length}: as of {moment:?}"
+                );
                 opened += 1;
             }
             Err(OpenError::Damaged { .. }) => refused += 1,
@@ -234,12 +264,17 @@ fn without_the_older_of_two_journals_a_ledger_is_refused_though_all_its_parts_we
     fs::write(directory.path().join(&newer), vec![0; 9_000]).expect("written");
     let store = FjallStore::open(directory.path()).expect("a new journal follows");
     let mut batch = Batch::default();
-    Space::ALL.iter().for_each(|space| batch.put(*space, vec![0xfe; 9], vec![1]));
+    Space::ALL
+        .iter()
+        .for_each(|space| batch.put(*space, vec![0xfe; 9], vec![1]));
     store.commit(&batch, true).expect("written");
     let held = digest(&rows(&store));
     drop(store);
     let mut both = older;
-    both.insert(newer.clone(), files(directory.path()).remove(&newer).expect("a journal"));
+    both.insert(
+        newer.clone(),
+        files(directory.path()).remove(&newer).expect("a journal"),
+    );
     let opened = |files: &Files| {
         let copy = tempfile::tempdir().expect("a directory");
         lay_out(files, copy.path());
@@ -247,7 +282,13 @@ fn without_the_older_of_two_journals_a_ledger_is_refused_though_all_its_parts_we
     };
     assert_eq!(opened(&both).expect("both are there"), held);
     both.remove(Path::new("0.jnl"));
-    assert!(matches!(opened(&both), Err(OpenError::Damaged { damage: Damage::Mixed, .. })));
+    assert!(matches!(
+        opened(&both),
+        Err(OpenError::Damaged {
+            damage: Damage::Mixed,
+            ..
+        })
+    ));
 }
 
 #[test]
@@ -274,7 +315,10 @@ fn a_part_that_becomes_unreadable_while_a_node_runs_is_told_and_nobody_hears_tha
         let _ = answer.send(());
     });
     let why = told.recv_timeout(Duration::from_secs(20)).expect("somebody is told");
-    assert!(why.contains("cannot be read") && why.contains("sundog ledger renew"), "{why}");
+    assert!(
+        why.contains("cannot be read") && why.contains("sundog ledger renew"),
+        "{why}"
+    );
     assert!(store.has_failed() && answered.try_recv().is_err());
 }
 
@@ -287,7 +331,12 @@ fn a_ledger_that_is_set_aside_begins_anew_or_as_a_copy_and_the_tower_stays() {
     assert!(renew(&ours, None).is_err_and(|error| error.to_string().contains("contains no ledger")));
     let running = FjallStore::open(&ours).expect("a ledger");
     assert!(renew(&ours, None).is_err_and(|error| error.to_string().contains("in use")));
-    running.commit(&change(&Rows::new(), &rows(&FjallStore::open(&other).expect("a ledger"))), true).expect("written");
+    running
+        .commit(
+            &change(&Rows::new(), &rows(&FjallStore::open(&other).expect("a ledger"))),
+            true,
+        )
+        .expect("written");
     drop(running);
     fs::write(ours.join("tower-1_9-x.bin"), b"promises").expect("written");
     fs::remove_file(ours.join("version")).expect("removed");
@@ -301,7 +350,10 @@ fn a_ledger_that_is_set_aside_begins_anew_or_as_a_copy_and_the_tower_stays() {
     assert!(FjallStore::is_at(&ours) && !ours.join("aside-2").exists() && !ours.join("incoming").exists());
     fs::remove_file(other.join("keyspaces/0/unreadable")).expect("removed");
     renew(&ours, Some(&other)).expect("copied");
-    assert_eq!(Some(&digest(&rows(&FjallStore::open(&ours).expect("a copy")))), held.last());
+    assert_eq!(
+        Some(&digest(&rows(&FjallStore::open(&ours).expect("a copy")))),
+        held.last()
+    );
     assert_eq!(fs::read(ours.join("tower-1_9-x.bin")).expect("it stays"), b"promises");
 }
 

@@ -42,7 +42,10 @@ impl OpenError {
             Problem::Stranger(stranger) => Self::Stranger(stranger),
             Problem::Io { path: file, source } => {
                 let told = io::Error::new(source.kind(), format!("{}: {source}", file.display()));
-                Self::Failed { path, cause: fjall::Error::Io(told) }
+                Self::Failed {
+                    path,
+                    cause: fjall::Error::Io(told),
+                }
             }
         }
     }
@@ -84,9 +87,10 @@ pub(super) fn remedy(path: &Path) -> String {
 /// What a failure of the database means while a directory is opened.
 pub(super) fn unread(path: &Path, cause: fjall::Error) -> Problem {
     match cause {
-        fjall::Error::Io(source) | fjall::Error::Storage(fjall::LsmError::Io(source)) => {
-            Problem::Io { path: path.into(), source }
-        }
+        fjall::Error::Io(source) | fjall::Error::Storage(fjall::LsmError::Io(source)) => Problem::Io {
+            path: path.into(),
+            source,
+        },
         cause => Damage::Unreadable(cause.to_string()).into(),
     }
 }
@@ -99,12 +103,26 @@ mod tests {
     fn nobody_is_told_to_give_up_a_ledger_for_want_of_a_permission_or_of_room() {
         let told = |kind| {
             let source = io::Error::from(kind);
-            OpenError::new(Path::new("here"), Problem::Io { path: "here/0.jnl".into(), source }).to_string()
+            OpenError::new(
+                Path::new("here"),
+                Problem::Io {
+                    path: "here/0.jnl".into(),
+                    source,
+                },
+            )
+            .to_string()
         };
         let denied = told(io::ErrorKind::PermissionDenied);
-        assert!(denied.contains("here/0.jnl") && denied.contains("give the current user access"), "{denied}");
+        assert!(
+            denied.contains("here/0.jnl") && denied.contains("give the current user access"),
+            "{denied}"
+        );
         let full = told(io::ErrorKind::StorageFull);
         assert!(full.contains("free some space"), "{full}");
-        assert!([denied, full].iter().all(|told| !told.contains("renew") && !told.contains("remove")));
+        assert!(
+            [denied, full]
+                .iter()
+                .all(|told| !told.contains("renew") && !told.contains("remove"))
+        );
     }
 }

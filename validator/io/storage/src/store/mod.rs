@@ -135,7 +135,12 @@ impl FjallStore {
 
     fn open_as(path: &Path, durability: Durability, on_damage: OnDamage) -> Result<Self, OpenError> {
         let wrong = |problem| OpenError::new(path, problem);
-        let failed = |source| wrong(Problem::Io { path: path.into(), source });
+        let failed = |source| {
+            wrong(Problem::Io {
+                path: path.into(),
+                source,
+            })
+        };
         crate::disk::create_dir_all(path).map_err(failed)?;
         let mut tries = 1;
         let held = loop {
@@ -154,7 +159,10 @@ impl FjallStore {
 
         let database = Self::database(path).map_err(|cause| match cause {
             fjall::Error::Locked => OpenError::InUse(path.to_owned()),
-            cause => OpenError::Failed { path: path.to_owned(), cause },
+            cause => OpenError::Failed {
+                path: path.to_owned(),
+                cause,
+            },
         })?;
         let store = Self::with(path, database, &found, survey).map_err(wrong)?;
         Ok(Self { durability, ..store })
@@ -175,7 +183,11 @@ impl FjallStore {
             if found.written && !database.keyspace_exists(space.name()) {
                 return Err(Damage::Space(space.name()).into());
             }
-            keyspaces.push(database.keyspace(space.name(), || options(space)).map_err(|cause| unread(path, cause))?);
+            keyspaces.push(
+                database
+                    .keyspace(space.name(), || options(space))
+                    .map_err(|cause| unread(path, cause))?,
+            );
         }
         let progress = Mutex::new(progress(&keyspaces, found).map_err(|cause| unread(path, cause))??);
         let damaged = check_pointers(path, &keyspaces, &mut survey)?;
@@ -274,7 +286,9 @@ impl FjallStore {
     /// although its file is sparse.
     #[must_use]
     pub fn disk_bytes(&self) -> u64 {
-        self.database.disk_space().map_or(0, |bytes| bytes + self.segments.disk_bytes())
+        self.database
+            .disk_space()
+            .map_or(0, |bytes| bytes + self.segments.disk_bytes())
     }
 
     fn keyspace(&self, space: Space) -> &Keyspace {
@@ -283,7 +297,11 @@ impl FjallStore {
 
     fn try_commit(&self, batch: &Batch, durable: bool) -> fjall::Result<()> {
         let waits = durable && self.durability == Durability::PowerCut;
-        let mode = if waits { PersistMode::SyncAll } else { PersistMode::Buffer };
+        let mode = if waits {
+            PersistMode::SyncAll
+        } else {
+            PersistMode::Buffer
+        };
         let mut progress = lock(&self.progress);
         let rows = Rows::separate(batch, &self.keyspaces, &self.segments)?;
         if waits {
@@ -357,7 +375,10 @@ impl FjallStore {
     fn fail(&self, why: String, advice: &str) -> StoreError {
         if let Some(alarm) = self.alarm.get() {
             self.has_failed.store(true, Ordering::Release);
-            alarm(&format!("the ledger in {} cannot be read ({why}); {advice}", self.path.display()));
+            alarm(&format!(
+                "the ledger in {} cannot be read ({why}); {advice}",
+                self.path.display()
+            ));
             loop {
                 std::thread::park();
             }
@@ -368,7 +389,10 @@ impl FjallStore {
     /// The rows that readers may see: only the seal lies behind them.
     fn within(&self, space: Space, from: &[u8], to: &[u8]) -> impl DoubleEndedIterator<Item = fjall::Guard> + use<> {
         let to = to.min(&seal::KEY[..]);
-        (from < to).then(|| self.keyspace(space).range(from..to)).into_iter().flatten()
+        (from < to)
+            .then(|| self.keyspace(space).range(from..to))
+            .into_iter()
+            .flatten()
     }
 
     fn row(&self, space: Space, key: &[u8]) -> Result<Option<fjall::Slice>, StoreError> {
@@ -404,7 +428,10 @@ impl FjallStore {
             && let Some(row) = rows.next()
         {
             let (key, row) = row.into_inner().map_err(|cause| self.unreadable(&cause))?;
-            pairs.extend(self.value(space, &key, row)?.map(|value| (Bytes::copy_from_slice(&key), value)));
+            pairs.extend(
+                self.value(space, &key, row)?
+                    .map(|value| (Bytes::copy_from_slice(&key), value)),
+            );
         }
         Ok(pairs)
     }
@@ -420,18 +447,28 @@ const _: () = {
 };
 
 fn memtable_bytes(space: Space) -> u64 {
-    if space == Space::Accounts { ACCOUNTS_MEMTABLE_BYTES } else { SMALL_MEMTABLE_BYTES }
+    if space == Space::Accounts {
+        ACCOUNTS_MEMTABLE_BYTES
+    } else {
+        SMALL_MEMTABLE_BYTES
+    }
 }
 
 fn options(space: Space) -> KeyspaceCreateOptions {
     // The indexes are mostly hashes.
     let is_index = matches!(space, Space::Signatures | Space::Addresses);
-    let compression = if is_index { CompressionType::None } else { CompressionType::Lz4 };
+    let compression = if is_index {
+        CompressionType::None
+    } else {
+        CompressionType::Lz4
+    };
     let mut options = KeyspaceCreateOptions::default();
     if space == Space::Accounts {
         // Every new address is looked up. A table's filter is read whole, and a few dozen would fill the block cache.
         let pinned = PinningPolicy::all(true);
-        options = options.filter_block_pinning_policy(pinned.clone()).index_block_pinning_policy(pinned);
+        options = options
+            .filter_block_pinning_policy(pinned.clone())
+            .index_block_pinning_policy(pinned);
     }
     let mut merging = Leveled::default().with_table_target_size(TABLE_BYTES);
     if is_index || matches!(space, Space::Accounts | Space::Singles) {
@@ -446,7 +483,8 @@ fn options(space: Space) -> KeyspaceCreateOptions {
 
 impl Store for FjallStore {
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.row(space, key)?.map_or(Ok(None), |row| self.value(space, key, row))
+        self.row(space, key)?
+            .map_or(Ok(None), |row| self.value(space, key, row))
     }
 
     fn range(&self, space: Space, from: &[u8], to: &[u8], limit: usize) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
@@ -466,7 +504,9 @@ impl Store for FjallStore {
     fn keys(&self, space: Space, from: &[u8], to: &[u8], limit: usize) -> Result<Vec<Bytes>, StoreError> {
         let mut keys = Vec::new();
         for row in self.within(space, from, to).take(limit) {
-            keys.push(Bytes::copy_from_slice(&row.key().map_err(|cause| self.unreadable(&cause))?));
+            keys.push(Bytes::copy_from_slice(
+                &row.key().map_err(|cause| self.unreadable(&cause))?,
+            ));
         }
         Ok(keys)
     }
@@ -532,7 +572,10 @@ mod tests {
         let store = open(directory.path());
         assert_eq!(everything(&store), before);
         for space in Space::ALL {
-            assert_eq!(store.get(space, &[1, 2]).unwrap().as_deref(), Some(space.name().as_bytes()));
+            assert_eq!(
+                store.get(space, &[1, 2]).unwrap().as_deref(),
+                Some(space.name().as_bytes())
+            );
             assert_eq!(store.get(space, &[1, 3]).unwrap().as_deref(), Some(&[][..]));
             assert_eq!(store.get(space, &[9]).unwrap(), None);
         }
@@ -586,7 +629,10 @@ mod tests {
             assert!(size <= BUSY_MEMTABLE_BYTES, "{size} bytes after commit {number}");
             written += usize::from(size == 0);
         }
-        assert!(written >= 5, "48 MB fill the memtable of a busy space several times: {written}");
+        assert!(
+            written >= 5,
+            "48 MB fill the memtable of a busy space several times: {written}"
+        );
     }
 
     proptest! {

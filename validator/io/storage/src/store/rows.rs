@@ -49,7 +49,11 @@ impl<'a> Rows<'a> {
                     large_values.push(value);
                 }
             }
-            rows.changes.push(Change { space, key, value: value.map(Cow::Borrowed) });
+            rows.changes.push(Change {
+                space,
+                key,
+                value: value.map(Cow::Borrowed),
+            });
         }
         for (change, pointer) in large_changes.into_iter().zip(segments.append(&large_values)?) {
             rows.changes[change].value = Some(Cow::Owned(pointer.encode()));

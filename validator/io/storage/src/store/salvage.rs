@@ -32,7 +32,9 @@ impl Salvage {
     /// # Errors
     /// As [`FjallStore::open`], except for damage in a segment.
     pub fn open(path: &Path) -> Result<Self, OpenError> {
-        Ok(Self { store: Arc::new(FjallStore::open_as(path, Durability::PowerCut, OnDamage::List)?) })
+        Ok(Self {
+            store: Arc::new(FjallStore::open_as(path, Durability::PowerCut, OnDamage::List)?),
+        })
     }
 
     /// The store, in which damaged rows read as absent.
@@ -44,7 +46,11 @@ impl Salvage {
     /// The slots that have a damaged row.
     #[must_use]
     pub fn damaged_slots(&self) -> BTreeSet<Slot> {
-        self.store.damaged.iter().filter_map(|(space, key)| slot_of_row(*space, key)).collect_set()
+        self.store
+            .damaged
+            .iter()
+            .filter_map(|(space, key)| slot_of_row(*space, key))
+            .collect_set()
     }
 
     /// Removes all blocks up to `through`, which must cover the damage at or below the root, and then the remaining
@@ -133,13 +139,21 @@ mod tests {
         let through = salvage.damaged_slots().range(..=ROOT).next_back().copied();
         salvage.repair(through).unwrap();
         let store = FjallStore::open(&path).unwrap();
-        assert_eq!(store.keys(Space::FecSets, &[], &[9], 9).unwrap(), Vec::from_iter(kept.iter().copied().map(key)));
+        assert_eq!(
+            store.keys(Space::FecSets, &[], &[9], 9).unwrap(),
+            Vec::from_iter(kept.iter().copied().map(key))
+        );
         assert!(store.get(Space::Accounts, &[1]).unwrap().is_some());
         assert_eq!(dirty::is_marked(&path), is_dirty);
 
-        let intact = (1..=5).filter(|slot| flipped.is_some_and(|damaged| damaged != *slot)).map(key);
+        let intact = (1..=5)
+            .filter(|slot| flipped.is_some_and(|damaged| damaged != *slot))
+            .map(key);
         assert_eq!(
-            FjallStore::open(&backup).unwrap().keys(Space::FecSets, &[], &[9], 9).unwrap(),
+            FjallStore::open(&backup)
+                .unwrap()
+                .keys(Space::FecSets, &[], &[9], 9)
+                .unwrap(),
             Vec::from_iter(intact)
         );
     }

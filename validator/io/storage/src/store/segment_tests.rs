@@ -45,7 +45,10 @@ fn a_segment_is_deleted_once_the_removal_of_its_last_value_is_on_disk() {
     let (store, third) = (open(), SEGMENT_BYTES as usize / 3 + 80_000);
     put(&store, 0..7, third);
     assert_eq!(segments(directory.path()), ["0", "1", "2"]);
-    assert!(store.keyspace(Space::FecSets).tree.active_memtable().size() < 4_096, "the database has only pointers");
+    assert!(
+        store.keyspace(Space::FecSets).tree.active_memtable().size() < 4_096,
+        "the database has only pointers"
+    );
     let stale = store.row(Space::FecSets, &key(0)).unwrap().unwrap();
     put(&store, 0..1, 100);
     remove(&store, 1..5);
@@ -53,7 +56,10 @@ fn a_segment_is_deleted_once_the_removal_of_its_last_value_is_on_disk() {
     store.sync().unwrap();
     assert_eq!(segments(directory.path()), ["1", "2"]);
     // A reader may have taken the pointer before its segment went.
-    assert_eq!(store.value(Space::FecSets, &key(0), stale.clone()).unwrap(), Some(noise(0, 100)));
+    assert_eq!(
+        store.value(Space::FecSets, &key(0), stale.clone()).unwrap(),
+        Some(noise(0, 100))
+    );
     assert_eq!(store.value(Space::FecSets, &key(1), stale).unwrap(), None);
     remove(&store, 5..6);
     drop(store);
@@ -77,11 +83,25 @@ fn a_power_cut_that_takes_values_also_takes_their_batches_and_all_later_ones() {
         let row = store.row(Space::FecSets, &key(damaged)).unwrap().unwrap();
         let at = u64::from(Pointer::decode(Space::FecSets, &row).unwrap().offset) + 500;
         drop(store);
-        let segment = File::options().write(true).open(directory.path().join("segments/0")).unwrap();
-        if is_cut { segment.set_len(at) } else { segment.write_all_at(&[0; 100], at) }.unwrap();
+        let segment = File::options()
+            .write(true)
+            .open(directory.path().join("segments/0"))
+            .unwrap();
+        if is_cut {
+            segment.set_len(at)
+        } else {
+            segment.write_all_at(&[0; 100], at)
+        }
+        .unwrap();
         if damaged < 5 {
-            let error = FjallStore::open(directory.path()).err().expect("it had reached the disk").to_string();
-            assert!(error.contains("segments/0 is corrupt") && error.contains("sundog ledger renew"), "{error}");
+            let error = FjallStore::open(directory.path())
+                .err()
+                .expect("it had reached the disk")
+                .to_string();
+            assert!(
+                error.contains("segments/0 is corrupt") && error.contains("sundog ledger renew"),
+                "{error}"
+            );
             continue;
         }
         let store = FjallStore::open(directory.path()).unwrap();
@@ -102,14 +122,38 @@ fn a_value_that_is_damaged_later_is_an_error_and_its_ledger_is_not_copied() {
     let store = FjallStore::open(&other).unwrap();
     put(&store, 0..2, 1_000);
     store.sync().unwrap();
-    File::options().write(true).open(other.join("segments/0")).unwrap().write_all_at(&[0; 9], 99).unwrap();
-    assert!(store.get(Space::FecSets, &key(0)).unwrap_err().to_string().contains("segments/0 is corrupt"));
-    assert_eq!(store.keys(Space::FecSets, &[], &[9], 9).unwrap().len(), 2, "it can still be purged");
+    File::options()
+        .write(true)
+        .open(other.join("segments/0"))
+        .unwrap()
+        .write_all_at(&[0; 9], 99)
+        .unwrap();
+    assert!(
+        store
+            .get(Space::FecSets, &key(0))
+            .unwrap_err()
+            .to_string()
+            .contains("segments/0 is corrupt")
+    );
+    assert_eq!(
+        store.keys(Space::FecSets, &[], &[9], 9).unwrap().len(),
+        2,
+        "it can still be purged"
+    );
     fs::remove_file(other.join("segments/0")).unwrap();
-    assert!(store.range(Space::FecSets, &key(1), &[9], 9).unwrap_err().to_string().contains("segments/0 is missing"));
+    assert!(
+        store
+            .range(Space::FecSets, &key(1), &[9], 9)
+            .unwrap_err()
+            .to_string()
+            .contains("segments/0 is missing")
+    );
     drop((store, FjallStore::open(&ours).unwrap()));
     let refused = ledger_files::renew::renew(&ours, Some(&other)).unwrap_err().to_string();
-    assert!(refused.contains("cannot be copied") && refused.contains("segments/0 is missing"), "{refused}");
+    assert!(
+        refused.contains("cannot be copied") && refused.contains("segments/0 is missing"),
+        "{refused}"
+    );
 }
 
 #[test]
@@ -117,14 +161,25 @@ fn damage_is_found_in_values_that_only_a_table_points_to() {
     let directory = tempfile::tempdir().unwrap();
     let store = FjallStore::open(directory.path()).unwrap();
     put(&store, 0..3, 1_000);
-    store.keyspaces.iter().for_each(|keyspace| keyspace.rotate_memtable_and_wait().unwrap());
+    store
+        .keyspaces
+        .iter()
+        .for_each(|keyspace| keyspace.rotate_memtable_and_wait().unwrap());
     drop(store);
     // The database deletes a journal once all of it is in tables.
     fs::remove_file(ledger_files::journal_path(directory.path(), 0)).unwrap();
     fs::write(ledger_files::journal_path(directory.path(), 1), []).unwrap();
     put(&FjallStore::open(directory.path()).unwrap(), 3..5, 1_000);
-    File::options().write(true).open(directory.path().join("segments/0")).unwrap().write_all_at(&[0; 9], 99).unwrap();
-    let error = FjallStore::open(directory.path()).err().expect("it is damaged").to_string();
+    File::options()
+        .write(true)
+        .open(directory.path().join("segments/0"))
+        .unwrap()
+        .write_all_at(&[0; 9], 99)
+        .unwrap();
+    let error = FjallStore::open(directory.path())
+        .err()
+        .expect("it is damaged")
+        .to_string();
     assert!(error.contains("segments/0 is corrupt"), "{error}");
 }
 
@@ -132,13 +187,25 @@ fn damage_is_found_in_values_that_only_a_table_points_to() {
 fn a_value_that_looks_like_a_pointer_is_read_back_as_it_was() {
     let directory = tempfile::tempdir().unwrap();
     let store = FjallStore::open(directory.path()).unwrap();
-    let value = Pointer { segment: 7, offset: 0, length: 9, checksum: 0 }.encode();
+    let value = Pointer {
+        segment: 7,
+        offset: 0,
+        length: 9,
+        checksum: 0,
+    }
+    .encode();
     let mut batch = Batch::default();
-    Space::ALL.into_iter().for_each(|space| batch.put(space, key(1), value.clone()));
+    Space::ALL
+        .into_iter()
+        .for_each(|space| batch.put(space, key(1), value.clone()));
     store.commit(&batch, true).unwrap();
     drop(store);
     let store = FjallStore::open(directory.path()).unwrap();
-    assert!(Space::ALL.into_iter().all(|space| store.get(space, &key(1)).unwrap().as_deref() == Some(&value[..])));
+    assert!(
+        Space::ALL
+            .into_iter()
+            .all(|space| store.get(space, &key(1)).unwrap().as_deref() == Some(&value[..]))
+    );
 }
 
 #[test]

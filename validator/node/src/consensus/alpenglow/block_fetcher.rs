@@ -94,7 +94,10 @@ impl BlockFetcher {
     /// Roots the newest final block that is frozen here.
     pub(super) fn root_newest_final(&mut self, chain: &ChainView<'_>, out: &mut Out) {
         self.wake(chain.now);
-        let end = BlockRef { slot: chain.forks.highest().next(), ..BlockRef::default() };
+        let end = BlockRef {
+            slot: chain.forks.highest().next(),
+            ..BlockRef::default()
+        };
         if let Some((block, ())) = self.finals.range(..end).rfind(|(block, ())| chain.is_frozen(**block)) {
             out.push(Effect::Rooted(block.slot));
             out.push(Effect::Finalized(block.slot));
@@ -102,7 +105,10 @@ impl BlockFetcher {
     }
 
     pub(super) fn set_root(&mut self, root: Slot) {
-        let above = BlockRef { slot: root.next(), ..BlockRef::default() };
+        let above = BlockRef {
+            slot: root.next(),
+            ..BlockRef::default()
+        };
         self.received.keep_from(&above.slot);
         self.alternates.keep_from(&above);
         self.finals.keep_from(&above);
@@ -120,9 +126,16 @@ impl BlockFetcher {
 
     /// Computes the id of a block that has all its shreds.
     pub(super) fn arrived(&mut self, slot: Slot, chain: &ChainView<'_>, out: &mut Out) {
-        let Some(received) = self.received.get_mut(&slot) else { return };
-        let Some(roots) = chain.turbine.set_roots(slot) else { return };
-        let outline = Outline { parent: received.parent, roots };
+        let Some(received) = self.received.get_mut(&slot) else {
+            return;
+        };
+        let Some(roots) = chain.turbine.set_roots(slot) else {
+            return;
+        };
+        let outline = Outline {
+            parent: received.parent,
+            roots,
+        };
         let block = *received.block.insert(BlockRef { slot, id: outline.id() });
         out.write(|batch| sundog_ledger::put_outline(batch, slot, &outline));
         report_parent(block, outline.parent, chain, out);
@@ -160,7 +173,9 @@ impl BlockFetcher {
         if missing != self.missing.map(|(block, _)| block) {
             self.missing = missing.map(|block| (block, chain.now));
         }
-        out.push(Effect::Then(Step::Alpenglow(AlpenglowStep::Request { is_behind: needed.is_some() })));
+        out.push(Effect::Then(Step::Alpenglow(AlpenglowStep::Request {
+            is_behind: needed.is_some(),
+        })));
     }
 
     pub(super) fn request(&mut self, is_behind: bool, votes: &ClusterVotes, chain: &ChainView<'_>, out: &mut Out) {
@@ -182,9 +197,14 @@ impl BlockFetcher {
             out.turbine(Turbine::Fetch(block));
         }
         // Ordinary repair gets the missing block's slot, and the slots that others have notarized.
-        let slots = self.missing.map(|(block, _)| block.slot).into_iter().chain(votes.latest.values().copied());
-        let slots =
-            slots.filter(|slot| chain.forks.lacks(*slot) && chain.leaders.leader(*slot).is_some()).collect_set();
+        let slots = self
+            .missing
+            .map(|(block, _)| block.slot)
+            .into_iter()
+            .chain(votes.latest.values().copied());
+        let slots = slots
+            .filter(|slot| chain.forks.lacks(*slot) && chain.leaders.leader(*slot).is_some())
+            .collect_set();
         if slots != self.repairing {
             out.turbine(Turbine::Wanted(slots.iter().copied().collect()));
             self.repairing = slots;
@@ -204,20 +224,30 @@ impl BlockFetcher {
         let mut subtree = chain.forks.subtree(slot);
         subtree.insert(slot);
         for orphan in chain.orphans(slot, &subtree) {
-            out.replay(Replay::Defer { slot: orphan.slot, parent: orphan.parent });
+            out.replay(Replay::Defer {
+                slot: orphan.slot,
+                parent: orphan.parent,
+            });
         }
         for slot in subtree {
             self.store_as_alternate(slot, chain, out);
             out.replay(Replay::Dump(slot));
             out.produce(Produce::Disown(slot));
-            out.turbine(Turbine::Choose { slot, block_id: None, lost: None, fetch: false });
+            out.turbine(Turbine::Choose {
+                slot,
+                block_id: None,
+                lost: None,
+                fetch: false,
+            });
         }
         out.produce(Produce::Pruned);
         true
     }
 
     fn is_received(&self, block: BlockRef) -> bool {
-        self.received.get(&block.slot).is_some_and(|received| received.block == Some(block))
+        self.received
+            .get(&block.slot)
+            .is_some_and(|received| received.block == Some(block))
     }
 
     /// The parent of a block whose data is all here.
@@ -246,7 +276,9 @@ impl BlockFetcher {
     /// Starts replay of a block's lowest ancestor that is not frozen, or returns the first whose data is missing.
     fn walk_down(&mut self, mut block: BlockRef, chain: &ChainView<'_>, out: &mut Out) -> Option<BlockRef> {
         while block.slot > chain.root {
-            let Some(parent) = self.parent_of(block) else { return Some(block) };
+            let Some(parent) = self.parent_of(block) else {
+                return Some(block);
+            };
             if chain.is_frozen(parent) {
                 self.swap_in(block, parent, chain, out);
                 break;
@@ -268,7 +300,10 @@ impl BlockFetcher {
                 Some(Block::Dead) => self.invalid = Some(slot),
                 Some(_) => {}
                 None => {
-                    out.replay(Replay::Defer { slot, parent: parent.slot });
+                    out.replay(Replay::Defer {
+                        slot,
+                        parent: parent.slot,
+                    });
                     out.replay(Replay::ResumeDeferred);
                 }
             }
@@ -276,16 +311,27 @@ impl BlockFetcher {
         }
         // A block that has just been fetched may still be on its way into the ledger.
         let stored = chain.ledger.alternate_shreds(block).unwrap_or_default();
-        let shreds: Vec<_> =
-            stored.into_iter().filter_map(|bytes| Shred::raw(bytes).parse().ok()?.trust_own_ledger().ok()).collect();
+        let shreds: Vec<_> = stored
+            .into_iter()
+            .filter_map(|bytes| Shred::raw(bytes).parse().ok()?.trust_own_ledger().ok())
+            .collect();
         if !shreds.is_empty() && self.vacate(slot, chain, out) {
-            out.turbine(Turbine::Synced { from: chain.config.identity, shreds });
+            out.turbine(Turbine::Synced {
+                from: chain.config.identity,
+                shreds,
+            });
         }
     }
 
     /// Keeps a block that is about to be dumped, if it is complete.
     fn store_as_alternate(&mut self, slot: Slot, chain: &ChainView<'_>, out: &mut Out) {
-        let Some(Received { block: Some(block), parent }) = self.received.remove(&slot) else { return };
+        let Some(Received {
+            block: Some(block),
+            parent,
+        }) = self.received.remove(&slot)
+        else {
+            return;
+        };
         let shreds = chain.ledger.data_shreds(slot).unwrap_or_default();
         if let Some(roots) = chain.turbine.set_roots(slot)
             && chain.turbine.length(slot) == Some(shreds.len() as u32)
@@ -298,6 +344,12 @@ impl BlockFetcher {
 
 /// Tells Votor a block's parent, by the id under which it knows a parent that is frozen.
 fn report_parent(block: BlockRef, named: BlockRef, chain: &ChainView<'_>, out: &mut Out) {
-    let parent = if chain.is_frozen(named) { chain.frozen_block(named.slot).unwrap_or(named) } else { named };
-    out.push(Effect::Then(Step::Alpenglow(AlpenglowStep::Input(Box::new(Input::Parent { block, parent })))));
+    let parent = if chain.is_frozen(named) {
+        chain.frozen_block(named.slot).unwrap_or(named)
+    } else {
+        named
+    };
+    out.push(Effect::Then(Step::Alpenglow(AlpenglowStep::Input(Box::new(
+        Input::Parent { block, parent },
+    )))));
 }

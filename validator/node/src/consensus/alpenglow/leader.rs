@@ -77,8 +77,16 @@ impl Leader {
     }
 
     pub(super) fn check_invariants(&self, chain: &ChainView<'_>) {
-        let produced = chain.producer.block().or(chain.producer.freezing()).map(|block| block.slot);
-        assert_eq!(self.block.as_ref().map(|block| block.slot), produced, "the leader paces another block");
+        let produced = chain
+            .producer
+            .block()
+            .or(chain.producer.freezing())
+            .map(|block| block.slot);
+        assert_eq!(
+            self.block.as_ref().map(|block| block.slot),
+            produced,
+            "the leader paces another block"
+        );
     }
 
     /// Takes the current window if it is ours and has a ready parent.
@@ -90,7 +98,12 @@ impl Leader {
         }
         self.planned = first;
         if chain.is_leader(first) && Some(first) > chain.producer.last_led() && !chain.forks.is_nearly_full() {
-            self.window = Some(Window { first, since: clock.since, handover: self.handover(clock), next: first });
+            self.window = Some(Window {
+                first,
+                since: clock.since,
+                handover: self.handover(clock),
+                next: first,
+            });
             out.produce(Produce::MarkLed(window_of(first).end.saturating_sub(1)));
         }
     }
@@ -133,17 +146,36 @@ impl Leader {
         } else {
             chain.forks.get(slot.saturating_sub(1)).filter(|frozen| frozen.mine)
         };
-        let Some(bank) = parent.map(|frozen| &frozen.bank) else { return };
-        let parent = BlockRef { slot: bank.slot(), id: bank.block_id().unwrap_or_default() };
+        let Some(bank) = parent.map(|frozen| &frozen.bank) else {
+            return;
+        };
+        let parent = BlockRef {
+            slot: bank.slot(),
+            id: bank.block_id().unwrap_or_default(),
+        };
         let index = u32::try_from(slot.get() - window.first.get()).expect("a window has four slots");
         let mut ends = window.since.after(slot_time * (index + 1) - window.handover);
         if chain.config.policies.production.discards_saved_time {
             ends = ends.min(chain.now.after(slot_time));
         }
-        self.window = Some(Window { next: slot.next(), ..window });
-        self.block =
-            Some(Block { slot, ends, hash: bank.last_blockhash(), outline: Outline { parent, roots: Vec::new() } });
-        out.produce(Produce::Begin { slot, parent: parent.slot, ends });
+        self.window = Some(Window {
+            next: slot.next(),
+            ..window
+        });
+        self.block = Some(Block {
+            slot,
+            ends,
+            hash: bank.last_blockhash(),
+            outline: Outline {
+                parent,
+                roots: Vec::new(),
+            },
+        });
+        out.produce(Produce::Begin {
+            slot,
+            parent: parent.slot,
+            ends,
+        });
         out.produce(Produce::Header(parent));
         // Even a block that begins late takes one batch.
         out.produce(Produce::Fill);
@@ -152,32 +184,55 @@ impl Leader {
     /// Has our block take the next batch, or seals it if its time is over.
     pub(super) fn pace(&self, tick: Duration, votor: &Votor, chain: &ChainView<'_>, out: &mut Out) {
         let Some(block) = &self.block else { return };
-        let Some(working) = chain.producer.block().filter(|block| block.is_idle()) else { return };
+        let Some(working) = chain.producer.block().filter(|block| block.is_idle()) else {
+            return;
+        };
         if votor.current() > block.slot {
             return self.seal(votor, chain, out);
         }
         if chain.now.reached(block.ends) {
             return out.produce(Produce::TimeUp);
         }
-        if working.coalescing_since().is_some_and(|taken| chain.now.reached(taken.after(tick))) {
-            out.produce(Produce::VirtualTick(chain.now.since(working.began).div_duration_f64(tick) as u64));
+        if working
+            .coalescing_since()
+            .is_some_and(|taken| chain.now.reached(taken.after(tick)))
+        {
+            out.produce(Produce::VirtualTick(
+                chain.now.since(working.began).div_duration_f64(tick) as u64,
+            ));
         }
         out.produce(Produce::Fill);
     }
 
     pub(super) fn record(&mut self, mixin: &Hash, out: &mut Out) {
-        let block = self.block.as_mut().expect("entries are recorded for a block in production");
-        block.hash = Chain::new(block.hash, None).record(mixin).expect("a chain without ticks takes everything").hash;
-        out.produce(Produce::Recorded { num_hashes: 1, hash: block.hash });
+        let block = self
+            .block
+            .as_mut()
+            .expect("entries are recorded for a block in production");
+        block.hash = Chain::new(block.hash, None)
+            .record(mixin)
+            .expect("a chain without ticks takes everything")
+            .hash;
+        out.produce(Produce::Recorded {
+            num_hashes: 1,
+            hash: block.hash,
+        });
     }
 
     pub(super) fn seal(&self, votor: &Votor, chain: &ChainView<'_>, out: &mut Out) {
-        let Some(bank) = chain.producer.block().and_then(|block| block.bank.as_ref()) else { return };
+        let Some(bank) = chain.producer.block().and_then(|block| block.bank.as_ref()) else {
+            return;
+        };
         let Some(block) = &self.block else { return };
         let times = bank.footer_times();
         let is_checkable = |slot: Slot| slot < bank.slot() && bank.ranks_at(slot).is_some();
         let mut footer = Box::new(Footer {
-            time_ns: chain.now.unix_ms.saturating_mul(1_000_000).min(*times.end()).max(*times.start()),
+            time_ns: chain
+                .now
+                .unix_ms
+                .saturating_mul(1_000_000)
+                .min(*times.end())
+                .max(*times.start()),
             user_agent: USER_AGENT.into(),
             finality: votor.finality().filter(|finality| is_checkable(finality.block.slot)),
             ..Footer::default()
@@ -185,7 +240,13 @@ impl Leader {
         if let Some(slot) = bank.reward_slot() {
             votor.prove_votes(slot, &mut footer);
         }
-        let tick = sundog_poh::next_hash(block.hash, &Entry { num_hashes: 1, ..Entry::default() });
+        let tick = sundog_poh::next_hash(
+            block.hash,
+            &Entry {
+                num_hashes: 1,
+                ..Entry::default()
+            },
+        );
         out.produce(Produce::Seal { footer, tick });
     }
 
@@ -198,10 +259,14 @@ impl Leader {
     /// Adds our block to the forks once its last FEC set, which follows the freeze, has given it an id.
     pub(super) fn complete(&mut self, chain: &ChainView<'_>, out: &mut Out) {
         let broadcast = chain.producer.broadcast();
-        let Some(block) = self.block.take_if(|block| broadcast.last_root(block.slot).is_some()) else { return };
+        let Some(block) = self.block.take_if(|block| broadcast.last_root(block.slot).is_some()) else {
+            return;
+        };
         // The parent may have been dumped while the block was sealed.
         if chain.is_frozen(block.outline.parent) {
-            out.produce(Produce::Complete { id: Some(block.outline.id()) });
+            out.produce(Produce::Complete {
+                id: Some(block.outline.id()),
+            });
         } else {
             out.produce(Produce::Release);
             out.produce(Produce::Disown(block.slot));

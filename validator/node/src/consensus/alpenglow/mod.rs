@@ -66,7 +66,11 @@ impl Alpenglow {
         let last_vote = votor.history().votes().next_back().map(|vote| vote.slot());
         let voters = origin.config.voter.iter().flat_map(|voter| &voter.keys);
         let this = Self {
-            clock: Clock { slot: votor.current(), since: origin.config.started, slot_time },
+            clock: Clock {
+                slot: votor.current(),
+                since: origin.config.started,
+                slot_time,
+            },
             votor,
             keys: voters.map(|key| Arc::new(Keypair::derive(&**key))).collect(),
             startup,
@@ -123,7 +127,14 @@ impl Alpenglow {
             Input::VerifiedMessages(messages) => self.transport.verified(now, messages, &self.votor, out),
             Input::Peers(ports) => self.transport.set_peers(&ports, &self.votor, chain, out),
             Input::Cast(OurVote::Alpenglow(vote)) => self.sign(vote, chain, out),
-            Input::Signed(vote, signature) => self.feed(now, I::Signed { vote, signature: *signature }, out),
+            Input::Signed(vote, signature) => self.feed(
+                now,
+                I::Signed {
+                    vote,
+                    signature: *signature,
+                },
+                out,
+            ),
             Input::Saved(id) => self.feed(now, I::Saved { id }, out),
             Input::Record { mixin, .. } => self.leader.record(&mixin, out),
             Input::OurBlock(Progress::Idle) | Input::LeaderTimeout => {
@@ -157,7 +168,10 @@ impl Alpenglow {
 
     pub(super) fn poll_timeout(&self, chain: &ChainView<'_>) -> Option<Now> {
         earliest(
-            earliest(earliest(self.votor.poll_timeout(), self.transport.poll_timeout()), self.blocks.due),
+            earliest(
+                earliest(self.votor.poll_timeout(), self.transport.poll_timeout()),
+                self.blocks.due,
+            ),
             self.leader.poll_timeout(self.clock.tick(chain), chain),
         )
     }
@@ -165,7 +179,10 @@ impl Alpenglow {
     pub(super) fn check_invariants(&self, chain: &ChainView<'_>) {
         self.votor.check_invariants();
         self.leader.check_invariants(chain);
-        assert!(self.clock.slot <= self.votor.current(), "the clock is ahead of the certificates");
+        assert!(
+            self.clock.slot <= self.votor.current(),
+            "the clock is ahead of the certificates"
+        );
     }
 
     pub(super) fn tip(&self, chain: &ChainView<'_>) -> Slot {
@@ -180,7 +197,9 @@ impl Alpenglow {
 
     pub(super) fn elapsed_slot(&self, now: Now) -> Slot {
         let elapsed = now.since(self.clock.since).as_micros() / self.clock.slot_time.as_micros().max(1);
-        self.clock.slot.saturating_add(u64::try_from(elapsed).unwrap_or(u64::MAX))
+        self.clock
+            .slot
+            .saturating_add(u64::try_from(elapsed).unwrap_or(u64::MAX))
     }
 
     pub(super) const fn slot_time(&self) -> Duration {
@@ -261,7 +280,11 @@ impl Alpenglow {
                 self.transport.voted();
                 self.note_vote(chain.config.identity, vote, chain);
                 out.counters().votes += 1;
-                out.event(Event::Ballot { voter: chain.config.identity, vote, mine: true });
+                out.event(Event::Ballot {
+                    voter: chain.config.identity,
+                    vote,
+                    mine: true,
+                });
                 out.is_view_stale = true;
             }
             E::Ready { .. } => self.blocks.wake(chain.now),
@@ -285,27 +308,46 @@ impl Alpenglow {
         let slot_time = root.slot_time(first(epoch)).duration;
         self.feed(
             chain.now,
-            I::Epoch(EpochRanks { slots: first(epoch)..first(epoch.next()), ranks, own, slot_time }),
+            I::Epoch(EpochRanks {
+                slots: first(epoch)..first(epoch.next()),
+                ranks,
+                own,
+                slot_time,
+            }),
             out,
         );
     }
 
     fn frozen(&mut self, bank: &Bank, chain: &ChainView<'_>, out: &mut Out) {
         let block = chain.frozen_block(bank.slot()).expect("it was just frozen");
-        let parent = chain.frozen_block(bank.parent_slot()).expect("a frozen block has its parent");
+        let parent = chain
+            .frozen_block(bank.parent_slot())
+            .expect("a frozen block has its parent");
         self.check_history(bank, chain, out);
         self.follow_identities(bank, chain, out);
         self.leader.note_frozen(bank.slot(), chain.now);
         // After time travel, a feature gate can shorten the slots in the middle of an epoch.
         if bank.cheat_authority().is_some() {
-            self.votor.shorten_slots(chain.forks.root_bank().slot_time(chain.root).duration);
+            self.votor
+                .shorten_slots(chain.forks.root_bank().slot_time(chain.root).duration);
         }
         // A node that is catching up learns of finality only from footers.
         if let Some(finality) = bank.footer().and_then(|footer| footer.finality.as_ref()) {
             self.blocks.add_final(finality.block);
-            if self.votor.wants_certificate(Claim::FastFinalize(finality.block)).is_ok() {
+            if self
+                .votor
+                .wants_certificate(Claim::FastFinalize(finality.block))
+                .is_ok()
+            {
                 for certificate in finality.certificates(chain.config.signer.scheme()).unwrap_or_default() {
-                    self.feed(chain.now, I::Certificate { certificate, relay: false }, out);
+                    self.feed(
+                        chain.now,
+                        I::Certificate {
+                            certificate,
+                            relay: false,
+                        },
+                        out,
+                    );
                 }
             }
         }
@@ -337,7 +379,14 @@ impl Alpenglow {
         let slot_end = &|slot| Some(self.votor.slot_end(slot)?.after(stalled));
         let tip = self.tip(chain);
         let open = self.votor.current().max(tip.next());
-        let clock = Reading { passed, tip, open, last_due: open, slot_time: self.clock.slot_time, slot_end };
+        let clock = Reading {
+            passed,
+            tip,
+            open,
+            last_due: open,
+            slot_time: self.clock.slot_time,
+            slot_end,
+        };
         let delay = stalled + self.slow_block_wait.hold(&clock, chain).unwrap_or_default();
         if !delay.is_zero() {
             self.votor.postpone(delay);
@@ -351,7 +400,11 @@ impl Alpenglow {
         let slot = self.votor.current();
         if slot != self.clock.slot {
             self.votor.postpone(backoff(slot, self.votor.finalized().slot, chain));
-            self.clock = Clock { slot, since: chain.now, slot_time: chain.forks.root_bank().slot_time(slot).duration };
+            self.clock = Clock {
+                slot,
+                since: chain.now,
+                slot_time: chain.forks.root_bank().slot_time(slot).duration,
+            };
             out.turbine(sundog_turbine::Input::Tip(slot));
             out.push(Effect::ClockMoved(slot));
             out.gulfstream(sundog_gulfstream::Input::Overtaken);
@@ -370,10 +423,17 @@ impl Alpenglow {
     /// this node does not know yet, which is how a node finds out that it must catch up.
     fn note_vote(&mut self, voter: Pubkey, vote: Vote, chain: &ChainView<'_>) {
         let ranks = nearest_ranks(&self.votor, vote.slot(), chain);
-        let Some(member) = ranks.and_then(|ranks| ranks.get(ranks.of_node(&voter)?)) else { return };
-        let Vote::Notarize(block) = vote else { return self.votes.hear(member.vote_account, vote.slot()) };
+        let Some(member) = ranks.and_then(|ranks| ranks.get(ranks.of_node(&voter)?)) else {
+            return;
+        };
+        let Vote::Notarize(block) = vote else {
+            return self.votes.hear(member.vote_account, vote.slot());
+        };
         self.votes.add(member.vote_account, block.slot);
-        let reached = self.votes.reached_by(StakeThreshold::OverOneThird, chain.forks).unwrap_or_default();
+        let reached = self
+            .votes
+            .reached_by(StakeThreshold::OverOneThird, chain.forks)
+            .unwrap_or_default();
         self.votes.highest_seen = self.votes.highest_seen.max(reached);
         if chain.forks.lacks(block.slot) && chain.turbine.slot_status(block.slot).is_none() {
             self.blocks.wake(chain.now);
@@ -383,13 +443,19 @@ impl Alpenglow {
     fn sign(&self, vote: Vote, chain: &ChainView<'_>, out: &mut Out) {
         let epoch = self.votor.epoch(vote.slot());
         if let Some(key) = epoch.and_then(|epoch| self.key_of(&epoch.ranks, epoch.own?, chain)) {
-            out.run(Job::SignVote { vote, key: Arc::clone(key), shred_version: chain.config.shred_version });
+            out.run(Job::SignVote {
+                vote,
+                key: Arc::clone(key),
+                shred_version: chain.config.shred_version,
+            });
         }
     }
 
     /// The key of a rank, if that is our vote account's rank.
     fn key_of(&self, ranks: &Ranks, rank: Rank, chain: &ChainView<'_>) -> Option<&Arc<Keypair>> {
-        let member = ranks.get(rank).filter(|member| Some(member.vote_account) == chain.config.vote_account())?;
+        let member = ranks
+            .get(rank)
+            .filter(|member| Some(member.vote_account) == chain.config.vote_account())?;
         self.keys.iter().find(|key| *key.key() == member.key)
     }
 }
@@ -397,7 +463,10 @@ impl Alpenglow {
 /// The extra time for the window at `slot`. Skipped slots are gone for good, and only finality extends the leader
 /// schedule. Near its end, the timeouts must therefore outgrow a slow spell within a few windows.
 fn backoff(slot: Slot, finalized: Slot, chain: &ChainView<'_>) -> Duration {
-    let wasted = chain.depth_in_reserve(slot).unwrap_or_default().min(slot.get() - finalized.get());
+    let wasted = chain
+        .depth_in_reserve(slot)
+        .unwrap_or_default()
+        .min(slot.get() - finalized.get());
     match wasted.checked_sub(BACKOFF_AFTER_SLOTS) {
         Some(slots) => {
             sundog_votor::TIMEOUT_MARGIN * (1 << (slots / BACKOFF_DOUBLING_SLOTS).min(BACKOFF_DOUBLINGS_MAX))

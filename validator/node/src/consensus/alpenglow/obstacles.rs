@@ -25,9 +25,16 @@ impl Alpenglow {
         } else if let Lag::Behind(slots) = self.lag(chain) {
             add(Cause::Behind, format!("it is {slots} slots behind the cluster's votes"));
         } else if !self.startup.is_voting {
-            add(Cause::Starting, "it is waiting for its peers and their latest block".to_owned());
+            add(
+                Cause::Starting,
+                "it is waiting for its peers and their latest block".to_owned(),
+            );
         }
-        if let Some(through) = self.startup.abstains_through.filter(|through| self.votor.current() <= *through) {
+        if let Some(through) = self
+            .startup
+            .abstains_through
+            .filter(|through| self.votor.current() <= *through)
+        {
             add(
                 Cause::LostTower,
                 format!(
@@ -43,7 +50,10 @@ impl Alpenglow {
     }
 
     fn vote_account_problem(&self, chain: &ChainView<'_>) -> Option<String> {
-        let epoch = self.votor.epoch(self.votor.current()).filter(|epoch| epoch.own.is_none())?;
+        let epoch = self
+            .votor
+            .epoch(self.votor.current())
+            .filter(|epoch| epoch.own.is_none())?;
         let identity = &chain.config.identity;
         let account = chain.config.active_vote_account(chain.forks.newest_bank());
         Some(match (epoch.ranks.of_node(identity), account) {
@@ -90,7 +100,10 @@ impl Alpenglow {
         let ranks = nearest_ranks(&self.votor, self.votor.current(), chain)?;
         let is_heard = |node: &Pubkey| {
             *node == chain.config.identity
-                || self.transport.heard_at(node).is_some_and(|at| chain.now.since(at) < timeout)
+                || self
+                    .transport
+                    .heard_at(node)
+                    .is_some_and(|at| chain.now.since(at) < timeout)
         };
         let mut heard = 0;
         for (member, rank) in ranks.members().iter().zip(0..) {

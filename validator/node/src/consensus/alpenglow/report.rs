@@ -26,7 +26,10 @@ pub(crate) struct AlpenglowReport {
 
 impl AlpenglowReport {
     pub(super) fn new(votor: &Votor, forks: &Slots) -> Self {
-        let mut newest = forks.iter().rev().map(|(slot, frozen)| (slot, frozen.bank.parent_slot(), frozen.bank.hash()));
+        let mut newest = forks
+            .iter()
+            .rev()
+            .map(|(slot, frozen)| (slot, frozen.bank.parent_slot(), frozen.bank.hash()));
         Self {
             rounds: votor.rounds().take(ROUNDS_MAX).collect(),
             blocks: newest.by_ref().take(BLOCKS_MAX).collect(),
@@ -38,9 +41,13 @@ impl AlpenglowReport {
     /// There is no tower, so this has only the root and the last vote.
     pub(crate) fn votes(&self, tip: Slot, root: Slot, timeline: &Timeline) -> TowerFacts {
         let tip = tip.get();
-        let cast = self
-            .last_vote
-            .map(|vote| format!("its last vote is {} in slot {}", vote.name(), timeline.rpc_slot(vote.slot())));
+        let cast = self.last_vote.map(|vote| {
+            format!(
+                "its last vote is {} in slot {}",
+                vote.name(),
+                timeline.rpc_slot(vote.slot())
+            )
+        });
         let decision = LastDecision {
             heaviest: tip,
             verdict: "alpenglow".to_owned(),
@@ -51,14 +58,22 @@ impl AlpenglowReport {
             builds_on: tip,
             builds_because: "notarized".to_owned(),
         };
-        TowerFacts { root: Some(root.get()), decision: Some(decision), ..TowerFacts::default() }
+        TowerFacts {
+            root: Some(root.get()),
+            decision: Some(decision),
+            ..TowerFacts::default()
+        }
     }
 
     pub(crate) fn forks(&self, tip: Slot, confirmed: Slot, finalized: &Bank, leaders: &Leaders) -> ForksFacts {
         let root = finalized.slot();
         let total_stake = finalized.current_epoch_stakes().total();
         let block = |&(slot, parent, hash): &(Slot, Slot, Hash)| {
-            let notarized = self.rounds.iter().find(|round| round.slot == slot.get()).map_or(0, |round| round.notarize);
+            let notarized = self
+                .rounds
+                .iter()
+                .find(|round| round.slot == slot.get())
+                .map_or(0, |round| round.notarize);
             let stake = (u128::from(total_stake) * u128::from(notarized) / 1_000) as u64;
             ForkBlock {
                 slot: slot.get(),

@@ -30,16 +30,37 @@ pub(super) struct Startup {
 }
 
 pub(super) fn restore(origin: &Origin<'_>) -> Result<(Votor, Startup), HistoryError> {
-    let Config { identity, first_slot, started, .. } = *origin.config;
+    let Config {
+        identity,
+        first_slot,
+        started,
+        ..
+    } = *origin.config;
     let history = match origin.saved {
         Some(bytes) if !origin.are_votes_void => History::decode(bytes, &identity)?,
         _ => History::default(),
     };
     let last_saved = history.last_slot();
     let slot = origin.root.slot();
-    let id = if slot == first_slot { None } else { origin.root.block_id() };
-    let config = sundog_votor::Config { identity, scheme: origin.config.signer.scheme(), first_slot };
-    let (votor, restored) = Votor::new(config, started, BlockRef { slot, id: id.unwrap_or_default() }, history);
+    let id = if slot == first_slot {
+        None
+    } else {
+        origin.root.block_id()
+    };
+    let config = sundog_votor::Config {
+        identity,
+        scheme: origin.config.signer.scheme(),
+        first_slot,
+    };
+    let (votor, restored) = Votor::new(
+        config,
+        started,
+        BlockRef {
+            slot,
+            id: id.unwrap_or_default(),
+        },
+        history,
+    );
     let startup = Startup {
         restored,
         pending_hard_fork: origin.restarts.forks.last().filter(|hard_fork| *hard_fork > slot),
@@ -80,8 +101,15 @@ impl Startup {
         if !(self.is_unproven && self.is_voting) || config.is_hot_spare(bank) {
             return None;
         }
-        let ours = bank.vote_accounts().into_iter().find(|account| Some(account.pubkey) == config.vote_account())?;
-        let landed = ours.lockouts.last().map(|(slot, _)| Slot::new(*slot)).filter(|slot| *slot > self.last_saved)?;
+        let ours = bank
+            .vote_accounts()
+            .into_iter()
+            .find(|account| Some(account.pubkey) == config.vote_account())?;
+        let landed = ours
+            .lockouts
+            .last()
+            .map(|(slot, _)| Slot::new(*slot))
+            .filter(|slot| *slot > self.last_saved)?;
         let through = window_of(votor.current()).end.saturating_add(LEADER_WINDOW_SLOTS - 1);
         tracing::warn!(
             %landed, %through,

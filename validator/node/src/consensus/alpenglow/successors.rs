@@ -23,7 +23,12 @@ impl Alpenglow {
             }
 
             let ranks = changed.unwrap_or_else(|| Arc::clone(&epoch.ranks));
-            let epoch = EpochRanks { slots: epoch.slots.clone(), ranks, own, slot_time: epoch.slot_time };
+            let epoch = EpochRanks {
+                slots: epoch.slots.clone(),
+                ranks,
+                own,
+                slot_time: epoch.slot_time,
+            };
             self.feed(chain.now, Input::Epoch(epoch), out);
         }
     }
@@ -36,7 +41,11 @@ impl Alpenglow {
 
         // The old identity votes until its epochs end. Only its history shows that this node has replaced it.
         let is_successor = ranks.successor(rank) == Some(identity);
-        if is_successor && !self.startup.has_history { None } else { Some(rank) }
+        if is_successor && !self.startup.has_history {
+            None
+        } else {
+            Some(rank)
+        }
     }
 }
 

@@ -140,7 +140,10 @@ impl Transport {
         }
         if !messages.is_empty() {
             self.is_verifying = true;
-            out.run(Job::CheckBallots(VoteCheck { messages, shred_version: chain.config.shred_version }));
+            out.run(Job::CheckBallots(VoteCheck {
+                messages,
+                shred_version: chain.config.shred_version,
+            }));
         }
     }
 
@@ -185,19 +188,34 @@ impl Transport {
                         DropReason::Stale.count(out);
                         continue;
                     };
-                    out.event(Event::Ballot { voter: from, vote, mine: false });
+                    out.event(Event::Ballot {
+                        voter: from,
+                        vote,
+                        mine: false,
+                    });
                     Input::Vote { rank, vote, signature }
                 }
-                Message::Certificate(certificate) => Input::Certificate { certificate, relay: true },
+                Message::Certificate(certificate) => Input::Certificate {
+                    certificate,
+                    relay: true,
+                },
             };
-            out.push(ports::Effect::Then(Step::Alpenglow(AlpenglowStep::Input(Box::new(input)))));
+            out.push(ports::Effect::Then(Step::Alpenglow(AlpenglowStep::Input(Box::new(
+                input,
+            )))));
         }
     }
 
     pub(super) fn broadcast(&self, message: &Message, votor: &Votor, chain: &ChainView<'_>, out: &mut Out) {
-        let Some(bytes) = datagram(message, votor, chain) else { return };
+        let Some(bytes) = datagram(message, votor, chain) else {
+            return;
+        };
         for (&to, &(address, _)) in &self.recipients {
-            out.external(Effect::SendVote { to, address, bytes: bytes.clone() });
+            out.external(Effect::SendVote {
+                to,
+                address,
+                bytes: bytes.clone(),
+            });
         }
     }
 
@@ -211,13 +229,24 @@ impl Transport {
     ) {
         let epochs = [0, AHEAD_SLOTS].map(|ahead| nearest_ranks(votor, votor.current().saturating_add(ahead), chain));
         let is_ranked = |node: &Pubkey| epochs.iter().flatten().any(|ranks| ranks.of_node(node).is_some());
-        let others = chain.cluster.peers.iter().filter(|peer| peer.identity != chain.config.identity);
+        let others = chain
+            .cluster
+            .peers
+            .iter()
+            .filter(|peer| peer.identity != chain.config.identity);
         let routes = others.filter_map(|peer| Some((peer.identity, (*ports.get(&peer.identity)?, peer.outset_us))));
         let (mut recipients, followers): (BTreeMap<_, _>, BTreeMap<_, _>) =
             routes.partition(|(node, _)| is_ranked(node));
         recipients.extend(followers.into_iter().take(FOLLOWERS_MAX));
-        for (&to, &(address, _)) in recipients.iter().filter(|(to, route)| self.recipients.get(to) != Some(route)) {
-            for bytes in votor.recent().take(GREETING_MAX).filter_map(|message| datagram(&message, votor, chain)) {
+        for (&to, &(address, _)) in recipients
+            .iter()
+            .filter(|(to, route)| self.recipients.get(to) != Some(route))
+        {
+            for bytes in votor
+                .recent()
+                .take(GREETING_MAX)
+                .filter_map(|message| datagram(&message, votor, chain))
+            {
                 out.external(Effect::SendVote { to, address, bytes });
             }
         }
@@ -260,7 +289,10 @@ fn take_urgent(messages: &mut Vec<Waiting>, votor: &Votor) -> Vec<Waiting> {
 
 /// The validators of a slot, or those of the root if that slot's are unknown.
 pub(super) fn nearest_ranks<'a>(votor: &'a Votor, slot: Slot, chain: &ChainView<'_>) -> Option<&'a Arc<Ranks>> {
-    votor.epoch(slot).or_else(|| votor.epoch(chain.forks.root())).map(|epoch| &epoch.ranks)
+    votor
+        .epoch(slot)
+        .or_else(|| votor.epoch(chain.forks.root()))
+        .map(|epoch| &epoch.ranks)
 }
 
 /// The validators of a message's slot, if the message is worth verifying.
@@ -271,7 +303,11 @@ fn ranks_if_wanted<'a>(
     chain: &ChainView<'_>,
 ) -> Result<&'a Arc<Ranks>, DropReason> {
     let Some(epoch) = votor.epoch(message.slot()) else {
-        return Err(if message.slot() <= chain.forks.root() { DropReason::Stale } else { DropReason::Early });
+        return Err(if message.slot() <= chain.forks.root() {
+            DropReason::Stale
+        } else {
+            DropReason::Early
+        });
     };
     let wanted = match message {
         Message::Vote(vote, _) => votor.wants_vote(epoch.ranks.of_node(from).ok_or(DropReason::Unstaked)?, *vote),

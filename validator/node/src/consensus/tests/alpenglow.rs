@@ -5,17 +5,28 @@ use crate::{consensus::alpenglow::step::AlpenglowStep, replay::slots::Block};
 use sundog_types::alpenglow::{BlockRef, Certificate, Claim, Signature, Signers};
 
 fn block(slot: u64, version: u8) -> BlockRef {
-    BlockRef { slot: Slot::new(slot), id: Hash::new_from_array([version; 32]) }
+    BlockRef {
+        slot: Slot::new(slot),
+        id: Hash::new_from_array([version; 32]),
+    }
 }
 
 impl Bench {
     /// The certificates arrive together.
     fn certify(&mut self, claims: impl IntoIterator<Item = Claim>) {
         for claim in claims {
-            let certificate =
-                Certificate { claim, signature: Signature([0; 192]), signers: Signers::new(vec![0], vec![]) };
-            let input = sundog_votor::Input::Certificate { certificate, relay: false };
-            self.step(Input::Step(ports::Step::Alpenglow(AlpenglowStep::Input(Box::new(input)))));
+            let certificate = Certificate {
+                claim,
+                signature: Signature([0; 192]),
+                signers: Signers::new(vec![0], vec![]),
+            };
+            let input = sundog_votor::Input::Certificate {
+                certificate,
+                relay: false,
+            };
+            self.step(Input::Step(ports::Step::Alpenglow(AlpenglowStep::Input(Box::new(
+                input,
+            )))));
         }
         self.finish();
     }
@@ -28,8 +39,13 @@ impl Bench {
     }
 
     fn take_fetches(&mut self) -> Vec<BlockRef> {
-        let fetch =
-            |effect| if let Routed::Turbine(sundog_turbine::Input::Fetch(block)) = effect { Some(block) } else { None };
+        let fetch = |effect| {
+            if let Routed::Turbine(sundog_turbine::Input::Fetch(block)) = effect {
+                Some(block)
+            } else {
+                None
+            }
+        };
         self.effects.drain(..).filter_map(fetch).collect()
     }
 
@@ -49,16 +65,31 @@ fn begun_after(notarized: &[BlockRef], skipped: std::ops::Range<u64>) -> Option<
     let mut bench = Bench::new(Fixture::alpenglow(&[1_000]));
     (1..4).for_each(|slot| bench.replayed(block(slot, 1), slot - 1));
     bench.effects.clear();
-    bench
-        .certify(notarized.iter().copied().map(Claim::NotarizeFallback).chain(skipped.map(Slot::new).map(Claim::Skip)));
+    bench.certify(
+        notarized
+            .iter()
+            .copied()
+            .map(Claim::NotarizeFallback)
+            .chain(skipped.map(Slot::new).map(Claim::Skip)),
+    );
     bench.take_begun().first().copied()
 }
 
 #[test]
 fn a_leader_builds_on_the_oldest_ready_parent_that_it_has_replayed() {
-    assert_eq!(begun_after(&[block(3, 1), block(2, 1), block(1, 1)], 2..4), Some((4, 1)));
-    assert_eq!(begun_after(&[block(3, 1), block(2, 1), block(1, 9)], 2..4), Some((4, 2)));
-    assert_eq!(begun_after(&[block(1, 9)], 2..4), None, "it must fetch that version first");
+    assert_eq!(
+        begun_after(&[block(3, 1), block(2, 1), block(1, 1)], 2..4),
+        Some((4, 1))
+    );
+    assert_eq!(
+        begun_after(&[block(3, 1), block(2, 1), block(1, 9)], 2..4),
+        Some((4, 2))
+    );
+    assert_eq!(
+        begun_after(&[block(1, 9)], 2..4),
+        None,
+        "it must fetch that version first"
+    );
 }
 
 #[test]
@@ -95,7 +126,10 @@ fn fetched_versions_of_a_slot_are_limited_and_never_crowd_out_the_final_one() {
 
     bench.effects.clear();
     bench.wait(300);
-    assert_eq!(bench.take_fetches(), [block(2, 46), block(2, 47), block(2, 48), block(2, 49), block(1, 1)]);
+    assert_eq!(
+        bench.take_fetches(),
+        [block(2, 46), block(2, 47), block(2, 48), block(2, 49), block(1, 1)]
+    );
 }
 
 #[test]

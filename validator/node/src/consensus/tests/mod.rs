@@ -48,9 +48,18 @@ impl Bench {
             may_vote_without: false,
             is_replaying_ledger: false,
         };
-        let (consensus, _) = fixture.boot.consensus(&origin, &fixture.ledger).expect("there is nothing to restore");
+        let (consensus, _) = fixture
+            .boot
+            .consensus(&origin, &fixture.ledger)
+            .expect("there is nothing to restore");
         let (queue, effects, counters) = Default::default();
-        let mut bench = Self { fixture, consensus, queue, effects, counters };
+        let mut bench = Self {
+            fixture,
+            consensus,
+            queue,
+            effects,
+            counters,
+        };
         for input in [Input::Epoch(&root, Epoch::ZERO), Input::Start, Input::StartClock] {
             bench.step(input);
         }
@@ -104,18 +113,34 @@ impl Bench {
             timestamp: None,
             switch: false,
         };
-        self.give(Input::VerifiedVote(&tower_sync_transaction(&vote, Hash::default(), &key, &key)));
+        self.give(Input::VerifiedVote(&tower_sync_transaction(
+            &vote,
+            Hash::default(),
+            &key,
+            &key,
+        )));
     }
 
     /// Takes the effects so far, and picks from those that go to the other parts.
     fn take<T>(&mut self, pick: impl Fn(Effect) -> Option<T>) -> Vec<T> {
-        let picked =
-            self.effects.drain(..).map(|each| if let Routed::Part(effect) = each { pick(effect) } else { None });
+        let picked = self.effects.drain(..).map(|each| {
+            if let Routed::Part(effect) = each {
+                pick(effect)
+            } else {
+                None
+            }
+        });
         picked.flatten().collect()
     }
 
     fn take_votes(&mut self) -> Vec<OurVote> {
-        self.take(|effect| if let Effect::Vote(vote) = effect { Some(vote) } else { None })
+        self.take(|effect| {
+            if let Effect::Vote(vote) = effect {
+                Some(vote)
+            } else {
+                None
+            }
+        })
     }
 
     fn take_begun(&mut self) -> Vec<(u64, u64)> {
@@ -147,7 +172,12 @@ fn tower_saves_a_vote_before_it_casts_it_and_signs_only_what_the_node_hands_back
     assert!(matches!(&vote, OurVote::Tower(vote) if vote.slot == Slot::new(1)));
     assert_eq!(bench.counters.votes, 0);
     bench.give(Input::Cast(vote));
-    assert!(bench.effects.iter().any(|each| matches!(each, Routed::Gossip(sundog_gossip::Input::PublishVote { .. }))));
+    assert!(
+        bench
+            .effects
+            .iter()
+            .any(|each| matches!(each, Routed::Gossip(sundog_gossip::Input::PublishVote { .. })))
+    );
     assert_eq!(bench.counters.votes, 1);
 }
 
@@ -156,16 +186,30 @@ fn tower_confirms_the_version_that_a_supermajority_votes_for_and_dumps_any_other
     let mut bench = Bench::new(Fixture::new(&[1_000_000, 1]));
     let hashes = [(1, 0), (2, 1), (3, 2)].map(|(slot, parent)| bench.freeze(slot, parent));
     bench.vote(&[(1, 1)], hashes[0]);
-    assert_eq!(bench.take(|effect| if let Effect::Confirmed(slot) = effect { Some(slot.get()) } else { None }), [1]);
+    assert_eq!(
+        bench.take(|effect| if let Effect::Confirmed(slot) = effect {
+            Some(slot.get())
+        } else {
+            None
+        }),
+        [1]
+    );
     bench.vote(&[(1, 2), (2, 1)], Hash::new_from_array([9; 32]));
-    let dumped =
-        bench.take(|effect| if let Effect::Replay(Replay::Dump(slot)) = effect { Some(slot.get()) } else { None });
+    let dumped = bench.take(|effect| {
+        if let Effect::Replay(Replay::Dump(slot)) = effect {
+            Some(slot.get())
+        } else {
+            None
+        }
+    });
     assert_eq!(dumped, [3, 2]);
 }
 
 #[test]
 fn a_vote_beyond_the_leader_schedule_leads_to_the_scheduled_slots_on_the_way_there() {
-    let mut bench = Bench::new(Fixture::with_genesis(&[1_000, 1], |genesis| genesis.slots_per_epoch = 32));
+    let mut bench = Bench::new(Fixture::with_genesis(&[1_000, 1], |genesis| {
+        genesis.slots_per_epoch = 32
+    }));
     assert_eq!(bench.fixture.schedules.leaders.known_end(), Slot::new(64));
     let mut wanted_after = |slots: &[(u64, u32)]| {
         bench.vote(slots, Hash::default());
@@ -173,11 +217,22 @@ fn a_vote_beyond_the_leader_schedule_leads_to_the_scheduled_slots_on_the_way_the
             Routed::Turbine(sundog_turbine::Input::Wanted(slots)) => Some(slots),
             _ => None,
         });
-        wanted.expect("the node lacks the block").into_iter().map(Slot::get).collect::<Vec<_>>()
+        wanted
+            .expect("the node lacks the block")
+            .into_iter()
+            .map(Slot::get)
+            .collect::<Vec<_>>()
     };
     assert_eq!(wanted_after(&[(40, 3), (41, 2), (42, 1)]), [42]);
-    assert_eq!(wanted_after(&[(40, 8), (41, 7), (70, 6), (90, 1)]), [41, 43, 47, 51, 55, 59, 63, 90]);
-    assert_eq!(wanted_after(&[(70, 6), (91, 1)]), [91], "bulk sync serves a node that is this far behind");
+    assert_eq!(
+        wanted_after(&[(40, 8), (41, 7), (70, 6), (90, 1)]),
+        [41, 43, 47, 51, 55, 59, 63, 90]
+    );
+    assert_eq!(
+        wanted_after(&[(70, 6), (91, 1)]),
+        [91],
+        "bulk sync serves a node that is this far behind"
+    );
 }
 
 #[test]
@@ -189,7 +244,10 @@ fn alpenglow_votes_to_skip_a_window_without_blocks() {
     let vote = bench.take_votes().into_iter().next().expect("the window has timed out");
     assert!(matches!(vote, OurVote::Alpenglow(Vote::Skip(slot)) if slot == Slot::new(1)));
     bench.give(Input::Cast(vote));
-    assert!(matches!(bench.effects[..], [Routed::External(crate::Effect::Run(Job::SignVote { .. }))]));
+    assert!(matches!(
+        bench.effects[..],
+        [Routed::External(crate::Effect::Run(Job::SignVote { .. }))]
+    ));
 }
 
 #[test]
@@ -202,14 +260,24 @@ fn alpenglow_counts_a_dropped_message_by_its_reason() {
 /// What a validator says about its accounts after a change to the genesis, which also gets its identity and vote keypairs.
 fn account_problem(rules: &GenesisRules, change: impl FnOnce(&mut GenesisConfig, &Keypair, &Keypair)) -> String {
     let (mut boot, keys) = boot(rules.clone(), &[1_000, 100], |_| ());
-    change(std::sync::Arc::get_mut(&mut boot.genesis).expect("it is new"), &keys[1].0, &keys[1].1);
+    change(
+        std::sync::Arc::get_mut(&mut boot.genesis).expect("it is new"),
+        &keys[1].0,
+        &keys[1].1,
+    );
     account_problem_of(Fixture::of((boot, keys)))
 }
 
 fn account_problem_of(fixture: Fixture) -> String {
     let bench = Bench::new(fixture);
-    let obstacles = bench.consensus.obstacles(&bench.fixture.chain(), &sundog_cheats::Timeline::default());
-    obstacles.iter().filter(|each| each.cause == Cause::VoteAccount).map(|each| each.hold().text).collect()
+    let obstacles = bench
+        .consensus
+        .obstacles(&bench.fixture.chain(), &sundog_cheats::Timeline::default());
+    obstacles
+        .iter()
+        .filter(|each| each.cause == Cause::VoteAccount)
+        .map(|each| each.hold().text)
+        .collect()
 }
 
 #[test]
@@ -221,7 +289,10 @@ fn a_staked_validator_that_can_never_lead_is_told_why() {
         let said = account_problem(&rules, |genesis, _, vote| {
             let data = &mut genesis.accounts.get_mut(&vote.pubkey()).expect("it exists").data;
             let key = bls_key(vote);
-            let at = data.windows(key.len()).position(|bytes| bytes == key).expect("it has the key");
+            let at = data
+                .windows(key.len())
+                .position(|bytes| bytes == key)
+                .expect("it has the key");
             // The key becomes `None`, and its bytes become padding.
             data[at - 1..at + key.len()].fill(0);
             data[at..].rotate_left(key.len());
@@ -233,7 +304,9 @@ fn a_staked_validator_that_can_never_lead_is_told_why() {
         });
         assert_eq!(said.contains("lamports that admission takes"), has_tickets, "{said}");
 
-        let said = account_problem(&rules, |genesis, identity, _| drop(genesis.accounts.remove(&identity.pubkey())));
+        let said = account_problem(&rules, |genesis, identity, _| {
+            drop(genesis.accounts.remove(&identity.pubkey()))
+        });
         assert_eq!(said.contains("cannot pay the fee"), !has_tickets, "{said}");
     }
 }

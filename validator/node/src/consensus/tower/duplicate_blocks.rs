@@ -56,7 +56,10 @@ impl SlotStates for Known<'_> {
         let mut block = OurBlock::default();
         block.bank_hash = forks.get(slot).map(|frozen| frozen.bank.hash());
         block.block_id = self.chain.last_merkle_root(slot);
-        block.parent = block.block_id.and_then(|_| turbine.parent(slot)).zip(turbine.parent_id(slot));
+        block.parent = block
+            .block_id
+            .and_then(|_| turbine.parent(slot))
+            .zip(turbine.parent_id(slot));
         block.is_dead = forks.is_dead(slot);
         block.is_mixed = turbine.is_mixed(slot);
         block
@@ -108,7 +111,11 @@ impl DuplicateBlocks {
     /// More than 52 % of the stake voted for a version of a slot that this node does not have, or that is dead here.
     pub(super) fn other_version(&mut self, slot: Slot, hash: Hash, known: &Known<'_>, out: &mut Out) {
         let action = self.versions.on_duplicate_confirmed(known.chain.now, slot, hash, known);
-        let remedy = if action.is_some() { "; dumping and repairing the slot" } else { "" };
+        let remedy = if action.is_some() {
+            "; dumping and repairing the slot"
+        } else {
+            ""
+        };
         let why = format!("the cluster voted for a different version of this duplicate block, {hash}{remedy}");
         out.event(Event::Duplicate { slot, why });
         if let Some(action) = action {
@@ -129,34 +136,60 @@ impl DuplicateBlocks {
         }
         for slot in self.versions.expire_repairs(known.chain.now, known) {
             out.counters().versions_given_up += 1;
-            out.turbine(Turbine::Choose { slot, block_id: None, lost: None, fetch: true });
+            out.turbine(Turbine::Choose {
+                slot,
+                block_id: None,
+                lost: None,
+                fetch: true,
+            });
         }
     }
 
     /// Asks peers about a block that cannot be replayed here, and records what the latest votes have shown.
     pub(super) fn review(&mut self, known: &Known<'_>, out: &mut Out) {
         let chain = known.chain;
-        let dead = chain.forks.above(chain.root).filter(|(_, block)| matches!(block, Block::Dead));
-        let stuck = dead.map(|(slot, _)| slot).chain(chain.turbine.mixed_from(chain.root.next())).collect_set();
+        let dead = chain
+            .forks
+            .above(chain.root)
+            .filter(|(_, block)| matches!(block, Block::Dead));
+        let stuck = dead
+            .map(|(slot, _)| slot)
+            .chain(chain.turbine.mixed_from(chain.root.next()))
+            .collect_set();
         if let Some(slot) = self.versions.next_ancestor_request(chain.now, stuck) {
             out.turbine(Turbine::AskAncestors(slot));
         }
         self.store_duplicate_confirmed(known, out);
         let is_disputed = |slot: Slot| slot > chain.confirmed && known.tower.rival_votes(slot).next().is_some();
         if let Some((slot, ours)) = chain.forks.iter().find(|(slot, _)| is_disputed(*slot)) {
-            let is_same_block = known.tower.rival_votes(slot).any(|block_id| Some(block_id) == ours.block_id);
-            let dispute = if is_same_block { Dispute::OtherBankHash } else { Dispute::OtherBlock };
-            self.disputes.insert(slot, self.disputes.get(&slot).map_or(dispute, |before| dispute.max(*before)));
+            let is_same_block = known
+                .tower
+                .rival_votes(slot)
+                .any(|block_id| Some(block_id) == ours.block_id);
+            let dispute = if is_same_block {
+                Dispute::OtherBankHash
+            } else {
+                Dispute::OtherBlock
+            };
+            self.disputes.insert(
+                slot,
+                self.disputes.get(&slot).map_or(dispute, |before| dispute.max(*before)),
+            );
         }
     }
 
     /// Over half of the peers that were asked agree on the bank hashes from a slot downward.
     pub(super) fn ancestors_agreed(&mut self, hashes: &[(Slot, Hash)], known: &Known<'_>, out: &mut Out) {
-        let Some(action) = self.versions.on_ancestor_hashes(known.chain.now, hashes, known) else { return };
+        let Some(action) = self.versions.on_ancestor_hashes(known.chain.now, hashes, known) else {
+            return;
+        };
         let (RepairAction::Replace { slot, .. } | RepairAction::Refetch(slot)) = action;
         let why = "peers agree that a different version is duplicate-confirmed; dumping and repairing the slot";
         out.counters().lost_by_ancestors += 1;
-        out.event(Event::Duplicate { slot, why: why.to_owned() });
+        out.event(Event::Duplicate {
+            slot,
+            why: why.to_owned(),
+        });
         carry_out(action, known.chain, out);
     }
 
@@ -167,9 +200,22 @@ impl DuplicateBlocks {
         let why = match verdict {
             SyncVerdict::Accept => {
                 // No shred of ours may stay in the ledger: parts of two versions make a dead block.
-                out.replay(if turbine.slot_status(slot).is_some() { Replay::Dump(slot) } else { Replay::Clear(slot) });
-                let choose = Turbine::Choose { slot, block_id, lost: None, fetch: false };
-                out.turbine(if turbine.is_chosen(slot) { choose } else { Turbine::Forget(slot) });
+                out.replay(if turbine.slot_status(slot).is_some() {
+                    Replay::Dump(slot)
+                } else {
+                    Replay::Clear(slot)
+                });
+                let choose = Turbine::Choose {
+                    slot,
+                    block_id,
+                    lost: None,
+                    fetch: false,
+                };
+                out.turbine(if turbine.is_chosen(slot) {
+                    choose
+                } else {
+                    Turbine::Forget(slot)
+                });
                 return true;
             }
             SyncVerdict::Replace(action) => {
@@ -185,7 +231,10 @@ impl DuplicateBlocks {
                 "bulk sync peers report a finalized block that differs from the one this node rooted"
             }
         };
-        out.event(Event::Duplicate { slot, why: why.to_owned() });
+        out.event(Event::Duplicate {
+            slot,
+            why: why.to_owned(),
+        });
         matches!(verdict, SyncVerdict::Replace(_))
     }
 
@@ -194,9 +243,15 @@ impl DuplicateBlocks {
         let forks = known.chain.forks;
         let is_confirmed = |(slot, frozen): &(Slot, &Frozen)| known.is_duplicate_confirmed(*slot, frozen.bank.hash());
         let mut unstored = forks.iter().rev().take_while(|(slot, _)| *slot > self.stored_to);
-        let Some((highest, _)) = unstored.find(is_confirmed) else { return };
+        let Some((highest, _)) = unstored.find(is_confirmed) else {
+            return;
+        };
         out.write(|batch| {
-            for slot in forks.chain_to(highest).into_iter().filter(|slot| *slot > self.stored_to) {
+            for slot in forks
+                .chain_to(highest)
+                .into_iter()
+                .filter(|slot| *slot > self.stored_to)
+            {
                 sundog_ledger::put_settled(batch, slot, &forks.get(slot).expect("a chain is frozen").bank.hash());
             }
         });
@@ -206,7 +261,11 @@ impl DuplicateBlocks {
 
 fn carry_out(action: RepairAction, chain: &ChainView<'_>, out: &mut Out) {
     match action {
-        RepairAction::Replace { slot, block_id, is_proven: proven } => {
+        RepairAction::Replace {
+            slot,
+            block_id,
+            is_proven: proven,
+        } => {
             dump_subtree(slot, block_id, chain, out);
             out.push(Effect::Then(Step::Tower(TowerStep::Dumped { slot, proven })));
         }
@@ -225,7 +284,10 @@ fn dump_subtree(slot: Slot, block_id: Option<Hash>, chain: &ChainView<'_>, out: 
     let subtree = chain.forks.subtree(slot);
     let orphans = chain.orphans(slot, &subtree);
     for orphan in &orphans {
-        out.replay(Replay::Defer { slot: orphan.slot, parent: orphan.parent });
+        out.replay(Replay::Defer {
+            slot: orphan.slot,
+            parent: orphan.parent,
+        });
         if orphan.is_dead {
             forget(orphan.slot, out);
         }
@@ -233,18 +295,34 @@ fn dump_subtree(slot: Slot, block_id: Option<Hash>, chain: &ChainView<'_>, out: 
     let mut needed = orphans.iter().map(|orphan| orphan.parent).collect_set();
     // Turbine asks for a block's parent only once, at its first shred, which may be long before replay sees the block.
     let later = (1..=SLOTS_MAX as u64).map(|ahead| slot.saturating_add(ahead));
-    needed.extend(later.filter(|child| !subtree.contains(child)).filter_map(|child| chain.turbine.parent(child)));
+    needed.extend(
+        later
+            .filter(|child| !subtree.contains(child))
+            .filter_map(|child| chain.turbine.parent(child)),
+    );
     for &descendant in subtree.range(slot.next()..) {
         let fetch = needed.contains(&descendant);
         out.replay(Replay::Dump(descendant));
-        out.turbine(Turbine::Choose { slot: descendant, block_id: None, lost: None, fetch });
+        out.turbine(Turbine::Choose {
+            slot: descendant,
+            block_id: None,
+            lost: None,
+            fetch,
+        });
     }
     out.replay(Replay::Dump(slot));
-    out.turbine(Turbine::Choose { slot, block_id, lost: chain.last_merkle_root(slot), fetch: true });
+    out.turbine(Turbine::Choose {
+        slot,
+        block_id,
+        lost: chain.last_merkle_root(slot),
+        fetch: true,
+    });
     out.produce(Produce::Pruned);
 }
 
 /// Tells the tower that a block which was never frozen will arrive again.
 fn forget(slot: Slot, out: &mut Out) {
-    out.push(Effect::Then(Step::Tower(TowerStep::Input(sundog_tower::Input::Forgotten { slot, proven: false }))));
+    out.push(Effect::Then(Step::Tower(TowerStep::Input(
+        sundog_tower::Input::Forgotten { slot, proven: false },
+    ))));
 }

@@ -54,7 +54,13 @@ impl Entries {
     /// Starts on a block that continues the hash chain from `blockhash`, up to the tick at height `end`.
     pub(super) fn begin(&mut self, blockhash: Hash, end: TickHeight, has_fixed_ticks: bool) {
         let ticks = std::mem::take(&mut self.ticks);
-        *self = Self { ticks, last_hash: blockhash, end, has_fixed_ticks, ..Self::default() };
+        *self = Self {
+            ticks,
+            last_hash: blockhash,
+            end,
+            has_fixed_ticks,
+            ..Self::default()
+        };
     }
 
     pub(super) fn add_tick(&mut self, tick: Tick) {
@@ -85,8 +91,18 @@ impl Entries {
     }
 
     pub(super) fn request(&mut self, request: Request, out: &mut Out) {
-        let Request { generation, id, slot, mixin } = request;
-        out.external(Effect::Poh(RecorderInput::Record { generation, id, slot, mixins: vec![mixin] }));
+        let Request {
+            generation,
+            id,
+            slot,
+            mixin,
+        } = request;
+        out.external(Effect::Poh(RecorderInput::Record {
+            generation,
+            id,
+            slot,
+            mixins: vec![mixin],
+        }));
         self.request = Some(request);
         self.refusal = None;
     }
@@ -120,9 +136,17 @@ impl Entries {
             return self.give_up(out);
         }
 
-        let entry = Chain::new(self.last_hash, None).record(mixin).expect("a chain without ticks takes everything");
+        let entry = Chain::new(self.last_hash, None)
+            .record(mixin)
+            .expect("a chain without ticks takes everything");
         tick.num_hashes = num_hashes;
-        tick.hash = sundog_poh::next_hash(entry.hash, &Entry { num_hashes, ..Entry::default() });
+        tick.hash = sundog_poh::next_hash(
+            entry.hash,
+            &Entry {
+                num_hashes,
+                ..Entry::default()
+            },
+        );
         self.has_run_over = true;
         self.recorded(entry.num_hashes, entry.hash, out);
     }
@@ -133,7 +157,9 @@ impl Entries {
     }
 
     fn take_ticks(&mut self, last: TickHeight) -> Produce {
-        let ticks = Vec::from_iter(std::iter::from_fn(|| self.ticks.pop_front_if(|tick| tick.height <= last)));
+        let ticks = Vec::from_iter(std::iter::from_fn(|| {
+            self.ticks.pop_front_if(|tick| tick.height <= last)
+        }));
         self.last_hash = ticks.last().map_or(self.last_hash, |tick| tick.hash);
         Produce::Ticks(ticks)
     }

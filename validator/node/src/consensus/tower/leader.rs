@@ -50,7 +50,10 @@ impl TowerBft {
     /// Starts the timeline again if this machine hashes too slowly for the plan that was made without knowing that.
     pub(super) fn follow_hash_rate(&mut self, chain: &ChainView<'_>, out: &mut Out) {
         let tip = self.tip(chain);
-        let is_slow = chain.forks.get(tip).is_some_and(|parent| Pace::after(&parent.bank, chain.config).is_slow());
+        let is_slow = chain
+            .forks
+            .get(tip)
+            .is_some_and(|parent| Pace::after(&parent.bank, chain.config).is_slow());
         if is_slow && !chain.producer.is_busy() {
             self.build_on(tip, chain, out);
         }
@@ -61,7 +64,9 @@ impl TowerBft {
         if self.is_saving_slots(chain) {
             return;
         }
-        let Some(slot) = self.timeline.due_slot(chain, out) else { return };
+        let Some(slot) = self.timeline.due_slot(chain, out) else {
+            return;
+        };
         if self.timeline.catch_up(slot, &self.observed.cluster, chain, out) {
             tracing::info!(%slot, "skipped our leader slot: this node was late, and the cluster has moved on");
             return self.timeline.plan(slot.next(), chain, out);
@@ -70,8 +75,13 @@ impl TowerBft {
         let is_early = self.timeline.resumed_from.take() == Some(self.tip(chain));
         if Some(slot) > chain.producer.last_begun() {
             let obstacle = chain.producer.obstacle(slot, chain.turbine).map(str::to_owned);
-            match obstacle.or_else(|| Some(self.leader_obstacle(slot, chain, &Timeline::default())?.hold().to_string()))
-            {
+            match obstacle.or_else(|| {
+                Some(
+                    self.leader_obstacle(slot, chain, &Timeline::default())?
+                        .hold()
+                        .to_string(),
+                )
+            }) {
                 Some(why) => tracing::info!(%slot, "skipped our leader slot: this node {why}"),
                 None => {
                     if is_early {
@@ -94,7 +104,11 @@ impl TowerBft {
     /// Postpones the timeline by the time that should not count against any leader.
     pub(super) fn hold_clock(&mut self, passed @ Passed { stalled, .. }: Passed, chain: &ChainView<'_>, out: &mut Out) {
         // Our own block can spare a short stall. The leaders of a large localnet have several in every window.
-        let stalled = if chain.is_producing() && stalled <= self.slot_time() / 4 { Duration::ZERO } else { stalled };
+        let stalled = if chain.is_producing() && stalled <= self.slot_time() / 4 {
+            Duration::ZERO
+        } else {
+            stalled
+        };
         let tip = self.tip(chain);
         let slot_end = &|slot| Some(self.timeline.slot_end(slot)?.after(stalled));
         let overdue = slot_end(tip.next()).map_or(Duration::ZERO, |end| chain.now.since(end));
@@ -107,7 +121,14 @@ impl TowerBft {
             late
         } else {
             let last_due = self.clock_slot(before(chain.now, stalled), chain).saturating_sub(1);
-            let clock = Reading { passed, tip, open: tip.next(), last_due, slot_time: self.slot_time(), slot_end };
+            let clock = Reading {
+                passed,
+                tip,
+                open: tip.next(),
+                last_due,
+                slot_time: self.slot_time(),
+                slot_end,
+            };
             stalled + self.slow_block_wait.hold(&clock, chain).unwrap_or_default()
         };
         if !delay.is_zero() {

@@ -28,7 +28,9 @@ pub(crate) const fn vote_only_above(root: Slot) -> Slot {
 pub(super) fn grace_halves(leaders: &Leaders, me: &Pubkey, reset: (Slot, bool), first: Slot) -> u32 {
     let (reset, mine) = reset;
     let near = reset.next() < first && first.get() <= reset.get() + LEADER_WINDOW_SLOTS;
-    let others = (first.get().saturating_sub(LEADER_WINDOW_SLOTS)..first.get()).rev().map(Slot::new);
+    let others = (first.get().saturating_sub(LEADER_WINDOW_SLOTS)..first.get())
+        .rev()
+        .map(Slot::new);
     let last_of_another = others.into_iter().find(|slot| leaders.leader(*slot) != Some(*me));
     if mine || !near || last_of_another == Some(reset) {
         return 0;
@@ -55,7 +57,10 @@ pub(super) struct FirstVote {
 
 impl FirstVote {
     pub(super) fn after(root: Slot) -> Self {
-        Self { stored: root, ..Self::default() }
+        Self {
+            stored: root,
+            ..Self::default()
+        }
     }
 
     /// Notes that something of this slot was on disk at the start.
@@ -83,7 +88,8 @@ impl FirstVote {
 
     /// Whether a supermajority is making progress without this node.
     pub(super) fn others_advance(&self, now: Now, slot: Duration) -> bool {
-        self.others.is_some_and(|(voted, at)| voted > self.stored && now.since(at) < slot * STILL_SLOTS)
+        self.others
+            .is_some_and(|(voted, at)| voted > self.stored && now.since(at) < slot * STILL_SLOTS)
     }
 }
 
@@ -105,9 +111,19 @@ mod tests {
 
     /// Two nodes of equal stake.
     fn leaders() -> Leaders {
-        let voter =
-            |number: u8| (key(number), VoteStake { node: key(number), authorized_voter: key(number), stake: 1 });
-        let stakes = EpochStakes { by_vote_account: BTreeMap::from([voter(1), voter(2)]) };
+        let voter = |number: u8| {
+            (
+                key(number),
+                VoteStake {
+                    node: key(number),
+                    authorized_voter: key(number),
+                    stake: 1,
+                },
+            )
+        };
+        let stakes = EpochStakes {
+            by_vote_account: BTreeMap::from([voter(1), voter(2)]),
+        };
         let mut leaders = Leaders::new(EpochSchedule::custom(8_192, 8_192, false));
         leaders.insert(Arc::new(LeaderSchedule::new(Epoch::ZERO, 8_192, &stakes)));
         leaders
@@ -117,7 +133,11 @@ mod tests {
     fn takes_over(leaders: &Leaders, me: &Pubkey) -> Slot {
         let own = |slot: u64| leaders.leader(Slot::new(slot)) == Some(*me);
         let mut windows = (8..8_000).step_by(4);
-        Slot::new(windows.find(|slot| own(*slot) && !own(slot - 4)).expect("two take turns"))
+        Slot::new(
+            windows
+                .find(|slot| own(*slot) && !own(slot - 4))
+                .expect("two take turns"),
+        )
     }
 
     #[test]
@@ -126,9 +146,21 @@ mod tests {
         let first = takes_over(&leaders, &me);
         let on = |below: u64, mine| grace_halves(&leaders, &me, (first.saturating_sub(below), mine), first);
         assert_eq!(on(1, false), 0, "it has finished");
-        assert_eq!([2, 3, 4].map(|below| on(below, false)), [4, 4, 4], "its last blocks may be on their way");
-        assert_eq!([2, 3, 4].map(|below| on(below, true)), [0, 0, 0], "nobody is waited for on our block");
-        assert_eq!([5, 6, 400].map(|below| on(below, false)), [0, 0, 0], "it made nothing at all");
+        assert_eq!(
+            [2, 3, 4].map(|below| on(below, false)),
+            [4, 4, 4],
+            "its last blocks may be on their way"
+        );
+        assert_eq!(
+            [2, 3, 4].map(|below| on(below, true)),
+            [0, 0, 0],
+            "nobody is waited for on our block"
+        );
+        assert_eq!(
+            [5, 6, 400].map(|below| on(below, false)),
+            [0, 0, 0],
+            "it made nothing at all"
+        );
     }
 
     #[test]
@@ -136,21 +168,34 @@ mod tests {
         let (leaders, me) = (leaders(), key(1));
         let own = |slot: u64| leaders.leader(Slot::new(slot)) == Some(me);
         let mut windows = (8..8_000).step_by(4);
-        let alone = windows.find(|slot| own(*slot) && !own(slot - 4) && !own(slot + 4)).expect("a single window");
+        let alone = windows
+            .find(|slot| own(*slot) && !own(slot - 4) && !own(slot + 4))
+            .expect("a single window");
         for (taken, halves) in [(1, 3), (2, 2), (3, 1)] {
             // The first slots were made on another block; the leader before comes late with a block of its own.
             let first = Slot::new(alone + taken);
-            assert_eq!(grace_halves(&leaders, &me, (Slot::new(alone - 1), false), first), 0, "its last one");
+            assert_eq!(
+                grace_halves(&leaders, &me, (Slot::new(alone - 1), false), first),
+                0,
+                "its last one"
+            );
             let reset = (Slot::new(alone - 1 - (3 - taken).min(1)), false);
             let near = first.get() <= reset.0.get() + 4 && reset.0.get() != alone - 1;
-            assert_eq!(grace_halves(&leaders, &me, reset, first), if near { halves } else { 0 }, "{taken} taken");
+            assert_eq!(
+                grace_halves(&leaders, &me, reset, first),
+                if near { halves } else { 0 },
+                "{taken} taken"
+            );
         }
     }
 
     #[test]
     fn beyond_four_hundred_slots_from_the_root_a_block_holds_votes_alone() {
         let root = Slot::new(1_000);
-        assert_eq!([1_001, 1_400, 1_401].map(|slot| Slot::new(slot) > vote_only_above(root)), [false, false, true]);
+        assert_eq!(
+            [1_001, 1_400, 1_401].map(|slot| Slot::new(slot) > vote_only_above(root)),
+            [false, false, true]
+        );
     }
 
     #[test]
@@ -160,7 +205,10 @@ mod tests {
         assert!(!first.waits(start, SLOT), "nobody votes");
         first.was_stored(Slot::new(90));
         first.others_voted(start, Slot::new(90));
-        assert!(!first.waits(start, SLOT), "all stopped together: what they voted for was on disk here");
+        assert!(
+            !first.waits(start, SLOT),
+            "all stopped together: what they voted for was on disk here"
+        );
         first.others_voted(start.after(SLOT), Slot::new(120));
         assert!(first.waits(start.after(SLOT), SLOT), "they went on");
         assert!(!first.waits(start.after(SLOT * 33), SLOT), "and stopped");
@@ -168,9 +216,19 @@ mod tests {
         first.others_voted(start.after(SLOT * 40), Slot::new(160));
         assert_eq!(first.looks_for(Slot::new(161)), None, "nothing was voted for yet");
         first.cast = Some(Slot::new(158));
-        assert_eq!(first.looks_for(Slot::new(90)), None, "what was there before shows nothing");
+        assert_eq!(
+            first.looks_for(Slot::new(90)),
+            None,
+            "what was there before shows nothing"
+        );
         assert_eq!(first.looks_for(Slot::new(161)), Some(Slot::new(158)));
         first.landed = true;
-        assert_eq!((first.looks_for(Slot::new(162)), first.waits(start.after(SLOT * 40), SLOT)), (None, false));
+        assert_eq!(
+            (
+                first.looks_for(Slot::new(162)),
+                first.waits(start.after(SLOT * 40), SLOT)
+            ),
+            (None, false)
+        );
     }
 }

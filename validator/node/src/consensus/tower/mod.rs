@@ -86,7 +86,10 @@ impl TowerBft {
     pub(super) fn handle(&mut self, input: Input<'_>, chain: &ChainView<'_>, out: &mut Out) {
         use sundog_tower::Input as I;
         let now = chain.now;
-        let known = &Known { tower: &self.tower, chain };
+        let known = &Known {
+            tower: &self.tower,
+            chain,
+        };
         match input {
             Input::Start => {
                 if let Some(ours) = voting::our_state(chain.forks.root_bank(), chain.config) {
@@ -154,14 +157,21 @@ impl TowerBft {
     }
 
     pub(super) fn poll_timeout(&self, chain: &ChainView<'_>) -> Option<Now> {
-        let leading = self.timeline.poll_timeout(chain).filter(|_| !self.is_saving_slots(chain));
+        let leading = self
+            .timeline
+            .poll_timeout(chain)
+            .filter(|_| !self.is_saving_slots(chain));
         earliest(earliest(self.tower.poll_timeout(), self.voting.poll_timeout()), leading)
     }
 
     pub(super) fn check_invariants(&self, chain: &ChainView<'_>) {
         self.tower.check_invariants();
         self.timeline.check_invariants();
-        assert!(chain.root <= self.tower.root(), "the node has rooted {}, but its tower has not", chain.root);
+        assert!(
+            chain.root <= self.tower.root(),
+            "the node has rooted {}, but its tower has not",
+            chain.root
+        );
     }
 
     pub(super) fn tip(&self, chain: &ChainView<'_>) -> Slot {
@@ -204,7 +214,12 @@ impl TowerBft {
     }
 
     pub(super) fn report(&self, chain: &ChainView<'_>) -> Report {
-        Report::Tower(Box::new(TowerReport::new(&self.tower, self.voting.abstained, chain.forks, chain.confirmed)))
+        Report::Tower(Box::new(TowerReport::new(
+            &self.tower,
+            self.voting.abstained,
+            chain.forks,
+            chain.confirmed,
+        )))
     }
 
     fn add_epoch(&mut self, now: Now, bank: &Bank, epoch: Epoch, out: &mut Out) {
@@ -246,7 +261,10 @@ impl TowerBft {
     }
 
     fn step(&mut self, step: TowerStep, chain: &ChainView<'_>, out: &mut Out) {
-        let known = &Known { tower: &self.tower, chain };
+        let known = &Known {
+            tower: &self.tower,
+            chain,
+        };
         match step {
             TowerStep::Input(input) => self.feed(chain.now, input, out),
             TowerStep::Effect(effect) => self.tower_effect(effect, chain, out),
@@ -261,10 +279,15 @@ impl TowerBft {
                 // Only a supermajority without our stake finalizes blocks without us. Any less needs our votes, and
                 // our blocks to carry them if we are locked out on another fork.
                 let us = chain.config.vote_account();
-                if let Some(voted) = self.votes().reached_without(us, StakeThreshold::OverTwoThirds, chain.forks) {
+                if let Some(voted) = self
+                    .votes()
+                    .reached_without(us, StakeThreshold::OverTwoThirds, chain.forks)
+                {
                     self.first_vote.others_voted(chain.now, voted);
                 }
-                self.observed.cluster.track_lag(chain.now, self.timeline.slot_time, chain.forks);
+                self.observed
+                    .cluster
+                    .track_lag(chain.now, self.timeline.slot_time, chain.forks);
             }
         }
     }
@@ -278,7 +301,11 @@ impl TowerBft {
             {
                 out.counters().stale_votes += 1;
             }
-            E::Vote { vote, blockhash_of, last_slot } => {
+            E::Vote {
+                vote,
+                blockhash_of,
+                last_slot,
+            } => {
                 if let Some(vote) = self.voting.prepare(vote, last_slot, blockhash_of, chain) {
                     out.push(Effect::Vote(OurVote::Tower(Box::new(vote))));
                 }
@@ -296,7 +323,15 @@ impl TowerBft {
             }
             E::Finalized { slot } => out.push(Effect::Finalized(slot)),
             E::OtherVersion { slot, hash } => {
-                self.duplicates.other_version(slot, hash, &Known { tower: &self.tower, chain }, out);
+                self.duplicates.other_version(
+                    slot,
+                    hash,
+                    &Known {
+                        tower: &self.tower,
+                        chain,
+                    },
+                    out,
+                );
             }
             E::Diverged(found) => out.event(Event::Diverged(Box::new(found))),
             E::Abandoned { slot, hash, root } => out.event(Event::Abandoned { slot, hash, root }),
@@ -324,7 +359,8 @@ impl TowerBft {
             total_stake: epoch_stakes.total(),
             epoch_stakes,
         };
-        self.tower.keep_lockouts_short(chain.depth_in_reserve(chain.forks.highest()).is_some());
+        self.tower
+            .keep_lockouts_short(chain.depth_in_reserve(chain.forks.highest()).is_some());
         self.feed(chain.now, sundog_tower::Input::Frozen(block), out);
     }
 
@@ -339,7 +375,11 @@ impl TowerBft {
         // The newest votes may all be for blocks that are not duplicate-confirmed, and no trace begins at those.
         let mut voted = self.observed.wanted(chain).into_iter().collect_set();
         voted.extend(self.tower.newest_chosen().filter(|slot| chain.forks.lacks(*slot)));
-        for step in voted.into_iter().map(TowerStep::Trace).chain([TowerStep::GiveUp, TowerStep::Review]) {
+        for step in voted
+            .into_iter()
+            .map(TowerStep::Trace)
+            .chain([TowerStep::GiveUp, TowerStep::Review])
+        {
             out.push(Effect::Then(Step::Tower(step)));
         }
     }

@@ -38,27 +38,50 @@ pub(crate) struct ObservedVotes {
 impl ObservedVotes {
     /// Counts a verified vote toward optimistic confirmation, and requests its block if this node lacks it.
     pub(super) fn count(&mut self, transaction: &VersionedTransaction, chain: &ChainView<'_>, out: &mut Out) {
-        let Some(parsed) = parse_vote(transaction).filter(|vote| is_authorized(vote, chain)) else { return };
-        let ParsedVote { vote_account, voted, .. } = parsed;
+        let Some(parsed) = parse_vote(transaction).filter(|vote| is_authorized(vote, chain)) else {
+            return;
+        };
+        let ParsedVote {
+            vote_account, voted, ..
+        } = parsed;
         let slot = Slot::new(parsed.last_slot);
         // This comes first: the vote may confirm a block, and RPC clients compare the two.
         if self.cluster.add(vote_account, slot) {
             if slot >= chain.leaders.known_end() {
-                let tower = voted.slots.iter().rev().take(TOWER_SLOTS_MAX).map(|(slot, _)| Slot::new(*slot));
+                let tower = voted
+                    .slots
+                    .iter()
+                    .rev()
+                    .take(TOWER_SLOTS_MAX)
+                    .map(|(slot, _)| Slot::new(*slot));
                 self.distant_towers.insert(vote_account, tower.collect());
             } else {
                 self.distant_towers.remove(&vote_account);
             }
             let signature = transaction.signatures.first().copied().unwrap_or_default();
-            out.event(Event::VoteSeen { vote: Arc::new(voted.clone()), signature });
+            out.event(Event::VoteSeen {
+                vote: Arc::new(voted.clone()),
+                signature,
+            });
         }
         self.cluster.highest_seen = self.cluster.highest_seen.max(slot);
         announce_missing_blocks(&voted, chain, out);
-        let seen = Input::VoteSeen { vote_account, slot, hash: voted.hash, block_id: voted.block_id };
+        let seen = Input::VoteSeen {
+            vote_account,
+            slot,
+            hash: voted.hash,
+            block_id: voted.block_id,
+        };
         out.push(Effect::Then(Step::Tower(TowerStep::Input(seen))));
         if chain.config.vote_account() == Some(vote_account) {
             let last_timestamp = voted.timestamp.unwrap_or_default();
-            let ours = VoterState { vote_account, stake: 0, lockouts: voted.slots, root: voted.root, last_timestamp };
+            let ours = VoterState {
+                vote_account,
+                stake: 0,
+                lockouts: voted.slots,
+                root: voted.root,
+                last_timestamp,
+            };
             out.push(Effect::Then(Step::Tower(TowerStep::Input(Input::OwnVote(ours)))));
         }
         if chain.forks.lacks(slot) {
@@ -85,15 +108,29 @@ impl ObservedVotes {
     /// than a block built on that slot does.
     pub(crate) fn wanted(&self, chain: &ChainView<'_>) -> Vec<Slot> {
         let stakes = chain.forks.root_bank().current_epoch_stakes();
-        let staked = self.cluster.latest.iter().filter(|(account, _)| stakes.of_vote_account(account) > 0);
+        let staked = self
+            .cluster
+            .latest
+            .iter()
+            .filter(|(account, _)| stakes.of_vote_account(account) > 0);
         let mut slots = staked.map(|(_, slot)| *slot).collect_set();
         let end = chain.leaders.known_end();
-        for tower in self.distant_towers.values().filter(|tower| tower.iter().any(|slot| *slot >= end)) {
-            let Some(scheduled) = tower.iter().copied().filter(|slot| *slot < end).max() else { continue };
+        for tower in self
+            .distant_towers
+            .values()
+            .filter(|tower| tower.iter().any(|slot| *slot >= end))
+        {
+            let Some(scheduled) = tower.iter().copied().filter(|slot| *slot < end).max() else {
+                continue;
+            };
             let window_ends = (0..WINDOWS_TRIED).map(|back| end.saturating_sub(1 + back * LEADER_WINDOW_SLOTS));
             slots.extend(window_ends.filter(|slot| *slot > scheduled).chain([scheduled]));
         }
-        slots.into_iter().filter(|slot| chain.forks.lacks(*slot)).take(WANTED_MAX).collect()
+        slots
+            .into_iter()
+            .filter(|slot| chain.forks.lacks(*slot))
+            .take(WANTED_MAX)
+            .collect()
     }
 }
 
@@ -108,8 +145,17 @@ fn announce_missing_blocks(vote: &VoteOnWire, chain: &ChainView<'_>, out: &mut O
 
     let stakes = chain.forks.root_bank().current_epoch_stakes();
     if let Some(voter) = stakes.by_vote_account.get(&vote.vote_account) {
-        let tower = vote.slots.iter().rev().take(TOWER_SLOTS_MAX).rev().map(|(slot, _)| Slot::new(*slot));
-        out.turbine(sundog_turbine::Input::Announced { from: voter.node, slots: tower.filter(is_missing).collect() });
+        let tower = vote
+            .slots
+            .iter()
+            .rev()
+            .take(TOWER_SLOTS_MAX)
+            .rev()
+            .map(|(slot, _)| Slot::new(*slot));
+        out.turbine(sundog_turbine::Input::Announced {
+            from: voter.node,
+            slots: tower.filter(is_missing).collect(),
+        });
     }
 }
 
@@ -141,5 +187,8 @@ fn is_authorized(parsed: &ParsedVote, chain: &ChainView<'_>) -> bool {
     let root = chain.forks.root_bank();
     let epoch = chain.leaders.epoch(Slot::new(parsed.last_slot));
     let stakes = root.epoch_stakes(epoch).unwrap_or_else(|| root.current_epoch_stakes());
-    stakes.by_vote_account.get(&parsed.vote_account).is_some_and(|vote| vote.authorized_voter == parsed.voter)
+    stakes
+        .by_vote_account
+        .get(&parsed.vote_account)
+        .is_some_and(|vote| vote.authorized_voter == parsed.voter)
 }

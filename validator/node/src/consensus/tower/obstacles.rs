@@ -35,17 +35,29 @@ impl TowerBft {
         } else if !chain.cluster.saw_supermajority && chain.now.since(chain.config.started) < LEAD_AFTER {
             obstacle(Cause::Starting, "it has not seen two thirds of the stake in gossip yet")
         } else if let Lag::Behind(slots) = self.lag(chain) {
-            obstacle(Cause::Behind, &format!("it is {slots} slots behind the cluster's votes"))
+            obstacle(
+                Cause::Behind,
+                &format!("it is {slots} slots behind the cluster's votes"),
+            )
         } else if chain.forks.is_nearly_full() {
             obstacle(Cause::NoProgress, "it has reached the limit on unrooted blocks")
         } else if !self.tower.may_build(self.tip(chain), slot) {
-            obstacle(Cause::Propagation, "its last block has not propagated to more than a third of the stake")
+            obstacle(
+                Cause::Propagation,
+                "its last block has not propagated to more than a third of the stake",
+            )
         } else if self.saved_time > self.slot_time() * STALLED_SLOTS as u32 && self.is_saving_slots(chain) {
-            obstacle(Cause::Propagation, "the leader schedule is short, and too little stake has the last blocks")
+            obstacle(
+                Cause::Propagation,
+                "the leader schedule is short, and too little stake has the last blocks",
+            )
         } else if needs_vote && self.first_vote.waits(chain.now, self.slot_time()) {
             obstacle(Cause::Starting, "none of its votes has landed since it started")
         } else if chain.config.leads_without_vote && self.votes().may_repeat_block(slot, chain) {
-            obstacle(Cause::Starting, "the cluster's votes do not show yet that this slot is new")
+            obstacle(
+                Cause::Starting,
+                "the cluster's votes do not show yet that this slot is new",
+            )
         } else {
             None
         }
@@ -53,8 +65,11 @@ impl TowerBft {
 
     pub(crate) fn obstacles(&self, chain: &ChainView<'_>, timeline: &Timeline) -> Vec<Obstacle> {
         let clock = self.clock_slot(chain.now, chain);
-        let mut obstacles =
-            Vec::from_iter(self.tower.decision().and_then(|decision| abstention(decision, clock, timeline)));
+        let mut obstacles = Vec::from_iter(
+            self.tower
+                .decision()
+                .and_then(|decision| abstention(decision, clock, timeline)),
+        );
         if !obstacles.is_empty() || self.elapsed_slot(chain) > chain.confirmed.saturating_add(STALLED_SLOTS) {
             obstacles.extend(self.bad_block(chain, timeline));
             obstacles.extend(self.absent_stake(chain));
@@ -66,7 +81,12 @@ impl TowerBft {
             );
             obstacles.push(Obstacle::observed(Cause::BankHashMismatch, what));
         }
-        let is_staked = chain.forks.root_bank().current_epoch_stakes().of_node(&chain.config.identity) > 0;
+        let is_staked = chain
+            .forks
+            .root_bank()
+            .current_epoch_stakes()
+            .of_node(&chain.config.identity)
+            > 0;
         if let Some(why) = self.vote_account_problem(chain) {
             obstacles.push(Obstacle::to(Duty::Vote, Cause::VoteAccount, why));
         }
@@ -79,12 +99,17 @@ impl TowerBft {
     fn vote_account_problem(&self, chain: &ChainView<'_>) -> Option<String> {
         let decision = self.tower.decision()?;
         let lacks_stake = decision.vote == Verdict::Nothing && decision.best.0 > self.tower.root();
-        let bank = chain.forks.get(decision.best.0).map_or(chain.forks.newest_bank(), |best| &best.bank);
-        Some(match (chain.config.active_vote_account(bank), self.voting.missing_voter) {
-            (_, Some(voter)) => format!("it does not have the keypair for the authorized voter {voter}"),
-            (Some(account), _) if lacks_stake => format!("no stake is delegated to its vote account {account}"),
-            _ => return None,
-        })
+        let bank = chain
+            .forks
+            .get(decision.best.0)
+            .map_or(chain.forks.newest_bank(), |best| &best.bank);
+        Some(
+            match (chain.config.active_vote_account(bank), self.voting.missing_voter) {
+                (_, Some(voter)) => format!("it does not have the keypair for the authorized voter {voter}"),
+                (Some(account), _) if lacks_stake => format!("no stake is delegated to its vote account {account}"),
+                _ => return None,
+            },
+        )
     }
 
     /// The first unconfirmed block that is duplicate, or else dead. Blocks on the other version of a duplicate are dead
@@ -97,10 +122,16 @@ impl TowerBft {
             );
             return Some(Obstacle::observed(Cause::DuplicateBlock, what));
         }
-        let (slot, _) = chain.forks.above(chain.confirmed).find(|(_, block)| matches!(block, Block::Dead))?;
+        let (slot, _) = chain
+            .forks
+            .above(chain.confirmed)
+            .find(|(_, block)| matches!(block, Block::Dead))?;
         Some(Obstacle::observed(
             Cause::InvalidBlock,
-            format!("cannot replay slot {} or any block built on it", timeline.rpc_slot(slot)),
+            format!(
+                "cannot replay slot {} or any block built on it",
+                timeline.rpc_slot(slot)
+            ),
         ))
     }
 

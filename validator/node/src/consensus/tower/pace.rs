@@ -22,7 +22,10 @@ pub(super) struct Pace {
 impl Pace {
     pub(super) fn of(slot: Slot, bank: &Bank, config: &Config) -> Self {
         let time = bank.slot_time(slot);
-        Self { nominal: time.duration, hashing: config.timing.hash_time(time, config.ticks_per_slot) }
+        Self {
+            nominal: time.duration,
+            hashing: config.timing.hash_time(time, config.ticks_per_slot),
+        }
     }
 
     /// The pace of the slot after a block.

@@ -32,7 +32,9 @@ pub(crate) struct TowerReport {
 impl TowerReport {
     pub(super) fn new(tower: &Consensus, abstained: Option<(Slot, Abstain)>, forks: &Slots, confirmed: Slot) -> Self {
         let choice = tower.fork_choice().clone();
-        let heaviest = forks.get(choice.best_overall().0).map(|frozen| Arc::clone(&frozen.bank));
+        let heaviest = forks
+            .get(choice.best_overall().0)
+            .map(|frozen| Arc::clone(&frozen.bank));
         Self {
             tower: tower.tower().clone(),
             choice,
@@ -111,7 +113,10 @@ pub fn votes_of(tower: &Tower) -> TowerFacts {
         confirmation_count: lockout.confirmations,
         expires: lockout.last_locked_out().get(),
     };
-    let hash = tower.last_vote().map(|vote| vote.hash).filter(|hash| *hash != Hash::default());
+    let hash = tower
+        .last_vote()
+        .map(|vote| vote.hash)
+        .filter(|hash| *hash != Hash::default());
     TowerFacts {
         root: tower.lockouts().root().map(Slot::get),
         votes: tower.lockouts().votes().iter().map(vote).collect(),
@@ -123,14 +128,16 @@ pub fn votes_of(tower: &Tower) -> TowerFacts {
 
 fn last_decision(decision: &Decision, timeline: &Timeline) -> LastDecision {
     let (verdict, why) = match &decision.vote {
-        Verdict::Nothing => {
-            ("nothing", "there is no block above the root to vote for, or no stake to vote with".into())
-        }
+        Verdict::Nothing => (
+            "nothing",
+            "there is no block above the root to vote for, or no stake to vote with".into(),
+        ),
         Verdict::Saving => ("saving", "the previous vote is being written to disk".into()),
         Verdict::Vote(slot) => ("vote", format!("voted for {}", timeline.rpc_slot(*slot))),
-        Verdict::Abstain(Abstain::NotNewer { last }) => {
-            ("not_newer", format!("voted for {}, waiting for a newer block", timeline.rpc_slot(*last)))
-        }
+        Verdict::Abstain(Abstain::NotNewer { last }) => (
+            "not_newer",
+            format!("voted for {}, waiting for a newer block", timeline.rpc_slot(*last)),
+        ),
         Verdict::Abstain(why) => (why.name(), reason(why, timeline)),
     };
     LastDecision {
@@ -144,7 +151,9 @@ fn last_decision(decision: &Decision, timeline: &Timeline) -> LastDecision {
 
 /// Why the tower refused to vote for the heaviest block, as of the slot `clock`.
 pub(super) fn abstention(decision: &Decision, clock: Slot, timeline: &Timeline) -> Option<Obstacle> {
-    let Verdict::Abstain(why) = decision.vote else { return None };
+    let Verdict::Abstain(why) = decision.vote else {
+        return None;
+    };
     let best = decision.best.0;
     let cause = match why {
         Abstain::NotNewer { last } if last == best => return None,
@@ -161,7 +170,11 @@ pub(super) fn abstention(decision: &Decision, clock: Slot, timeline: &Timeline) 
         Abstain::Forgotten { .. } => Cause::LostTower,
         Abstain::Diverged { .. } => Cause::BankHashMismatch,
     };
-    Some(Obstacle::to_vote_for(timeline.rpc_slot(best), cause, reason(&why, timeline)))
+    Some(Obstacle::to_vote_for(
+        timeline.rpc_slot(best),
+        cause,
+        reason(&why, timeline),
+    ))
 }
 
 /// Why a block was not voted for, for people.
@@ -191,7 +204,10 @@ fn reason(why: &Abstain, timeline: &Timeline) -> String {
             share(stake, total)
         ),
         Abstain::Rollback { duplicate } => {
-            format!("it would roll back past the duplicate block {}, which the last vote builds on", number(duplicate))
+            format!(
+                "it would roll back past the duplicate block {}, which the last vote builds on",
+                number(duplicate)
+            )
         }
         Abstain::Propagation { own, stake, total } => format!(
             "it builds on our block {}, which has propagated to only {:.1} % of the stake; a third is needed",
@@ -249,7 +265,11 @@ mod tests {
             Abstain::Threshold { slot, stake, total },
             Abstain::Switch { stake, total },
             Abstain::Rollback { duplicate: slot },
-            Abstain::Propagation { own: slot, stake, total },
+            Abstain::Propagation {
+                own: slot,
+                stake,
+                total,
+            },
             Abstain::Waiting { until },
             Abstain::Diverged { slot },
             Abstain::Listening,
@@ -262,16 +282,27 @@ mod tests {
     fn every_abstention_reason_shows_its_facts_and_is_documented() {
         for (number, why) in every_reason().iter().enumerate() {
             assert_eq!(index(why), number, "each kind once");
-            assert!(PAGE.contains(&format!("`{}`", why.name())), "docs/reference/diagnosis.md lacks {}", why.name());
+            assert!(
+                PAGE.contains(&format!("`{}`", why.name())),
+                "docs/reference/diagnosis.md lacks {}",
+                why.name()
+            );
         }
         let said = every_reason().map(|why| reason(&why, &Timeline::default()));
-        assert_eq!(said[1], "the vote for 2 is locked out until 3, and this block does not descend from 2");
+        assert_eq!(
+            said[1],
+            "the vote for 2 is locked out until 3, and this block does not descend from 2"
+        );
         assert!(
             said[2].contains("threshold: only 38.1 % of the stake is still locked out on 4 on this fork"),
             "{}",
             said[2]
         );
-        assert!(said[3].contains("only 38.1 % of the stake is locked out on other forks"), "{}", said[3]);
+        assert!(
+            said[3].contains("only 38.1 % of the stake is locked out on other forks"),
+            "{}",
+            said[3]
+        );
         assert!(said[9].contains("our vote for 1 is not in the tower"), "{}", said[9]);
     }
 
@@ -281,7 +312,10 @@ mod tests {
         let traveled: Timeline = bincode::deserialize(&bincode::serialize(&jump).unwrap()).unwrap();
         for why in every_reason() {
             let said = reason(&why, &traveled);
-            assert!(!said.split([' ', ',']).any(|word| ["1", "2", "3", "4"].contains(&word)), "{said}");
+            assert!(
+                !said.split([' ', ',']).any(|word| ["1", "2", "3", "4"].contains(&word)),
+                "{said}"
+            );
             assert_eq!(said.replace("777", ""), reason(&why, &Timeline::default()));
         }
     }
@@ -289,7 +323,10 @@ mod tests {
     #[test]
     fn every_reset_reason_is_documented() {
         for name in Reset::ALL.iter().map(|reset| reset.name()) {
-            assert!(PAGE.contains(&format!("`{name}`")), "docs/reference/diagnosis.md lacks {name}");
+            assert!(
+                PAGE.contains(&format!("`{name}`")),
+                "docs/reference/diagnosis.md lacks {name}"
+            );
         }
     }
 
@@ -303,9 +340,17 @@ mod tests {
         choice.vote([(one, key(last)), (other, key(last - 1))], |_, _| 10);
         let (blocks, left_out) = fork_blocks(&choice, &Leaders::new(Default::default()));
         assert_eq!((blocks.len(), left_out, blocks[0].slot), (BLOCKS_MAX, 3, 3));
-        let [below, top] = &blocks[blocks.len() - 2..] else { panic!("two") };
-        assert_eq!((below.stake_at, below.stake_above, top.stake_at, top.stake_above), (10, 20, 10, 10));
-        assert_eq!((&below.voters, &top.voters), (&vec![other.to_string()], &vec![one.to_string()]));
+        let [below, top] = &blocks[blocks.len() - 2..] else {
+            panic!("two")
+        };
+        assert_eq!(
+            (below.stake_at, below.stake_above, top.stake_at, top.stake_above),
+            (10, 20, 10, 10)
+        );
+        assert_eq!(
+            (&below.voters, &top.voters),
+            (&vec![other.to_string()], &vec![one.to_string()])
+        );
         assert_eq!((top.parent, top.valid), (Some(last - 1), true));
     }
 }

@@ -22,11 +22,19 @@ pub(super) struct Reserve {
 
 impl Reserve {
     pub(super) const fn new() -> Self {
-        Self { announced: BoundedMap::new(NODES_MAX, Evict::Highest) }
+        Self {
+            announced: BoundedMap::new(NODES_MAX, Evict::Highest),
+        }
     }
 
     pub(super) fn note_announced(&mut self, node: Pubkey, slots: &[Slot], chain: &ChainView<'_>) {
-        let Some(&highest) = slots.iter().max().filter(|slot| chain.depth_in_reserve(**slot).is_some()) else { return };
+        let Some(&highest) = slots
+            .iter()
+            .max()
+            .filter(|slot| chain.depth_in_reserve(**slot).is_some())
+        else {
+            return;
+        };
         let newest = chain.forks.get(chain.forks.highest()).expect("the root is frozen");
         if newest.bank.current_epoch_stakes().of_node(&node) > 0 {
             self.raise(node, highest);
@@ -37,7 +45,10 @@ impl Reserve {
     pub(super) fn holds(&self, tip: Slot, votes: &ClusterVotes, chain: &ChainView<'_>) -> bool {
         let fork = std::iter::successors(chain.forks.get(tip), |block| chain.forks.get(block.bank.parent_slot()));
         let is_open = |slot: Slot| slot > chain.confirmed.max(chain.root) && chain.depth_in_reserve(slot).is_some();
-        let Some(oldest) = fork.take_while(|block| is_open(block.bank.slot())).nth(UNSEEN_BLOCKS_MAX - 1) else {
+        let Some(oldest) = fork
+            .take_while(|block| is_open(block.bank.slot()))
+            .nth(UNSEEN_BLOCKS_MAX - 1)
+        else {
             return false;
         };
 
@@ -69,7 +80,9 @@ fn is_tied(tip: Slot, mut voters: Vec<(Slot, u64)>, total: u64, chain: &ChainVie
     voters.retain(|(vote, _)| *vote > chain.root);
     let is_on = |fork: Slot, vote: Slot| chain.forks.ancestor_not_above(fork, vote) == Some(vote);
     let (ours, theirs): (Vec<_>, Vec<_>) = voters.into_iter().partition(|(vote, _)| is_on(tip, *vote));
-    let Some(&(rival, _)) = theirs.iter().max() else { return false };
+    let Some(&(rival, _)) = theirs.iter().max() else {
+        return false;
+    };
 
     let is_too_small = |side: &[(Slot, u64)]| stake_of(side) as f64 / total as f64 <= sundog_tower::switch::THRESHOLD;
     is_too_small(&ours) && is_too_small(&theirs) && theirs.iter().all(|(vote, _)| is_on(rival, *vote))
@@ -124,6 +137,9 @@ mod tests {
         }
         reserve.raise(node(0), Slot::new(9));
         reserve.raise(node(0), Slot::new(7));
-        assert_eq!([0, NODES_MAX].map(|number| reserve.announced.get(&node(number))), [Some(&Slot::new(9)), None]);
+        assert_eq!(
+            [0, NODES_MAX].map(|number| reserve.announced.get(&node(number))),
+            [Some(&Slot::new(9)), None]
+        );
     }
 }

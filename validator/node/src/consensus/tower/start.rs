@@ -26,7 +26,13 @@ const SILENCE: Duration = Duration::from_secs(60);
 /// The slots of a tower file's root and votes, ascending. `None` if it is not this identity's tower.
 pub(crate) fn saved_votes(saved: &[u8], identity: &Pubkey) -> Option<Vec<Slot>> {
     let lockouts = SavedTower::decode(saved, identity).ok()?.lockouts;
-    Some(lockouts.root().into_iter().chain(lockouts.votes().iter().map(|vote| vote.slot)).collect())
+    Some(
+        lockouts
+            .root()
+            .into_iter()
+            .chain(lockouts.votes().iter().map(|vote| vote.slot))
+            .collect(),
+    )
 }
 
 /// The tower file of `owner`, signed by another identity. `None` if it is not that owner's tower.
@@ -42,9 +48,15 @@ pub(super) struct Restored {
 
 pub(super) fn restore(origin: &Origin<'_>) -> Result<Restored, SavedError> {
     let config = origin.config;
-    let mut start =
-        Start { permitted: origin.may_vote_without, reexecute: origin.is_replaying_ledger, ..Start::default() };
-    let decoded = origin.saved.map(|bytes| SavedTower::decode(bytes, &config.identity)).transpose();
+    let mut start = Start {
+        permitted: origin.may_vote_without,
+        reexecute: origin.is_replaying_ledger,
+        ..Start::default()
+    };
+    let decoded = origin
+        .saved
+        .map(|bytes| SavedTower::decode(bytes, &config.identity))
+        .transpose();
     let saved = if origin.are_votes_void {
         let last_void = decoded.ok().flatten().and_then(|tower| tower.lockouts.last_voted());
         start.known_to = last_void.max(Some(origin.root.slot()));
@@ -55,9 +67,16 @@ pub(super) fn restore(origin: &Origin<'_>) -> Result<Restored, SavedError> {
     };
     let root = root_fork(origin.root, saved.as_ref(), &origin.restarts.forks);
     let last_vote = saved.as_ref().and_then(|tower| tower.lockouts.last_voted());
-    let settings = ConsensusConfig { start, ..ConsensusConfig::default() };
+    let settings = ConsensusConfig {
+        start,
+        ..ConsensusConfig::default()
+    };
     let tower = Consensus::new(settings, config.vote_account(), root, saved, Arc::clone(&config.signer));
-    Ok(Restored { tower, last_vote, is_listening: start.listen })
+    Ok(Restored {
+        tower,
+        last_vote,
+        is_listening: start.listen,
+    })
 }
 
 /// Whether a node that builds on `tip` would have seen the votes of an earlier run by now.
@@ -83,7 +102,11 @@ fn root_fork(root: &Bank, tower: Option<&SavedTower>, forks: &HardForks) -> Root
     // A node that missed a restart and joins by a snapshot may bring a void tower. Its deep votes above the hard fork
     // are on no fork any more, and would lock the node out for years.
     let may_be_void = tower.is_some_and(|tower| forks.last().is_some_and(|fork| tower.lockouts.root() <= Some(fork)));
-    if may_be_void { key.into() } else { RootFork::new(key, root.slot_history()) }
+    if may_be_void {
+        key.into()
+    } else {
+        RootFork::new(key, root.slot_history())
+    }
 }
 
 #[cfg(test)]

@@ -132,16 +132,27 @@ impl Timeline {
     }
 
     pub(super) fn check_invariants(&self) {
-        assert!(self.plan.is_none_or(|plan| Some(plan.slot) > self.parent()), "our next slot precedes its parent");
-        assert!(self.ticking_to.is_some() || !self.entries.has_ticks(), "ticks of a stopped recorder remain");
+        assert!(
+            self.plan.is_none_or(|plan| Some(plan.slot) > self.parent()),
+            "our next slot precedes its parent"
+        );
+        assert!(
+            self.ticking_to.is_some() || !self.entries.has_ticks(),
+            "ticks of a stopped recorder remain"
+        );
     }
 
     /// The slot that the clock is in.
     pub(super) fn slot_at(&self, now: Now, chain: &ChainView<'_>) -> Slot {
-        let Some(reset) = self.reset else { return chain.forks.root() };
+        let Some(reset) = self.reset else {
+            return chain.forks.root();
+        };
         let reset = self.current_lap(reset, now, chain);
         let elapsed = now.since(reset.at).as_micros() / self.slot_time.as_micros().max(1);
-        reset.slot.next().saturating_add(u64::try_from(elapsed).unwrap_or(u64::MAX))
+        reset
+            .slot
+            .next()
+            .saturating_add(u64::try_from(elapsed).unwrap_or(u64::MAX))
     }
 
     /// When the block of a slot after the parent is due.
@@ -175,7 +186,9 @@ impl Timeline {
         }
 
         let Some(reset) = &mut self.reset else { return false };
-        let behind = self.postponed.min(self.slot_time * u32::try_from(passed).unwrap_or(u32::MAX));
+        let behind = self
+            .postponed
+            .min(self.slot_time * u32::try_from(passed).unwrap_or(u32::MAX));
         reset.at = before(reset.at, behind);
         self.postponed -= behind;
         self.stop_recorder(out);
@@ -188,7 +201,11 @@ impl Timeline {
         // After our own block the old timeline continues, and so does the recorder if it is still in step.
         let continues = parent.mine && self.ticking_to.is_some() && self.carried == Some(slot);
         let is_in_step = continues && !self.is_recorder_ahead && !self.entries.has_run_over;
-        let mut at = if continues { self.slot_end(slot).expect("our block had a parent") } else { chain.now };
+        let mut at = if continues {
+            self.slot_end(slot).expect("our block had a parent")
+        } else {
+            chain.now
+        };
         if !is_in_step || chain.config.policies.production.discards_saved_time {
             at = at.min(chain.now);
         }
@@ -201,7 +218,11 @@ impl Timeline {
 
         self.pace = Pace::after(&parent.bank, chain.config);
         self.slot_time = self.pace.slot_time();
-        self.reset = Some(Reset { slot, at, mine: parent.mine });
+        self.reset = Some(Reset {
+            slot,
+            at,
+            mine: parent.mine,
+        });
         self.next_parent = None;
         self.plan(slot.next(), chain, out);
     }
@@ -209,7 +230,11 @@ impl Timeline {
     /// Plans our first slot at or after `from`. A recorder that would not reach the end of that slot is stopped, and
     /// started again later.
     pub(super) fn plan(&mut self, from: Slot, chain: &ChainView<'_>, out: &mut Out) {
-        self.plan = if chain.cluster.wait.is_some() { None } else { self.next_plan(from, chain) };
+        self.plan = if chain.cluster.wait.is_some() {
+            None
+        } else {
+            self.next_plan(from, chain)
+        };
         let Some(plan) = self.plan else { return };
         if Some(plan.since) != self.reset.map(|reset| reset.at) || Some(plan.slot) > self.ticking_to {
             self.stop_recorder(out);
@@ -238,13 +263,26 @@ impl Timeline {
 
     pub(super) fn begin(&mut self, slot: Slot, chain: &ChainView<'_>, out: &mut Out) {
         self.plan = None;
-        let Some(Frozen { bank, .. }) = self.parent().and_then(|parent| chain.forks.get(parent)) else { return };
-        let ends = self.slot_end(slot).unwrap_or(chain.now).min(chain.now.after(self.slot_time));
-        out.produce(Produce::Begin { slot, parent: bank.slot(), ends });
+        let Some(Frozen { bank, .. }) = self.parent().and_then(|parent| chain.forks.get(parent)) else {
+            return;
+        };
+        let ends = self
+            .slot_end(slot)
+            .unwrap_or(chain.now)
+            .min(chain.now.after(self.slot_time));
+        out.produce(Produce::Begin {
+            slot,
+            parent: bank.slot(),
+            ends,
+        });
 
         self.carried = Some(slot);
         let last_tick = TickHeight::end_of(slot, self.recorder.ticks_per_slot);
-        self.entries.begin(bank.last_blockhash(), last_tick, self.recorder.hashes_per_tick.is_some());
+        self.entries.begin(
+            bank.last_blockhash(),
+            last_tick,
+            self.recorder.hashes_per_tick.is_some(),
+        );
         self.entries.pass(out);
     }
 
@@ -256,23 +294,45 @@ impl Timeline {
     }
 
     pub(super) fn record(&mut self, id: u64, slot: Slot, mixin: Hash, out: &mut Out) {
-        self.entries.request(Request { generation: self.generation, id, slot, mixin }, out);
+        self.entries.request(
+            Request {
+                generation: self.generation,
+                id,
+                slot,
+                mixin,
+            },
+            out,
+        );
     }
 
     /// Has the recorder make the remaining ticks of a slot at once.
     pub(super) fn finish_slot(&self, slot: Slot, out: &mut Out) {
-        out.external(Effect::Poh(RecorderInput::Finish { generation: self.generation, slot }));
+        out.external(Effect::Poh(RecorderInput::Finish {
+            generation: self.generation,
+            slot,
+        }));
     }
 
     pub(super) fn handle_poh(&mut self, effect: RecorderEffect, chain: &ChainView<'_>, out: &mut Out) {
         match effect {
-            RecorderEffect::Tick { generation, height, num_hashes, hash } if generation == self.generation => {
+            RecorderEffect::Tick {
+                generation,
+                height,
+                num_hashes,
+                hash,
+            } if generation == self.generation => {
                 self.hashed = height;
-                self.entries.add_tick(Tick { height, num_hashes, hash });
+                self.entries.add_tick(Tick {
+                    height,
+                    num_hashes,
+                    hash,
+                });
                 self.entries.retry_at(height, chain, out);
                 self.pass_ticks(chain, out);
             }
-            RecorderEffect::Recorded { generation, entries, .. } if generation == self.generation => {
+            RecorderEffect::Recorded {
+                generation, entries, ..
+            } if generation == self.generation => {
                 let (num_hashes, hash) = *entries.first().expect("one entry for one mixin");
                 self.entries.recorded(num_hashes, hash, out);
             }
@@ -319,7 +379,11 @@ impl Timeline {
         let ticks_per_slot = self.recorder.ticks_per_slot;
         let slot_time = Pace::of(plan.slot, bank, chain.config).slot_time();
         let tick = slot_time / u32::try_from(ticks_per_slot).expect("a genesis has a few thousand at most");
-        let pace = RecorderConfig { ticks_per_slot, tick, hashes_per_tick: time.hashes_per_tick };
+        let pace = RecorderConfig {
+            ticks_per_slot,
+            tick,
+            hashes_per_tick: time.hashes_per_tick,
+        };
         if std::mem::replace(&mut self.recorder, pace) != pace {
             out.external(Effect::Poh(RecorderInput::Pace(pace)));
         }
@@ -328,7 +392,10 @@ impl Timeline {
         let ours = following.take_while(|slot| chain.is_leader(*slot) && bank.slot_time(*slot) == time);
         let last = ours.last().unwrap_or(plan.slot);
         out.produce(Produce::MarkLed(last));
-        self.reset = Some(Reset { at: plan.since, ..reset });
+        self.reset = Some(Reset {
+            at: plan.since,
+            ..reset
+        });
         self.ticking_to = Some(last);
         self.hashed = TickHeight::end_of(reset.slot, ticks_per_slot);
         out.external(Effect::Poh(RecorderInput::Start {
@@ -344,18 +411,28 @@ impl Timeline {
     fn current_lap(&self, reset: Reset, now: Now, chain: &ChainView<'_>) -> Reset {
         let lap = self.slot_time * reach(reset.slot, chain);
         let laps = now.since(reset.at).as_micros() / lap.as_micros().max(1);
-        Reset { at: reset.at.after(lap * u32::try_from(laps).unwrap_or(u32::MAX)), ..reset }
+        Reset {
+            at: reset.at.after(lap * u32::try_from(laps).unwrap_or(u32::MAX)),
+            ..reset
+        }
     }
 
     /// Our next slot at or after `from` in this lap, or else our first in the next lap.
     fn next_plan(&self, from: Slot, chain: &ChainView<'_>) -> Option<Plan> {
         let this_lap = self.current_lap(self.reset?, chain.now, chain);
-        let next_lap = Reset { at: this_lap.at.after(self.slot_time * reach(this_lap.slot, chain)), ..this_lap };
-        self.plan_in(this_lap, from, chain).or_else(|| self.plan_in(next_lap, next_lap.slot.next(), chain))
+        let next_lap = Reset {
+            at: this_lap.at.after(self.slot_time * reach(this_lap.slot, chain)),
+            ..this_lap
+        };
+        self.plan_in(this_lap, from, chain)
+            .or_else(|| self.plan_in(next_lap, next_lap.slot.next(), chain))
     }
 
     fn plan_in(&self, lap: Reset, from: Slot, chain: &ChainView<'_>) -> Option<Plan> {
-        let first = next_free_slot(lap.slot.max(chain.producer.last_led().unwrap_or_default()).next(), chain)?;
+        let first = next_free_slot(
+            lap.slot.max(chain.producer.last_led().unwrap_or_default()).next(),
+            chain,
+        )?;
         let halves = grace_halves(chain.leaders, &chain.config.identity, (lap.slot, lap.mine), first);
         let mut not_before = from.max(first.saturating_add(u64::from(halves / 2)));
         if chain.now.since(lap.at) > self.slot_time {
@@ -370,26 +447,51 @@ impl Timeline {
         let start = begins(slot).max(begins(first).after(self.slot_time * halves / 2));
         if self.resumed_from == Some(lap.slot) {
             let start = lap.at.after(start.since(lap.at).min(RESUME_WAIT));
-            return Some(Plan { slot, since: lap.at, wake: start, start, is_due: false });
+            return Some(Plan {
+                slot,
+                since: lap.at,
+                wake: start,
+                start,
+                is_due: false,
+            });
         }
         let early = self.pace.head_start(missing(slot));
         let wake = lap.at.after(begins(slot).since(lap.at).saturating_sub(early));
-        Some(Plan { slot, since: lap.at, wake, start, is_due: false })
+        Some(Plan {
+            slot,
+            since: lap.at,
+            wake,
+            start,
+            is_due: false,
+        })
     }
 }
 
 /// How many slots after `parent` the next block may come. It can make up for a limited number of missing slots. And only
 /// half of the slots whose leaders are known are used: the rest is left for moving the root, which schedules more.
 fn reach(parent: Slot, chain: &ChainView<'_>) -> u32 {
-    let scheduled = chain.leaders.known_end().since(parent.next()).map_or(0, |slots| slots.get());
+    let scheduled = chain
+        .leaders
+        .known_end()
+        .since(parent.next())
+        .map_or(0, |slots| slots.get());
     // If no leader is known after it, nothing follows, whatever the time.
-    let usable = if scheduled == 0 { u64::MAX } else { (scheduled / 2).max(scheduled.min(ROTATION_SLOTS)) };
+    let usable = if scheduled == 0 {
+        u64::MAX
+    } else {
+        (scheduled / 2).max(scheduled.min(ROTATION_SLOTS))
+    };
     u32::try_from(usable.min(MISSING_SLOTS_MAX + 1)).expect("a few thousand")
 }
 
 /// Our first slot from `from` on that has no shreds. An earlier run or a duplicate instance may have produced some.
 fn next_free_slot(from: Slot, chain: &ChainView<'_>) -> Option<Slot> {
-    let next = |from| chain.leaders.next_slot_of(&chain.config.identity, from, LOOKAHEAD_SLOTS);
+    let next = |from| {
+        chain
+            .leaders
+            .next_slot_of(&chain.config.identity, from, LOOKAHEAD_SLOTS)
+    };
     let ours = std::iter::successors(next(from), |slot| next(slot.next()));
-    ours.take(TAKEN_SLOTS_MAX).find(|slot| chain.turbine.slot_status(*slot).is_none())
+    ours.take(TAKEN_SLOTS_MAX)
+        .find(|slot| chain.turbine.slot_status(*slot).is_none())
 }

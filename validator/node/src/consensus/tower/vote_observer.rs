@@ -34,7 +34,11 @@ impl VoteObserver {
 
     /// Notes something.
     pub fn note(&mut self, what: NoteKind) {
-        self.notes.push(Note { at: self.at, node: self.me, what });
+        self.notes.push(Note {
+            at: self.at,
+            node: self.me,
+            what,
+        });
     }
 
     /// The node made a block.
@@ -61,18 +65,20 @@ impl VoteObserver {
         };
         let left =
             before.filter(|before| before.0 > choice.root().0 && down_from(block).all(|(key, _)| key != *before));
-        let old_fork: Vec<_> =
-            left.into_iter().flat_map(down_from).map(|(key, _)| key).chain([choice.root()]).collect();
+        let old_fork: Vec<_> = left
+            .into_iter()
+            .flat_map(down_from)
+            .map(|(key, _)| key)
+            .chain([choice.root()])
+            .collect();
         if let Some((left, _)) = left
             && let Some(((first, _), status)) = down_from(block).take_while(|(key, _)| !old_fork.contains(key)).last()
         {
             let percent = u128::from(status.stake_subtree) * 100 / u128::from(total_stake.max(1));
             let [left, first] = [left, first].map(|slot| self.timeline.rpc_slot(slot));
-            self.note(
-                Code::ForkSwitch.event(format!(
-                    "switched away from the fork of slot {left}: {percent} % voted for {first} or above"
-                )),
-            );
+            self.note(Code::ForkSwitch.event(format!(
+                "switched away from the fork of slot {left}: {percent} % voted for {first} or above"
+            )));
         } else if abstained {
             self.note(Code::VotingResumed.event(format!("resumed voting at slot {}", self.timeline.rpc_slot(block.0))));
         }
@@ -80,7 +86,12 @@ impl VoteObserver {
 
     /// The node has reached these slots, and last decided this.
     pub fn reached(&mut self, mut state: State, totals: Totals, decision: Option<&Decision>) {
-        if let Some(decision @ Decision { vote: Verdict::Abstain(why), .. }) = decision
+        if let Some(
+            decision @ Decision {
+                vote: Verdict::Abstain(why),
+                ..
+            },
+        ) = decision
             && let Some(hold) =
                 abstention(decision, Slot::new(state.clock), &self.timeline).map(|obstacle| obstacle.hold())
         {
@@ -89,7 +100,14 @@ impl VoteObserver {
             }
             if self.abstains.replace(why.name()) != Some(why.name()) {
                 let is_switch = matches!(why, Abstain::Switch { .. });
-                self.note(if is_switch { Code::SwitchThreshold } else { Code::Hold(hold.cause) }.event(hold.text));
+                self.note(
+                    if is_switch {
+                        Code::SwitchThreshold
+                    } else {
+                        Code::Hold(hold.cause)
+                    }
+                    .event(hold.text),
+                );
             }
         }
         if let Some(pace) = self.meter.note(self.at, &state, totals) {

@@ -60,7 +60,12 @@ impl Voting {
         match voter.key(bank) {
             Ok(key) => {
                 self.missing_voter = None;
-                Some(TowerVote { vote, slot, blockhash: bank.last_blockhash(), key: key.clone() })
+                Some(TowerVote {
+                    vote,
+                    slot,
+                    blockhash: bank.last_blockhash(),
+                    key: key.clone(),
+                })
             }
             Err(authorized) => {
                 if self.missing_voter.replace(authorized) != Some(authorized) {
@@ -88,7 +93,11 @@ impl Voting {
         self.publish_if_due(chain, out);
         if let Some(bytes) = offer_to_leader(&transaction, out) {
             for to in recipients(clock, chain) {
-                out.external(Effect::SendUdp { socket: Socket::TpuVote, to, bytes: bytes.clone() });
+                out.external(Effect::SendUdp {
+                    socket: Socket::TpuVote,
+                    to,
+                    bytes: bytes.clone(),
+                });
             }
         }
         transaction
@@ -149,27 +158,43 @@ pub(super) fn is_stale(blockhash_of: Slot, votes: &ClusterVotes, chain: &ChainVi
 /// Gives a vote to Gulf Stream, for a block of ours. Returns its bytes.
 fn offer_to_leader(vote: &VersionedTransaction, out: &mut Out) -> Option<Bytes> {
     let bytes = Bytes::from(bincode::serialize(vote).ok()?);
-    out.gulfstream(sundog_gulfstream::Input::Packets { source: Source::Vote, packets: vec![bytes.clone()] });
+    out.gulfstream(sundog_gulfstream::Input::Packets {
+        source: Source::Vote,
+        packets: vec![bytes.clone()],
+    });
     Some(bytes)
 }
 
 /// The next leaders, and the other nodes too if votes are broadcast.
 fn recipients(clock: Slot, chain: &ChainView<'_>) -> Vec<SocketAddr> {
-    let mut leaders: Vec<Pubkey> =
-        LEADER_OFFSETS.iter().filter_map(|offset| chain.leaders.leader(clock.saturating_add(*offset))).collect();
+    let mut leaders: Vec<Pubkey> = LEADER_OFFSETS
+        .iter()
+        .filter_map(|offset| chain.leaders.leader(clock.saturating_add(*offset)))
+        .collect();
     leaders.dedup();
     let peers = &chain.cluster.peers;
     let others = peers.iter().filter(|peer| !leaders.contains(&peer.identity));
-    let others = others.take(if chain.config.policies.votes.broadcasts { BROADCAST_RECIPIENTS_MAX } else { 0 });
-    let leaders = leaders.iter().filter_map(|leader| peers.iter().find(|peer| peer.identity == *leader));
-    let recipients = leaders.chain(others).filter(|peer| peer.identity != chain.config.identity);
+    let others = others.take(if chain.config.policies.votes.broadcasts {
+        BROADCAST_RECIPIENTS_MAX
+    } else {
+        0
+    });
+    let leaders = leaders
+        .iter()
+        .filter_map(|leader| peers.iter().find(|peer| peer.identity == *leader));
+    let recipients = leaders
+        .chain(others)
+        .filter(|peer| peer.identity != chain.config.identity);
     recipients.filter_map(|peer| peer.addresses.tpu_vote).collect()
 }
 
 /// This node's vote account in a bank.
 pub(super) fn our_state(bank: &Bank, config: &Config) -> Option<VoterState> {
     let ours = config.vote_account()?;
-    bank.vote_accounts().into_iter().find(|account| account.pubkey == ours).map(voter_state)
+    bank.vote_accounts()
+        .into_iter()
+        .find(|account| account.pubkey == ours)
+        .map(voter_state)
 }
 
 /// The voters in a frozen bank, each with its stake in the bank's epoch. Our account is among them as soon as stake is
@@ -180,13 +205,29 @@ pub(super) fn voter_states(bank: &Bank, config: &Config) -> Vec<VoterState> {
     for account in bank.vote_accounts() {
         let stake = stakes.of_vote_account(&account.pubkey);
         if stake > 0 || account.stake > 0 && Some(account.pubkey) == config.vote_account() {
-            voters.push(VoterState { stake, ..voter_state(account) });
+            voters.push(VoterState {
+                stake,
+                ..voter_state(account)
+            });
         }
     }
     voters
 }
 
 fn voter_state(account: VoteAccount) -> VoterState {
-    let VoteAccount { pubkey, stake, lockouts, root, last_timestamp, .. } = account;
-    VoterState { vote_account: pubkey, stake, lockouts, root, last_timestamp: last_timestamp.1 }
+    let VoteAccount {
+        pubkey,
+        stake,
+        lockouts,
+        root,
+        last_timestamp,
+        ..
+    } = account;
+    VoterState {
+        vote_account: pubkey,
+        stake,
+        lockouts,
+        root,
+        last_timestamp: last_timestamp.1,
+    }
 }

@@ -21,19 +21,28 @@ use sundog_types::{
 };
 
 fn tower(harness: &TestHarness) -> &TowerBft {
-    let Running::Tower(tower) = &harness.node.consensus else { panic!("Tower BFT runs") };
+    let Running::Tower(tower) = &harness.node.consensus else {
+        panic!("Tower BFT runs")
+    };
     tower
 }
 
 fn mark_dead(harness: &mut TestHarness, slot: Slot) {
-    harness.node.replay(Replay::Invalid { slot, why: "built on another parent".to_owned() });
+    harness.node.replay(Replay::Invalid {
+        slot,
+        why: "built on another parent".to_owned(),
+    });
 }
 
 /// Offers another version of a slot as bulk sync does, and returns whether Turbine got it.
 fn offer(harness: &mut TestHarness, slot: u64, parent: u64) -> bool {
     let shreds = harness.version(slot, parent, &[7; 900]);
     let (slot, id) = (Slot::new(slot), id_of(&shreds));
-    harness.node.consensus(Consensus::Offered { from: Pubkey::default(), slot, shreds });
+    harness.node.consensus(Consensus::Offered {
+        from: Pubkey::default(),
+        slot,
+        shreds,
+    });
     harness.node.turbine.block_id(slot) == Some(id)
 }
 
@@ -43,8 +52,10 @@ const OTHER: Hash = Hash::new_from_array([9; 32]);
 fn harness() -> TestHarness {
     let mut harness = TestHarness::new(&[1_000, 600, 400]);
     harness.execute(0, 1..=6);
-    let (hash, id) =
-        (harness.hash(3).expect("executed"), harness.node.slots().get(Slot::new(3)).and_then(|b| b.block_id));
+    let (hash, id) = (
+        harness.hash(3).expect("executed"),
+        harness.node.slots().get(Slot::new(3)).and_then(|b| b.block_id),
+    );
     harness.vote(3, hash, id.expect("whole"));
     harness.events();
     harness
@@ -58,14 +69,20 @@ fn a_duplicate_confirmed_version_replaces_a_block_and_its_descendants() {
     assert_eq!(lost, [5, 6]);
     assert!(reported[0].contains("voted for a different version"), "{reported:?}");
     assert!(harness.hash(4).is_some() && harness.hash(5).is_none() && harness.node.turbine.is_chosen(Slot::new(5)));
-    assert_eq!(harness.node.ledger().data_shreds(Slot::new(6)).expect("memory").len(), 0);
+    assert_eq!(
+        harness.node.ledger().data_shreds(Slot::new(6)).expect("memory").len(),
+        0
+    );
 }
 
 #[test]
 fn an_orphan_is_replaced_even_if_no_latest_vote_names_the_other_version() {
     let (mut harness, slot) = (harness(), Slot::new(9));
     let shreds = harness.version(9, 8, &[1; 900]);
-    harness.node.turbine(Input::Synced { from: Pubkey::default(), shreds });
+    harness.node.turbine(Input::Synced {
+        from: Pubkey::default(),
+        shreds,
+    });
     harness.vote(9, OTHER, OTHER);
     assert!(tower(&harness).observed.cluster.latest.is_empty() && harness.node.turbine.block_id(slot).is_some());
     harness.node.consensus(Consensus::Maintain);
@@ -78,23 +95,43 @@ fn replaces_stranded_block(prepare: impl FnOnce(&mut TestHarness, Slot)) -> bool
     let mut harness = TestHarness::new(&[300, 300, 290, 110]);
     let stranded = Slot::new(9);
     let leaders = &harness.node.schedules.leaders;
-    let is_led_by_voter =
-        |slot: &Slot| harness.keys[..2].iter().any(|(key, _)| leaders.leader(*slot) == Some(key.pubkey()));
-    let slot = (50..150).map(Slot::new).find(is_led_by_voter).expect("they lead most slots");
+    let is_led_by_voter = |slot: &Slot| {
+        harness.keys[..2]
+            .iter()
+            .any(|(key, _)| leaders.leader(*slot) == Some(key.pubkey()))
+    };
+    let slot = (50..150)
+        .map(Slot::new)
+        .find(is_led_by_voter)
+        .expect("they lead most slots");
     let leader = leaders.leader(slot);
 
     let child = harness.version(slot.get(), 9, &[2; 900]);
     for shreds in [harness.version(9, 8, &[1; 900]), child.clone()] {
-        harness.node.turbine(Input::Synced { from: Pubkey::default(), shreds });
+        harness.node.turbine(Input::Synced {
+            from: Pubkey::default(),
+            shreds,
+        });
     }
     harness.finish();
     harness.vote(10, OTHER, Hash::default());
     prepare(&mut harness, slot);
 
     for (identity, vote) in &harness.keys[..2] {
-        let block_id = if leader == Some(identity.pubkey()) { Hash::default() } else { id_of(&child) };
-        let seen = sundog_tower::Input::VoteSeen { vote_account: vote.pubkey(), slot, hash: OTHER, block_id };
-        harness.node.consensus(Consensus::Step(Step::Tower(TowerStep::Input(seen))));
+        let block_id = if leader == Some(identity.pubkey()) {
+            Hash::default()
+        } else {
+            id_of(&child)
+        };
+        let seen = sundog_tower::Input::VoteSeen {
+            vote_account: vote.pubkey(),
+            slot,
+            hash: OTHER,
+            block_id,
+        };
+        harness
+            .node
+            .consensus(Consensus::Step(Step::Tower(TowerStep::Input(seen))));
     }
     harness.node.consensus(Consensus::Maintain);
     harness.node.turbine.is_chosen(stranded)
@@ -113,7 +150,10 @@ fn a_leaders_own_vote_lets_a_stranded_node_trace_its_ancestors() {
 fn asked_for(harness: &mut TestHarness) -> BTreeSet<Slot> {
     let peer = Peer {
         identity: harness.keys[0].0.pubkey(),
-        addresses: Addresses { serve_repair: Some(([127, 0, 0, 1], 9).into()), ..Addresses::default() },
+        addresses: Addresses {
+            serve_repair: Some(([127, 0, 0, 1], 9).into()),
+            ..Addresses::default()
+        },
         stake: 1,
         last_seen: harness.now,
         shred_version: harness.node.config.shred_version,
@@ -128,7 +168,13 @@ fn asked_for(harness: &mut TestHarness) -> BTreeSet<Slot> {
         sundog_turbine::Effect::SendRepair { bytes, .. } => Packet::decode(&bytes).ok(),
         _ => None,
     };
-    let slot = |packet| if let Packet::Request(request, _) = packet { Some(request.ask.slot()) } else { None };
+    let slot = |packet| {
+        if let Packet::Request(request, _) = packet {
+            Some(request.ask.slot())
+        } else {
+            None
+        }
+    };
     out.into_iter().filter_map(request).filter_map(slot).collect()
 }
 
@@ -137,9 +183,15 @@ fn the_dumped_parent_of_a_block_with_only_one_shred_is_repaired_too() {
     let mut harness = harness();
     let mut shreds = harness.version(7, 6, &[1; 9_000]);
     shreds.truncate(1);
-    harness.node.turbine(Input::Synced { from: Pubkey::default(), shreds });
+    harness.node.turbine(Input::Synced {
+        from: Pubkey::default(),
+        shreds,
+    });
     harness.finish();
-    assert!(harness.node.slots().block(Slot::new(7)).is_none(), "replay has seen nothing of it");
+    assert!(
+        harness.node.slots().block(Slot::new(7)).is_none(),
+        "replay has seen nothing of it"
+    );
 
     harness.vote(5, OTHER, OTHER);
     assert!(asked_for(&mut harness).contains(&Slot::new(6)));
@@ -152,7 +204,10 @@ fn the_dumped_parent_of_a_remaining_block_is_repaired_too() {
         if has_child {
             // It is built on another version of 6, so that it is dead here.
             let shreds = harness.version(7, 6, &[1; 900]);
-            harness.node.turbine(Input::Synced { from: Pubkey::default(), shreds });
+            harness.node.turbine(Input::Synced {
+                from: Pubkey::default(),
+                shreds,
+            });
             harness.finish();
             mark_dead(&mut harness, Slot::new(7));
         }
@@ -169,12 +224,22 @@ fn bulk_sync_cannot_replace_a_block_that_the_cluster_voted_for() {
     assert!(!offer(&mut harness, 3, 2), "the votes are signed");
     harness.finish();
     let (lost, reported) = harness.events();
-    assert!(lost.is_empty() && reported[0].contains("from the one the cluster voted for"), "{reported:?}");
+    assert!(
+        lost.is_empty() && reported[0].contains("from the one the cluster voted for"),
+        "{reported:?}"
+    );
     assert!(offer(&mut harness, 5, 4));
     harness.finish();
     let (lost, reported) = harness.events();
-    assert!(lost == [5, 6] && reported[0].contains("replacing ours"), "{lost:?} {reported:?}");
-    harness.node.consensus(Consensus::Offered { from: Pubkey::default(), slot: Slot::ZERO, shreds: Vec::new() });
+    assert!(
+        lost == [5, 6] && reported[0].contains("replacing ours"),
+        "{lost:?} {reported:?}"
+    );
+    harness.node.consensus(Consensus::Offered {
+        from: Pubkey::default(),
+        slot: Slot::ZERO,
+        shreds: Vec::new(),
+    });
     assert_eq!(harness.node.counters.lost_too_late, 1);
 }
 
@@ -183,14 +248,30 @@ fn bulk_sync_replaces_a_partial_block_whichever_version_repair_was_after() {
     let (mut harness, slot) = (harness(), Slot::new(9));
     for chosen in [false, true] {
         let (here, there) = (harness.version(9, 8, &[1; 900]), harness.version(9, 8, &[2; 900]));
-        let synced = |shreds: &[_]| Input::Synced { from: Pubkey::default(), shreds: shreds.to_vec() };
+        let synced = |shreds: &[_]| Input::Synced {
+            from: Pubkey::default(),
+            shreds: shreds.to_vec(),
+        };
         harness.node.turbine(synced(&here[..4]));
         assert_eq!(harness.node.turbine.slot_status(slot), Some(Status::Gathering));
         if chosen {
-            harness.node.turbine(Input::Choose { slot, block_id: Some(OTHER), lost: None, fetch: false });
+            harness.node.turbine(Input::Choose {
+                slot,
+                block_id: Some(OTHER),
+                lost: None,
+                fetch: false,
+            });
         }
-        harness.node.consensus(Consensus::Offered { from: Pubkey::default(), slot, shreds: there.clone() });
-        assert_eq!(harness.node.turbine.block_id(slot), Some(id_of(&there)), "chosen before: {chosen}");
+        harness.node.consensus(Consensus::Offered {
+            from: Pubkey::default(),
+            slot,
+            shreds: there.clone(),
+        });
+        assert_eq!(
+            harness.node.turbine.block_id(slot),
+            Some(id_of(&there)),
+            "chosen before: {chosen}"
+        );
         harness.node.replay(Replay::Dump(slot));
         harness.node.turbine(Input::Forget(slot));
     }
@@ -203,7 +284,10 @@ fn a_dead_block_that_was_voted_for_or_that_peers_agree_on_is_fetched_again() {
     let (mut harness, slot) = (harness(), Slot::new(9));
     let block = harness.version(9, 8, &[1; 900]);
     for voted in [true, false] {
-        harness.node.turbine(Input::Synced { from: Pubkey::default(), shreds: block.clone() });
+        harness.node.turbine(Input::Synced {
+            from: Pubkey::default(),
+            shreds: block.clone(),
+        });
         harness.finish();
         mark_dead(&mut harness, slot);
         assert!(harness.node.slots().is_dead(slot) && harness.node.turbine.slot_status(slot).is_some());
@@ -225,11 +309,22 @@ fn bulk_sync_skips_the_block_that_is_frozen_and_replaces_another_version() {
     let mut harness = TestHarness::new(&[1_000, 600, 400]);
     let (same, from, slot) = (harness.block(1, 0), Pubkey::default(), Slot::new(1));
     harness.execute(0, [1]);
-    harness.node.route_sync(sync::Effect::Block { from, slot, shreds: same });
+    harness.node.route_sync(sync::Effect::Block {
+        from,
+        slot,
+        shreds: same,
+    });
     assert_eq!((harness.node.sync.applied, harness.events().0), (slot, Vec::new()));
     let other = harness.version(1, 0, &[7; 900]);
-    harness.node.route_sync(sync::Effect::Block { from, slot, shreds: other.clone() });
-    assert!(harness.node.sync.fetched.contains_key(&slot), "it waits for its execution");
+    harness.node.route_sync(sync::Effect::Block {
+        from,
+        slot,
+        shreds: other.clone(),
+    });
+    assert!(
+        harness.node.sync.fetched.contains_key(&slot),
+        "it waits for its execution"
+    );
     assert_eq!(harness.node.turbine.block_id(slot), Some(id_of(&other)));
     harness.finish();
     assert_eq!(harness.events().0, [1]);
@@ -239,14 +334,23 @@ fn bulk_sync_skips_the_block_that_is_frozen_and_replaces_another_version() {
 fn bulk_sync_waits_for_no_block_that_contradicts_the_votes_or_the_root() {
     let mut harness = TestHarness::new(&[1_000, 600, 400]);
     harness.execute(0, [1, 2]);
-    let (hash, id) =
-        (harness.hash(1).expect("executed"), harness.node.slots().get(Slot::new(1)).and_then(|b| b.block_id));
+    let (hash, id) = (
+        harness.hash(1).expect("executed"),
+        harness.node.slots().get(Slot::new(1)).and_then(|b| b.block_id),
+    );
     harness.vote(1, hash, id.expect("whole"));
     for (slot, parent) in [(1, 0), (0, 0)] {
         let other = harness.version(slot.max(1), parent, &[7; 900]);
-        harness.node.route_sync(sync::Effect::Block { from: Pubkey::default(), slot: Slot::new(slot), shreds: other });
+        harness.node.route_sync(sync::Effect::Block {
+            from: Pubkey::default(),
+            slot: Slot::new(slot),
+            shreds: other,
+        });
         harness.finish();
-        assert!(!harness.node.sync.fetched.contains_key(&Slot::new(slot)), "nothing of {slot} is waited for");
+        assert!(
+            !harness.node.sync.fetched.contains_key(&Slot::new(slot)),
+            "nothing of {slot} is waited for"
+        );
     }
     assert_eq!(harness.hash(1), Some(hash));
 }
@@ -254,15 +358,35 @@ fn bulk_sync_waits_for_no_block_that_contradicts_the_votes_or_the_root() {
 #[test]
 fn catching_up_ends_when_repair_closes_the_gap_that_bulk_sync_left() {
     let mut harness = TestHarness::new(&[1_000, 600, 400]);
-    let Running::Tower(tower) = &mut harness.node.consensus else { panic!("Tower BFT runs") };
-    tower.observed.cluster.latest.insert(harness.keys[0].1.pubkey(), Slot::new(34));
-    let progress = Progress { at: Slot::ZERO, target: Slot::new(1), milli_slots_per_second: 0, left: None };
+    let Running::Tower(tower) = &mut harness.node.consensus else {
+        panic!("Tower BFT runs")
+    };
+    tower
+        .observed
+        .cluster
+        .latest
+        .insert(harness.keys[0].1.pubkey(), Slot::new(34));
+    let progress = Progress {
+        at: Slot::ZERO,
+        target: Slot::new(1),
+        milli_slots_per_second: 0,
+        left: None,
+    };
     harness.node.route_sync(sync::Effect::Progress(progress));
     harness.node.report_standing();
-    assert_eq!(harness.node.sync.progress, Some(progress), "it is still 34 slots behind");
+    assert_eq!(
+        harness.node.sync.progress,
+        Some(progress),
+        "it is still 34 slots behind"
+    );
     harness.execute(0, [1, 2]);
     harness.node.report_standing();
     harness.finish();
     assert_eq!(harness.node.sync.progress, None);
-    assert!(harness.out.iter().any(|effect| matches!(effect, Effect::Event(Event::CaughtUp { .. }))));
+    assert!(
+        harness
+            .out
+            .iter()
+            .any(|effect| matches!(effect, Effect::Event(Event::CaughtUp { .. })))
+    );
 }

@@ -17,12 +17,16 @@ use sundog_poh::{RecorderEffect, RecorderInput};
 use sundog_types::{Hash, Pubkey, Slot, TickHeight, stages::Stage, store::Store as _};
 
 fn timeline(node: &Node) -> &Timeline {
-    let Running::Tower(tower) = &node.consensus else { panic!("Tower BFT runs") };
+    let Running::Tower(tower) = &node.consensus else {
+        panic!("Tower BFT runs")
+    };
     &tower.timeline
 }
 
 fn build_on(node: &mut Node, slot: Slot) {
-    node.consensus(Consensus::Step(Step::Tower(TowerStep::Effect(sundog_tower::Effect::Reset { slot }))));
+    node.consensus(Consensus::Step(Step::Tower(TowerStep::Effect(
+        sundog_tower::Effect::Reset { slot },
+    ))));
 }
 
 /// The only validator, in the middle of a block of its own, of which a set has left.
@@ -37,12 +41,18 @@ fn in_the_middle() -> (TestHarness, Slot) {
 #[test]
 fn after_a_clean_shutdown_the_node_may_lead_every_slot_that_it_had_not_begun() {
     let (harness, slot) = in_the_middle();
-    let led = || Ledger::new(Arc::<MemoryStore>::clone(&harness.store)).last_led().expect("memory");
+    let led = || {
+        Ledger::new(Arc::<MemoryStore>::clone(&harness.store))
+            .last_led()
+            .expect("memory")
+    };
     assert!(led() > Some(slot), "the following slots are its own, too");
     let mut out = Vec::new();
     harness.node.shut_down(&mut out);
     for effect in out {
-        let Effect::Write { batch, durable: None } = effect else { panic!("nothing waits any more") };
+        let Effect::Write { batch, durable: None } = effect else {
+            panic!("nothing waits any more")
+        };
         harness.store.commit(&batch, false).expect("memory");
     }
     assert_eq!(led(), Some(slot));
@@ -50,18 +60,32 @@ fn after_a_clean_shutdown_the_node_may_lead_every_slot_that_it_had_not_begun() {
 
 /// Sends transactions as a client.
 fn send(harness: &mut TestHarness, transactions: &[VersionedTransaction]) {
-    let packets = transactions.iter().map(|each| sundog_types::transaction::encode_transaction(each).into()).collect();
-    harness.give(crate::Input::Transactions { source: sundog_gulfstream::Source::Client(None), packets });
+    let packets = transactions
+        .iter()
+        .map(|each| sundog_types::transaction::encode_transaction(each).into())
+        .collect();
+    harness.give(crate::Input::Transactions {
+        source: sundog_gulfstream::Source::Client(None),
+        packets,
+    });
 }
 
 #[test]
 fn trickling_transactions_share_one_entry_per_tick_and_are_timed_by_stage() {
     let (mut harness, slot) = in_the_middle();
-    let (payer, blockhash) = (harness.keys[0].0.insecure_clone(), harness.node.slots().root_bank().last_blockhash());
+    let (payer, blockhash) = (
+        harness.keys[0].0.insecure_clone(),
+        harness.node.slots().root_bank().last_blockhash(),
+    );
     for lamports in 1..=10 {
         send(
             &mut harness,
-            &[sundog_types::payments::transfer(&payer, &Pubkey::from([9; 32]), lamports << 20, blockhash)],
+            &[sundog_types::payments::transfer(
+                &payer,
+                &Pubkey::from([9; 32]),
+                lamports << 20,
+                blockhash,
+            )],
         );
     }
     assert_eq!(harness.node.gulfstream.held(), 9, "the first does not wait");
@@ -69,29 +93,56 @@ fn trickling_transactions_share_one_entry_per_tick_and_are_timed_by_stage() {
     let recorded = harness.node.producer.block().and_then(|block| block.recorded.last());
     assert_eq!(recorded.map(|(_, transactions)| *transactions), Some(9));
     harness.run_until(|node| node.roots.confirmed >= slot);
-    assert_eq!(Stage::ALL.map(|stage| harness.node.gulfstream.stages.of(stage).counts.iter().sum::<u64>()), [10; 5]);
+    assert_eq!(
+        Stage::ALL.map(|stage| harness.node.gulfstream.stages.of(stage).counts.iter().sum::<u64>()),
+        [10; 5]
+    );
 }
 
 #[test]
 fn a_queue_for_one_busy_account_does_not_keep_other_transactions_out_of_the_block() {
     use solana_instruction::Instruction;
     let (mut harness, slot) = in_the_middle();
-    let (busy, blockhash) = (harness.keys[0].0.insecure_clone(), harness.node.slots().root_bank().last_blockhash());
+    let (busy, blockhash) = (
+        harness.keys[0].0.insecure_clone(),
+        harness.node.slots().root_bank().last_blockhash(),
+    );
     // Each reserves over a million units of its payer's account, so that only a part of each batch has room.
     let costly = |number: u32| {
         let data = [&[2][..], &(1_300_000 + number).to_le_bytes()].concat();
-        let call = |program_id, data| Instruction { program_id, accounts: Vec::new(), data };
-        let calls = [call(sundog_types::payments::COMPUTE_BUDGET, data), call(Pubkey::default(), Vec::new())];
+        let call = |program_id, data| Instruction {
+            program_id,
+            accounts: Vec::new(),
+            data,
+        };
+        let calls = [
+            call(sundog_types::payments::COMPUTE_BUDGET, data),
+            call(Pubkey::default(), Vec::new()),
+        ];
         sundog_types::payments::signed(&busy, &calls, blockhash)
     };
     send(&mut harness, &(0..3_000).map(costly).collect::<Vec<_>>());
-    assert!(harness.node.producer.block().is_some_and(|block| block.left.len() > 1_024));
+    assert!(
+        harness
+            .node
+            .producer
+            .block()
+            .is_some_and(|block| block.left.len() > 1_024)
+    );
     let faucet = solana_keypair::Keypair::new_from_array([201; 32]);
-    let other = [sundog_types::payments::transfer(&faucet, &Pubkey::from([9; 32]), 1 << 20, blockhash)];
+    let other = [sundog_types::payments::transfer(
+        &faucet,
+        &Pubkey::from([9; 32]),
+        1 << 20,
+        blockhash,
+    )];
     send(&mut harness, &other);
     harness.run_until(|node| node.slots().get(slot).is_some());
     let bank = &harness.node.slots().get(slot).expect("it is frozen").bank;
-    assert_eq!(bank.signature_status(&other[0].signatures[0]), Some((slot.get(), Ok(()))));
+    assert_eq!(
+        bank.signature_status(&other[0].signatures[0]),
+        Some((slot.get(), Ok(())))
+    );
 }
 
 #[test]
@@ -102,7 +153,12 @@ fn a_leader_abandons_its_block_when_another_fork_is_rooted_and_leads_there() {
     let grandparent = node.slots().get(parent).expect("it is frozen").bank.parent_slot();
     let other = slot.saturating_add(2);
     let frozen = empty_block(node.slots(), other.get(), grandparent.get());
-    let block = NewBlock { frozen, contents: Default::default(), tally: Default::default(), ended: harness.now };
+    let block = NewBlock {
+        frozen,
+        contents: Default::default(),
+        tally: Default::default(),
+        ended: harness.now,
+    };
     node.replay(Replay::Insert(Box::new(block)));
     // Only the reset below is to reach the timeline.
     node.queue.clear();
@@ -121,8 +177,15 @@ fn a_leader_abandons_its_block_when_another_fork_is_rooted_and_leads_there() {
     // The root was moved by hand, behind the back of the roots and the tower.
     harness.checks_invariants = false;
     harness.finish();
-    let ended = harness.node.ledger().highest_data_shred(slot).expect("memory").expect("it was sent");
-    let end = sundog_types::shred::View::read(&ended).expect("it was made here").flags();
+    let ended = harness
+        .node
+        .ledger()
+        .highest_data_shred(slot)
+        .expect("memory")
+        .expect("it was sent");
+    let end = sundog_types::shred::View::read(&ended)
+        .expect("it was made here")
+        .flags();
     assert_eq!(end, 0xc0 | 63, "nobody waits for more of it");
     harness.node.produce(Produce::Pruned);
     assert!(!harness.node.out.iter().any(died), "it is given up once");
@@ -134,15 +197,25 @@ fn a_leader_abandons_its_block_when_another_fork_is_rooted_and_leads_there() {
 fn the_recorder_restarts_when_the_tower_leaves_our_block_and_when_it_returns() {
     let (mut harness, slot) = in_the_middle();
     let (ticks_per_slot, block) = (harness.node.config.ticks_per_slot, harness.node.producer.block());
-    let (parent, bank) = block.map(|block| (block.parent, block.bank.as_ref())).expect("it is made");
+    let (parent, bank) = block
+        .map(|block| (block.parent, block.bank.as_ref()))
+        .expect("it is made");
     let mut height = bank.expect("it was chosen so").tick_height();
     while height < TickHeight::end_of(slot, ticks_per_slot) {
         height = height.next();
         let (generation, hash) = (timeline(&harness.node).generation, Hash::new_from_array([1; 32]));
-        harness.node.consensus(Consensus::Poh(RecorderEffect::Tick { generation, height, num_hashes: 8, hash }));
+        harness.node.consensus(Consensus::Poh(RecorderEffect::Tick {
+            generation,
+            height,
+            num_hashes: 8,
+            hash,
+        }));
     }
     harness.finish();
-    assert!(harness.node.slots().get(slot).is_some() && harness.node.producer.block().is_none(), "it is frozen");
+    assert!(
+        harness.node.slots().get(slot).is_some() && harness.node.producer.block().is_none(),
+        "it is frozen"
+    );
     let mut starts = |on: Slot| {
         build_on(&mut harness.node, on);
         let started = harness.node.out.drain(..).filter_map(|effect| match effect {

@@ -34,26 +34,50 @@ fn a_clean_shutdown_writes_the_newest_root() {
     };
     assert!(restored().slot() < root);
     let node = &mut harness.node;
-    store.commit(&node.roots.last_write(node.slots()).expect("the root is not on disk"), false).expect("memory");
+    store
+        .commit(
+            &node.roots.last_write(node.slots()).expect("the root is not on disk"),
+            false,
+        )
+        .expect("memory");
     let bank = restored();
     assert_eq!((bank.slot(), bank.hash()), (root, node.slots().root_bank().hash()));
     let ledger = Ledger::new(Arc::<MemoryStore>::clone(&store));
     assert_eq!(ledger.root().expect("memory"), Some(root));
-    assert!(node.roots.unwritten.iter().all(|slot| ledger.is_rooted(*slot).expect("memory")));
+    assert!(
+        node.roots
+            .unwritten
+            .iter()
+            .all(|slot| ledger.is_rooted(*slot).expect("memory"))
+    );
 
     node.roots.moving = Some(root.next());
-    assert!(node.roots.last_write(node.slots()).is_none(), "a newer one may be on its way to the disk");
+    assert!(
+        node.roots.last_write(node.slots()).is_none(),
+        "a newer one may be on its way to the disk"
+    );
 }
 
 #[test]
 fn blocks_on_top_of_the_bank_on_disk_are_not_removed_however_old() {
     let (mut harness, root) = with_unwritten();
     let node = &mut harness.node;
-    let bounds = Retention { slots: 1, ..Retention::default() };
+    let bounds = Retention {
+        slots: 1,
+        ..Retention::default()
+    };
     node.storage.retention = Kept::new(bounds, node.ledger(), root).expect("memory");
     node.storage.purge(&[root], &node.roots.unwritten, &mut node.out);
-    let [Effect::Write { batch, .. }] = &node.out[..] else { panic!("older blocks go") };
-    let first = node.roots.unwritten.first().expect("some are unwritten").get().to_be_bytes();
+    let [Effect::Write { batch, .. }] = &node.out[..] else {
+        panic!("older blocks go")
+    };
+    let first = node
+        .roots
+        .unwritten
+        .first()
+        .expect("some are unwritten")
+        .get()
+        .to_be_bytes();
     let removed = batch.writes.iter().filter_map(|write| match write {
         Write::Delete(space, key) => Some((*space, key)),
         Write::Put(..) => None,
@@ -67,11 +91,18 @@ fn blocks_on_top_of_the_bank_on_disk_are_not_removed_however_old() {
 fn a_busy_block_is_written_when_it_is_rooted() {
     let mut harness = TestHarness::new(&[1_000]);
     harness.run_until(|node| node.producer.block().is_some_and(|block| block.slot.get() == 3));
-    let (payer, blockhash) = (harness.keys[0].0.insecure_clone(), harness.node.slots().root_bank().last_blockhash());
+    let (payer, blockhash) = (
+        harness.keys[0].0.insecure_clone(),
+        harness.node.slots().root_bank().last_blockhash(),
+    );
     for number in 0..WRITE_AFTER_TRANSACTIONS {
         let transfer = sundog_types::payments::transfer(&payer, &[9; 32].into(), 1_000_000 + number, blockhash);
         let packet = sundog_types::transaction::encode_transaction(&transfer).into();
-        harness.give(crate::Input::Submit { packet, last_valid_block_height: None, retries_max: None });
+        harness.give(crate::Input::Submit {
+            packet,
+            last_valid_block_height: None,
+            retries_max: None,
+        });
     }
 
     let mut unwritten = Vec::new();

@@ -31,7 +31,10 @@ fn a_real_node_refuses_fake_bls_in_its_signer_and_its_verifier() {
 
     let (real, _) = boot().start(boot().signer(), START).expect("it boots");
     assert!(real.require_real_signatures(&Verifier::default()).is_ok());
-    assert!(real.require_real_signatures(&Verifier::default().with_scheme(Scheme::StandIn)).is_err());
+    assert!(
+        real.require_real_signatures(&Verifier::default().with_scheme(Scheme::StandIn))
+            .is_err()
+    );
 
     let signer = StandInSigner(Identity::new(boot().identity.insecure_clone()));
     let (simulated, _) = boot().start(Arc::new(signer), START).expect("it boots");

@@ -44,7 +44,10 @@ impl Receipts {
     ) -> Result<(), SubmitRefusal> {
         let mut pending = 0;
         for (ticket, (known, _)) in self.0.iter() {
-            if matches!(statuses.get(ticket), None | Some(Status::NoLeader | Status::Offered { .. })) {
+            if matches!(
+                statuses.get(ticket),
+                None | Some(Status::NoLeader | Status::Offered { .. })
+            ) {
                 if known.id == receipt.id {
                     return Ok(());
                 }
@@ -53,7 +56,11 @@ impl Receipts {
         }
 
         // Leaders remember tickets. Deriving them from the clock keeps a restarted node from reusing one.
-        let ticket = self.0.last_key_value().map_or(0, |(last, _)| last + 1).max(unix_ms() * 1_000);
+        let ticket = self
+            .0
+            .last_key_value()
+            .map_or(0, |(last, _)| last + 1)
+            .max(unix_ms() * 1_000);
         if pending >= PENDING_MAX || !submit(ticket) {
             return Err(SubmitRefusal::Full);
         }
@@ -76,11 +83,19 @@ impl BlockEngine for NodeChain {
     }
 
     fn submit_bundle(&self, receipt: Receipt, packets: Vec<Vec<u8>>) -> Result<(), SubmitRefusal> {
-        let Receipt { tip_lamports, last_valid_block_height, .. } = receipt;
+        let Receipt {
+            tip_lamports,
+            last_valid_block_height,
+            ..
+        } = receipt;
         let submit = |ticket| {
             let packets = packets.into_iter().map(Bytes::from).collect();
             let packet = Message::submission(ticket, tip_lamports, packets).encode();
-            let input = Input::Submit { packet, last_valid_block_height, retries_max: None };
+            let input = Input::Submit {
+                packet,
+                last_valid_block_height,
+                retries_max: None,
+            };
             self.node.lanes.offer(Lane::Transactions, input)
         };
 
@@ -92,12 +107,17 @@ impl BlockEngine for NodeChain {
         let receipts = lock(&self.bundles);
         let (ticket, (receipt, arrived)) = receipts.0.iter().rfind(|(_, (receipt, _))| matches(receipt))?;
         let view = self.view();
-        Some((receipt.clone(), progress(receipt, view.bundles.get(ticket), &view.timeline()), arrived.elapsed()))
+        Some((
+            receipt.clone(),
+            progress(receipt, view.bundles.get(ticket), &view.timeline()),
+            arrived.elapsed(),
+        ))
     }
 
     fn await_bundle(&self, id: &str) {
         let progress = || self.find_bundle(&|receipt| receipt.id == id);
-        self.node.wait_until(WAIT, || !matches!(progress(), Some((_, Progress::Pending(_), _))));
+        self.node
+            .wait_until(WAIT, || !matches!(progress(), Some((_, Progress::Pending(_), _))));
     }
 }
 
@@ -152,7 +172,10 @@ mod tests {
     use super::*;
 
     fn receipt(number: usize) -> Receipt {
-        Receipt { id: number.to_string(), ..Receipt::default() }
+        Receipt {
+            id: number.to_string(),
+            ..Receipt::default()
+        }
     }
 
     #[test]
@@ -161,8 +184,14 @@ mod tests {
         for number in 0..PENDING_MAX {
             assert_eq!(receipts.admit(receipt(number), &statuses, |_| true), Ok(()));
         }
-        assert_eq!(receipts.admit(receipt(0), &statuses, |_| panic!("it is pending")), Ok(()));
-        assert_eq!(receipts.admit(receipt(PENDING_MAX), &statuses, |_| true), Err(SubmitRefusal::Full));
+        assert_eq!(
+            receipts.admit(receipt(0), &statuses, |_| panic!("it is pending")),
+            Ok(())
+        );
+        assert_eq!(
+            receipts.admit(receipt(PENDING_MAX), &statuses, |_| true),
+            Err(SubmitRefusal::Full)
+        );
     }
 
     #[test]

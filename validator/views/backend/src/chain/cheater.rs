@@ -21,7 +21,9 @@ impl Cheater for NodeChain {
     }
 
     fn network_reset(&self) -> Vec<Vec<Cheat>> {
-        let Some(genesis) = &self.genesis else { return Vec::new() };
+        let Some(genesis) = &self.genesis else {
+            return Vec::new();
+        };
         let view = self.view();
         network_reset::plan(genesis, &view.confirmed, &view.peers)
     }
@@ -43,14 +45,18 @@ impl Cheater for NodeChain {
     }
 
     fn presence(&self, address: &Pubkey, commitment: Commitment) -> Presence {
-        self.imports.presence(&bank_at(&self.view(), self.served(commitment)).cheat_state(), address)
+        self.imports
+            .presence(&bank_at(&self.view(), self.served(commitment)).cheat_state(), address)
     }
 
     fn import(&self, needs: &Needs, commitment: Commitment) -> Result<(), CheatError> {
         let view = self.view();
         let commitment = self.served(commitment).max(Commitment::Confirmed);
-        let Plan { mut groups, has_accounts, streamed } =
-            self.imports.plan(bank_at(&view, commitment), &view.confirmed, needs)?;
+        let Plan {
+            mut groups,
+            has_accounts,
+            streamed,
+        } = self.imports.plan(bank_at(&view, commitment), &view.confirmed, needs)?;
         drop(view);
         let Some(last) = groups.pop() else { return Ok(()) };
 
@@ -59,7 +65,14 @@ impl Cheater for NodeChain {
         for group in groups {
             self.cheats.land(group, Commitment::Confirmed)?;
         }
-        self.cheats.land(last, if has_accounts { commitment } else { Commitment::Confirmed })?;
+        self.cheats.land(
+            last,
+            if has_accounts {
+                commitment
+            } else {
+                Commitment::Confirmed
+            },
+        )?;
         self.imports.mark_fresh(&streamed);
         Ok(())
     }

@@ -73,7 +73,9 @@ impl Blocks for NodeChain {
     fn stakes_at(&self, slot: Slot) -> Option<Arc<EpochStakes>> {
         let view = self.view();
         let epoch = view.leaders.epoch(slot);
-        view.finalized.epoch_stakes(epoch).or_else(|| view.processed.epoch_stakes(epoch))
+        view.finalized
+            .epoch_stakes(epoch)
+            .or_else(|| view.processed.epoch_stakes(epoch))
     }
 
     fn footers(&self) -> Option<&dyn Footers> {
@@ -95,7 +97,11 @@ impl Footers for NodeChain {
         let view = self.view();
         let epoch = view.leaders.epoch(slot);
         let stakes = view.finalized.epoch_stakes(epoch)?;
-        stakes.by_vote_account.keys().map(|account| view.finalized.bls_key(epoch, account).map(Vec::from)).collect()
+        stakes
+            .by_vote_account
+            .keys()
+            .map(|account| view.finalized.bls_key(epoch, account).map(Vec::from))
+            .collect()
     }
 
     fn shred_version(&self, slot: Slot) -> u16 {
@@ -110,11 +116,17 @@ impl Evidence for NodeChain {
 
     fn checkpoints(&self) -> Vec<Checkpoint> {
         // A joining node needs the checkpoints of the snapshot that we serve, which may be from an earlier epoch.
-        let of_snapshot = Root::served_in(&self.snapshot_directory).last().map(Root::checkpoints).unwrap_or_default();
+        let of_snapshot = Root::served_in(&self.snapshot_directory)
+            .last()
+            .map(Root::checkpoints)
+            .unwrap_or_default();
         let mut checkpoints = of_snapshot.iter().filter_map(|text| text.parse().ok()).collect_set();
         checkpoints.retain(|checkpoint| Anchor::from_checkpoint(checkpoint).is_none());
 
-        checkpoints.extend(self.stakes(self.view().finalized.epoch()).map(|stakes| stakes.checkpoint()));
+        checkpoints.extend(
+            self.stakes(self.view().finalized.epoch())
+                .map(|stakes| stakes.checkpoint()),
+        );
         checkpoints.into_iter().collect()
     }
 
@@ -122,7 +134,10 @@ impl Evidence for NodeChain {
     fn anchor(&self) -> Option<Checkpoint> {
         let root = Arc::clone(&self.view().finalized);
         let last = root.slot().get();
-        let first = self.history.slots(last - last % ANCHOR_STRIDE..=last, Commitment::Finalized, 1).pop();
+        let first = self
+            .history
+            .slots(last - last % ANCHOR_STRIDE..=last, Commitment::Finalized, 1)
+            .pop();
 
         let shared = first.and_then(|slot| Some(Anchor::new(slot, self.header(slot)?.hash())));
         let anchor = shared.unwrap_or_else(|| Anchor::new(root.slot(), root.hash()));
@@ -140,6 +155,9 @@ impl Evidence for NodeChain {
     fn recent(&self, slot: Slot) -> Option<Arc<BlockDetails>> {
         let hash = self.header(slot)?.hash();
         super::streams::catch_up(self);
-        self.journal.borrow().block(&hash).map(|block| Arc::clone(&block.details))
+        self.journal
+            .borrow()
+            .block(&hash)
+            .map(|block| Arc::clone(&block.details))
     }
 }

@@ -18,7 +18,9 @@ impl NodeChain {
 
     /// The signature under which a client's transaction is on chain. It differs if we signed on the client's behalf.
     pub(super) fn landed_signature(&self, signature: &Signature) -> Signature {
-        self.client_view.as_ref().map_or(*signature, |client_view| client_view.landing.resolve(signature))
+        self.client_view
+            .as_ref()
+            .map_or(*signature, |client_view| client_view.landing.resolve(signature))
     }
 }
 
@@ -46,13 +48,17 @@ impl History for NodeChain {
 
     fn slots(&self, range: RangeInclusive<u64>, at_least: Commitment, limit: usize) -> Vec<Slot> {
         let timeline = self.timeline();
-        let start = timeline.ledger_slot_from(Slot::new(*range.start())).max(timeline.first_slot());
+        let start = timeline
+            .ledger_slot_from(Slot::new(*range.start()))
+            .max(timeline.first_slot());
         let after = timeline.ledger_slot_from(Slot::new(range.end().saturating_add(1)));
         if after <= start {
             return Vec::new();
         }
 
-        let slots = self.history.slots(start.get()..=after.get() - 1, self.served(at_least), limit);
+        let slots = self
+            .history
+            .slots(start.get()..=after.get() - 1, self.served(at_least), limit);
         slots.into_iter().map(|slot| timeline.number(slot)).collect()
     }
 
@@ -63,12 +69,25 @@ impl History for NodeChain {
 
     fn transaction(&self, signature: &Signature) -> Option<Located> {
         let found = self.history.transaction(&self.landed_signature(signature))?;
-        Some(Located { slot: self.number(found.slot)?, ..found })
+        Some(Located {
+            slot: self.number(found.slot)?,
+            ..found
+        })
     }
 
     fn signatures_of(&self, address: &Pubkey, window: &AddressWindow) -> Vec<AddressRecord> {
-        let window = AddressWindow { at_least: self.served(window.at_least), ..window.clone() };
+        let window = AddressWindow {
+            at_least: self.served(window.at_least),
+            ..window.clone()
+        };
         let records = self.history.signatures_of(address, &window).into_iter();
-        records.filter_map(|record| Some(AddressRecord { slot: self.number(record.slot)?, ..record })).collect()
+        records
+            .filter_map(|record| {
+                Some(AddressRecord {
+                    slot: self.number(record.slot)?,
+                    ..record
+                })
+            })
+            .collect()
     }
 }

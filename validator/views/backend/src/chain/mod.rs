@@ -101,7 +101,12 @@ impl NodeChain {
             cheats: Arc::new(CheatSender::new(Arc::clone(&node), faucet.clone())),
             node,
             facts,
-            history: Arc::new(LedgerHistory { ledger, view, rooted: Rooted::default(), queued }),
+            history: Arc::new(LedgerHistory {
+                ledger,
+                view,
+                rooted: Rooted::default(),
+                queued,
+            }),
             prices: Arc::default(),
             bundles: Arc::new(Mutex::new(bundles::Receipts::new())),
             snapshot_directory: PathBuf::new(),
@@ -122,12 +127,18 @@ impl NodeChain {
 
     /// Subscribes to the node's events. Call it before the node runs, so that streams miss none.
     pub fn with_feed(self, feed: &Feed) -> Self {
-        Self { unread: Some(Arc::new(feed.subscribe().into())), ..self }
+        Self {
+            unread: Some(Arc::new(feed.subscribe().into())),
+            ..self
+        }
     }
 
     /// Sets the directory of the node's snapshots.
     pub fn with_snapshots(self, snapshot_directory: PathBuf) -> Self {
-        Self { snapshot_directory, ..self }
+        Self {
+            snapshot_directory,
+            ..self
+        }
     }
 
     /// Sets the `HOST:PORT` of a `solana-faucet`, which signs airdrops if this node has no faucet's key. The host is
@@ -138,17 +149,26 @@ impl NodeChain {
 
     /// Makes the faucet sign any amount, as Agave's does. Suites ask for too much to get a transaction that fails on chain.
     pub fn signing_any_airdrop(self, signs_any_airdrop: bool) -> Self {
-        Self { signs_any_airdrop, ..self }
+        Self {
+            signs_any_airdrop,
+            ..self
+        }
     }
 
     /// Sets the source of the peers' live facts.
     pub fn with_registry(self, registry: Arc<PeerRegistry>) -> Self {
-        Self { registry: Some(registry), ..self }
+        Self {
+            registry: Some(registry),
+            ..self
+        }
     }
 
     /// Sets the URL from which a forked cluster's accounts are imported.
     pub fn with_fork(self, url: Option<String>) -> Self {
-        Self { imports: Arc::new(Imports::new(url)), ..self }
+        Self {
+            imports: Arc::new(Imports::new(url)),
+            ..self
+        }
     }
 
     /// Makes `processed` serve confirmed state to apps. A single validator never abandons a block, and apps that were
@@ -160,7 +180,10 @@ impl NodeChain {
     /// Keeps the genesis if a cheatcode can return to it.
     pub fn with_genesis(self, genesis: &Arc<GenesisConfig>) -> Self {
         let has_cheatcodes = genesis.accounts.contains_key(&sundog_cheats::PROGRAM);
-        Self { genesis: has_cheatcodes.then(|| Arc::clone(genesis)), ..self }
+        Self {
+            genesis: has_cheatcodes.then(|| Arc::clone(genesis)),
+            ..self
+        }
     }
 
     /// Registers the dashboard once it listens. Only the first call has an effect.
@@ -171,7 +194,11 @@ impl NodeChain {
     /// The view that JSON-RPC and WebSocket clients get. It spawns its tasks on the current Tokio runtime.
     pub fn for_apps(self: &Arc<Self>, feed: Feed) -> Self {
         let client_view = ClientView::start(&self.node, &self.cheats, feed);
-        Self { client_view: Some(Arc::new(client_view)), ledger_view: Some(Arc::clone(self)), ..Self::clone(self) }
+        Self {
+            client_view: Some(Arc::new(client_view)),
+            ledger_view: Some(Arc::clone(self)),
+            ..Self::clone(self)
+        }
     }
 
     /// The stored blocks, by their slots in the ledger.

@@ -40,7 +40,11 @@ impl Chain for NodeChain {
     }
 
     fn identity(&self) -> Pubkey {
-        self.node.published.load().as_ref().map_or(self.facts.identity, |view| view.identity)
+        self.node
+            .published
+            .load()
+            .as_ref()
+            .map_or(self.facts.identity, |view| view.identity)
     }
 
     fn health(&self) -> Health {
@@ -56,7 +60,9 @@ impl Chain for NodeChain {
     }
 
     fn peer_list(&self) -> PeerList {
-        let Some(registry) = &self.registry else { return PeerList::from_gossip(&self.peers(), &self.identity()) };
+        let Some(registry) = &self.registry else {
+            return PeerList::from_gossip(&self.peers(), &self.identity());
+        };
         let timeline = self.timeline();
         registry.list(registry.now(), &|slot| timeline.number(slot))
     }
@@ -67,11 +73,19 @@ impl Chain for NodeChain {
 
     fn bank(&self, commitment: Commitment) -> Arc<dyn BankView> {
         let bank = Arc::clone(view::bank_at(&self.view(), self.served(commitment)));
-        Arc::new(if self.client_view.is_some() { BankFacts::numbered(&bank) } else { BankFacts::new(bank) })
+        Arc::new(if self.client_view.is_some() {
+            BankFacts::numbered(&bank)
+        } else {
+            BankFacts::new(bank)
+        })
     }
 
     fn timeline(&self) -> Arc<Timeline> {
-        if self.client_view.is_some() { view::timeline(&self.view()) } else { Arc::default() }
+        if self.client_view.is_some() {
+            view::timeline(&self.view())
+        } else {
+            Arc::default()
+        }
     }
 
     fn ledger_view(&self) -> Option<Arc<dyn Chain>> {
@@ -95,7 +109,11 @@ impl Chain for NodeChain {
     }
 
     fn history(&self) -> &dyn History {
-        if self.client_view.is_some() { self } else { &*self.history }
+        if self.client_view.is_some() {
+            self
+        } else {
+            &*self.history
+        }
     }
 
     fn evidence(&self) -> Option<&dyn Evidence> {
@@ -112,9 +130,15 @@ impl Chain for NodeChain {
     }
 
     fn rejected(&self, transaction: &VersionedTransaction, simulation: &Simulation) {
-        let refused = |error| StatusMeta { status: Err(error), ..StatusMeta::default() };
+        let refused = |error| StatusMeta {
+            status: Err(error),
+            ..StatusMeta::default()
+        };
         let meta = simulation.outcome.clone().unwrap_or_else(refused);
-        let simulated = ExecutedTransaction { transaction: transaction.clone(), meta };
+        let simulated = ExecutedTransaction {
+            transaction: transaction.clone(),
+            meta,
+        };
 
         let failure = match self.dashboard.get() {
             Some((_, explain_rejection)) => explain_rejection(unix_ms(), simulated, &self.view()),
@@ -128,14 +152,20 @@ impl Chain for NodeChain {
     }
 
     fn newest_snapshot(&self) -> Option<Slot> {
-        snapshots::Name::all_in(&self.snapshot_directory).last().map(|newest| Slot::new(newest.slot))
+        snapshots::Name::all_in(&self.snapshot_directory)
+            .last()
+            .map(|newest| Slot::new(newest.slot))
     }
 
     fn signature_status(&self, signature: &Signature, search_history: bool) -> Option<SignatureStatus> {
         // A transaction that we signed on the client's behalf is on chain under another signature.
         let signature = self.landed_signature(signature);
-        let mut status = self.history.signature_status(&self.view(), &signature, search_history)?;
-        let Some(client_view) = &self.client_view else { return Some(status) };
+        let mut status = self
+            .history
+            .signature_status(&self.view(), &signature, search_history)?;
+        let Some(client_view) = &self.client_view else {
+            return Some(status);
+        };
         if status.commitment < self.served(Commitment::Processed) {
             return None;
         }
@@ -144,11 +174,16 @@ impl Chain for NodeChain {
             status.commitment = Commitment::Processed;
             status.confirmations = 0;
         }
-        Some(SignatureStatus { slot: self.number(status.slot)?, ..status })
+        Some(SignatureStatus {
+            slot: self.number(status.slot)?,
+            ..status
+        })
     }
 
     fn status_delay(&self, signature: &Signature) -> Option<Delay> {
-        self.client_view.as_ref()?.status_delay(self.landed_signature(signature))
+        self.client_view
+            .as_ref()?
+            .status_delay(self.landed_signature(signature))
     }
 
     fn startup_delay(&self) -> Option<Delay> {
@@ -168,13 +203,20 @@ impl Chain for NodeChain {
     }
 
     fn prioritization_fees(&self, accounts: &[Pubkey]) -> Vec<(Slot, u64)> {
-        let fees = self.prices.recent(&*self.history, self.view().confirmed.slot(), accounts);
-        fees.into_iter().filter_map(|(slot, fee)| Some((self.number(slot)?, fee))).collect()
+        let fees = self
+            .prices
+            .recent(&*self.history, self.view().confirmed.slot(), accounts);
+        fees.into_iter()
+            .filter_map(|(slot, fee)| Some((self.number(slot)?, fee)))
+            .collect()
     }
 
     fn block_prices(&self) -> Vec<(Slot, Arc<BlockPrices>)> {
         let blocks = self.prices.blocks(&*self.history, self.view().confirmed.slot());
-        blocks.into_iter().filter_map(|(slot, prices)| Some((self.number(slot)?, prices))).collect()
+        blocks
+            .into_iter()
+            .filter_map(|(slot, prices)| Some((self.number(slot)?, prices)))
+            .collect()
     }
 
     fn numbered_tower(&self) -> TowerFacts {
@@ -192,7 +234,10 @@ impl Chain for NodeChain {
 
     fn heights(&self) -> Heights {
         let highest = self.timeline().number(self.view().highest_seen);
-        Heights { retransmitted: highest, stored: highest }
+        Heights {
+            retransmitted: highest,
+            stored: highest,
+        }
     }
 
     /// Uses the node's verifier, whose cache spares the node from verifying the same signatures again.
@@ -202,11 +247,16 @@ impl Chain for NodeChain {
 
     fn count_signed(&self, transactions: &[VersionedTransaction]) -> usize {
         let messages = Vec::from_iter(transactions.iter().map(|transaction| transaction.message.serialize()));
-        self.node.verifier.first_unsigned(transactions, &messages).unwrap_or(transactions.len())
+        self.node
+            .verifier
+            .first_unsigned(transactions, &messages)
+            .unwrap_or(transactions.len())
     }
 
     fn submit(&self, submission: Submission) -> Result<(), SubmitRefusal> {
-        let Some(client_view) = &self.client_view else { return self.node.submit(submission) };
+        let Some(client_view) = &self.client_view else {
+            return self.node.submit(submission);
+        };
         let signature = submission.signature;
 
         // A held transaction reports `processed`. Holding one that has landed would let a resend downgrade its status.

@@ -42,7 +42,9 @@ pub async fn journal_feed(chain: Arc<NodeChain>, grpc_clients: Option<Arc<Connec
 
 /// Brings the journal up to date, unless [`journal_feed`] is awake and does so itself.
 pub(super) fn catch_up(chain: &NodeChain) {
-    let Some(mut news) = chain.unread.as_ref().and_then(|unread| unread.try_lock().ok()) else { return };
+    let Some(mut news) = chain.unread.as_ref().and_then(|unread| unread.try_lock().ok()) else {
+        return;
+    };
     loop {
         let next = match news.try_recv() {
             Ok(next) => Ok(next),
@@ -63,7 +65,9 @@ pub(crate) fn write_journal(chain: &NodeChain, news: Result<News, RecvError>) ->
         }
         Ok(News::Moved) => {
             let bank = &chain.view().finalized;
-            chain.journal.send_if_modified(|journal| journal.finalize(bank.slot(), bank.hash()));
+            chain
+                .journal
+                .send_if_modified(|journal| journal.finalize(bank.slot(), bank.hash()));
         }
         Ok(News::HangUp) => {}
         Err(RecvError::Lagged(_)) => chain.journal.send_modify(Journal::interrupt),
@@ -85,7 +89,9 @@ impl Source for NodeChain {
             Commitment::Processed => self.history.winning_slots(from, 1).pop()?,
             level => self.history.slots(from.get()..=u64::MAX, level, 1).pop()?,
         };
-        let meta = readable(self.history.blocks().slot_meta(slot)).flatten().unwrap_or_default();
+        let meta = readable(self.history.blocks().slot_meta(slot))
+            .flatten()
+            .unwrap_or_default();
 
         // A block that was purged a moment ago is still returned, so that the stream reports the gap.
         let commitment = self.history.commitment(slot).unwrap_or(at_least).max(at_least);
@@ -97,7 +103,9 @@ impl Source for NodeChain {
     }
 
     fn first_kept(&self) -> Slot {
-        self.history.first_available().max(view::timeline(&self.view()).first_slot())
+        self.history
+            .first_available()
+            .max(view::timeline(&self.view()).first_slot())
     }
 
     fn newest_bank(&self, level: Commitment) -> Arc<dyn BankView> {

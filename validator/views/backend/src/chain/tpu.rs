@@ -47,13 +47,20 @@ pub fn start(chain: &Arc<NodeChain>, arrivals: flume::Receiver<TpuBatch>) -> io:
 
     let chain = Arc::clone(chain);
     let screen_all = move || arrivals.iter().for_each(|batch| screen(&chain, batch, &hold));
-    thread::Builder::new().name("fork-tpu".into()).spawn(screen_all).map(drop)
+    thread::Builder::new()
+        .name("fork-tpu".into())
+        .spawn(screen_all)
+        .map(drop)
 }
 
 /// Passes on the packets that need nothing from the source. Imports are among them, so this must never wait.
 fn screen(chain: &NodeChain, TpuBatch { source, packets }: TpuBatch, hold: &flume::Sender<Held>) {
     // A node that forwards has seen its imports confirmed, perhaps a moment before we do.
-    let commitment = if matches!(source, Source::Forwarded(_)) { Commitment::Processed } else { Commitment::Confirmed };
+    let commitment = if matches!(source, Source::Forwarded(_)) {
+        Commitment::Processed
+    } else {
+        Commitment::Confirmed
+    };
 
     let mut ready = Vec::new();
     for packet in packets {
@@ -65,13 +72,24 @@ fn screen(chain: &NodeChain, TpuBatch { source, packets }: TpuBatch, hold: &flum
 
         // Unsigned packets must not spend the provider's quota.
         let is_signed = transactions.iter().all(|transaction| chain.is_signed(transaction));
-        if !is_signed || hold.try_send(Held { source, packet, transactions }).is_err() {
+        if !is_signed
+            || hold
+                .try_send(Held {
+                    source,
+                    packet,
+                    transactions,
+                })
+                .is_err()
+        {
             chain.node.traffic.refuse(Refused::NotFetched);
         }
     }
 
     if !ready.is_empty() {
-        chain.node.lanes.offer(Lane::Transactions, Input::Transactions { source, packets: ready });
+        chain
+            .node
+            .lanes
+            .offer(Lane::Transactions, Input::Transactions { source, packets: ready });
     }
 }
 
@@ -85,12 +103,19 @@ fn release(chain: &NodeChain, batch: Vec<Held>) {
     let is_fetched = batch.len() > 1 && fetch(&batch).is_ok();
 
     for held in batch {
-        let fetched = if is_fetched { Ok(()) } else { fetch(std::slice::from_ref(&held)) };
+        let fetched = if is_fetched {
+            Ok(())
+        } else {
+            fetch(std::slice::from_ref(&held))
+        };
         if let Err(error) = fetched {
             note_dropped(chain, &held.transactions, &error.message);
             continue;
         }
-        let input = Input::Transactions { source: held.source, packets: vec![held.packet] };
+        let input = Input::Transactions {
+            source: held.source,
+            packets: vec![held.packet],
+        };
         chain.node.lanes.offer(Lane::Transactions, input);
     }
 }
@@ -113,7 +138,14 @@ fn footprint<'a>(
 
 /// The valid transactions in a packet. The node drops the others, and counts them by reason.
 fn transactions_in(packet: &Bytes) -> Vec<VersionedTransaction> {
-    let packets = if bundles::is_message(packet) { bundles::packets_in(packet) } else { vec![packet.clone()] };
+    let packets = if bundles::is_message(packet) {
+        bundles::packets_in(packet)
+    } else {
+        vec![packet.clone()]
+    };
     let decoded = packets.iter().filter_map(|packet| decode_transaction(packet).ok());
-    decoded.map(|decoded| decoded.transaction).filter(|transaction| transaction.sanitize().is_ok()).collect()
+    decoded
+        .map(|decoded| decoded.transaction)
+        .filter(|transaction| transaction.sanitize().is_ok())
+        .collect()
 }

@@ -48,13 +48,24 @@ struct Import {
 impl Import {
     /// The size of the account's data, and the cheat that writes it.
     fn into_cheat(self) -> (usize, Cheat) {
-        let Self { address, account, replaces, .. } = self;
+        let Self {
+            address,
+            account,
+            replaces,
+            ..
+        } = self;
         let bytes = account.data.len();
         let change = AccountChange::from(account);
         if replaces {
             return (bytes, Cheat::SetAccount { address, change });
         }
-        (bytes, Cheat::Import { address, account: change })
+        (
+            bytes,
+            Cheat::Import {
+                address,
+                account: change,
+            },
+        )
     }
 }
 
@@ -87,14 +98,21 @@ struct Streams {
 
 impl Streams {
     const fn new() -> Self {
-        Self { selected: BTreeMap::new(), refreshed: BoundedMap::new(REFRESHED_MAX, Evict::Lowest) }
+        Self {
+            selected: BTreeMap::new(),
+            refreshed: BoundedMap::new(REFRESHED_MAX, Evict::Lowest),
+        }
     }
 
     /// Whether an account is streamed and has not been refreshed lately.
     fn is_due(&self, address: &Pubkey, owner: Option<&Pubkey>) -> bool {
         let is_streamed =
             self.selected.contains_key(address) || owner.is_some_and(|owner| self.selected.get(owner) == Some(&true));
-        is_streamed && self.refreshed.get(address).is_none_or(|at| at.elapsed() >= REFRESH_EVERY)
+        is_streamed
+            && self
+                .refreshed
+                .get(address)
+                .is_none_or(|at| at.elapsed() >= REFRESH_EVERY)
     }
 }
 
@@ -108,7 +126,10 @@ pub(crate) struct Imports {
 impl Imports {
     pub(crate) fn new(url: Option<String>) -> Self {
         let upstream = url.map(|url| Box::new(Link::new(&url)) as Box<dyn Upstream>);
-        Self { upstream, streams: Mutex::new(Streams::new()) }
+        Self {
+            upstream,
+            streams: Mutex::new(Streams::new()),
+        }
     }
 
     pub(crate) const fn has_source(&self) -> bool {
@@ -138,7 +159,11 @@ impl Imports {
     /// Fetches these accounts, and returns the cheats that add them to `bank`. Provisional accounts are judged by the
     /// `confirmed` bank, which has their markers before any transaction can fund them.
     pub(crate) fn plan(&self, bank: &Bank, confirmed: &Bank, needs: &Needs) -> Result<Plan, CheatError> {
-        let Answers { imports, absent, not_fetched } = self.fetch_with_dependencies(&bank.cheat_state(), needs)?;
+        let Answers {
+            imports,
+            absent,
+            not_fetched,
+        } = self.fetch_with_dependencies(&bank.cheat_state(), needs)?;
 
         // Each cheat comes with the size of its data, which decides where a group ends.
         let mut cheats = Vec::new();
@@ -151,7 +176,9 @@ impl Imports {
             if needs.funded.contains(&address) {
                 cheats.extend((!is_marked).then_some((0, Cheat::AssumeAbsent(address))));
             } else if !(is_marked && is_local(&state, &address)) {
-                return Err(CheatError::Failed(format!("Account {address} is not in the fork's cache, and {reason}")));
+                return Err(CheatError::Failed(format!(
+                    "Account {address} is not in the fork's cache, and {reason}"
+                )));
             }
         }
 
@@ -160,13 +187,27 @@ impl Imports {
         if let Some(slot) = imports.iter().map(|import| import.slot).max()
             && bank.cheats().timeline().is_some()
         {
-            cheats.push((0, Cheat::CatchUp { slot, timestamp: (unix_ms() / 1_000).cast_signed() }));
+            cheats.push((
+                0,
+                Cheat::CatchUp {
+                    slot,
+                    timestamp: (unix_ms() / 1_000).cast_signed(),
+                },
+            ));
         }
 
         let has_accounts = !imports.is_empty();
-        let streamed = imports.iter().filter(|import| import.replaces).map(|import| import.address).collect();
+        let streamed = imports
+            .iter()
+            .filter(|import| import.replaces)
+            .map(|import| import.address)
+            .collect();
         cheats.extend(imports.into_iter().map(Import::into_cheat));
-        Ok(Plan { groups: grouped(cheats), has_accounts, streamed })
+        Ok(Plan {
+            groups: grouped(cheats),
+            has_accounts,
+            streamed,
+        })
     }
 
     /// Notes that the chain has the source's latest state of these streamed accounts.
@@ -185,14 +226,18 @@ impl Imports {
 
         let mut needed = Vec::new();
         for Import { account, .. } in &answers.imports {
-            let Some(address) = dependency_of(account) else { continue };
+            let Some(address) = dependency_of(account) else {
+                continue;
+            };
             if seen.insert(address) && self.presence(state, &address) != Presence::Known {
                 needed.push(address);
             }
         }
 
         self.fetch(state, &needed, &mut answers)?;
-        answers.imports.compact_sort_by_key(|import| dependency_of(&import.account).is_some());
+        answers
+            .imports
+            .compact_sort_by_key(|import| dependency_of(&import.account).is_some());
         Ok(answers)
     }
 
@@ -216,7 +261,10 @@ impl Imports {
                     Some(import) if state.account(address).map(Account::from).as_ref() == Some(&import.account) => {}
                     // It stays due until its new state has landed, or a concurrent call would read the old one.
                     Some(import) => {
-                        answers.imports.push(Import { replaces: true, ..import });
+                        answers.imports.push(Import {
+                            replaces: true,
+                            ..import
+                        });
                         continue;
                     }
                     // The source may be offline while the cache still has the account.
@@ -242,7 +290,9 @@ impl Imports {
     }
 
     fn apply(&self, rule: Rule) -> Result<(), CheatError> {
-        self.upstream.as_ref().map_or(Ok(()), |upstream| upstream.apply(rule).map_err(CheatError::Failed))
+        self.upstream
+            .as_ref()
+            .map_or(Ok(()), |upstream| upstream.apply(rule).map_err(CheatError::Failed))
     }
 }
 
@@ -259,7 +309,9 @@ fn dependency_of(account: &Account) -> Option<Pubkey> {
 /// Checks what the source has at an address. `None` if it has no account there, or one that each chain maintains
 /// itself, such as a feature gate.
 fn admit(state: &dyn State, address: Pubkey, fetched: Fetched) -> Result<Option<Import>, CheatError> {
-    let Some(forked) = fetched.account.filter(|forked| forked.lamports > 0) else { return Ok(None) };
+    let Some(forked) = fetched.account.filter(|forked| forked.lamports > 0) else {
+        return Ok(None);
+    };
     let Some((owner, data)) = forked.decode() else {
         return Err(CheatError::Failed(format!(
             "The fork's cache has a damaged entry for {address}; delete the cache"
@@ -269,14 +321,26 @@ fn admit(state: &dyn State, address: Pubkey, fetched: Fetched) -> Result<Option<
         return Ok(None);
     }
 
-    let account =
-        Account { lamports: forked.lamports, data, owner, executable: forked.executable, rent_epoch: u64::MAX };
-    Ok(Some(Import { address, account, slot: fetched.slot, replaces: false }))
+    let account = Account {
+        lamports: forked.lamports,
+        data,
+        owner,
+        executable: forked.executable,
+        rent_epoch: u64::MAX,
+    };
+    Ok(Some(Import {
+        address,
+        account,
+        slot: fetched.slot,
+        replaces: false,
+    }))
 }
 
 impl ForkSource for Imports {
     fn scan(&self, scan: &Scan) -> Result<Vec<Pubkey>, CheatError> {
-        self.upstream.as_ref().map_or(Ok(Vec::new()), |upstream| upstream.scan(scan).map_err(CheatError::Failed))
+        self.upstream.as_ref().map_or(Ok(Vec::new()), |upstream| {
+            upstream.scan(scan).map_err(CheatError::Failed)
+        })
     }
 
     fn forget(&self, selection: Selection) -> Result<(), CheatError> {
@@ -290,7 +354,11 @@ impl ForkSource for Imports {
     fn stream(&self, selections: &[Selection]) -> Result<(), CheatError> {
         let mut streams = lock(&self.streams);
         let mut selected = streams.selected.clone();
-        selected.extend(selections.iter().map(|selection| (selection.address, selection.includes_owned)));
+        selected.extend(
+            selections
+                .iter()
+                .map(|selection| (selection.address, selection.includes_owned)),
+        );
         if selected.len() > STREAMS_MAX {
             return Err(CheatError::Failed(format!(
                 "A node streams at most {STREAMS_MAX} addresses; stream their program with includeOwnedAccounts"
@@ -302,7 +370,11 @@ impl ForkSource for Imports {
     }
 
     fn streamed(&self) -> Vec<Selection> {
-        lock(&self.streams).selected.iter().map(|(address, owned)| Selection::new(*address, *owned)).collect()
+        lock(&self.streams)
+            .selected
+            .iter()
+            .map(|(address, owned)| Selection::new(*address, *owned))
+            .collect()
     }
 
     fn start_over(&self) -> Result<(), CheatError> {
@@ -327,8 +399,12 @@ mod tests {
 
     impl Upstream for Sevens {
         fn accounts(&self, addresses: &[Pubkey]) -> Result<Vec<Lookup>, String> {
-            let account =
-                Forked { lamports: 7, owner: Pubkey::default().to_string(), executable: false, data: String::new() };
+            let account = Forked {
+                lamports: 7,
+                owner: Pubkey::default().to_string(),
+                executable: false,
+                data: String::new(),
+            };
             Ok(vec![Lookup::Fetched(Fetched::new(0, Some(account))); addresses.len()])
         }
 
@@ -347,11 +423,23 @@ mod tests {
 
     #[test]
     fn a_streamed_account_stays_due_until_its_new_state_has_landed() {
-        let imports = Imports { upstream: Some(Box::new(Sevens)), streams: Mutex::new(Streams::new()) };
+        let imports = Imports {
+            upstream: Some(Box::new(Sevens)),
+            streams: Mutex::new(Streams::new()),
+        };
         let address = Pubkey::new_from_array([8; 32]);
         imports.stream(&[Selection::new(address, false)]).unwrap();
         let bank = crate::faucet::tests::bank();
-        let plan = imports.plan(&bank, &bank, &Needs { read: [address].into(), ..Needs::default() }).unwrap();
+        let plan = imports
+            .plan(
+                &bank,
+                &bank,
+                &Needs {
+                    read: [address].into(),
+                    ..Needs::default()
+                },
+            )
+            .unwrap();
         assert!(lock(&imports.streams).is_due(&address, None));
 
         imports.mark_fresh(&plan.streamed);

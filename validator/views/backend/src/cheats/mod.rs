@@ -45,11 +45,19 @@ struct Sent {
 
 impl CheatSender {
     pub(crate) const fn new(node: Arc<NodeHandle>, faucet: Option<Arc<Faucet>>) -> Self {
-        Self { node, faucet, upload: Mutex::new(()) }
+        Self {
+            node,
+            faucet,
+            upload: Mutex::new(()),
+        }
     }
 
     pub(crate) fn authority(&self) -> &Keypair {
-        &self.faucet.as_ref().expect("a node without the authority's key takes no cheats").keypair
+        &self
+            .faucet
+            .as_ref()
+            .expect("a node without the authority's key takes no cheats")
+            .keypair
     }
 
     /// Applies cheats atomically, and waits until they are confirmed, or finalized if `commitment` asks for that.
@@ -59,10 +67,20 @@ impl CheatSender {
         let bank = Arc::clone(&self.node.view().processed);
         let whole = Payload::Apply(cheats);
         sundog_cheats::plan(&bank.cheat_state(), &whole)?;
-        let Payload::Apply(cheats) = whole else { unreachable!("it was made above") };
+        let Payload::Apply(cheats) = whole else {
+            unreachable!("it was made above")
+        };
 
         // Our identity selects the staging accounts, so that uploads through different nodes do not collide.
-        let sender = u64::from_le_bytes(*self.node.view().identity.as_array().first_chunk().expect("8 of 32 bytes"));
+        let sender = u64::from_le_bytes(
+            *self
+                .node
+                .view()
+                .identity
+                .as_array()
+                .first_chunk()
+                .expect("8 of 32 bytes"),
+        );
         let (parts, last) = Payload::compressed(cheats, sender)?;
         check_fees(&bank, &bank.cheat_authority().unwrap_or_default(), parts.len() + 1)?;
         drop(bank);
@@ -128,7 +146,10 @@ impl CheatSender {
             retries_max: None,
         };
         self.node.submit(submission).ok()?;
-        Some(Sent { transaction, last_valid_block_height })
+        Some(Sent {
+            transaction,
+            last_valid_block_height,
+        })
     }
 
     /// Waits until the bank with this commitment includes a cheat. Returns the Clock sysvar's slot in the cheat's block.
@@ -147,7 +168,9 @@ impl CheatSender {
                 };
             }
             if bank.block_height() > sent.last_valid_block_height {
-                return failed(format!("The cheat expired and changed nothing; `sundog explain {signature}` says why"));
+                return failed(format!(
+                    "The cheat expired and changed nothing; `sundog explain {signature}` says why"
+                ));
             }
 
             // Leaders drop an invalid transaction silently, so find that out here instead of waiting for it to expire.
@@ -157,17 +180,24 @@ impl CheatSender {
             simulated_at = Instant::now();
             match view.confirmed.simulate(sent.transaction.clone(), None).outcome {
                 Ok(_) | Err(TransactionError::AlreadyProcessed | TransactionError::BlockhashNotFound) => Ok(None),
-                Err(error) => {
-                    failed(format!("The cheat cannot land, because the chain has changed since it was sent: {error}"))
-                }
+                Err(error) => failed(format!(
+                    "The cheat cannot land, because the chain has changed since it was sent: {error}"
+                )),
             }
         })
     }
 
     /// Calls `poll` with each new view until it returns a value or an error, or the cluster halts.
     fn poll_views<T>(&self, mut poll: impl FnMut(&View) -> Result<Option<T>, CheatError>) -> Result<T, CheatError> {
-        let mut confirmed = HaltDetector { level: "confirmed", slot: Slot::ZERO, since: Instant::now() };
-        let mut finalized = HaltDetector { level: "finalized", ..confirmed };
+        let mut confirmed = HaltDetector {
+            level: "confirmed",
+            slot: Slot::ZERO,
+            since: Instant::now(),
+        };
+        let mut finalized = HaltDetector {
+            level: "finalized",
+            ..confirmed
+        };
         loop {
             let seen = self.node.new_view.generation();
             let view = self.node.view();
@@ -209,7 +239,10 @@ impl HaltDetector {
 
 /// The Clock sysvar's slot in a recent block of this bank's fork, counted back from the bank's own clock.
 fn clock_slot_at(bank: &Bank, slot: u64) -> Slot {
-    let is_paused = bank.cheats().timeline().is_some_and(|timeline| timeline.paused_at().is_some());
+    let is_paused = bank
+        .cheats()
+        .timeline()
+        .is_some_and(|timeline| timeline.paused_at().is_some());
     let slots_since = if is_paused { 0 } else { bank.slot().get() - slot };
     Slot::new(bank.clock().slot.saturating_sub(slots_since))
 }

@@ -32,7 +32,12 @@ pub(crate) fn plan(genesis: &GenesisConfig, bank: &Bank, peers: &[Peer]) -> Vec<
 
     let mut cheats = Vec::new();
     for addresses in remove.chunks(REMOVED_AT_ONCE) {
-        cheats.push((size_of_val(addresses), Cheat::ResetNetwork { remove: addresses.to_vec() }));
+        cheats.push((
+            size_of_val(addresses),
+            Cheat::ResetNetwork {
+                remove: addresses.to_vec(),
+            },
+        ));
     }
     if remove.is_empty() {
         // The cheat is still needed, because it also resets the clock.
@@ -43,8 +48,13 @@ pub(crate) fn plan(genesis: &GenesisConfig, bank: &Bank, peers: &[Peer]) -> Vec<
     for (address, original) in &genesis.accounts {
         let now = bank.account(address).unwrap_or_default();
         if !is_same(&now, original) && may_change(address, now.owner()) && may_change(address, &original.owner) {
-            cheats
-                .push((original.data.len(), Cheat::SetAccount { address: *address, change: original.clone().into() }));
+            cheats.push((
+                original.data.len(),
+                Cheat::SetAccount {
+                    address: *address,
+                    change: original.clone().into(),
+                },
+            ));
         }
     }
     grouped(cheats)
@@ -54,20 +64,29 @@ pub(crate) fn plan(genesis: &GenesisConfig, bank: &Bank, peers: &[Peer]) -> Vec<
 /// those that joined after genesis, even if it is not active yet.
 fn validator_accounts(genesis: &GenesisConfig, bank: &Bank, peers: &[Peer]) -> BTreeSet<Pubkey> {
     let mut kept = peers.iter().map(|peer| peer.identity).collect_set();
-    let votes = bank.vote_accounts().into_iter().filter(|vote| kept.contains(&vote.node));
+    let votes = bank
+        .vote_accounts()
+        .into_iter()
+        .filter(|vote| kept.contains(&vote.node));
     let votes = votes.map(|vote| vote.pubkey).collect_set();
 
     let has_joined = |vote: &Pubkey| votes.contains(vote) && !genesis.accounts.contains_key(vote);
     let mut stakes = Vec::new();
     bank.visit_owned(&stake::ID, &mut |address, account| {
-        let delegation = bincode::deserialize::<StakeStateV2>(account.data()).ok().and_then(|state| state.delegation());
+        let delegation = bincode::deserialize::<StakeStateV2>(account.data())
+            .ok()
+            .and_then(|state| state.delegation());
         if delegation.is_some_and(|stake| has_joined(&stake.voter_pubkey) && stake.deactivation_epoch == u64::MAX) {
             stakes.push(*address);
         }
         true
     });
 
-    kept.extend(stakes.into_iter().filter(|address| !is_detached(&|key| bank.account(key), address)));
+    kept.extend(
+        stakes
+            .into_iter()
+            .filter(|address| !is_detached(&|key| bank.account(key), address)),
+    );
     kept.extend(votes);
     kept
 }

@@ -56,6 +56,9 @@ mod tests {
         for number in 0..=SENT_MAX {
             in_flight.add(signature(number), now);
         }
-        assert_eq!([0, 1].map(|number| in_flight.deadline(&signature(number), now).is_some()), [false, true]);
+        assert_eq!(
+            [0, 1].map(|number| in_flight.deadline(&signature(number), now).is_some()),
+            [false, true]
+        );
     }
 }

@@ -65,7 +65,13 @@ pub(crate) struct ClientLanding {
 
 impl ClientLanding {
     pub(crate) fn new(node: Arc<NodeHandle>, cheats: Arc<CheatSender>) -> Self {
-        Self { node, cheats, polls: Mutex::default(), requested: Mutex::default(), replaced: Mutex::default() }
+        Self {
+            node,
+            cheats,
+            polls: Mutex::default(),
+            requested: Mutex::default(),
+            replaced: Mutex::default(),
+        }
     }
 
     /// The signature by which the chain knows a client's transaction.
@@ -85,7 +91,10 @@ impl ClientLanding {
 /// Whether a transaction could fail on this frozen bank although it works in the next block. A program or a lookup table
 /// works from the slot after its last change, and a new table names a slot that SlotHashes must already hold.
 fn needs_next_block(bank: &Bank, transaction: &VersionedTransaction) -> bool {
-    transaction.message.static_account_keys().contains(&address_lookup_table::ID)
+    transaction
+        .message
+        .static_account_keys()
+        .contains(&address_lookup_table::ID)
         || bank.changed_accounts().any(|(_, account)| match *account.owner() {
             address_lookup_table::ID => transaction.message.address_table_lookups().is_some(),
             bpf_loader_upgradeable::ID => account.data().starts_with(&PROGRAM_DATA),
@@ -103,7 +112,13 @@ impl Landing for ClientLanding {
     }
 
     fn profiles_instructions(&self) -> bool {
-        !self.node.view().confirmed.cheats().settings().skips_instruction_profiles
+        !self
+            .node
+            .view()
+            .confirmed
+            .cheats()
+            .settings()
+            .skips_instruction_profiles
     }
 
     fn prepare_preflight(&self, transaction: &VersionedTransaction) {
@@ -114,12 +129,15 @@ impl Landing for ClientLanding {
     }
 
     fn await_confirmation(&self, signature: &Signature) {
-        self.node.wait_until(CONFIRMATION_WAIT, || self.node.is_confirmed(signature));
+        self.node
+            .wait_until(CONFIRMATION_WAIT, || self.node.is_confirmed(signature));
     }
 
     fn request_finality(&self, signature: &Signature) {
         let view = self.node.view();
-        let Some((slot, _)) = view.confirmed.signature_status(&self.resolve(signature)) else { return };
+        let Some((slot, _)) = view.confirmed.signature_status(&self.resolve(signature)) else {
+            return;
+        };
 
         let mut requested = lock(&self.requested);
         if Slot::new(slot) > *requested && self.cheats.request_finality() {
@@ -189,13 +207,19 @@ pub(super) mod tests {
         for number in 0..=REPLACED_MAX {
             landing.remember(signature(number), signature(number + 10_000));
         }
-        assert_eq!([0, 1].map(|number| landing.resolve(&signature(number))), [0, 10_001].map(signature));
+        assert_eq!(
+            [0, 1].map(|number| landing.resolve(&signature(number))),
+            [0, 10_001].map(signature)
+        );
     }
 
     #[test]
     fn the_third_poll_asks_for_finality_and_a_full_count_starts_over() {
         let mut polls = Polls::default();
-        assert_eq!([0; 4].map(|number| polls.count(&signature(number))), [false, false, true, true]);
+        assert_eq!(
+            [0; 4].map(|number| polls.count(&signature(number))),
+            [false, false, true, true]
+        );
         for number in 1..=POLLED_MAX {
             polls.count(&signature(number));
         }

@@ -28,7 +28,13 @@ impl ClientView {
 
         let landing = landing::ClientLanding::new(Arc::clone(node), Arc::clone(cheats));
         let starting = starting::Starting::follow(Arc::clone(node));
-        Self { node: Arc::clone(node), in_flight: in_flight::InFlight::default(), landing, pacer, starting }
+        Self {
+            node: Arc::clone(node),
+            in_flight: in_flight::InFlight::default(),
+            landing,
+            pacer,
+            starting,
+        }
     }
 
     pub(crate) fn note_sent(&self, signature: Signature) {

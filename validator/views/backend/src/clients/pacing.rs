@@ -89,7 +89,9 @@ fn until_slot_end(elapsed: Duration, slot_time: Duration) -> Duration {
 /// end it would advance unevenly between a client's transactions.
 async fn end_block(node: &NodeHandle, cheats: &CheatSender, feed: &Feed) {
     let mut news = feed.subscribe();
-    let Some(signature) = cheats.send_empty_cheat() else { return };
+    let Some(signature) = cheats.send_empty_cheat() else {
+        return;
+    };
     while !node.is_confirmed(&signature) {
         if matches!(news.recv().await, Err(RecvError::Closed)) {
             return;
@@ -121,7 +123,10 @@ mod tests {
         for number in 0..=HELD_MAX {
             pacer.hold(signature(number));
         }
-        assert_eq!([HELD_MAX - 1, HELD_MAX].map(|number| pacer.is_holding(&signature(number))), [true, false]);
+        assert_eq!(
+            [HELD_MAX - 1, HELD_MAX].map(|number| pacer.is_holding(&signature(number))),
+            [true, false]
+        );
     }
 
     #[test]

@@ -22,7 +22,12 @@ impl Starting {
     pub(crate) fn follow(node: Arc<NodeHandle>) -> Self {
         let (end, is_over) = watch::channel(false);
         tokio::spawn(async move {
-            let is_healthy = || node.published.load().as_ref().is_some_and(|view| view.health() == Health::Ok);
+            let is_healthy = || {
+                node.published
+                    .load()
+                    .as_ref()
+                    .is_some_and(|view| view.health() == Health::Ok)
+            };
             let _ = tokio::time::timeout(TIMEOUT, node.new_view.until(is_healthy)).await;
             end.send_replace(true);
         });

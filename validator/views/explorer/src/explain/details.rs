@@ -20,11 +20,19 @@ pub(crate) fn instruction_details(executed: &ExecutedTransaction) -> Vec<Instruc
 
     let mut details = Vec::new();
     for (_, call) in super::call_tree(executed) {
-        let addresses: Vec<Pubkey> = call.accounts.iter().map(|index| key(*index).unwrap_or_default()).collect();
+        let addresses: Vec<Pubkey> = call
+            .accounts
+            .iter()
+            .map(|index| key(*index).unwrap_or_default())
+            .collect();
         let program = key(call.program_id_index);
         let decoded = program.and_then(|program| sundog_rpc::decode::instruction(&program, &addresses, &call.data));
         let accounts = call.accounts.iter().map(account).collect();
-        details.push(InstructionDetails { accounts, data: STANDARD.encode(&call.data), decoded });
+        details.push(InstructionDetails {
+            accounts,
+            data: STANDARD.encode(&call.data),
+            decoded,
+        });
     }
     details
 }

@@ -26,12 +26,19 @@ pub(super) fn name_error(error: &TransactionError, program: Option<Pubkey>, logs
     // and `explain` numbers them from 1.
     let (name, message) = known.unzip();
     let message = message.or_else(|| code.map(|code| InstructionError::Custom(code).to_string()));
-    ExplainedError { text: error.to_string(), code, name, message }
+    ExplainedError {
+        text: error.to_string(),
+        code,
+        name,
+        message,
+    }
 }
 
 /// The name and message that an Anchor program logged for an error code.
 fn anchor_error(line: &str, code: u32) -> Option<(String, String)> {
-    let (_, rest) = line.strip_prefix("Program log: AnchorError")?.split_once("Error Code: ")?;
+    let (_, rest) = line
+        .strip_prefix("Program log: AnchorError")?
+        .split_once("Error Code: ")?;
     let (name, message) = rest.split_once(&format!(". Error Number: {code}. Error Message: "))?;
     Some((name.to_owned(), message.strip_suffix('.').unwrap_or(message).to_owned()))
 }

@@ -29,7 +29,9 @@ impl Evidence<'_> {
         let amounts = logs.find_map(|line| line.strip_prefix("Transfer: insufficient lamports "))?;
         let (balance, needed) = amounts.split_once(", need ")?;
         let missing = needed.parse::<u64>().ok()?.checked_sub(balance.parse().ok()?)?;
-        Some(format!("{account} has {balance} lamports and needs {needed} ({missing} missing)"))
+        Some(format!(
+            "{account} has {balance} lamports and needs {needed} ({missing} missing)"
+        ))
     }
 
     /// For a token instruction that could not debit its first account.
@@ -48,10 +50,20 @@ impl Evidence<'_> {
 
         let index = *instruction.accounts.first()?;
         let account = self.keys.get(index.into())?;
-        let Some(before) = self.meta.pre_token_balances.iter().find(|balance| balance.account_index == index) else {
+        let Some(before) = self
+            .meta
+            .pre_token_balances
+            .iter()
+            .find(|balance| balance.account_index == index)
+        else {
             return Some(format!("{account} needs {needed} base units"));
         };
-        let shown = |amount| super::ui_amount(&TokenBalance { amount, ..before.clone() });
+        let shown = |amount| {
+            super::ui_amount(&TokenBalance {
+                amount,
+                ..before.clone()
+            })
+        };
 
         // We know the shortfall only if no earlier token instruction touched the account, and the balance really is too
         // low. A delegate gets the same error when it exceeds its allowance.
@@ -62,7 +74,10 @@ impl Evidence<'_> {
         let held = shown(before.amount);
         let wanted = shown(needed);
         Some(if is_unchanged && needed > before.amount {
-            format!("{account} has {held} tokens and needs {wanted} ({} missing)", shown(needed - before.amount))
+            format!(
+                "{account} has {held} tokens and needs {wanted} ({} missing)",
+                shown(needed - before.amount)
+            )
         } else {
             format!("{account} had {held} tokens before the transaction, and this instruction takes {wanted}")
         })
@@ -71,9 +86,14 @@ impl Evidence<'_> {
     /// For an account that the transaction would have left below the rent-exempt minimum.
     pub(super) fn rent(&self, index: u8, bank: Option<&Bank>) -> Option<String> {
         let account = self.keys.get(index.into())?;
-        let Some(bank) = bank else { return Some(format!("{account} would not be rent-exempt")) };
+        let Some(bank) = bank else {
+            return Some(format!("{account} would not be rent-exempt"));
+        };
         let existed = self.meta.pre_balances.get(usize::from(index)) != Some(&0);
-        let size = bank.account(account).filter(|_| existed).map_or(0, |account| account.data().len());
+        let size = bank
+            .account(account)
+            .filter(|_| existed)
+            .map_or(0, |account| account.data().len());
 
         if let Some((balance, size)) = self.balance_and_size_after(index, size)
             && balance < bank.rent_minimum(size)

@@ -34,17 +34,33 @@ pub(crate) fn explain_with(executed: &ExecutedTransaction, bank: Option<&Bank>) 
     let logs = meta.logs.clone().unwrap_or_default();
 
     let (paths, calls): (Vec<_>, Vec<_>) = call_tree(executed).into_iter().unzip();
-    let mut instructions = Vec::from_iter(calls.iter().zip(&paths).map(|(call, path)| name_call(&keys, call, path)));
+    let mut instructions = Vec::from_iter(
+        calls
+            .iter()
+            .zip(&paths)
+            .map(|(call, path)| name_call(&keys, call, path)),
+    );
     if let Err(TransactionError::InstructionError(index, _)) = meta.status {
         let number = usize::from(index) + 1;
         let subtree = paths.partition_point(|path| path[0] < number)..paths.partition_point(|path| path[0] <= number);
         mark_failed(&mut instructions[subtree], &logs);
     }
 
-    let evidence = Evidence { keys: &keys, meta, calls: &calls };
+    let evidence = Evidence {
+        keys: &keys,
+        meta,
+        calls: &calls,
+    };
     let error = explain_error(&evidence, &instructions, &logs, bank);
     let balances = balances(&keys, meta);
-    Explanation { error, instructions, logs, compute_units: meta.compute_units, fee: meta.fee, balances }
+    Explanation {
+        error,
+        instructions,
+        logs,
+        compute_units: meta.compute_units,
+        fee: meta.fee,
+        balances,
+    }
 }
 
 /// Every instruction and cross-program invocation in the order in which they started, each with its path in the tree.
@@ -56,13 +72,28 @@ fn call_tree(executed: &ExecutedTransaction) -> Vec<(Vec<usize>, CompiledInstruc
         calls.push((path.clone(), instruction.clone()));
 
         let groups = executed.meta.inner_instructions.iter().flatten();
-        for inner in groups.filter(|group| usize::from(group.index) == index).flat_map(|group| &group.instructions) {
+        for inner in groups
+            .filter(|group| usize::from(group.index) == index)
+            .flat_map(|group| &group.instructions)
+        {
             // A top-level instruction has stack height 1, and a call is at most one level deeper than the one before.
-            let InnerInstruction { program_id_index, accounts, data, stack_height } = inner.clone();
+            let InnerInstruction {
+                program_id_index,
+                accounts,
+                data,
+                stack_height,
+            } = inner.clone();
             let height = (stack_height.unwrap_or(2) as usize).clamp(2, path.len() + 1);
             path.resize(height, 0);
             path[height - 1] += 1;
-            calls.push((path.clone(), CompiledInstruction { program_id_index, accounts, data }));
+            calls.push((
+                path.clone(),
+                CompiledInstruction {
+                    program_id_index,
+                    accounts,
+                    data,
+                },
+            ));
         }
     }
     calls
@@ -87,15 +118,24 @@ fn explain_error(
         _ if let Some(note) = Simulation::note_in(logs) => Some(note.to_owned()),
         _ => bank.and_then(|bank| missing_syscalls::behind_failure(bank, evidence.meta)),
     };
-    Some(ExplainedError { message: cause.or(named.message), ..named })
+    Some(ExplainedError {
+        message: cause.or(named.message),
+        ..named
+    })
 }
 
 /// Looks up the names of a well-known program and its instruction.
 fn name_call(keys: &AccountKeys<'_>, instruction: &CompiledInstruction, path: &[usize]) -> Call {
-    let program = keys.get(instruction.program_id_index.into()).copied().unwrap_or_default();
+    let program = keys
+        .get(instruction.program_id_index.into())
+        .copied()
+        .unwrap_or_default();
     let (program_name, name) = match stock::name_instruction(&program, &instruction.data) {
         Some(name) => (Some(name.program), name.instruction),
-        None => ((program == sundog_cheats::PROGRAM).then(|| "cheatcodes".to_owned()), None),
+        None => (
+            (program == sundog_cheats::PROGRAM).then(|| "cheatcodes".to_owned()),
+            None,
+        ),
     };
 
     Call {
@@ -129,17 +169,32 @@ fn balances(keys: &AccountKeys<'_>, meta: &StatusMeta) -> Vec<Balance> {
     let mut all = Vec::new();
     for (index, (key, (before, after))) in keys.iter().zip(lamports).enumerate() {
         let token = token_change(meta, index);
-        all.push(Balance { address: key.to_string(), before: before.to_string(), after: after.to_string(), token });
+        all.push(Balance {
+            address: key.to_string(),
+            before: before.to_string(),
+            after: after.to_string(),
+            token,
+        });
     }
     all
 }
 
 /// `None` unless the account with this index is a token account. One that was created or closed has 0 on that side.
 fn token_change(meta: &StatusMeta, index: usize) -> Option<TokenChange> {
-    let before = meta.pre_token_balances.iter().find(|balance| usize::from(balance.account_index) == index);
-    let after = meta.post_token_balances.iter().find(|balance| usize::from(balance.account_index) == index);
+    let before = meta
+        .pre_token_balances
+        .iter()
+        .find(|balance| usize::from(balance.account_index) == index);
+    let after = meta
+        .post_token_balances
+        .iter()
+        .find(|balance| usize::from(balance.account_index) == index);
     let amount = |balance: Option<&TokenBalance>| balance.map_or_else(|| "0".to_owned(), ui_amount);
-    Some(TokenChange { mint: after.or(before)?.mint.to_string(), before: amount(before), after: amount(after) })
+    Some(TokenChange {
+        mint: after.or(before)?.mint.to_string(),
+        before: amount(before),
+        after: amount(after),
+    })
 }
 
 /// An amount in whole tokens, without trailing zeros. It avoids floats, which would round large amounts.
@@ -147,7 +202,9 @@ fn ui_amount(balance: &TokenBalance) -> String {
     let decimals = usize::from(balance.decimals);
     let digits = format!("{:0width$}", balance.amount, width = decimals + 1);
     let (whole, fraction) = digits.split_at(digits.len() - decimals);
-    format!("{whole}.{}", fraction.trim_end_matches('0')).trim_end_matches('.').to_owned()
+    format!("{whole}.{}", fraction.trim_end_matches('0'))
+        .trim_end_matches('.')
+        .to_owned()
 }
 
 #[cfg(test)]
@@ -166,8 +223,13 @@ mod tests {
 
     /// A budget instruction, and an app that calls the system program, then itself, and from there the token program.
     fn failed(code: u32, logs: &[String]) -> Explanation {
-        let accounts = [system_program::ID, TOKEN].map(|key| AccountMeta::new_readonly(key, false)).to_vec();
-        let instructions = [payments::budget(1, 0)[0].clone(), Instruction::new_with_bytes(APP, &[7; 20], accounts)];
+        let accounts = [system_program::ID, TOKEN]
+            .map(|key| AccountMeta::new_readonly(key, false))
+            .to_vec();
+        let instructions = [
+            payments::budget(1, 0)[0].clone(),
+            Instruction::new_with_bytes(APP, &[7; 20], accounts),
+        ];
         let transaction = payments::signed(&Keypair::new_from_array([1; 32]), &instructions, Hash::default());
         let inner = |(program, height)| InnerInstruction {
             program_id_index: transaction
@@ -191,15 +253,26 @@ mod tests {
     }
 
     fn marked(explanation: &Explanation) -> Vec<&str> {
-        explanation.instructions.iter().filter(|call| call.failed).map(|call| call.path.as_str()).collect()
+        explanation
+            .instructions
+            .iter()
+            .filter(|call| call.failed)
+            .map(|call| call.path.as_str())
+            .collect()
     }
 
     #[test]
     fn the_innermost_failing_call_names_the_error() {
-        let explanation = failed(1, &[TOKEN, APP, APP].map(|program| format!("Program {program} failed: 0x1")));
+        let explanation = failed(
+            1,
+            &[TOKEN, APP, APP].map(|program| format!("Program {program} failed: 0x1")),
+        );
         assert_eq!(marked(&explanation), ["2", "2.2", "2.2.1"]);
         assert_eq!(explanation.instructions[0].name.as_deref(), Some("setComputeUnitLimit"));
-        assert_eq!(explanation.error.and_then(|error| error.name).as_deref(), Some("InsufficientFunds"));
+        assert_eq!(
+            explanation.error.and_then(|error| error.name).as_deref(),
+            Some("InsufficientFunds")
+        );
     }
 
     #[test]
@@ -213,7 +286,10 @@ mod tests {
         let explanation = failed(6_001, &logs);
         assert_eq!(marked(&explanation), ["2"]);
         let error = explanation.error.expect("it failed");
-        assert_eq!((error.name.as_deref(), error.message.as_deref()), (Some("TooLate"), Some("It ended")));
+        assert_eq!(
+            (error.name.as_deref(), error.message.as_deref()),
+            (Some("TooLate"), Some("It ended"))
+        );
     }
 
     #[test]
@@ -230,14 +306,25 @@ mod tests {
             let transfer = Instruction::new_with_bytes(TOKEN, &data, vec![AccountMeta::new(source, false)]);
             let instructions = vec![transfer; transfers.into()];
             let transaction = payments::signed(&Keypair::new_from_array([1; 32]), &instructions, Hash::default());
-            let before =
-                TokenBalance { account_index: 1, mint: APP, owner: APP, program_id: TOKEN, amount: 100, decimals: 2 };
+            let before = TokenBalance {
+                account_index: 1,
+                mint: APP,
+                owner: APP,
+                program_id: TOKEN,
+                amount: 100,
+                decimals: 2,
+            };
             let meta = StatusMeta {
-                status: Err(TransactionError::InstructionError(transfers - 1, InstructionError::Custom(1))),
+                status: Err(TransactionError::InstructionError(
+                    transfers - 1,
+                    InstructionError::Custom(1),
+                )),
                 pre_token_balances: vec![before],
                 ..StatusMeta::default()
             };
-            explain(&ExecutedTransaction { transaction, meta }).error_line().expect("it failed")
+            explain(&ExecutedTransaction { transaction, meta })
+                .error_line()
+                .expect("it failed")
         };
         assert_eq!(
             line(1),
@@ -249,8 +336,18 @@ mod tests {
     #[test]
     fn token_amounts_have_their_decimals() {
         let shown = |(amount, decimals)| {
-            ui_amount(&TokenBalance { account_index: 0, mint: APP, owner: APP, program_id: APP, amount, decimals })
+            ui_amount(&TokenBalance {
+                account_index: 0,
+                mint: APP,
+                owner: APP,
+                program_id: APP,
+                amount,
+                decimals,
+            })
         };
-        assert_eq!([(1_500, 3), (100, 0), (5, 4), (0, 2), (100, 1)].map(shown), ["1.5", "100", "0.0005", "0", "10"]);
+        assert_eq!(
+            [(1_500, 3), (100, 0), (5, 4), (0, 2), (100, 1)].map(shown),
+            ["1.5", "100", "0.0005", "0", "10"]
+        );
     }
 }

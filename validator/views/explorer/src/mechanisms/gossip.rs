@@ -27,9 +27,21 @@ pub(super) fn describe(view: &View, until_ms: u64, limit: usize) -> GossipReport
     for (kind, history) in histories {
         report.totals.insert(kind, history.total());
         let chosen = history.messages().filter(|message| message.at <= until_ms).take(limit);
-        for Message { at, address, sender, body, .. } in chosen {
+        for Message {
+            at,
+            address,
+            sender,
+            body,
+            ..
+        } in chosen
+        {
             let from = sender.map_or_else(|| address.to_string(), |sender| sender.to_string());
-            report.messages.push(GossipMessage { at: *at, kind, from, text: body_text(body, &numbering) });
+            report.messages.push(GossipMessage {
+                at: *at,
+                kind,
+                from,
+                text: body_text(body, &numbering),
+            });
         }
     }
     report
@@ -43,14 +55,20 @@ fn body_text(body: &Body, numbering: &Numbering) -> String {
         Body::PullRequest(0) => "asks for missing values, and is sent none".to_owned(),
         Body::PullRequest(sent) => format!("asks for missing values, and is sent {sent}"),
         Body::Prune(origins) => {
-            format!("stop relaying values from {}", Vec::from_iter(origins.iter().map(ToString::to_string)).join(", "))
+            format!(
+                "stop relaying values from {}",
+                Vec::from_iter(origins.iter().map(ToString::to_string)).join(", ")
+            )
         }
     }
 }
 
 /// A CRDS value and what the node did with it, such as "ORIGIN's vote for slot 7 (new)".
 fn value_text(value: &LoggedValue, numbering: &Numbering) -> String {
-    let slot = value.slot.map(|slot| format!(" for slot {}", numbering.number(slot))).unwrap_or_default();
+    let slot = value
+        .slot
+        .map(|slot| format!(" for slot {}", numbering.number(slot)))
+        .unwrap_or_default();
     let outcome = match value.outcome {
         Ok(()) => "new".to_owned(),
         Err(DropReason::Duplicate) => "duplicate".to_owned(),
@@ -59,5 +77,9 @@ fn value_text(value: &LoggedValue, numbering: &Numbering) -> String {
         Err(DropReason::Unproven) => "address not verified yet".to_owned(),
         Err(why) => format!("dropped: {}", why.name().replace('_', " ")),
     };
-    format!("{}'s {}{slot} ({outcome})", value.origin, value.kind.name().replace('_', " "))
+    format!(
+        "{}'s {}{slot} ({outcome})",
+        value.origin,
+        value.kind.name().replace('_', " ")
+    )
 }

@@ -68,6 +68,10 @@ pub(super) fn describe(view: &View) -> GulfStreamReport {
 
 /// Finds the last forward to `leader` at or before `unix_ms`, and returns that leader's next slot from then on.
 pub(crate) fn leader_slot_at_forward(view: &View, leader: &Pubkey, unix_ms: u64) -> Option<Slot> {
-    let forward = view.activity.forwards().iter().rfind(|forward| forward.to == *leader && forward.at <= unix_ms)?;
+    let forward = view
+        .activity
+        .forwards()
+        .iter()
+        .rfind(|forward| forward.to == *leader && forward.at <= unix_ms)?;
     view.leaders.next_slot_of(leader, forward.slot, LOOKAHEAD_SLOTS)
 }

@@ -33,7 +33,11 @@ struct HashChain {
 impl HashChain {
     /// `None` while the node has no verdict on the block, or has not stored all of a valid one.
     fn read(forks: &Forks<'_>, slot: Slot) -> Result<Option<Self>, LedgerError> {
-        let Some(meta) = forks.ledger.slot_meta(slot)?.filter(|meta| meta.executed() && !meta.dead) else {
+        let Some(meta) = forks
+            .ledger
+            .slot_meta(slot)?
+            .filter(|meta| meta.executed() && !meta.dead)
+        else {
             return Self::read_dead(forks, slot);
         };
 
@@ -43,15 +47,27 @@ impl HashChain {
         if invalid.is_none() && entries.last().is_none_or(|last| last.hash != meta.blockhash) {
             return Ok(None);
         }
-        Ok(Some(Self { parent: meta.parent, start: Some(meta.previous_blockhash), entries, is_dead: false, invalid }))
+        Ok(Some(Self {
+            parent: meta.parent,
+            start: Some(meta.previous_blockhash),
+            entries,
+            is_dead: false,
+            invalid,
+        }))
     }
 
     /// A block that replay rejected, or one that descends from such a block.
     fn read_dead(forks: &Forks<'_>, slot: Slot) -> Result<Option<Self>, LedgerError> {
         let Forks { ledger, view, .. } = forks;
-        let Some(dead) = dead_ancestor(ledger, slot)? else { return Ok(None) };
-        let Some(parent) = parent_of(ledger, slot)? else { return Ok(None) };
-        let start = ledger.slot_meta(parent)?.and_then(|meta| meta.executed().then_some(meta.blockhash));
+        let Some(dead) = dead_ancestor(ledger, slot)? else {
+            return Ok(None);
+        };
+        let Some(parent) = parent_of(ledger, slot)? else {
+            return Ok(None);
+        };
+        let start = ledger
+            .slot_meta(parent)?
+            .and_then(|meta| meta.executed().then_some(meta.blockhash));
         let entries = decodable_entries(ledger, slot)?;
 
         let invalid = if dead == slot {
@@ -60,16 +76,34 @@ impl HashChain {
                 .or_else(|| wrong_tick(&entries, view.processed.hashes_per_tick()))
                 .unwrap_or_else(|| replay_error(view.activity.dead_slots().get(&slot), &entries))
         } else {
-            Invalid::new(format!("it builds on the invalid block of slot {}", forks.number(dead)), None)
+            Invalid::new(
+                format!("it builds on the invalid block of slot {}", forks.number(dead)),
+                None,
+            )
         };
-        Ok(Some(Self { parent, start, entries, is_dead: true, invalid: Some(invalid) }))
+        Ok(Some(Self {
+            parent,
+            start,
+            entries,
+            is_dead: true,
+            invalid: Some(invalid),
+        }))
     }
 }
 
 /// The entries of the block with this number.
 pub(super) fn describe(forks: &Forks<'_>, number: RpcSlot) -> Result<Option<PohReport>, LedgerError> {
-    let Some(slot) = forks.timeline.slot_of(number) else { return Ok(None) };
-    let Some(HashChain { parent, start, entries, is_dead, invalid }) = HashChain::read(forks, slot)? else {
+    let Some(slot) = forks.timeline.slot_of(number) else {
+        return Ok(None);
+    };
+    let Some(HashChain {
+        parent,
+        start,
+        entries,
+        is_dead,
+        invalid,
+    }) = HashChain::read(forks, slot)?
+    else {
         return Ok(None);
     };
 
@@ -102,7 +136,9 @@ pub(crate) fn flaw(forks: &Forks<'_>, slot: Slot) -> Result<Option<Invalid>, Led
 
 /// The entry of the block's transaction with this index. `None` until all the block's shreds are stored.
 pub(crate) fn position(ledger: &Ledger, slot: Slot, index: u32) -> Result<Option<PohPosition>, LedgerError> {
-    let Some(meta) = ledger.slot_meta(slot)?.filter(|meta| !meta.dead) else { return Ok(None) };
+    let Some(meta) = ledger.slot_meta(slot)?.filter(|meta| !meta.dead) else {
+        return Ok(None);
+    };
     let entries = decodable_entries(ledger, slot)?;
     let is_whole = entries.last().is_some_and(|last| last.hash == meta.blockhash);
     Ok(PohPosition::find(meta.previous_blockhash, &entries, index as usize).filter(|_| is_whole))
@@ -111,7 +147,12 @@ pub(crate) fn position(ledger: &Ledger, slot: Slot, index: u32) -> Result<Option
 /// The entries up to the first batch that cannot be decoded.
 /// A batch that does not decode is the leader's fault, and no sign of a damaged ledger.
 fn decodable_entries(ledger: &Ledger, slot: Slot) -> Result<Vec<Entry>, LedgerError> {
-    Ok(ledger.batches(slot)?.iter().map_while(|batch| decode_batch(batch).ok()).flatten().collect())
+    Ok(ledger
+        .batches(slot)?
+        .iter()
+        .map_while(|batch| decode_batch(batch).ok())
+        .flatten()
+        .collect())
 }
 
 fn has_all_shreds(ledger: &Ledger, slot: Slot) -> Result<bool, LedgerError> {
@@ -159,9 +200,13 @@ fn broken_link(start: Hash, entries: &[Entry], mut budget: u64) -> Option<Invali
 /// The first entry that gives a tick the wrong number of hashes.
 fn wrong_tick(entries: &[Entry], hashes_per_tick: Option<u64>) -> Option<Invalid> {
     let mut hashes = 0;
-    let index =
-        entries.chunks(1).position(|entry| !sundog_poh::verify_tick_hash_count(entry, hashes_per_tick, &mut hashes))?;
-    let why = format!("a tick takes {} hashes, but entry {index} brings one to {hashes}", hashes_per_tick?);
+    let index = entries
+        .chunks(1)
+        .position(|entry| !sundog_poh::verify_tick_hash_count(entry, hashes_per_tick, &mut hashes))?;
+    let why = format!(
+        "a tick takes {} hashes, but entry {index} brings one to {hashes}",
+        hashes_per_tick?
+    );
     Some(Invalid::new(why, Some(index)))
 }
 
@@ -170,7 +215,17 @@ fn replay_error(why: Option<&String>, entries: &[Entry]) -> Invalid {
     let why = why.map_or("replay rejected it, and the node's log has the reason", String::as_str);
     let named: Option<Signature> = why.split(['(', ')']).find_map(|word| word.parse().ok());
     let entry = named.and_then(|named| {
-        entries.iter().rposition(|entry| entry.transactions.iter().any(|each| each.signatures.first() == Some(&named)))
+        entries.iter().rposition(|entry| {
+            entry
+                .transactions
+                .iter()
+                .any(|each| each.signatures.first() == Some(&named))
+        })
     });
-    Invalid::new(why.trim_end_matches("; the block is invalid").trim_end_matches('.').to_owned(), entry)
+    Invalid::new(
+        why.trim_end_matches("; the block is invalid")
+            .trim_end_matches('.')
+            .to_owned(),
+        entry,
+    )
 }

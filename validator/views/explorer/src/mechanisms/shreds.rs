@@ -98,17 +98,26 @@ impl SlotShreds {
     /// If it has recorded nothing, or cannot be read.
     pub fn read(ledger: &Ledger, slot: Slot) -> Result<Self, ShredsError> {
         let Some(bytes) = ledger.timeline(slot)? else {
-            return Err(ShredsError::Unknown { slot, why: why_unrecorded(ledger, slot)? });
+            return Err(ShredsError::Unknown {
+                slot,
+                why: why_unrecorded(ledger, slot)?,
+            });
         };
         let timeline = Timeline::decode(&bytes).map_err(|cause| ShredsError::Corrupt { slot, cause })?;
-        Ok(Self { two_versions: ledger.duplicate(slot)?.is_some(), ..Self::from(&timeline) })
+        Ok(Self {
+            two_versions: ledger.duplicate(slot)?.is_some(),
+            ..Self::from(&timeline)
+        })
     }
 }
 
 /// Why a ledger has no record of how a slot's shreds arrived.
 fn why_unrecorded(ledger: &Ledger, slot: Slot) -> Result<String, LedgerError> {
     let root = ledger.root()?.unwrap_or_default();
-    let lowest = ledger.slots(Slot::new(1), root, 1)?.first().map_or(Slot::ZERO, |(slot, _)| *slot);
+    let lowest = ledger
+        .slots(Slot::new(1), root, 1)?
+        .first()
+        .map_or(Slot::ZERO, |(slot, _)| *slot);
     Ok(if slot == Slot::ZERO {
         "the genesis block has no shreds; try a later slot".to_owned()
     } else if slot < lowest {
@@ -130,8 +139,20 @@ impl From<&Timeline> for SlotShreds {
         let arrival = |arrival: &sundog_turbine::window::timeline::Arrival| {
             let (how, layer, from) = split_source(&arrival.how);
             *counts.entry(how).or_default() += 1;
-            let kind = if arrival.kind == Kind::Data { ShredKind::Data } else { ShredKind::Code };
-            ShredArrival { at_ms: arrival.at_ms, kind, index: arrival.index, how, layer, from, name: None }
+            let kind = if arrival.kind == Kind::Data {
+                ShredKind::Data
+            } else {
+                ShredKind::Code
+            };
+            ShredArrival {
+                at_ms: arrival.at_ms,
+                kind,
+                index: arrival.index,
+                how,
+                layer,
+                from,
+                name: None,
+            }
         };
         Self {
             arrivals: timeline.arrivals.iter().map(arrival).collect(),
@@ -151,12 +172,14 @@ impl From<&Timeline> for SlotShreds {
 /// How a shred arrived, the layer of this node in its tree, and who sent it.
 fn split_source(how: &ArrivalPath) -> (ArrivedBy, Option<u8>, Option<String>) {
     match how {
-        ArrivalPath::Turbine { layer, from: Sender::Peer(peer) } => {
-            (ArrivedBy::Turbine, Some(*layer), Some(peer.to_string()))
-        }
-        ArrivalPath::Turbine { layer, from: Sender::Address(at) } => {
-            (ArrivedBy::Turbine, Some(*layer), Some(at.to_string()))
-        }
+        ArrivalPath::Turbine {
+            layer,
+            from: Sender::Peer(peer),
+        } => (ArrivedBy::Turbine, Some(*layer), Some(peer.to_string())),
+        ArrivalPath::Turbine {
+            layer,
+            from: Sender::Address(at),
+        } => (ArrivedBy::Turbine, Some(*layer), Some(at.to_string())),
         ArrivalPath::Repair { from } => (ArrivedBy::Repair, None, Some(from.to_string())),
         ArrivalPath::Synced { from } => (ArrivedBy::Synced, None, Some(from.to_string())),
         ArrivalPath::Recovered => (ArrivedBy::Recovered, None, None),

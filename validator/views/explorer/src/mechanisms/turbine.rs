@@ -21,8 +21,16 @@ struct Padding(BTreeSet<u32>);
 
 impl Padding {
     fn read(ledger: &Ledger, slot: Slot) -> Result<Self, LedgerError> {
-        let shreds = ledger.data_shreds(slot)?.into_iter().filter_map(|payload| Shred::raw(payload).parse().ok());
-        Ok(Self(shreds.filter(|shred| shred.data().is_empty()).map(|shred| shred.index().get()).collect_set()))
+        let shreds = ledger
+            .data_shreds(slot)?
+            .into_iter()
+            .filter_map(|payload| Shred::raw(payload).parse().ok());
+        Ok(Self(
+            shreds
+                .filter(|shred| shred.data().is_empty())
+                .map(|shred| shred.index().get())
+                .collect_set(),
+        ))
     }
 
     /// How a shred arrived. An empty one that was recovered is padding.
@@ -55,7 +63,9 @@ fn identify_senders(arrivals: &mut [ShredArrival], peers: &[Peer]) {
 /// Every arrival of the block with this number. `None` if the node has no record of it.
 pub(crate) fn report(ledger: &Ledger, view: &View, number: RpcSlot) -> Result<Option<ShredsReport>, ShredsError> {
     let timeline = timeline(view);
-    let Some(slot) = timeline.slot_of(number) else { return Ok(None) };
+    let Some(slot) = timeline.slot_of(number) else {
+        return Ok(None);
+    };
     let mut shreds = match SlotShreds::read(ledger, slot) {
         Err(ShredsError::Unknown { .. }) => return Ok(None),
         read => read?,
@@ -67,8 +77,22 @@ pub(crate) fn report(ledger: &Ledger, view: &View, number: RpcSlot) -> Result<Op
     let mut counts = BTreeMap::new();
     for arrival in shreds.arrivals {
         let how = padding.how(&arrival);
-        let ShredArrival { at_ms, kind, index, layer, from, .. } = arrival;
-        arrivals.push(Arrival { at_ms, kind, index, how, layer, from });
+        let ShredArrival {
+            at_ms,
+            kind,
+            index,
+            layer,
+            from,
+            ..
+        } = arrival;
+        arrivals.push(Arrival {
+            at_ms,
+            kind,
+            index,
+            how,
+            layer,
+            from,
+        });
         *counts.entry(how).or_default() += 1;
     }
 
@@ -104,7 +128,11 @@ pub(crate) fn of_shred(ledger: &Ledger, view: &View, slot: Slot, index: u32) -> 
     let mut found = None;
     let mut set = BTreeMap::<_, u32>::new();
     let mut senders = BTreeMap::new();
-    for arrival in shreds.arrivals.iter().filter(|arrival| fec_set(arrival.index) == fec_set(index)) {
+    for arrival in shreds
+        .arrivals
+        .iter()
+        .filter(|arrival| fec_set(arrival.index) == fec_set(index))
+    {
         if arrival.kind == ShredKind::Data {
             *set.entry(padding.how(arrival)).or_default() += 1;
             if found.is_none() && arrival.index == index {
@@ -120,7 +148,14 @@ pub(crate) fn of_shred(ledger: &Ledger, view: &View, slot: Slot, index: u32) -> 
 
     let shred = found?;
     let at = shreds.first_unix_ms + u64::from(shred.at_ms);
-    Some(Delivery { at, how: padding.how(shred), from: shred.from.clone(), layer: shred.layer, set, senders })
+    Some(Delivery {
+        at,
+        how: padding.how(shred),
+        from: shred.from.clone(),
+        layer: shred.layer,
+        set,
+        senders,
+    })
 }
 
 #[cfg(test)]
@@ -133,16 +168,31 @@ mod tests {
     fn a_peer_that_sent_a_shred_over_udp_is_identified_and_a_stranger_is_not() {
         let mut world = World::new(WorldConfig::default());
         world.run_until(Duration::from_secs(20), |world| {
-            world.hosts[0].observed.view.as_ref().is_some_and(|view| !view.peers.is_empty())
+            world.hosts[0]
+                .observed
+                .view
+                .as_ref()
+                .is_some_and(|view| !view.peers.is_empty())
         });
         let peers = &world.hosts[0].observed.view.as_ref().unwrap().peers;
         let stranger = "192.0.2.1:9".to_owned();
         let mut arrivals = [peers[0].addresses.tpu_vote.unwrap().to_string(), stranger.clone()].map(|from| {
             let (kind, how) = (ShredKind::Data, ArrivedBy::Turbine);
-            ShredArrival { at_ms: 0, kind, index: 0, how, layer: Some(0), from: Some(from), name: None }
+            ShredArrival {
+                at_ms: 0,
+                kind,
+                index: 0,
+                how,
+                layer: Some(0),
+                from: Some(from),
+                name: None,
+            }
         });
 
         identify_senders(&mut arrivals, peers);
-        assert_eq!(arrivals.map(|arrival| arrival.from.unwrap()), [peers[0].identity.to_string(), stranger]);
+        assert_eq!(
+            arrivals.map(|arrival| arrival.from.unwrap()),
+            [peers[0].identity.to_string(), stranger]
+        );
     }
 }

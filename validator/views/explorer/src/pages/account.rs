@@ -23,20 +23,30 @@ pub(super) fn describe(view: &View, address: &Pubkey, may_import: bool) -> Accou
     for commitment in Commitment::ALL {
         let bank = BankFacts::numbered(bank_at(view, commitment));
         let account = bank.account(address);
-        let program_data = account.as_ref().and_then(|account| program_data(&bank, address, account));
+        let program_data = account
+            .as_ref()
+            .and_then(|account| program_data(&bank, address, account));
         let found = (account, program_data);
 
         let index = seen.iter().position(|earlier| *earlier == found).unwrap_or(seen.len());
         if index == seen.len() {
             let (account, program_data) = &found;
             // The hash is enough to show an upgrade, so leave out the code itself.
-            let code =
-                program_data.as_ref().map(|(address, code)| AccountState { data: None, ..state(&bank, address, code) });
+            let code = program_data.as_ref().map(|(address, code)| AccountState {
+                data: None,
+                ..state(&bank, address, code)
+            });
             let own = account.as_ref().map(|account| state(&bank, address, account));
-            states.push(own.map(|own| AccountState { program_data: code.map(Box::new), ..own }));
+            states.push(own.map(|own| AccountState {
+                program_data: code.map(Box::new),
+                ..own
+            }));
             seen.push(found);
         }
-        levels.push(Level { slot: RpcSlot::new(bank.slot().get()), state: index });
+        levels.push(Level {
+            slot: RpcSlot::new(bank.slot().get()),
+            state: index,
+        });
     }
 
     AccountPage {
@@ -58,14 +68,21 @@ fn program_data(
     if !account.executable() || *account.owner() != solana_sdk_ids::bpf_loader_upgradeable::ID {
         return None;
     }
-    let address = decode::account(bank, address, account)?["fields"]["programData"].as_str()?.parse().ok()?;
+    let address = decode::account(bank, address, account)?["fields"]["programData"]
+        .as_str()?
+        .parse()
+        .ok()?;
     Some((address, bank.account(&address)?))
 }
 
 fn state(bank: &BankFacts, address: &Pubkey, account: &AccountSharedData) -> AccountState {
     let data = account.data();
     let head = &data[..data.len().min(DATA_BYTES_MAX)];
-    let shortened = Account { data: head.to_vec(), owner: *account.owner(), ..Account::default() };
+    let shortened = Account {
+        data: head.to_vec(),
+        owner: *account.owner(),
+        ..Account::default()
+    };
     AccountState {
         lamports: account.lamports(),
         owner: account.owner().to_string(),
@@ -87,20 +104,34 @@ pub(super) fn history(
 ) -> Result<HistoryPage, LedgerError> {
     let is_listed = |slot| {
         slot >= forks.timeline.first_slot()
-            && forks.standing(slot).is_ok_and(|standing| is_listed_at(standing, commitment))
+            && forks
+                .standing(slot)
+                .is_ok_and(|standing| is_listed_at(standing, commitment))
     };
 
     // One extra record tells whether there is another page.
-    let page = Page { before, until: None, limit: PAGE_ROWS + 1 };
+    let page = Page {
+        before,
+        until: None,
+        limit: PAGE_ROWS + 1,
+    };
     let records = forks.ledger.signatures_for_address(address, &page, &is_listed)?;
 
     let mut rows = Vec::new();
     for record in records.iter().take(PAGE_ROWS) {
-        let Some(executed) = forks.ledger.transaction_at(record.slot, record.index)? else { continue };
+        let Some(executed) = forks.ledger.transaction_at(record.slot, record.index)? else {
+            continue;
+        };
         let standing = forks.standing(record.slot)?;
-        let block =
-            RowBlock { number: forks.number(record.slot), standing, time: record.block_time.unwrap_or_default() };
+        let block = RowBlock {
+            number: forks.number(record.slot),
+            standing,
+            time: record.block_time.unwrap_or_default(),
+        };
         rows.push(block.row(record.index, &executed, Some(address)));
     }
-    Ok(HistoryPage { rows, has_older: records.len() > PAGE_ROWS })
+    Ok(HistoryPage {
+        rows,
+        has_older: records.len() > PAGE_ROWS,
+    })
 }

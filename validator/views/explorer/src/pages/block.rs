@@ -26,7 +26,9 @@ pub(super) fn describe(
         ledger_slot: slot,
         app_slot: slot.and_then(|slot| forks.app_slot(slot)),
         namesake_slot: forks.app_slot(namesake).filter(|_| is_ledger_slot),
-        leader: slot.and_then(|slot| forks.view.leaders.leader(slot)).map(|leader| leader.to_string()),
+        leader: slot
+            .and_then(|slot| forks.view.leaders.leader(slot))
+            .map(|leader| leader.to_string()),
         invalid: None,
         absence: None,
         contents: None,
@@ -46,12 +48,27 @@ pub(super) fn describe(
     };
 
     let standing = forks.standing(slot)?;
-    let row_block = RowBlock { number, standing, time: block.meta.block_time };
+    let row_block = RowBlock {
+        number,
+        standing,
+        time: block.meta.block_time,
+    };
     let is_listed = |(_, executed): &(u32, &ExecutedTransaction)| show_votes || !is_simple_vote(&executed.transaction);
-    let listed = (0..).zip(&block.transactions).filter(is_listed).skip(skip).take(PAGE_ROWS);
-    let rows = listed.map(|(index, executed)| row_block.row(index, executed, None)).collect();
+    let listed = (0..)
+        .zip(&block.transactions)
+        .filter(is_listed)
+        .skip(skip)
+        .take(PAGE_ROWS);
+    let rows = listed
+        .map(|(index, executed)| row_block.row(index, executed, None))
+        .collect();
 
-    page.contents = Some(SlotContents { block: summary(forks, &block), standing, fork: forks.lost_fork(slot)?, rows });
+    page.contents = Some(SlotContents {
+        block: summary(forks, &block),
+        standing,
+        fork: forks.lost_fork(slot)?,
+        rows,
+    });
     Ok(page)
 }
 
@@ -70,12 +87,22 @@ fn absence(forks: &Forks<'_>, slot: Slot) -> Result<Absence, LedgerError> {
 fn summary(forks: &Forks<'_>, Block { meta, transactions, .. }: &Block) -> BlockSummary {
     let (votes, others): (Vec<_>, Vec<_>) = transactions.iter().partition(|each| is_simple_vote(&each.transaction));
     let failed = others.iter().filter(|each| each.meta.status.is_err()).count();
-    let fees = transactions.iter().map(|each| each.meta.fee).fold(0, u64::saturating_add);
-    let compute_units = transactions.iter().filter_map(|each| each.meta.compute_units).fold(0, u64::saturating_add);
+    let fees = transactions
+        .iter()
+        .map(|each| each.meta.fee)
+        .fold(0, u64::saturating_add);
+    let compute_units = transactions
+        .iter()
+        .filter_map(|each| each.meta.compute_units)
+        .fold(0, u64::saturating_add);
 
     let mut rewards = Vec::new();
     for reward in meta.rewards.iter().take(REWARDS_MAX) {
-        rewards.push(Reward { address: reward.pubkey.to_string(), kind: reward.kind, lamports: reward.lamports });
+        rewards.push(Reward {
+            address: reward.pubkey.to_string(),
+            kind: reward.kind,
+            lamports: reward.lamports,
+        });
     }
 
     BlockSummary {

@@ -39,14 +39,24 @@ pub(super) fn add_to_trace(chain: &NodeChain, signature: &Signature, report: &mu
         }
         _ => (BundleStatus::Landed, None),
     };
-    report.bundle = Some(Bundle { id: receipt.id, status, why });
+    report.bundle = Some(Bundle {
+        id: receipt.id,
+        status,
+        why,
+    });
 }
 
 /// Adds the transactions of failed bundles, except those that have landed in another way.
 pub(super) fn add_to_failures(chain: &NodeChain, failures: &mut Vec<FailureReport>) {
     for (receipt, progress, age) in chain.newest_bundles(SEARCHED_MAX) {
-        let Progress::Failed(why) = outcome(chain, &receipt, progress) else { continue };
-        for &signature in receipt.signatures.iter().filter(|each| chain.signature_status(each, true).is_none()) {
+        let Progress::Failed(why) = outcome(chain, &receipt, progress) else {
+            continue;
+        };
+        for &signature in receipt
+            .signatures
+            .iter()
+            .filter(|each| chain.signature_status(each, true).is_none())
+        {
             let at = arrival_ms(age);
             let why = format!("its bundle failed: {why}");
             let signature = signature.to_string();
@@ -70,8 +80,10 @@ fn outcome(chain: &NodeChain, receipt: &Receipt, progress: Progress) -> Progress
     // A bundle has landed if all its transactions succeeded in the same block.
     let statuses = Vec::from_iter(receipt.signatures.iter().map(|each| chain.signature_status(each, true)));
     let slot = statuses.iter().flatten().next().map(|first| first.slot);
-    let has_landed =
-        statuses.iter().all(|each| each.as_ref().is_some_and(|each| each.status.is_ok() && Some(each.slot) == slot));
+    let has_landed = statuses.iter().all(|each| {
+        each.as_ref()
+            .is_some_and(|each| each.status.is_ok() && Some(each.slot) == slot)
+    });
     let clause = |why: &str| why.trim_end_matches('.').to_owned();
 
     match (progress, statuses.iter().position(Option::is_some)) {

@@ -38,26 +38,37 @@ fn list(forks: &Forks<'_>, executions: &[(u64, Arc<Execution>)]) -> Executions {
             id: *id,
             signature: Some(execution.signature.to_string()),
             message_hash: execution.message_hash.to_string(),
-            kind: if execution.kind == Kind::Block { ExecutionKind::Block } else { ExecutionKind::Simulation },
+            kind: if execution.kind == Kind::Block {
+                ExecutionKind::Block
+            } else {
+                ExecutionKind::Simulation
+            },
             slot: forks.number(execution.slot()),
             parent_hash: execution.parent_hash().to_string(),
             error: execution.verdict.status.as_ref().err().map(ToString::to_string),
             units: execution.verdict.units,
         });
     }
-    Executions { executions: rows, is_supported: Some(forks.view.processed.rules() != Rules::V3_1) }
+    Executions {
+        executions: rows,
+        is_supported: Some(forks.view.processed.rules() != Rules::V3_1),
+    }
 }
 
 /// The state that an execution saw.
 pub(super) fn recording(forks: &Forks<'_>, id: u64) -> RecordingReport {
     let execution = retained::of(&forks.view.processed).get(id);
-    RecordingReport { recording: execution.map(|execution| BASE64_STANDARD.encode(execution.recording().encode())) }
+    RecordingReport {
+        recording: execution.map(|execution| BASE64_STANDARD.encode(execution.recording().encode())),
+    }
 }
 
 /// What last changed an account before an execution, on its fork. There is no signature if a cheatcode or the runtime did.
 pub(super) fn writer(forks: &Forks<'_>, id: u64, address: &Pubkey) -> Result<Option<LastWrite>, LedgerError> {
     let retained = retained::of(&forks.view.processed);
-    let Some(reader) = retained.get(id) else { return Ok(None) };
+    let Some(reader) = retained.get(id) else {
+        return Ok(None);
+    };
     let mut landed = retained.since(0);
     landed.retain(|(_, execution)| execution.kind == Kind::Block);
 
@@ -66,14 +77,20 @@ pub(super) fn writer(forks: &Forks<'_>, id: u64, address: &Pubkey) -> Result<Opt
     let mut slot = written_slot.unwrap_or(reader.slot());
     for _ in 0..BLOCKS_MAX {
         let Some(block) = forks.ledger.block(slot)? else { break };
-        let before_reader =
-            block.transactions.iter().take_while(|each| each.transaction.signatures[0] != reader.signature);
+        let before_reader = block
+            .transactions
+            .iter()
+            .take_while(|each| each.transaction.signatures[0] != reader.signature);
 
         for earlier in Vec::from_iter(before_reader).into_iter().rev() {
-            let Some(index) = write_lock(earlier, address) else { continue };
+            let Some(index) = write_lock(earlier, address) else {
+                continue;
+            };
             let signature = earlier.transaction.signatures[0];
             let meta = &earlier.meta;
-            let known = landed.iter().rfind(|(_, known)| known.signature == signature && known.slot() == slot);
+            let known = landed
+                .iter()
+                .rfind(|(_, known)| known.signature == signature && known.slot() == slot);
 
             // A write lock does not prove a change, so rely on it only if that execution is no longer retained.
             let has_changed = match known {
@@ -81,7 +98,10 @@ pub(super) fn writer(forks: &Forks<'_>, id: u64, address: &Pubkey) -> Result<Opt
                 None => meta.status.is_ok() && written_slot.is_some(),
             };
             if has_changed || meta.pre_balances.get(index) != meta.post_balances.get(index) {
-                return Ok(Some(LastWrite { slot: forks.number(slot), signature: Some(signature.to_string()) }));
+                return Ok(Some(LastWrite {
+                    slot: forks.number(slot),
+                    signature: Some(signature.to_string()),
+                }));
             }
 
             // It stored the account unchanged, so continue with the write that it saw.
@@ -92,7 +112,10 @@ pub(super) fn writer(forks: &Forks<'_>, id: u64, address: &Pubkey) -> Result<Opt
 
         // The write was in this block, but none of its transactions made it.
         if written_slot == Some(slot) {
-            return Ok(Some(LastWrite { slot: forks.number(slot), signature: None }));
+            return Ok(Some(LastWrite {
+                slot: forks.number(slot),
+                signature: None,
+            }));
         }
         slot = written_slot.unwrap_or(block.meta.parent);
     }
@@ -103,5 +126,8 @@ pub(super) fn writer(forks: &Forks<'_>, id: u64, address: &Pubkey) -> Result<Opt
 fn write_lock(ExecutedTransaction { transaction, meta }: &ExecutedTransaction, address: &Pubkey) -> Option<usize> {
     let keys = AccountKeys::new(transaction.message.static_account_keys(), Some(&meta.loaded_addresses));
     let index = keys.iter().position(|key| key == address)?;
-    transaction.message.is_maybe_writable_with_reserved_addresses(index, None::<&BTreeSet<Pubkey>>).then_some(index)
+    transaction
+        .message
+        .is_maybe_writable_with_reserved_addresses(index, None::<&BTreeSet<Pubkey>>)
+        .then_some(index)
 }

@@ -8,7 +8,10 @@ use sundog_runtime::{
 use sundog_types::RpcSlot;
 
 pub(super) fn describe(bank: &Bank) -> FeatureReport {
-    let number = bank.cheats().timeline().map_or(bank.slot(), |timeline| timeline.number(bank.slot()));
+    let number = bank
+        .cheats()
+        .timeline()
+        .map_or(bank.slot(), |timeline| timeline.number(bank.slot()));
     FeatureReport {
         rules: bank.rules().to_string(),
         slot: RpcSlot::new(number.get()),
@@ -23,8 +26,10 @@ fn gate(status: GateStatus) -> Gate {
         Some(_) if status.is_active => GateState::Active,
         Some(_) => GateState::Pending,
     };
-    let slot_time =
-        status.slot_time.map(|(time, from)| SlotTimeChange { slot_ms: time.as_millis() as u64, from: moment(from) });
+    let slot_time = status.slot_time.map(|(time, from)| SlotTimeChange {
+        slot_ms: time.as_millis() as u64,
+        from: moment(from),
+    });
     Gate {
         name: status.gate.name.to_owned(),
         address: status.gate.id.to_string(),
@@ -36,5 +41,9 @@ fn gate(status: GateStatus) -> Gate {
 }
 
 fn moment(moment: GateMoment) -> Moment {
-    Moment { slot: RpcSlot::new(moment.slot), epoch: moment.epoch, remaining_ms: moment.remaining.as_millis() as u64 }
+    Moment {
+        slot: RpcSlot::new(moment.slot),
+        epoch: moment.epoch,
+        remaining_ms: moment.remaining.as_millis() as u64,
+    }
 }

@@ -66,18 +66,32 @@ impl IndexedBlock {
             if is_simple_vote(&executed.transaction) {
                 continue;
             }
-            let entry = Entry { index, failed: executed.meta.status.is_err() };
+            let entry = Entry {
+                index,
+                failed: executed.meta.status.is_err(),
+            };
             all.push(entry);
             for program in programs_of(executed) {
                 by_program.entry(program).or_default().push(entry);
             }
         }
-        Self { bank_hash: meta.bank_hash, time: meta.block_time, standing, all, by_program }
+        Self {
+            bank_hash: meta.bank_hash,
+            time: meta.block_time,
+            standing,
+            all,
+            by_program,
+        }
     }
 
     /// Its share of [`ENTRIES_MAX`].
     fn entries(&self) -> usize {
-        self.all.len() + self.by_program.values().map(|list| LIST_ENTRIES + list.len()).sum::<usize>()
+        self.all.len()
+            + self
+                .by_program
+                .values()
+                .map(|list| LIST_ENTRIES + list.len())
+                .sum::<usize>()
     }
 
     /// The indexes of the transactions that pass a filter, newest first.
@@ -100,10 +114,20 @@ impl IndexedBlock {
 
 /// The programs that a transaction calls, directly or through other programs.
 fn programs_of(executed: &ExecutedTransaction) -> BTreeSet<Pubkey> {
-    let outer = executed.transaction.message.instructions().iter().map(|instruction| instruction.program_id_index);
+    let outer = executed
+        .transaction
+        .message
+        .instructions()
+        .iter()
+        .map(|instruction| instruction.program_id_index);
     let groups = executed.meta.inner_instructions.iter().flatten();
-    let inner = groups.flat_map(|group| &group.instructions).map(|instruction| instruction.program_id_index);
-    outer.chain(inner).filter_map(|index| executed.addresses().nth(index.into()).copied()).collect_set()
+    let inner = groups
+        .flat_map(|group| &group.instructions)
+        .map(|instruction| instruction.program_id_index);
+    outer
+        .chain(inner)
+        .filter_map(|index| executed.addresses().nth(index.into()).copied())
+        .collect_set()
 }
 
 /// An index of the newest blocks of all forks.
@@ -121,7 +145,13 @@ pub(super) struct Feed {
 
 impl Default for Feed {
     fn default() -> Self {
-        Self { blocks: BTreeMap::new(), finalized: 0..0, floor: 0, entries_max: ENTRIES_MAX, read_max: READ_MAX }
+        Self {
+            blocks: BTreeMap::new(),
+            finalized: 0..0,
+            floor: 0,
+            entries_max: ENTRIES_MAX,
+            read_max: READ_MAX,
+        }
     }
 }
 
@@ -144,17 +174,29 @@ impl Feed {
             programs: self.busiest_programs(),
         };
 
-        for (&slot, block) in self.blocks.iter().rev().filter(|(_, block)| is_listed_at(block.standing, commitment)) {
+        for (&slot, block) in self
+            .blocks
+            .iter()
+            .rev()
+            .filter(|(_, block)| is_listed_at(block.standing, commitment))
+        {
             let number = forks.number(slot);
             for index in block.matching(filter) {
                 page.matching += 1;
-                if filter.before.is_some_and(|before| (number.get(), index) >= (before.0.get(), before.1)) {
+                if filter
+                    .before
+                    .is_some_and(|before| (number.get(), index) >= (before.0.get(), before.1))
+                {
                     continue;
                 }
                 if page.rows.len() == PAGE_ROWS {
                     page.older += 1;
                 } else if let Some(executed) = forks.ledger.transaction_at(slot, index)? {
-                    let block = RowBlock { number, standing: block.standing, time: block.time };
+                    let block = RowBlock {
+                        number,
+                        standing: block.standing,
+                        time: block.time,
+                    };
                     page.rows.push(block.row(index, &executed, None));
                 }
             }
@@ -165,7 +207,13 @@ impl Feed {
     /// Indexes blocks from the tip downward, without a gap. Returns the lowest slot that is covered.
     fn refresh(&mut self, forks: &Forks<'_>) -> Result<u64, LedgerError> {
         // A node can switch to a fork with a lower tip.
-        let end = self.blocks.keys().next_back().map_or(forks.tip(), |slot| forks.tip().max(*slot)).get() + 1;
+        let end = self
+            .blocks
+            .keys()
+            .next_back()
+            .map_or(forks.tip(), |slot| forks.tip().max(*slot))
+            .get()
+            + 1;
         let stored = forks.first_slot()?.get();
         self.floor = self.floor.max(stored).max(end.saturating_sub(SLOTS_MAX));
 
@@ -177,8 +225,15 @@ impl Feed {
                 covered = self.finalized.start;
                 continue;
             }
-            let above_finalized = if covered > self.finalized.end { self.finalized.end } else { 0 };
-            let from = covered.saturating_sub(SLOTS_AT_ONCE).max(self.floor).max(above_finalized);
+            let above_finalized = if covered > self.finalized.end {
+                self.finalized.end
+            } else {
+                0
+            };
+            let from = covered
+                .saturating_sub(SLOTS_AT_ONCE)
+                .max(self.floor)
+                .max(above_finalized);
             covered = self.index(forks, from..covered, &mut read)?;
         }
 
@@ -192,14 +247,19 @@ impl Feed {
 
     /// Indexes these slots from the highest, until enough has been read. Returns the lowest that is covered.
     fn index(&mut self, forks: &Forks<'_>, slots: Range<u64>, read: &mut usize) -> Result<u64, LedgerError> {
-        let metas = forks.ledger.slots(Slot::new(slots.start), Slot::new(slots.end - 1), SLOTS_AT_ONCE as usize)?;
+        let metas = forks
+            .ledger
+            .slots(Slot::new(slots.start), Slot::new(slots.end - 1), SLOTS_AT_ONCE as usize)?;
         for (slot, meta) in metas.into_iter().rev() {
             if *read >= self.read_max {
                 return Ok(slot.get() + 1);
             }
 
             // A different bank hash means that a duplicate block has replaced the one that we indexed.
-            let known = self.blocks.remove(&slot).filter(|known| known.bank_hash == meta.bank_hash);
+            let known = self
+                .blocks
+                .remove(&slot)
+                .filter(|known| known.bank_hash == meta.bank_hash);
             if !meta.executed() || meta.dead {
                 continue;
             }
@@ -237,7 +297,11 @@ impl Feed {
 
         let mut counts: Vec<_> = counts.into_iter().collect();
         counts.compact_sort_by_key(|(_, count)| Reverse(*count));
-        counts.iter().take(PROGRAMS_MAX).map(|(program, _)| program.to_string()).collect()
+        counts
+            .iter()
+            .take(PROGRAMS_MAX)
+            .map(|(program, _)| program.to_string())
+            .collect()
     }
 }
 
@@ -270,8 +334,16 @@ mod tests {
 
     impl Chain {
         fn new() -> Self {
-            let genesis = World::new(WorldConfig::default()).hosts[0].observed.view.clone().expect("a view");
-            let mut chain = Self { store: Arc::new(MemoryStore::new()), view: (*genesis).clone(), genesis };
+            let genesis = World::new(WorldConfig::default()).hosts[0]
+                .observed
+                .view
+                .clone()
+                .expect("a view");
+            let mut chain = Self {
+                store: Arc::new(MemoryStore::new()),
+                view: (*genesis).clone(),
+                genesis,
+            };
             chain.block(0, 0, 0);
             chain.commit(&[0], 0, &[]);
             chain
@@ -281,13 +353,25 @@ mod tests {
         fn block(&self, slot: u64, parent: u64, count: usize) {
             let payer = Keypair::new_from_array([1; 32]);
             let transfer = payments::transfer(&payer, &APP, 1, Hash::default());
-            let call = payments::signed(&payer, &[Instruction::new_with_bytes(APP, &[], Vec::new())], Hash::default());
-            let failed = StatusMeta { status: Err(TransactionError::AccountInUse), ..StatusMeta::default() };
+            let call = payments::signed(
+                &payer,
+                &[Instruction::new_with_bytes(APP, &[], Vec::new())],
+                Hash::default(),
+            );
+            let failed = StatusMeta {
+                status: Err(TransactionError::AccountInUse),
+                ..StatusMeta::default()
+            };
             let pair = [(transfer, StatusMeta::default()), (call, failed)];
             let pair = pair.map(|(transaction, meta)| ExecutedTransaction { transaction, meta });
             let transactions: Vec<_> = pair.into_iter().cycle().take(count).collect();
             let hash = Hash::new_from_array([count as u8 + 1; 32]);
-            let meta = SlotMeta { parent: Slot::new(parent), blockhash: hash, bank_hash: hash, ..SlotMeta::default() };
+            let meta = SlotMeta {
+                parent: Slot::new(parent),
+                blockhash: hash,
+                bank_hash: hash,
+                ..SlotMeta::default()
+            };
             let mut batch = Batch::default();
             put_meta(&mut batch, Slot::new(slot), &meta);
             put_transactions(&mut batch, Slot::new(slot), &transactions);
@@ -312,18 +396,29 @@ mod tests {
 
         fn read<T>(&self, read: impl FnOnce(&Forks<'_>) -> Result<T, LedgerError>) -> T {
             let ledger = Ledger::new(Arc::<MemoryStore>::clone(&self.store));
-            Forks::new(&ledger, &self.view).and_then(|forks| read(&forks)).expect("it is readable")
+            Forks::new(&ledger, &self.view)
+                .and_then(|forks| read(&forks))
+                .expect("it is readable")
         }
 
         fn page(&self, feed: &mut Feed, query: &str) -> FeedPage {
             let lookup: sundog_net::page::Lookup = format!("feed?{query}").parse().expect("a lookup");
-            let sundog_queries::subject::Subject::Feed(filter) = &lookup.subject else { panic!("not a feed") };
+            let sundog_queries::subject::Subject::Feed(filter) = &lookup.subject else {
+                panic!("not a feed")
+            };
             self.read(|forks| feed.page(forks, filter, lookup.commitment))
         }
     }
 
     fn listed(page: &FeedPage) -> Vec<String> {
-        let line = |row: Value| format!("{}.{} {}", row["slot"], row["index"], row["standing"].as_str().expect("text"));
+        let line = |row: Value| {
+            format!(
+                "{}.{} {}",
+                row["slot"],
+                row["index"],
+                row["standing"].as_str().expect("text")
+            )
+        };
         page.rows.iter().map(|row| line(json!(row))).collect()
     }
 
@@ -334,12 +429,28 @@ mod tests {
         chain.block(2, 1, 2);
         chain.commit(&[0], 1, &[1, 2]);
         let first = chain.page(&mut feed, "");
-        assert_eq!((first.rows.len(), first.matching, first.older, first.is_loading), (PAGE_ROWS, 32, 7, false));
+        assert_eq!(
+            (first.rows.len(), first.matching, first.older, first.is_loading),
+            (PAGE_ROWS, 32, 7, false)
+        );
         assert_eq!(listed(&first).last().expect("a row"), "1.7 confirmed");
         assert_eq!(chain.page(&mut feed, "before=1.7").rows.len(), 7);
-        assert_eq!(listed(&chain.page(&mut feed, "outcome=succeeded"))[..2], ["2.0 processed", "1.28 confirmed"]);
-        assert_eq!(chain.page(&mut feed, &format!("program={APP}&outcome=failed&commitment=confirmed")).matching, 15);
-        assert_eq!(chain.page(&mut feed, &format!("program={APP}&outcome=succeeded")).matching, 0);
+        assert_eq!(
+            listed(&chain.page(&mut feed, "outcome=succeeded"))[..2],
+            ["2.0 processed", "1.28 confirmed"]
+        );
+        assert_eq!(
+            chain
+                .page(&mut feed, &format!("program={APP}&outcome=failed&commitment=confirmed"))
+                .matching,
+            15
+        );
+        assert_eq!(
+            chain
+                .page(&mut feed, &format!("program={APP}&outcome=succeeded"))
+                .matching,
+            0
+        );
         assert_eq!(chain.page(&mut feed, "commitment=finalized").matching, 0);
     }
 
@@ -356,8 +467,14 @@ mod tests {
         chain.block(3, 1, 2);
         chain.block(5, 3, 0);
         chain.commit(&[1, 3, 5], 5, &[]);
-        assert_eq!(listed(&chain.page(&mut feed, "")), ["4.0 rolled-back", "3.1 finalized", "3.0 finalized"]);
-        assert_eq!(listed(&chain.page(&mut feed, "outcome=rolled-back")), ["4.0 rolled-back"]);
+        assert_eq!(
+            listed(&chain.page(&mut feed, "")),
+            ["4.0 rolled-back", "3.1 finalized", "3.0 finalized"]
+        );
+        assert_eq!(
+            listed(&chain.page(&mut feed, "outcome=rolled-back")),
+            ["4.0 rolled-back"]
+        );
         let fork = json!(chain.read(|forks| forks.lost_fork(Slot::new(4))));
         assert_eq!(fork, json!({"base": 1, "lost": [2, 4], "won": [3, 5]}));
     }
@@ -366,7 +483,11 @@ mod tests {
     fn a_request_reads_a_bounded_amount_and_a_full_index_evicts_its_oldest_blocks_and_says_so() {
         let mut chain = Chain::new();
         let block_entries = 2 * (10 + LIST_ENTRIES);
-        let mut feed = Feed { entries_max: 5 * block_entries, read_max: 25, ..Feed::default() };
+        let mut feed = Feed {
+            entries_max: 5 * block_entries,
+            read_max: 25,
+            ..Feed::default()
+        };
         let mut covered = |chain: &Chain| {
             let page = chain.page(&mut feed, "");
             (page.first_slot.get(), page.matching, page.is_loading)

@@ -58,7 +58,12 @@ fn program_accounts(bank: &dyn BankView, program: &Pubkey) -> HoldingsPage {
             });
         }
     });
-    HoldingsPage { owned: Some(owned), token_accounts: None, count, is_partial }
+    HoldingsPage {
+        owned: Some(owned),
+        token_accounts: None,
+        count,
+        is_partial,
+    }
 }
 
 fn token_accounts(bank: &dyn BankView, wallet_or_mint: &Pubkey) -> HoldingsPage {
@@ -85,9 +90,19 @@ fn token_accounts(bank: &dyn BankView, wallet_or_mint: &Pubkey) -> HoldingsPage 
             decimals: decimals(bank, mint).unwrap_or(0),
         });
     }
-    HoldingsPage { owned: None, token_accounts: Some(listed), count: found.len(), is_partial }
+    HoldingsPage {
+        owned: None,
+        token_accounts: Some(listed),
+        count: found.len(),
+        is_partial,
+    }
 }
 
 fn decimals(bank: &dyn BankView, mint: &Pubkey) -> Option<u8> {
-    Some(StateWithExtensions::<Mint>::unpack(bank.account(mint)?.data()).ok()?.base.decimals)
+    Some(
+        StateWithExtensions::<Mint>::unpack(bank.account(mint)?.data())
+            .ok()?
+            .base
+            .decimals,
+    )
 }

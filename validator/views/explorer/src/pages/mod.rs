@@ -45,7 +45,12 @@ pub struct Explorer {
 impl Explorer {
     /// Adds the explorer to a dashboard. `chain` must be the ledger view.
     pub fn new(dashboard: Arc<dyn Site>, chain: Arc<NodeChain>) -> Self {
-        Self { dashboard, chain, feed: Mutex::default(), exporting: Mutex::default() }
+        Self {
+            dashboard,
+            chain,
+            feed: Mutex::default(),
+            exporting: Mutex::default(),
+        }
     }
 
     /// The JSON for one page. `None` if this node has nothing on its subject.
@@ -73,9 +78,10 @@ impl Explorer {
                 let _turn = lock(&self.exporting);
                 executions::recording(&forks, *id).to_json()
             }
-            Subject::Writer { execution, account } => {
-                WriterReport { writer: executions::writer(&forks, *execution, account)? }.to_json()
+            Subject::Writer { execution, account } => WriterReport {
+                writer: executions::writer(&forks, *execution, account)?,
             }
+            .to_json(),
             subject => return mechanisms::describe(subject, forks.ledger, view),
         }))
     }
@@ -109,15 +115,21 @@ impl Site for Explorer {
                 decodable::visit_transaction(report, &mut decoder(&self.chain.view()));
                 bundles::add_to_trace(&self.chain, &signature, report);
             }),
-            Question::Failures => amend(&mut gathered.answers, |list| bundles::add_to_failures(&self.chain, list)),
+            Question::Failures => amend(&mut gathered.answers, |list| {
+                bundles::add_to_failures(&self.chain, list)
+            }),
             Question::Shreds(_) => {}
         }
         Ok(gathered)
     }
 
     fn explore(&self, lookup: &Lookup) -> Result<Gathered, Unanswered> {
-        let view =
-            self.chain.ledger_history().view.load_full().ok_or_else(|| Unanswered::by_this_node("is starting"))?;
+        let view = self
+            .chain
+            .ledger_history()
+            .view
+            .load_full()
+            .ok_or_else(|| Unanswered::by_this_node("is starting"))?;
         let node = NodeId::of(&view.gossip_now.me);
         if lookup.node.is_some_and(|asked| asked != node) {
             return Ok(Gathered::default());

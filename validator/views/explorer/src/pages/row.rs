@@ -23,7 +23,9 @@ impl RowBlock {
         let mut explanation = explain(executed);
         explanation.logs.clear();
         explanation.instructions.retain(|call| call.depth == 0 || call.failed);
-        explanation.balances.retain(|balance| Some(&balance.address) == account.as_ref());
+        explanation
+            .balances
+            .retain(|balance| Some(&balance.address) == account.as_ref());
 
         Row {
             signature: executed.signature().to_string(),

@@ -34,8 +34,12 @@ struct Cluster(World);
 
 impl Cluster {
     fn start(stakes: &[u64], setup: Setup) -> Self {
-        let config =
-            WorldConfig { seed: SEED, stakes: stakes.to_vec(), fanout: Some(FANOUT), ..WorldConfig::default() };
+        let config = WorldConfig {
+            seed: SEED,
+            stakes: stakes.to_vec(),
+            fanout: Some(FANOUT),
+            ..WorldConfig::default()
+        };
         let mut cluster = Self(World::new(WorldConfig { setup, ..config }));
         cluster.0.start_journal();
         cluster.run(3_000);
@@ -59,7 +63,10 @@ impl Cluster {
     }
 
     fn name(&self, identity: Pubkey) -> String {
-        format!("node-{}", self.identities().iter().position(|known| *known == identity).unwrap())
+        format!(
+            "node-{}",
+            self.identities().iter().position(|known| *known == identity).unwrap()
+        )
     }
 
     /// Sends a transfer, and lets a slot pass.
@@ -76,7 +83,10 @@ impl Cluster {
         let mut answers = Vec::new();
         for (host, identity) in self.identities().iter().enumerate() {
             let facts = mechanisms::describe(&Subject::Poh(slot), &self.ledger(host), self.view(host)).unwrap();
-            answers.extend(facts.map(|facts| Answer { node: NodeId::of(identity), facts }));
+            answers.extend(facts.map(|facts| Answer {
+                node: NodeId::of(identity),
+                facts,
+            }));
         }
         sundog_queries::query::rank_poh(&mut answers);
         answers.remove(0).facts
@@ -84,12 +94,24 @@ impl Cluster {
 
     fn journeys<const N: usize>(&mut self, signatures: [Signature; N]) -> [Journey; N] {
         let marks = self.0.take_marks();
-        let members =
-            Vec::from_iter(self.identities().iter().zip(0..).map(|(key, host)| Member::new(key, 0).numbered(host)));
+        let members = Vec::from_iter(
+            self.identities()
+                .iter()
+                .zip(0..)
+                .map(|(key, host)| Member::new(key, 0).numbered(host)),
+        );
         signatures.map(|signature| {
             let answer = |host: usize| {
-                let trace = trace::read(&signature, &marks.of(host, &signature), &self.ledger(host), self.view(host));
-                Answer { node: members[host].id, facts: json!(trace.unwrap()) }
+                let trace = trace::read(
+                    &signature,
+                    &marks.of(host, &signature),
+                    &self.ledger(host),
+                    self.view(host),
+                );
+                Answer {
+                    node: members[host].id,
+                    facts: json!(trace.unwrap()),
+                }
             };
             Journey::new(&Vec::from_iter((0..members.len()).map(answer)), &members)
         })
@@ -97,12 +119,22 @@ impl Cluster {
 }
 
 fn text(journey: &Journey) -> String {
-    Vec::from_iter(journey.steps.iter().map(|step| format!("{}; {}", step.text, step.detail))).join("\n")
+    Vec::from_iter(
+        journey
+            .steps
+            .iter()
+            .map(|step| format!("{}; {}", step.text, step.detail)),
+    )
+    .join("\n")
 }
 
 #[track_caller]
 fn assert_says(journey: &Journey, parts: &[&str]) {
-    assert!(parts.iter().all(|part| text(journey).contains(part)), "{parts:?} in:\n{}", text(journey));
+    assert!(
+        parts.iter().all(|part| text(journey).contains(part)),
+        "{parts:?} in:\n{}",
+        text(journey)
+    );
 }
 
 /// Hashes from the parent's blockhash to the transaction's entry, with plain SHA-256.
@@ -122,7 +154,11 @@ fn check_poh(ledger: &Ledger, slot: Slot, signature: Signature, traced: &Value) 
         }
         ticks += u64::from(entry.is_tick());
 
-        if entry.transactions.iter().any(|transaction| transaction.signatures[0] == signature) {
+        if entry
+            .transactions
+            .iter()
+            .any(|transaction| transaction.signatures[0] == signature)
+        {
             let found = ["index", "tick", "hash_count", "hash"].map(|key| &traced["entry"][key]);
             assert_eq!(json!(found), json!([index, ticks, count, hash.to_string()]));
             return assert_eq!(traced["previous_hash"], previous.to_string());
@@ -135,7 +171,12 @@ fn check_poh(ledger: &Ledger, slot: Slot, signature: Signature, traced: &Value) 
 fn check_turbine(cluster: &Cluster, slot: Slot, signature: Signature, journey: &Journey) -> Vec<u64> {
     let leader = cluster.view(0).leaders.leader(slot).unwrap();
     let tree = ClusterNodes::new(&cluster.view(0).processed.current_epoch_stakes().by_node(), [], false);
-    let rng = TreeRng::of(cluster.view(0).processed.shred_gates(cluster.view(0).leaders.epoch(slot)));
+    let rng = TreeRng::of(
+        cluster
+            .view(0)
+            .processed
+            .shred_gates(cluster.view(0).leaders.epoch(slot)),
+    );
     let mut layers = Vec::new();
     for (host, node) in cluster.identities().into_iter().enumerate() {
         let block = &json!(journey)["nodes"][host]["blocks"][0];
@@ -146,7 +187,15 @@ fn check_turbine(cluster: &Cluster, slot: Slot, signature: Signature, journey: &
             continue;
         }
 
-        let mut order = tree.draw(&leader, &ShredId { slot, index, kind: Kind::Data }, rng);
+        let mut order = tree.draw(
+            &leader,
+            &ShredId {
+                slot,
+                index,
+                kind: Kind::Data,
+            },
+            rng,
+        );
         let ancestors = std::iter::successors(Some(node), |node| tree.parent(&mut order, node, FANOUT));
         let mut path = Vec::from_iter(ancestors.chain([leader]).map(|node| cluster.name(node)));
         path.reverse();
@@ -164,7 +213,11 @@ fn check_turbine(cluster: &Cluster, slot: Slot, signature: Signature, journey: &
 
         // A path starts further down if a node on it recovered the shred and retransmitted that.
         let prefix = format!("node-{host} received it: ");
-        let traced = journey.steps.iter().find_map(|step| step.text.strip_prefix(&prefix)).unwrap();
+        let traced = journey
+            .steps
+            .iter()
+            .find_map(|step| step.text.strip_prefix(&prefix))
+            .unwrap();
         let is_on_path = path.join(" → ").ends_with(traced) || shortcut.join(" → ") == traced;
         assert!(traced.contains('→') && is_on_path, "{traced} is not on {path:?}");
         if !traced.starts_with(&path[0]) {
@@ -189,9 +242,22 @@ fn a_traces_poh_hash_follows_from_the_ledger_and_its_turbine_path_from_the_tree(
     let mut layers = Vec::new();
     for (journey, signature) in cluster.journeys(signatures).iter().zip(signatures) {
         let slot = Slot::new(journey.slot.unwrap());
-        check_poh(&cluster.ledger(1), slot, signature, &json!(journey)["nodes"][0]["blocks"][0]["poh"]);
+        check_poh(
+            &cluster.ledger(1),
+            slot,
+            signature,
+            &json!(journey)["nodes"][0]["blocks"][0]["poh"],
+        );
         layers.extend(check_turbine(&cluster, slot, signature, journey));
-        assert_says(journey, &["node-4 received it over RPC", "node-3 (25%) voted", "by gossip", "votes from 75% of"]);
+        assert_says(
+            journey,
+            &[
+                "node-4 received it over RPC",
+                "node-3 (25%) voted",
+                "by gossip",
+                "votes from 75% of",
+            ],
+        );
     }
     assert!([0, 1, 2].iter().all(|layer| layers.contains(layer)), "{layers:?}");
 }
@@ -201,22 +267,37 @@ fn a_trace_shows_each_side_of_a_partition_and_where_a_transaction_was_dropped() 
     let mut cluster = Cluster::start(&[1_000, 600, 400], Setup::default());
     cluster.0.part(&[&[0, 1], &[2]]);
     let (faucet, unfunded) = (World::faucet(SEED), Keypair::new_from_array([7; 32]));
-    let signatures = [cluster.send(1, &faucet, 1), cluster.send(2, &faucet, 2), cluster.send(1, &unfunded, 3)];
+    let signatures = [
+        cluster.send(1, &faucet, 1),
+        cluster.send(2, &faucet, 2),
+        cluster.send(1, &unfunded, 3),
+    ];
     cluster.run(5_000);
 
     let [majority, minority, dropped] = cluster.journeys(signatures);
-    assert_says(&majority, &["node-2 has not replayed slot", "is confirmed", "votes from 80% of"]);
+    assert_says(
+        &majority,
+        &["node-2 has not replayed slot", "is confirmed", "votes from 80% of"],
+    );
     assert_says(&minority, &["node-2 forwarded it to the leader", "has not arrived"]);
     assert!(minority.status < Status::Confirmed);
-    assert!(dropped.status == Status::Dropped && dropped.summary.contains("has no lamports"), "{}", dropped.summary);
+    assert!(
+        dropped.status == Status::Dropped && dropped.summary.contains("has no lamports"),
+        "{}",
+        dropped.summary
+    );
 }
 
 #[test]
 fn a_trace_reaches_the_root_on_an_instant_chain_and_under_alpenglow() {
-    let instant = Setup { instant: true, ..Setup::default() };
-    for (setup, words) in
-        [(instant, "(50%) voted for slot"), (Setup::alpenglow(Scheme::StandIn), "(50%) voted to notarize")]
-    {
+    let instant = Setup {
+        instant: true,
+        ..Setup::default()
+    };
+    for (setup, words) in [
+        (instant, "(50%) voted for slot"),
+        (Setup::alpenglow(Scheme::StandIn), "(50%) voted to notarize"),
+    ] {
         let mut cluster = Cluster::start(&[1_000, 600, 400], setup);
         let signature = cluster.send(2, &World::faucet(SEED), 1);
         cluster.run(3_000);
@@ -237,7 +318,11 @@ fn every_flaw_makes_a_block_invalid_and_a_flawed_entry_is_named() {
         let mut cluster = Cluster::start(&[1_000, 600, 400], Setup::default());
         cluster.0.act(&Fault::Spoil { how }.of(1)).unwrap();
         let spoiled = |world: &World| world.hosts[1].byzantine_slots().first().copied();
-        assert!(cluster.0.run_until(Duration::from_secs(60), |world| spoiled(world).is_some()));
+        assert!(
+            cluster
+                .0
+                .run_until(Duration::from_secs(60), |world| spoiled(world).is_some())
+        );
         cluster.run(1_500);
 
         let block = cluster.poh(spoiled(&cluster.0).unwrap());
@@ -247,20 +332,36 @@ fn every_flaw_makes_a_block_invalid_and_a_flawed_entry_is_named() {
             let culprit = block["invalid"]["entry"].as_u64().unwrap() as usize;
             assert_eq!(block["entries"][culprit]["transactions"], transactions);
         }
-        assert_eq!(cluster.poh(Slot::new(block["parent"].as_u64().unwrap()))["invalid"], Value::Null);
+        assert_eq!(
+            cluster.poh(Slot::new(block["parent"].as_u64().unwrap()))["invalid"],
+            Value::Null
+        );
     }
 }
 
 #[test]
 fn an_instant_chain_without_loss_has_padding_but_no_tree() {
-    let setup = Setup { instant: true, ..Setup::default() };
-    let mut cluster = Cluster(World::new(WorldConfig { setup, ..WorldConfig::default() }));
+    let setup = Setup {
+        instant: true,
+        ..Setup::default()
+    };
+    let mut cluster = Cluster(World::new(WorldConfig {
+        setup,
+        ..WorldConfig::default()
+    }));
     cluster.run(3_000);
 
     let slot = cluster.view(0).confirmed.parent_slot();
     let follower = usize::from(cluster.view(0).leaders.leader(slot) == Some(cluster.identities()[0]));
-    let block = turbine::report(&cluster.ledger(follower), cluster.view(follower), RpcSlot::new(slot.get()));
+    let block = turbine::report(
+        &cluster.ledger(follower),
+        cluster.view(follower),
+        RpcSlot::new(slot.get()),
+    );
     let block = json!(block.unwrap().unwrap());
     let count = |how: &str| block["counts"][how].as_u64().unwrap_or(0);
-    assert!(block["direct"] == true && count("padding") > 20 && count("recovered") < count("turbine"), "{block}");
+    assert!(
+        block["direct"] == true && count("padding") > 20 && count("recovered") < count("turbine"),
+        "{block}"
+    );
 }

@@ -36,7 +36,9 @@ pub(crate) fn read(
     let forks = Forks::new(ledger, view)?;
     let numbering = numbers::numbering(view);
     let first_slot = forks.first_slot()?;
-    let mut is_purged = marks.iter().any(|mark| matches!(mark.step, Step::Executed(slot) if slot < first_slot));
+    let mut is_purged = marks
+        .iter()
+        .any(|mark| matches!(mark.step, Step::Executed(slot) if slot < first_slot));
 
     // A transaction can be in several blocks, one on each fork.
     let mut blocks = Vec::new();
@@ -46,7 +48,9 @@ pub(crate) fn read(
             continue;
         }
 
-        let Some(executed) = ledger.transaction_at(slot, index)? else { continue };
+        let Some(executed) = ledger.transaction_at(slot, index)? else {
+            continue;
+        };
         let shred = shred_with(ledger, slot, signature)?;
         let stakes = view.processed.epoch_stakes(view.leaders.epoch(slot));
         let stakes = stakes.unwrap_or_else(|| view.processed.current_epoch_stakes());
@@ -135,12 +139,18 @@ fn leader(ledger: &Ledger, view: &View, slot: Slot) -> Option<NodeId> {
 fn shred_with(ledger: &Ledger, slot: Slot, signature: &Signature) -> Result<Option<u32>, LedgerError> {
     let mut block = Vec::new();
     let mut ends = Vec::new();
-    for shred in ledger.data_shreds(slot)?.into_iter().map_while(|payload| Shred::raw(payload).parse().ok()) {
+    for shred in ledger
+        .data_shreds(slot)?
+        .into_iter()
+        .map_while(|payload| Shred::raw(payload).parse().ok())
+    {
         block.extend_from_slice(shred.data());
         ends.push(block.len());
     }
 
-    let offset = block.windows(size_of::<Signature>()).position(|bytes| bytes == signature.as_ref());
+    let offset = block
+        .windows(size_of::<Signature>())
+        .position(|bytes| bytes == signature.as_ref());
     Ok(offset.map(|offset| ends.partition_point(|end| *end <= offset) as u32))
 }
 

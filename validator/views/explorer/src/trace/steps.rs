@@ -20,7 +20,10 @@ pub(super) fn list(marks: &[Mark], forks: &Forks<'_>) -> Vec<TracedStep> {
     for mark in marks {
         let traced = describe(mark, forks);
         match distinct.iter_mut().find(|(known, _)| **known == mark.step) {
-            Some((_, first)) => first.repeats.push(Occurrence { at: traced.at, slot: traced.slot }),
+            Some((_, first)) => first.repeats.push(Occurrence {
+                at: traced.at,
+                slot: traced.slot,
+            }),
             None => distinct.push((&mark.step, traced)),
         }
     }
@@ -38,14 +41,30 @@ pub(super) fn restore_drop(steps: &mut Vec<TracedStep>, marks: &[Mark], failure:
         let why = failure.why.trim_end_matches('.');
         let blame = if failure.is_expiry { BLAME_WEAK } else { BLAME_LIKELY };
         let words = format!("dropped it: {why}");
-        steps.insert(0, TracedStep { at: failure.at, kind: MarkKind::Dropped, words, blame, ..TracedStep::default() });
+        steps.insert(
+            0,
+            TracedStep {
+                at: failure.at,
+                kind: MarkKind::Dropped,
+                words,
+                blame,
+                ..TracedStep::default()
+            },
+        );
     }
 }
 
 fn describe(mark: &Mark, forks: &Forks<'_>) -> TracedStep {
-    let step = |kind, words: &str| TracedStep { at: mark.unix_ms, kind, words: words.into(), ..TracedStep::default() };
-    let received_from =
-        |peer| TracedStep { peer: Some(NodeId::of(peer)), ..step(MarkKind::Received, "received it from") };
+    let step = |kind, words: &str| TracedStep {
+        at: mark.unix_ms,
+        kind,
+        words: words.into(),
+        ..TracedStep::default()
+    };
+    let received_from = |peer| TracedStep {
+        peer: Some(NodeId::of(peer)),
+        ..step(MarkKind::Received, "received it from")
+    };
     let is_node = |identity| forks.view.peers.iter().any(|peer| peer.identity == identity);
 
     match &mark.step {
@@ -65,18 +84,30 @@ fn describe(mark: &Mark, forks: &Forks<'_>) -> TracedStep {
         Step::Held => step(MarkKind::Held, "queued it for its own block"),
         Step::Executed(slot) => {
             let number = forks.number(*slot);
-            TracedStep { slot: Some(number), ..step(MarkKind::Executed, &format!("executed it in slot {number}")) }
+            TracedStep {
+                slot: Some(number),
+                ..step(MarkKind::Executed, &format!("executed it in slot {number}"))
+            }
         }
         Step::Rejected(why) => {
             let blame = if mark.is_expiry() { BLAME_LIKELY } else { BLAME_CERTAIN };
             let words = format!("could not include it in its block: {}", why.trim_end_matches('.'));
-            TracedStep { blame, ..step(MarkKind::Dropped, &words) }
+            TracedStep {
+                blame,
+                ..step(MarkKind::Dropped, &words)
+            }
         }
         Step::Dropped(DropReason::Duplicate) => step(MarkKind::Duplicate, "ignored a copy of it"),
         Step::Dropped(why) => {
-            let is_incidental = matches!(why, DropReason::Expired | DropReason::Stale | DropReason::NotLeadingSoon);
+            let is_incidental = matches!(
+                why,
+                DropReason::Expired | DropReason::Stale | DropReason::NotLeadingSoon
+            );
             let blame = if is_incidental { BLAME_WEAK } else { BLAME_LIKELY };
-            TracedStep { blame, ..step(MarkKind::Dropped, &format!("dropped it: {}", why.words())) }
+            TracedStep {
+                blame,
+                ..step(MarkKind::Dropped, &format!("dropped it: {}", why.words()))
+            }
         }
     }
 }

@@ -23,7 +23,10 @@ impl Glance {
     }
 
     fn stake(&self, nodes: impl IntoIterator<Item = usize>) -> u128 {
-        nodes.into_iter().map(|node| u128::from(self.about.members[node].stake)).sum()
+        nodes
+            .into_iter()
+            .map(|node| u128::from(self.about.members[node].stake))
+            .sum()
     }
 
     fn percent(&self, stake: u128) -> u128 {
@@ -54,7 +57,11 @@ impl Glance {
     }
 
     pub(super) fn findings(&self, progress: &Progress, is_halted: bool) -> Vec<Finding> {
-        let general = |cause, text| Finding { cause, node: None, text };
+        let general = |cause, text| Finding {
+            cause,
+            node: None,
+            text,
+        };
         let mut found = Vec::from_iter(self.offline(progress));
         if let Some(groups) = self.network.partition() {
             let percent = self.percent(self.connected_stake());
@@ -64,19 +71,37 @@ impl Glance {
             ));
         }
         for link in &self.network.links {
-            let cause = if link.blocked { Cause::Partition } else { Cause::InjectedFault };
-            found.push(general(cause, format!("link from node-{} to node-{}: {}", link.from, link.to, link.fault)));
+            let cause = if link.blocked {
+                Cause::Partition
+            } else {
+                Cause::InjectedFault
+            };
+            found.push(general(
+                cause,
+                format!("link from node-{} to node-{}: {}", link.from, link.to, link.fault),
+            ));
         }
-        found.extend(self.network.faults.iter().map(|fault| general(Cause::InjectedFault, fault.clone())));
+        found.extend(
+            self.network
+                .faults
+                .iter()
+                .map(|fault| general(Cause::InjectedFault, fault.clone())),
+        );
         for node in self.nodes().filter(|node| self.responds(*node)) {
             let name = &self.about.members[node].name;
-            let finding =
-                |Hold { cause, text, .. }| Finding { cause, node: Some(node), text: format!("{name} {text}") };
+            let finding = |Hold { cause, text, .. }| Finding {
+                cause,
+                node: Some(node),
+                text: format!("{name} {text}"),
+            };
             found.extend(self.problems(node, is_halted).into_iter().map(finding));
         }
 
         // Every node sees the same skipped slots, and they are no news during or just after a fault.
-        let skips = found.iter().find(|finding| finding.cause == Cause::SkippedSlots).cloned();
+        let skips = found
+            .iter()
+            .find(|finding| finding.cause == Cause::SkippedSlots)
+            .cloned();
         found.retain(|finding| finding.cause != Cause::SkippedSlots);
         let is_explained = found.iter().any(|finding| finding.cause <= Cause::InjectedFault);
         found.extend(skips.filter(|_| !is_explained && !is_halted && progress.calm_slots >= SKIP_WINDOW_SLOTS));
@@ -90,10 +115,16 @@ impl Glance {
             found.push(general(Cause::Starting, "no node has reported yet".to_owned()));
         } else if is_halted && found.iter().all(|finding| finding.cause == Cause::SlowSlots) {
             let needed = self.consensus().quorum();
-            found.push(general(Cause::NoProgress, format!("no block gets votes from {needed} of the stake")));
+            found.push(general(
+                Cause::NoProgress,
+                format!("no block gets votes from {needed} of the stake"),
+            ));
         } else if !is_halted && !progress.finalizes() {
             let slot = self.numbering.number(progress.finalized);
-            found.push(general(Cause::NoProgress, format!("nothing was finalized after slot {slot}")));
+            found.push(general(
+                Cause::NoProgress,
+                format!("nothing was finalized after slot {slot}"),
+            ));
         }
         // A cluster that keeps up is healthy, however busy its machine is.
         if let Some(text) = self.overload.clone().filter(|_| !found.is_empty()) {
@@ -118,24 +149,41 @@ impl Glance {
             }
         };
         let absent: Vec<(usize, &str)> = self.nodes().filter_map(absence).collect();
-        let named =
-            absent.iter().take(NAMED_MAX).map(|(node, how)| format!("{} {how}", self.about.members[*node].name));
+        let named = absent
+            .iter()
+            .take(NAMED_MAX)
+            .map(|(node, how)| format!("{} {how}", self.about.members[*node].name));
         let more = (absent.len() > NAMED_MAX).then(|| format!("and {} more", absent.len() - NAMED_MAX));
         let list = named.chain(more).reduce(|list, next| format!("{list}, {next}"))?;
         let stake = self.stake(absent.iter().map(|(node, _)| *node));
-        let cause = if stake > 0 { Cause::StakeOffline } else { Cause::NodeOffline };
-        Some(Finding { cause, node: None, text: format!("{list} ({} % of the stake)", self.percent(stake)) })
+        let cause = if stake > 0 {
+            Cause::StakeOffline
+        } else {
+            Cause::NodeOffline
+        };
+        Some(Finding {
+            cause,
+            node: None,
+            text: format!("{list} ({} % of the stake)", self.percent(stake)),
+        })
     }
 
     /// An Alpenglow node cannot tell stake that is offline from stake that is out of reach. If every validator responds, the
     /// stake is offline only if it stays silent long after all faults have ended.
     fn is_silence_a_symptom(&self) -> bool {
-        let all_respond = self.nodes().all(|node| self.responds(node) && self.row(node).state.is_some());
+        let all_respond = self
+            .nodes()
+            .all(|node| self.responds(node) && self.row(node).state.is_some());
         self.consensus().sends_votes_directly() && all_respond && (self.has_faults() || !self.is_idle())
     }
 
     fn problems(&self, node: usize, is_halted: bool) -> Vec<Hold> {
-        let mut holds: Vec<Hold> = self.row(node).state.iter().flat_map(|state| state.holds.clone()).collect();
+        let mut holds: Vec<Hold> = self
+            .row(node)
+            .state
+            .iter()
+            .flat_map(|state| state.holds.clone())
+            .collect();
         if self.is_silence_a_symptom() {
             for hold in holds.iter_mut().filter(|hold| hold.cause == Cause::StakeOffline) {
                 hold.cause = Cause::NoProgress;

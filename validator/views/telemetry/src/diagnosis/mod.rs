@@ -70,7 +70,11 @@ impl Diagnosis {
 
     /// Adds a problem that the nodes cannot see. The cluster is then at best degraded.
     pub fn add(&mut self, cause: Cause, text: String) {
-        self.causes.push(Finding { cause, node: None, text });
+        self.causes.push(Finding {
+            cause,
+            node: None,
+            text,
+        });
         self.starting = false;
         if self.state == Condition::Healthy {
             self.state = Condition::Degraded;
@@ -86,7 +90,8 @@ impl Diagnosis {
             Condition::Degraded => "degraded",
             Condition::Halted => "halted",
         };
-        self.since_slot.map_or_else(|| state.to_owned(), |slot| format!("{state} since slot {slot}"))
+        self.since_slot
+            .map_or_else(|| state.to_owned(), |slot| format!("{state} since slot {slot}"))
     }
 
     /// The fix as a line of text.
@@ -113,7 +118,12 @@ impl fmt::Display for Diagnosis {
         let separator = if f.alternate() { "\n  " } else { "; " };
         let shown = if f.alternate() { usize::MAX } else { 1 };
         write!(f, "the cluster is {}", self.headline())?;
-        let mut details = self.causes.iter().take(shown).map(Finding::to_string).chain(self.advice());
+        let mut details = self
+            .causes
+            .iter()
+            .take(shown)
+            .map(Finding::to_string)
+            .chain(self.advice());
         details.try_for_each(|detail| write!(f, "{separator}{detail}"))
     }
 }

@@ -28,7 +28,12 @@ pub(crate) struct Progress {
 impl Progress {
     /// Without earlier notes, the last confirmation is assumed to have come right after its block.
     pub(crate) fn starting_at(at: u64, state: &State) -> Self {
-        Self { clock: state.confirmed, confirmed: state.confirmed, clock_moved_at: at, ..Self::default() }
+        Self {
+            clock: state.confirmed,
+            confirmed: state.confirmed,
+            clock_moved_at: at,
+            ..Self::default()
+        }
     }
 
     /// Takes the node's state at the time `at`, in milliseconds.
@@ -37,7 +42,10 @@ impl Progress {
         let elapsed = state.clock.saturating_sub(self.clock);
         let count = |slots: u64, starts_over: bool| if starts_over { 0 } else { slots.saturating_add(elapsed) };
         let confirms = state.confirmed != self.confirmed;
-        let waits = state.holds.iter().any(|hold| matches!(hold.cause, Cause::Lockout | Cause::Behind));
+        let waits = state
+            .holds
+            .iter()
+            .any(|hold| matches!(hold.cause, Cause::Lockout | Cause::Behind));
         self.unconfirmed_slots = count(self.unconfirmed_slots, confirms);
         self.unfinalized_slots = count(self.unfinalized_slots, state.finalized != self.finalized);
         self.idle_slots = count(self.idle_slots, confirms || waits);

@@ -56,7 +56,11 @@ impl Glance {
 
         let is_halted = diagnosis.state == Condition::Halted;
         let mut commands = self.undo_faults();
-        for (node, cause) in diagnosis.causes.iter().filter_map(|finding| Some((finding.node?, finding.cause))) {
+        for (node, cause) in diagnosis
+            .causes
+            .iter()
+            .filter_map(|finding| Some((finding.node?, finding.cause)))
+        {
             match cause {
                 Cause::LostTower => commands.push(Remedy::RestartWithoutTower(node)),
                 // In a halt both sides report the mismatch, and neither has the stake to be right.
@@ -83,12 +87,24 @@ impl Glance {
 
     fn undo_faults(&self) -> Vec<Remedy> {
         let network = &self.network;
-        let revive = |node| if network.paused.contains(&node) { Remedy::Resume(node) } else { Remedy::Restart(node) };
+        let revive = |node| {
+            if network.paused.contains(&node) {
+                Remedy::Resume(node)
+            } else {
+                Remedy::Restart(node)
+            }
+        };
         let offline = self.nodes().filter(|node| !self.responds(*node));
-        self.has_faults().then_some(Remedy::Heal).into_iter().chain(offline.map(revive)).collect()
+        self.has_faults()
+            .then_some(Remedy::Heal)
+            .into_iter()
+            .chain(offline.map(revive))
+            .collect()
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.progress.values().all(|progress| progress.idle_slots >= PERMANENT_SLOTS)
+        self.progress
+            .values()
+            .all(|progress| progress.idle_slots >= PERMANENT_SLOTS)
     }
 }

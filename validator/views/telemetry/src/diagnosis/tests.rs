@@ -7,20 +7,40 @@ fn localnet() -> Glance {
     let member = |(node, stake): (u8, u64)| Member::new(&[node + 1; 32].into(), stake).numbered(node.into());
     let members = (0..).zip([1_000, 600, 400]).map(member).collect();
     let mut glance = Glance::default();
-    glance.take(Batch { about: About { members, ..About::default() }, ..Batch::default() });
+    glance.take(Batch {
+        about: About {
+            members,
+            ..About::default()
+        },
+        ..Batch::default()
+    });
     advance(&mut glance, 50, 49, None);
     glance
 }
 
 fn note(glance: &mut Glance, at: u64, node: NodeId, what: NoteKind) {
-    glance.take(Batch { about: glance.about.clone(), notes: vec![Note { at, node, what }], ..Batch::default() });
+    glance.take(Batch {
+        about: glance.about.clone(),
+        notes: vec![Note { at, node, what }],
+        ..Batch::default()
+    });
 }
 
 /// All nodes reach these slots, and node 1 has this hold.
 fn advance(glance: &mut Glance, clock: u64, confirmed: u64, cause: Option<Cause>) {
     for (node, member) in glance.about.members.clone().iter().enumerate() {
-        let holds = Vec::from_iter(cause.filter(|_| node == 1).map(|cause| Hold::new(cause, "waits".into())));
-        let state = State { clock, confirmed, finalized: confirmed - 32, holds, ..State::default() };
+        let holds = Vec::from_iter(
+            cause
+                .filter(|_| node == 1)
+                .map(|cause| Hold::new(cause, "waits".into())),
+        );
+        let state = State {
+            clock,
+            confirmed,
+            finalized: confirmed - 32,
+            holds,
+            ..State::default()
+        };
         note(glance, 0, member.id, NoteKind::State(state));
     }
 }
@@ -34,7 +54,10 @@ fn with_network(network: Network) -> Glance {
 #[test]
 fn a_small_node_that_is_down_degrades_the_cluster_from_that_slot_on() {
     assert_eq!(localnet().diagnosis().to_string(), "the cluster is healthy");
-    let mut glance = with_network(Network { down: vec![2], ..Network::default() });
+    let mut glance = with_network(Network {
+        down: vec![2],
+        ..Network::default()
+    });
     advance(&mut glance, 90, 89, None);
     assert_eq!(
         glance.diagnosis().to_string(),
@@ -44,7 +67,11 @@ fn a_small_node_that_is_down_degrades_the_cluster_from_that_slot_on() {
 
 #[test]
 fn a_cluster_without_a_connected_supermajority_is_halted_at_once() {
-    let glance = with_network(Network { groups: vec![0, 0, 1], paused: vec![1], ..Network::default() });
+    let glance = with_network(Network {
+        groups: vec![0, 0, 1],
+        paused: vec![1],
+        ..Network::default()
+    });
     let expected = "the cluster is halted since slot 49
   stake offline: node-1 is paused (30 % of the stake)
   partition: 0,1 | 2, with at most 50 % of the stake on one side
@@ -65,7 +92,11 @@ fn a_hard_fork_is_advised_only_when_waiting_cannot_help() {
         advance(&mut glance, clock, 49, Some(cause));
         let diagnosis = glance.diagnosis();
         assert_eq!((diagnosis.state, diagnosis.causes[0].cause), (Condition::Halted, cause));
-        assert_eq!(diagnosis.fix, Vec::from_iter(advised.then_some("sundog localnet restart --hard-fork")), "{cause}");
+        assert_eq!(
+            diagnosis.fix,
+            Vec::from_iter(advised.then_some("sundog localnet restart --hard-fork")),
+            "{cause}"
+        );
     }
 }
 
@@ -102,10 +133,16 @@ fn a_stock_node_whose_slot_stands_still_shows_a_halt() {
 
 #[test]
 fn a_full_diagnosis_keeps_the_root_causes() {
-    let mut glance = with_network(Network { faults: vec![String::new(); 500], ..Network::default() });
+    let mut glance = with_network(Network {
+        faults: vec![String::new(); 500],
+        ..Network::default()
+    });
     advance(&mut glance, 51, 50, Some(Cause::LostTower));
     let causes = glance.diagnosis().causes;
-    assert_eq!((causes.len(), causes[0].cause), (findings::FINDINGS_MAX, Cause::LostTower));
+    assert_eq!(
+        (causes.len(), causes[0].cause),
+        (findings::FINDINGS_MAX, Cause::LostTower)
+    );
 }
 
 #[test]
@@ -116,7 +153,10 @@ fn an_overloaded_machine_is_named_before_its_symptoms_and_only_if_there_are_any(
     assert_eq!(glance.diagnosis().state, Condition::Healthy);
     advance(&mut glance, 60, 58, Some(Cause::Lockout));
     let text = glance.diagnosis().to_string();
-    assert!(text.contains("since slot 60; overloaded machine: the load average is 70 on 2 CPUs"), "{text}");
+    assert!(
+        text.contains("since slot 60; overloaded machine: the load average is 70 on 2 CPUs"),
+        "{text}"
+    );
 }
 
 #[test]
@@ -130,7 +170,10 @@ fn a_node_that_starts_again_degrades_a_cluster_that_was_healthy() {
 #[test]
 fn skipped_slots_degrade_a_cluster_unless_a_recent_fault_explains_them() {
     let causes = |glance: &Glance| Vec::from_iter(glance.diagnosis().causes.iter().map(|finding| finding.cause));
-    let mut glance = with_network(Network { down: vec![2], ..Network::default() });
+    let mut glance = with_network(Network {
+        down: vec![2],
+        ..Network::default()
+    });
     advance(&mut glance, 100, 99, Some(Cause::SkippedSlots));
     assert_eq!(causes(&glance), [Cause::StakeOffline]);
 
@@ -138,7 +181,10 @@ fn skipped_slots_degrade_a_cluster_unless_a_recent_fault_explains_them() {
     advance(&mut glance, 110, 109, Some(Cause::SkippedSlots));
     assert_eq!(causes(&glance), []);
     advance(&mut glance, 150, 149, Some(Cause::SkippedSlots));
-    assert_eq!((glance.diagnosis().state, causes(&glance)), (Condition::Degraded, vec![Cause::SkippedSlots]));
+    assert_eq!(
+        (glance.diagnosis().state, causes(&glance)),
+        (Condition::Degraded, vec![Cause::SkippedSlots])
+    );
 }
 
 #[test]
@@ -146,7 +192,10 @@ fn slow_slots_degrade_a_cluster_and_do_not_explain_a_halt_alone() {
     let causes = |glance: &Glance| Vec::from_iter(glance.diagnosis().causes.iter().map(|finding| finding.cause));
     let mut glance = localnet();
     advance(&mut glance, 60, 59, Some(Cause::SlowSlots));
-    assert_eq!(glance.diagnosis().to_string(), "the cluster is degraded since slot 60; slow slots: node-1 waits");
+    assert_eq!(
+        glance.diagnosis().to_string(),
+        "the cluster is degraded since slot 60; slow slots: node-1 waits"
+    );
 
     advance(&mut glance, 100, 59, Some(Cause::SlowSlots));
     assert_eq!(causes(&glance), [Cause::NoProgress, Cause::SlowSlots]);
@@ -156,5 +205,8 @@ fn slow_slots_degrade_a_cluster_and_do_not_explain_a_halt_alone() {
 fn a_cluster_with_little_disk_space_is_not_healthy() {
     let mut diagnosis = localnet().diagnosis();
     diagnosis.add(Cause::LowDiskSpace, "900 MiB free".to_owned());
-    assert_eq!(diagnosis.to_string(), "the cluster is degraded; low disk space: 900 MiB free");
+    assert_eq!(
+        diagnosis.to_string(),
+        "the cluster is degraded; low disk space: 900 MiB free"
+    );
 }

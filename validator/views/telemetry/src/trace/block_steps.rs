@@ -47,15 +47,24 @@ fn rejection_step(block: &BlockReport, nodes: &[NodeReport], names: Names<'_>) -
     let nodes: Vec<NodeId> = rejecting.map(|report| report.node).collect();
     let text = format!("{} rejected slot {} as invalid", names.list(&nodes), block.slot);
     let step = Step::new(ordering(block), None, *nodes.first()?, text);
-    Some(Step { tone: Tone::Bad, nodes, ..step })
+    Some(Step {
+        tone: Tone::Bad,
+        nodes,
+        ..step
+    })
 }
 
 fn entry_steps(block: &BlockReport, copies: &Copies<'_>, nodes: &[NodeReport], names: Names<'_>) -> Vec<Step> {
     let mechanism = ordering(block);
-    let step =
-        |at, text| Step { nodes: copies.keys().copied().collect(), ..Step::new(mechanism, at, NodeId::ALL, text) };
+    let step = |at, text| Step {
+        nodes: copies.keys().copied().collect(),
+        ..Step::new(mechanism, at, NodeId::ALL, text)
+    };
     let leader = block.leader.map_or("its leader", |leader| names.of(leader));
-    let mut executed = step(executed_at(nodes, block.slot), format!("{leader} executed it in slot {}", block.slot));
+    let mut executed = step(
+        executed_at(nodes, block.slot),
+        format!("{leader} executed it in slot {}", block.slot),
+    );
     if block.error.is_some() {
         executed.text += ", where it failed";
         executed.tone = Tone::Bad;
@@ -71,7 +80,10 @@ fn entry_steps(block: &BlockReport, copies: &Copies<'_>, nodes: &[NodeReport], n
     }
     let hashes = counted(entry.num_hashes, "hash");
     let mixed = counted(entry.transactions.saturating_add(entry.votes), "transaction");
-    let link = format!("{:.8}… → {hashes}, mixing in {mixed} → {:.8}…", poh.previous_hash, entry.hash);
+    let link = format!(
+        "{:.8}… → {hashes}, mixing in {mixed} → {:.8}…",
+        poh.previous_hash, entry.hash
+    );
     vec![executed, step(None, link)]
 }
 
@@ -80,5 +92,8 @@ fn stray_step(block: &BlockReport, copies: &Copies<'_>, nodes: &[NodeReport], na
     let leader = block.leader.map_or("another leader", |leader| names.of(leader));
     let text = format!("{leader} also put it in slot {}, on a fork that lost", block.slot);
     let step = Step::new(protocol(block), executed_at(nodes, block.slot), NodeId::ALL, text);
-    Step { nodes: copies.keys().copied().collect(), ..step }
+    Step {
+        nodes: copies.keys().copied().collect(),
+        ..step
+    }
 }

@@ -38,12 +38,19 @@ pub(super) fn steps(nodes: &[NodeReport], end: u64, names: Names<'_>) -> Vec<Ste
             }
             (MarkKind::Held, _) if nodes.iter().any(|other| !forwards(other.node).is_empty()) => continue,
             (MarkKind::Forwarded, Some(leader)) => {
-                steps.extend(attempts(&step, report, leader, nodes).into_iter().filter(|step| step.at <= Some(end)));
+                steps.extend(
+                    attempts(&step, report, leader, nodes)
+                        .into_iter()
+                        .filter(|step| step.at <= Some(end)),
+                );
                 continue;
             }
-            (MarkKind::Submitted, _) => {
-                step.detail.extend(report.bundle.as_ref().map(|bundle| format!("in bundle {:.8}…", bundle.id)))
-            }
+            (MarkKind::Submitted, _) => step.detail.extend(
+                report
+                    .bundle
+                    .as_ref()
+                    .map(|bundle| format!("in bundle {:.8}…", bundle.id)),
+            ),
             // A node records when a bundle arrived, but not when it failed.
             (MarkKind::BundleFailed, _) => (step.at, step.tone) = (None, Tone::Bad),
             // That a doomed transaction also expired would only distract from the cause.
@@ -57,7 +64,10 @@ pub(super) fn steps(nodes: &[NodeReport], end: u64, names: Names<'_>) -> Vec<Ste
     for report in nodes {
         let Some(rejection) = &report.rejection else { continue };
         let text = format!("{} rejected it in preflight", report.name);
-        steps.push(Step { tone: Tone::Bad, ..Step::new(Mechanism::GulfStream, rejection.at, report.node, text) });
+        steps.push(Step {
+            tone: Tone::Bad,
+            ..Step::new(Mechanism::GulfStream, rejection.at, report.node, text)
+        });
     }
     steps.compact_sort_by_key(|step| (step.at.is_none(), step.at, step.tone == Tone::Bad));
     steps
@@ -72,7 +82,12 @@ fn occurrences(nodes: &[NodeReport], node: NodeId, kind: MarkKind, peer: NodeId)
 /// The forwards to one leader that matter: the first, the first that arrived, and any that led to a second block.
 fn attempts(first: &Step, sender: &NodeReport, leader: NodeId, nodes: &[NodeReport]) -> Vec<Step> {
     let sent = occurrences(nodes, sender.node, MarkKind::Forwarded, leader);
-    let began = sender.steps.iter().filter(|mark| mark.kind == MarkKind::Forwarded).map(|mark| mark.at).min();
+    let began = sender
+        .steps
+        .iter()
+        .filter(|mark| mark.kind == MarkKind::Forwarded)
+        .map(|mark| mark.at)
+        .min();
 
     // All copies are alike, so an arrival is credited to the last attempt before it.
     let mut arrivals = vec![None; sent.len()];
@@ -83,13 +98,25 @@ fn attempts(first: &Step, sender: &NodeReport, leader: NodeId, nodes: &[NodeRepo
     let first_arrived = arrivals.iter().position(Option::is_some);
     let mut chosen = vec![Some(0), first_arrived];
     for execution in repeated_executions(nodes, leader) {
-        chosen.push(arrivals.iter().rposition(|arrival| arrival.is_some_and(|at| at <= execution.at)));
+        chosen.push(
+            arrivals
+                .iter()
+                .rposition(|arrival| arrival.is_some_and(|at| at <= execution.at)),
+        );
     }
 
     let mut steps = Vec::new();
-    for (index, attempt) in sent.iter().enumerate().filter(|(index, _)| chosen.contains(&Some(*index))) {
+    for (index, attempt) in sent
+        .iter()
+        .enumerate()
+        .filter(|(index, _)| chosen.contains(&Some(*index)))
+    {
         let retry = index > 0 || began.is_some_and(|began| attempt.at.saturating_sub(began) >= RETRY_AFTER_MS);
-        let mut step = Step { at: Some(attempt.at), retry, ..first.clone() };
+        let mut step = Step {
+            at: Some(attempt.at),
+            retry,
+            ..first.clone()
+        };
         step.text.extend(attempt.slot.map(|slot| format!(" for slot {slot}")));
         if index > 0 {
             step.text += &format!(", as retry {index}");
@@ -117,5 +144,9 @@ fn attempts(first: &Step, sender: &NodeReport, leader: NodeId, nodes: &[NodeRepo
 fn repeated_executions(nodes: &[NodeReport], leader: NodeId) -> Vec<&Mark> {
     let mut all = Vec::from_iter(marks(nodes).filter(|(_, mark)| mark.kind == MarkKind::Executed));
     all.compact_sort_by_key(|(_, mark)| mark.at);
-    all.into_iter().skip(1).filter(|(report, _)| report.node == leader).map(|(_, mark)| mark).collect()
+    all.into_iter()
+        .skip(1)
+        .filter(|(report, _)| report.node == leader)
+        .map(|(_, mark)| mark)
+        .collect()
 }

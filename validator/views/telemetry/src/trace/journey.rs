@@ -65,23 +65,40 @@ impl Journey {
         }
 
         let blocks = blocks(&nodes);
-        let candidates = blocks.iter().map(|(block, _)| *block).filter(|block| block.fate != Fate::Abandoned);
+        let candidates = blocks
+            .iter()
+            .map(|(block, _)| *block)
+            .filter(|block| block.fate != Fate::Abandoned);
         let landed = candidates.max_by_key(|block| block.fate);
         let is_purged = landed.is_none() && nodes.iter().any(|report| report.is_purged);
-        let mut steps = if is_purged { Vec::new() } else { sections(&blocks, landed, &nodes, names) };
+        let mut steps = if is_purged {
+            Vec::new()
+        } else {
+            sections(&blocks, landed, &nodes, names)
+        };
         let start = steps.iter().filter_map(|step| step.at).min().unwrap_or_default();
         steps.iter_mut().for_each(|step| step.ms = step.at.map(|at| at - start));
 
         let (status, summary) = match landed {
             Some(block) => outcome(block),
-            None if is_purged => {
-                (Status::Unknown, "Its block has been purged, or undone by a network reset.".to_owned())
-            }
+            None if is_purged => (
+                Status::Unknown,
+                "Its block has been purged, or undone by a network reset.".to_owned(),
+            ),
             None => where_it_stopped(&nodes),
         };
-        let silent = members.iter().filter(|member| nodes.iter().all(|report| report.node != member.id));
+        let silent = members
+            .iter()
+            .filter(|member| nodes.iter().all(|report| report.node != member.id));
         let silent = silent.map(|member| member.name.clone()).collect();
-        Self { status, summary, slot: landed.map(|block| block.slot.get()), steps, silent, nodes }
+        Self {
+            status,
+            summary,
+            slot: landed.map(|block| block.slot.get()),
+            steps,
+            silent,
+            nodes,
+        }
     }
 
     /// The steps under their headings, as the dashboard reads them.
@@ -91,7 +108,10 @@ impl Journey {
         let facts = sections
             .map(|steps| json!({"heading": steps[0].heading(), "fork": steps[0].fork, "steps": steps}))
             .collect();
-        vec![Answer { node: NodeId::ALL, facts }]
+        vec![Answer {
+            node: NodeId::ALL,
+            facts,
+        }]
     }
 }
 
@@ -117,9 +137,13 @@ fn sections(
     nodes: &[NodeReport],
     names: Names<'_>,
 ) -> Vec<Step> {
-    let end = landed.and_then(|block| executed_at(nodes, block.slot)).unwrap_or(u64::MAX);
+    let end = landed
+        .and_then(|block| executed_at(nodes, block.slot))
+        .unwrap_or(u64::MAX);
     let mut forwards = forward_steps::steps(nodes, end, names);
-    let winner = landed.filter(|block| block.fate >= Fate::Confirmed).map(|block| block.slot);
+    let winner = landed
+        .filter(|block| block.fate >= Fate::Confirmed)
+        .map(|block| block.slot);
     if let ([(block, copies)], Some(_)) = (blocks, landed) {
         return [forwards, block_steps::steps(block, copies, winner, nodes, names)].concat();
     }
@@ -127,14 +151,20 @@ fn sections(
     let mut steps = Vec::new();
     for (index, (block, copies)) in blocks.iter().enumerate() {
         let executed = executed_at(nodes, block.slot).unwrap_or(u64::MAX);
-        let count = forwards.iter().take_while(|step| step.at.unwrap_or(u64::MAX) <= executed).count();
+        let count = forwards
+            .iter()
+            .take_while(|step| step.at.unwrap_or(u64::MAX) <= executed)
+            .count();
         let mut section: Vec<Step> = forwards.drain(..count).collect();
         if index == 0 {
             steps.append(&mut section);
         }
 
         section.extend(block_steps::steps(block, copies, winner, nodes, names));
-        let fork = Some(Fork { slot: block.slot.get(), outcome: block_steps::fork_outcome(block, winner) });
+        let fork = Some(Fork {
+            slot: block.slot.get(),
+            outcome: block_steps::fork_outcome(block, winner),
+        });
         steps.extend(in_time_order(section).map(|step| Step { fork, ..step }));
     }
     steps.append(&mut forwards);
@@ -147,7 +177,11 @@ fn in_time_order(steps: Vec<Step>) -> impl Iterator<Item = Step> {
     let mut timed = Vec::new();
     for step in steps {
         latest = latest.max(step.at.unwrap_or(0));
-        timed.push((step.at.unwrap_or(if step.tone == Tone::Waiting { u64::MAX } else { latest }), step));
+        timed.push((
+            step.at
+                .unwrap_or(if step.tone == Tone::Waiting { u64::MAX } else { latest }),
+            step,
+        ));
     }
     timed.compact_sort_by_key(|(at, _)| *at);
     timed.into_iter().map(|(_, step)| step)
@@ -169,7 +203,11 @@ fn outcome(block: &BlockReport) -> (Status, String) {
 fn where_it_stopped(nodes: &[NodeReport]) -> (Status, String) {
     let stopped =
         |status, report: &NodeReport, why: &str| (status, format!("It stopped at {}, which {why}.", report.name));
-    let newest = |kind| marks(nodes).filter(|(_, mark)| mark.kind == kind).max_by_key(|(_, mark)| mark.at);
+    let newest = |kind| {
+        marks(nodes)
+            .filter(|(_, mark)| mark.kind == kind)
+            .max_by_key(|(_, mark)| mark.at)
+    };
 
     // Among equally good reasons, the later ones come from retries.
     let cause = marks(nodes).max_by_key(|(_, mark)| (mark.blame, Reverse(mark.at)));
@@ -186,16 +224,30 @@ fn where_it_stopped(nodes: &[NodeReport]) -> (Status, String) {
         return stopped(Status::Dropped, first, &cause.words);
     }
 
-    if let Some(slot) = nodes.iter().flat_map(|report| &report.blocks).map(|block| block.slot).max() {
-        (Status::Pending, format!("It was rolled back with slot {slot}, and has not landed again."))
+    if let Some(slot) = nodes
+        .iter()
+        .flat_map(|report| &report.blocks)
+        .map(|block| block.slot)
+        .max()
+    {
+        (
+            Status::Pending,
+            format!("It was rolled back with slot {slot}, and has not landed again."),
+        )
     } else if let Some((report, mark)) = newest(MarkKind::Executed) {
-        (Status::Pending, format!("{} {}, but that block is not complete.", report.name, mark.words))
+        (
+            Status::Pending,
+            format!("{} {}, but that block is not complete.", report.name, mark.words),
+        )
     } else if let Some(why) = nodes.iter().find_map(|report| report.bundle.as_ref()?.why.as_ref()) {
         (Status::Pending, format!("Its bundle has not landed yet: {why}."))
     } else if let Some((name, queue)) = next_queue(nodes) {
         (Status::Pending, format!("It is queued at {name}, which {queue}."))
     } else if let Some((report, _)) = newest(MarkKind::Held) {
-        (Status::Pending, format!("It is queued at {}, which has not put it in a block.", report.name))
+        (
+            Status::Pending,
+            format!("It is queued at {}, which has not put it in a block.", report.name),
+        )
     } else if let Some((report, _)) = newest(MarkKind::Forwarded) {
         stopped(Status::Pending, report, "forwarded it, but no leader has taken it")
     } else {

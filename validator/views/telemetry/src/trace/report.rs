@@ -12,22 +12,34 @@ use sundog_types::RpcSlot;
 pub(super) type NodeReport = Reply<TransactionReport>;
 
 pub(super) fn marks(nodes: &[NodeReport]) -> impl Iterator<Item = (&NodeReport, &Mark)> {
-    nodes.iter().flat_map(|report| report.steps.iter().map(move |mark| (report, mark)))
+    nodes
+        .iter()
+        .flat_map(|report| report.steps.iter().map(move |mark| (report, mark)))
 }
 
 pub(super) fn executed_at(nodes: &[NodeReport], slot: RpcSlot) -> Option<u64> {
-    marks(nodes).find(|(_, mark)| mark.kind == MarkKind::Executed && mark.slot == Some(slot)).map(|(_, mark)| mark.at)
+    marks(nodes)
+        .find(|(_, mark)| mark.kind == MarkKind::Executed && mark.slot == Some(slot))
+        .map(|(_, mark)| mark.at)
 }
 
 /// Every report of one slot's block, by node.
 pub(super) type Copies<'a> = BTreeMap<NodeId, &'a BlockReport>;
 
 pub(super) const fn ordering(block: &BlockReport) -> Mechanism {
-    if block.has_certificates { Mechanism::Entries } else { Mechanism::Poh }
+    if block.has_certificates {
+        Mechanism::Entries
+    } else {
+        Mechanism::Poh
+    }
 }
 
 pub(super) const fn protocol(block: &BlockReport) -> Mechanism {
-    if block.has_certificates { Mechanism::Alpenglow } else { Mechanism::Tower }
+    if block.has_certificates {
+        Mechanism::Alpenglow
+    } else {
+        Mechanism::Tower
+    }
 }
 
 /// The `nodes` of `sundog trace --json`. They leave out the execution, which is the same on every node.

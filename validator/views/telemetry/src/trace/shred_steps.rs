@@ -28,11 +28,15 @@ pub(super) fn steps(block: &BlockReport, copies: &Copies<'_>, reports: &[NodeRep
     steps.compact_sort_by_key(|step| (step.at.is_none(), step.at, step.text.len()));
 
     if let (Some(shred), Some(set), Some(leader)) = (block.shred, block.fec_set, block.leader) {
-        let sent =
-            copies.get(&leader).and_then(|copy| copy.turbine.as_ref()).filter(|sent| sent.how == ArrivalPath::Own);
+        let sent = copies
+            .get(&leader)
+            .and_then(|copy| copy.turbine.as_ref())
+            .filter(|sent| sent.how == ArrivalPath::Own);
         let set = ordinal(set / SHREDS_PER_KIND as u32 + 1);
-        let text =
-            format!("it was broadcast in data shred {shred} of slot {}, in the block's {set} FEC set", block.slot);
+        let text = format!(
+            "it was broadcast in data shred {shred} of slot {}, in the block's {set} FEC set",
+            block.slot
+        );
         steps.insert(0, Step::new(Mechanism::Turbine, sent.map(|sent| sent.at), leader, text));
     }
     if !missing.is_empty() {
@@ -49,7 +53,10 @@ pub(super) fn steps(block: &BlockReport, copies: &Copies<'_>, reports: &[NodeRep
 
 fn arrival(node: NodeId, delivery: &Delivery, copies: &Copies<'_>, names: Names<'_>) -> Step {
     let name = names.of(node);
-    let sender = delivery.from.as_deref().map_or("a peer", |from| names.of_identity(from));
+    let sender = delivery
+        .from
+        .as_deref()
+        .map_or("a peer", |from| names.of_identity(from));
     let text = match delivery.how {
         ArrivalPath::Turbine => format!("{name} received it: {}", path(node, copies, names).join(" → ")),
         ArrivalPath::Recovered => format!("{name} recovered it from {}", other_shreds(delivery, names)),
@@ -77,25 +84,41 @@ fn arrival(node: NodeId, delivery: &Delivery, copies: &Copies<'_>, names: Names<
 fn path<'a>(node: NodeId, copies: &Copies<'a>, names: Names<'a>) -> Vec<&'a str> {
     let mut path = vec![names.of(node)];
     let mut copy = copies.get(&node);
-    while let Some(Delivery { how, from: Some(from), .. }) = copy.and_then(|copy| copy.turbine.as_ref())
+    while let Some(Delivery {
+        how, from: Some(from), ..
+    }) = copy.and_then(|copy| copy.turbine.as_ref())
         && *how == ArrivalPath::Turbine
         && path.len() <= copies.len()
     {
         path.insert(0, names.of_identity(from));
-        copy = from.parse().ok().and_then(|identity| copies.get(&NodeId::of(&identity)));
+        copy = from
+            .parse()
+            .ok()
+            .and_then(|identity| copies.get(&NodeId::of(&identity)));
     }
     path
 }
 
 fn other_shreds(delivery: &Delivery, names: Names<'_>) -> String {
-    let mut senders: Vec<&str> = delivery.senders.keys().map(|sender| names.of_identity(sender)).collect();
+    let mut senders: Vec<&str> = delivery
+        .senders
+        .keys()
+        .map(|sender| names.of_identity(sender))
+        .collect();
     senders.compact_sort();
-    let senders =
-        if matches!(senders.len(), 1 | 2) { senders.join(" and ") } else { format!("{} nodes", senders.len()) };
+    let senders = if matches!(senders.len(), 1 | 2) {
+        senders.join(" and ")
+    } else {
+        format!("{} nodes", senders.len())
+    };
 
     let count = delivery.senders.values().copied().map(u64::from).sum();
     // Empty shreds are known without being sent, and so count toward the 32 that recovery takes.
     let has_used_padding = count < SHREDS_PER_KIND as u64 && delivery.set.contains_key(&ArrivalPath::Padding);
-    let padding = if has_used_padding { ", and the set's padding" } else { "" };
+    let padding = if has_used_padding {
+        ", and the set's padding"
+    } else {
+        ""
+    };
     format!("{} sent by {senders}{padding}", counted(count, "shred"))
 }

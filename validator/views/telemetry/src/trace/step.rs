@@ -31,9 +31,18 @@ impl Mechanism {
             Self::Entries => ["Entries", "put it in order; Alpenglow has no Proof of History clock"],
             Self::Turbine => ["Turbine", "spreads the block as erasure-coded shreds"],
             Self::Gossip => ["Gossip", "carries the votes"],
-            Self::Votes => ["Votes", "go straight to every node on this chain, without waiting for gossip"],
-            Self::Tower => ["Tower BFT", "confirms with over 2/3 of the stake, and roots 31 votes later"],
-            Self::Alpenglow => ["Alpenglow", "finalizes with 80% of the stake in one round, or 60% in two"],
+            Self::Votes => [
+                "Votes",
+                "go straight to every node on this chain, without waiting for gossip",
+            ],
+            Self::Tower => [
+                "Tower BFT",
+                "confirms with over 2/3 of the stake, and roots 31 votes later",
+            ],
+            Self::Alpenglow => [
+                "Alpenglow",
+                "finalizes with 80% of the stake in one round, or 60% in two",
+            ],
         }
     }
 }
@@ -103,7 +112,9 @@ impl Step {
     /// The heading of its section, which is its fork if it has one, and otherwise its mechanism.
     #[must_use]
     pub fn heading(&self) -> [String; 2] {
-        let Some(Fork { slot, outcome }) = self.fork else { return self.mechanism.heading().map(str::to_owned) };
+        let Some(Fork { slot, outcome }) = self.fork else {
+            return self.mechanism.heading().map(str::to_owned);
+        };
         let outcome = match outcome {
             ForkOutcome::Open => "is not confirmed",
             ForkOutcome::Won => "won",
@@ -127,20 +138,30 @@ impl<'a> Names<'a> {
     /// A node's name.
     #[must_use]
     pub fn of(self, node: NodeId) -> &'a str {
-        self.0.iter().find(|member| member.id == node).map_or("another node", |member| &member.name)
+        self.0
+            .iter()
+            .find(|member| member.id == node)
+            .map_or("another node", |member| &member.name)
     }
 
     /// The name of the node with this identity. Any other text, such as an address, is its own name.
     #[must_use]
     pub fn of_identity(self, identity: &'a str) -> &'a str {
-        self.0.iter().find(|member| member.identity == identity).map_or(identity, |member| &member.name)
+        self.0
+            .iter()
+            .find(|member| member.identity == identity)
+            .map_or(identity, |member| &member.name)
     }
 
     /// One or two names, or else a count.
     pub(super) fn list(self, nodes: &[NodeId]) -> String {
         let mut names: Vec<&str> = nodes.iter().map(|node| self.of(*node)).collect();
         names.compact_sort();
-        if names.len() > 2 { format!("{} nodes", names.len()) } else { names.join(" and ") }
+        if names.len() > 2 {
+            format!("{} nodes", names.len())
+        } else {
+            names.join(" and ")
+        }
     }
 }
 

@@ -10,7 +10,10 @@ fn member(number: u8) -> Member {
 }
 
 fn journey(reports: &[Value]) -> Journey {
-    let answer = |(number, facts): (u8, &Value)| Answer { node: member(number).id, facts: facts.clone() };
+    let answer = |(number, facts): (u8, &Value)| Answer {
+        node: member(number).id,
+        facts: facts.clone(),
+    };
     Journey::new(&Vec::from_iter((0..).zip(reports).map(answer)), &[0, 1, 2].map(member))
 }
 
@@ -18,8 +21,14 @@ fn journey(reports: &[Value]) -> Journey {
 fn a_forward_that_never_arrived_is_where_a_transaction_stopped() {
     let forward = json!({"at": 5, "kind": "forwarded", "words": "forwarded it to the leader", "peer": member(1).id});
     let lost = journey(&[json!({"steps": [forward]}), json!({})]);
-    assert_eq!(lost.summary, "It stopped at node-0, which forwarded it, but no leader has taken it.");
-    assert_eq!((lost.status, lost.steps[0].detail.as_str()), (Status::Pending, "has not arrived"));
+    assert_eq!(
+        lost.summary,
+        "It stopped at node-0, which forwarded it, but no leader has taken it."
+    );
+    assert_eq!(
+        (lost.status, lost.steps[0].detail.as_str()),
+        (Status::Pending, "has not arrived")
+    );
     assert_eq!(lost.silent, ["node-2"]);
 }
 
@@ -28,15 +37,30 @@ fn a_confirmed_block_outranks_a_later_one_on_another_fork() {
     let block = |slot, fate| json!({"blocks": [{"slot": slot, "fate": fate}]});
     let forked = journey(&[block(8, "open"), block(4, "confirmed"), block(4, "open")]);
     assert_eq!((forked.status, forked.slot), (Status::Confirmed, Some(4)));
-    assert!(forked.steps.last().unwrap().text.ends_with("slot 8, on a fork that lost"));
-    assert_eq!(journey(&[block(8, "open"), block(8, "abandoned")]).summary, "It was rolled back with slot 8.");
+    assert!(
+        forked
+            .steps
+            .last()
+            .unwrap()
+            .text
+            .ends_with("slot 8, on a fork that lost")
+    );
+    assert_eq!(
+        journey(&[block(8, "open"), block(8, "abandoned")]).summary,
+        "It was rolled back with slot 8."
+    );
 }
 
 #[test]
 fn malformed_reports_and_senders_that_name_each_other_do_no_harm() {
     assert_eq!(journey(&[json!(7), json!({"steps": "none"})]).status, Status::Unknown);
     let from = |number| json!({"blocks": [{"turbine": {"how": "turbine", "from": member(number).identity}}]});
-    assert!(journey(&[from(1), from(0)]).steps.iter().all(|step| step.text.len() < 80));
+    assert!(
+        journey(&[from(1), from(0)])
+            .steps
+            .iter()
+            .all(|step| step.text.len() < 80)
+    );
 }
 
 #[test]
@@ -44,19 +68,32 @@ fn a_later_expiry_does_not_hide_why_a_transaction_was_dropped() {
     let marks =
         json!([{"at": 1, "blame": 3, "words": "found no funds"}, {"at": 2, "blame": 2, "words": "let it expire"}]);
     let dropped = journey(&[json!({"steps": marks})]);
-    assert_eq!((dropped.steps.len(), dropped.summary.as_str()), (1, "It stopped at node-0, which found no funds."));
+    assert_eq!(
+        (dropped.steps.len(), dropped.summary.as_str()),
+        (1, "It stopped at node-0, which found no funds.")
+    );
 }
 
 #[test]
 fn numbers_are_grouped_and_nouns_agree_with_them() {
-    assert_eq!([1, 1_002_030].map(|number| counted(number, "hash")), ["1 hash", "1,002,030 hashes"]);
+    assert_eq!(
+        [1, 1_002_030].map(|number| counted(number, "hash")),
+        ["1 hash", "1,002,030 hashes"]
+    );
 }
 
 #[test]
 fn fec_sets_are_counted_from_one() {
     let block = json!({"slot": 7, "leader": member(0).id, "shred": 70, "fec_set": 64});
-    assert!(journey(&[json!({"blocks": [block]})]).steps[1].text.ends_with("in the block's 3rd FEC set"));
-    assert_eq!([1, 2, 4, 12, 21, 113].map(step::ordinal), ["1st", "2nd", "4th", "12th", "21st", "113th"]);
+    assert!(
+        journey(&[json!({"blocks": [block]})]).steps[1]
+            .text
+            .ends_with("in the block's 3rd FEC set")
+    );
+    assert_eq!(
+        [1, 2, 4, 12, 21, 113].map(step::ordinal),
+        ["1st", "2nd", "4th", "12th", "21st", "113th"]
+    );
 }
 
 #[test]
@@ -72,11 +109,19 @@ fn each_fork_is_one_section_and_a_late_arrival_belongs_to_its_retry() {
     ]);
 
     let sections = Vec::from_iter(forked.steps.chunk_by(|one, next| one.heading() == next.heading()));
-    let [first, lost, won] = sections[..] else { panic!("{sections:#?}") };
-    assert_eq!((first.len(), first[0].detail.as_str()), (1, "did not arrive before the next attempt"));
+    let [first, lost, won] = sections[..] else {
+        panic!("{sections:#?}")
+    };
+    assert_eq!(
+        (first.len(), first[0].detail.as_str()),
+        (1, "did not arrive before the next attempt")
+    );
     assert_eq!(lost[0].heading(), ["The fork of slot 8", "was abandoned"]);
     assert_eq!(won[0].heading(), ["The fork of slot 60", "won"]);
-    assert_eq!([&won[0].text, &won[0].detail], ["node-0 sent it to node-1 for slot 60, as retry 2", "arrived (+3 ms)"]);
+    assert_eq!(
+        [&won[0].text, &won[0].detail],
+        ["node-0 sent it to node-1 for slot 60, as retry 2", "arrived (+3 ms)"]
+    );
     assert!(forked.steps.iter().filter_map(|step| step.at).is_sorted());
 }
 
@@ -101,5 +146,8 @@ fn a_queued_transaction_waits_for_the_reason_of_the_node_that_leads_first() {
         "It is queued at node-1, which leads in 3 slots (40 transactions waiting)."
     );
     let behind = journey(&[held("followers_behind", 0), held("not_leading", 3)]).summary;
-    assert!(behind.starts_with("It is queued at node-0, which is waiting for the other validators"), "{behind}");
+    assert!(
+        behind.starts_with("It is queued at node-0, which is waiting for the other validators"),
+        "{behind}"
+    );
 }

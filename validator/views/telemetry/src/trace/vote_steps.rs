@@ -23,7 +23,10 @@ pub(super) struct Election<'a> {
 
 impl<'a> Election<'a> {
     pub(super) fn new(block: &'a BlockReport, copies: &Copies<'a>, names: Names<'a>) -> Self {
-        let logs = copies.iter().filter_map(|(node, copy)| Some((*node, copy.consensus.as_ref()?))).collect();
+        let logs = copies
+            .iter()
+            .filter_map(|(node, copy)| Some((*node, copy.consensus.as_ref()?)))
+            .collect();
         Self { block, logs, names }
     }
 
@@ -32,11 +35,21 @@ impl<'a> Election<'a> {
         let mut sightings = BTreeMap::<(VoteKind, NodeId), Vec<(NodeId, &SeenVote)>>::new();
         for (node, log) in &self.logs {
             for vote in &log.votes {
-                sightings.entry((vote.kind, vote.voter)).or_default().push((*node, vote));
+                sightings
+                    .entry((vote.kind, vote.voter))
+                    .or_default()
+                    .push((*node, vote));
             }
         }
-        let is_direct = sightings.values().flatten().any(|(_, vote)| vote.route == Route::Direct);
-        let mechanism = if is_direct || self.block.has_certificates { Mechanism::Votes } else { Mechanism::Gossip };
+        let is_direct = sightings
+            .values()
+            .flatten()
+            .any(|(_, vote)| vote.route == Route::Direct);
+        let mechanism = if is_direct || self.block.has_certificates {
+            Mechanism::Votes
+        } else {
+            Mechanism::Gossip
+        };
 
         let mut steps = Vec::new();
         for mut seen in sightings.into_values() {
@@ -50,9 +63,17 @@ impl<'a> Election<'a> {
                 _ => "for",
             };
             let voter = self.names.of(first.voter);
-            let text = format!("{voter} ({}) voted {verb} slot {}", percent(first.stake_percent), first.slot);
+            let text = format!(
+                "{voter} ({}) voted {verb} slot {}",
+                percent(first.stake_percent),
+                first.slot
+            );
             let nodes = seen.iter().map(|(node, _)| *node).collect();
-            steps.push(Step { detail: self.arrivals(&seen), nodes, ..Step::new(mechanism, first.at, node, text) });
+            steps.push(Step {
+                detail: self.arrivals(&seen),
+                nodes,
+                ..Step::new(mechanism, first.at, node, text)
+            });
         }
         steps.compact_sort_by_key(|step| step.at);
         steps
@@ -61,43 +82,92 @@ impl<'a> Election<'a> {
     fn arrivals(&self, seen: &[(NodeId, &SeenVote)]) -> String {
         let (_, first) = seen[0];
         let mut parts = Vec::new();
-        for (route, how) in [(Route::Direct, "directly"), (Route::Gossip, "by gossip"), (Route::Block, "in a block")] {
-            let arrived = seen.iter().filter(|(_, vote)| vote.route == route && vote.slot == first.slot);
+        for (route, how) in [
+            (Route::Direct, "directly"),
+            (Route::Gossip, "by gossip"),
+            (Route::Block, "in a block"),
+        ] {
+            let arrived = seen
+                .iter()
+                .filter(|(_, vote)| vote.route == route && vote.slot == first.slot);
             let (nodes, times): (Vec<NodeId>, Vec<u64>) = arrived.map(|(node, vote)| (*node, vote.at)).unzip();
             let Some(last) = times.last() else { continue };
 
             // Only the voter knows when it voted.
             let delay =
                 (first.route == Route::Own).then(|| format!(" (+{} ms)", grouped(last.saturating_sub(first.at))));
-            parts.push(format!("{} {how}{}", self.names.list(&nodes), delay.unwrap_or_default()));
+            parts.push(format!(
+                "{} {how}{}",
+                self.names.list(&nodes),
+                delay.unwrap_or_default()
+            ));
         }
-        if parts.is_empty() { String::new() } else { format!("reached {}", parts.join(", ")) }
+        if parts.is_empty() {
+            String::new()
+        } else {
+            format!("reached {}", parts.join(", "))
+        }
     }
 
     /// What consensus has made of the block.
     pub(super) fn decisions(&self) -> Vec<Step> {
-        let BlockReport { slot, fate, has_certificates, .. } = *self.block;
+        let BlockReport {
+            slot,
+            fate,
+            has_certificates,
+            ..
+        } = *self.block;
         let mechanism = protocol(self.block);
         let nodes: Vec<NodeId> = self.logs.iter().map(|(node, _)| *node).collect();
-        let step = |at, tone, text| Step { tone, nodes: nodes.clone(), ..Step::new(mechanism, at, NodeId::ALL, text) };
+        let step = |at, tone, text| Step {
+            tone,
+            nodes: nodes.clone(),
+            ..Step::new(mechanism, at, NodeId::ALL, text)
+        };
         if fate == Fate::Abandoned {
             let at = self.logs.iter().filter_map(|(_, log)| log.overtaken_at).min();
-            return vec![step(at, Tone::Bad, format!("another fork was confirmed, and slot {slot} abandoned"))];
+            return vec![step(
+                at,
+                Tone::Bad,
+                format!("another fork was confirmed, and slot {slot} abandoned"),
+            )];
         }
         if self.logs.is_empty() {
-            return vec![step(None, Tone::Plain, format!("no node still has a record of the votes on slot {slot}"))];
+            return vec![step(
+                None,
+                Tone::Plain,
+                format!("no node still has a record of the votes on slot {slot}"),
+            )];
         }
 
         let levels: &[&[Milestone]] = if has_certificates {
-            &[&[Milestone::FastCertificate, Milestone::SlowCertificate], &[Milestone::Rooted]]
+            &[
+                &[Milestone::FastCertificate, Milestone::SlowCertificate],
+                &[Milestone::Rooted],
+            ]
         } else {
             &[&[Milestone::Confirmed], &[Milestone::Rooted], &[Milestone::Finalized]]
         };
-        let mut steps: Vec<Step> = levels.iter().filter_map(|level| self.first_to_reach(mechanism, level)).collect();
+        let mut steps: Vec<Step> = levels
+            .iter()
+            .filter_map(|level| self.first_to_reach(mechanism, level))
+            .collect();
         if steps.is_empty() && fate == Fate::Open {
-            let kind = if has_certificates { VoteKind::Notarize } else { VoteKind::Tower };
-            let most = self.logs.iter().map(|(_, log)| stake(&log.votes, kind)).fold(0.0, f64::max);
-            steps.push(step(None, Tone::Waiting, format!("slot {slot} has votes from {} of the stake", percent(most))));
+            let kind = if has_certificates {
+                VoteKind::Notarize
+            } else {
+                VoteKind::Tower
+            };
+            let most = self
+                .logs
+                .iter()
+                .map(|(_, log)| stake(&log.votes, kind))
+                .fold(0.0, f64::max);
+            steps.push(step(
+                None,
+                Tone::Waiting,
+                format!("slot {slot} has votes from {} of the stake", percent(most)),
+            ));
         }
         steps
     }
@@ -125,16 +195,27 @@ impl<'a> Election<'a> {
             detail += &format!(", through the later slot {}", reached.slot);
         }
 
-        let (tone, suffix) =
-            if self.block.error.is_some() { (Tone::Bad, ", and so is the failure") } else { (Tone::Good, "") };
+        let (tone, suffix) = if self.block.error.is_some() {
+            (Tone::Bad, ", and so is the failure")
+        } else {
+            (Tone::Good, "")
+        };
         let text = format!("slot {} is {state}{suffix}", self.block.slot);
         let nodes = all.iter().map(|(node, ..)| *node).collect();
-        Some(Step { detail, tone, nodes, ..Step::new(mechanism, reached.at, node, text) })
+        Some(Step {
+            detail,
+            tone,
+            nodes,
+            ..Step::new(mechanism, reached.at, node, text)
+        })
     }
 }
 
 fn stake(votes: &[SeenVote], kind: VoteKind) -> f64 {
-    votes.iter().filter(|vote| vote.kind == kind).fold(0.0, |sum, vote| sum + vote.stake_percent)
+    votes
+        .iter()
+        .filter(|vote| vote.kind == kind)
+        .fold(0.0, |sum, vote| sum + vote.stake_percent)
 }
 
 fn percent(share: f64) -> String {

@@ -28,8 +28,14 @@ pub(super) fn check(
     let mut addresses = Vec::with_capacity(bundle.len());
     for decoded in bundle {
         let (_, loaded) = sanitize(bank, &decoded.transaction)?;
-        addresses
-            .push([decoded.transaction.message.static_account_keys(), &loaded.writable, &loaded.readonly].concat());
+        addresses.push(
+            [
+                decoded.transaction.message.static_account_keys(),
+                &loaded.writable,
+                &loaded.readonly,
+            ]
+            .concat(),
+        );
     }
 
     check_unprocessed(chain, bundle)?;
@@ -40,10 +46,13 @@ pub(super) fn check(
 }
 
 fn check_unprocessed(chain: &dyn Chain, bundle: &[DecodedTransaction]) -> Result<(), RpcError> {
-    let mut statuses =
-        bundle.iter().filter_map(|decoded| chain.signature_status(&decoded.transaction.signatures[0], false));
+    let mut statuses = bundle
+        .iter()
+        .filter_map(|decoded| chain.signature_status(&decoded.transaction.signatures[0], false));
     if statuses.any(|status| status.commitment >= Commitment::Confirmed) {
-        return Err(RpcError::invalid_params("bundle contains an already processed transaction"));
+        return Err(RpcError::invalid_params(
+            "bundle contains an already processed transaction",
+        ));
     }
     Ok(())
 }
@@ -58,7 +67,9 @@ fn check_unexpired(
     for (DecodedTransaction { transaction, .. }, simulation) in bundle.iter().zip(simulations) {
         // Only the simulation recognizes a durable nonce, but it also refuses one that this very transaction has used.
         let is_expired = matches!(simulation.error(), Some(TransactionError::BlockhashNotFound))
-            && bank.last_valid_block_height(transaction.message.recent_blockhash()).is_none()
+            && bank
+                .last_valid_block_height(transaction.message.recent_blockhash())
+                .is_none()
             && chain.signature_status(&transaction.signatures[0], false).is_none();
         if is_expired {
             return Err(RpcError::invalid_params("bundle contains an expired blockhash"));
@@ -80,8 +91,13 @@ fn check_vote_accounts(bank: &dyn BankView, addresses: &[Vec<Pubkey>]) -> Result
 fn check_dont_front(bundle: &[DecodedTransaction], addresses: &[Vec<Pubkey>]) -> Result<(), RpcError> {
     let mut is_leading = true;
     for (index, decoded) in bundle.iter().enumerate() {
-        let is_protected = addresses[index].iter().any(|key| key.to_string().starts_with(DONT_FRONT));
-        is_leading &= is_protected && signers(decoded).iter().any(|signer| signers(&bundle[0]).contains(signer));
+        let is_protected = addresses[index]
+            .iter()
+            .any(|key| key.to_string().starts_with(DONT_FRONT));
+        is_leading &= is_protected
+            && signers(decoded)
+                .iter()
+                .any(|signer| signers(&bundle[0]).contains(signer));
 
         if is_protected && !is_leading {
             let why = "it names a jitodontfront address, so it must come first, or follow only such transactions and \
@@ -123,5 +139,9 @@ fn check_tip_accounts(
     }
 
     let none = "Bundles must write lock at least one tip account to be eligible for the auction.";
-    if locks_one { Ok(()) } else { Err(RpcError::invalid_params(none)) }
+    if locks_one {
+        Ok(())
+    } else {
+        Err(RpcError::invalid_params(none))
+    }
 }

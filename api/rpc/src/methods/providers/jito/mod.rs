@@ -42,13 +42,18 @@ fn decode(
         return Err(RpcError::invalid_params("Bundle cannot be empty"));
     }
     if texts.len() > max {
-        return Err(RpcError::invalid_params(format!("Bundle exceeds maximum size of {max} transactions")));
+        return Err(RpcError::invalid_params(format!(
+            "Bundle exceeds maximum size of {max} transactions"
+        )));
     }
 
     let mut bundle = Vec::with_capacity(texts.len());
     for (number, text) in (1..).zip(texts) {
         let decoded = decode_transaction(chain.node(), text, encoding).map_err(|error| {
-            RpcError::invalid_params(format!("Failed to decode bundle transaction {number}: {}", error.message))
+            RpcError::invalid_params(format!(
+                "Failed to decode bundle transaction {number}: {}",
+                error.message
+            ))
         })?;
         bundle.push(decoded);
     }
@@ -66,7 +71,8 @@ fn sanitize_and_simulate(bank: &dyn BankView, bundle: &[DecodedTransaction]) -> 
     }
 
     let transactions = bundle.iter().map(|decoded| decoded.transaction.clone()).collect();
-    bank.simulate_bundle(transactions).ok_or_else(RpcError::method_not_found)
+    bank.simulate_bundle(transactions)
+        .ok_or_else(RpcError::method_not_found)
 }
 
 fn verify_signatures(chain: &dyn Chain, bundle: &[DecodedTransaction]) -> Result<(), RpcError> {

@@ -23,19 +23,31 @@ const NOT_EXECUTED: &str = "Jito bundle couldn't be executed";
 
 /// Applies a request's URL to its `sendTransaction` calls. Returns whether they are to be sent as bundles.
 pub(crate) fn apply_url(calls: &mut [Call], path: &str, query: &str) -> bool {
-    let option = query.split('&').find_map(|pair| pair.strip_prefix("bundleOnly")).unwrap_or("=false");
+    let option = query
+        .split('&')
+        .find_map(|pair| pair.strip_prefix("bundleOnly"))
+        .unwrap_or("=false");
     let is_bundle_only = option.eq_ignore_ascii_case("=true");
     let is_valid = is_bundle_only || option.eq_ignore_ascii_case("=false");
     let skips_preflight = is_bundle_only || path.trim_end_matches('/').ends_with("/api/v1/transactions");
 
     for call in calls {
-        let Call::Method { id, method, params: Some(Value::Array(params)) } = call else { continue };
+        let Call::Method {
+            id,
+            method,
+            params: Some(Value::Array(params)),
+        } = call
+        else {
+            continue;
+        };
         if method != "sendTransaction" || params.is_empty() {
             continue;
         }
         if !is_valid {
-            *call =
-                Call::Invalid { id: id.take(), error: RpcError::invalid_params("bundleOnly must be true or false") };
+            *call = Call::Invalid {
+                id: id.take(),
+                error: RpcError::invalid_params("bundleOnly must be true or false"),
+            };
         } else if skips_preflight {
             params.resize(params.len().max(2), Value::Null);
             if params[1].is_null() || params[1].is_object() {
@@ -64,7 +76,12 @@ fn send(chain: &dyn Chain, texts: &[String], mut params: Params) -> Result<Recei
     let engine = engine(chain)?;
     let skips_signatures = params.field::<bool>(1, "skipSigVerify")? == Some(true);
     let config: RpcSendTransactionConfig = params.config(1)?;
-    let mut bundle = decode(chain, texts, config.encoding.unwrap_or(UiTransactionEncoding::Base58), TRANSACTIONS_MAX)?;
+    let mut bundle = decode(
+        chain,
+        texts,
+        config.encoding.unwrap_or(UiTransactionEncoding::Base58),
+        TRANSACTIONS_MAX,
+    )?;
     for (index, decoded) in bundle.iter_mut().enumerate() {
         if is_simple_vote(&decoded.transaction) {
             return Err(invalid_transaction(index, "a bundle cannot hold votes"));
@@ -91,7 +108,9 @@ fn send(chain: &dyn Chain, texts: &[String], mut params: Params) -> Result<Recei
     }
 
     let packets = bundle.into_iter().map(|decoded| decoded.bytes).collect();
-    engine.submit_bundle(receipt.clone(), packets).map_err(|refusal| RpcError::busy(refusal.to_string()))?;
+    engine
+        .submit_bundle(receipt.clone(), packets)
+        .map_err(|refusal| RpcError::busy(refusal.to_string()))?;
     if is_surfpool {
         engine.await_bundle(&receipt.id);
         if let Some((_, progress, _)) = engine.find_bundle(&|known| known.id == receipt.id)
@@ -117,7 +136,9 @@ fn receipt_of(
     }
 
     let signatures: Vec<Signature> = bundle.iter().map(|decoded| decoded.transaction.signatures[0]).collect();
-    let blockhashes = bundle.iter().map(|decoded| decoded.transaction.message.recent_blockhash());
+    let blockhashes = bundle
+        .iter()
+        .map(|decoded| decoded.transaction.message.recent_blockhash());
     Receipt {
         id: id_of(&signatures),
         signatures,
@@ -131,7 +152,9 @@ fn receipt_of(
 fn bid(engine: &dyn BlockEngine, receipt: &Receipt) -> Result<u64, RpcError> {
     let minimum = engine.tip_lamports_min();
     if receipt.was_viable && receipt.tip_lamports < minimum {
-        return Err(RpcError::invalid_params(format!("Bundle must tip at least {minimum} lamports")));
+        return Err(RpcError::invalid_params(format!(
+            "Bundle must tip at least {minimum} lamports"
+        )));
     }
     Ok(receipt.tip_lamports.max(minimum))
 }

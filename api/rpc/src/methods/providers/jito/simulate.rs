@@ -76,13 +76,19 @@ pub(crate) fn simulate_bundle(chain: &dyn Chain, mut params: Params, answer: &mu
     let max = if is_surfpool { TRANSACTIONS_MAX } else { SIMULATED_MAX };
     let mut bundle = decode(chain, &texts, UiTransactionEncoding::Base64, max)?;
     let bank = bank_of(chain, config.simulation_bank, &bundle)?;
-    let replacement = config.replace_recent_blockhash.then(|| replace_blockhashes(&*bank, &mut bundle));
+    let replacement = config
+        .replace_recent_blockhash
+        .then(|| replace_blockhashes(&*bank, &mut bundle));
     let simulations = sanitize_and_simulate(&*bank, &bundle)?;
     if !config.skip_sig_verify {
         verify_signatures(chain, &bundle)?;
     }
 
-    let mut accounts = Accounts { bank: &*bank, touched: BTreeMap::new(), held: answer.borrow(0)? };
+    let mut accounts = Accounts {
+        bank: &*bank,
+        touched: BTreeMap::new(),
+        held: answer.borrow(0)?,
+    };
     let mut summary = json!("succeeded");
     let mut results = Vec::new();
     for (index, (decoded, simulation)) in bundle.iter().zip(&simulations).enumerate() {
@@ -101,21 +107,36 @@ pub(crate) fn simulate_bundle(chain: &dyn Chain, mut params: Params, answer: &mu
         }
     }
 
-    let value = [("summary", summary), ("transactionResults", results.into())].into_iter().collect_map();
+    let value = [("summary", summary), ("transactionResults", results.into())]
+        .into_iter()
+        .collect_map();
     write_with_context(chain, bank.slot().get(), answer, |answer| answer.json(&value))
 }
 
 impl Config {
     fn check(&self, transactions: usize, needs_lists: bool) -> Result<(), RpcError> {
-        let lists = [&self.pre_execution_accounts_configs, &self.post_execution_accounts_configs];
-        let mut encodings = lists.into_iter().flatten().flatten().filter_map(|wanted| wanted.encoding);
+        let lists = [
+            &self.pre_execution_accounts_configs,
+            &self.post_execution_accounts_configs,
+        ];
+        let mut encodings = lists
+            .into_iter()
+            .flatten()
+            .flatten()
+            .filter_map(|wanted| wanted.encoding);
 
-        let problem = if lists.iter().any(|list| list.len() != transactions && (needs_lists || !list.is_empty())) {
+        let problem = if lists
+            .iter()
+            .any(|list| list.len() != transactions && (needs_lists || !list.is_empty()))
+        {
             "preExecutionAccountsConfigs and postExecutionAccountsConfigs must be equal in length to the number of \
              transactions; use null for a transaction whose accounts you do not need"
         } else if encodings.any(|encoding| encoding != UiAccountEncoding::Base64) {
             "Base64 is the only supported encoding for pre/post-execution accounts"
-        } else if self.transaction_encoding.is_some_and(|encoding| encoding != UiTransactionEncoding::Base64) {
+        } else if self
+            .transaction_encoding
+            .is_some_and(|encoding| encoding != UiTransactionEncoding::Base64)
+        {
             "Base64 is the only supported encoding for transactions in simulateBundle"
         } else if self.replace_recent_blockhash && !self.skip_sig_verify {
             "replaceRecentBlockhash requires skipSigVerify=true"
@@ -129,15 +150,25 @@ impl Config {
 impl Accounts<'_> {
     /// The accounts that are wanted for one transaction. A missing one is shown as empty, as Jito's clients expect.
     fn show(&mut self, configs: &[Option<AccountsConfig>], index: usize) -> Result<Value, RpcError> {
-        let Some(Some(wanted)) = configs.get(index) else { return Ok(Value::Null) };
+        let Some(Some(wanted)) = configs.get(index) else {
+            return Ok(Value::Null);
+        };
         let mut shown = Vec::new();
         for address in parse_addresses(&wanted.addresses, ACCOUNTS_MAX)? {
-            let account = self.touched.get(&address).cloned().or_else(|| self.bank.account(&address));
+            let account = self
+                .touched
+                .get(&address)
+                .cloned()
+                .or_else(|| self.bank.account(&address));
             let account = account.filter(|account| account.lamports() > 0).unwrap_or_default();
             if !self.held.grow(account.data().len().div_ceil(3) * 4) {
                 return Err(RpcError::over_budget());
             }
-            shown.push(to_json(encode_account(self.bank, (&address, &account), UiAccountEncoding::Base64)?)?);
+            shown.push(to_json(encode_account(
+                self.bank,
+                (&address, &account),
+                UiAccountEncoding::Base64,
+            )?)?);
         }
         Ok(shown.into())
     }
@@ -155,7 +186,10 @@ fn bank_of(
         Some(SimulationBank::Slot(slot)) => {
             let banks = [Commitment::Processed, Commitment::Confirmed, Commitment::Finalized].map(|at| chain.bank(at));
             let missing = format!("bank not found for slot {slot}; use the latest slot at any commitment, or \"tip\"");
-            return banks.into_iter().find(|bank| bank.slot().get() == slot).ok_or(RpcError::invalid_params(missing));
+            return banks
+                .into_iter()
+                .find(|bank| bank.slot().get() == slot)
+                .ok_or(RpcError::invalid_params(missing));
         }
     };
 
@@ -172,5 +206,8 @@ fn replace_blockhashes(bank: &dyn BankView, bundle: &mut [DecodedTransaction]) -
     for decoded in bundle {
         decoded.transaction.message.set_recent_blockhash(latest.hash);
     }
-    RpcBlockhash { blockhash: latest.hash.to_string(), last_valid_block_height: latest.last_valid_block_height }
+    RpcBlockhash {
+        blockhash: latest.hash.to_string(),
+        last_valid_block_height: latest.last_valid_block_height,
+    }
 }

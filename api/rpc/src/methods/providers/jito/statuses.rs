@@ -51,7 +51,9 @@ pub(crate) fn get_inflight_bundle_statuses(chain: &dyn Chain, params: Params) ->
     let engine = engine(chain)?;
     let mut statuses = Vec::new();
     for id in ids(params)? {
-        let found = engine.find_bundle(&|receipt| receipt.id == id).filter(|(.., age)| *age <= IN_FLIGHT);
+        let found = engine
+            .find_bundle(&|receipt| receipt.id == id)
+            .filter(|(.., age)| *age <= IN_FLIGHT);
         let outcome = found.map(|(receipt, progress, _)| outcome_of(chain, &receipt, progress));
         statuses.push(inflight_status(&id, outcome.as_ref()));
     }
@@ -64,7 +66,9 @@ pub(crate) fn get_bundle(chain: &dyn Chain, mut params: Params) -> Result<Value,
     let key: String = params.take(0)?;
     let signature = key.parse::<Signature>().ok();
     let matches = |receipt: &Receipt| receipt.id == key || signature.is_some_and(|it| receipt.signatures.contains(&it));
-    let Some((receipt, progress, _)) = engine(chain)?.find_bundle(&matches) else { return Ok(Value::Null) };
+    let Some((receipt, progress, _)) = engine(chain)?.find_bundle(&matches) else {
+        return Ok(Value::Null);
+    };
 
     let (status, landed_slot, why) = match outcome_of(chain, &receipt, progress) {
         Outcome::Landed(slot) => (BundleStatus::Landed, Some(slot.get()), None),
@@ -73,7 +77,14 @@ pub(crate) fn get_bundle(chain: &dyn Chain, mut params: Params) -> Result<Value,
     };
     let transactions = receipt.signatures.iter().map(ToString::to_string).collect();
     let tip_lamports = receipt.was_viable.then_some(receipt.tip_lamports);
-    Ok(json!(BundleReport { bundle_id: receipt.id, status, landed_slot, transactions, tip_lamports, why }))
+    Ok(json!(BundleReport {
+        bundle_id: receipt.id,
+        status,
+        landed_slot,
+        transactions,
+        tip_lamports,
+        why
+    }))
 }
 
 /// The chain overrules a leader's rejection, which may have come from a fork that lost.
@@ -84,7 +95,10 @@ pub(super) fn outcome_of(chain: &dyn Chain, receipt: &Receipt, progress: Progres
         (None, Progress::Pending(why)) => Outcome::Pending(why),
         (None, Progress::Failed(why)) => Outcome::Failed(why),
         (None, Progress::Confirmed) => {
-            let alone = receipt.signatures.iter().position(|each| chain.signature_status(each, true).is_some());
+            let alone = receipt
+                .signatures
+                .iter()
+                .position(|each| chain.signature_status(each, true).is_some());
             Outcome::Failed(match alone {
                 Some(index) => format!("transaction {} landed outside the bundle", index + 1),
                 None => "this node no longer has the block with its transactions".to_owned(),
@@ -149,6 +163,8 @@ fn ids(mut params: Params) -> Result<Vec<String>, RpcError> {
     match ids.len() {
         0 => Err(RpcError::invalid_params("bundle_ids cannot be empty")),
         1..=IDS_MAX => Ok(ids),
-        _ => Err(RpcError::invalid_params(format!("bundle_ids exceeds maximum of {IDS_MAX} per request"))),
+        _ => Err(RpcError::invalid_params(format!(
+            "bundle_ids exceeds maximum of {IDS_MAX} per request"
+        ))),
     }
 }

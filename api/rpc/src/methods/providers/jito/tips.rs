@@ -34,13 +34,20 @@ pub(crate) fn tip_floor(chain: &dyn Chain) -> Option<Value> {
     if tips.is_empty() {
         tips.push(engine.tip_lamports_min());
     }
-    let now = clock(&*chain.bank(Commitment::Confirmed)).unwrap_or_default().unix_timestamp;
+    let now = clock(&*chain.bank(Commitment::Confirmed))
+        .unwrap_or_default()
+        .unix_timestamp;
     Some(json!([summarize(&tips, now)]))
 }
 
 /// The latest tips, oldest first.
 fn landed_tips(chain: &dyn Chain, engine: &dyn BlockEngine) -> Vec<u64> {
-    let window = AddressWindow { before: None, until: None, at_least: Commitment::Confirmed, limit: TIPS_MAX };
+    let window = AddressWindow {
+        before: None,
+        until: None,
+        at_least: Commitment::Confirmed,
+        limit: TIPS_MAX,
+    };
     let mut signatures = BTreeMap::new();
     for account in engine.tip_accounts() {
         for record in chain.history().signatures_of(account, &window) {
@@ -50,7 +57,9 @@ fn landed_tips(chain: &dyn Chain, engine: &dyn BlockEngine) -> Vec<u64> {
 
     let mut tips = Vec::new();
     for signature in signatures.values().skip(signatures.len().saturating_sub(TIPS_MAX)) {
-        let Some(found) = chain.history().transaction(signature) else { continue };
+        let Some(found) = chain.history().transaction(signature) else {
+            continue;
+        };
         let tip = engine.tip_of(&found.record.transaction, &found.record.meta);
         if tip >= engine.tip_lamports_min() {
             tips.push(tip);
@@ -73,7 +82,10 @@ fn summarize(tips: &[u64], unix_seconds: i64) -> Value {
 
 /// The nearest-rank percentile of at least one tip.
 fn percentile(tips: &[u64], percent: usize) -> u64 {
-    *tips.to_vec().select_nth_unstable((tips.len() * percent).div_ceil(100) - 1).1
+    *tips
+        .to_vec()
+        .select_nth_unstable((tips.len() * percent).div_ceil(100) - 1)
+        .1
 }
 
 fn rfc_3339(unix_seconds: i64) -> String {
@@ -102,6 +114,9 @@ mod tests {
 
     #[test]
     fn any_clock_gives_a_valid_time() {
-        assert_eq!([i64::MIN, i64::MAX].map(rfc_3339), ["1970-01-01T00:00:00Z", "9999-12-31T23:59:59Z"]);
+        assert_eq!(
+            [i64::MIN, i64::MAX].map(rfc_3339),
+            ["1970-01-01T00:00:00Z", "9999-12-31T23:59:59Z"]
+        );
     }
 }

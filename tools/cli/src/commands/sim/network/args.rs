@@ -158,7 +158,9 @@ fn offline(text: &str) -> Result<Offline, &'static str> {
 
 fn percent(text: &str) -> Result<f64, &'static str> {
     let number = text.trim_end_matches('%').trim().parse().ok();
-    number.filter(|percent| (0.0..=90.0).contains(percent)).ok_or("write a percentage from 0 to 90")
+    number
+        .filter(|percent| (0.0..=90.0).contains(percent))
+        .ok_or("write a percentage from 0 to 90")
 }
 
 fn block_shreds(text: &str) -> Result<u32, &'static str> {
@@ -174,5 +176,7 @@ fn block_shreds(text: &str) -> Result<u32, &'static str> {
         _ => return Err(EXPECTED),
     };
     let shreds = (number * unit_bytes / SHRED_PAYLOAD_BYTES).ceil() as u32;
-    Some(shreds).filter(|shreds| (1..=MAX_SHREDS_PER_SLOT).contains(shreds)).ok_or(EXPECTED)
+    Some(shreds)
+        .filter(|shreds| (1..=MAX_SHREDS_PER_SLOT).contains(shreds))
+        .ok_or(EXPECTED)
 }

@@ -20,7 +20,10 @@ pub(super) fn validators(path: &Path, kept: &[u16], geography: &[Region]) -> any
     let name = path.display().to_string();
     let is_list = name.split(',').all(|stake| stake.trim().parse::<f64>().is_ok()) && !meant(path).exists();
     let text = if is_list {
-        let rows = name.split(',').enumerate().map(|(node, stake)| format!("node-{node},{stake}"));
+        let rows = name
+            .split(',')
+            .enumerate()
+            .map(|(node, stake)| format!("node-{node},{stake}"));
         Vec::from_iter(rows).join("\n")
     } else {
         read(path, STAKES_MIB_MAX)?
@@ -29,25 +32,41 @@ pub(super) fn validators(path: &Path, kept: &[u16], geography: &[Region]) -> any
 
     let stake_of = |some: &[Validator]| some.iter().map(|validator| validator.stake).sum::<u64>() as f64;
     let mut parts = Vec::new();
-    for count in kept.iter().copied().map(usize::from).filter(|count| *count < validators.len()) {
+    for count in kept
+        .iter()
+        .copied()
+        .map(usize::from)
+        .filter(|count| *count < validators.len())
+    {
         let largest = &validators[..count];
         let percent = stake_of(largest) / stake_of(&validators) * 100.0;
         let delinquent = largest.iter().filter(|validator| !validator.online).count();
         parts.push(format!("{count} ({percent:.1}% of the stake, {delinquent} delinquent)"));
     }
-    let selection = if parts.is_empty() { String::new() } else { format!("the largest {} of ", parts.join(" or ")) };
+    let selection = if parts.is_empty() {
+        String::new()
+    } else {
+        format!("the largest {} of ", parts.join(" or "))
+    };
     Ok((validators, format!("{name}: {selection}{summary}")))
 }
 
 pub(super) fn geography(path: Option<&Path>) -> anyhow::Result<(Geography, String)> {
     let Some(path) = path else {
-        let source = format!("{}, and {} ms within one", mainnet::LATENCY_CREDIT, mainnet::LOCAL_ROUND_TRIP_MS);
+        let source = format!(
+            "{}, and {} ms within one",
+            mainnet::LATENCY_CREDIT,
+            mainnet::LOCAL_ROUND_TRIP_MS
+        );
         return Ok((mainnet::geography(), source));
     };
     let name = path.display().to_string();
     if name.trim_end_matches("ms").parse::<f64>().is_ok() {
         let round_trip = latency::round_trip(&name).context("--latency")?;
-        return Ok((mainnet::uniform_geography(round_trip), format!("every round trip takes {round_trip} ms")));
+        return Ok((
+            mainnet::uniform_geography(round_trip),
+            format!("every round trip takes {round_trip} ms"),
+        ));
     }
 
     let (geography, ignored) = latency::parse(&read(path, MATRIX_MIB_MAX)?).context(name.clone())?;
@@ -63,7 +82,10 @@ pub(super) fn geography(path: Option<&Path>) -> anyhow::Result<(Geography, Strin
 fn read(path: &Path, mib_max: u64) -> anyhow::Result<String> {
     match files::read_bytes(&meant(path), mib_max << 20) {
         Err(FileError::Large { .. }) => {
-            bail!("{} is over the limit of {mib_max} MiB; check the path, or remove unused columns", path.display())
+            bail!(
+                "{} is over the limit of {mib_max} MiB; check the path, or remove unused columns",
+                path.display()
+            )
         }
         bytes => Ok(Text::decode(&bytes?).text),
     }

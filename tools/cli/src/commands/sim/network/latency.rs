@@ -46,13 +46,20 @@ pub(super) fn parse(text: &str) -> anyhow::Result<(Geography, Vec<String>)> {
             let cell = |row: &Row, column: usize| {
                 Some(round_trip(row.get(Some(column))?).with_context(|| format!("line {}", row.line)))
             };
-            region.round_trips_ms.push(match cell(row, columns[to]).or_else(|| cell(other, columns[from])) {
-                Some(ms) => ms?,
-                None if from == to => mainnet::LOCAL_ROUND_TRIP_MS,
-                None => {
-                    bail!("line {}: no round trip between {} and {}; add it", row.line, region.name, other.cells[names])
-                }
-            });
+            region
+                .round_trips_ms
+                .push(match cell(row, columns[to]).or_else(|| cell(other, columns[from])) {
+                    Some(ms) => ms?,
+                    None if from == to => mainnet::LOCAL_ROUND_TRIP_MS,
+                    None => {
+                        bail!(
+                            "line {}: no round trip between {} and {}; add it",
+                            row.line,
+                            region.name,
+                            other.cells[names]
+                        )
+                    }
+                });
         }
         geography.push(region);
     }
@@ -74,7 +81,10 @@ fn find_names(rows: &[Row]) -> Option<(usize, usize)> {
         let heads: BTreeSet<&String> = header.iter().filter(is_name).collect();
         for column in 0..=header.len() {
             let below: BTreeSet<&String> = keys[index + 1..].iter().filter_map(|row| row.get(column)).collect();
-            let shared = below.intersection(&heads).filter(|name| header.get(column) != Some(**name)).count();
+            let shared = below
+                .intersection(&heads)
+                .filter(|name| header.get(column) != Some(**name))
+                .count();
             if shared > most {
                 (best, most) = (Some((titles + index, column)), shared);
             }
@@ -89,13 +99,26 @@ fn claim_regions(header: &mut Row, rows: &[Row], names: usize) -> anyhow::Result
     let mut columns = Vec::new();
     for Row { line, cells } in rows {
         let (name, wanted) = (&cells[names], key(&cells[names]));
-        ensure!(!wanted.is_empty(), "line {line}: the row names no region; add its name, or remove it");
+        ensure!(
+            !wanted.is_empty(),
+            "line {line}: the row names no region; add its name, or remove it"
+        );
         let Some(column) = keys.iter().position(|head| *head == wanted) else {
             bail!("line {line}: {name:?} has no column; {LAYOUT}");
         };
-        ensure!(!keys[column + 1..].contains(&wanted), "line {}: {name} has a second column; remove one", header.line);
-        ensure!(!columns.contains(&column), "line {line}: {name} has a second row; remove one");
-        ensure!(cells.len() <= keys.len(), "line {line}: the row is longer than the header; quote values with commas");
+        ensure!(
+            !keys[column + 1..].contains(&wanted),
+            "line {}: {name} has a second column; remove one",
+            header.line
+        );
+        ensure!(
+            !columns.contains(&column),
+            "line {line}: {name} has a second row; remove one"
+        );
+        ensure!(
+            cells.len() <= keys.len(),
+            "line {line}: the row is longer than the header; quote values with commas"
+        );
         header.cells[column].clear();
         columns.push(column);
     }
@@ -122,8 +145,9 @@ fn inherit_from_hubs(geography: &mut Geography) {
     for region in geography {
         let hub = hub(region);
         region.coordinates = region.coordinates.or(hub.and_then(|hub| hub.coordinates));
-        (region.node_weight, region.stake_weight) =
-            hub.filter(|_| are_all_hubs).map_or((1.0, 1.0), |hub| (hub.node_weight, hub.stake_weight));
+        (region.node_weight, region.stake_weight) = hub
+            .filter(|_| are_all_hubs)
+            .map_or((1.0, 1.0), |hub| (hub.node_weight, hub.stake_weight));
     }
 }
 
@@ -138,20 +162,29 @@ pub(super) fn degrees(text: &str, max: f64) -> anyhow::Result<f64> {
 }
 
 pub(super) fn coordinates(latitude: Option<&str>, longitude: Option<&str>) -> anyhow::Result<Option<[f64; 2]>> {
-    let (Some(latitude), Some(longitude)) = (latitude, longitude) else { return Ok(None) };
+    let (Some(latitude), Some(longitude)) = (latitude, longitude) else {
+        return Ok(None);
+    };
     Ok(Some([degrees(latitude, 90.0)?, degrees(longitude, 180.0)?]))
 }
 
 pub(super) fn region_named(geography: &[Region], name: &str) -> anyhow::Result<usize> {
     let wanted = key(name);
-    geography.iter().position(|region| key(&region.name) == wanted).with_context(|| {
-        let known: Vec<&str> = geography.iter().take(LISTED_MAX).map(|region| region.name.as_str()).collect();
-        let more = if geography.len() > LISTED_MAX { ", …" } else { "" };
-        format!(
-            "unknown region {name:?}; use one of {}{more}, or pass a --latency matrix that has it",
-            known.join(", ")
-        )
-    })
+    geography
+        .iter()
+        .position(|region| key(&region.name) == wanted)
+        .with_context(|| {
+            let known: Vec<&str> = geography
+                .iter()
+                .take(LISTED_MAX)
+                .map(|region| region.name.as_str())
+                .collect();
+            let more = if geography.len() > LISTED_MAX { ", …" } else { "" };
+            format!(
+                "unknown region {name:?}; use one of {}{more}, or pass a --latency matrix that has it",
+                known.join(", ")
+            )
+        })
 }
 
 pub(super) fn region_nearest(geography: &[Region], place: [f64; 2]) -> anyhow::Result<usize> {

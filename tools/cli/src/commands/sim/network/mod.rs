@@ -35,7 +35,10 @@ pub(super) fn run(args: &NetworkArgs, version: &str) -> anyhow::Result<()> {
     if let Some(path) = &args.page {
         // A typo must not surface only after a long run.
         let file = std::path::absolute(meant(path))?;
-        ensure!(!file.is_dir() && file.parent().is_some_and(Path::is_dir), unwritable(path));
+        ensure!(
+            !file.is_dir() && file.parent().is_some_and(Path::is_dir),
+            unwritable(path)
+        );
     }
     let sweep = Sweep::new(args)?;
     if sweep.runs.is_empty() {
@@ -75,12 +78,19 @@ fn measure(args: &NetworkArgs, sweep: &Sweep, version: &str) -> anyhow::Result<R
 }
 
 fn unwritable(path: &Path) -> String {
-    format!("cannot write {}; choose a file in an existing, writable directory", path.display())
+    format!(
+        "cannot write {}; choose a file in an existing, writable directory",
+        path.display()
+    )
 }
 
 /// How many runs fit into half of the memory at once. A single run may use all of it.
 fn runs_that_fit(runs: &[Run], memory_bytes: u64) -> anyhow::Result<usize> {
-    let needed = runs.iter().map(|run| run.plan.memory_bytes(run.cluster.nodes())).max().unwrap_or(1);
+    let needed = runs
+        .iter()
+        .map(|run| run.plan.memory_bytes(run.cluster.nodes()))
+        .max()
+        .unwrap_or(1);
     ensure!(
         needed <= memory_bytes,
         "the largest run needs about {} MB of memory, and this machine has {} MB; lower --validators or --block-size",
@@ -91,8 +101,14 @@ fn runs_that_fit(runs: &[Run], memory_bytes: u64) -> anyhow::Result<usize> {
 }
 
 fn run_all(runs: &[Run], jobs: Option<u16>) -> anyhow::Result<Vec<Row>> {
-    let fitting = runs_that_fit(runs, sundog_platform::usage::machine_bytes().unwrap_or(USUAL_MEMORY_BYTES))?;
-    let jobs = jobs.map_or_else(|| std::thread::available_parallelism().map_or(1, usize::from), usize::from);
+    let fitting = runs_that_fit(
+        runs,
+        sundog_platform::usage::machine_bytes().unwrap_or(USUAL_MEMORY_BYTES),
+    )?;
+    let jobs = jobs.map_or_else(
+        || std::thread::available_parallelism().map_or(1, usize::from),
+        usize::from,
+    );
     let pool = rayon::ThreadPoolBuilder::new().num_threads(jobs.min(fitting)).build()?;
 
     let heartbeat = Heartbeat::start("simulating: starting the validators".to_owned());
@@ -102,7 +118,10 @@ fn run_all(runs: &[Run], jobs: Option<u16>) -> anyhow::Result<Vec<Row>> {
             let finalized = finalized.get().min(plan.slots);
             let mut status = match plan.protocol {
                 Protocol::TurbineOnly => format!("simulating {label}: slot {slot} of {}", plan.slots),
-                _ => format!("simulating {label}: slot {slot}, finalized {finalized} of {}", plan.slots),
+                _ => format!(
+                    "simulating {label}: slot {slot}, finalized {finalized} of {}",
+                    plan.slots
+                ),
             };
             if runs.len() > 1 {
                 status += &format!("; {} of {} runs done", done.load(Ordering::Relaxed), runs.len());

@@ -19,8 +19,12 @@ pub(super) fn render(report: &Report) -> String {
     body += &section(&report.intervals(), "", "");
     let skipped = bars("Skipped slots", runs, |run| run.outcome.skipped_slots as f64);
     body += &section(&report.slots(), "", &skipped);
-    let median = bars("Upload of the median node", runs, |run| megabytes(run.outcome.sent_bytes_per_second.median));
-    let busiest = bars("Upload of the busiest node", runs, |run| megabytes(run.outcome.sent_bytes_per_second.max));
+    let median = bars("Upload of the median node", runs, |run| {
+        megabytes(run.outcome.sent_bytes_per_second.median)
+    });
+    let busiest = bars("Upload of the busiest node", runs, |run| {
+        megabytes(run.outcome.sent_bytes_per_second.max)
+    });
     body += &section(&report.traffic(), "", &(median + &busiest));
 
     let method = facts(&report.model.method());
@@ -45,7 +49,10 @@ fn section<const N: usize>(table: &Section<N>, legend: &str, plots: &str) -> Str
     let heads = table.heads.map(|head| format!("<th>{head}</th>")).concat();
     let mut rows = String::new();
     for row in &table.rows {
-        rows += &format!("<tr>{}</tr>\n", row.each_ref().map(|cell| format!("<td>{}</td>", escape(cell))).concat());
+        rows += &format!(
+            "<tr>{}</tr>\n",
+            row.each_ref().map(|cell| format!("<td>{}</td>", escape(cell))).concat()
+        );
     }
     format!(
         "<h2>{caption}</h2>\n{legend}<div class='plots'>\n{plots}</div>\n<div class='table' tabindex='0'>\

@@ -20,26 +20,41 @@ pub(super) fn escape(text: &str) -> String {
 }
 
 fn stroke(run: usize) -> String {
-    format!("stroke='{}' stroke-dasharray='{}'", COLORS[run % COLORS.len()], DASHES[run / COLORS.len() % DASHES.len()])
+    format!(
+        "stroke='{}' stroke-dasharray='{}'",
+        COLORS[run % COLORS.len()],
+        DASHES[run / COLORS.len() % DASHES.len()]
+    )
 }
 
 pub(super) fn legend(runs: &[Row]) -> String {
     let mut items = String::new();
     for (number, Row { label, outcome, .. }) in runs.iter().enumerate() {
         let line = format!("<polyline {} points='0,5 28,5'/>", stroke(number));
-        let note = if outcome.stalled { "stalled".to_owned() } else { counted(outcome.chosen.leaders, "leader") };
-        items +=
-            &format!("<li><svg width='28' height='10' aria-hidden='true'>{line}</svg> {} ({note})</li>", escape(label));
+        let note = if outcome.stalled {
+            "stalled".to_owned()
+        } else {
+            counted(outcome.chosen.leaders, "leader")
+        };
+        items += &format!(
+            "<li><svg width='28' height='10' aria-hidden='true'>{line}</svg> {} ({note})</li>",
+            escape(label)
+        );
     }
     format!("<p>Lines are medians, and bands are their confidence intervals.</p>\n<ul class='legend'>{items}</ul>\n")
 }
 
 /// One plot for each stage.
 pub(super) fn stages(runs: &[Row]) -> String {
-    let Some(first) = runs.first().map(|run| run.plan.protocol) else { return String::new() };
+    let Some(first) = runs.first().map(|run| run.plan.protocol) else {
+        return String::new();
+    };
     let all = Vec::from_iter(runs.iter().enumerate());
     if runs.iter().all(|run| run.plan.protocol == first) {
-        return Stage::of(first).iter().map(|stage| plot(*stage, stage.name(first), "", &all)).collect();
+        return Stage::of(first)
+            .iter()
+            .map(|stage| plot(*stage, stage.name(first), "", &all))
+            .collect();
     }
 
     // Tower's finality takes a hundred times longer than Alpenglow's, so they cannot share an axis.
@@ -57,7 +72,9 @@ fn ticks(min: u32, max: u32) -> Vec<u32> {
     let min = if min > max - max / 8 { min } else { 0 };
     let mut steps = (0..9).flat_map(|power| [1, 2, 5].map(|digit| digit * 10_u32.pow(power)));
     let step = steps.find(|step| step * 5 >= max - min).unwrap_or(max);
-    (min / step..=max / step + 1).map(|tick| tick.saturating_mul(step)).collect()
+    (min / step..=max / step + 1)
+        .map(|tick| tick.saturating_mul(step))
+        .collect()
 }
 
 fn y(percent: u8) -> f64 {
@@ -67,7 +84,11 @@ fn y(percent: u8) -> f64 {
 /// The share of the stake that has reached a stage over time, with a line and a band for each numbered run.
 fn plot(stage: Stage, verb: &str, qualifier: &str, runs: &[(usize, &Row)]) -> String {
     let caption = format!("Stake that has {verb} the block{qualifier}");
-    let stalled = Vec::from_iter(runs.iter().filter(|(_, run)| run.outcome.stalled).map(|(_, run)| escape(&run.label)));
+    let stalled = Vec::from_iter(
+        runs.iter()
+            .filter(|(_, run)| run.outcome.stalled)
+            .map(|(_, run)| escape(&run.label)),
+    );
     let note = if stalled.is_empty() {
         String::new()
     } else {
@@ -75,7 +96,9 @@ fn plot(stage: Stage, verb: &str, qualifier: &str, runs: &[(usize, &Row)]) -> St
     };
 
     let latencies = runs.iter().flat_map(|(_, run)| stage.latencies(&run.outcome));
-    let times = latencies.flat_map(|latency| [latency.low_ms, latency.median_ms, latency.high_ms]).flatten();
+    let times = latencies
+        .flat_map(|latency| [latency.low_ms, latency.median_ms, latency.high_ms])
+        .flatten();
     let Some((min, max)) = times.clone().min().zip(times.max()) else {
         return format!(
             "<figure><figcaption>{caption}</figcaption>The median block was never {verb}.{note}</figure>\n"
@@ -135,7 +158,11 @@ fn staircase(latencies: &[Latency], time: fn(&Latency) -> Option<u32>, x: &dyn F
 
 /// A stalled run skips few slots and sends little, which would look like the best result, so its bar has no value.
 pub(super) fn bars(caption: &str, runs: &[Row], value: fn(&Row) -> f64) -> String {
-    let max = runs.iter().filter(|run| !run.outcome.stalled).map(value).fold(f64::MIN_POSITIVE, f64::max);
+    let max = runs
+        .iter()
+        .filter(|run| !run.outcome.stalled)
+        .map(value)
+        .fold(f64::MIN_POSITIVE, f64::max);
     let mut bars = String::new();
     for (run, color) in runs.iter().zip(COLORS.iter().cycle()) {
         bars += &format!("<span>{}</span>", escape(&run.label));

@@ -53,7 +53,12 @@ pub(super) struct Row {
 impl Row {
     pub(super) fn new(label: String, plan: Plan, outcome: Outcome) -> Self {
         let too_few_leaders = Stage::of(plan.protocol).iter().any(|stage| stage.is_rough(&outcome));
-        Self { label, too_few_leaders, plan, outcome }
+        Self {
+            label,
+            too_few_leaders,
+            plan,
+            outcome,
+        }
     }
 }
 
@@ -67,9 +72,19 @@ pub(super) struct Section<const N: usize> {
 impl<const N: usize> Section<N> {
     fn text(self) -> String {
         let column = |head| {
-            if matches!(head, "run" | "block" | "result") { Column::left(head, 0) } else { Column::right(head, 0) }
+            if matches!(head, "run" | "block" | "result") {
+                Column::left(head, 0)
+            } else {
+                Column::right(head, 0)
+            }
         };
-        format!("{}\n{}", self.caption, Table::new(self.heads.map(column), self.rows).lines(usize::MAX).join("\n"))
+        format!(
+            "{}\n{}",
+            self.caption,
+            Table::new(self.heads.map(column), self.rows)
+                .lines(usize::MAX)
+                .join("\n")
+        )
     }
 }
 
@@ -83,7 +98,11 @@ fn milliseconds(time: Option<u32>) -> String {
 
 fn stake_by_region(regions: &[RegionShare]) -> String {
     let (shown, rest) = regions.split_at(regions.len().min(REGIONS_SHOWN_MAX));
-    let mut parts = Vec::from_iter(shown.iter().map(|region| format!("{} {:.1}%", region.name, region.stake_percent)));
+    let mut parts = Vec::from_iter(
+        shown
+            .iter()
+            .map(|region| format!("{} {:.1}%", region.name, region.stake_percent)),
+    );
     if !rest.is_empty() {
         let percent: f64 = rest.iter().map(|region| region.stake_percent).sum();
         parts.push(format!("{} {percent:.1}%", counted(rest.len(), "other")));
@@ -94,11 +113,20 @@ fn stake_by_region(regions: &[RegionShare]) -> String {
 impl Report {
     /// Which cluster was simulated.
     pub(super) fn setup(&self) -> Vec<(&'static str, String)> {
-        let Model { settings, stakes, latency, version, .. } = self.model.clone();
+        let Model {
+            settings,
+            stakes,
+            latency,
+            version,
+            ..
+        } = self.model.clone();
         let mut facts = vec![("Settings", settings), ("Stakes", stakes)];
         let by_size = BTreeMap::from_iter(self.runs.iter().map(|run| (run.outcome.nodes, &run.outcome.regions)));
         for (nodes, regions) in by_size {
-            facts.push(("Regions", format!("stake of {nodes} validators: {}", stake_by_region(regions))));
+            facts.push((
+                "Regions",
+                format!("stake of {nodes} validators: {}", stake_by_region(regions)),
+            ));
         }
         facts.extend([("Latency", latency), ("Version", version)]);
         facts
@@ -106,11 +134,17 @@ impl Report {
 
     pub(super) fn intervals(&self) -> Section<8> {
         let mut rows = Vec::new();
-        for Row { label, plan, outcome, .. } in &self.runs {
+        for Row {
+            label, plan, outcome, ..
+        } in &self.runs
+        {
             for stage in Stage::of(plan.protocol) {
                 let (half, sample) = (stage.half(outcome), stage.sample(outcome));
                 let [interval, confidence] = match half.low_ms.zip(sample.confidence_percent) {
-                    Some((low, percent)) => [format!("{low} to {}", milliseconds(half.high_ms)), format!("{percent}%")],
+                    Some((low, percent)) => [
+                        format!("{low} to {}", milliseconds(half.high_ms)),
+                        format!("{percent}%"),
+                    ],
                     None => ["-", "-"].map(str::to_owned),
                 };
                 let result = if outcome.stalled {
@@ -132,8 +166,21 @@ impl Report {
                 ]);
             }
         }
-        let heads = ["run", "block", "median", "interval", "confidence", "leaders", "blocks", "result"];
-        Section { caption: "Precision of the medians for 50% of the stake, in milliseconds", heads, rows }
+        let heads = [
+            "run",
+            "block",
+            "median",
+            "interval",
+            "confidence",
+            "leaders",
+            "blocks",
+            "result",
+        ];
+        Section {
+            caption: "Precision of the medians for 50% of the stake, in milliseconds",
+            heads,
+            rows,
+        }
     }
 
     pub(super) fn times(&self) -> Section<8> {
@@ -149,12 +196,18 @@ impl Report {
             }
         }
         let caption = "Median milliseconds from the leader's last shred, by share of the online stake";
-        Section { caption, heads: ["run", "block", "33%", "50%", "67%", "80%", "95%", "100%"], rows }
+        Section {
+            caption,
+            heads: ["run", "block", "33%", "50%", "67%", "80%", "95%", "100%"],
+            rows,
+        }
     }
 
     pub(super) fn slots(&self) -> Section<6> {
         let percent = |share: Option<f64>| share.map_or("-".to_owned(), |share| format!("{share:.1}%"));
-        let row = |Row { label, plan, outcome, .. }: &Row| {
+        let row = |Row {
+                       label, plan, outcome, ..
+                   }: &Row| {
             [
                 label.clone(),
                 outcome.offline_nodes.to_string(),
@@ -168,38 +221,80 @@ impl Report {
                 percent(outcome.fast_finalized_percent),
             ]
         };
-        let heads = ["run", "offline nodes", "their stake", "skipped", "without repair", "fast path"];
-        Section { caption: "Slots", heads, rows: self.runs.iter().map(row).collect() }
+        let heads = [
+            "run",
+            "offline nodes",
+            "their stake",
+            "skipped",
+            "without repair",
+            "fast path",
+        ];
+        Section {
+            caption: "Slots",
+            heads,
+            rows: self.runs.iter().map(row).collect(),
+        }
     }
 
     pub(super) fn traffic(&self) -> Section<8> {
         let row = |run: &Row| {
             let (sent, received) = (run.outcome.sent_bytes_per_second, run.outcome.received_bytes_per_second);
-            let rates =
-                [received.mean, sent.median, sent.max, sent.mean, sent.mean_turbine, sent.mean_repair, sent.mean_votes];
+            let rates = [
+                received.mean,
+                sent.median,
+                sent.max,
+                sent.mean,
+                sent.mean_turbine,
+                sent.mean_repair,
+                sent.mean_votes,
+            ];
             std::array::from_fn(|column| match column {
                 0 => run.label.clone(),
                 _ => format!("{:.2}", megabytes(rates[column - 1])),
             })
         };
-        let heads = ["run", "mean in", "median out", "max out", "mean out", "Turbine", "repair", "votes"];
-        Section { caption: "MB per second per node", heads, rows: self.runs.iter().map(row).collect() }
+        let heads = [
+            "run",
+            "mean in",
+            "median out",
+            "max out",
+            "mean out",
+            "Turbine",
+            "repair",
+            "votes",
+        ];
+        Section {
+            caption: "MB per second per node",
+            heads,
+            rows: self.runs.iter().map(row).collect(),
+        }
     }
 
     /// Explains the runs that went badly.
     pub(super) fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
         if !self.missing_shards.is_empty() {
-            warnings.push(format!("The sweep is incomplete. Missing shards: {}.", self.missing_shards.join(", ")));
+            warnings.push(format!(
+                "The sweep is incomplete. Missing shards: {}.",
+                self.missing_shards.join(", ")
+            ));
         }
-        for Row { label, plan, outcome, .. } in &self.runs {
+        for Row {
+            label, plan, outcome, ..
+        } in &self.runs
+        {
             if outcome.stalled {
                 let seconds = outcome.virtual_ms / 1_000;
-                warnings.push(format!("{label}: stalled; slot {} was not finalized in {seconds} s.", plan.slots));
+                warnings.push(format!(
+                    "{label}: stalled; slot {} was not finalized in {seconds} s.",
+                    plan.slots
+                ));
             }
             if outcome.queue_drops > 0 {
-                warnings
-                    .push(format!("{label}: full upload queues dropped {}.", counted(outcome.queue_drops, "packet")));
+                warnings.push(format!(
+                    "{label}: full upload queues dropped {}.",
+                    counted(outcome.queue_drops, "packet")
+                ));
             }
         }
         warnings.extend(self.sample_warning());
@@ -208,10 +303,17 @@ impl Report {
 
     fn sample_warning(&self) -> Option<String> {
         // More slots would not help a run that stalled.
-        let rough = self.runs.iter().filter(|run| run.too_few_leaders && !run.outcome.stalled);
+        let rough = self
+            .runs
+            .iter()
+            .filter(|run| run.too_few_leaders && !run.outcome.stalled);
         let leaders = rough.map(|run| run.outcome.produced.leaders);
         let (fewest, most) = leaders.clone().min().zip(leaders.max())?;
-        let sample = if fewest == most { counted(most, "leader") } else { format!("{fewest} to {most} leaders") };
+        let sample = if fewest == most {
+            counted(most, "leader")
+        } else {
+            format!("{fewest} to {most} leaders")
+        };
         Some(format!(
             "A sample of {sample} is too small to pin the medians marked rough to within {PRECISE_PERCENT}%. \
              Quote their intervals, or raise --slots."
@@ -246,8 +348,10 @@ impl Report {
         for statistic in ["median_ms", "p90_ms", "low_ms", "high_ms"] {
             for stage in ["received", "confirmed", "finalized"] {
                 for share in SHARES {
-                    columns
-                        .push((format!("{stage}_{share}_{statistic}"), format!("/{stage}/{}/{statistic}", share - 1)));
+                    columns.push((
+                        format!("{stage}_{share}_{statistic}"),
+                        format!("/{stage}/{}/{statistic}", share - 1),
+                    ));
                 }
             }
         }

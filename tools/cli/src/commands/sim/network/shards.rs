@@ -49,8 +49,14 @@ pub(crate) fn merge(paths: &[PathBuf], directory: &Path) -> anyhow::Result<()> {
             .with_context(|| format!("{name} is damaged or from another version; remove it, or run it again"))?;
         let is_output = *path == directory.join("report.json");
         if let Some(shard) = report.shard.clone() {
-            ensure!(!is_output, "the merged report would overwrite the shard in {name}; rename it");
-            ensure!(!shards.contains_key(&shard), "shard {shard} is there twice; remove {name} or the other copy");
+            ensure!(
+                !is_output,
+                "the merged report would overwrite the shard in {name}; rename it"
+            );
+            ensure!(
+                !shards.contains_key(&shard),
+                "shard {shard} is there twice; remove {name} or the other copy"
+            );
             shards.insert(shard, report);
         } else if !is_output {
             tell(format_args!("ignoring {name}, which is not a shard"));
@@ -61,14 +67,23 @@ pub(crate) fn merge(paths: &[PathBuf], directory: &Path) -> anyhow::Result<()> {
     say(report.text(Screen::now().columns()));
     save(&report, directory)?;
     let missing = report.missing_shards.join(", ");
-    ensure!(missing.is_empty(), "these shards are missing or did not finish: {missing}; run them again");
+    ensure!(
+        missing.is_empty(),
+        "these shards are missing or did not finish: {missing}; run them again"
+    );
     Ok(())
 }
 
 fn read(path: &Path) -> anyhow::Result<Report> {
     let report: Report = serde_json::from_str(&Text::decode(&files::read_bytes(path, FILE_BYTES_MAX)?).text)?;
     for run in &report.runs {
-        let is_whole = |stage: &Stage| stage.latencies(&run.outcome).iter().map(|each| each.stake_percent).eq(1..=100);
+        let is_whole = |stage: &Stage| {
+            stage
+                .latencies(&run.outcome)
+                .iter()
+                .map(|each| each.stake_percent)
+                .eq(1..=100)
+        };
         let is_sound = Stage::ALL.iter().all(is_whole) && run.outcome.undecided_slots <= run.plan.slots;
         ensure!(is_sound, "the results of {} are inconsistent", run.label);
     }
@@ -80,7 +95,12 @@ fn join(mut shards: BTreeMap<String, Report>) -> anyhow::Result<Report> {
         bail!("it has no shard reports; pass the directory of `--shard I/N --report DIR`");
     };
     let split: Shard = name.parse().map_err(|cause: String| anyhow!(cause))?;
-    let mut merged = Report { model: first.model.clone(), runs: Vec::new(), shard: None, missing_shards: Vec::new() };
+    let mut merged = Report {
+        model: first.model.clone(),
+        runs: Vec::new(),
+        shard: None,
+        missing_shards: Vec::new(),
+    };
     merged.model.title = merged.model.title.replace(&format!(", shard {split}"), "");
 
     for shard in split.siblings() {
@@ -98,6 +118,9 @@ fn join(mut shards: BTreeMap<String, Report>) -> anyhow::Result<Report> {
         );
         merged.runs.extend(runs);
     }
-    ensure!(shards.is_empty(), "its reports have different shard counts; remove the old ones");
+    ensure!(
+        shards.is_empty(),
+        "its reports have different shard counts; remove the old ones"
+    );
     Ok(merged)
 }

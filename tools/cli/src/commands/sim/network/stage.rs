@@ -18,7 +18,11 @@ impl Stage {
     pub(super) const ALL: [Self; 3] = [Self::Received, Self::Confirmed, Self::Finalized];
 
     pub(super) fn of(protocol: Protocol) -> &'static [Self] {
-        if protocol == Protocol::TurbineOnly { &[Self::Received] } else { &Self::ALL }
+        if protocol == Protocol::TurbineOnly {
+            &[Self::Received]
+        } else {
+            &Self::ALL
+        }
     }
 
     pub(super) fn name(self, protocol: Protocol) -> &'static str {
@@ -44,12 +48,21 @@ impl Stage {
     }
 
     pub(super) fn sample(self, outcome: &Outcome) -> Sample {
-        if self == Self::Received { outcome.produced } else { outcome.chosen }
+        if self == Self::Received {
+            outcome.produced
+        } else {
+            outcome.chosen
+        }
     }
 
     /// Whether the run had too few leaders to pin down the median for half of the stake.
     pub(super) fn is_rough(self, outcome: &Outcome) -> bool {
-        let Latency { median_ms, low_ms, high_ms, .. } = self.half(outcome);
+        let Latency {
+            median_ms,
+            low_ms,
+            high_ms,
+            ..
+        } = self.half(outcome);
         let is_near = |end: Option<u32>| match end.zip(median_ms) {
             Some((end, median)) => end.abs_diff(median) <= RESOLUTION_MS.max(median / (100 / PRECISE_PERCENT)),
             None => end == median_ms,

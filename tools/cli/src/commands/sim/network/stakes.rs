@@ -27,7 +27,12 @@ const IDENTITY: &str = "identity identitypubkey nodepubkey account pubkey valida
 struct Entry {
     #[serde(alias = "identityPubkey", alias = "nodePubkey", alias = "account")]
     identity: Option<String>,
-    #[serde(default, alias = "activatedStake", alias = "active_stake", deserialize_with = "json_stake")]
+    #[serde(
+        default,
+        alias = "activatedStake",
+        alias = "active_stake",
+        deserialize_with = "json_stake"
+    )]
     stake: u128,
     delinquent: Option<bool>,
     is_active: Option<bool>,
@@ -98,8 +103,14 @@ pub(super) fn parse(text: &str, geography: &[Region]) -> anyhow::Result<(Vec<Val
     let mut total: u64 = 0;
     let mut by_identity = BTreeMap::new();
     for entry in &entries {
-        let Some(stake) = u64::try_from(entry.stake).ok().filter(|stake| *stake <= u64::MAX - total) else {
-            bail!("{}: the total stake exceeds 2^64 lamports; check this stake and its unit", entry.place);
+        let Some(stake) = u64::try_from(entry.stake)
+            .ok()
+            .filter(|stake| *stake <= u64::MAX - total)
+        else {
+            bail!(
+                "{}: the total stake exceeds 2^64 lamports; check this stake and its unit",
+                entry.place
+            );
         };
         total += stake;
 
@@ -107,18 +118,26 @@ pub(super) fn parse(text: &str, geography: &[Region]) -> anyhow::Result<(Vec<Val
         validator.online = false;
         validator.region = entry.locate(geography).with_context(|| entry.place.clone())?;
         // A node can have several vote accounts.
-        let node = by_identity.entry(entry.identity.as_ref().unwrap_or(&entry.place)).or_insert(validator);
+        let node = by_identity
+            .entry(entry.identity.as_ref().unwrap_or(&entry.place))
+            .or_insert(validator);
         node.stake += stake;
         node.online |= entry.delinquent != Some(true);
     }
 
     let mut validators: Vec<Validator> = by_identity.into_values().collect();
-    ensure!(validators.len() >= 2, "found fewer than two staked validators; {FORMATS}");
+    ensure!(
+        validators.len() >= 2,
+        "found fewer than two staked validators; {FORMATS}"
+    );
     validators.sort_by_key(|validator| Reverse(validator.stake));
 
     let mut summary = format!("{} validators", validators.len());
     for (count, remark) in [
-        (validators.iter().filter(|each| !each.online).count(), "delinquent (offline)"),
+        (
+            validators.iter().filter(|each| !each.online).count(),
+            "delinquent (offline)",
+        ),
         (
             validators.iter().filter(|each| each.region.is_none()).count(),
             "without a location (spread over the regions)",
@@ -135,11 +154,17 @@ pub(super) fn parse(text: &str, geography: &[Region]) -> anyhow::Result<(Vec<Val
 impl Entry {
     fn locate(&self, geography: &[Region]) -> anyhow::Result<Option<usize>> {
         // A matrix may have a row for each validator.
-        if let Some(own) = geography.iter().position(|region| Some(&region.name) == self.identity.as_ref()) {
+        if let Some(own) = geography
+            .iter()
+            .position(|region| Some(&region.name) == self.identity.as_ref())
+        {
             return Ok(Some(own));
         }
         let name = self.region.as_deref().filter(|name| !name.is_empty());
-        match (name.map(|name| latency::region_named(geography, name)), self.latitude.zip(self.longitude)) {
+        match (
+            name.map(|name| latency::region_named(geography, name)),
+            self.latitude.zip(self.longitude),
+        ) {
             (None | Some(Err(_)), Some(place)) => latency::region_nearest(geography, place.into()).map(Some),
             (named, _) => named.transpose(),
         }
@@ -148,25 +173,43 @@ impl Entry {
 
 fn from_json(text: &str) -> anyhow::Result<Vec<Entry>> {
     let parsed = if text.trim_start().starts_with('[') {
-        serde_json::from_str(text).map(|validators| Document { validators, ..Document::default() })
+        serde_json::from_str(text).map(|validators| Document {
+            validators,
+            ..Document::default()
+        })
     } else {
         serde_json::from_str(text)
     };
     let mut document = parsed.map_err(|error| {
         let message = error.to_string();
-        let cause = message.rsplit_once(" at line ").map_or(message.as_str(), |(cause, _)| cause);
-        let remedy = if error.is_data() { "" } else { "; fix the JSON, or save the file again" };
+        let cause = message
+            .rsplit_once(" at line ")
+            .map_or(message.as_str(), |(cause, _)| cause);
+        let remedy = if error.is_data() {
+            ""
+        } else {
+            "; fix the JSON, or save the file again"
+        };
         anyhow!("line {}, column {}: {cause}{remedy}", error.line(), error.column())
     })?;
     if let Some(error) = document.error {
         bail!("the file holds an error response, {error}; fetch the validators again");
     }
 
-    let Document { validators: Entries(mut validators), delinquent: Entries(delinquent), .. } =
-        document.result.take().map_or(document, |result| *result);
-    validators.extend(delinquent.into_iter().map(|entry| Entry { delinquent: Some(true), ..entry }));
+    let Document {
+        validators: Entries(mut validators),
+        delinquent: Entries(delinquent),
+        ..
+    } = document.result.take().map_or(document, |result| *result);
+    validators.extend(delinquent.into_iter().map(|entry| Entry {
+        delinquent: Some(true),
+        ..entry
+    }));
     for (entry, number) in validators.iter_mut().zip(1..) {
-        entry.place = format!("validator {}", entry.identity.clone().unwrap_or_else(|| number.to_string()));
+        entry.place = format!(
+            "validator {}",
+            entry.identity.clone().unwrap_or_else(|| number.to_string())
+        );
     }
     Ok(validators)
 }
@@ -181,17 +224,23 @@ fn json_number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Stri
 }
 
 fn json_stake<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u128, D::Error> {
-    let Some(text) = json_number(deserializer)? else { return Ok(0) };
+    let Some(text) = json_number(deserializer)? else {
+        return Ok(0);
+    };
     const BILLION: u128 = 10_u128.pow(9);
     let billionths = scaled_number(&text, Some('.'), 9).map_err(D::Error::custom)?;
     if !billionths.is_multiple_of(BILLION) || billionths / BILLION > u64::MAX.into() {
-        return Err(D::Error::custom(format!("the stake {text} is invalid; write whole lamports, below 2^64")));
+        return Err(D::Error::custom(format!(
+            "the stake {text} is invalid; write whole lamports, below 2^64"
+        )));
     }
     Ok(billionths / BILLION)
 }
 
 fn json_degrees<'de, D: Deserializer<'de>, const MAX: u8>(deserializer: D) -> Result<Option<f64>, D::Error> {
-    json_number(deserializer)?.map(|text| latency::degrees(&text, MAX.into()).map_err(D::Error::custom)).transpose()
+    json_number(deserializer)?
+        .map(|text| latency::degrees(&text, MAX.into()).map_err(D::Error::custom))
+        .transpose()
 }
 
 fn from_csv(text: &str) -> anyhow::Result<Vec<Entry>> {
@@ -211,7 +260,10 @@ fn from_csv(text: &str) -> anyhow::Result<Vec<Entry>> {
             continue;
         }
         let place = format!("line {}", row.line);
-        ensure!(row.cells.len() <= header.cells.len(), "{place}: the row has too many cells; quote values with commas");
+        ensure!(
+            row.cells.len() <= header.cells.len(),
+            "{place}: the row has too many cells; quote values with commas"
+        );
         let entry = columns.read(row).context(place.clone())?;
         if let Some(identity) = row.get(columns.identity)
             && let Some(first) = lines.insert((identity, row.get(columns.vote_account)), row.line)
@@ -223,7 +275,9 @@ fn from_csv(text: &str) -> anyhow::Result<Vec<Entry>> {
 
     // Only ratios matter, so the unit need not be known. Stakes were read as SOL, and are lamports if that overflows.
     if entries.iter().map(|entry| entry.stake).fold(0, u128::saturating_add) > u64::MAX.into() {
-        entries.iter_mut().for_each(|entry| entry.stake /= u128::from(LAMPORTS_PER_SOL));
+        entries
+            .iter_mut()
+            .for_each(|entry| entry.stake /= u128::from(LAMPORTS_PER_SOL));
     }
     Ok(entries)
 }
@@ -241,7 +295,10 @@ fn take_header(rows: &mut Vec<Row>) -> anyhow::Result<Row> {
         [identity, stake] | [identity, stake, _] if is_number(stake) && !is_number(identity) => "identity stake region",
         _ => bail!("line {}: no column is named stake; {FORMATS}", first.line),
     };
-    Ok(Row { line: 0, cells: names.split(' ').map(str::to_owned).collect() })
+    Ok(Row {
+        line: 0,
+        cells: names.split(' ').map(str::to_owned).collect(),
+    })
 }
 
 struct Columns {
@@ -278,7 +335,9 @@ impl Columns {
             Some("false" | "no" | "n" | "0") => Ok(Some(false)),
             Some(other) => Err(anyhow!("{other:?} is not a boolean; write true or false")),
         };
-        let stake = row.get(self.stake).context("the stake is missing; add it, or write 0")?;
+        let stake = row
+            .get(self.stake)
+            .context("the stake is missing; add it, or write 0")?;
         let place = latency::coordinates(row.get(self.latitude), row.get(self.longitude))?;
         Ok(Entry {
             identity: row.get(self.identity).map(str::to_owned),

@@ -69,34 +69,64 @@ impl Sweep {
             } else {
                 point.labels.join(", ")
             };
-            runs.push(Run { label, plan: point.plan, cluster });
+            runs.push(Run {
+                label,
+                plan: point.plan,
+                cluster,
+            });
         }
 
         let all_nodes = listed.as_ref().map_or(DEFAULT_NODES, Vec::len);
-        let pools_votes = points.iter().any(|point| point.plan.pools_votes(point.nodes.unwrap_or(all_nodes)));
+        let pools_votes = points
+            .iter()
+            .any(|point| point.plan.pools_votes(point.nodes.unwrap_or(all_nodes)));
         let mut hasher = DefaultHasher::new();
         hasher.write(format!("{points:?} {listed:?} {geography:?}").as_bytes());
-        Ok(Self { runs, fixed, stakes_source, latency_source, pools_votes, fingerprint: hasher.finish() })
+        Ok(Self {
+            runs,
+            fixed,
+            stakes_source,
+            latency_source,
+            pools_votes,
+            fingerprint: hasher.finish(),
+        })
     }
 }
 
 impl Grid {
     fn new(args: &NetworkArgs) -> anyhow::Result<Self> {
-        let base =
-            Point { labels: Vec::new(), plan: args.base_plan(), nodes: None, offline: Offline::StakePercent(0.0) };
-        let mut grid = Self { points: vec![base], fixed: Vec::new() };
+        let base = Point {
+            labels: Vec::new(),
+            plan: args.base_plan(),
+            nodes: None,
+            offline: Offline::StakePercent(0.0),
+        };
+        let mut grid = Self {
+            points: vec![base],
+            fixed: Vec::new(),
+        };
         if !args.nodes.is_empty() {
-            grid.vary("# validators", &args.nodes, |point, nodes| point.nodes = Some(nodes.into()))?;
+            grid.vary("# validators", &args.nodes, |point, nodes| {
+                point.nodes = Some(nodes.into())
+            })?;
         } else if args.stakes.is_none() {
             grid.fixed.push(format!("{DEFAULT_NODES} validators"));
         }
         grid.vary("# offline", &args.offline, |point, offline| point.offline = offline)?;
         grid.vary("# ms slots", &args.slot_ms, |point, ms| point.plan.slot_ms = ms)?;
-        grid.vary("fanout #", &args.fanout, |point, fanout| point.plan.fanout = fanout.into())?;
-        grid.vary("erasure #", &args.erasure, |point, erasure| point.plan.erasure = erasure)?;
-        grid.vary("# data shreds", &args.block_size, |point, shreds| point.plan.block_shreds = shreds)?;
+        grid.vary("fanout #", &args.fanout, |point, fanout| {
+            point.plan.fanout = fanout.into()
+        })?;
+        grid.vary("erasure #", &args.erasure, |point, erasure| {
+            point.plan.erasure = erasure
+        })?;
+        grid.vary("# data shreds", &args.block_size, |point, shreds| {
+            point.plan.block_shreds = shreds
+        })?;
         grid.vary("#% loss", &args.loss, |point, loss| point.plan.loss_percent = loss)?;
-        grid.vary("# Mbit/s", &args.bandwidth, |point, mbps| point.plan.bandwidth_mbps = mbps)?;
+        grid.vary("# Mbit/s", &args.bandwidth, |point, mbps| {
+            point.plan.bandwidth_mbps = mbps
+        })?;
         grid.vary("# ms jitter", &args.jitter_ms, |point, ms| point.plan.jitter_ms = ms)?;
         grid.vary("# ms replay", &args.replay_ms, |point, ms| point.plan.replay_ms = ms)?;
         grid.vary("seed #", &args.seed, |point, seed| point.plan.seed = seed)?;
@@ -108,7 +138,10 @@ impl Grid {
 
     /// Combines every point with every value. `#` in the label stands for the value.
     fn vary<T: Clone + Display>(&mut self, label: &str, values: &[T], set: fn(&mut Point, T)) -> anyhow::Result<()> {
-        ensure!(self.points.len() * values.len() <= RUNS_MAX, "the sweep has over {RUNS_MAX} runs; list fewer values");
+        ensure!(
+            self.points.len() * values.len() <= RUNS_MAX,
+            "the sweep has over {RUNS_MAX} runs; list fewer values"
+        );
         let label = |value: &T| label.replace('#', &value.to_string());
         if let [only] = values {
             self.fixed.push(label(only));
@@ -131,7 +164,10 @@ impl Point {
             None => mainnet::validators(self.nodes.unwrap_or(DEFAULT_NODES)),
             Some(listed) => {
                 let (count, nodes) = (listed.len(), self.nodes.unwrap_or(listed.len()));
-                ensure!(nodes <= count, "--stakes has only {count} staked validators; lower --validators or omit it");
+                ensure!(
+                    nodes <= count,
+                    "--stakes has only {count} staked validators; lower --validators or omit it"
+                );
                 ensure!(
                     nodes <= Cluster::NODES_MAX,
                     "{count} validators are too many; keep the largest with --validators"
@@ -146,11 +182,17 @@ impl Point {
             Offline::Regions(names) => {
                 for name in names.split('+') {
                     let region = latency::region_named(geography, name).context("--offline")?;
-                    ensure!(cluster.stop_region(region), "--offline: no validator is in {name}; choose another region");
+                    ensure!(
+                        cluster.stop_region(region),
+                        "--offline: no validator is in {name}; choose another region"
+                    );
                 }
             }
         }
-        ensure!(cluster.online_nodes().next().is_some(), "every validator is offline or delinquent; leave one online");
+        ensure!(
+            cluster.online_nodes().next().is_some(),
+            "every validator is offline or delinquent; leave one online"
+        );
         Ok(cluster)
     }
 }

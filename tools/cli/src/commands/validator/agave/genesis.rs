@@ -24,7 +24,9 @@ const RESTORED_GATES_MAX: usize = 12;
 
 /// The genesis in a ledger directory. A script may have copied only the archive there.
 pub(super) fn find(ledger: &Path) -> Option<PathBuf> {
-    [genesis_in(ledger), ledger.join("genesis.tar.bz2")].into_iter().find(|file| file.exists())
+    [genesis_in(ledger), ledger.join("genesis.tar.bz2")]
+        .into_iter()
+        .find(|file| file.exists())
 }
 
 /// The gates that a copy of this genesis must not have.
@@ -41,7 +43,9 @@ fn unusable_gates(genesis: &GenesisConfig) -> Vec<&'static KnownGate> {
 
 /// Stores the original genesis for a joiner that knows only its hash or shred version, while the cluster serves the copy.
 pub(super) fn fetch_original(settings: &Settings) -> anyhow::Result<()> {
-    let Some(ledger) = settings.ledger.as_ref().filter(|ledger| find(ledger).is_none()) else { return Ok(()) };
+    let Some(ledger) = settings.ledger.as_ref().filter(|ledger| find(ledger).is_none()) else {
+        return Ok(());
+    };
     let has_expectation = settings.expected_genesis_hash.is_some() || settings.expected_shred_version.is_some();
     if settings.genesis.is_some() || settings.entrypoint_addresses().is_empty() || !has_expectation {
         return Ok(());
@@ -67,7 +71,10 @@ pub(super) fn original_of(mut genesis: GenesisConfig, settings: &Settings) -> Op
     let active = genesis.accounts.get(&Rules::MARKER)?.clone();
     let mut gates = unusable_gates(&genesis);
     gates.retain(|gate| !genesis.accounts.contains_key(&gate.id));
-    assert!(gates.len() <= RESTORED_GATES_MAX, "there are too many combinations of gates to try");
+    assert!(
+        gates.len() <= RESTORED_GATES_MAX,
+        "there are too many combinations of gates to try"
+    );
 
     // The usual original has them all, so that comes first.
     for combination in (1..1_u32 << gates.len()).rev() {
@@ -87,8 +94,12 @@ pub(super) fn original_of(mut genesis: GenesisConfig, settings: &Settings) -> Op
 
 /// Points the settings at a copy of the genesis if the original has unsupported gates, and returns a notice of that.
 pub(super) fn drop_unsupported_gates(settings: &mut Settings) -> anyhow::Result<Option<String>> {
-    let Some(ledger) = settings.ledger.clone() else { return Ok(None) };
-    let Some(original) = settings.genesis.clone().or_else(|| find(&ledger)) else { return Ok(None) };
+    let Some(ledger) = settings.ledger.clone() else {
+        return Ok(None);
+    };
+    let Some(original) = settings.genesis.clone().or_else(|| find(&ledger)) else {
+        return Ok(None);
+    };
     let mut genesis = files::read_genesis(&original)?;
     let (old_hash, old_version) = (genesis.hash().to_string(), genesis.shred_version());
 

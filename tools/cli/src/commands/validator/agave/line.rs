@@ -16,7 +16,9 @@ pub(super) struct Flag<'a> {
 impl<'a> Flag<'a> {
     /// Reads `NAME` or `NAME=VALUE`.
     fn parse(text: &'a str) -> anyhow::Result<Self> {
-        let (name, value) = text.split_once('=').map_or((text, None), |(name, value)| (name, Some(value)));
+        let (name, value) = text
+            .split_once('=')
+            .map_or((text, None), |(name, value)| (name, Some(value)));
         let (effect, expected) = table::find(name).with_context(|| format!("Agave has no flag --{name}; omit it"))?;
         match expected {
             Values::Zero => ensure!(value.is_none(), "--{name} takes no value; omit the value"),
@@ -32,7 +34,10 @@ impl<'a> Flag<'a> {
     }
 
     pub(super) fn number(&self) -> anyhow::Result<u64> {
-        self.text().parse().ok().with_context(|| format!("{self} {} is not a number; use digits only", self.text()))
+        self.text()
+            .parse()
+            .ok()
+            .with_context(|| format!("{self} {} is not a number; use digits only", self.text()))
     }
 }
 
@@ -54,9 +59,9 @@ impl<'a> Line<'a> {
             let flag = Flag::parse(text)?;
             let refusal = match flag.effect {
                 Effect::Refused(why) => Some(format!("{flag}: {why}")),
-                Effect::Capacity(_) if flag.number()? == 0 => {
-                    Some(format!("{flag} 0: Sundog cannot turn that off; omit it, and use a firewall to limit access"))
-                }
+                Effect::Capacity(_) if flag.number()? == 0 => Some(format!(
+                    "{flag} 0: Sundog cannot turn that off; omit it, and use a firewall to limit access"
+                )),
                 _ => None,
             };
             if let Some(refusal) = refusal.filter(|refusal| !refusals.contains(refusal)) {
@@ -82,9 +87,14 @@ impl<'a> Line<'a> {
 
     /// The first flag that gives an address for other machines to use.
     pub(super) fn advertised_address(&self) -> Option<&Flag<'a>> {
-        let is_local =
-            |flag: &Flag<'_>| ["127.", "localhost:", "[::1]"].iter().any(|host| flag.text().starts_with(host));
-        self.0.iter().find(|flag| flag.effect == table::ADVERTISED && !is_local(flag))
+        let is_local = |flag: &Flag<'_>| {
+            ["127.", "localhost:", "[::1]"]
+                .iter()
+                .any(|host| flag.text().starts_with(host))
+        };
+        self.0
+            .iter()
+            .find(|flag| flag.effect == table::ADVERTISED && !is_local(flag))
     }
 
     /// Names the flags that have no effect, with one notice for each reason.

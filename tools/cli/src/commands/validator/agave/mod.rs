@@ -74,7 +74,10 @@ pub(super) fn accept_genesis(settings: &mut Settings) -> anyhow::Result<()> {
 
 /// Prints a notice, with its commands spelled as the user can run them.
 pub(super) fn warn(notice: &str) {
-    tell(logging::line(Level::WARN, &Invocation::of_this_process().reworded(notice)));
+    tell(logging::line(
+        Level::WARN,
+        &Invocation::of_this_process().reworded(notice),
+    ));
 }
 
 /// How a validator runs, once Agave's flags are applied.
@@ -92,15 +95,29 @@ impl Translation {
     /// For `sundog validator`, which has none of Agave's flags or defaults.
     pub(super) fn unchanged(settings: Settings) -> Self {
         let notices = Vec::from_iter(network::loopback_notice(&settings, None));
-        Self { settings, log: Destination::Stderr, log_mib: log_file::DEFAULT_MIB, notices }
+        Self {
+            settings,
+            log: Destination::Stderr,
+            log_mib: log_file::DEFAULT_MIB,
+            notices,
+        }
     }
 
     /// Applies Agave's defaults, and the flags that [`rewritten`] set aside. The settings must not have ours yet.
     pub(super) fn new(flags: &[String], settings: Settings) -> anyhow::Result<Self> {
         let line = Line::parse(flags)?;
-        let log = if line.get(Choice::LogToStderr).is_some() { Destination::Stderr } else { Destination::AgaveDefault };
+        let log = if line.get(Choice::LogToStderr).is_some() {
+            Destination::Stderr
+        } else {
+            Destination::AgaveDefault
+        };
         // Agave never rotates its log, so its operators have set up logrotate.
-        let mut translation = Self { settings, log, log_mib: 0, notices: line.notices() };
+        let mut translation = Self {
+            settings,
+            log,
+            log_mib: 0,
+            notices: line.notices(),
+        };
 
         translation.locate_files(&line)?;
         translation.limit_storage(&line)?;
@@ -110,7 +127,10 @@ impl Translation {
         translation.place_grpc(&line)?;
         translation.choose_faucet(&line)?;
 
-        translation.settings.health_distance_slots.get_or_insert(DEFAULT_HEALTH_DISTANCE);
+        translation
+            .settings
+            .health_distance_slots
+            .get_or_insert(DEFAULT_HEALTH_DISTANCE);
         translation.settings.requires_tower_once_voted = Some(line.get(Choice::RequireTower).is_some());
         // Sundog keeps Alpenglow's vote history in the tower file.
         if line.get(Choice::NoVoteHistory).is_some() {
@@ -123,7 +143,11 @@ impl Translation {
     }
 
     fn locate_files(&mut self, line: &Line<'_>) -> anyhow::Result<()> {
-        let ledger = self.settings.ledger.get_or_insert_with(|| DEFAULT_LEDGER.into()).clone();
+        let ledger = self
+            .settings
+            .ledger
+            .get_or_insert_with(|| DEFAULT_LEDGER.into())
+            .clone();
 
         // A node that is given its genesis does not wait for the others, which may be starting too.
         if self.settings.genesis.is_none() {
@@ -131,8 +155,13 @@ impl Translation {
         }
 
         for flag in line.all(Choice::ArchiveDirectory) {
-            self.settings.archive_directories.get_or_insert_default().push(flag.text().into());
-            self.notices.push(format!("{flag} is only read: Sundog writes its own snapshots to the ledger directory"));
+            self.settings
+                .archive_directories
+                .get_or_insert_default()
+                .push(flag.text().into());
+            self.notices.push(format!(
+                "{flag} is only read: Sundog writes its own snapshots to the ledger directory"
+            ));
         }
 
         if let Some(flag) = line.get(Choice::StartedFile) {
@@ -141,9 +170,14 @@ impl Translation {
             self.settings.started_file = Some(file);
         }
 
-        let Some(flag) = line.get(Choice::TowerDirectory) else { return Ok(()) };
+        let Some(flag) = line.get(Choice::TowerDirectory) else {
+            return Ok(());
+        };
         let directory = Path::new(flag.text());
-        if directory.canonicalize().is_ok_and(|directory| ledger.canonicalize().is_ok_and(|own| own == directory)) {
+        if directory
+            .canonicalize()
+            .is_ok_and(|directory| ledger.canonicalize().is_ok_and(|own| own == directory))
+        {
             return Ok(());
         }
 
@@ -154,7 +188,9 @@ impl Translation {
             directory.display(),
             ledger.display()
         );
-        self.notices.push(format!("{flag} has no effect here: Sundog keeps its tower in the ledger directory"));
+        self.notices.push(format!(
+            "{flag} has no effect here: Sundog keeps its tower in the ledger directory"
+        ));
         Ok(())
     }
 
@@ -166,7 +202,11 @@ impl Translation {
 
         // This flag also counts coding shreds, of which Agave has one for each data shred.
         if let Some(flag) = line.get(Choice::BlockstoreSize) {
-            let data_shreds = if flag.value.is_some() { flag.number()? / 2 } else { DEFAULT_DATA_SHREDS };
+            let data_shreds = if flag.value.is_some() {
+                flag.number()? / 2
+            } else {
+                DEFAULT_DATA_SHREDS
+            };
             settings.limit_ledger_size = Some(data_shreds);
         }
 

@@ -49,8 +49,11 @@ impl Translation {
             ));
         }
 
-        let serves_others = line.get(Choice::RpcHost).filter(|flag| host(flag).is_ok_and(|ip| !ip.is_loopback()));
-        self.notices.extend(loopback_notice(settings, serves_others.or(line.advertised_address())));
+        let serves_others = line
+            .get(Choice::RpcHost)
+            .filter(|flag| host(flag).is_ok_and(|ip| !ip.is_loopback()));
+        self.notices
+            .extend(loopback_notice(settings, serves_others.or(line.advertised_address())));
 
         settings.port_range = line.get(Choice::PortRange).map(port_range).transpose()?;
         settings.fallback_port_range = Some(DEFAULT_PORT_RANGE);
@@ -71,7 +74,8 @@ impl Translation {
         settings.hides_rpc = Some(is_private || settings.rpc_port.is_none());
         if settings.rpc_port.is_none() {
             address = LOOPBACK;
-            self.notices.push("without --rpc-port, JSON-RPC is served on loopback only, at a free port".to_owned());
+            self.notices
+                .push("without --rpc-port, JSON-RPC is served on loopback only, at a free port".to_owned());
         }
         if !address.is_loopback() && line.get(Choice::FullRpc).is_none() {
             self.notices.push(format!(
@@ -89,31 +93,48 @@ impl Translation {
 
         // Our default ports would take those that a script gives to its next node.
         let rpc_port = *settings.rpc_port.get_or_insert(0);
-        settings.websocket_port.get_or_insert(if rpc_port == 0 { 0 } else { rpc_port.wrapping_add(1) });
-        settings.metrics_bind_address = Some(if settings.metrics_port.is_some() { address } else { LOOPBACK });
+        settings
+            .websocket_port
+            .get_or_insert(if rpc_port == 0 { 0 } else { rpc_port.wrapping_add(1) });
+        settings.metrics_bind_address = Some(if settings.metrics_port.is_some() {
+            address
+        } else {
+            LOOPBACK
+        });
         settings.metrics_port.get_or_insert(0);
         Ok(())
     }
 
     /// Serves gRPC where the Yellowstone plugin would, unless `--grpc-port` says otherwise.
     pub(super) fn place_grpc(&mut self, line: &Line<'_>) -> anyhow::Result<()> {
-        let Some(flag) = line.get(Choice::PluginConfig) else { return Ok(()) };
+        let Some(flag) = line.get(Choice::PluginConfig) else {
+            return Ok(());
+        };
         if self.settings.grpc_port.is_some() {
-            self.notices.push(format!("{flag} has no effect with --grpc-port, because Sundog loads no plugins"));
+            self.notices.push(format!(
+                "{flag} has no effect with --grpc-port, because Sundog loads no plugins"
+            ));
             return Ok(());
         }
 
-        let plugins = Plugins::read(&Vec::from_iter(line.all(Choice::PluginConfig).map(|flag| flag.text().into())))?;
-        self.notices.extend(plugins.notices.iter().map(|notice| format!("{flag}{notice}")));
+        let plugins = Plugins::read(&Vec::from_iter(
+            line.all(Choice::PluginConfig).map(|flag| flag.text().into()),
+        ))?;
+        self.notices
+            .extend(plugins.notices.iter().map(|notice| format!("{flag}{notice}")));
         self.settings.grpc_port = plugins.grpc.map(|address| address.port());
         self.settings.grpc_bind_address = plugins.grpc.map(|address| address.ip());
         Ok(())
     }
 
     pub(super) fn choose_faucet(&mut self, line: &Line<'_>) -> anyhow::Result<()> {
-        let Some(flag) = line.get(Choice::Faucet) else { return Ok(()) };
+        let Some(flag) = line.get(Choice::Faucet) else {
+            return Ok(());
+        };
         if self.settings.faucet.is_some() {
-            self.notices.push(format!("{flag} has no effect with --faucet, whose key signs the airdrops"));
+            self.notices.push(format!(
+                "{flag} has no effect with --faucet, whose key signs the airdrops"
+            ));
         } else {
             self.settings.faucet_address = Some(resolve(flag, flag.text(), "IP:PORT, such as 127.0.0.1:9900")?.into());
         }
@@ -125,7 +146,9 @@ impl Translation {
 /// machines are expected.
 pub(super) fn loopback_notice(settings: &Settings, flag: Option<&Flag<'_>>) -> Option<String> {
     let public = settings.public_address.filter(|address| !address.is_loopback());
-    let cause = public.map(|address| format!("the public address {address}")).or(flag.map(ToString::to_string))?;
+    let cause = public
+        .map(|address| format!("the public address {address}"))
+        .or(flag.map(ToString::to_string))?;
     settings.bind_address.is_none().then(|| {
         format!(
             "despite {cause}, gossip and the other peer ports listen on {LOOPBACK} only; for other machines to join, \
@@ -142,7 +165,12 @@ fn host(flag: &Flag<'_>) -> anyhow::Result<IpAddr> {
 fn resolve(flag: &Flag<'_>, name: impl ToSocketAddrs, expected: &str) -> anyhow::Result<SocketAddr> {
     let addresses = name.to_socket_addrs().into_iter().flatten();
     let address = addresses.min_by_key(SocketAddr::is_ipv6);
-    address.with_context(|| format!("{flag} {} does not resolve; check the name, or use {expected}", flag.text()))
+    address.with_context(|| {
+        format!(
+            "{flag} {} does not resolve; check the name, or use {expected}",
+            flag.text()
+        )
+    })
 }
 
 /// Reads `MIN-MAX`. As in Agave, the range does not include its end.

@@ -60,7 +60,9 @@ pub(super) enum Choice {
 
 /// The row of a flag, given its name without dashes.
 pub(super) fn find(name: &str) -> Option<(Effect, Values)> {
-    let row = TABLE.iter().find(|(.., names)| names.split(' ').any(|listed| listed == name));
+    let row = TABLE
+        .iter()
+        .find(|(.., names)| names.split(' ').any(|listed| listed == name));
     row.map(|(effect, values, _)| (*effect, *values))
 }
 
@@ -80,14 +82,22 @@ const PRIORITY: Effect = Unused("Sundog prefers peers by their stake alone");
 pub(super) const TABLE: &[(Effect, Values, &str)] = &[
     (Renamed("health-distance-slots"), One, "health-check-slot-distance"),
     (Renamed("public-address"), One, "advertised-ip"),
-    (Renamed("snapshot-interval-slots"), One, "incremental-snapshot-interval-slots"),
+    (
+        Renamed("snapshot-interval-slots"),
+        One,
+        "incremental-snapshot-interval-slots",
+    ),
     (Renamed("websockets-max"), One, "rpc-pubsub-max-connections"),
     (Sets("allow-private-addresses", "true"), Zero, "allow-private-addr"),
     (Sets("fetch-snapshot", "false"), Zero, "no-snapshot-fetch"),
     (Sets("port-check", "false"), Zero, "no-port-check"),
     (Sets("snapshot-interval-slots", "0"), Zero, "no-snapshots"),
     (Sets("wait-for-vote", "false"), Zero, "no-wait-for-vote-to-start-leader"),
-    (Applied(ArchiveDirectory), One, "full-snapshot-archive-path incremental-snapshot-archive-path snapshots"),
+    (
+        Applied(ArchiveDirectory),
+        One,
+        "full-snapshot-archive-path incremental-snapshot-archive-path snapshots",
+    ),
     (Applied(BindHost), One, "bind-address"),
     (Applied(BlockstoreSize), Optional, "limit-blockstore-size"),
     (Applied(Faucet), One, "rpc-faucet-address"),
@@ -101,7 +111,11 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
     (Applied(NoVoteHistory), Zero, "do-not-require-vote-history"),
     (Applied(NoVoting), Zero, "no-voting"),
     (Applied(OnlyKnownRpc), Zero, "only-known-rpc no-untrusted-rpc"),
-    (Applied(PluginConfig), Many, "accountsdb-plugin-config geyser-plugin-config"),
+    (
+        Applied(PluginConfig),
+        Many,
+        "accountsdb-plugin-config geyser-plugin-config",
+    ),
     (Applied(PortRange), One, "dynamic-port-range"),
     (Applied(PrivateRpc), Zero, "private-rpc"),
     (Applied(RequireTower), Optional, "require-tower"),
@@ -125,14 +139,26 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
         Zero,
         "minimal-rpc-api",
     ),
-    (Refused("Sundog's leaders cannot filter transactions; omit it"), Many, "filter-keys"),
-    (Refused("Sundog always sends transactions to the leaders; omit it"), Many, "rpc-send-transaction-tpu-peer"),
+    (
+        Refused("Sundog's leaders cannot filter transactions; omit it"),
+        Many,
+        "filter-keys",
+    ),
+    (
+        Refused("Sundog always sends transactions to the leaders; omit it"),
+        Many,
+        "rpc-send-transaction-tpu-peer",
+    ),
     (
         Refused("Sundog cannot hold its votes until a slot; omit it, and omit --vote-account until then"),
         One,
         "wait-to-vote-slot",
     ),
-    (Refused("Sundog cannot halt at a slot; omit it"), One, "dev-halt-at-slot"),
+    (
+        Refused("Sundog cannot halt at a slot; omit it"),
+        One,
+        "dev-halt-at-slot",
+    ),
     (
         Refused("Sundog cannot agree on a restart over gossip; use --hard-fork and --wait-for-supermajority"),
         One,
@@ -161,8 +187,16 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
         Zero,
         "no-incremental-snapshots",
     ),
-    (Capacity("`getMultipleAccounts` takes up to 100 accounts"), One, "rpc-max-multiple-accounts"),
-    (Capacity("an RPC request may have up to 50 KiB"), One, "rpc-max-request-body-size"),
+    (
+        Capacity("`getMultipleAccounts` takes up to 100 accounts"),
+        One,
+        "rpc-max-multiple-accounts",
+    ),
+    (
+        Capacity("an RPC request may have up to 50 KiB"),
+        One,
+        "rpc-max-request-body-size",
+    ),
     (
         Capacity("the genesis sets the limit for all nodes, which is 10,000 bytes by default"),
         One,
@@ -202,7 +236,11 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
          rocksdb-ledger-compression rocksdb-max-compaction-jitter-slots rocksdb-perf-sample-interval \
          rocksdb-shred-compaction tower-storage",
     ),
-    (Unused("Sundog exits if its ledger is damaged; `sundog ledger repair` recovers it"), One, "wal-recovery-mode"),
+    (
+        Unused("Sundog exits if its ledger is damaged; `sundog ledger repair` recovers it"),
+        One,
+        "wal-recovery-mode",
+    ),
     (
         STORAGE,
         Many,
@@ -248,7 +286,11 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
         Zero,
         "experimental-retransmit-xdp-zero-copy rpc-send-transaction-also-leader use-connection-cache xdp-zero-copy",
     ),
-    (Unused("Sundog always accepts transactions over QUIC"), Zero, "disable-quic-servers tpu-disable-quic"),
+    (
+        Unused("Sundog always accepts transactions over QUIC"),
+        Zero,
+        "disable-quic-servers tpu-disable-quic",
+    ),
     (
         TRANSPORT,
         One,
@@ -275,7 +317,11 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
         "account-index-exclude-key account-index-include-key",
     ),
     (PLUGINS, Zero, "geyser-plugin-always-enabled"),
-    (BIGTABLE, Zero, "enable-bigtable-ledger-upload enable-rpc-bigtable-ledger-storage"),
+    (
+        BIGTABLE,
+        Zero,
+        "enable-bigtable-ledger-upload enable-rpc-bigtable-ledger-storage",
+    ),
     (
         BIGTABLE,
         One,
@@ -296,7 +342,11 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
         Zero,
         "skip-preflight-health-check",
     ),
-    (Unused("Sundog does not ask another node about its vote account before it starts"), One, "check-vote-account"),
+    (
+        Unused("Sundog does not ask another node about its vote account before it starts"),
+        One,
+        "check-vote-account",
+    ),
     (DIAGNOSTICS, Optional, "enable-banking-trace"),
     (DIAGNOSTICS, One, "contact-debug-interval"),
     (DIAGNOSTICS, Many, "debug-key"),
@@ -307,6 +357,14 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
         Many,
         "votor-peer-overrides",
     ),
-    (Unused("Sundog reads keys from files only"), Zero, "skip-seed-phrase-validation"),
-    (Unused("Sundog has only the current RPC methods"), Zero, "enable-rpc-obsolete_v1_7"),
+    (
+        Unused("Sundog reads keys from files only"),
+        Zero,
+        "skip-seed-phrase-validation",
+    ),
+    (
+        Unused("Sundog has only the current RPC methods"),
+        Zero,
+        "enable-rpc-obsolete_v1_7",
+    ),
 ];

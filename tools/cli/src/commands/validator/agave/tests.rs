@@ -23,7 +23,10 @@ const LAN: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 168, 0, 7));
 
 fn words(line: &str) -> Vec<String> {
     let words = rewritten(line.split(' ').map(OsString::from).collect());
-    words.into_iter().map(|word| word.into_string().expect("UTF-8")).collect()
+    words
+        .into_iter()
+        .map(|word| word.into_string().expect("UTF-8"))
+        .collect()
 }
 
 fn translate(line: &str) -> anyhow::Result<Translation> {
@@ -49,7 +52,11 @@ fn every_flag_is_listed_once_and_is_named_if_it_has_no_effect() {
             assert!(seen.insert(name), "{name} is listed twice");
             let flag = format!("--{name}");
             let value = if name.ends_with("-ip") { "10.0.0.7" } else { "7" };
-            let line = if *values == Values::Zero { flag.clone() } else { format!("{flag} {value}") };
+            let line = if *values == Values::Zero {
+                flag.clone()
+            } else {
+                format!("{flag} {value}")
+            };
             match effect {
                 Effect::Renamed(_) | Effect::Sets(..) => drop(accepted(&line)),
                 Effect::Applied(_) => {}
@@ -71,29 +78,52 @@ fn sundogs_own_flags_keep_their_meaning() {
     );
     let Translation { settings, .. } = accepted(line);
     assert_eq!(
-        (settings.require_tower, settings.limit_ledger_size, settings.turbine_fanout),
+        (
+            settings.require_tower,
+            settings.limit_ledger_size,
+            settings.turbine_fanout
+        ),
         (Some(true), Some(9), Some(2))
     );
 
-    assert_eq!(words("-l a set-identity --require-tower b"), ["--ledger=a", "set-identity", "--require-tower", "b"]);
+    assert_eq!(
+        words("-l a set-identity --require-tower b"),
+        ["--ledger=a", "set-identity", "--require-tower", "b"]
+    );
 }
 
 #[test]
 fn the_name_brings_agaves_defaults_without_any_flag_of_its_own() {
     let Translation { settings, log, .. } = accepted("--bind-address 0.0.0.0");
-    assert_eq!((settings.ledger.clone(), log), (Some("ledger".into()), Destination::AgaveDefault));
-    assert_eq!((settings.public_address, settings.rpc_bind_address), (Some(LOOPBACK), Some(LOOPBACK)));
+    assert_eq!(
+        (settings.ledger.clone(), log),
+        (Some("ledger".into()), Destination::AgaveDefault)
+    );
+    assert_eq!(
+        (settings.public_address, settings.rpc_bind_address),
+        (Some(LOOPBACK), Some(LOOPBACK))
+    );
     assert_eq!(settings.fallback_port_range, Some(8_000..10_000));
-    assert_eq!((settings.health_distance_slots(), settings.ledger_mib()), (128, u32::MAX));
+    assert_eq!(
+        (settings.health_distance_slots(), settings.ledger_mib()),
+        (128, u32::MAX)
+    );
 
     assert_eq!(accepted("--log -").log, Destination::Stderr);
     assert_eq!(accepted("--ledger-slots 600").settings.ledger_mib, None);
-    assert_eq!(accepted("--bind-address 0.0.0.0 -n seed:8001").settings.public_address, None, "it can ask for it");
+    assert_eq!(
+        accepted("--bind-address 0.0.0.0 -n seed:8001").settings.public_address,
+        None,
+        "it can ask for it"
+    );
 }
 
 #[test]
 fn a_notice_names_the_remedy_if_other_machines_or_localhost_will_get_no_response() {
-    let [peers, localhost] = ["pass this machine's address as --bind-address", "--rpc-bind-address 0.0.0.0`"];
+    let [peers, localhost] = [
+        "pass this machine's address as --bind-address",
+        "--rpc-bind-address 0.0.0.0`",
+    ];
     for (line, expected) in [
         ("--rpc-port 9000 --rpc-bind-address 0.0.0.0", [true, false]),
         ("--rpc-port 9000 --rpc-bind-address 192.168.0.7", [true, true]),
@@ -101,8 +131,14 @@ fn a_notice_names_the_remedy_if_other_machines_or_localhost_will_get_no_response
         ("--public-tpu-address 192.168.0.7:8003", [true, false]),
         ("--rpc-port 9000 --bind-address 192.168.0.7", [false, true]),
         ("--rpc-port 9000 --gossip-host 192.168.0.7", [false, true]),
-        ("--rpc-port 9000 --rpc-bind-address 0.0.0.0 --bind-address 127.0.0.1", [false, false]),
-        ("--rpc-port 9000 --rpc-bind-address localhost --public-rpc-address 127.0.0.1:9000", [false, false]),
+        (
+            "--rpc-port 9000 --rpc-bind-address 0.0.0.0 --bind-address 127.0.0.1",
+            [false, false],
+        ),
+        (
+            "--rpc-port 9000 --rpc-bind-address localhost --public-rpc-address 127.0.0.1:9000",
+            [false, false],
+        ),
     ] {
         let notices = accepted(line).notices;
         assert_eq!(
@@ -167,13 +203,28 @@ fn agaves_spellings_reach_our_settings() {
                 --limit-ledger-size --require-tower --health-check-slot-distance=5 --account-index a b \
                 --rpc-niceness-adjustment -5 --full-snapshot-interval-slots 200 --dynamic-port-range 8000-8020 run";
     let Translation { settings, .. } = accepted(line);
-    assert_eq!((settings.identity, settings.ledger), (Some("id.json".into()), Some("ledger".into())));
-    assert_eq!((settings.vote_account, settings.fetch_snapshot, settings.port_check), (None, Some(false), Some(false)));
-    assert_eq!((settings.limit_ledger_size, settings.health_distance_slots), (Some(200_000_000), Some(5)));
-    assert_eq!((settings.snapshot_interval_slots, settings.port_range), (Some(200), Some(8_000..8_020)));
+    assert_eq!(
+        (settings.identity, settings.ledger),
+        (Some("id.json".into()), Some("ledger".into()))
+    );
+    assert_eq!(
+        (settings.vote_account, settings.fetch_snapshot, settings.port_check),
+        (None, Some(false), Some(false))
+    );
+    assert_eq!(
+        (settings.limit_ledger_size, settings.health_distance_slots),
+        (Some(200_000_000), Some(5))
+    );
+    assert_eq!(
+        (settings.snapshot_interval_slots, settings.port_range),
+        (Some(200), Some(8_000..8_020))
+    );
     assert!(settings.requires_tower_once_voted == Some(true) && settings.require_tower.is_none());
 
-    assert_eq!(accepted("--limit-blockstore-size 100").settings.limit_ledger_size, Some(50));
+    assert_eq!(
+        accepted("--limit-blockstore-size 100").settings.limit_ledger_size,
+        Some(50)
+    );
 }
 
 #[test]
@@ -204,22 +255,48 @@ fn only_a_flag_takes_a_socket_beyond_loopback_and_the_metrics_stay_there() {
     for (line, peers, rpc, is_hidden) in [
         ("--no-xdp --rpc-port 9000", LOOPBACK, LOOPBACK, false),
         ("--no-xdp --bind-address 0.0.0.0", EVERYWHERE, LOOPBACK, true),
-        ("--rpc-port 9000 --rpc-bind-address 0.0.0.0", LOOPBACK, EVERYWHERE, false),
-        ("--rpc-port 9000 --bind-address 0.0.0.0 --rpc-bind-address 127.0.0.1", EVERYWHERE, LOOPBACK, false),
-        ("--rpc-port 9000 --bind-address 0.0.0.0 --private-rpc", EVERYWHERE, LOOPBACK, true),
+        (
+            "--rpc-port 9000 --rpc-bind-address 0.0.0.0",
+            LOOPBACK,
+            EVERYWHERE,
+            false,
+        ),
+        (
+            "--rpc-port 9000 --bind-address 0.0.0.0 --rpc-bind-address 127.0.0.1",
+            EVERYWHERE,
+            LOOPBACK,
+            false,
+        ),
+        (
+            "--rpc-port 9000 --bind-address 0.0.0.0 --private-rpc",
+            EVERYWHERE,
+            LOOPBACK,
+            true,
+        ),
         ("--rpc-port 9000 --gossip-host 192.168.0.7", LAN, LAN, false),
         ("--rpc-port 9000 --bind-address localhost", LOOPBACK, LOOPBACK, false),
     ] {
         let Translation { settings, .. } = accepted(line);
-        assert_eq!((settings.bind_address(), settings.rpc_bind_address), (peers, Some(rpc)), "{line}");
-        assert_eq!((settings.hides_rpc(), settings.metrics_bind_address), (is_hidden, Some(LOOPBACK)), "{line}");
+        assert_eq!(
+            (settings.bind_address(), settings.rpc_bind_address),
+            (peers, Some(rpc)),
+            "{line}"
+        );
+        assert_eq!(
+            (settings.hides_rpc(), settings.metrics_bind_address),
+            (is_hidden, Some(LOOPBACK)),
+            "{line}"
+        );
     }
 
     let ports = |line| {
         let settings = accepted(line).settings;
         [settings.rpc_port(), settings.websocket_port(), settings.metrics_port()]
     };
-    assert_eq!([ports("--no-xdp"), ports("--no-xdp --rpc-port 8901")], [[0, 0, 0], [8_901, 8_902, 0]]);
+    assert_eq!(
+        [ports("--no-xdp"), ports("--no-xdp --rpc-port 8901")],
+        [[0, 0, 0], [8_901, 8_902, 0]]
+    );
 }
 
 #[test]
@@ -229,7 +306,10 @@ fn a_limit_on_trust_takes_effect_or_is_refused() {
 
     assert!(refused("--only-known-rpc").contains("--expected-genesis-hash"));
     assert!(refused("--no-genesis-fetch").contains("genesis.bin"));
-    for line in ["--only-known-rpc --expected-genesis-hash a", "--only-known-rpc --no-genesis-fetch --genesis a"] {
+    for line in [
+        "--only-known-rpc --expected-genesis-hash a",
+        "--only-known-rpc --no-genesis-fetch --genesis a",
+    ] {
         assert_eq!(accepted(line).settings.fetch_snapshot, Some(false));
     }
 }
@@ -247,7 +327,10 @@ fn refusals_come_together_and_a_wrong_value_names_its_flag() {
         "--rpc-bind-address --no-xdp",
         "--not-a-flag 1",
     ] {
-        assert!(refused(line).contains(line.split(' ').next().expect("a flag")), "{line}");
+        assert!(
+            refused(line).contains(line.split(' ').next().expect("a flag")),
+            "{line}"
+        );
     }
 }
 
@@ -255,7 +338,10 @@ fn refusals_come_together_and_a_wrong_value_names_its_flag() {
 fn a_tower_in_another_directory_is_never_overlooked() {
     let directory = tempfile::tempdir().expect("a directory");
     let translate = |ledger: &str| {
-        let settings = Settings { ledger: Some(directory.path().join(ledger)), ..Settings::default() };
+        let settings = Settings {
+            ledger: Some(directory.path().join(ledger)),
+            ..Settings::default()
+        };
         Translation::new(&[format!("tower={}", directory.path().display())], settings)
     };
     assert!(translate("ledger").is_ok());
@@ -267,7 +353,11 @@ fn a_tower_in_another_directory_is_never_overlooked() {
 #[test]
 fn unsupported_gates_are_dropped_from_a_copy_and_expectations_follow_it() {
     let plan = GenesisPlan {
-        founders: vec![Founder { identity: Keypair::new(), vote: Keypair::new(), stake: 1 }],
+        founders: vec![Founder {
+            identity: Keypair::new(),
+            vote: Keypair::new(),
+            stake: 1,
+        }],
         faucet: solana_address::Address::new_from_array([8; 32]),
         slot: Duration::from_millis(400),
         slots_per_epoch: 8_192,
@@ -297,12 +387,19 @@ fn unsupported_gates_are_dropped_from_a_copy_and_expectations_follow_it() {
 
     for hash in [original.hash(), supported.hash()] {
         let mut settings = expecting(hash.to_string());
-        assert!(genesis::drop_unsupported_gates(&mut settings).expect("it is expected").is_some());
+        assert!(
+            genesis::drop_unsupported_gates(&mut settings)
+                .expect("it is expected")
+                .is_some()
+        );
         assert_eq!(settings.expected_genesis_hash, Some(supported.hash().to_string()));
         assert_eq!(settings.expected_shred_version, Some(supported.shred_version()));
         assert!(files::read_genesis(settings.genesis.as_deref().expect("a copy")).expect("a genesis") == supported);
 
-        assert_eq!(genesis::drop_unsupported_gates(&mut settings).expect("it is supported"), None);
+        assert_eq!(
+            genesis::drop_unsupported_gates(&mut settings).expect("it is supported"),
+            None
+        );
     }
     assert!(genesis::drop_unsupported_gates(&mut expecting("1".repeat(32))).is_err());
     assert_eq!(files::read_genesis(&file).expect("it is kept").hash(), original.hash());
@@ -310,10 +407,20 @@ fn unsupported_gates_are_dropped_from_a_copy_and_expectations_follow_it() {
     // A joiner gets the copy, and knows only what `solana-genesis` printed.
     let restored = |settings: Settings| genesis::original_of(supported.clone(), &settings).map(|found| found.hash());
     assert_eq!(restored(expecting(original.hash().to_string())), Some(original.hash()));
-    assert_eq!(restored(Settings { expected_genesis_hash: None, ..expecting(String::new()) }), Some(original.hash()));
+    assert_eq!(
+        restored(Settings {
+            expected_genesis_hash: None,
+            ..expecting(String::new())
+        }),
+        Some(original.hash())
+    );
     assert_eq!(restored(expecting(supported.hash().to_string())), None);
 
-    let omitted = Rules::V4_4.gates().iter().find(|gate| gate.support == Support::Unsupported).expect("a gate");
+    let omitted = Rules::V4_4
+        .gates()
+        .iter()
+        .find(|gate| gate.support == Support::Unsupported)
+        .expect("a gate");
     let mut fewer = original.clone();
     fewer.accounts.remove(&omitted.id);
     assert_eq!(restored(expecting(fewer.hash().to_string())), Some(fewer.hash()));

@@ -21,12 +21,18 @@ impl Translation {
                 "{flag}: Sundog cannot choose the node that it fetches the genesis from; pass \
                  --expected-genesis-hash, or copy genesis.bin into the ledger directory"
             );
-            self.notices.push(format!("{flag}: any node may serve the genesis, but it must have the expected hash"));
+            self.notices.push(format!(
+                "{flag}: any node may serve the genesis, but it must have the expected hash"
+            ));
         }
 
-        let Some(flag) = line.get(Choice::KnownValidator).or(line.get(Choice::OnlyKnownRpc)) else { return Ok(()) };
+        let Some(flag) = line.get(Choice::KnownValidator).or(line.get(Choice::OnlyKnownRpc)) else {
+            return Ok(());
+        };
         if !settings.checkpoints().is_empty() {
-            self.notices.push(format!("{flag}: any node may serve a snapshot, but --checkpoint must prove it"));
+            self.notices.push(format!(
+                "{flag}: any node may serve a snapshot, but --checkpoint must prove it"
+            ));
             return Ok(());
         }
 

@@ -8,7 +8,12 @@ use clap::Command;
 use std::{ffi::OsString, iter::Peekable, net::IpAddr, vec::IntoIter};
 
 /// Agave's short flags, with their long names.
-const SHORT_FLAGS: [(&str, &str); 4] = [("-i", "identity"), ("-l", "ledger"), ("-n", "entrypoint"), ("-o", "log")];
+const SHORT_FLAGS: [(&str, &str); 4] = [
+    ("-i", "identity"),
+    ("-l", "ledger"),
+    ("-n", "entrypoint"),
+    ("-o", "log"),
+];
 
 /// Agave's default subcommand, which a script may spell out.
 const RUN: &str = "run";
@@ -56,8 +61,13 @@ pub(super) fn rewritten(arguments: Vec<OsString>, validator: &Command) -> Vec<Os
 
 /// The long name of a flag, and its value if that follows an equals sign.
 fn split_flag(word: &str) -> Option<(&str, Option<&str>)> {
-    let (flag, value) = word.split_once('=').map_or((word, None), |(flag, value)| (flag, Some(value)));
-    let long = SHORT_FLAGS.iter().find(|(short, _)| *short == flag).map(|(_, long)| *long);
+    let (flag, value) = word
+        .split_once('=')
+        .map_or((word, None), |(flag, value)| (flag, Some(value)));
+    let long = SHORT_FLAGS
+        .iter()
+        .find(|(short, _)| *short == flag)
+        .map(|(_, long)| *long);
     Some((long.or(flag.strip_prefix("--"))?, value))
 }
 
@@ -102,7 +112,9 @@ fn translated(name: &str, value: Option<&OsString>, effect: Option<Effect>) -> V
         }
         word
     };
-    let Some(effect) = effect.filter(|effect| !is_ours(*effect, value)) else { return vec![with_value(name)] };
+    let Some(effect) = effect.filter(|effect| !is_ours(*effect, value)) else {
+        return vec![with_value(name)];
+    };
 
     let set_aside = with_value(&format!("agave-flag={name}"));
     match effect {

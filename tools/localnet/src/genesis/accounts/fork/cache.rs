@@ -70,19 +70,32 @@ pub(crate) enum Line {
 
 impl Line {
     pub(crate) fn account(address: &Address, fetched: &Fetched) -> Self {
-        Self::Account { address: address.to_string(), account: fetched.account.clone(), slot: fetched.slot }
+        Self::Account {
+            address: address.to_string(),
+            account: fetched.account.clone(),
+            slot: fetched.slot,
+        }
     }
 
     pub(crate) fn scan(key: &Key, addresses: &[Address]) -> Self {
-        let Key::Scan(hash) = key else { unreachable!("only a scan has a list of addresses") };
-        Self::Scan { scan: hash.clone(), addresses: addresses.iter().map(ToString::to_string).collect() }
+        let Key::Scan(hash) = key else {
+            unreachable!("only a scan has a list of addresses")
+        };
+        Self::Scan {
+            scan: hash.clone(),
+            addresses: addresses.iter().map(ToString::to_string).collect(),
+        }
     }
 
     /// Parses a line, unless any part of it is damaged.
     fn parse(text: &[u8]) -> Option<Self> {
         let line = serde_json::from_slice(text).ok()?;
         let is_address = |text: &String| text.parse::<Address>().is_ok();
-        let fits = |account: &Forked| account.decode().is_some_and(|(_, data)| data.len() <= ACCOUNT_BYTES_MAX);
+        let fits = |account: &Forked| {
+            account
+                .decode()
+                .is_some_and(|(_, data)| data.len() <= ACCOUNT_BYTES_MAX)
+        };
         let is_valid = match &line {
             Self::Account { address, account, slot } => {
                 is_address(address) && account.as_ref().is_none_or(fits) && *slot <= MAX_FIRST_SLOT
@@ -102,7 +115,9 @@ impl Line {
     }
 
     fn owner(&self) -> Option<Address> {
-        let Self::Account { account, .. } = self else { return None };
+        let Self::Account { account, .. } = self else {
+            return None;
+        };
         account.as_ref()?.owner.parse().ok()
     }
 
@@ -176,8 +191,14 @@ impl Cache {
     }
 
     fn unusable(&self) -> Problem {
-        let cause = format!("{} cannot be used as a fork's cache; pass another ", self.path.display());
-        Problem::new(Code::InvalidArgument).text(cause).flag("--fork-cache").fixes_it()
+        let cause = format!(
+            "{} cannot be used as a fork's cache; pass another ",
+            self.path.display()
+        );
+        Problem::new(Code::InvalidArgument)
+            .text(cause)
+            .flag("--fork-cache")
+            .fixes_it()
     }
 
     fn index_lines(&mut self, file: &File) -> anyhow::Result<()> {
@@ -214,11 +235,17 @@ impl Cache {
 
     fn note(&mut self, line: Line, offset: u64, length: usize) {
         let Some(key) = line.key() else {
-            let Line::Source { source } = line else { unreachable!("a parsed line has a valid address") };
+            let Line::Source { source } = line else {
+                unreachable!("a parsed line has a valid address")
+            };
             self.source = Some(source);
             return;
         };
-        let is_kept = if self.has(&key) { !self.is_pinned } else { self.has_room() };
+        let is_kept = if self.has(&key) {
+            !self.is_pinned
+        } else {
+            self.has_room()
+        };
         if !is_kept {
             return;
         }
@@ -226,14 +253,27 @@ impl Cache {
             self.damaged.remove(address);
         }
         // Each run adds the absence of its new keypairs, which must not move a pinned slot.
-        if let Line::Account { account: Some(_), slot, .. } = &line {
+        if let Line::Account {
+            account: Some(_), slot, ..
+        } = &line
+        {
             self.newest_slot = self.newest_slot.max(*slot);
         }
-        self.index.insert(key, Entry { offset, length, owner: line.owner(), is_current: self.is_pinned });
+        self.index.insert(
+            key,
+            Entry {
+                offset,
+                length,
+                owner: line.owner(),
+                is_current: self.is_pinned,
+            },
+        );
     }
 
     fn note_damage(&mut self, text: &[u8], number: u64) {
-        let name = text.strip_prefix(ACCOUNT_PREFIX).and_then(|rest| rest.split(|byte| *byte == b'"').next());
+        let name = text
+            .strip_prefix(ACCOUNT_PREFIX)
+            .and_then(|rest| rest.split(|byte| *byte == b'"').next());
         match name.and_then(|name| str::from_utf8(name).ok()?.parse().ok()) {
             Some(address) if self.has(&Key::Account(address)) => {}
             Some(address) if self.damaged.len() < self.entries_max => drop(self.damaged.insert(address, number)),
@@ -260,7 +300,12 @@ impl Cache {
 
     /// A notice about the first damaged line.
     pub(crate) fn damage(&self) -> Option<String> {
-        self.damaged.values().copied().chain(self.illegible).min().map(|number| self.damaged_line(number))
+        self.damaged
+            .values()
+            .copied()
+            .chain(self.illegible)
+            .min()
+            .map(|number| self.damaged_line(number))
     }
 
     fn damaged_line(&self, number: u64) -> String {
@@ -291,7 +336,8 @@ impl Cache {
             _ => live,
         };
         if source != SourceFacts::default() && self.source.as_ref() != Some(&source) {
-            self.append(&Line::Source { source: source.clone() }).with_context(|| self.unusable())?;
+            self.append(&Line::Source { source: source.clone() })
+                .with_context(|| self.unusable())?;
             self.source = Some(source);
         }
         // The first line identifies the file as a cache, so a power cut must not tear it.
@@ -351,7 +397,11 @@ impl Cache {
     /// Stores what the source has just returned. A pinned entry is never replaced.
     pub(crate) fn put(&mut self, line: &Line) -> Result<(), String> {
         let key = line.key().expect("only accounts and scans are entries");
-        let is_unchanged = self.get(&key).ok().flatten().is_some_and(|known| known.has_content_of(line));
+        let is_unchanged = self
+            .get(&key)
+            .ok()
+            .flatten()
+            .is_some_and(|known| known.has_content_of(line));
         let may_write = match self.index.get_mut(&key) {
             Some(entry) if is_unchanged => {
                 entry.is_current = true;
@@ -363,12 +413,23 @@ impl Cache {
         if may_write && self.is_writable && self.bytes < FILE_BYTES_MAX {
             let written = self.append(line);
             let (offset, length) = written.map_err(|why| {
-                format!("The fork's cache {} cannot be written ({why}); free some disk space", self.path.display())
+                format!(
+                    "The fork's cache {} cannot be written ({why}); free some disk space",
+                    self.path.display()
+                )
             })?;
             if let Key::Account(address) = &key {
                 self.damaged.remove(address);
             }
-            self.index.insert(key, Entry { offset, length, owner: line.owner(), is_current: true });
+            self.index.insert(
+                key,
+                Entry {
+                    offset,
+                    length,
+                    owner: line.owner(),
+                    is_current: true,
+                },
+            );
         }
         Ok(())
     }
@@ -404,7 +465,10 @@ impl Cache {
     /// What the source had at an address, if the cache knows that.
     pub(crate) fn account(&self, address: &Address) -> Result<Option<Fetched>, String> {
         if let Some(number) = self.damaged.get(address) {
-            return Err(format!("Account {address} cannot be imported: {}", self.damaged_line(*number)));
+            return Err(format!(
+                "Account {address} cannot be imported: {}",
+                self.damaged_line(*number)
+            ));
         }
         match self.get(&Key::Account(*address))? {
             Some(Line::Account { account, slot, .. }) => Ok(Some(Fetched::new(slot, account))),
@@ -414,29 +478,44 @@ impl Cache {
 
     /// The result of a scan, if the cache knows it.
     pub(crate) fn addresses(&self, key: &Key) -> Result<Option<Vec<Address>>, String> {
-        let Some(Line::Scan { addresses, .. }) = self.get(key)? else { return Ok(None) };
+        let Some(Line::Scan { addresses, .. }) = self.get(key)? else {
+            return Ok(None);
+        };
         Ok(Some(addresses.iter().filter_map(|text| text.parse().ok()).collect()))
     }
 
     fn get(&self, key: &Key) -> Result<Option<Line>, String> {
-        let Some(entry) = self.index.get(key) else { return Ok(None) };
-        let line = self.text_of(entry).ok().and_then(|text| serde_json::from_slice::<Line>(&text).ok());
+        let Some(entry) = self.index.get(key) else {
+            return Ok(None);
+        };
+        let line = self
+            .text_of(entry)
+            .ok()
+            .and_then(|text| serde_json::from_slice::<Line>(&text).ok());
         match line {
             Some(line) if line.key().as_ref() == Some(key) => Ok(Some(line)),
-            _ => Err(format!("The fork's cache {} was damaged during this run; restart", self.path.display())),
+            _ => Err(format!(
+                "The fork's cache {} was damaged during this run; restart",
+                self.path.display()
+            )),
         }
     }
 
     fn text_of(&self, entry: &Entry) -> io::Result<Vec<u8>> {
         let mut text = vec![0; entry.length];
-        self.file.as_ref().expect("entries come from a file").read_exact_at(&mut text, entry.offset)?;
+        self.file
+            .as_ref()
+            .expect("entries come from a file")
+            .read_exact_at(&mut text, entry.offset)?;
         Ok(text)
     }
 }
 
 /// Whether a line that does not parse begins as ours do.
 fn begins_as_ours(line: &[u8]) -> bool {
-    PREFIXES.iter().any(|prefix| line.trim_ascii_end().iter().zip(*prefix).all(|(a, b)| a == b))
+    PREFIXES
+        .iter()
+        .any(|prefix| line.trim_ascii_end().iter().zip(*prefix).all(|(a, b)| a == b))
 }
 
 #[cfg(test)]
@@ -477,10 +556,19 @@ mod tests {
         put(&mut cache, 3, &holding(5));
         put(&mut cache, 4, &holding(5));
         let cache = open(&path, true);
-        assert_eq!([1, 2, 3, 4].map(|number| cache.has(&Key::Account(address(number)))), [true, true, true, false]);
-        assert_eq!([1, 3].map(|number| cache.account(&address(number))), [Ok(Some(holding(5))), Ok(Some(holding(5)))]);
+        assert_eq!(
+            [1, 2, 3, 4].map(|number| cache.has(&Key::Account(address(number)))),
+            [true, true, true, false]
+        );
+        assert_eq!(
+            [1, 3].map(|number| cache.account(&address(number))),
+            [Ok(Some(holding(5))), Ok(Some(holding(5)))]
+        );
 
-        let mut cache = Cache { bytes: FILE_BYTES_MAX, ..cache };
+        let mut cache = Cache {
+            bytes: FILE_BYTES_MAX,
+            ..cache
+        };
         put(&mut cache, 4, &holding(5));
         assert!(!cache.has(&Key::Account(address(4))), "the file is full");
 
@@ -498,17 +586,35 @@ mod tests {
             format!("{{\"address\":\"{}\",\"account\":{account}}}\n", address(number))
         };
         let oversized = "A".repeat(LINE_BYTES_MAX as usize);
-        fs::write(&path, [line(1, "?"), line(2, &oversized), "junk\n".to_owned(), line(3, "ZGF0YQ==")].concat())
-            .expect("a file");
+        fs::write(
+            &path,
+            [
+                line(1, "?"),
+                line(2, &oversized),
+                "junk\n".to_owned(),
+                line(3, "ZGF0YQ=="),
+            ]
+            .concat(),
+        )
+        .expect("a file");
         let mut cache = open(&path, true);
         assert!(cache.damage().is_some_and(|notice| notice.starts_with("line 1 of")));
-        assert!(cache.account(&address(2)).is_err_and(|why| why.contains("line 2 of") && why.contains("damaged")));
+        assert!(
+            cache
+                .account(&address(2))
+                .is_err_and(|why| why.contains("line 2 of") && why.contains("damaged"))
+        );
         assert_eq!(
-            cache.account(&address(3)).map(|found| found.and_then(|found| found.account)),
+            cache
+                .account(&address(3))
+                .map(|found| found.and_then(|found| found.account)),
             Ok(holding(5).account)
         );
         put(&mut cache, 1, &holding(6));
-        assert_eq!(Cache::read(&path, true).expect("a cache").account(&address(1)), Ok(Some(holding(6))));
+        assert_eq!(
+            Cache::read(&path, true).expect("a cache").account(&address(1)),
+            Ok(Some(holding(6)))
+        );
     }
 
     #[test]
@@ -520,7 +626,10 @@ mod tests {
             put(&mut cache, 1, &holding(run.into()));
             put(&mut cache, run, &Fetched::default());
         }
-        assert_eq!(Cache::read(&path, false).expect("a cache").account(&address(1)), Ok(Some(holding(29))));
+        assert_eq!(
+            Cache::read(&path, false).expect("a cache").account(&address(1)),
+            Ok(Some(holding(29)))
+        );
         assert_eq!(fs::read_to_string(&path).expect("text").lines().count(), 3);
     }
 }

@@ -69,7 +69,10 @@ fn known_gates(remote: Remote<'_>) -> anyhow::Result<BTreeSet<Address>> {
     download.fetch(&switchable_gates())?;
 
     // Anyone can send lamports to the address of an inactive gate, so `activation` also checks the owner.
-    let active = download.accounts.into_iter().filter(|(_, account)| activation(account).is_some());
+    let active = download
+        .accounts
+        .into_iter()
+        .filter(|(_, account)| activation(account).is_some());
     Ok(active.map(|(address, _)| address).collect())
 }
 
@@ -80,7 +83,10 @@ fn unknown_gates(remote: &Remote<'_>) -> anyhow::Result<BTreeSet<Address>> {
     const OURS: [Rules; 2] = [Rules::V4_4, Rules::V3_1];
 
     // A scan is expensive, and a release that we know has no other gates. Any other response needs the scan.
-    let feature_set = remote.call_once("getVersion", &json!([])).ok().and_then(|found| found["feature-set"].as_u64());
+    let feature_set = remote
+        .call_once("getVersion", &json!([]))
+        .ok()
+        .and_then(|found| found["feature-set"].as_u64());
     if OURS.iter().any(|rules| feature_set == Some(rules.feature_set().into())) {
         return Ok(BTreeSet::new());
     }
@@ -94,14 +100,22 @@ fn unknown_gates(remote: &Remote<'_>) -> anyhow::Result<BTreeSet<Address>> {
     })?;
 
     let mut unknown = BTreeSet::new();
-    for row in result.as_array_mut().context("its response is not a list of accounts")? {
+    for row in result
+        .as_array_mut()
+        .context("its response is not a list of accounts")?
+    {
         let address = row["pubkey"].as_str().and_then(|text| text.parse::<Address>().ok());
-        let account = row.get_mut("account").and_then(|account| decode_remote(account.take()).ok());
+        let account = row
+            .get_mut("account")
+            .and_then(|account| decode_remote(account.take()).ok());
         let (address, account) = address.zip(account).context("its response has an invalid account")?;
 
         if activation(&account).is_some() && OURS.iter().all(|rules| rules.gate(&address).is_none()) {
             unknown.insert(address);
-            ensure!(unknown.len() <= UNKNOWN_GATES_MAX, "it claims more than {UNKNOWN_GATES_MAX} of them");
+            ensure!(
+                unknown.len() <= UNKNOWN_GATES_MAX,
+                "it claims more than {UNKNOWN_GATES_MAX} of them"
+            );
         }
     }
     Ok(unknown)

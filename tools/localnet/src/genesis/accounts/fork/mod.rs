@@ -68,7 +68,12 @@ impl ForkArgs {
         let url = resolved(given).map_err(in_our_words)?;
         let connection = Connection::new(&url, ATTEMPT_TIMEOUT).map_err(in_our_words)?;
         // Each source has its own cache. Four bytes of a hash reveal nothing of a key in the URL.
-        let default = || layout.dir.join(format!("fork-{}.jsonl", sundog_cheats::to_hex(&Sha256::digest(&url)[..4])));
+        let default = || {
+            layout.dir.join(format!(
+                "fork-{}.jsonl",
+                sundog_cheats::to_hex(&Sha256::digest(&url)[..4])
+            ))
+        };
         let path = self.fork_cache.as_deref().map_or_else(default, meant);
         let cache = Cache::read(&path, self.fork_cache.is_some())?;
         cache.damage().inspect(|damage| notify(damage));
@@ -76,14 +81,30 @@ impl ForkArgs {
     }
 
     fn open_cache(&self, notify: &dyn Fn(&str)) -> anyhow::Result<Fork> {
-        let cache = self.fork_cache.as_deref().map(|path| Cache::read(&meant(path), true)).transpose()?;
+        let cache = self
+            .fork_cache
+            .as_deref()
+            .map(|path| Cache::read(&meant(path), true))
+            .transpose()?;
         let Some(cache) = cache.filter(|cache| !cache.is_empty()) else {
             let cause = "--fork cache needs the cache of an earlier run; name it with ";
-            bail!(Problem::new(Code::InvalidArgument).text(cause).flag("--fork-cache").fixes_it());
+            bail!(
+                Problem::new(Code::InvalidArgument)
+                    .text(cause)
+                    .flag("--fork-cache")
+                    .fixes_it()
+            );
         };
         cache.damage().inspect(|damage| notify(damage));
         let start = cache.source();
-        Ok(Fork { connection: None, outage: None, genesis_hash: None, cache, start, verified: None })
+        Ok(Fork {
+            connection: None,
+            outage: None,
+            genesis_hash: None,
+            cache,
+            start,
+            verified: None,
+        })
     }
 }
 
@@ -115,7 +136,14 @@ impl Fork {
                 cache.path().display()
             ));
             let genesis_hash = recorded.genesis_hash.clone();
-            return Ok(Self { connection, outage: failure, genesis_hash, cache, start: recorded, verified: None });
+            return Ok(Self {
+                connection,
+                outage: failure,
+                genesis_hash,
+                cache,
+                start: recorded,
+                verified: None,
+            });
         }
         if let Some((cached, found)) = recorded.genesis_hash.as_ref().zip(live.genesis_hash.as_ref())
             && cached != found
@@ -123,8 +151,13 @@ impl Fork {
             ensure!(
                 !cache.is_pinned(),
                 Problem::new(Code::InvalidArgument)
-                    .text(format!("the cache {} belongs to the cluster with ", cache.path().display()))
-                    .text(format!("genesis hash {cached}, but the source has {found}; pass another "))
+                    .text(format!(
+                        "the cache {} belongs to the cluster with ",
+                        cache.path().display()
+                    ))
+                    .text(format!(
+                        "genesis hash {cached}, but the source has {found}; pass another "
+                    ))
                     .flag("--fork-cache")
                     .fixes_it()
                     .text(", or delete the file")
@@ -134,26 +167,50 @@ impl Fork {
         let recorded = cache.source();
         let live = live.completed_by(&recorded);
         let takes_recorded = recorded.first_slot().is_some() && (cache.is_pinned() || live.first_slot().is_none());
-        if let Some(why) = failure.as_ref().filter(|_| live.first_slot().is_none() && !takes_recorded) {
-            notify(&format!("the source's slot is unknown, so a new fork starts at slot 0: {}", reworded(why)));
+        if let Some(why) = failure
+            .as_ref()
+            .filter(|_| live.first_slot().is_none() && !takes_recorded)
+        {
+            notify(&format!(
+                "the source's slot is unknown, so a new fork starts at slot 0: {}",
+                reworded(why)
+            ));
         }
         live.clock_notice().inspect(|line| notify(line));
         // A source that does not name its cluster must not add to the cache of a known one.
         let verified = (live.genesis_hash.is_some() || recorded.genesis_hash.is_none()).then(|| live.clone());
         let genesis_hash = live.genesis_hash.clone();
         let outage = failure.filter(is_unreachable);
-        let start = if takes_recorded { recorded.completed_by(&live) } else { live };
-        Ok(Self { connection, outage, genesis_hash, cache, start, verified })
+        let start = if takes_recorded {
+            recorded.completed_by(&live)
+        } else {
+            live
+        };
+        Ok(Self {
+            connection,
+            outage,
+            genesis_hash,
+            cache,
+            start,
+            verified,
+        })
     }
 
     /// Adds the source's feature gates to `start`, if a new chain or a new cache needs them. Returns what is in doubt.
     pub(crate) fn survey_gates(&mut self, is_new_chain: bool) -> Option<GateDoubt> {
         // Even a cache without gates keeps what it began with, so that a test's result never depends on the day.
         if self.cache.is_pinned() && !self.cache.is_empty() {
-            return self.start.active_gates().is_none().then(|| GateDoubt::NotPinned(self.cache_path()));
+            return self
+                .start
+                .active_gates()
+                .is_none()
+                .then(|| GateDoubt::NotPinned(self.cache_path()));
         }
         let is_needed = is_new_chain || self.cache.is_empty();
-        let connection = self.connection.as_ref().filter(|_| self.outage.is_none() && is_needed)?;
+        let connection = self
+            .connection
+            .as_ref()
+            .filter(|_| self.outage.is_none() && is_needed)?;
 
         let (active, doubt) = gates::ask(connection);
         if let Some(active) = active {
@@ -177,7 +234,9 @@ impl Fork {
             self.cache.start_writing(live)?;
         }
 
-        let provider = self.connection.map(|connection| Provider::new(connection, self.genesis_hash));
+        let provider = self
+            .connection
+            .map(|connection| Provider::new(connection, self.genesis_hash));
         if let (Some(provider), Some(error)) = (&provider, &self.outage) {
             provider.note_outage(error);
         }

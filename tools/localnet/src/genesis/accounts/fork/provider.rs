@@ -32,17 +32,26 @@ pub(super) struct Provider {
 
 impl Provider {
     pub(super) fn new(connection: Connection, genesis_hash: Option<String>) -> Arc<Self> {
-        Arc::new(Self { connection, genesis_hash, outage: Mutex::new(None), probed: Condvar::new() })
+        Arc::new(Self {
+            connection,
+            genesis_hash,
+            outage: Mutex::new(None),
+            probed: Condvar::new(),
+        })
     }
 
     /// The connection, or why the source cannot be asked.
     pub(super) fn connect(self: &Arc<Self>) -> Result<&Connection, String> {
         let mut state = lock(&self.outage);
-        let Some(outage) = state.as_mut() else { return Ok(&self.connection) };
+        let Some(outage) = state.as_mut() else {
+            return Ok(&self.connection);
+        };
 
         if outage.probed_at.is_none() {
             let provider = Arc::clone(self);
-            let probe = std::thread::Builder::new().name("fork-probe".into()).spawn(move || provider.probe());
+            let probe = std::thread::Builder::new()
+                .name("fork-probe".into())
+                .spawn(move || provider.probe());
             outage.probed_at = probe.is_ok().then(Instant::now);
         }
 
@@ -59,7 +68,10 @@ impl Provider {
     /// Notes that a request got no response. Returns the reason for the user.
     pub(super) fn note_outage(&self, error: &anyhow::Error) -> String {
         let reason = unreachable(error);
-        lock(&self.outage).get_or_insert_with(|| Outage { reason: reason.clone(), probed_at: None });
+        lock(&self.outage).get_or_insert_with(|| Outage {
+            reason: reason.clone(),
+            probed_at: None,
+        });
         reason
     }
 
@@ -75,7 +87,10 @@ impl Provider {
             _ => None,
         };
 
-        *lock(&self.outage) = failure.map(|reason| Outage { reason, probed_at: None });
+        *lock(&self.outage) = failure.map(|reason| Outage {
+            reason,
+            probed_at: None,
+        });
         self.probed.notify_all();
     }
 }

@@ -98,7 +98,10 @@ impl Source {
 
             let mut fetched = BTreeMap::new();
             for (address, slot) in download.slots {
-                fetched.insert(address, Fetched::new(slot, download.accounts.remove(&address).as_ref().map(forked)));
+                fetched.insert(
+                    address,
+                    Fetched::new(slot, download.accounts.remove(&address).as_ref().map(forked)),
+                );
             }
             Ok(fetched)
         })
@@ -108,7 +111,12 @@ impl Source {
     fn refresh(&self, addresses: &[Address]) -> Result<BTreeMap<Address, Fetched>, Unanswered> {
         let outdated = || {
             let cache = lock(&self.cache);
-            Vec::from_iter(addresses.iter().copied().filter(|address| !cache.is_current(&Key::Account(*address))))
+            Vec::from_iter(
+                addresses
+                    .iter()
+                    .copied()
+                    .filter(|address| !cache.is_current(&Key::Account(*address))),
+            )
         };
         let Some(provider) = self.provider.as_ref().filter(|_| !outdated().is_empty()) else {
             return Ok(BTreeMap::new());
@@ -118,7 +126,9 @@ impl Source {
         let fetched = self.download(provider, &mut batch_limit, &outdated())?;
         let mut cache = lock(&self.cache);
         for (address, found) in &fetched {
-            cache.put(&Line::account(address, found)).map_err(|why| Unanswered::Failed(anyhow!(why)))?;
+            cache
+                .put(&Line::account(address, found))
+                .map_err(|why| Unanswered::Failed(anyhow!(why)))?;
         }
         Ok(fetched)
     }
@@ -127,10 +137,16 @@ impl Source {
     fn look_up(&self, addresses: &[Address]) -> Result<BTreeMap<Address, Lookup>, String> {
         let (fetched, uncached) = match self.refresh(addresses) {
             Ok(fetched) if self.provider.is_none() => (fetched, Lookup::Fetched(Fetched::default())),
-            Ok(fetched) => (fetched, Lookup::NotFetched("the cache was reset during the request".to_owned())),
+            Ok(fetched) => (
+                fetched,
+                Lookup::NotFetched("the cache was reset during the request".to_owned()),
+            ),
             Err(Unanswered::Down(reason)) => (BTreeMap::new(), Lookup::NotFetched(reason)),
             Err(Unanswered::Failed(why)) => {
-                return Err(format!("An account could not be fetched from the fork's source: {}", reworded(&why)));
+                return Err(format!(
+                    "An account could not be fetched from the fork's source: {}",
+                    reworded(&why)
+                ));
             }
         };
 
@@ -144,7 +160,10 @@ impl Source {
             let account = entry.as_ref().and_then(|entry| entry.account.as_ref());
             bytes += account.map_or(0, |account| account.data.len() / 4 * 3);
             if bytes > REQUEST_BYTES_MAX {
-                return Err(format!("One call imports at most {} MiB; name fewer accounts", REQUEST_BYTES_MAX >> 20));
+                return Err(format!(
+                    "One call imports at most {} MiB; name fewer accounts",
+                    REQUEST_BYTES_MAX >> 20
+                ));
             }
             found.insert(*address, entry.map_or_else(|| uncached.clone(), Lookup::Fetched));
         }
@@ -153,20 +172,35 @@ impl Source {
 
     /// Whether the source is known to have no account at an address.
     fn lacks(&self, address: Address) -> Result<bool, String> {
-        Ok(matches!(self.look_up(&[address])?.get(&address), Some(Lookup::Fetched(Fetched { account: None, .. }))))
+        Ok(matches!(
+            self.look_up(&[address])?.get(&address),
+            Some(Lookup::Fetched(Fetched { account: None, .. }))
+        ))
     }
 
     fn online(&self, addresses: &[Address]) -> Vec<Address> {
         let offline = lock(&self.offline);
-        addresses.iter().copied().filter(|address| !offline.contains_key(address)).collect()
+        addresses
+            .iter()
+            .copied()
+            .filter(|address| !offline.contains_key(address))
+            .collect()
     }
 
     /// What to tell a node about each address, given the offline marks. Only offline addresses are missing from `found`.
     fn unless_offline(&self, addresses: &[Address], found: &BTreeMap<Address, Lookup>) -> Vec<Lookup> {
         let offline = lock(&self.offline);
         let has_offline_owner = |lookup: &Lookup| {
-            let Lookup::Fetched(Fetched { account: Some(account), .. }) = lookup else { return false };
-            account.owner.parse::<Address>().is_ok_and(|owner| offline.get(&owner) == Some(&true))
+            let Lookup::Fetched(Fetched {
+                account: Some(account), ..
+            }) = lookup
+            else {
+                return false;
+            };
+            account
+                .owner
+                .parse::<Address>()
+                .is_ok_and(|owner| offline.get(&owner) == Some(&true))
         };
 
         let mut lookups = Vec::new();
@@ -191,7 +225,9 @@ impl Source {
     /// Runs a scan at the source, and caches what it finds.
     fn search(&self, provider: &Arc<Provider>, scan: &Scan, key: &Key) -> Result<Vec<Address>, String> {
         let config = [("encoding", "base64+zstd"), ("commitment", "confirmed")];
-        let (method, params) = scan.to_call(Map::from_iter(config.map(|(key, value)| (key.to_owned(), json!(value)))));
+        let (method, params) = scan.to_call(Map::from_iter(
+            config.map(|(key, value)| (key.to_owned(), json!(value))),
+        ));
         let answer = self.ask(provider, |remote| {
             parse_rows(remote.call(method, &params)?).map_err(|why| anyhow!(remote.quote(&why.to_string())))
         });
@@ -234,11 +270,21 @@ impl Source {
     fn empty_if_local(&self, scan: &Scan, error: String) -> Result<Vec<Address>, String> {
         let subject = match scan {
             Scan::ProgramAccounts { program, .. } => Some(*program),
-            Scan::TokenAccountsByOwner { filter: RpcTokenAccountsFilter::Mint(mint), .. }
-            | Scan::TokenAccountsByDelegate { filter: RpcTokenAccountsFilter::Mint(mint), .. } => mint.parse().ok(),
+            Scan::TokenAccountsByOwner {
+                filter: RpcTokenAccountsFilter::Mint(mint),
+                ..
+            }
+            | Scan::TokenAccountsByDelegate {
+                filter: RpcTokenAccountsFilter::Mint(mint),
+                ..
+            } => mint.parse().ok(),
             _ => None,
         };
-        if subject.is_some_and(|subject| self.lacks(subject) == Ok(true)) { Ok(Vec::new()) } else { Err(error) }
+        if subject.is_some_and(|subject| self.lacks(subject) == Ok(true)) {
+            Ok(Vec::new())
+        } else {
+            Err(error)
+        }
     }
 }
 
@@ -249,13 +295,17 @@ impl Upstream for Source {
 
     fn latest(&self, addresses: &[Address]) -> Result<Vec<Lookup>, String> {
         let not_fetched = |reason: String| Ok(vec![Lookup::NotFetched(reason); addresses.len()]);
-        let Some(provider) = &self.provider else { return not_fetched("the fork has only its cache".to_owned()) };
+        let Some(provider) = &self.provider else {
+            return not_fetched("the fork has only its cache".to_owned());
+        };
 
         let online = self.online(addresses);
         let downloaded = self.download(provider, &mut lock(&self.batch_limit), &online);
         match downloaded {
             Ok(fetched) => {
-                let found = fetched.into_iter().map(|(address, fetched)| (address, Lookup::Fetched(fetched)));
+                let found = fetched
+                    .into_iter()
+                    .map(|(address, fetched)| (address, Lookup::Fetched(fetched)));
                 Ok(self.unless_offline(addresses, &found.collect()))
             }
             Err(Unanswered::Down(reason)) => not_fetched(reason),
@@ -306,7 +356,10 @@ fn forked(account: &Account) -> Forked {
 }
 
 fn too_large() -> anyhow::Error {
-    anyhow!("a fork's scan is limited to {SCAN_ACCOUNTS_MAX} accounts and {} MiB; add filters", SCAN_BYTES_MAX >> 20)
+    anyhow!(
+        "a fork's scan is limited to {SCAN_ACCOUNTS_MAX} accounts and {} MiB; add filters",
+        SCAN_BYTES_MAX >> 20
+    )
 }
 
 /// The result of a scan, with or without a context. `getTokenLargestAccounts` has addresses and no accounts.
@@ -319,9 +372,17 @@ fn parse_rows(mut result: Value) -> anyhow::Result<Vec<(Address, Fetched)>> {
     let mut found = Vec::new();
     let mut bytes = 0;
     for mut row in rows {
-        let address = row["pubkey"].as_str().or(row["address"].as_str()).and_then(|text| text.parse().ok());
-        let Some(address) = address else { bail!("its result has an entry without an address; use another --url") };
-        let account = row.get_mut("account").map(|value| decode_remote(value.take())).transpose();
+        let address = row["pubkey"]
+            .as_str()
+            .or(row["address"].as_str())
+            .and_then(|text| text.parse().ok());
+        let Some(address) = address else {
+            bail!("its result has an entry without an address; use another --url")
+        };
+        let account = row
+            .get_mut("account")
+            .map(|value| decode_remote(value.take()))
+            .transpose();
         let account = account.map_err(|why| anyhow!("account {address} is invalid: {why}"))?;
         bytes += account.as_ref().map_or(0, |account| account.data.len());
         ensure!(bytes <= SCAN_BYTES_MAX, too_large());

@@ -55,7 +55,8 @@ impl SourceFacts {
 
     /// The source's rent, if a localnet can have it.
     pub(crate) fn lamports_per_byte(&self) -> Option<u64> {
-        self.lamports_per_byte.filter(|lamports| LAMPORTS_PER_BYTE.contains(lamports))
+        self.lamports_per_byte
+            .filter(|lamports| LAMPORTS_PER_BYTE.contains(lamports))
     }
 
     pub fn genesis_hash(&self) -> Option<Hash> {
@@ -121,7 +122,10 @@ pub(crate) fn ask(connection: &Connection) -> (SourceFacts, Option<anyhow::Error
     let alpenglow = slot.is_some() && certificate().is_ok_and(|found| found.get("signature").is_some());
 
     let facts = SourceFacts {
-        genesis_hash: hash.as_str().filter(|text| text.parse::<Hash>().is_ok()).map(str::to_owned),
+        genesis_hash: hash
+            .as_str()
+            .filter(|text| text.parse::<Hash>().is_ok())
+            .map(str::to_owned),
         // After time travel, a source's Clock can be ahead of its ledger.
         slot: slot.max(clock.as_ref().map(|clock| clock.slot)),
         slots_per_epoch: schedule["slotsPerEpoch"].as_u64(),
@@ -131,13 +135,20 @@ pub(crate) fn ask(connection: &Connection) -> (SourceFacts, Option<anyhow::Error
         alpenglow,
         active_gates: BTreeSet::new(),
     };
-    let no_slot = || facts.first_slot().is_none().then(|| anyhow!("{} returned no valid slot", remote.endpoint));
+    let no_slot = || {
+        facts
+            .first_slot()
+            .is_none()
+            .then(|| anyhow!("{} returned no valid slot", remote.endpoint))
+    };
     let failure = failure.or_else(no_slot);
     (facts, failure)
 }
 
 /// The sysvar in the result of `getAccountInfo`.
 fn decode_sysvar<T: DeserializeOwned>(mut result: Value) -> Option<T> {
-    let account = decode_remote(result.get_mut("value")?.take()).ok().filter(|account| account.owner == sysvar::ID)?;
+    let account = decode_remote(result.get_mut("value")?.take())
+        .ok()
+        .filter(|account| account.owner == sysvar::ID)?;
     bincode::deserialize(&account.data).ok()
 }

@@ -154,7 +154,11 @@ impl Window {
         // Growing by the room that is left in the queue is safe. Two rounds without any queue show a faster link.
         let is_unqueued = round.rtt.max(last_rtt) < self.path_rtt + QUEUE_MAX / 5;
         let room = round.delivers_in((QUEUE_MAX * 3 / 4).saturating_sub(queue), now);
-        let growth = if is_unqueued { self.bytes / 2 } else { room.min(self.bytes / 2) };
+        let growth = if is_unqueued {
+            self.bytes / 2
+        } else {
+            room.min(self.bytes / 2)
+        };
         self.resize(self.bytes + growth, now);
     }
 
@@ -174,7 +178,11 @@ impl Controller for Window {
             self.resize(WINDOW_MAX, now);
         }
 
-        let sample = self.loss_sample.get_or_insert(LossSample { began: now, sent_bytes: 0, delivered_bytes: 0 });
+        let sample = self.loss_sample.get_or_insert(LossSample {
+            began: now,
+            sent_bytes: 0,
+            delivered_bytes: 0,
+        });
         if sample.has(now) {
             sample.sent_bytes += bytes;
         }
@@ -191,7 +199,12 @@ impl Controller for Window {
             return;
         }
         let rtt = now.saturating_duration_since(sent);
-        let first = Round { began: now, rtt, delivered_packets: 0, delivered_bytes: 0 };
+        let first = Round {
+            began: now,
+            rtt,
+            delivered_packets: 0,
+            delivered_bytes: 0,
+        };
         let round = self.round.get_or_insert(first);
         round.rtt = round.rtt.min(rtt);
         round.delivered_packets += 1;

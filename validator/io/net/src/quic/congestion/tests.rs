@@ -77,7 +77,9 @@ impl World {
         let client = transport::client_config(Protocol::Turbine, &credentials).unwrap();
         let endpoint = |server| Endpoint::new(Arc::new(EndpointConfig::default()), server, false, Some([7; 32]));
         let (now, mut endpoints) = (Instant::now(), [endpoint(None), endpoint(Some(Arc::new(server)))]);
-        let (_, dialed) = endpoints[SENDER].connect(now, client, address(RECEIVER), "localhost").unwrap();
+        let (_, dialed) = endpoints[SENDER]
+            .connect(now, client, address(RECEIVER), "localhost")
+            .unwrap();
 
         let mut world = Self {
             link: Link { loss: 0.0, ..link },
@@ -107,7 +109,10 @@ impl World {
         let queues = std::mem::take(&mut self.outcome.router_queues);
         (0..1_500).for_each(|_| self.step());
 
-        let mut outcome = Outcome { router_queues: queues, ..std::mem::take(&mut self.outcome) };
+        let mut outcome = Outcome {
+            router_queues: queues,
+            ..std::mem::take(&mut self.outcome)
+        };
         outcome.times.sort();
         outcome.router_queues.sort();
         outcome
@@ -137,7 +142,9 @@ impl World {
         }
         while self.transmit(SENDER) || self.transmit(RECEIVER) {}
 
-        self.outcome.router_queues.push(self.router_free_at.saturating_duration_since(self.now));
+        self.outcome
+            .router_queues
+            .push(self.router_free_at.saturating_duration_since(self.now));
         self.now += ms(1);
     }
 
@@ -162,7 +169,9 @@ impl World {
     /// Returns whether the side had a packet to send.
     fn transmit(&mut self, side: usize) -> bool {
         let (now, clock) = (self.now, self.clock());
-        let Some(connection) = &mut self.connections[side] else { return false };
+        let Some(connection) = &mut self.connections[side] else {
+            return false;
+        };
         assert!(!connection.is_closed());
         connection.handle_timeout(now);
 
@@ -171,10 +180,15 @@ impl World {
             && self.next.is_none()
             && let Some(shred) = self.backlog.pop()
         {
-            self.next = connection.datagrams().send(shred.clone(), false).is_err().then_some(shred);
+            self.next = connection
+                .datagrams()
+                .send(shred.clone(), false)
+                .is_err()
+                .then_some(shred);
         }
         if side == SENDER {
-            self.next.take_if(|shred| connection.datagrams().send(shred.clone(), false).is_ok());
+            self.next
+                .take_if(|shred| connection.datagrams().send(shred.clone(), false).is_ok());
         }
 
         let mut packet = Vec::new();
@@ -199,7 +213,8 @@ impl World {
         if !self.rng.gen_bool(self.link.loss) {
             let arrives = leaves + self.link.delay + self.link.jitter.mul_f64(self.rng.r#gen());
             self.packets += 1;
-            self.under_way.insert((arrives, self.packets), (1 - from, packet.into()));
+            self.under_way
+                .insert((arrives, self.packets), (1 - from, packet.into()));
         }
     }
 }
@@ -207,11 +222,21 @@ impl World {
 #[test]
 fn random_loss_delays_no_shred() {
     for (seed, (delay, loss)) in (0..).zip([(0, 0.15), (40, 0.08), (80, 0.01), (150, 0.15), (150, 0.25)]) {
-        let mut world = World::new(Link { delay: ms(delay), ..Link::default() }, seed);
+        let mut world = World::new(
+            Link {
+                delay: ms(delay),
+                ..Link::default()
+            },
+            seed,
+        );
         world.send(0, 1, 500);
         world.link.loss = loss;
         let outcome = world.run(64, 100, 6_000);
-        assert!(outcome.slowest() <= ms(delay + 5), "{delay} ms, {loss}: {:?}", outcome.slowest());
+        assert!(
+            outcome.slowest() <= ms(delay + 5),
+            "{delay} ms, {loss}: {:?}",
+            outcome.slowest()
+        );
         assert!(outcome.times.len() as f64 > outcome.sent as f64 * (0.97 - loss));
     }
 }
@@ -219,7 +244,13 @@ fn random_loss_delays_no_shred() {
 #[test]
 fn the_losses_of_a_leaders_bursts_are_not_weighed_against_the_trickle_after_them() {
     for seed in 0..4 {
-        let mut world = World::new(Link { delay: ms(150), ..Link::default() }, seed);
+        let mut world = World::new(
+            Link {
+                delay: ms(150),
+                ..Link::default()
+            },
+            seed,
+        );
         world.send(0, 1, 500);
         world.link.loss = 0.15;
         for _ in 0..4 {
@@ -232,7 +263,13 @@ fn the_losses_of_a_leaders_bursts_are_not_weighed_against_the_trickle_after_them
 
 #[test]
 fn a_new_or_idle_connection_sends_a_whole_block_at_once() {
-    let mut world = World::new(Link { delay: ms(150), ..Link::default() }, 0);
+    let mut world = World::new(
+        Link {
+            delay: ms(150),
+            ..Link::default()
+        },
+        0,
+    );
     for _ in 0..2 {
         let outcome = world.run(2_000, 1, 1);
         assert_eq!(outcome.times.len(), 2_000);
@@ -247,9 +284,18 @@ fn a_longer_route_is_not_taken_for_a_queue() {
     for seed in 0..6 {
         let mut world = World::new(Link::default(), seed);
         world.send(32, 100, 1_000);
-        world.link = Link { delay: ms(150), jitter: ms(seed * 4), loss: 0.05, bottleneck: None };
+        world.link = Link {
+            delay: ms(150),
+            jitter: ms(seed * 4),
+            loss: 0.05,
+            bottleneck: None,
+        };
         let outcome = world.run(32, 100, 4_000);
-        assert!(outcome.slowest() <= ms(155 + seed * 4), "seed {seed}: {:?}", outcome.slowest());
+        assert!(
+            outcome.slowest() <= ms(155 + seed * 4),
+            "seed {seed}: {:?}",
+            outcome.slowest()
+        );
     }
 }
 
@@ -258,7 +304,15 @@ fn a_full_link_stays_busy_with_fresh_shreds_and_a_short_queue() {
     for (delay, loss) in [(1, 0.0), (40, 0.0), (40, 0.1), (150, 0.0)] {
         // It carries 400 packets a second, and is offered 960.
         let bottleneck = Some((ms(5) / 2, ms(1_000)));
-        let mut world = World::new(Link { delay: ms(delay), loss, bottleneck, ..Link::default() }, 1);
+        let mut world = World::new(
+            Link {
+                delay: ms(delay),
+                loss,
+                bottleneck,
+                ..Link::default()
+            },
+            1,
+        );
         world.send(96, 100, 4_000);
         let outcome = world.run(96, 100, 10_000);
 
@@ -266,15 +320,29 @@ fn a_full_link_stays_busy_with_fresh_shreds_and_a_short_queue() {
         let queue = outcome.router_queues[outcome.router_queues.len() * 9 / 10];
         assert!(queue < ms(150), "{context}: {queue:?}");
         assert_eq!(outcome.overflows, 0, "{context}");
-        assert!(outcome.times.len() as f64 > 4_000.0 * (0.9 - loss), "{context}: {}", outcome.times.len());
-        assert!(outcome.times[outcome.times.len() * 9 / 10] < STALE_AFTER + ms(delay + 250), "{context}");
+        assert!(
+            outcome.times.len() as f64 > 4_000.0 * (0.9 - loss),
+            "{context}: {}",
+            outcome.times.len()
+        );
+        assert!(
+            outcome.times[outcome.times.len() * 9 / 10] < STALE_AFTER + ms(delay + 250),
+            "{context}"
+        );
     }
 }
 
 #[test]
 fn a_full_link_without_a_buffer_is_not_flooded() {
     let bottleneck = Some((ms(5) / 2, ms(20)));
-    let mut world = World::new(Link { delay: ms(20), bottleneck, ..Link::default() }, 0);
+    let mut world = World::new(
+        Link {
+            delay: ms(20),
+            bottleneck,
+            ..Link::default()
+        },
+        0,
+    );
     world.send(16, 10, 2_000);
     let outcome = world.run(16, 10, 10_000);
     // The link could carry 4,000.
@@ -285,8 +353,17 @@ fn a_full_link_without_a_buffer_is_not_flooded() {
 
 #[test]
 fn the_window_opens_again_after_a_full_link_and_after_an_outage() {
-    let free = Link { delay: ms(80), ..Link::default() };
-    for trouble in [Link { bottleneck: Some((ms(10), ms(500))), ..free }, Link { loss: 1.0, ..free }] {
+    let free = Link {
+        delay: ms(80),
+        ..Link::default()
+    };
+    for trouble in [
+        Link {
+            bottleneck: Some((ms(10), ms(500))),
+            ..free
+        },
+        Link { loss: 1.0, ..free },
+    ] {
         let mut world = World::new(free, 0);
         world.send(64, 100, 1_000);
         world.link = trouble;
@@ -296,6 +373,10 @@ fn the_window_opens_again_after_a_full_link_and_after_an_outage() {
 
         let outcome = world.run(64, 100, 2_000);
         // The window has grown as far as this load needs, and quinn spreads a burst over a few milliseconds of it.
-        assert!(outcome.times.len() >= outcome.sent && outcome.slowest() <= ms(100), "{:?}", outcome.slowest());
+        assert!(
+            outcome.times.len() >= outcome.sent && outcome.slowest() <= ms(100),
+            "{:?}",
+            outcome.slowest()
+        );
     }
 }

@@ -11,14 +11,24 @@ pub struct NodeFaults {
 
 impl From<sundog_faults::NodeFaults> for NodeFaults {
     fn from(live: sundog_faults::NodeFaults) -> Self {
-        Self { faults: live.faults.into_iter().map(Fault::from).collect(), identities: live.identities }
+        Self {
+            faults: live.faults.into_iter().map(Fault::from).collect(),
+            identities: live.identities,
+        }
     }
 }
 
 impl From<NodeFaults> for sundog_faults::NodeFaults {
     fn from(stored: NodeFaults) -> Self {
-        let faults = stored.faults.into_iter().map(|fault| unpack_slow_cpu(fault).into()).collect();
-        Self { faults, identities: stored.identities }
+        let faults = stored
+            .faults
+            .into_iter()
+            .map(|fault| unpack_slow_cpu(fault).into())
+            .collect();
+        Self {
+            faults,
+            identities: stored.identities,
+        }
     }
 }
 
@@ -115,7 +125,10 @@ mod tests {
 
         // One fault, its variant and its field, and no identities.
         assert_eq!(read(&[1, 17, 30, 0]).faults, [Live::SlowCpu { factor: 30 }]);
-        assert_eq!(read(&[1, 6, 252, 0xc3, 0xff, 0xff, 0xff, 0]).faults, [Live::SlowCpu { factor: 30 }]);
+        assert_eq!(
+            read(&[1, 6, 252, 0xc3, 0xff, 0xff, 0xff, 0]).faults,
+            [Live::SlowCpu { factor: 30 }]
+        );
         assert_eq!(read(&[1, 6, 10, 0]).faults, [Live::SlowDisk { ms: 5 }]);
     }
 }

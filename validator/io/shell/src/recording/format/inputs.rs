@@ -84,33 +84,69 @@ impl Input {
             Live::Done(Done::Numbered(job, _)) => Self::Done(job),
             Live::Done(_) => return None,
             Live::Poh(ref output) => Self::Poh(output.clone().into()),
-            Live::Gossip { from, ref bytes } => Self::Gossip { from, bytes: bytes.clone() },
-            Live::Shred { from, ref bytes } => Self::Shred { from: from.into(), bytes: bytes.clone() },
-            Live::RepairResponse { from, ref bytes } => Self::RepairResponse { from, bytes: bytes.clone() },
-            Live::RepairRequest { from, ref bytes } => Self::RepairRequest { from, bytes: bytes.clone() },
-            Live::Transactions { source, ref packets } => {
-                Self::Transactions { source: source.into(), packets: packets.clone() }
-            }
-            Live::Submit { ref packet, last_valid_block_height, retries_max } => {
-                Self::Submit { packet: packet.clone(), last_valid_block_height, retries_max }
-            }
+            Live::Gossip { from, ref bytes } => Self::Gossip {
+                from,
+                bytes: bytes.clone(),
+            },
+            Live::Shred { from, ref bytes } => Self::Shred {
+                from: from.into(),
+                bytes: bytes.clone(),
+            },
+            Live::RepairResponse { from, ref bytes } => Self::RepairResponse {
+                from,
+                bytes: bytes.clone(),
+            },
+            Live::RepairRequest { from, ref bytes } => Self::RepairRequest {
+                from,
+                bytes: bytes.clone(),
+            },
+            Live::Transactions { source, ref packets } => Self::Transactions {
+                source: source.into(),
+                packets: packets.clone(),
+            },
+            Live::Submit {
+                ref packet,
+                last_valid_block_height,
+                retries_max,
+            } => Self::Submit {
+                packet: packet.clone(),
+                last_valid_block_height,
+                retries_max,
+            },
             Live::Durable { id } => Self::Durable { id },
             Live::Snapshot { slot, hash } => Self::Snapshot { slot, hash },
             Live::Serves { oldest } => Self::Serves { oldest },
             Live::Stored { ref shreds } => Self::Stored { shreds: shreds.clone() },
-            Live::Vote { from, ref bytes } => Self::Vote { from, bytes: bytes.clone() },
+            Live::Vote { from, ref bytes } => Self::Vote {
+                from,
+                bytes: bytes.clone(),
+            },
             Live::Sync(ref event) => return Self::of_link(event),
         })
     }
 
     fn of_link(event: &LinkEvent) -> Option<Self> {
         Some(match *event {
-            LinkEvent::Opened { link, peer, address, dialed } => {
-                Self::Opened { link: link.get(), peer, address, dialed }
-            }
+            LinkEvent::Opened {
+                link,
+                peer,
+                address,
+                dialed,
+            } => Self::Opened {
+                link: link.get(),
+                peer,
+                address,
+                dialed,
+            },
             LinkEvent::DialFailed { peer, address } => Self::DialFailed { peer, address },
-            LinkEvent::Frame { link, ref bytes } => Self::Frame { link: link.get(), bytes: bytes.clone() },
-            LinkEvent::Oversized { link, bytes } => Self::Oversized { link: link.get(), bytes },
+            LinkEvent::Frame { link, ref bytes } => Self::Frame {
+                link: link.get(),
+                bytes: bytes.clone(),
+            },
+            LinkEvent::Oversized { link, bytes } => Self::Oversized {
+                link: link.get(),
+                bytes,
+            },
             LinkEvent::Closed { link } => Self::Closed { link: link.get() },
             _ => return None,
         })
@@ -122,25 +158,53 @@ impl Input {
             Self::Done(job) => Live::Done(answer(job)?),
             Self::Poh(output) => Live::Poh(output.into()),
             Self::Gossip { from, bytes } => Live::Gossip { from, bytes },
-            Self::Shred { from, bytes } => Live::Shred { from: from.into(), bytes },
+            Self::Shred { from, bytes } => Live::Shred {
+                from: from.into(),
+                bytes,
+            },
             Self::RepairResponse { from, bytes } => Live::RepairResponse { from, bytes },
             Self::RepairRequest { from, bytes } => Live::RepairRequest { from, bytes },
-            Self::Transactions { source, packets } => Live::Transactions { source: source.into(), packets },
-            Self::Submit { packet, last_valid_block_height, retries_max } => {
-                Live::Submit { packet, last_valid_block_height, retries_max }
-            }
+            Self::Transactions { source, packets } => Live::Transactions {
+                source: source.into(),
+                packets,
+            },
+            Self::Submit {
+                packet,
+                last_valid_block_height,
+                retries_max,
+            } => Live::Submit {
+                packet,
+                last_valid_block_height,
+                retries_max,
+            },
             Self::Durable { id } => Live::Durable { id },
             Self::Snapshot { slot, hash } => Live::Snapshot { slot, hash },
             Self::Serves { oldest } => Live::Serves { oldest },
             Self::Stored { shreds } => Live::Stored { shreds },
             Self::Vote { from, bytes } => Live::Vote { from, bytes },
-            Self::Opened { link, peer, address, dialed } => {
-                Live::Sync(LinkEvent::Opened { link: LinkId::new(link), peer, address, dialed })
-            }
+            Self::Opened {
+                link,
+                peer,
+                address,
+                dialed,
+            } => Live::Sync(LinkEvent::Opened {
+                link: LinkId::new(link),
+                peer,
+                address,
+                dialed,
+            }),
             Self::DialFailed { peer, address } => Live::Sync(LinkEvent::DialFailed { peer, address }),
-            Self::Frame { link, bytes } => Live::Sync(LinkEvent::Frame { link: LinkId::new(link), bytes }),
-            Self::Oversized { link, bytes } => Live::Sync(LinkEvent::Oversized { link: LinkId::new(link), bytes }),
-            Self::Closed { link } => Live::Sync(LinkEvent::Closed { link: LinkId::new(link) }),
+            Self::Frame { link, bytes } => Live::Sync(LinkEvent::Frame {
+                link: LinkId::new(link),
+                bytes,
+            }),
+            Self::Oversized { link, bytes } => Live::Sync(LinkEvent::Oversized {
+                link: LinkId::new(link),
+                bytes,
+            }),
+            Self::Closed { link } => Live::Sync(LinkEvent::Closed {
+                link: LinkId::new(link),
+            }),
         })
     }
 }

@@ -45,7 +45,10 @@ impl Start {
             now: now.into(),
             genesis: boot.genesis.encode().into(),
             identity: secret(&boot.identity),
-            voter: boot.voter.as_ref().map(|voter| (voter.account, voter.keys.iter().map(secret).collect())),
+            voter: boot
+                .voter
+                .as_ref()
+                .map(|voter| (voter.account, voter.keys.iter().map(secret).collect())),
             tower: boot.tower.clone(),
             tower_policy: boot.tower_policy.into(),
             hard_forks: boot.restart.hard_forks.clone(),
@@ -75,7 +78,10 @@ impl Start {
         Ok(Boot {
             genesis: Arc::new(GenesisConfig::decode(&self.genesis)?),
             identity: key(self.identity),
-            voter: self.voter.map(|(account, keys)| Voter { account, keys: keys.into_iter().map(key).collect() }),
+            voter: self.voter.map(|(account, keys)| Voter {
+                account,
+                keys: keys.into_iter().map(key).collect(),
+            }),
             store,
             tower: self.tower,
             tower_policy: self.tower_policy.into(),

@@ -100,7 +100,10 @@ impl Failover {
             unanswered: None,
             template,
             configured_voter: startup.voter.clone(),
-            keys: Keys { identity: Arc::clone(&startup.identity), voter: startup.voter.clone() },
+            keys: Keys {
+                identity: Arc::clone(&startup.identity),
+                voter: startup.voter.clone(),
+            },
             ledger: startup.ledger_path.to_owned(),
             store: Arc::clone(&startup.store),
             tower_file: Arc::new(ArcSwap::from_pointee(tower_file)),
@@ -121,7 +124,9 @@ impl Failover {
         if let Some((respond, report)) = self.unanswered.take() {
             let _ = respond.send(Ok(report));
         }
-        let Ok((request, respond)) = self.requests.try_recv() else { return Ok(None) };
+        let Ok((request, respond)) = self.requests.try_recv() else {
+            return Ok(None);
+        };
         let (old, new) = (self.keys.identity.pubkey(), request.identity.keypair().pubkey());
         if old == new {
             let _ = respond.send(Ok(format!("the identity is already {new}")));
@@ -140,8 +145,9 @@ impl Failover {
             };
 
         let report = self.report(&successor, &request.scope, &seat);
-        let effects =
-            self.boot(successor, &mut seat).with_context(|| format!("cannot continue as {new}; restart the node"))?;
+        let effects = self
+            .boot(successor, &mut seat)
+            .with_context(|| format!("cannot continue as {new}; restart the node"))?;
         tracing::warn!(%old, %new, "identity changed");
         self.unanswered = Some((respond, report));
         Ok(Some(effects))
@@ -153,7 +159,10 @@ impl Failover {
             Scope::Process => self.configured_voter.clone(),
             Scope::Localnet { vote_account } => {
                 let key = vote_account.as_ref().map(|secret| Arc::new(secret.keypair()));
-                key.map(|key| Voter { account: key.pubkey(), keys: vec![key] })
+                key.map(|key| Voter {
+                    account: key.pubkey(),
+                    keys: vec![key],
+                })
             }
         };
         if let Some(voter) = &mut voter {
@@ -164,7 +173,10 @@ impl Failover {
 
     /// Checks the keys, and makes their tower and led slots durable. Neither affects the old node.
     fn check(&self, keys: Keys, request: &SetIdentity, seat: &Seat<'_>) -> anyhow::Result<Successor> {
-        let pipeline = Pipeline { world: seat.world, ends: seat.ends };
+        let pipeline = Pipeline {
+            world: seat.world,
+            ends: seat.ends,
+        };
         pipeline.write(Batch::default())?;
 
         let (node, identity) = (&seat.driven.node, keys.identity.pubkey());
@@ -180,7 +192,9 @@ impl Failover {
             identity,
             voter: keys.voter.as_ref(),
             tower: tower.as_deref(),
-            last_led: tower.as_ref().and_then(|tower| IdentityFiles::new(&self.ledger, identity).last_led(tower)),
+            last_led: tower
+                .as_ref()
+                .and_then(|tower| IdentityFiles::new(&self.ledger, identity).last_led(tower)),
             require_tower: request.require_tower,
             require_vote_history: request.require_vote_history,
         })?;
@@ -190,9 +204,17 @@ impl Failover {
             sundog_ledger::put_led(&mut mark, slot);
         }
         pipeline.write(mark)?;
-        let flushed = tower_file.sync().and(self.tower_file.load().sync()).and(self.store.sync());
+        let flushed = tower_file
+            .sync()
+            .and(self.tower_file.load().sync())
+            .and(self.store.sync());
         flushed.context("cannot flush the ledger directory; check its disk")?;
-        Ok(Successor { credentials: Credentials::new(&keys.identity)?, keys, tower, takeover })
+        Ok(Successor {
+            credentials: Credentials::new(&keys.identity)?,
+            keys,
+            tower,
+            takeover,
+        })
     }
 
     /// Makes sure that no restart returns to the old identity.
@@ -214,12 +236,20 @@ impl Failover {
     }
 
     fn boot(&mut self, successor: Successor, seat: &mut Seat<'_>) -> anyhow::Result<Vec<Effect>> {
-        let Successor { keys, credentials, tower, takeover } = successor;
+        let Successor {
+            keys,
+            credentials,
+            tower,
+            takeover,
+        } = successor;
         let (world, identity) = (seat.world, keys.identity.pubkey());
-        let mut boot = self.template.boot(Arc::clone(&keys.identity), keys.voter.clone(), tower);
+        let mut boot = self
+            .template
+            .boot(Arc::clone(&keys.identity), keys.voter.clone(), tower);
         boot.tower_policy = takeover.tower_policy;
         boot.restart.wait_at = None;
-        boot.entrypoints.extend(takeover.peers.iter().take(ENTRYPOINTS_ADDED).map(|peer| peer.gossip));
+        boot.entrypoints
+            .extend(takeover.peers.iter().take(ENTRYPOINTS_ADDED).map(|peer| peer.gossip));
         boot.entrypoints.compact_sort();
         boot.entrypoints.dedup();
         boot.gossip.known = takeover.peers;
@@ -234,8 +264,9 @@ impl Failover {
         pipeline.discard_work(Incumbent(&seat.driven.node).root_batch(), boot.recorder())?;
 
         IdentityFiles::new(&self.ledger, identity).clear()?;
-        self.tower_file
-            .store(Arc::new(TowerFile::new(&self.ledger, &identity).with_durability(self.store.durability())));
+        self.tower_file.store(Arc::new(
+            TowerFile::new(&self.ledger, &identity).with_durability(self.store.durability()),
+        ));
         for port in &self.quic {
             port.set_identity(&credentials)?;
         }
@@ -272,7 +303,11 @@ impl Failover {
         }
         if matches!(self.tower_file.load().load(), Ok(Some(_))) {
             let files = self.ledger.join(format!("tower-1_9-{old}.*"));
-            let _ = write!(text, "\nto move the old identity, copy {} to the next node's ledger", files.display());
+            let _ = write!(
+                text,
+                "\nto move the old identity, copy {} to the next node's ledger",
+                files.display()
+            );
         }
         if seat.recording.is_active() {
             text.push_str("\nthe recording ends here, so that it does not hold the new key");
@@ -284,7 +319,11 @@ impl Failover {
 /// How long a successor that lacks some of its votes does not vote, and what that means for the cluster.
 fn abstention(takeover: &Takeover, scope: &Scope) -> String {
     if takeover.tower_policy.vote_without {
-        let meanwhile = if takeover.is_stake_needed { ", and the cluster confirms nothing until then" } else { "" };
+        let meanwhile = if takeover.is_stake_needed {
+            ", and the cluster confirms nothing until then"
+        } else {
+            ""
+        };
         return format!("it waits 256 slots before voting{meanwhile}");
     }
 

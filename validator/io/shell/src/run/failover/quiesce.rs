@@ -21,8 +21,14 @@ pub(super) struct Pipeline<'a> {
 impl Pipeline<'_> {
     /// Returns once this batch and all earlier writes are stored.
     pub(crate) fn write(&self, batch: Batch) -> anyhow::Result<()> {
-        let _ = self.world.storage.send(Order::Ledger { batch, durable: Some(BARRIER) });
-        self.wait_until(|| self.ends.discard_answers(|input| matches!(input, Input::Durable { id: BARRIER })))
+        let _ = self.world.storage.send(Order::Ledger {
+            batch,
+            durable: Some(BARRIER),
+        });
+        self.wait_until(|| {
+            self.ends
+                .discard_answers(|input| matches!(input, Input::Durable { id: BARRIER }))
+        })
     }
 
     /// Lets all work end, and drops its results, which a successor would mistake for its own.
@@ -42,7 +48,10 @@ impl Pipeline<'_> {
 
     fn discard_results(&self) {
         self.ends.discard_answers(|input| {
-            matches!(input, Input::Done(_) | Input::Poh(_) | Input::Durable { .. } | Input::Stored { .. })
+            matches!(
+                input,
+                Input::Done(_) | Input::Poh(_) | Input::Durable { .. } | Input::Stored { .. }
+            )
         });
     }
 

@@ -31,7 +31,11 @@ impl Keeper {
                 if let Some(view) = view.load_full() {
                     known.meet(&me, &view.peers);
                 }
-                let written = if running { known.write_if_due() } else { known.write_if_changed() };
+                let written = if running {
+                    known.write_if_due()
+                } else {
+                    known.write_if_changed()
+                };
                 if let Err(error) = written {
                     tracing::warn!("cannot save known peers: {error}");
                 }

@@ -18,7 +18,11 @@ impl Index {
     fn new(peers: &Arc<Vec<Peer>>) -> Self {
         let stakes = peers.iter().map(|peer| (peer.identity, peer.stake)).collect();
         let total = peers.iter().fold(0u64, |sum, peer| sum.saturating_add(peer.stake));
-        Self { peers: Arc::clone(peers), stakes, total }
+        Self {
+            peers: Arc::clone(peers),
+            stakes,
+            total,
+        }
     }
 }
 
@@ -28,13 +32,25 @@ pub(crate) fn of_view(view: Arc<ArcSwapOption<View>>) -> Arc<PeerStakeOf> {
     let index = ArcSwap::<Index>::default();
     Arc::new(move |identity| {
         let mut known = index.load_full();
-        if let Some(view) = view.load().as_ref().filter(|view| !Arc::ptr_eq(&view.peers, &known.peers)) {
+        if let Some(view) = view
+            .load()
+            .as_ref()
+            .filter(|view| !Arc::ptr_eq(&view.peers, &known.peers))
+        {
             known = Arc::new(Index::new(&view.peers));
             index.store(Arc::clone(&known));
         }
         match known.stakes.get(identity) {
-            Some(stake) => PeerStake { known: true, stake: *stake, total: known.total },
-            None => PeerStake { known: false, stake: 0, total: known.total },
+            Some(stake) => PeerStake {
+                known: true,
+                stake: *stake,
+                total: known.total,
+            },
+            None => PeerStake {
+                known: false,
+                stake: 0,
+                total: known.total,
+            },
         }
     })
 }

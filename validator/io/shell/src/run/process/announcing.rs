@@ -51,7 +51,9 @@ impl Announcer {
 
     /// Returns whether the notification was sent.
     fn notify(&mut self, notification: Notification<'_>) -> bool {
-        let Err(error) = systemd::notify(notification) else { return true };
+        let Err(error) = systemd::notify(notification) else {
+            return true;
+        };
         if !std::mem::replace(&mut self.has_warned, true) {
             tracing::warn!(%error, "cannot notify systemd; check {}", systemd::SOCKET_VARIABLE);
         }

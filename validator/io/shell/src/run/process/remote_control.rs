@@ -56,6 +56,9 @@ impl RemoteControl {
         let credentials = Credentials::new(&startup.identity)?;
         let port = OperatorPort::new(&credentials, operators, shell.faults.clone(), shell.traffic.clone())?;
         tokio::spawn(port.clone().serve(tokio::net::TcpListener::from_std(listener)?));
-        Ok(Self { report, port: Some(port) })
+        Ok(Self {
+            report,
+            port: Some(port),
+        })
     }
 }

@@ -49,7 +49,9 @@ impl<'a> Startup<'a> {
         files::make_directory(ledger_path)?;
         // Taking the lock marks the directory as a ledger, unless it has somebody else's files under a ledger's names.
         ledger_files::hold(ledger_path).map_err(|problem| OpenError::new(ledger_path, problem))?;
-        let identity = Arc::new(files::read_keypair(settings.identity.as_deref().context("no identity")?)?);
+        let identity = Arc::new(files::read_keypair(
+            settings.identity.as_deref().context("no identity")?,
+        )?);
         IdentityFiles::new(ledger_path, identity.pubkey()).check_start()?;
         let genesis = match tokio::task::block_in_place(|| {
             fetch::prepare(settings, ledger_path, &settings.archive_directories())
@@ -68,15 +70,34 @@ impl<'a> Startup<'a> {
         let hash = genesis.hash();
         let shred_version = restart.shred_version(&Ledger::new(Arc::<FjallStore>::clone(&store)), hash)?;
         let rules = sundog_runtime::Rules::of(&genesis);
-        let chain = Chain { genesis: hash, shred_version, rules, restarting: restart.wait_at.is_some() };
+        let chain = Chain {
+            genesis: hash,
+            shred_version,
+            rules,
+            restarting: restart.wait_at.is_some(),
+        };
         joining::check_expected(settings, chain.genesis, chain.shred_version)?;
-        Ok(Self { settings, options, ledger_path, identity, voter, faucet, genesis, chain, store, disk, restart })
+        Ok(Self {
+            settings,
+            options,
+            ledger_path,
+            identity,
+            voter,
+            faucet,
+            genesis,
+            chain,
+            store,
+            disk,
+            restart,
+        })
     }
 
     /// Refuses a voter that has lost its tower file, if the settings ask for that. A restart makes old votes void.
     pub(crate) fn check_tower(&self, has_tower: bool, root: &Bank) -> Result<(), BootError> {
         let is_required = self.settings.requires_tower_once_voted() && !self.chain.restarting;
-        let Some(voter) = self.voter.as_ref().filter(|_| is_required && !has_tower) else { return Ok(()) };
+        let Some(voter) = self.voter.as_ref().filter(|_| is_required && !has_tower) else {
+            return Ok(());
+        };
 
         let identity = self.identity.pubkey();
         for account in root.vote_accounts() {
@@ -93,7 +114,13 @@ impl<'a> Startup<'a> {
             (addresses.rpc, addresses.rpc_pubsub) = (None, None);
         }
         let (genesis, store) = (Arc::clone(&self.genesis), Arc::clone(&self.store));
-        BootTemplate { settings: self.settings.clone(), genesis, store, restart: self.restart.clone(), addresses }
+        BootTemplate {
+            settings: self.settings.clone(),
+            genesis,
+            store,
+            restart: self.restart.clone(),
+            addresses,
+        }
     }
 }
 
@@ -141,7 +168,9 @@ impl BootTemplate {
 
 /// The vote account, and every key that may vote for it.
 fn voter_of(settings: &Settings, identity: &Arc<Keypair>) -> anyhow::Result<Option<Voter>> {
-    let Some(path) = settings.vote_account.as_deref() else { return Ok(None) };
+    let Some(path) = settings.vote_account.as_deref() else {
+        return Ok(None);
+    };
     let named = path.file_name().and_then(|name| name.to_str()?.parse::<Pubkey>().ok());
     let mut keys = Vec::new();
     for file in settings.authorized_voters() {
@@ -218,7 +247,11 @@ fn seed() -> [u8; 32] {
 
 fn retention(settings: &Settings) -> Retention {
     let bytes = Some(u64::from(settings.ledger_mib()) << 20);
-    Retention { slots: settings.ledger_slots.unwrap_or(u64::MAX), shreds: settings.limit_ledger_size, bytes }
+    Retention {
+        slots: settings.ledger_slots.unwrap_or(u64::MAX),
+        shreds: settings.limit_ledger_size,
+        bytes,
+    }
 }
 
 /// What other nodes may do on the links of bulk sync.
@@ -237,7 +270,12 @@ fn restart_order(settings: &Settings) -> anyhow::Result<RestartOrder> {
     }
     let hash = settings.expected_bank_hash.as_deref().map(str::parse).transpose();
     Ok(RestartOrder {
-        hard_forks: settings.hard_forks.iter().flatten().map(|slot| Slot::new(*slot)).collect(),
+        hard_forks: settings
+            .hard_forks
+            .iter()
+            .flatten()
+            .map(|slot| Slot::new(*slot))
+            .collect(),
         wait_at: settings.wait_for_supermajority.map(Slot::new),
         bank_hash: hash
             .context("expected-bank-hash is not a hash; use the base58 value that the other operators report")?,

@@ -16,10 +16,17 @@ const PEERS_MAX: usize = 4;
 
 /// Completes once the process should end in order to rejoin, with the gossip addresses of its peers.
 pub(super) async fn wait(settings: &Settings, options: &Options, shell: &Shell, identity: Pubkey) -> Vec<SocketAddr> {
-    let not_before = Instant::now() + if options.rejoin_via.is_empty() { Duration::ZERO } else { RETRY_AFTER };
+    let not_before = Instant::now()
+        + if options.rejoin_via.is_empty() {
+            Duration::ZERO
+        } else {
+            RETRY_AFTER
+        };
     loop {
         sleep(LOOK_EVERY).await;
-        let Some(view) = shell.view.load_full().filter(|view| rejoin::is_needed(view)) else { continue };
+        let Some(view) = shell.view.load_full().filter(|view| rejoin::is_needed(view)) else {
+            continue;
+        };
 
         match &options.when_stranded {
             WhenStranded::Stay => return pending().await,
@@ -40,5 +47,9 @@ pub(super) async fn wait(settings: &Settings, options: &Options, shell: &Shell, 
 fn best_peers(view: &View) -> Vec<SocketAddr> {
     let mut peers = Vec::from_iter(view.peers.iter().filter(|peer| peer.identity != view.identity));
     peers.compact_sort_by_key(|peer| Reverse(peer.stake));
-    peers.iter().filter_map(|peer| peer.addresses.gossip).take(PEERS_MAX).collect()
+    peers
+        .iter()
+        .filter_map(|peer| peer.addresses.gossip)
+        .take(PEERS_MAX)
+        .collect()
 }

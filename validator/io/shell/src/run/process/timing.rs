@@ -17,7 +17,10 @@ const SAMPLE_HASHES: u32 = 2_000;
 const SAMPLES: usize = 8;
 
 pub(super) fn measure(settings: &Settings, root: &Bank) -> Timing {
-    let mut timing = Timing { shares_machine: settings.shared_machine(), ..Timing::default() };
+    let mut timing = Timing {
+        shares_machine: settings.shared_machine(),
+        ..Timing::default()
+    };
     if root.hashes_per_tick().is_none() || root.consensus().has_certificates() {
         return timing;
     }

@@ -44,7 +44,11 @@ impl Transports {
         direct_votes: bool,
         limits: Limits,
     ) -> anyhow::Result<Self> {
-        let Limits { sync: sync_limits, registry, shreds_over_udp } = limits;
+        let Limits {
+            sync: sync_limits,
+            registry,
+            shreds_over_udp,
+        } = limits;
         tokio::spawn(registry::follow(Arc::clone(&registry), Arc::clone(&shell.view)));
 
         let credentials = Credentials::new(identity)?;
@@ -60,7 +64,12 @@ impl Transports {
         let tpu = open_quic(&sockets.tpu_quic, Protocol::Tpu, Flow::Transactions, QuicLimits::TPU)?;
         let mut votes = None;
         if direct_votes {
-            votes = Some(open_quic(&sockets.tpu_vote, Protocol::Votes, Flow::Votes, QuicLimits::VOTES)?);
+            votes = Some(open_quic(
+                &sockets.tpu_vote,
+                Protocol::Votes,
+                Flow::Votes,
+                QuicLimits::VOTES,
+            )?);
         } else {
             listen(&sockets.tpu_vote, Arrival::Node(Socket::TpuVote), shell)?;
         }
@@ -78,7 +87,14 @@ impl Transports {
             shell: shell.clone(),
         };
         let sync = SyncNet::start(sockets.sync.try_clone()?, &credentials, shell.owner(), sync_limits)?;
-        Ok(Self { udp, turbine, tpu, votes, sync, quic })
+        Ok(Self {
+            udp,
+            turbine,
+            tpu,
+            votes,
+            sync,
+            quic,
+        })
     }
 }
 

@@ -103,7 +103,10 @@ pub fn run(settings: &Settings, supervision: &Supervision, options: &Options) ->
     crate::log_to_stderr(crate::logging::VALIDATOR_FILTER);
     workers::start_shared_pool(settings.workers.unwrap_or(0))?;
     let network_threads = Cores::detect().network_threads();
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(network_threads).enable_all().build()?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(network_threads)
+        .enable_all()
+        .build()?;
     runtime.spawn(give_memory_back());
     let mut readers = None;
     let why = runtime.block_on(live(settings, supervision, options, &mut readers));
@@ -128,7 +131,12 @@ async fn live(
     let identity = startup.identity.pubkey();
 
     let preferred = &settings.clone().with_preferred_ports();
-    let sockets = Sockets::bind(settings.into(), preferred.into(), settings.bind_address(), &settings.into())?;
+    let sockets = Sockets::bind(
+        settings.into(),
+        preferred.into(),
+        settings.bind_address(),
+        &settings.into(),
+    )?;
     let bound = sockets.bound()?;
     let find_address = || options.entrypoints.clone().public_address(settings);
     let public = joining::introduce(settings, &sockets, startup.chain.shred_version, find_address).await?;
@@ -149,28 +157,61 @@ async fn live(
     let (node, effects) = boot.start(signer, now)?;
     startup.check_tower(has_tower, node.slots().root_bank())?;
     // The root may predate a key rotation.
-    let role = if Incumbent(&node).votes() || (has_tower && startup.voter.is_some()) { "voting" } else { "following" };
+    let role = if Incumbent(&node).votes() || (has_tower && startup.voter.is_some()) {
+        "voting"
+    } else {
+        "following"
+    };
     tracing::info!(%identity, genesis = %startup.chain.genesis, root = %node.slots().root(), role, ?bound, "validator started");
 
-    let readers = readers.insert(readers::runtime(Policies::of(node.slots().root_bank()))?).handle();
+    let readers = readers
+        .insert(readers::runtime(Policies::of(node.slots().root_bank()))?)
+        .handle();
     let (lanes, ends) = Lanes::new();
     let verifier = Verifier::default().with_cheat_authority(node.slots().root_bank().cheat_authority());
-    let shell = Shell { verifier: Arc::new(verifier), ..Shell::new(clock, lanes, faults) };
+    let shell = Shell {
+        verifier: Arc::new(verifier),
+        ..Shell::new(clock, lanes, faults)
+    };
     let RemoteControl { report, port } = RemoteControl::open(&startup, &shell, bound.clone())?;
     let (failover, requests) = Failover::new(&startup, template, tower_file, port);
     let service = RpcService::new(bound.rpc, startup.genesis.slot_duration());
     let admin = AdminPort::open(ledger_path, service, requests).await;
     let admin = admin.inspect_err(|error| tracing::warn!("set-identity is not available: {error:#}"));
-    let registry = Arc::new(PeerRegistry::new(clock, settings.max_peers, settings.entrypoint_addresses()));
+    let registry = Arc::new(PeerRegistry::new(
+        clock,
+        settings.max_peers,
+        settings.entrypoint_addresses(),
+    ));
     let timing = timing::measure(settings, node.slots().root_bank());
-    let node =
-        Begun { node, effects, ends, recording, failover, timing, leads_without_vote: !settings.wait_for_vote() };
-    let parts = Parts { node, registry, known_peers, recorder, report };
+    let node = Begun {
+        node,
+        effects,
+        ends,
+        recording,
+        failover,
+        timing,
+        leads_without_vote: !settings.wait_for_vote(),
+    };
+    let parts = Parts {
+        node,
+        registry,
+        known_peers,
+        recorder,
+        report,
+    };
     let (mut running, failed) = parts.start(startup, shell.clone(), sockets, readers)?;
-    if let Some(Err(error)) = ledger_path.parent().map(|directory| publish_addresses(directory, &bound)) {
+    if let Some(Err(error)) = ledger_path
+        .parent()
+        .map(|directory| publish_addresses(directory, &bound))
+    {
         tracing::warn!(%error, "the addresses are only available in this log");
     }
-    if let Some(Err(error)) = settings.started_file.as_deref().map(|file| unflushed::write_whole(file, &[])) {
+    if let Some(Err(error)) = settings
+        .started_file
+        .as_deref()
+        .map(|file| unflushed::write_whole(file, &[]))
+    {
         tracing::error!(%error, "cannot create the file that tells a script that this node has started");
     }
     let ended = tokio::select! {
@@ -271,7 +312,12 @@ impl Parts {
         sockets: Sockets,
         readers: &Handle,
     ) -> anyhow::Result<(Running, Failed)> {
-        let Startup { settings, chain, options, .. } = startup;
+        let Startup {
+            settings,
+            chain,
+            options,
+            ..
+        } = startup;
         let store = Arc::clone(&startup.store);
         let lanes = shell.lanes.clone();
         let feed = Feed::new(startup.identity.pubkey());
@@ -286,8 +332,14 @@ impl Parts {
         let limits = transport_limits(settings, &self.registry);
         // A fork's TPU is diverted before it listens, so that no packet gets past.
         let diverted_tpu = settings.fork_source.is_some().then(|| lanes.divert_tpu());
-        let Transports { udp, turbine, tpu, votes, sync, quic } =
-            Transports::open(&shell, &startup.identity, &sockets, direct_votes, limits)?;
+        let Transports {
+            udp,
+            turbine,
+            tpu,
+            votes,
+            sync,
+            quic,
+        } = Transports::open(&shell, &startup.identity, &sockets, direct_votes, limits)?;
         self.node.failover.quic.clone_from(&quic);
         let workers = Workers::start(settings.workers.unwrap_or(0), &shell, || watch("work"))?;
         let recorder = recorder::start(
@@ -321,22 +373,64 @@ impl Parts {
         // The streams subscribe before the node runs, so that they miss no event.
         let node_chain = open_chain(&mut startup, &shell, ledger, &feed).with_registry(Arc::clone(&self.registry));
         let served = api(startup, &shell, node_chain, &feed, readers);
-        diverted_tpu.map(|arrivals| tpu::start(&served.chain, arrivals)).transpose()?;
+        diverted_tpu
+            .map(|arrivals| tpu::start(&served.chain, arrivals))
+            .transpose()?;
         let node = spawn_node(world, self.node, watch("node"))?;
 
         let chain_checks = ChainChecks::start(&settings.entrypoint_addresses(), chain, &fail, &shell.faults);
-        let followers = Followers { node: addresses, registry: self.registry, chain_checks };
-        tokio::spawn(entrypoints::follow(options.entrypoints.clone(), shell.clone(), followers));
+        let followers = Followers {
+            node: addresses,
+            registry: self.registry,
+            chain_checks,
+        };
+        tokio::spawn(entrypoints::follow(
+            options.entrypoints.clone(),
+            shell.clone(),
+            followers,
+        ));
         let known_peers = Keeper::start(self.known_peers, feed.identity, Arc::clone(&shell.view));
         let echo = tokio::net::TcpListener::from_std(sockets.ip_echo)?;
-        guard(&fail, "IP echo", ip_echo::serve(echo, chain.shred_version, Arc::clone(&shell.traffic)));
-        let served = Readers { grpc: sockets.grpc, ..served };
-        let Sockets { rpc, websocket, metrics, .. } = sockets;
+        guard(
+            &fail,
+            "IP echo",
+            ip_echo::serve(echo, chain.shred_version, Arc::clone(&shell.traffic)),
+        );
+        let served = Readers {
+            grpc: sockets.grpc,
+            ..served
+        };
+        let Sockets {
+            rpc,
+            websocket,
+            metrics,
+            ..
+        } = sockets;
         let has_supervisor_rpc = options.has_supervisor_rpc;
         let (starting_file, report) = (options.starting_file.clone(), Some(self.report));
-        let listeners = Listeners { rpc, websocket, metrics, has_supervisor_rpc, starting_file, report };
+        let listeners = Listeners {
+            rpc,
+            websocket,
+            metrics,
+            has_supervisor_rpc,
+            starting_file,
+            report,
+        };
         let clients = served.start(settings, listeners, readers, &fail)?;
-        Ok((Running { stop: stopped, store, feed, lanes, quic, node, storage, known_peers, clients }, failed))
+        Ok((
+            Running {
+                stop: stopped,
+                store,
+                feed,
+                lanes,
+                quic,
+                node,
+                storage,
+                known_peers,
+                clients,
+            },
+            failed,
+        ))
     }
 }
 
@@ -362,18 +456,37 @@ fn open_chain(startup: &mut Startup<'_>, shell: &Shell, ledger: Ledger, feed: &F
 
 /// Starts the tasks that follow the node for RPC clients, and returns what those clients are served from.
 fn api(startup: Startup<'_>, shell: &Shell, chain: NodeChain, feed: &Feed, runtime: &Handle) -> Readers {
-    let Startup { settings, ledger_path, genesis, .. } = startup;
+    let Startup {
+        settings,
+        ledger_path,
+        genesis,
+        ..
+    } = startup;
     let snapshots = snapshots::directory(ledger_path);
     let ledger = chain.ledger_history().ledger.clone();
     let chain = Arc::new(chain);
     let files = Arc::new(Served::new(genesis.encode(), snapshots.clone(), shell.faults.clone()));
     let sources = metrics::Sources::new(shell.clone(), ledger, startup.disk, ledger_path.to_owned());
 
-    runtime.spawn(evidence::publish_checkpoints(Arc::clone(&chain), ledger_path.join(snapshots::CHECKPOINT_FILE)));
-    let taker = Taker::new(snapshots, settings.snapshot_interval_slots(), shell.clone(), chain.clone());
+    runtime.spawn(evidence::publish_checkpoints(
+        Arc::clone(&chain),
+        ledger_path.join(snapshots::CHECKPOINT_FILE),
+    ));
+    let taker = Taker::new(
+        snapshots,
+        settings.snapshot_interval_slots(),
+        shell.clone(),
+        chain.clone(),
+    );
     runtime.spawn(taker.resting_when_idle(settings).run());
     runtime.spawn(Arc::clone(&sources.written).follow(Arc::clone(&sources.view)));
-    Readers { chain, files, grpc: None, feed: feed.clone(), sources }
+    Readers {
+        chain,
+        files,
+        grpc: None,
+        feed: feed.clone(),
+        sources,
+    }
 }
 
 /// Ends the process once its ledger cannot be read.
@@ -392,14 +505,26 @@ fn feed_stored(ledger: &Ledger, lanes: &Lanes) -> anyhow::Result<()> {
 }
 
 fn transport_limits(settings: &Settings, registry: &Arc<PeerRegistry>) -> Limits {
-    Limits { sync: sync_limits(settings), registry: Arc::clone(registry), shreds_over_udp: settings.shreds_over_udp() }
+    Limits {
+        sync: sync_limits(settings),
+        registry: Arc::clone(registry),
+        shreds_over_udp: settings.shreds_over_udp(),
+    }
 }
 
 /// The part of these bounds that the links enforce.
 fn sync_limits(settings: &Settings) -> SyncLimits {
     let bounds = sync_bounds(settings);
-    let SyncBounds { frame_bytes_max, connections_per_address: per_address_max, .. } = bounds;
-    SyncLimits { frame_bytes_max, per_address_max, ..SyncLimits::default() }
+    let SyncBounds {
+        frame_bytes_max,
+        connections_per_address: per_address_max,
+        ..
+    } = bounds;
+    SyncLimits {
+        frame_bytes_max,
+        per_address_max,
+        ..SyncLimits::default()
+    }
 }
 
 /// Returns memory to the system that was needed under load and is free again.

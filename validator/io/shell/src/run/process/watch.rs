@@ -42,7 +42,10 @@ pub(crate) fn guard(
 ) {
     let fail = fail.clone();
     tokio::spawn(async move {
-        let error = server.await.err().map_or_else(|| "it ended".to_owned(), |e| e.to_string());
+        let error = server
+            .await
+            .err()
+            .map_or_else(|| "it ended".to_owned(), |e| e.to_string());
         let _ = fail.send(anyhow::anyhow!("the {what} server failed: {error}")).await;
     });
 }
@@ -66,7 +69,13 @@ mod tests {
             panic!("a fault");
         });
         assert!(thread.join().is_err());
-        assert!(failed.try_recv().expect("the process is told").to_string().starts_with("storage: "));
+        assert!(
+            failed
+                .try_recv()
+                .expect("the process is told")
+                .to_string()
+                .starts_with("storage: ")
+        );
     }
 
     #[test]

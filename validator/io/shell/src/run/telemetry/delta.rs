@@ -27,7 +27,11 @@ impl Delta {
                 }
             }
         }
-        Self { base: data.into(), shift: 0, changes: Vec::new() }
+        Self {
+            base: data.into(),
+            shift: 0,
+            changes: Vec::new(),
+        }
     }
 
     fn on_base(data: &[u8], base: &Arc<[u8]>, shift: usize) -> Option<Self> {
@@ -45,7 +49,11 @@ impl Delta {
                 return None;
             }
         }
-        Some(Self { base: Arc::clone(base), shift, changes })
+        Some(Self {
+            base: Arc::clone(base),
+            shift,
+            changes,
+        })
     }
 
     pub(crate) fn to_vec(&self) -> Vec<u8> {

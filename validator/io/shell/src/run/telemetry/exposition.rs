@@ -5,8 +5,10 @@ use sundog_types::compact::CompactCollect;
 /// OpenMetrics names a counter without `_total` in `HELP` and `TYPE`. A parser of the Prometheus format would see an empty
 /// family, followed by untyped samples without help.
 pub(crate) fn prometheus_text(open_metrics: &str) -> String {
-    let counters =
-        open_metrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" counter")).collect_set();
+    let counters = open_metrics
+        .lines()
+        .filter_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" counter"))
+        .collect_set();
     let convert = |line: &str| match line.splitn(4, ' ').collect::<Vec<_>>()[..] {
         ["#", keyword, name, rest] if counters.contains(name) => format!("# {keyword} {name}_total {rest}\n"),
         _ => format!("{line}\n"),
@@ -28,9 +30,17 @@ mod tests {
             assert!(page.contains(sample), "{sample}");
             let name = sample.split(['{', ' ']).next().expect("a name");
             let (stem, _) = name.rsplit_once('_').expect("a prefix");
-            let family = if page.contains(&format!("# TYPE {stem} histogram")) { stem } else { name };
+            let family = if page.contains(&format!("# TYPE {stem} histogram")) {
+                stem
+            } else {
+                name
+            };
             for keyword in ["HELP", "TYPE"] {
-                assert_eq!(page.matches(&format!("# {keyword} {family} ")).count(), 1, "{keyword} of {sample}");
+                assert_eq!(
+                    page.matches(&format!("# {keyword} {family} ")).count(),
+                    1,
+                    "{keyword} of {sample}"
+                );
             }
         }
         for page in [page, open_metrics] {

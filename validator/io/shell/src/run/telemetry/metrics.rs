@@ -96,7 +96,9 @@ impl Page<'_, '_> {
     }
 
     fn gauge(&mut self, name: &str, help: &str, value: impl EncodeGaugeValue) -> fmt::Result {
-        self.write(name, help, MetricType::Gauge, |metric| ConstGauge::new(value).encode(metric))
+        self.write(name, help, MetricType::Gauge, |metric| {
+            ConstGauge::new(value).encode(metric)
+        })
     }
 
     fn times(&mut self, view: &View) -> fmt::Result {
@@ -107,20 +109,36 @@ impl Page<'_, '_> {
         };
         let (kind, blocks) = (MetricType::Histogram, &view.block_times);
         let help = "Time from the first shred of another leader's block until it is replayed";
-        self.write("block_replay_seconds", help, kind, |metric| encode(metric, &blocks.replay))?;
+        self.write("block_replay_seconds", help, kind, |metric| {
+            encode(metric, &blocks.replay)
+        })?;
         let help = "Time from the end of a block until two thirds of the stake have voted for it";
-        self.write("block_confirmation_seconds", help, kind, |metric| encode(metric, &blocks.confirmation))?;
-        self.write(STAGES, "Time that transactions spent at this node, by stage", kind, |mut metric| {
-            Stage::ALL
-                .into_iter()
-                .try_for_each(|stage| encode(metric.encode_family(&[("stage", stage.name())])?, view.stages.of(stage)))
-        })
+        self.write("block_confirmation_seconds", help, kind, |metric| {
+            encode(metric, &blocks.confirmation)
+        })?;
+        self.write(
+            STAGES,
+            "Time that transactions spent at this node, by stage",
+            kind,
+            |mut metric| {
+                Stage::ALL.into_iter().try_for_each(|stage| {
+                    encode(metric.encode_family(&[("stage", stage.name())])?, view.stages.of(stage))
+                })
+            },
+        )
     }
 }
 
 /// A metric without labels.
 fn one(name: &'static str, help: &'static str, count: u64) -> Family {
-    Family { name, help, values: vec![Value { labels: Vec::new(), count }] }
+    Family {
+        name,
+        help,
+        values: vec![Value {
+            labels: Vec::new(),
+            count,
+        }],
+    }
 }
 
 /// A metric with a label, and a count for each of its values.
@@ -130,13 +148,24 @@ fn by(
     label: &'static str,
     counts: impl IntoIterator<Item = (&'static str, u64)>,
 ) -> Family {
-    let values = counts.into_iter().map(|(value, count)| Value { labels: vec![(label, value)], count }).collect();
+    let values = counts
+        .into_iter()
+        .map(|(value, count)| Value {
+            labels: vec![(label, value)],
+            count,
+        })
+        .collect();
     Family { name, help, values }
 }
 
 /// A metric that counts something for each reason.
 fn why<R: Reason>(name: &'static str, help: &'static str, label: &'static str, count: impl Fn(R) -> u64) -> Family {
-    by(name, help, label, R::ALL.iter().map(|reason| (reason.name(), count(*reason))))
+    by(
+        name,
+        help,
+        label,
+        R::ALL.iter().map(|reason| (reason.name(), count(*reason))),
+    )
 }
 
 impl Collector for Sources {
@@ -146,10 +175,16 @@ impl Collector for Sources {
         self.encode_faults(&mut page)?;
         self.encode_disk(&mut page)?;
         self.encode_process(&mut page)?;
-        page.gauge("answer_bytes", "Memory held by responses to RPC clients", self.budget.taken() as u64)?;
+        page.gauge(
+            "answer_bytes",
+            "Memory held by responses to RPC clients",
+            self.budget.taken() as u64,
+        )?;
         let help = "Responses, response chunks and notifications refused for lack of memory";
         page.counters(one("answers_refused", help, self.budget.refused()))?;
-        let Some(view) = self.view.load_full() else { return Ok(()) };
+        let Some(view) = self.view.load_full() else {
+            return Ok(());
+        };
         encode_chain(&view, &mut page)?;
         encode_readiness(&view, readiness::of(&view, &self.lanes), &mut page)?;
         page.gauges(self.memory(&view))?;
@@ -178,9 +213,27 @@ impl Sources {
     /// The sources of a node whose ledger is in this directory.
     #[must_use]
     pub(crate) fn new(shell: Shell, ledger: Ledger, disk: Disk, directory: PathBuf) -> Self {
-        let Shell { lanes, view, traffic, faults, notes, .. } = shell;
+        let Shell {
+            lanes,
+            view,
+            traffic,
+            faults,
+            notes,
+            ..
+        } = shell;
         let (budget, written) = (Budget::new(BUDGET_BYTES), Arc::default());
-        Self { view, traffic, lanes, ledger, faults, disk, budget, written, notes, directory }
+        Self {
+            view,
+            traffic,
+            lanes,
+            ledger,
+            faults,
+            disk,
+            budget,
+            written,
+            notes,
+            directory,
+        }
     }
 
     /// The page `/metrics`.
@@ -201,15 +254,30 @@ impl Sources {
         let counted = |pick: fn((u64, u64)) -> u64| {
             let value = |way: &TrafficKind| {
                 let [protocol, transport, direction] = way.labels();
-                let labels = vec![("protocol", protocol), ("transport", transport), ("direction", direction)];
-                Value { labels, count: pick(traffic.counted(*way)) }
+                let labels = vec![
+                    ("protocol", protocol),
+                    ("transport", transport),
+                    ("direction", direction),
+                ];
+                Value {
+                    labels,
+                    count: pick(traffic.counted(*way)),
+                }
             };
             TrafficKind::ALL.iter().map(value).collect()
         };
         let help = "Messages by protocol, transport and direction";
-        page.counters(Family { name: "transport_messages", help, values: counted(|(messages, _)| messages) })?;
+        page.counters(Family {
+            name: "transport_messages",
+            help,
+            values: counted(|(messages, _)| messages),
+        })?;
         let help = "Bytes by protocol, transport and direction";
-        page.counters(Family { name: "transport_bytes", help, values: counted(|(_, bytes)| bytes) })?;
+        page.counters(Family {
+            name: "transport_bytes",
+            help,
+            values: counted(|(_, bytes)| bytes),
+        })?;
         let help = "Inputs dropped because their input queue was full";
         let dropped = Lane::ALL.iter().map(|lane| (lane.name(), self.lanes.dropped(*lane)));
         page.counters(by("lane_dropped", help, "lane", dropped))?;
@@ -220,10 +288,16 @@ impl Sources {
         let help = "Outbound connections that ended, by reason";
         page.counters(why("transport_ended", help, "why", |why| traffic.ended(why)))?;
         let sync = &traffic.sync;
-        let (help, links) =
-            ("Open bulk sync connections", [("accepted", sync.accepted() as u64), ("dialed", sync.dialed() as u64)]);
+        let (help, links) = (
+            "Open bulk sync connections",
+            [("accepted", sync.accepted() as u64), ("dialed", sync.dialed() as u64)],
+        );
         page.gauges(by("sync_open_links", help, "kind", links))?;
-        page.gauge("sync_queued_bytes", "Bulk sync bytes queued for sending", sync.queued() as u64)?;
+        page.gauge(
+            "sync_queued_bytes",
+            "Bulk sync bytes queued for sending",
+            sync.queued() as u64,
+        )?;
         let help = "Bulk sync connections refused, failed or abandoned, by reason";
         page.counters(why("sync_faults", help, "why", |fault| sync.faults(fault)))
     }
@@ -231,9 +305,13 @@ impl Sources {
     /// Writes only the operator port's refusals while fault injection is off.
     fn encode_faults(&self, page: &mut Page<'_, '_>) -> fmt::Result {
         let help = "Connections and orders that the operator port refused, by reason";
-        page.counters(why("operator_refused", help, "why", |why| self.traffic.operator_refusals(why)))?;
+        page.counters(why("operator_refused", help, "why", |why| {
+            self.traffic.operator_refusals(why)
+        }))?;
 
-        let Some(order) = self.faults.order() else { return Ok(()) };
+        let Some(order) = self.faults.order() else {
+            return Ok(());
+        };
         page.gauge("fault_order", "Sequence number of the active fault rules", order)?;
         let help = "Packets and connections affected by fault rules, by action";
         page.counters(why("faults", help, "what", |done| self.faults.done(done)))
@@ -241,27 +319,51 @@ impl Sources {
 
     /// Writes only what the system tells.
     fn encode_process(&self, page: &mut Page<'_, '_>) -> fmt::Result {
-        page.gauge("ledger_bytes", "Disk space used by the ledger directory", usage::disk_bytes(&self.directory))?;
+        page.gauge(
+            "ledger_bytes",
+            "Disk space used by the ledger directory",
+            usage::disk_bytes(&self.directory),
+        )?;
         let allocations = sundog_platform::kernel::memory::allocations();
-        page.counters(one("process_allocations", "Heap allocations made by the process", allocations))?;
+        page.counters(one(
+            "process_allocations",
+            "Heap allocations made by the process",
+            allocations,
+        ))?;
         let pid = std::process::id();
-        let Some((seconds, bytes)) = usage::cpu_seconds(pid).zip(usage::memory_bytes(pid)) else { return Ok(()) };
+        let Some((seconds, bytes)) = usage::cpu_seconds(pid).zip(usage::memory_bytes(pid)) else {
+            return Ok(());
+        };
         page.gauge("process_resident_memory_bytes", "Resident memory of the process", bytes)?;
         let help = "CPU time used by the process";
-        page.write("process_cpu_seconds", help, MetricType::Counter, |metric| ConstCounter::new(seconds).encode(metric))
+        page.write("process_cpu_seconds", help, MetricType::Counter, |metric| {
+            ConstCounter::new(seconds).encode(metric)
+        })
     }
 
     fn memory(&self, view: &View) -> Family {
         let mut owners = sundog_runtime::bank::memory::by_every_owner(&view.processed);
         let traces = lock(&self.notes).marks.len() * size_of::<sundog_gulfstream::Mark>();
-        owners.extend([("recent_writes", self.written.memory_bytes() as u64), ("traces", traces as u64)]);
-        by("memory_bytes", "Estimated memory of the largest caches and buffers, by owner", "owner", owners)
+        owners.extend([
+            ("recent_writes", self.written.memory_bytes() as u64),
+            ("traces", traces as u64),
+        ]);
+        by(
+            "memory_bytes",
+            "Estimated memory of the largest caches and buffers, by owner",
+            "owner",
+            owners,
+        )
     }
 
     fn encode_disk(&self, page: &mut Page<'_, '_>) -> fmt::Result {
         let help = "Longest disk wait in the last minute, including one in progress; 0 if none exceeded a second";
         page.gauge("disk_slowest_seconds", help, self.disk.slowest().as_secs_f64())?;
-        page.counters(one("disk_slow", "Disk operations that took over a second", self.disk.slow_answers()))
+        page.counters(one(
+            "disk_slow",
+            "Disk operations that took over a second",
+            self.disk.slow_answers(),
+        ))
     }
 }
 
@@ -274,19 +376,49 @@ fn encode_chain(view: &View, page: &mut Page<'_, '_>) -> fmt::Result {
         ("rooted", view.root),
         ("finalized", view.finalized.slot()),
     ];
-    page.gauges(by("slot", help, "level", slots.map(|(level, slot)| (level, slot.get()))))?;
-    page.gauge("gossip_table_bytes", "Memory used by the gossip table (CRDS)", view.gossip_now.table_bytes as u64)?;
-    page.gauge("gulfstream_waiting", "Transactions accepted over RPC that are waiting to land", view.backlog.waiting)?;
-    page.gauge("peers", "Other nodes heard from through gossip in the last 15 seconds", view.online_peers as u64)
+    page.gauges(by(
+        "slot",
+        help,
+        "level",
+        slots.map(|(level, slot)| (level, slot.get())),
+    ))?;
+    page.gauge(
+        "gossip_table_bytes",
+        "Memory used by the gossip table (CRDS)",
+        view.gossip_now.table_bytes as u64,
+    )?;
+    page.gauge(
+        "gulfstream_waiting",
+        "Transactions accepted over RPC that are waiting to land",
+        view.backlog.waiting,
+    )?;
+    page.gauge(
+        "peers",
+        "Other nodes heard from through gossip in the last 15 seconds",
+        view.online_peers as u64,
+    )
 }
 
 fn encode_readiness(view: &View, readiness: Readiness, page: &mut Page<'_, '_>) -> fmt::Result {
     let is_healthy = readiness.is_ready() && view.health() == Health::Ok;
-    page.gauge("healthy", "1 if the node is ready and `getHealth` reports `ok`, otherwise 0", u64::from(is_healthy))?;
-    page.gauge("ready", "1 if `/ready` responds with 200, otherwise 0", u64::from(readiness.is_ready()))?;
+    page.gauge(
+        "healthy",
+        "1 if the node is ready and `getHealth` reports `ok`, otherwise 0",
+        u64::from(is_healthy),
+    )?;
+    page.gauge(
+        "ready",
+        "1 if `/ready` responds with 200, otherwise 0",
+        u64::from(readiness.is_ready()),
+    )?;
 
     let states = Readiness::NAMES.map(|name| (name, u64::from(name == readiness.name())));
-    page.gauges(by("readiness", "1 for the state that `/ready` reports, and 0 for the others", "state", states))
+    page.gauges(by(
+        "readiness",
+        "1 for the state that `/ready` reports, and 0 for the others",
+        "state",
+        states,
+    ))
 }
 
 /// Writes how far the node has got, while it catches up.
@@ -296,13 +428,23 @@ fn encode_catching_up(view: &View, page: &mut Page<'_, '_>) -> fmt::Result {
         page.gauge("sync_stranded_slot", help, lowest.get())?;
     }
 
-    let Some(progress) = view.catching_up else { return Ok(()) };
-    page.gauge("sync_remaining_slots", "Slots remaining while the node catches up", progress.slots_left())?;
+    let Some(progress) = view.catching_up else {
+        return Ok(());
+    };
+    page.gauge(
+        "sync_remaining_slots",
+        "Slots remaining while the node catches up",
+        progress.slots_left(),
+    )?;
     let rate = progress.milli_slots_per_second as f64 / 1_000.0;
     page.gauge("sync_slots_per_second", "Rate at which the node catches up", rate)?;
 
     let Some(left) = progress.left else { return Ok(()) };
-    page.gauge("sync_remaining_seconds", "Time until the node catches up at its current rate", left.as_secs())
+    page.gauge(
+        "sync_remaining_seconds",
+        "Time until the node catches up at its current rate",
+        left.as_secs(),
+    )
 }
 
 fn encode_gossip(view: &View, page: &mut Page<'_, '_>) -> fmt::Result {
@@ -311,7 +453,11 @@ fn encode_gossip(view: &View, page: &mut Page<'_, '_>) -> fmt::Result {
     page.gauges(by("gossip_held_items", help, "what", gossip_held(view)))?;
 
     // `sundog gossip` shows what was sent. On this page, the transport's counters have it.
-    let mut families = view.gossip.families().into_iter().filter(|family| family.name != "gossip_sent");
+    let mut families = view
+        .gossip
+        .families()
+        .into_iter()
+        .filter(|family| family.name != "gossip_sent");
     families.try_for_each(|family| page.counters(family))
 }
 
@@ -319,8 +465,12 @@ fn encode_gossip(view: &View, page: &mut Page<'_, '_>) -> fmt::Result {
 pub(crate) fn gossip_held(view: &View) -> [(&'static str, u64); 4] {
     let now = &view.gossip_now;
     let pushed_to = now.pushed_to.iter().map(|(_, peer, _)| peer).collect_set();
-    let held =
-        [("nodes", now.nodes), ("values", now.values), ("waiting", now.waiting), ("peers_pushed_to", pushed_to.len())];
+    let held = [
+        ("nodes", now.nodes),
+        ("values", now.values),
+        ("waiting", now.waiting),
+        ("peers_pushed_to", pushed_to.len()),
+    ];
     held.map(|(what, count)| (what, count as u64))
 }
 
@@ -355,8 +505,16 @@ pub(crate) mod tests {
     /// versions. Its slot 10 has a timeline that does not decode.
     fn ledger() -> Ledger {
         let store = Arc::new(MemoryStore::new());
-        let (peer, address) = (Sender::Peer(Pubkey::new_from_array([2; 32])), ([127, 0, 0, 1], 8_001).into());
-        let came = |at_ms, kind, how| Arrival { at_ms, kind, index: 3, how };
+        let (peer, address) = (
+            Sender::Peer(Pubkey::new_from_array([2; 32])),
+            ([127, 0, 0, 1], 8_001).into(),
+        );
+        let came = |at_ms, kind, how| Arrival {
+            at_ms,
+            kind,
+            index: 3,
+            how,
+        };
         let timeline = Timeline {
             slot: Slot::new(9),
             parent: Some(Slot::new(5)),
@@ -365,13 +523,22 @@ pub(crate) mod tests {
             complete_ms: Some(7),
             arrivals: vec![
                 came(0, Kind::Data, ArrivalPath::Turbine { layer: 2, from: peer }),
-                came(1, Kind::Code, ArrivalPath::Turbine { layer: 0, from: Sender::Address(address) }),
+                came(
+                    1,
+                    Kind::Code,
+                    ArrivalPath::Turbine {
+                        layer: 0,
+                        from: Sender::Address(address),
+                    },
+                ),
                 came(7, Kind::Data, ArrivalPath::Recovered),
             ],
             left_out: 4,
         };
         let mut batch = Batch::default();
-        [5, 9].into_iter().for_each(|slot| put_meta(&mut batch, Slot::new(slot), &SlotMeta::default()));
+        [5, 9]
+            .into_iter()
+            .for_each(|slot| put_meta(&mut batch, Slot::new(slot), &SlotMeta::default()));
         set_root(&mut batch, Slot::new(9), &[Slot::new(5)]);
         put_timeline(&mut batch, Slot::new(9), timeline.encode());
         put_duplicate(&mut batch, Slot::new(9), bytes::Bytes::from_static(b"two versions"));
@@ -404,17 +571,36 @@ pub(crate) mod tests {
             .view
             .clone()
             .expect("a node has a view from its start");
-        let progress =
-            Progress { at: Slot::ZERO, target: Slot::ZERO, milli_slots_per_second: 1, left: Some(Duration::ZERO) };
-        let counters = Arc::new(sundog_node::Counters { abstained: [("switch", 1)].into(), ..Default::default() });
-        let view = View { catching_up: Some(progress), stranded: Some(Slot::ZERO), counters, ..(*view).clone() };
-        sources(Some(Arc::new(view)), Faults::on(&Rules::default()).expect("no rules are fine")).page()
+        let progress = Progress {
+            at: Slot::ZERO,
+            target: Slot::ZERO,
+            milli_slots_per_second: 1,
+            left: Some(Duration::ZERO),
+        };
+        let counters = Arc::new(sundog_node::Counters {
+            abstained: [("switch", 1)].into(),
+            ..Default::default()
+        });
+        let view = View {
+            catching_up: Some(progress),
+            stranded: Some(Slot::ZERO),
+            counters,
+            ..(*view).clone()
+        };
+        sources(
+            Some(Arc::new(view)),
+            Faults::on(&Rules::default()).expect("no rules are fine"),
+        )
+        .page()
     }
 
     #[tokio::test]
     async fn every_histogram_ends_with_the_bucket_without_which_prometheus_has_no_quantiles() {
         let page = whole_page();
-        assert_eq!(["le=\"64.0\"", "le=\"+Inf\""].map(|bound| page.matches(bound).count()), [Stage::COUNT + 2; 2]);
+        assert_eq!(
+            ["le=\"64.0\"", "le=\"+Inf\""].map(|bound| page.matches(bound).count()),
+            [Stage::COUNT + 2; 2]
+        );
     }
 
     /// The row of a metric in the manual, from its lines on the page.
@@ -425,7 +611,11 @@ pub(crate) mod tests {
         let pairs = lines.next().unwrap_or_default().split(['{', ',']);
         let labels: Vec<&str> = pairs.filter_map(|pair| Some(pair.split_once('=')?.0)).collect();
         let suffix = if kind == "counter" { "_total" } else { "" };
-        format!("{name}{suffix},{kind},{},\"{}\"\n", labels.join(" "), help.replace('"', "\"\""))
+        format!(
+            "{name}{suffix},{kind},{},\"{}\"\n",
+            labels.join(" "),
+            help.replace('"', "\"\"")
+        )
     }
 
     #[tokio::test]
@@ -438,7 +628,10 @@ pub(crate) mod tests {
             return fs::write(path, table).expect("it can be written");
         }
         let listed = fs::read_to_string(path).expect("a text");
-        assert!(listed == table, "docs/reference/metrics.csv is out of date; run this with SUNDOG_WRITE_DOCS=1");
+        assert!(
+            listed == table,
+            "docs/reference/metrics.csv is out of date; run this with SUNDOG_WRITE_DOCS=1"
+        );
     }
 
     #[tokio::test]
@@ -457,8 +650,15 @@ pub(crate) mod tests {
             let words = text.split_whitespace().filter(|word| !word.contains("RUST_LOG="));
             for word in words.flat_map(|word| word.split(|c: char| !c.is_ascii_alphanumeric() && !"_:".contains(c))) {
                 if word.starts_with("sundog_") && !word.contains(|c: char| c.is_uppercase() || c == ':') {
-                    let family = format!("\n# TYPE {} ", word.trim_end_matches("_total").trim_end_matches("_bucket"));
-                    assert!(page.contains(&family), "{word} of {} is missing from\n{page}", path.display());
+                    let family = format!(
+                        "\n# TYPE {} ",
+                        word.trim_end_matches("_total").trim_end_matches("_bucket")
+                    );
+                    assert!(
+                        page.contains(&family),
+                        "{word} of {} is missing from\n{page}",
+                        path.display()
+                    );
                 }
             }
         }
@@ -469,13 +669,19 @@ pub(crate) mod tests {
         let off = sources(None, Faults::off()).page();
         assert_eq!(value(&off, "fault_order"), None);
         assert_eq!(number(&off, "disk_slowest_seconds"), Some(0.0));
-        let rules = Rules { order: 7, peers: Vec::new(), ..Rules::default() };
+        let rules = Rules {
+            order: 7,
+            peers: Vec::new(),
+            ..Rules::default()
+        };
         let on = sources(None, Faults::on(&rules).expect("no rules are fine"));
         assert_eq!(value(&on.page(), "fault_order"), Some(7));
     }
 
     async fn served() -> String {
-        let listener = tokio::net::TcpListener::bind(("127.0.0.1", 0)).await.expect("a free port");
+        let listener = tokio::net::TcpListener::bind(("127.0.0.1", 0))
+            .await
+            .expect("a free port");
         let address = listener.local_addr().expect("bound");
         let capped = sundog_net::capped::Capped::new(listener, 4, Duration::from_secs(9), Arc::default());
         let sources = sources(None, Faults::off());
@@ -493,10 +699,20 @@ pub(crate) mod tests {
         let (status, text) = get(served().await + "/shreds/9").await;
         assert_eq!(status, 200, "{text}");
         let shreds: SlotShreds = serde_json::from_str(&text).expect("the JSON of a slot");
-        assert_eq!((shreds.slot, shreds.parent, shreds.complete_ms, shreds.left_out), (9, Some(5), Some(7), 4));
+        assert_eq!(
+            (shreds.slot, shreds.parent, shreds.complete_ms, shreds.left_out),
+            (9, Some(5), Some(7), 4)
+        );
         assert!(shreds.two_versions);
-        assert_eq!(shreds.counts.into_iter().collect::<Vec<_>>(), [(ArrivedBy::Turbine, 2), (ArrivedBy::Recovered, 1)]);
-        let told: Vec<_> = shreds.arrivals.iter().map(|a| (a.at_ms, a.kind, a.layer, a.from.as_deref())).collect();
+        assert_eq!(
+            shreds.counts.into_iter().collect::<Vec<_>>(),
+            [(ArrivedBy::Turbine, 2), (ArrivedBy::Recovered, 1)]
+        );
+        let told: Vec<_> = shreds
+            .arrivals
+            .iter()
+            .map(|a| (a.at_ms, a.kind, a.layer, a.from.as_deref()))
+            .collect();
         let peer = Pubkey::new_from_array([2; 32]).to_string();
         assert_eq!(
             told,
@@ -522,7 +738,11 @@ pub(crate) mod tests {
             ("3", 404, "purged from this node's ledger; try a slot from 5 to 9"),
             ("5", 404, "did not record how its shreds arrived"),
             ("7", 404, "skipped"),
-            ("11", 404, "has not reached it yet; wait, or try a slot up to its root, 9"),
+            (
+                "11",
+                404,
+                "has not reached it yet; wait, or try a slot up to its root, 9",
+            ),
             ("10", 500, "cannot decode"),
             ("-1", 400, "-1 is not a slot"),
             ("18446744073709551616", 400, "is not a slot"),
@@ -536,22 +756,48 @@ pub(crate) mod tests {
 
     #[test]
     fn progress_is_read_from_the_page_that_a_node_writes_and_a_node_that_keeps_up_has_none() {
-        let mut world = World::new(WorldConfig { stakes: vec![1], ..WorldConfig::default() });
+        let mut world = World::new(WorldConfig {
+            stakes: vec![1],
+            ..WorldConfig::default()
+        });
         assert!(world.run_until(Duration::from_secs(60), |world| world.hosts[0].observed.view.is_some()));
         let view = world.hosts[0].observed.view.clone().expect("it has published");
         let read = |view: View| CatchingUp::read(&sources(Some(Arc::new(view)), Faults::off()).page());
         assert_eq!(read((*view).clone()), None);
 
         let (at, target) = (Slot::new(300), Slot::new(1_500));
-        let progress = Progress { at, target, milli_slots_per_second: 52_500, left: None };
+        let progress = Progress {
+            at,
+            target,
+            milli_slots_per_second: 52_500,
+            left: None,
+        };
         let told = |view: View| read(view).expect("it catches up").to_string();
         let catching_up = Some(progress);
-        let waits = View { catching_up, ..(*view).clone() };
-        assert_eq!(told(waits.clone()), "1200 slots to go, 52.5 slots/s, waiting for blocks");
-        let catching_up = Some(Progress { left: Some(Duration::from_secs(22)), ..progress });
-        let moves = View { catching_up, ..(*view).clone() };
+        let waits = View {
+            catching_up,
+            ..(*view).clone()
+        };
+        assert_eq!(
+            told(waits.clone()),
+            "1200 slots to go, 52.5 slots/s, waiting for blocks"
+        );
+        let catching_up = Some(Progress {
+            left: Some(Duration::from_secs(22)),
+            ..progress
+        });
+        let moves = View {
+            catching_up,
+            ..(*view).clone()
+        };
         assert_eq!(told(moves), "1200 slots to go, 52.5 slots/s, 22 s left");
-        let stranded = View { stranded: Some(Slot::new(900)), ..waits };
-        assert_eq!(told(stranded), "no peer has blocks before slot 900; see the node's log for how to recover");
+        let stranded = View {
+            stranded: Some(Slot::new(900)),
+            ..waits
+        };
+        assert_eq!(
+            told(stranded),
+            "no peer has blocks before slot 900; see the node's log for how to recover"
+        );
     }
 }

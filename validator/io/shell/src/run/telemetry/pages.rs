@@ -59,26 +59,45 @@ pub(crate) async fn serve(
 
 /// OpenMetrics if the client accepts it, otherwise the Prometheus text format.
 async fn metrics(State(sources): State<Sources>, headers: HeaderMap) -> Response {
-    let asked =
-        headers.get(header::ACCEPT).and_then(|kinds| kinds.to_str().ok()).filter(|kinds| kinds.contains("openmetrics"));
+    let asked = headers
+        .get(header::ACCEPT)
+        .and_then(|kinds| kinds.to_str().ok())
+        .filter(|kinds| kinds.contains("openmetrics"));
     let (kind, page) = match asked {
-        Some(_) => ("application/openmetrics-text; version=1.0.0; charset=utf-8", sources.page()),
-        None => ("text/plain; version=0.0.4; charset=utf-8", super::exposition::prometheus_text(&sources.page())),
+        Some(_) => (
+            "application/openmetrics-text; version=1.0.0; charset=utf-8",
+            sources.page(),
+        ),
+        None => (
+            "text/plain; version=0.0.4; charset=utf-8",
+            super::exposition::prometheus_text(&sources.page()),
+        ),
     };
     ([(header::CONTENT_TYPE, kind)], page).into_response()
 }
 
 /// The same as on the JSON-RPC port, which clients may have filled and which a probe may not be allowed to reach.
 async fn ready(State(sources): State<Sources>) -> Response {
-    let readiness = sources.view.load_full().map(|view| readiness::of(&view, &sources.lanes));
+    let readiness = sources
+        .view
+        .load_full()
+        .map(|view| readiness::of(&view, &sources.lanes));
     let Page { status, body } = Page::of_readiness(readiness.unwrap_or_default());
-    (StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR), body).into_response()
+    (
+        StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
+        body,
+    )
+        .into_response()
 }
 
 /// How the shreds of a slot arrived, as JSON; 404 with the reason if nothing is known.
 async fn shreds(State(sources): State<Sources>, Path(slot): Path<String>) -> Response {
     let Ok(slot) = slot.parse().map(Slot::new) else {
-        return (StatusCode::BAD_REQUEST, format!("{slot} is not a slot; request /shreds/NUMBER\n")).into_response();
+        return (
+            StatusCode::BAD_REQUEST,
+            format!("{slot} is not a slot; request /shreds/NUMBER\n"),
+        )
+            .into_response();
     };
     // Reading the disk may take a while.
     let read = tokio::task::spawn_blocking(move || SlotShreds::read(&sources.ledger, slot)).await;
@@ -99,7 +118,10 @@ async fn accounts(State(sources): State<Sources>, Path(slot): Path<String>) -> R
                 || "no block yet; try again in a moment".to_owned(),
                 |(first, last)| format!("the blocks on its fork from slot {first} to {last}"),
             );
-            (StatusCode::NOT_FOUND, format!("slot {slot}: this node only keeps the accounts of {known}\n"))
+            (
+                StatusCode::NOT_FOUND,
+                format!("slot {slot}: this node only keeps the accounts of {known}\n"),
+            )
                 .into_response()
         }
     }
@@ -133,25 +155,49 @@ impl Site for Sources {
             notes.journal.about.title = format!("as node {} sees it", me.name);
             notes.journal.about.members = view.members();
             if let Some(usage) = notes.gauge.read(std::process::id(), &self.directory) {
-                notes.journal.push(Note { at: unix_ms(), node: me.id, what: NoteKind::Usage(usage) });
+                notes.journal.push(Note {
+                    at: unix_ms(),
+                    node: me.id,
+                    what: NoteKind::Usage(usage),
+                });
             }
         }
         notes.journal.since(next)
     }
 
     fn numbering(&self) -> Numbering {
-        self.view.load_full().map(|view| numbers::numbering(&view)).unwrap_or_default()
+        self.view
+            .load_full()
+            .map(|view| numbers::numbering(&view))
+            .unwrap_or_default()
     }
 
     fn ask(&self, question: Question) -> Result<Gathered, Unanswered> {
-        let view = self.view.load_full().ok_or_else(|| Unanswered::by_this_node("is starting"))?;
+        let view = self
+            .view
+            .load_full()
+            .ok_or_else(|| Unanswered::by_this_node("is starting"))?;
         let failures = lock(&self.notes).failures.clone();
         let marks = |signature: &Signature| {
-            lock(&self.notes).marks.iter().filter(|mark| mark.is_of(signature)).take(STEPS_MAX).cloned().collect()
+            lock(&self.notes)
+                .marks
+                .iter()
+                .filter(|mark| mark.is_of(signature))
+                .take(STEPS_MAX)
+                .cloned()
+                .collect()
         };
 
-        let facts =
-            Records { ledger: &self.ledger, view: &view, failures: &failures, marks: &marks }.answer(question)?;
-        Ok(Gathered::from_iter(facts.map(|facts| Answer { node: NodeId::of(&view.gossip_now.me), facts })))
+        let facts = Records {
+            ledger: &self.ledger,
+            view: &view,
+            failures: &failures,
+            marks: &marks,
+        }
+        .answer(question)?;
+        Ok(Gathered::from_iter(facts.map(|facts| Answer {
+            node: NodeId::of(&view.gossip_now.me),
+            facts,
+        })))
     }
 }

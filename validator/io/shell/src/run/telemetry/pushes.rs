@@ -35,7 +35,11 @@ impl PushPage {
     /// The page of a node with this view.
     pub fn new(view: &View) -> Self {
         let now = &view.gossip_now;
-        Self { identity: now.me.to_string(), pushes_to: by_peer(&now.pushed_to), counters: counters(view) }
+        Self {
+            identity: now.me.to_string(),
+            pushes_to: by_peer(&now.pushed_to),
+            counters: counters(view),
+        }
     }
 }
 
@@ -49,7 +53,11 @@ fn by_peer(pushed_to: &[(usize, Pubkey, u64)]) -> Vec<PushedTo> {
     }
     let pushed_to = |(peer, (mut buckets, values)): (Pubkey, (Vec<usize>, u64))| {
         buckets.compact_sort();
-        PushedTo { peer: peer.to_string(), buckets, values }
+        PushedTo {
+            peer: peer.to_string(),
+            buckets,
+            values,
+        }
     };
     peers.into_iter().map(pushed_to).collect()
 }

@@ -87,7 +87,10 @@ impl Recent {
             tokio::time::sleep(LOOK_EVERY).await;
             let Some(view) = view.load_full() else { continue };
             let recent = Arc::clone(&self);
-            if tokio::task::spawn_blocking(move || recent.learn(&view.processed)).await.is_err() {
+            if tokio::task::spawn_blocking(move || recent.learn(&view.processed))
+                .await
+                .is_err()
+            {
                 return;
             }
         }
@@ -95,13 +98,18 @@ impl Recent {
 
     /// Learns of a bank and of its parents, as far as they are new.
     fn learn(&self, newest: &Arc<Bank>) {
-        let is_new =
-            |bank: &Arc<Bank>| lock(&self.0).get(&bank.slot().get()).is_none_or(|known| known.bank_hash != bank.hash());
+        let is_new = |bank: &Arc<Bank>| {
+            lock(&self.0)
+                .get(&bank.slot().get())
+                .is_none_or(|known| known.bank_hash != bank.hash())
+        };
         let chain = std::iter::successors(Some(Arc::clone(newest)), |bank| bank.parent());
         let new: Vec<_> = chain.take_while(is_new).take(BLOCKS_MAX).collect();
 
         for bank in new.iter().rev() {
-            let parent = lock(&self.0).get(&bank.parent_slot().get()).map(|parent| Arc::clone(&parent.deltas));
+            let parent = lock(&self.0)
+                .get(&bank.parent_slot().get())
+                .map(|parent| Arc::clone(&parent.deltas));
             self.insert(bank.slot().get(), Block::of(bank, &parent.unwrap_or_default()));
         }
     }
@@ -182,8 +190,13 @@ impl Block {
         }
 
         let remembered = &changed[..changed.len().min(ACCOUNTS_MAX)];
-        let hashes =
-            hash_data(remembered.iter().copied().filter(|(address, _)| !deltas.contains_key(*address)).collect());
+        let hashes = hash_data(
+            remembered
+                .iter()
+                .copied()
+                .filter(|(address, _)| !deltas.contains_key(*address))
+                .collect(),
+        );
         let short = |(address, account): &(&Pubkey, &AccountSharedData)| Short {
             address: **address,
             lamports: account.lamports(),
@@ -222,7 +235,14 @@ mod tests {
     fn accounts_that_are_hashed_side_by_side_each_get_the_hash_of_their_own_data() {
         let account = |number: u8| {
             let data = vec![number; [0, 165, 65_536][usize::from(number) % 3] + usize::from(number == 7)];
-            (Pubkey::from([number; 32]), solana_account::Account { data, ..Default::default() }.into())
+            (
+                Pubkey::from([number; 32]),
+                solana_account::Account {
+                    data,
+                    ..Default::default()
+                }
+                .into(),
+            )
         };
         let accounts: Vec<(Pubkey, AccountSharedData)> = (0..60).map(account).collect();
         let hashes = hash_data(accounts.iter().map(|(address, account)| (address, account)).collect());
@@ -237,7 +257,13 @@ mod tests {
         for (accounts, first) in [(20, 489), (ACCOUNTS_MAX, 865)] {
             let recent = Recent::default();
             for slot in 0..=1_000 {
-                recent.insert(slot, Block { accounts: vec![Short::default(); accounts], ..Block::default() });
+                recent.insert(
+                    slot,
+                    Block {
+                        accounts: vec![Short::default(); accounts],
+                        ..Block::default()
+                    },
+                );
             }
             assert_eq!(recent.range(), Some((first, 1_000)));
             assert!(recent.memory_bytes() <= BYTES_MAX);
@@ -248,7 +274,11 @@ mod tests {
     fn the_last_blocks_are_remembered_with_what_they_wrote_and_the_oldest_goes() {
         let mut world = World::new(WorldConfig::default());
         world.run_until(Duration::from_secs(20), |world| {
-            world.hosts[0].observed.view.as_ref().is_some_and(|view| view.processed.slot().get() > 5)
+            world.hosts[0]
+                .observed
+                .view
+                .as_ref()
+                .is_some_and(|view| view.processed.slot().get() > 5)
         });
         let view = world.hosts[0].observed.view.clone().expect("a node has a view");
         let recent = Recent::default();
@@ -258,16 +288,31 @@ mod tests {
         assert!(first < last && last == newest, "{first} {last}");
         let written = recent.at(newest).expect("it is remembered");
         assert_eq!(written.bank_hash, view.processed.hash().to_string());
-        let clock = written.accounts.iter().find(|account| account.address.starts_with("SysvarC1ock"));
+        let clock = written
+            .accounts
+            .iter()
+            .find(|account| account.address.starts_with("SysvarC1ock"));
         assert!(clock.is_some_and(|clock| clock.data_length == 40), "{written:?}");
         assert!(recent.at(newest + 1).is_none());
 
         let parent = view.processed.parent().expect("it is not the root");
         let written = recent.at(parent.slot().get()).expect("it is remembered");
-        assert!(written.accounts.iter().any(|account| account.address == sysvar::slot_history::ID.to_string()));
+        assert!(
+            written
+                .accounts
+                .iter()
+                .any(|account| account.address == sysvar::slot_history::ID.to_string())
+        );
         for (address, account) in parent.changed_accounts() {
-            let kept = written.accounts.iter().find(|kept| kept.address == address.to_string()).expect("it is listed");
-            assert_eq!(kept.data_hash, Hash::new_from_array(Sha256::digest(account.data()).into()).to_string());
+            let kept = written
+                .accounts
+                .iter()
+                .find(|kept| kept.address == address.to_string())
+                .expect("it is listed");
+            assert_eq!(
+                kept.data_hash,
+                Hash::new_from_array(Sha256::digest(account.data()).into()).to_string()
+            );
         }
     }
 }

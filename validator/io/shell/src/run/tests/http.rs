@@ -32,7 +32,10 @@ async fn ask(address: SocketAddr, head: &str, body: &[u8]) -> (String, Vec<u8>) 
     let mut answer = Vec::new();
     stream.read_to_end(&mut answer).await.expect("no reset");
     let body = answer.windows(4).position(|four| four == b"\r\n\r\n").expect("a head") + 4;
-    (String::from_utf8_lossy(&answer[..body]).into_owned(), answer.split_off(body))
+    (
+        String::from_utf8_lossy(&answer[..body]).into_owned(),
+        answer.split_off(body),
+    )
 }
 
 #[tokio::test]
@@ -40,7 +43,10 @@ async fn browsers_may_send_the_headers_that_they_name_and_probes_may_want_the_he
     let (address, _) = served().await;
     let named = "OPTIONS / HTTP/1.1\r\naccess-control-request-headers: authorization,content-type";
     let (head, _) = ask(address, named, b"").await;
-    assert!(head.contains("access-control-allow-headers: authorization,content-type\r\n"), "{head}");
+    assert!(
+        head.contains("access-control-allow-headers: authorization,content-type\r\n"),
+        "{head}"
+    );
     let (head, body) = ask(address, "HEAD /genesis.tar.bz2 HTTP/1.1", b"").await;
     assert!(head.starts_with("HTTP/1.1 200") && body.is_empty(), "{head}");
 }
@@ -51,7 +57,10 @@ async fn a_long_batch_is_answered_whole_with_its_length_and_its_memory_comes_bac
     let call = r#"{"jsonrpc":"2.0","id":1,"method":"getIdentity"}"#;
     let calls = format!("[{}]", vec![call; 256].join(","));
     let (head, body) = ask(address, "POST / HTTP/1.1", calls.as_bytes()).await;
-    assert!(head.starts_with("HTTP/1.1 200") && head.contains(&format!("content-length: {}", body.len())), "{head}");
+    assert!(
+        head.starts_with("HTTP/1.1 200") && head.contains(&format!("content-length: {}", body.len())),
+        "{head}"
+    );
     let replies: Vec<serde_json::Value> = serde_json::from_slice(&body).expect("JSON");
     let identity = Pubkey::new_from_array([3; 32]).to_string();
     assert!(replies.len() == 256 && replies.iter().all(|reply| reply["result"]["identity"] == *identity));
@@ -64,8 +73,14 @@ async fn the_genesis_is_served_compressed_and_a_snapshot_once_there_is_one() {
     let get = async |path: &str| ask(address, &format!("GET {path} HTTP/1.1"), b"").await;
     let (head, archive) = get("/genesis.tar.bz2").await;
     assert!(head.contains(&format!("content-length: {}", archive.len())), "{head}");
-    assert_eq!(sundog_storage::snapshots::unpack_genesis(&archive).expect("an archive"), vec![7; 1_000]);
-    for path in ["/snapshot.tar.bz2", "/snapshot-1-11111111111111111111111111111111.tar.zst"] {
+    assert_eq!(
+        sundog_storage::snapshots::unpack_genesis(&archive).expect("an archive"),
+        vec![7; 1_000]
+    );
+    for path in [
+        "/snapshot.tar.bz2",
+        "/snapshot-1-11111111111111111111111111111111.tar.zst",
+    ] {
         assert!(get(path).await.0.starts_with("HTTP/1.1 404"), "{path}");
     }
 }
@@ -93,7 +108,10 @@ async fn a_refused_body_gets_the_status_for_its_mistake_and_the_close_is_announc
     let mistakes = [
         (format!("{chunked}nonsense\r\n"), "400"),
         (format!("{chunked}10000\r\n{}\r\n", " ".repeat(0x1_0000)), "413"),
-        ("POST / HTTP/1.1\r\ncontent-length: 99999\r\nexpect: 100-continue\r\n\r\n".to_owned(), "413"),
+        (
+            "POST / HTTP/1.1\r\ncontent-length: 99999\r\nexpect: 100-continue\r\n\r\n".to_owned(),
+            "413",
+        ),
     ];
     for (request, status) in mistakes {
         let response = exchange(address, &request).await;
@@ -107,6 +125,9 @@ async fn pipelined_requests_are_answered_in_order_and_http_1_0_closes_the_connec
     let (address, _) = served().await;
     let response = exchange(address, "PUT / HTTP/1.1\r\n\r\nOPTIONS / HTTP/1.0\r\n\r\n").await;
     let (first, second) = response.split_once("\r\n\r\n").expect("two responses");
-    assert!(first.starts_with("HTTP/1.1 405") && first.contains("allow: GET, HEAD, POST, OPTIONS"), "{first}");
+    assert!(
+        first.starts_with("HTTP/1.1 405") && first.contains("allow: GET, HEAD, POST, OPTIONS"),
+        "{first}"
+    );
     assert!(second.starts_with("HTTP/1.0 200"), "{second}");
 }

@@ -15,7 +15,12 @@ use sundog_types::{Hash, Pubkey};
 
 /// The chain of a node that knows only its own identity.
 fn idle_chain(identity: Pubkey) -> NodeChain {
-    let chain = Chain { genesis: Hash::default(), shred_version: 1, rules: Rules::V4_4, restarting: false };
+    let chain = Chain {
+        genesis: Hash::default(),
+        shred_version: 1,
+        rules: Rules::V4_4,
+        restarting: false,
+    };
     let shell = Shell::new(Clock::start(), Lanes::new().0, Faults::off());
     NodeChain::open(
         NodeHandle::new(&shell, Arc::default()),
@@ -27,9 +32,14 @@ fn idle_chain(identity: Pubkey) -> NodeChain {
 }
 
 async fn listen(places: usize) -> (Capped, SocketAddr) {
-    let listener = tokio::net::TcpListener::bind(("127.0.0.1", 0)).await.expect("a free port");
+    let listener = tokio::net::TcpListener::bind(("127.0.0.1", 0))
+        .await
+        .expect("a free port");
     let address = listener.local_addr().expect("bound");
-    (Capped::new(listener, places, Duration::from_secs(60), Arc::default()), address)
+    (
+        Capped::new(listener, places, Duration::from_secs(60), Arc::default()),
+        address,
+    )
 }
 
 #[tokio::test]

@@ -35,13 +35,22 @@ async fn served(connections: usize) -> (SocketAddr, Feed) {
     let (capped, address) = listen(connections).await;
     let chain = super::idle_chain(Pubkey::default());
     let feed = Feed::new(Pubkey::default());
-    tokio::spawn(serve(capped, Arc::new(chain), Budget::new(BUDGET_BYTES), feed.clone(), connections));
+    tokio::spawn(serve(
+        capped,
+        Arc::new(chain),
+        Budget::new(BUDGET_BYTES),
+        feed.clone(),
+        connections,
+    ));
     (address, feed)
 }
 
 async fn connect(address: SocketAddr) -> Client {
     let stream = TcpStream::connect(address).await.expect("connects");
-    client_async(format!("ws://{address}"), stream).await.expect("a WebSocket").0
+    client_async(format!("ws://{address}"), stream)
+        .await
+        .expect("a WebSocket")
+        .0
 }
 
 async fn hear(client: &mut Client) -> Value {
@@ -52,7 +61,9 @@ async fn hear(client: &mut Client) -> Value {
 /// Expects a close frame and then the end of the TCP stream, and returns the frame's code.
 async fn close_code(client: &mut Client) -> Option<CloseCode> {
     let message = client.next().await;
-    let Some(Ok(Message::Close(frame))) = message else { panic!("no close frame, but {message:?}") };
+    let Some(Ok(Message::Close(frame))) = message else {
+        panic!("no close frame, but {message:?}")
+    };
     assert_eq!(client.get_mut().read(&mut [0; 1]).await.expect("no reset"), 0);
     frame.map(|frame| frame.code)
 }
@@ -74,7 +85,13 @@ async fn a_close_frame_is_echoed() {
         let mut client = connect(address).await;
         client.send(Message::text(root_subscribe())).await.expect("sent");
         hear(&mut client).await;
-        client.close(sent.map(|code| CloseFrame { code, reason: "".into() })).await.expect("sent");
+        client
+            .close(sent.map(|code| CloseFrame {
+                code,
+                reason: "".into(),
+            }))
+            .await
+            .expect("sent");
         assert_eq!(close_code(&mut client).await, expected);
     }
 }
@@ -87,7 +104,10 @@ async fn a_ping_between_fragments_is_answered_and_so_is_the_message() {
     let (start, rest) = call.as_bytes().split_at(9);
     client.send(fragment(start, Data::Text, false)).await.expect("sent");
     client.send(Message::Ping("hello".into())).await.expect("sent");
-    assert_eq!(client.next().await.expect("it is open").expect("no error"), Message::Pong("hello".into()));
+    assert_eq!(
+        client.next().await.expect("it is open").expect("no error"),
+        Message::Pong("hello".into())
+    );
     client.send(fragment(rest, Data::Continue, true)).await.expect("sent");
     assert_eq!(hear(&mut client).await["result"], json!(0));
 }
@@ -102,7 +122,13 @@ async fn a_bad_frame_gets_the_close_code_for_its_mistake() {
         (vec![Message::Ping(vec![0; 126].into())], CloseCode::Protocol),
         (vec![fragment(b"\xff", Data::Text, true)], CloseCode::Invalid),
         (vec![Message::text(" ".repeat(60 << 10))], CloseCode::Size),
-        (vec![fragment(&half, Data::Text, false), fragment(&half, Data::Continue, true)], CloseCode::Size),
+        (
+            vec![
+                fragment(&half, Data::Text, false),
+                fragment(&half, Data::Continue, true),
+            ],
+            CloseCode::Size,
+        ),
     ];
     for (frames, code) in mistakes {
         let mut client = connect(address).await;
@@ -118,7 +144,13 @@ async fn a_subscriber_that_disconnects_is_dropped_and_the_others_hear_of_a_shutd
     let (capped, address) = listen(2).await;
     let limit = capped.connection_limit();
     let chain = Arc::new(super::idle_chain(Pubkey::default()));
-    tokio::spawn(serve(capped, chain, Budget::new(BUDGET_BYTES), Feed::new(Pubkey::default()), 2));
+    tokio::spawn(serve(
+        capped,
+        chain,
+        Budget::new(BUDGET_BYTES),
+        Feed::new(Pubkey::default()),
+        2,
+    ));
     let mut clients = [connect(address).await, connect(address).await];
     for client in &mut clients {
         client.send(Message::text(root_subscribe())).await.expect("sent");
@@ -143,20 +175,31 @@ async fn a_subscriber_keeps_its_place_and_hears_what_happens() {
     let _third = connect(address).await;
     assert_eq!(close_code(&mut idle).await, Some(CloseCode::Again), "it gave way");
     feed.event(Event::Rooted { slot: Slot::new(7) });
-    assert_eq!(hear(&mut subscriber).await["params"], json!({ "result": 7, "subscription": 0 }));
+    assert_eq!(
+        hear(&mut subscriber).await["params"],
+        json!({ "result": 7, "subscription": 0 })
+    );
 }
 
 #[tokio::test]
 async fn whoever_cannot_be_told_something_is_told_why_he_is_closed() {
     let (capped, address) = listen(2).await;
     let feed = Feed::new(Pubkey::default());
-    tokio::spawn(serve(capped, Arc::new(super::idle_chain(Pubkey::default())), Budget::new(0), feed.clone(), 2));
+    tokio::spawn(serve(
+        capped,
+        Arc::new(super::idle_chain(Pubkey::default())),
+        Budget::new(0),
+        feed.clone(),
+        2,
+    ));
     let mut client = connect(address).await;
     let call = json!({ "jsonrpc": "2.0", "id": 1, "method": "rootSubscribe" }).to_string();
     client.send(Message::text(call)).await.expect("sent");
     hear(&mut client).await;
     feed.event(Event::Rooted { slot: Slot::new(7) });
-    let Some(Ok(Message::Close(Some(frame)))) = client.next().await else { panic!("it is closed") };
+    let Some(Ok(Message::Close(Some(frame)))) = client.next().await else {
+        panic!("it is closed")
+    };
     assert_eq!((frame.code, frame.reason.as_str()), (CloseCode::Again, NO_ROOM));
 }
 
@@ -183,9 +226,18 @@ async fn thousands_of_notifications_wait_for_a_client_that_reads_later() {
 async fn whoever_speaks_plain_http_is_told_where_to_go() {
     let (address, _feed) = served(2).await;
     let mut client = TcpStream::connect(address).await.expect("connects");
-    client.write_all(b"GET / HTTP/1.1\r\nconnection: close\r\n\r\n").await.expect("sent");
+    client
+        .write_all(b"GET / HTTP/1.1\r\nconnection: close\r\n\r\n")
+        .await
+        .expect("sent");
     let mut answer = String::new();
     client.read_to_string(&mut answer).await.expect("no reset");
-    assert!(answer.starts_with("HTTP/1.1 426") && answer.ends_with("one port lower"), "{answer}");
-    assert!(answer.contains("upgrade: websocket") && answer.contains("sec-websocket-version: 13"), "{answer}");
+    assert!(
+        answer.starts_with("HTTP/1.1 426") && answer.ends_with("one port lower"),
+        "{answer}"
+    );
+    assert!(
+        answer.contains("upgrade: websocket") && answer.contains("sec-websocket-version: 13"),
+        "{answer}"
+    );
 }

@@ -32,7 +32,11 @@ pub(super) struct Dispatch {
 impl Dispatch {
     /// `values` is the cache of the pool.
     pub(crate) fn new(values: Arc<ValueCache>) -> Self {
-        Self { jobs: Vec::new(), avoids_inline: false, values }
+        Self {
+            jobs: Vec::new(),
+            avoids_inline: false,
+            values,
+        }
     }
 
     /// Holds a job until the end of the round, or returns it if a worker should start on it now.
@@ -100,30 +104,51 @@ mod tests {
         assert!(lanes.answer_all((0..waiting).map(|_| Input::Durable { id: 1 })));
         let mut dispatch = Dispatch::default();
         for _ in 0..others {
-            assert!(dispatch.hold(Job::CheckTransactions { id: 1, packets: Vec::new() }).is_none());
+            assert!(
+                dispatch
+                    .hold(Job::CheckTransactions {
+                        id: 1,
+                        packets: Vec::new()
+                    })
+                    .is_none()
+            );
         }
         for _ in 0..checks {
             assert!(
-                dispatch.hold(Job::CheckGossip { from: ([127, 0, 0, 1], 1).into(), bytes: Bytes::new() }).is_none()
+                dispatch
+                    .hold(Job::CheckGossip {
+                        from: ([127, 0, 0, 1], 1).into(),
+                        bytes: Bytes::new()
+                    })
+                    .is_none()
             );
         }
 
         let (mut batches, mut inputs) = (Vec::new(), Vec::new());
         dispatch.flush(&ends, &Verifier::default(), |batch| batches.push(batch.len()));
         ends.take(Duration::ZERO, &mut inputs);
-        (batches, inputs.iter().filter(|input| matches!(input, Input::Done(_))).count())
+        (
+            batches,
+            inputs.iter().filter(|input| matches!(input, Input::Done(_))).count(),
+        )
     }
 
     #[test]
     fn only_an_idle_node_runs_jobs_itself_and_only_a_few() {
         assert_eq!(dispatch(1, INLINE_OTHERS_MAX, 0), (vec![], INLINE_OTHERS_MAX + 1));
         assert_eq!(dispatch(0, 1, 1), (vec![1], 0));
-        assert_eq!(dispatch(0, INLINE_OTHERS_MAX + 1, 0), (vec![1; INLINE_OTHERS_MAX + 1], 0));
+        assert_eq!(
+            dispatch(0, INLINE_OTHERS_MAX + 1, 0),
+            (vec![1; INLINE_OTHERS_MAX + 1], 0)
+        );
     }
 
     #[test]
     fn a_node_runs_a_burst_of_checks_itself_but_not_a_flood() {
-        assert_eq!(dispatch(INLINE_CHECKS_MAX, 1, WAITING_MAX), (vec![1], INLINE_CHECKS_MAX));
+        assert_eq!(
+            dispatch(INLINE_CHECKS_MAX, 1, WAITING_MAX),
+            (vec![1], INLINE_CHECKS_MAX)
+        );
         assert_eq!(dispatch(1, 0, WAITING_MAX + 1), (vec![1], 0));
         let rest = INLINE_CHECKS_MAX + 1 - CHECKS_AT_ONCE;
         assert_eq!(dispatch(INLINE_CHECKS_MAX + 1, 0, 0), (vec![CHECKS_AT_ONCE, rest], 0));
@@ -131,7 +156,10 @@ mod tests {
 
     #[test]
     fn a_long_job_goes_to_the_pool_at_once() {
-        let job = Job::CheckTransactions { id: 1, packets: vec![Bytes::from(vec![0; 200]); 64] };
+        let job = Job::CheckTransactions {
+            id: 1,
+            packets: vec![Bytes::from(vec![0; 200]); 64],
+        };
         assert!(Dispatch::default().hold(job).is_some());
     }
 }

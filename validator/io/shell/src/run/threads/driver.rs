@@ -46,7 +46,15 @@ struct Held {
 impl World {
     /// Runs a node until nobody can send it input any more, or its feed is closed.
     pub(crate) fn drive(mut self, begun: Begun) {
-        let Begun { node, mut effects, ends, mut recording, mut failover, timing, leads_without_vote } = begun;
+        let Begun {
+            node,
+            mut effects,
+            ends,
+            mut recording,
+            mut failover,
+            timing,
+            leads_without_vote,
+        } = begun;
         let (shell, ends) = (self.shell.clone(), &ends);
         if let Err(error) = node.require_real_signatures(&shell.verifier) {
             return self.carry_out(Effect::Stop { why: error.to_string() });
@@ -60,7 +68,10 @@ impl World {
         let mut note_writer = NoteWriter::new(&node.identity(), Arc::clone(&shell.notes));
         let mut driven = Driven::new(node);
         recording.configure(&mut driven, timing, leads_without_vote, &mut effects);
-        let mut round = Round { now: shell.clock.now(), ..Round::default() };
+        let mut round = Round {
+            now: shell.clock.now(),
+            ..Round::default()
+        };
         loop {
             effects.retain_mut(|effect| failover.continuity.admit(effect));
             for effect in effects.drain(..) {
@@ -70,7 +81,12 @@ impl World {
             held.jobs.avoids_inline = driven.saboteur.conduct().cpu_factor().is_some();
             self.release(&mut held, ends);
 
-            let seat = Seat { world: &self, ends, driven: &mut driven, recording: &mut recording };
+            let seat = Seat {
+                world: &self,
+                ends,
+                driven: &mut driven,
+                recording: &mut recording,
+            };
             match failover.poll(seat) {
                 Ok(None) => {}
                 Ok(Some(first)) => {
@@ -81,20 +97,30 @@ impl World {
                 }
                 Err(error) => {
                     self.feed.close();
-                    return self.carry_out(Effect::Stop { why: format!("{error:#}") });
+                    return self.carry_out(Effect::Stop {
+                        why: format!("{error:#}"),
+                    });
                 }
             }
 
             let (now, Driven { node, saboteur }) = (shell.clock.now(), &driven);
             ends.set_client_interval(node.client_interval());
-            let wait = saboteur.poll_wakeup(node).map_or(SLEEP_MAX, |due| due.since(now)).min(SLEEP_MAX);
+            let wait = saboteur
+                .poll_wakeup(node)
+                .map_or(SLEEP_MAX, |due| due.since(now))
+                .min(SLEEP_MAX);
             if !ends.take(wait, &mut round.inputs) || self.feed.closed() {
                 node.shut_down(&mut effects);
                 effects.drain(..).for_each(|effect| self.carry_out(effect));
                 return;
             }
             let last_round = std::mem::replace(&mut round.now, shell.clock.now());
-            round.conduct = shell.faults.conduct().filter(|new| **new != *saboteur.conduct()).as_deref().cloned();
+            round.conduct = shell
+                .faults
+                .conduct()
+                .filter(|new| **new != *saboteur.conduct())
+                .as_deref()
+                .cloned();
             if self.was_paused(round.now.since(last_round).saturating_sub(wait)) {
                 recording.note_pause(&mut driven);
             }
@@ -118,8 +144,18 @@ impl World {
                     self.carry_out(Effect::Run(long));
                 }
             }
-            Effect::SendShred { to, addresses: route, shred: bytes, priority } => {
-                held.shreds.push(OutgoingShred { to, route, bytes, priority });
+            Effect::SendShred {
+                to,
+                addresses: route,
+                shred: bytes,
+                priority,
+            } => {
+                held.shreds.push(OutgoingShred {
+                    to,
+                    route,
+                    bytes,
+                    priority,
+                });
             }
             Effect::Event(event @ Event::Confirmed { .. }) => held.confirmations.push(event),
             effect => self.carry_out(effect),
@@ -127,7 +163,14 @@ impl World {
     }
 
     fn release(&self, held: &mut Held, ends: &Ends) {
-        let Self { shell, workers, udp, turbine, feed, .. } = self;
+        let Self {
+            shell,
+            workers,
+            udp,
+            turbine,
+            feed,
+            ..
+        } = self;
         for shred in held.shreds.drain() {
             udp.send_shred(turbine, shred);
         }
@@ -139,25 +182,60 @@ impl World {
 
     /// The entrypoints' addresses, if they have changed.
     fn take_new_entrypoints(&mut self) -> Option<Vec<SocketAddr>> {
-        self.entrypoints.has_changed().unwrap_or(false).then(|| self.entrypoints.borrow_and_update().clone())
+        self.entrypoints
+            .has_changed()
+            .unwrap_or(false)
+            .then(|| self.entrypoints.borrow_and_update().clone())
     }
 
     /// A pause and a stall look alike from inside the process, so the supervisor leaves word.
     fn was_paused(&self, overslept: Duration) -> bool {
-        overslept >= PAUSE_MIN && self.pause_file.as_ref().is_some_and(|file| std::fs::remove_file(file).is_ok())
+        overslept >= PAUSE_MIN
+            && self
+                .pause_file
+                .as_ref()
+                .is_some_and(|file| std::fs::remove_file(file).is_ok())
     }
 
     fn carry_out(&self, effect: Effect) {
-        let Self { shell, workers, recorder, storage, udp, turbine, tpu, feed, stop, .. } = self;
+        let Self {
+            shell,
+            workers,
+            recorder,
+            storage,
+            udp,
+            turbine,
+            tpu,
+            feed,
+            stop,
+            ..
+        } = self;
         match effect {
             Effect::SendUdp { socket, to, bytes } => udp.send(socket, to, &bytes),
-            Effect::SendShred { to, addresses: route, shred: bytes, priority } => {
-                udp.send_shred(turbine, OutgoingShred { to, route, bytes, priority })
-            }
-            Effect::SendTransactions { to, address, transactions } => self.send_transactions(to, address, transactions),
+            Effect::SendShred {
+                to,
+                addresses: route,
+                shred: bytes,
+                priority,
+            } => udp.send_shred(
+                turbine,
+                OutgoingShred {
+                    to,
+                    route,
+                    bytes,
+                    priority,
+                },
+            ),
+            Effect::SendTransactions {
+                to,
+                address,
+                transactions,
+            } => self.send_transactions(to, address, transactions),
             Effect::SendVote { to, address, bytes } => match &self.votes {
                 Some(votes) => votes.send(address, Some(to), bytes),
-                None => self.carry_out(Effect::Stop { why: NO_VOTE_PORT.to_owned() }),
+                None => self.carry_out(Effect::Stop {
+                    why: NO_VOTE_PORT.to_owned(),
+                }),
             },
             Effect::Sync(order) => self.carry_out_sync(order),
             Effect::Run(job) => workers.run(vec![job]),
@@ -181,7 +259,11 @@ impl World {
                 retained::of(&view.processed).enable();
                 // In this order: subscribers read the view when they hear that it moved.
                 shell.view.store(Some(view));
-                if shell.faults.conduct().is_some_and(|conduct| conduct.has(&Fault::HangUp)) {
+                if shell
+                    .faults
+                    .conduct()
+                    .is_some_and(|conduct| conduct.has(&Fault::HangUp))
+                {
                     feed.hang_up();
                 }
                 feed.moved();
@@ -231,13 +313,28 @@ mod tests {
     #[tokio::test]
     async fn a_vote_without_a_port_stops_the_node_with_a_reason() {
         let shell = Shell::new(Clock::start(), Lanes::new().0, Faults::off());
-        let sockets =
-            Sockets::bind(Ports::default(), Ports::default(), [127, 0, 0, 1].into(), &Default::default()).unwrap();
+        let sockets = Sockets::bind(
+            Ports::default(),
+            Ports::default(),
+            [127, 0, 0, 1].into(),
+            &Default::default(),
+        )
+        .unwrap();
         let identity = solana_keypair::Keypair::new();
         let registry = Arc::new(PeerRegistry::new(shell.clock, None, Vec::new()));
-        let limits = Limits { sync: SyncLimits::default(), registry: Arc::clone(&registry), shreds_over_udp: false };
-        let Transports { udp, turbine, tpu, votes, sync, .. } =
-            Transports::open(&shell, &identity, &sockets, false, limits).unwrap();
+        let limits = Limits {
+            sync: SyncLimits::default(),
+            registry: Arc::clone(&registry),
+            shreds_over_udp: false,
+        };
+        let Transports {
+            udp,
+            turbine,
+            tpu,
+            votes,
+            sync,
+            ..
+        } = Transports::open(&shell, &identity, &sockets, false, limits).unwrap();
         let feed = Feed::new(Pubkey::default());
         let (fail, _failed) = tokio::sync::mpsc::channel(1);
         let workers = Workers::start(1, &shell, || Watch::new("work", feed.clone(), fail.clone())).unwrap();
@@ -262,7 +359,11 @@ mod tests {
         };
 
         let address = sockets.tpu_vote.local_addr().unwrap();
-        world.carry_out(Effect::SendVote { to: Pubkey::default(), address, bytes: Default::default() });
+        world.carry_out(Effect::SendVote {
+            to: Pubkey::default(),
+            address,
+            bytes: Default::default(),
+        });
         assert_eq!(stopped.try_recv().as_deref(), Ok(NO_VOTE_PORT));
     }
 }

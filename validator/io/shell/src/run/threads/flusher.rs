@@ -19,17 +19,25 @@ impl Flusher {
         // Until a first flush is recorded, a torn write cannot be told from damage.
         dirty::mark(store.path()).and_then(|()| store.sync()).map_err(|error| {
             let place = store.path().display();
-            io::Error::new(error.kind(), format!("cannot flush {place} ({error}); check its disk and free space"))
+            io::Error::new(
+                error.kind(),
+                format!("cannot flush {place} ({error}); check its disk and free space"),
+            )
         })?;
         let (stop, stopped) = bounded(0);
         let thread = std::thread::Builder::new().name("disk".into());
-        Ok(Self { stop, thread: thread.spawn(move || run(&store, &tower, &disk, &stopped))? })
+        Ok(Self {
+            stop,
+            thread: thread.spawn(move || run(&store, &tower, &disk, &stopped))?,
+        })
     }
 
     /// Flushes once more and clears the marker. Call it after the last write.
     pub(super) fn finish(self) -> io::Result<()> {
         let _ = self.stop.send(());
-        self.thread.join().unwrap_or_else(|_| Err(io::Error::other("its thread panicked")))
+        self.thread
+            .join()
+            .unwrap_or_else(|_| Err(io::Error::other("its thread panicked")))
     }
 }
 

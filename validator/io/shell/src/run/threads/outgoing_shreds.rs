@@ -40,7 +40,10 @@ mod tests {
     fn a_peers_shreds_leave_together_and_only_a_few_are_reordered() {
         let mut shreds = OutgoingShreds::default();
         for (peer, length) in [(2, 3), (1, 3), (2, 4), (1, 4), (2, 5), (2, 6), (2, 7)] {
-            let route = Route { tvu: None, tvu_quic: None };
+            let route = Route {
+                tvu: None,
+                tvu_quic: None,
+            };
             shreds.push(OutgoingShred {
                 to: [peer; 32].into(),
                 route,

@@ -97,16 +97,38 @@ impl Readers {
         let websockets = settings.websockets_max().min(connections);
         let calls = settings.rpc_connections_max().min(connections);
 
-        let Self { chain, files, grpc, feed, sources } = self;
-        let Listeners { rpc, websocket, metrics, has_supervisor_rpc, starting_file, report } = listeners;
+        let Self {
+            chain,
+            files,
+            grpc,
+            feed,
+            sources,
+        } = self;
+        let Listeners {
+            rpc,
+            websocket,
+            metrics,
+            has_supervisor_rpc,
+            starting_file,
+            report,
+        } = listeners;
         chain.set_dashboard(metrics.local_addr()?.port(), failures::rejection);
 
         let mut limits = Vec::new();
         if let Some(grpc) = grpc {
             let spare = 2 * connections - websockets - calls;
-            let grpc = capped(grpc, calls.min(spare).max(GRPC_CONNECTIONS_MIN), WEBSOCKET_IDLE_MAX, &sources.traffic)?;
+            let grpc = capped(
+                grpc,
+                calls.min(spare).max(GRPC_CONNECTIONS_MIN),
+                WEBSOCKET_IDLE_MAX,
+                &sources.traffic,
+            )?;
             limits.push(grpc.connection_limit());
-            guard(fail, "gRPC", streams::serve(grpc, Arc::clone(&chain), Arc::clone(&sources.budget)));
+            guard(
+                fail,
+                "gRPC",
+                streams::serve(grpc, Arc::clone(&chain), Arc::clone(&sources.budget)),
+            );
         }
         let grpc_clients = limits.first().cloned();
         tokio::spawn(streams::journal_feed(Arc::clone(&chain), grpc_clients));
@@ -136,8 +158,16 @@ impl Readers {
                 () = closing => std::future::pending().await,
             }
         });
-        guard(fail, "WebSocket", websocket::serve(websocket, chain, budget, feed, websockets));
-        guard(fail, "metrics", pages::serve(metrics, sources, explorer, supervisor_rpc, report));
+        guard(
+            fail,
+            "WebSocket",
+            websocket::serve(websocket, chain, budget, feed, websockets),
+        );
+        guard(
+            fail,
+            "metrics",
+            pages::serve(metrics, sources, explorer, supervisor_rpc, report),
+        );
         Ok(ClientConnections(limits))
     }
 }
@@ -180,5 +210,10 @@ impl ClientConnections {
 fn capped(listener: TcpListener, connections: usize, silence: Duration, traffic: &Arc<Traffic>) -> io::Result<Capped> {
     // The standard library sets a backlog of 128, and a client beyond it waits a second before it tries again.
     SockRef::from(&listener).listen(LISTEN_BACKLOG)?;
-    Ok(Capped::new(tokio::net::TcpListener::from_std(listener)?, connections, silence, Arc::clone(traffic)))
+    Ok(Capped::new(
+        tokio::net::TcpListener::from_std(listener)?,
+        connections,
+        silence,
+        Arc::clone(traffic),
+    ))
 }

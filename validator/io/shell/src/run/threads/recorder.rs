@@ -37,7 +37,9 @@ fn run(recorder: &mut Recorder, clock: Clock, lanes: &Lanes, commands: &Receiver
     let mut effects = Vec::new();
     let mut slack = Duration::ZERO;
     loop {
-        let wait = recorder.poll_timeout_with_slack(slack).map_or(ASLEEP, |due| due.since(clock.now()));
+        let wait = recorder
+            .poll_timeout_with_slack(slack)
+            .map_or(ASLEEP, |due| due.since(clock.now()));
         match commands.recv_timeout(wait) {
             Ok(command) => {
                 throttle.run(|| recorder.handle(clock.now(), command, &mut effects));

@@ -23,7 +23,10 @@ impl Driven {
     /// A node that does nothing wrong.
     #[must_use]
     pub fn new(node: Node) -> Self {
-        Self { node, saboteur: Saboteur::default() }
+        Self {
+            node,
+            saboteur: Saboteur::default(),
+        }
     }
 
     /// Empties a round into the node, and lets it do what is due.
@@ -32,7 +35,10 @@ impl Driven {
         if let Some(conduct) = round.conduct.take() {
             saboteur.set(node, conduct);
         }
-        let now = Now { unix_ms: round.now.unix_ms.saturating_add_signed(saboteur.conduct().skew_ms()), ..round.now };
+        let now = Now {
+            unix_ms: round.now.unix_ms.saturating_add_signed(saboteur.conduct().skew_ms()),
+            ..round.now
+        };
         for input in round.inputs.drain(..) {
             saboteur.handle(node, now, input, effects);
         }

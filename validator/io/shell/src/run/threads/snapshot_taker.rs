@@ -71,7 +71,10 @@ struct Position {
 
 impl Position {
     fn of(bank: &Bank) -> Self {
-        Self { slot: bank.slot(), epoch: bank.epoch() }
+        Self {
+            slot: bank.slot(),
+            epoch: bank.epoch(),
+        }
     }
 
     /// Whether this snapshot can stand in for a later one. The periods are aligned, so that all nodes save the same root.
@@ -102,7 +105,18 @@ impl Taker {
     /// Takes a snapshot every `interval` slots into a directory.
     pub(crate) fn new(directory: PathBuf, interval: u64, shell: Shell, blocks: Arc<dyn Blocks + Send + Sync>) -> Self {
         let (last, parts, waiting, race, taken) = Default::default();
-        Self { directory, interval, shell, blocks, last, parts, waiting, race, rests_when_idle: false, taken }
+        Self {
+            directory,
+            interval,
+            shell,
+            blocks,
+            last,
+            parts,
+            waiting,
+            race,
+            rests_when_idle: false,
+            taken,
+        }
     }
 
     /// Skips most snapshots of an idle chain, unless the operator chose the interval or a small ledger. Blocks are
@@ -111,13 +125,20 @@ impl Taker {
         let has_usual_interval = settings.snapshot_interval_slots() == Settings::defaults().snapshot_interval_slots();
         let has_other_limit = settings.ledger_slots.or(settings.limit_ledger_size).is_some();
         let has_room = !has_other_limit && settings.ledger_mib() >= ROOMY_LEDGER_MIB;
-        Self { rests_when_idle: has_usual_interval && has_room, ..self }
+        Self {
+            rests_when_idle: has_usual_interval && has_room,
+            ..self
+        }
     }
 
     /// Runs until the runtime ends. With an interval of 0 it does nothing.
     pub(crate) async fn run(mut self) {
         while self.interval > 0 {
-            let slot = self.shell.view.load_full().map_or(Duration::from_millis(20), |view| slot_time(&view));
+            let slot = self
+                .shell
+                .view
+                .load_full()
+                .map_or(Duration::from_millis(20), |view| slot_time(&view));
             tokio::time::sleep(slot * LOOK_EVERY_SLOTS).await;
             let looked = tokio::task::spawn_blocking(move || {
                 self.shell.view.load_full().inspect(|view| self.look(view));
@@ -158,10 +179,16 @@ impl Taker {
 
     /// Removes what lies above the root, which a restart may have taken back.
     fn begin(&mut self, root: Slot) {
-        for void in Name::all_in(&self.directory).iter().filter(|name| name.slot > root.get()) {
+        for void in Name::all_in(&self.directory)
+            .iter()
+            .filter(|name| name.slot > root.get())
+        {
             let _ = fs::remove_file(self.directory.join(void.to_string()));
         }
-        Root::all_in(&self.directory).iter().filter(|void| void.slot > root).for_each(Root::remove);
+        Root::all_in(&self.directory)
+            .iter()
+            .filter(|void| void.slot > root)
+            .for_each(Root::remove);
         self.last = Some(root.get());
         self.keep_blocks();
     }
@@ -170,22 +197,36 @@ impl Taker {
     /// these takes any block.
     fn due(&self, view: &View) -> Option<Arc<Bank>> {
         let rest = (REST_FOR_PART * self.parts.saturating_sub(1) as u32).div_duration_f64(slot_time(view)) as u64;
-        let stride = self.interval.saturating_mul(rest.div_ceil(self.interval).next_power_of_two());
-        let (last, tip) = (self.last.filter(|_| view.catching_up.is_none())?, view.processed.slot().get());
+        let stride = self
+            .interval
+            .saturating_mul(rest.div_ceil(self.interval).next_power_of_two());
+        let (last, tip) = (
+            self.last.filter(|_| view.catching_up.is_none())?,
+            view.processed.slot().get(),
+        );
         let boundary = Some(tip - tip % stride).filter(|boundary| *boundary > last)?;
         let chain = std::iter::successors(Some(Arc::clone(&view.processed)), |bank| bank.parent());
-        let since: Vec<Arc<Bank>> =
-            chain.take_while(|bank| bank.slot().get() >= boundary && !bank.is_rooted()).collect();
+        let since: Vec<Arc<Bank>> = chain
+            .take_while(|bank| bank.slot().get() >= boundary && !bank.is_rooted())
+            .collect();
         let is_in_time = since.last()?.parent_slot().get() < boundary;
         // A newcomer could not replay the blocks after a bank that is still paying for the previous epoch.
-        let mut usable = since.into_iter().filter(|bank| !bank.rewards_pending() && !bank.rewards_previous_epoch());
-        let due = if is_in_time { usable.next_back() } else { usable.next().filter(|_| boundary - last > stride) };
+        let mut usable = since
+            .into_iter()
+            .filter(|bank| !bank.rewards_pending() && !bank.rewards_previous_epoch());
+        let due = if is_in_time {
+            usable.next_back()
+        } else {
+            usable.next().filter(|_| boundary - last > stride)
+        };
         // Our own block gets its id a moment after it is frozen.
         due.filter(|bank| bank.block_id().is_some())
     }
 
     fn is_covered(&self, bank: &Bank, view: &View) -> bool {
-        let Some(taken) = self.taken.filter(|_| self.rests_when_idle) else { return false };
+        let Some(taken) = self.taken.filter(|_| self.rests_when_idle) else {
+            return false;
+        };
         let root = Root::new(&self.directory, taken.slot);
         taken.covers(Position::of(bank), view.last_busy_slot, self.interval)
             && (root.offer().exists() || root.draft().exists())
@@ -198,13 +239,24 @@ impl Taker {
         }
 
         let pack = || archive::pack(bank, &Root::new(&self.directory, bank.slot()), &self.directory);
-        let packed = if self.parts > SMALL_PARTS_MAX { background_pool()?.install(pack) } else { pack() };
+        let packed = if self.parts > SMALL_PARTS_MAX {
+            background_pool()?.install(pack)
+        } else {
+            pack()
+        };
         match packed {
             Ok((name, parts)) => {
                 self.parts = parts.len();
                 self.taken = Some(Position::of(bank));
-                let draft = bank.can_be_rebuilt().then(|| Draft::new(bank, parts, &*self.blocks)).flatten();
-                self.waiting = Some(Waiting { name, bank_hash: bank.hash(), draft });
+                let draft = bank
+                    .can_be_rebuilt()
+                    .then(|| Draft::new(bank, parts, &*self.blocks))
+                    .flatten();
+                self.waiting = Some(Waiting {
+                    name,
+                    bank_hash: bank.hash(),
+                    draft,
+                });
             }
             Err(error @ SnapshotError::Changed) => tracing::debug!(slot = %bank.slot(), %error, "no snapshot"),
             Err(error) => return Err(error.into()),
@@ -223,7 +275,10 @@ impl Taker {
             let _ = fs::remove_file(self.directory.join(old.to_string()));
         }
         tracing::info!(slot = name.slot, hash = %name.hash, "snapshot");
-        let _ = self.shell.lanes.answer(Input::Snapshot { slot: Slot::new(name.slot), hash: name.hash });
+        let _ = self.shell.lanes.answer(Input::Snapshot {
+            slot: Slot::new(name.slot),
+            hash: name.hash,
+        });
         self.keep_blocks();
         Ok(())
     }
@@ -237,11 +292,14 @@ impl Taker {
             if above < CERTIFIED_WITHIN.start && root.draft().exists() {
                 continue;
             }
-            let draft = fs::read(root.draft()).ok().and_then(|bytes| wire::decode::<Draft>(&bytes).ok());
+            let draft = fs::read(root.draft())
+                .ok()
+                .and_then(|bytes| wire::decode::<Draft>(&bytes).ok());
             match draft.map(|draft| draft.certified(&*self.blocks, finalized)) {
                 Some(Some(offer)) => {
                     let checkpoint = Checkpoint::join(offer.anchored_checkpoints());
-                    root.publish(&wire::encode(&offer), &checkpoint).inspect_err(|_| root.remove())?;
+                    root.publish(&wire::encode(&offer), &checkpoint)
+                        .inspect_err(|_| root.remove())?;
                     tracing::info!(slot = %root.slot, parts = offer.root.parts.len(), %checkpoint, "state offered");
                     Root::prune(&self.directory, SystemTime::now());
                 }
@@ -254,8 +312,15 @@ impl Taker {
 
     /// Tells the node which blocks newcomers need.
     fn keep_blocks(&self) {
-        let archives = Name::all_in(&self.directory).into_iter().map(|name| Slot::new(name.slot));
-        if let Some(oldest) = Root::all_in(&self.directory).iter().map(|root| root.slot).chain(archives).min() {
+        let archives = Name::all_in(&self.directory)
+            .into_iter()
+            .map(|name| Slot::new(name.slot));
+        if let Some(oldest) = Root::all_in(&self.directory)
+            .iter()
+            .map(|root| root.slot)
+            .chain(archives)
+            .min()
+        {
             let _ = self.shell.lanes.answer(Input::Serves { oldest });
         }
     }
@@ -264,8 +329,11 @@ impl Taker {
 /// One thread of low priority. On the shared pool, hashing the accounts would hold up the blocks that are being replayed.
 fn background_pool() -> Result<rayon::ThreadPool, rayon::ThreadPoolBuildError> {
     const NAME: &str = "snapshot";
-    let pool = rayon::ThreadPoolBuilder::new().num_threads(1).thread_name(|_| NAME.into());
-    pool.start_handler(|_| sundog_platform::kernel::priority::move_to_background(NAME)).build()
+    let pool = rayon::ThreadPoolBuilder::new()
+        .num_threads(1)
+        .thread_name(|_| NAME.into());
+    pool.start_handler(|_| sundog_platform::kernel::priority::move_to_background(NAME))
+        .build()
 }
 
 fn slot_time(view: &View) -> Duration {
@@ -290,7 +358,10 @@ mod tests {
 
     #[test]
     fn a_snapshot_lasts_until_a_transaction_a_new_epoch_or_the_eighth_interval() {
-        let at = |slot, epoch| Position { slot: Slot::new(slot), epoch: Epoch::new(epoch) };
+        let at = |slot, epoch| Position {
+            slot: Slot::new(slot),
+            epoch: Epoch::new(epoch),
+        };
         let covers = |later, busy| at(100, 0).covers(later, Slot::new(busy), 100);
         assert!(covers(at(200, 0), 100) && covers(at(703, 0), 0));
         assert!(!covers(at(200, 0), 101));

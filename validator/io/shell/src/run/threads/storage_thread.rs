@@ -50,18 +50,31 @@ pub(crate) fn start(
     // Only one thread waits for the disk: the storage thread, or, if promises need not be on disk, one that nobody
     // waits for.
     let (flusher, disk) = if store.durability() == Durability::ProcessCrash {
-        (Some(Flusher::start(Arc::clone(&store), Arc::clone(&tower), disk)?), Disk::default())
+        (
+            Some(Flusher::start(Arc::clone(&store), Arc::clone(&tower), disk)?),
+            Disk::default(),
+        )
     } else {
         (None, disk)
     };
     let (wake_index, woken) = bounded(1);
     let indexed = Arc::clone(&store);
-    let index = std::thread::Builder::new().name("index".into()).spawn(move || keep_merged(&indexed, &woken))?;
+    let index = std::thread::Builder::new()
+        .name("index".into())
+        .spawn(move || keep_merged(&indexed, &woken))?;
     let thread = std::thread::Builder::new().name("storage".into()).spawn(move || {
-        let writer = Writer { store, disk, group: Batch::default(), wake_index, unmerged: (0, 0) };
+        let writer = Writer {
+            store,
+            disk,
+            group: Batch::default(),
+            wake_index,
+            unmerged: (0, 0),
+        };
         if let Err(error) = run(writer, &tower, &shell, &orders) {
             tracing::error!(%error, "a write failed");
-            watch.fail(&format!("a write failed ({error}); check the ledger directory's disk, and restart the node"));
+            watch.fail(&format!(
+                "a write failed ({error}); check the ledger directory's disk, and restart the node"
+            ));
         }
         drop(orders);
         // A clean stop must not leave a commit under way.
@@ -78,7 +91,10 @@ fn run(mut writer: Writer, tower: &ArcSwap<TowerFile>, shell: &Shell, orders: &R
     for order in orders {
         if let Some(conduct) = shell.faults.conduct() {
             writer.commit(false)?;
-            anyhow::ensure!(!conduct.has(&Fault::FullDisk), std::io::Error::from(std::io::ErrorKind::StorageFull));
+            anyhow::ensure!(
+                !conduct.has(&Fault::FullDisk),
+                std::io::Error::from(std::io::ErrorKind::StorageFull)
+            );
             if matches!(order, Order::Ledger { durable: Some(_), .. } | Order::Tower { .. }) {
                 writer.disk.wait(|| std::thread::sleep(conduct.disk_delay()));
             }
@@ -130,7 +146,12 @@ impl Writer {
 
     fn write_block(&mut self, block: &FrozenBlock) -> anyhow::Result<()> {
         // The block's shreds and any earlier results are read back, and neither is in the space of slots.
-        if self.group.writes.iter().any(|(Write::Put(space, ..) | Write::Delete(space, _))| *space != Space::Slots) {
+        if self
+            .group
+            .writes
+            .iter()
+            .any(|(Write::Put(space, ..) | Write::Delete(space, _))| *space != Space::Slots)
+        {
             self.commit(false)?;
         }
         let ledger = Ledger::new(Arc::<FjallStore>::clone(&self.store));

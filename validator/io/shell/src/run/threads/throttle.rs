@@ -23,7 +23,10 @@ pub(crate) struct Throttle {
 
 impl Throttle {
     pub(crate) const fn new(faults: Faults) -> Self {
-        Self { faults, pool: OnceCell::new() }
+        Self {
+            faults,
+            pool: OnceCell::new(),
+        }
     }
 
     pub(crate) fn is_on(&self) -> bool {
@@ -37,7 +40,13 @@ impl Throttle {
 
     /// Runs work that may divide itself among rayon's threads. It gets only one, whose CPU time then covers all of it.
     pub(crate) fn run_undivided<T: Send>(&self, work: impl FnOnce() -> T + Send) -> T {
-        let build = || ThreadPoolBuilder::new().num_threads(1).thread_name(|_| "slow-cpu".to_owned()).build().ok();
+        let build = || {
+            ThreadPoolBuilder::new()
+                .num_threads(1)
+                .thread_name(|_| "slow-cpu".to_owned())
+                .build()
+                .ok()
+        };
         let faults = &self.faults;
         match self.pool.get_or_init(build) {
             Some(pool) => pool.install(|| run_slowly(faults, work)),

@@ -67,7 +67,11 @@ impl Queue {
         let can_wait = batch.iter().all(Job::can_wait);
         let mut batches = lock(&self.batches);
         loop {
-            let queue = if can_wait { &mut batches.deferred } else { &mut batches.urgent };
+            let queue = if can_wait {
+                &mut batches.deferred
+            } else {
+                &mut batches.urgent
+            };
             if queue.len() < WAITING_MAX {
                 queue.push_back(batch);
                 break;
@@ -121,22 +125,27 @@ impl Workers {
         for number in 0..threads {
             let (queue, lanes, watch) = (Arc::clone(&queue), shell.lanes.clone(), watch());
             let (verifier, throttle) = (Arc::clone(&shell.verifier), Throttle::new(shell.faults.clone()));
-            std::thread::Builder::new().name(format!("work-{number}")).spawn(move || {
-                let _watch = watch;
-                while let Some(jobs) = queue.take() {
-                    let answer = |done| lanes.answer(Input::Done(done));
-                    let mut results = Job::run_all(jobs, &verifier, &queue.values);
-                    let is_heard = if throttle.is_on() {
-                        throttle.run_undivided(|| Vec::from_iter(results)).into_iter().all(answer)
-                    } else {
-                        results.all(answer)
-                    };
-                    if !is_heard {
-                        return;
+            std::thread::Builder::new()
+                .name(format!("work-{number}"))
+                .spawn(move || {
+                    let _watch = watch;
+                    while let Some(jobs) = queue.take() {
+                        let answer = |done| lanes.answer(Input::Done(done));
+                        let mut results = Job::run_all(jobs, &verifier, &queue.values);
+                        let is_heard = if throttle.is_on() {
+                            throttle
+                                .run_undivided(|| Vec::from_iter(results))
+                                .into_iter()
+                                .all(answer)
+                        } else {
+                            results.all(answer)
+                        };
+                        if !is_heard {
+                            return;
+                        }
+                        queue.unfinished.fetch_sub(1, Ordering::Release);
                     }
-                    queue.unfinished.fetch_sub(1, Ordering::Release);
-                }
-            })?;
+                })?;
         }
         Ok(Self { queue })
     }
@@ -172,7 +181,10 @@ mod tests {
     use bytes::Bytes;
 
     fn gossip() -> Vec<Job> {
-        vec![Job::CheckGossip { from: ([127, 0, 0, 1], 1).into(), bytes: Bytes::new() }]
+        vec![Job::CheckGossip {
+            from: ([127, 0, 0, 1], 1).into(),
+            bytes: Bytes::new(),
+        }]
     }
 
     fn shreds(id: u64) -> Vec<Job> {
@@ -184,7 +196,10 @@ mod tests {
         let queue = Queue::default();
         (0..1_000).for_each(|_| queue.push(gossip()));
         (0..6).for_each(|id| queue.push(shreds(id)));
-        let taken: Vec<&str> = (0..9).filter_map(|_| queue.take()).map(|batch| batch[0].name()).collect();
+        let taken: Vec<&str> = (0..9)
+            .filter_map(|_| queue.take())
+            .map(|batch| batch[0].name())
+            .collect();
         let (block, other) = ("verify_shreds", "check_gossip");
         assert_eq!(taken, [block, block, block, other, block, block, block, other, other]);
     }

@@ -79,7 +79,9 @@ pub struct Transaction {
 
 impl Transaction {
     pub(crate) fn of(decoded: &VersionedTransaction) -> Option<Self> {
-        let (message, keys) = (&decoded.message, decoded.message.static_account_keys());
+        let message = &decoded.message;
+        let keys = message.static_account_keys();
+
         let mut intent = format!("{} {:?}", keys.first()?, message.address_table_lookups());
         for instruction in message.instructions() {
             let program = keys.get(usize::from(instruction.program_id_index))?;
@@ -89,11 +91,13 @@ impl Transaction {
             intent += &format!(" {program} {:?}", instruction.data);
             for index in instruction.accounts.iter().map(|index| usize::from(*index)) {
                 // A looked-up account is identified by its position after the static keys.
-                intent += &keys
-                    .get(index)
-                    .map_or_else(|| format!("#{}", index - keys.len()), Pubkey::to_string);
+                intent += &match keys.get(index) {
+                    Some(key) => key.to_string(),
+                    None => format!("#{}", index - keys.len()),
+                };
             }
         }
+
         let mut writes = Vec::new();
         for (index, key) in keys.iter().enumerate() {
             if message.is_maybe_writable_with_reserved_addresses(index, None::<&BTreeSet<Pubkey>>) {
@@ -104,13 +108,15 @@ impl Transaction {
         for lookup in message.address_table_lookups().unwrap_or_default() {
             lookups.push((lookup.account_key.to_string(), lookup.writable_indexes.clone()));
         }
+
         let mut signature = *decoded.signatures.first()?;
         if signature == Signature::default() {
-            // With `skipSigVerify` the node signs. Until then, unsigned transactions need different names.
-            let mut name = [0; 64];
-            name[..8].copy_from_slice(&xxh3_64(&transaction::encode_transaction(decoded)).to_le_bytes());
-            signature = name.into();
+            // With `skipSigVerify` the node signs. Until then, a hash tells unsigned transactions apart.
+            let mut placeholder = [0; 64];
+            placeholder[..8].copy_from_slice(&xxh3_64(&transaction::encode_transaction(decoded)).to_le_bytes());
+            signature = placeholder.into();
         }
+
         Some(Self {
             signature: signature.to_string(),
             intent: xxh3_64(intent.as_bytes()),
@@ -138,7 +144,7 @@ impl Call {
         }
     }
 
-    /// Stands for a whole batch.
+    /// A placeholder for a whole batch, which counts as one request.
     pub(crate) fn batch() -> Self {
         Self {
             id: Value::Null,
@@ -200,7 +206,7 @@ impl Call {
         Transaction::of(&self.decode()?)
     }
 
-    /// The same in full, and sanitized.
+    /// The whole transaction of a `sendTransaction` call, if it is well formed and sanitized.
     pub(crate) fn decode(&self) -> Option<VersionedTransaction> {
         if self.method == SEND {
             decode(self.param(0), self.option("encoding"))
@@ -215,19 +221,23 @@ impl Call {
 
     /// Turns a `sendTransaction` into a bundle of one, as `bundleOnly=true` does.
     pub(crate) fn wrap_in_bundle(&mut self) {
-        if let Some(transaction) = self.params.first_mut().filter(|_| self.method == SEND) {
+        if self.method == SEND
+            && let Some(transaction) = self.params.first_mut()
+        {
             *transaction = Value::Array(vec![transaction.take()]);
             SEND_BUNDLE.clone_into(&mut self.method);
         }
     }
 
-    /// What it sends, singly or as a bundle. Empty if any part is malformed.
+    /// The transactions that it sends, singly or as a bundle. Empty if any part is malformed.
     pub(crate) fn decode_all(&self) -> Vec<VersionedTransaction> {
         match self.param(0).as_array() {
             Some(texts) if self.method == SEND_BUNDLE && texts.len() <= TRANSACTIONS_MAX => {
-                Option::from_iter(texts.iter().map(|text| decode(text, self.option("encoding")))).unwrap_or_default()
+                let encoding = self.option("encoding");
+                let transactions: Option<Vec<_>> = texts.iter().map(|text| decode(text, encoding)).collect();
+                transactions.unwrap_or_default()
             }
-            _ => Vec::from_iter(self.decode()),
+            _ => self.decode().into_iter().collect(),
         }
     }
 
@@ -241,13 +251,19 @@ impl Call {
 
     /// The id of the bundle that it sends.
     pub(crate) fn bundle_id(&self) -> Option<String> {
-        let transactions = if self.method == SEND_BUNDLE {
-            self.decode_all()
-        } else {
-            Vec::new()
-        };
-        let signatures = Vec::from_iter(transactions.iter().map(|transaction| transaction.signatures[0]));
-        (!signatures.is_empty()).then(|| id_of(&signatures))
+        if self.method != SEND_BUNDLE {
+            return None;
+        }
+        let transactions = self.decode_all();
+        if transactions.is_empty() {
+            return None;
+        }
+
+        let signatures: Vec<Signature> = transactions
+            .iter()
+            .map(|transaction| transaction.signatures[0])
+            .collect();
+        Some(id_of(&signatures))
     }
 
     /// The accounts whose price a fee query asks for, in any provider's format.
@@ -270,5 +286,6 @@ fn decode(text: &Value, encoding: &Value) -> Option<VersionedTransaction> {
         Some(_) => return None,
     };
     let decoded = transaction::decode_whole_transaction(&bytes).ok()?.transaction;
-    decoded.sanitize().is_ok().then_some(decoded)
+    decoded.sanitize().ok()?;
+    Some(decoded)
 }

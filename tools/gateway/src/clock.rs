@@ -14,7 +14,7 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(25);
 /// A moment of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Stamp {
-    /// Since the gateway started.
+    /// The time since the gateway started.
     pub micros: u64,
     /// The newest confirmed slot.
     pub slot: u64,
@@ -26,6 +26,7 @@ struct Tip {
     slot: u64,
     /// The blocks seen so far. A restore or hard fork lowers the chain's height, which must not revive a past fault.
     height: u64,
+    /// The block height that the node last reported.
     chain_height: u64,
     /// Set when the app has ended, so that nothing is held back any longer.
     is_released: bool,
@@ -33,9 +34,8 @@ struct Tip {
 
 impl Tip {
     const fn move_to(&mut self, slot: u64, chain_height: u64) {
-        self.height = self
-            .height
-            .saturating_add(chain_height.saturating_sub(self.chain_height));
+        let new_blocks = chain_height.saturating_sub(self.chain_height);
+        self.height = self.height.saturating_add(new_blocks);
         self.slot = slot;
         self.chain_height = chain_height;
     }
@@ -54,6 +54,7 @@ impl Clock {
             tip: watch::Sender::new(Tip::default()),
         });
         clock.poll(&node);
+
         let weak = Arc::downgrade(&clock);
         std::thread::Builder::new()
             .name("gateway-clock".into())
@@ -90,7 +91,7 @@ impl Clock {
         self.height() + u64::from(blocks)
     }
 
-    /// Ends every wait, now and from now on.
+    /// Ends every current and future wait. This is called when the app has ended.
     pub(crate) fn release(&self) {
         self.tip.send_modify(|tip| tip.is_released = true);
     }
@@ -108,6 +109,7 @@ impl Clock {
         tip.is_released || tip.height >= height
     }
 
+    /// Waits until the chain has this block height, or until the clock is released.
     pub(crate) async fn reach(&self, height: u64) {
         // The sender outlives this call.
         let _ = self
@@ -117,10 +119,15 @@ impl Clock {
             .await;
     }
 
-    /// Blocks the thread until a condition holds, for at most this many blocks. Returns whether it held.
-    pub(crate) fn wait_until(&self, blocks: u32, mut holds: impl FnMut() -> bool) -> bool {
+    /// Blocks the thread for this many blocks.
+    pub(crate) fn sleep_blocks(&self, blocks: u32) {
+        self.wait_until(blocks, || false);
+    }
+
+    /// Blocks the thread until a condition is true, for at most this many blocks. Returns whether it became true.
+    pub(crate) fn wait_until(&self, blocks: u32, mut condition: impl FnMut() -> bool) -> bool {
         let deadline = self.deadline(blocks);
-        while !holds() {
+        while !condition() {
             if self.has_reached(deadline) {
                 return false;
             }

@@ -2,12 +2,12 @@
 
 use sundog_faults::Diversion;
 
-/// Gives orders to the cluster, in the words of `sundog localnet`.
+/// Runs the fault commands of `sundog localnet` on the cluster.
 pub trait Control: Send + Sync {
-    /// Carries out an order, such as `skip 1 --for 16slots`.
+    /// Runs a fault command, such as `skip 1 --for 16slots`.
     fn order(&self, line: &str) -> anyhow::Result<()>;
-    /// Ends what an order began.
+    /// Ends the fault that a command began.
     fn undo(&self, line: &str) -> anyhow::Result<()>;
-    /// Has a node lose or delay the copies of a transaction that it forwards. Returns once the node has the order.
+    /// Has a node lose or delay the copies of a transaction that it forwards. Returns once the node knows.
     fn divert(&self, node: usize, diversion: Diversion) -> anyhow::Result<()>;
 }

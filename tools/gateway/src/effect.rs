@@ -54,6 +54,8 @@ impl Contents {
     pub(crate) fn of(message: &VersionedMessage) -> Self {
         let keys = message.static_account_keys();
         let lookups = message.address_table_lookups().unwrap_or_default();
+
+        // A looked-up account is named by its table and index. Writable ones come first, as in the message.
         let mut names: Vec<String> = keys.iter().map(Pubkey::to_string).collect();
         for is_writable in [true, false] {
             for lookup in lookups {
@@ -71,21 +73,22 @@ impl Contents {
             ..Self::default()
         };
         for instruction in message.instructions() {
-            let (program, data) = (
-                &keys[usize::from(instruction.program_id_index)],
-                instruction.data.as_slice(),
-            );
+            let program = &keys[usize::from(instruction.program_id_index)];
+            let data = instruction.data.as_slice();
             let name = name_of(program, data);
             if name == NONCE_ADVANCE {
                 contents.has_durable_nonce = true;
             } else if is_tip(keys, instruction) {
                 contents.has_tip = true;
             } else if *program != compute_budget::ID {
-                let accounts = Vec::from_iter(instruction.accounts.iter().map(|index| &names[usize::from(*index)]));
-                let accounts = xxh3_64(format!("{program} {:?} {accounts:?}", data.first()).as_bytes());
-                contents
-                    .effects
-                    .push(Effect::new(name, xxh3_64(&[program.as_ref(), data].concat()), accounts));
+                let accounts: Vec<_> = instruction
+                    .accounts
+                    .iter()
+                    .map(|index| &names[usize::from(*index)])
+                    .collect();
+                let accounts_hash = xxh3_64(format!("{program} {:?} {accounts:?}", data.first()).as_bytes());
+                let data_hash = xxh3_64(&[program.as_ref(), data].concat());
+                contents.effects.push(Effect::new(name, data_hash, accounts_hash));
             }
         }
 
@@ -111,7 +114,8 @@ const SOL_TRANSFER: &str = "SOL transfer";
 const MEMO: &str = "memo";
 const NONCE_ADVANCE: &str = "nonce advance";
 
-/// Other programs share one name, because a suite may deploy its own at a new address in each run.
+/// Names an instruction. Unknown programs share one name, because a suite may deploy its own at a new address in each
+/// run.
 fn name_of(program: &Pubkey, data: &[u8]) -> &'static str {
     if *program == system_program::ID {
         match data.first() {

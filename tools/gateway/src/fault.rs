@@ -46,7 +46,7 @@ const FOLLOWS_TRANSACTIONS: [&str; 6] = [
     "logsSubscribe",
 ];
 
-/// What can go wrong with a request. Seeds enable the kinds in turn, so their order decides which ones meet.
+/// What can go wrong with a request. Seeds enable the kinds in turn, so their order decides which ones share a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kind {
@@ -74,7 +74,7 @@ pub enum Kind {
     Skip,
     /// The open WebSockets deliver nothing more. New ones work.
     Silence,
-    /// A stranger's transactions appear in blocks and in the histories of the request's accounts.
+    /// A third party's transactions appear in blocks and in the histories of the request's accounts.
     Strangers,
     /// HTTP 504. The send takes effect.
     GatewayTimeout,
@@ -82,7 +82,7 @@ pub enum Kind {
     Hang,
     /// A Yellowstone connection breaks, and new ones have to wait.
     StreamDrop,
-    /// After preflight, a stranger creates or funds an account that the transaction creates.
+    /// After preflight, a third party creates or funds an account that the transaction creates.
     FrontRun,
     /// From this send on, leaders resolve lookup tables in their root bank.
     UnrootedTable,
@@ -90,7 +90,7 @@ pub enum Kind {
     Quota,
     /// A bundle is accepted, and loses its auction.
     LostAuction,
-    /// A bundle fails, and a stranger later lands the transactions that tip, as can happen after an abandoned block.
+    /// A bundle fails, and a third party later lands the transactions that tip, as after an abandoned block.
     Unbundled,
     /// A transaction passes preflight, and then fails in a block. The chain must have cheatcodes.
     FailOnChain,
@@ -312,7 +312,10 @@ impl fmt::Display for Fault {
             write!(f, "-{}", self.length)?;
         }
         write!(f, "@{}", self.trigger)?;
-        self.member.map_or(Ok(()), |member| write!(f, "/{member}"))
+        if let Some(member) = self.member {
+            write!(f, "/{member}")?;
+        }
+        Ok(())
     }
 }
 
@@ -322,12 +325,15 @@ impl FromStr for Fault {
     fn from_str(text: &str) -> Result<Self, String> {
         let malformed = || "write a fault as drop@sendTransaction:3 or stale-24@getBalance:2.1".to_owned();
         let (what, request) = text.trim().split_once('@').ok_or_else(malformed)?;
-        let (request, member) = match request
-            .split_once('/')
-            .map(|(request, member)| (request, member.parse()))
-        {
-            Some((request, Ok(member @ 1..))) => (request, Some(member)),
-            Some(_) => return Err("count a batch's members from 1, as in drop@batch:0.1/2".to_owned()),
+
+        // After the `@` comes `method:transaction[.nth][/member]`.
+        let (request, member) = match request.split_once('/') {
+            Some((request, member)) => {
+                let Ok(member @ 1..) = member.parse() else {
+                    return Err("count a batch's members from 1, as in drop@batch:0.1/2".to_owned());
+                };
+                (request, Some(member))
+            }
             None => (request, None),
         };
         let (method, position) = request.split_once(':').ok_or_else(malformed)?;
@@ -340,10 +346,11 @@ impl FromStr for Fault {
             method: method.to_owned(),
             nth,
         };
-        if !is_method_name(method) || matches!(method, SEND | SEND_BUNDLE) && transaction == 0 {
+        if !is_method_name(method) || (matches!(method, SEND | SEND_BUNDLE) && transaction == 0) {
             return Err(malformed());
         }
 
+        // Before it comes `kind[-length]`, and a kind's name may itself contain a hyphen.
         let numbered = what
             .rsplit_once('-')
             .and_then(|(name, length)| Some((name, length.parse::<u32>().ok()?)));

@@ -1,9 +1,9 @@
 //! Relays Yellowstone gRPC connections to a node as plain TCP, and drops them.
 
 use crate::{
-    dealer::Target,
     fault::{GRPC, Kind},
     journal::{Event, Traffic},
+    selector::Target,
     shared::Shared,
 };
 use std::{
@@ -32,20 +32,20 @@ pub(crate) async fn serve(shared: Arc<Shared>, listener: TcpListener, node: Opti
         node,
         reopen_height: AtomicU64::new(0),
     });
-    let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     loop {
         let Ok((app, _)) = listener.accept().await else {
             // A shortage of file handles must not cause a busy loop.
             tokio::time::sleep(crate::clock::POLL_INTERVAL).await;
             continue;
         };
-        let Ok(place) = Arc::clone(&places).try_acquire_owned() else {
+        let Ok(permit) = Arc::clone(&permits).try_acquire_owned() else {
             continue;
         };
         let streams = Arc::clone(&streams);
         tokio::spawn(async move {
             streams.serve(app).await;
-            drop(place);
+            drop(permit);
         });
     }
 }
@@ -64,30 +64,29 @@ impl Streams {
             journal,
             plan,
             positions,
-            dealer,
+            selector,
             ..
         } = &*self.shared;
-        let (began, position) = (clock.stamp(), lock(positions).next_in_run(GRPC)?);
-        let fault = lock(dealer).deal(plan, &position, &Target::default());
-        let (method, response) = (GRPC.to_owned(), "connected".to_owned());
+        let began = clock.stamp();
+        let position = lock(positions).next_in_run(GRPC)?;
+        let fault = lock(selector).select(plan, &position, &Target::default());
         let mut event = Box::new(Event {
             began,
             ended: began,
-            method,
-            response,
+            method: GRPC.to_owned(),
+            response: "connected".to_owned(),
             position: Some(position),
             ..Event::default()
         });
 
         clock.reach(self.reopen_height.load(Ordering::Relaxed)).await;
-        let Some((fault, _held)) = fault
-            .filter(|fault| fault.kind == Kind::StreamDrop)
-            .zip(self.shared.hold())
-        else {
+        let fault = fault.filter(|fault| fault.kind == Kind::StreamDrop);
+        let Some((fault, _permit)) = fault.zip(self.shared.try_fault_permit()) else {
             journal.add(Traffic::Grpc(event)).await;
             return self.relay(&mut app).await;
         };
 
+        // The fault counts only if the connection lasts until we drop it.
         let is_dropped = tokio::select! {
             () = clock.reach(clock.deadline(WORKING_BLOCKS)) => !clock.is_released(),
             _ = self.relay(&mut app) => false,
@@ -95,7 +94,8 @@ impl Streams {
         if is_dropped {
             self.reopen_height
                 .store(clock.deadline(OUTAGE_BLOCKS), Ordering::Relaxed);
-            (event.fault, event.ended) = (Some(fault), clock.stamp());
+            event.fault = Some(fault);
+            event.ended = clock.stamp();
         }
         journal.add(Traffic::Grpc(event)).await;
         Some(())
@@ -105,6 +105,7 @@ impl Streams {
     async fn relay(&self, app: &mut TcpStream) -> Option<()> {
         let mut node = TcpStream::connect(self.node?).await.ok()?;
         app.set_nodelay(true).and(node.set_nodelay(true)).ok()?;
-        tokio::io::copy_bidirectional(app, &mut node).await.ok().map(drop)
+        tokio::io::copy_bidirectional(app, &mut node).await.ok()?;
+        Some(())
     }
 }

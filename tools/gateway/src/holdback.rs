@@ -34,22 +34,31 @@ impl Holdback {
     /// The signature that a call sends, if that transaction is held.
     pub(crate) fn held_in(&self, call: &Call, clock: &Clock) -> Option<String> {
         let held = self.0.borrow();
-        let held = held.as_ref().filter(|held| !clock.has_reached(held.until_height))?;
-        call.transaction()
-            .map(|sent| sent.signature)
-            .filter(|signature| *signature == held.signature)
+        let held = held.as_ref()?;
+        if clock.has_reached(held.until_height) {
+            return None;
+        }
+
+        let signature = call.transaction()?.signature;
+        if signature != held.signature {
+            return None;
+        }
+        Some(signature)
     }
 
     /// Notes that the app has subscribed, and that its WebSocket is broken.
     pub(crate) fn note_breakage(&self, clock: &Clock) {
         self.0.send_modify(|held| {
-            if let Some(held) = held.as_mut().filter(|held| !clock.has_reached(held.until_height)) {
-                (held.is_subscribed, held.until_height) = (true, clock.deadline(CHECK_BLOCKS));
+            if let Some(held) = held
+                && !clock.has_reached(held.until_height)
+            {
+                held.is_subscribed = true;
+                held.until_height = clock.deadline(CHECK_BLOCKS);
             }
         });
     }
 
-    /// Notes that a call has its response. If that was the status check, the transaction goes on.
+    /// Notes that a call has its response. If that was the status check, the transaction is released.
     pub(crate) fn note_response(&self, call: &Call) {
         let is_checked = |held: &mut Held| held.is_subscribed && call.subjects().contains(&held.signature.as_str());
         self.0.send_if_modified(|held| held.take_if(is_checked).is_some());

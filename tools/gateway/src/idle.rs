@@ -1,11 +1,10 @@
 //! Skips the time in which a test only waits after its fault.
 //!
-//! The runner's preload asks when its process is idle. The gateway moves the chain forward, and tells the preload how far
-//! to move the app's clock.
+//! The runner's preload asks when its process is idle. The gateway moves the chain forward, and tells the preload how
+//! far to move the app's clock.
 
 use crate::{fault::SEND, origin::Origin, pool::Pool};
-use serde_json::Value;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::{
     sync::{Mutex, OnceLock},
     time::{Duration, Instant},
@@ -21,7 +20,7 @@ const STEP_MIN: Duration = Duration::from_millis(100);
 const STEP_MAX: Duration = Duration::from_secs(2);
 /// How long other tests must have been quiet. A skip would age their blockhashes.
 const OTHERS_QUIET: Duration = Duration::from_millis(250);
-/// The blocks after a blockhash's last one until that is finalized.
+/// How many blocks it takes to finalize the last block in which a blockhash is valid.
 const FINALITY_BLOCKS: u64 = 40;
 /// The most blocks that are made for one fault. Some chains' blockhashes last far longer.
 const BLOCKS_MAX: u64 = 1_000;
@@ -41,15 +40,15 @@ struct State {
     wait: Option<Wait>,
 }
 
-/// The test that met the latest fault.
+/// The wait of the test that got the latest fault.
 struct Wait {
     test: String,
-    /// Since the fault or the test's latest send.
+    /// The time skipped since the fault or the test's latest send.
     skipped: Duration,
     /// The block height beyond which the fault's transaction cannot change any more.
     horizon: Option<u64>,
     /// When another test last made a request.
-    disturbed: Option<Instant>,
+    other_request_at: Option<Instant>,
 }
 
 /// Counts a request as in flight until it is dropped.
@@ -72,28 +71,35 @@ impl Idle {
             return;
         };
         let wait = &mut lock(&self.state).wait;
-        match wait {
-            _ if has_fault => {
-                *wait = Some(Wait {
-                    test: test.clone(),
-                    skipped: Duration::ZERO,
-                    horizon: None,
-                    disturbed: None,
-                });
-            }
-            Some(wait) if wait.test != *test => wait.disturbed = Some(Instant::now()),
-            Some(wait) if method == SEND => wait.skipped = Duration::ZERO,
-            _ => {}
+        if has_fault {
+            *wait = Some(Wait {
+                test: test.clone(),
+                skipped: Duration::ZERO,
+                horizon: None,
+                other_request_at: None,
+            });
+            return;
+        }
+
+        let Some(wait) = wait else { return };
+        if wait.test != *test {
+            wait.other_request_at = Some(Instant::now());
+        } else if method == SEND {
+            wait.skipped = Duration::ZERO;
         }
     }
 
     /// Runs `action` on a test's wait, if its time may be skipped now.
     fn while_idle<T>(&self, test: &str, action: impl FnOnce(&mut Wait) -> T) -> Option<T> {
         let State { in_flight, wait } = &mut *lock(&self.state);
-        let wait = wait.as_mut().filter(|wait| wait.test == test && *in_flight == 0)?;
-        wait.disturbed
-            .is_none_or(|at| at.elapsed() > OTHERS_QUIET)
-            .then(|| action(wait))
+        let wait = wait.as_mut()?;
+        if wait.test != test || *in_flight > 0 {
+            return None;
+        }
+        if wait.other_request_at.is_some_and(|at| at.elapsed() <= OTHERS_QUIET) {
+            return None;
+        }
+        Some(action(wait))
     }
 }
 
@@ -101,33 +107,35 @@ impl Idle {
 pub(crate) fn skip(idle: &Idle, pool: &Pool, test: &str, wanted: Duration) -> Option<Duration> {
     let started = Instant::now();
     let slot_time = *idle.slot_time.get()?;
-    let (so_far, horizon) = idle.while_idle(test, |wait| (wait.skipped, wait.horizon))?;
+    let (skipped, horizon) = idle.while_idle(test, |wait| (wait.skipped, wait.horizon))?;
+
     let client = pool.client(pool.primary);
-    let first = client.block_height(Commitment::Confirmed).ok()?;
-    let last_valid = || {
-        client
-            .latest_blockhash()
-            .ok()
-            .map(|latest| latest.value.last_valid_block_height)
+    let height = client.block_height(Commitment::Confirmed).ok()?;
+    let horizon = match horizon {
+        Some(horizon) => horizon,
+        None => {
+            let last_valid = client.latest_blockhash().ok()?.value.last_valid_block_height;
+            last_valid.min(height + BLOCKS_MAX) + FINALITY_BLOCKS
+        }
     };
-    let horizon = horizon.or_else(|| Some(last_valid()?.min(first + BLOCKS_MAX) + FINALITY_BLOCKS))?;
     idle.while_idle(test, |wait| wait.horizon = Some(horizon))?;
 
     // Beyond the horizon every poll gets the same response, so the app may as well miss some.
-    let longest = (so_far / 2).clamp(STEP_MIN, STEP_MAX);
-    let step = if first > horizon { longest } else { wanted.min(longest) };
+    let longest = (skipped / 2).clamp(STEP_MIN, STEP_MAX);
+    let step = if height > horizon { longest } else { wanted.min(longest) };
+
     if let Some(slot_time) = slot_time {
-        // There is always one block, in which anything that is on its way can land.
-        let blocks = horizon
-            .saturating_sub(first)
-            .min(step.div_duration_f64(slot_time) as u64)
-            .max(1);
+        // Produce at least one block, so that any transaction in flight can land.
+        let step_blocks = step.div_duration_f64(slot_time) as u64;
+        let blocks = horizon.saturating_sub(height).min(step_blocks).max(1);
         let params = json!([SCRATCH_ACCOUNT.to_string(), {"lamports": 0}]);
         for _ in 0..blocks {
+            // Stop as soon as the test is no longer idle.
             idle.while_idle(test, |_| ())?;
             client.request::<Value>("surfnet_setAccount", &params).ok()?;
         }
-    } else if first <= horizon {
+    } else if height <= horizon {
+        // This chain cannot be moved forward, so the app must wait in real time until its transaction has expired.
         return None;
     }
 

@@ -8,15 +8,18 @@
 //!              Plan  `--------> journal (parsed on its own thread) --> Record
 //! ```
 //!
-//! A `Plan` is a pure function from a request's position, such as "the third transaction", to a fault. The dealer fits a
-//! seed's faults to what the app really asks. Faults last for a number of blocks, so a slow machine meets the same faults
-//! as a fast one.
+//! A `Plan` is a pure function from a request's position, such as "the third transaction", to a fault. The selector
+//! fits a seed's faults to the requests that the app really makes. Faults last for a number of blocks, so a slow
+//! machine gets the same faults as a fast one.
+//!
+//! The *app* is the process that uses the gateway. In a test suite, it consists of *test code* and the *product*, which
+//! is the code that the tests call. A *calm* plan has no faults.
 //!
 //! # Invariants
 //! - Every result that an app receives came from a node, except the signature of a transaction that it sent itself.
 //! - Without a fault, an HTTP request goes to the primary node and no notification is ahead of that node, so staleness
 //!   always has a fault as its cause.
-//! - Cheats, airdrops and their confirmations meet no fault, and neither does a request outside the plan's scope.
+//! - Cheats, airdrops and their confirmations get no fault, and neither does a request outside the plan's scope.
 //! - An app that retries and reconnects gets past every fault, and none cuts off a third of the stake.
 //!
 //! # What this crate does not know
@@ -25,7 +28,6 @@
 mod call;
 mod clock;
 mod control;
-mod dealer;
 pub mod effect;
 pub mod fault;
 mod grpc;
@@ -41,6 +43,7 @@ pub mod plan;
 mod pool;
 mod profile;
 pub mod scope;
+mod selector;
 pub mod server;
 mod setup;
 mod shared;

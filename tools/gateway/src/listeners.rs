@@ -22,7 +22,7 @@ use sundog_net::{capped::Capped, http_server, port_claim::PortClaim, sockets::bi
 /// Connections on each port. When it is full, the longest idle one is closed, or the newcomer gets a 429.
 const CONNECTIONS_MAX: usize = 1_024;
 /// How long an HTTP connection may be silent.
-const SILENCE: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How often a port checks whether it must close.
 const CLOSE_POLL: Duration = Duration::from_millis(20);
 
@@ -42,20 +42,24 @@ pub struct Listeners {
 impl Listeners {
     /// Binds a port and the one above it, or `websocket`. Port 0 picks free ones.
     pub fn bind(ip: IpAddr, port: u16, websocket: Option<u16>) -> anyhow::Result<Self> {
-        let claim = (port == 0)
-            .then(|| PortClaim::take(std::process::id() as u16))
-            .transpose()?;
+        let claim = if port == 0 {
+            Some(PortClaim::take(std::process::id() as u16)?)
+        } else {
+            None
+        };
         let port = claim.as_ref().map_or(port, |claim| claim.port(0));
         let websocket = websocket
             .or(port.checked_add(1))
             .context("the WebSocket needs the port above --rpc-port")?;
-        let bind = |port| bind_exclusively(SocketAddr::new(ip, port)).with_context(|| taken(port));
-        let reached = if ip.is_unspecified() {
+
+        let client_ip = if ip.is_unspecified() {
             Ipv4Addr::LOCALHOST.into()
         } else {
             ip
         };
-        let addresses = [port, websocket].map(|port| SocketAddr::new(reached, port));
+        let addresses = [port, websocket].map(|port| SocketAddr::new(client_ip, port));
+
+        let bind = |port| bind_exclusively(SocketAddr::new(ip, port)).with_context(|| port_in_use(port));
         let listeners = vec![bind(port)?, bind(websocket)?];
         let grpc = bind_exclusively((Ipv4Addr::LOCALHOST, 0).into()).context("there is no free port for gRPC")?;
         let grpc_address = grpc.local_addr()?;
@@ -83,9 +87,8 @@ impl Listeners {
 
     /// The ports that serve HTTP and WebSocket.
     pub fn ports(&self) -> Vec<u16> {
-        BTreeSet::from_iter(self.bound().map(|address| address.port()))
-            .into_iter()
-            .collect()
+        let ports: BTreeSet<u16> = self.bound().map(|address| address.port()).collect();
+        ports.into_iter().collect()
     }
 
     /// Another handle to the same sockets. A port stays bound until its last handle is dropped.
@@ -95,36 +98,36 @@ impl Listeners {
             .iter()
             .map(TcpListener::try_clone)
             .collect::<io::Result<_>>()?;
-        let (grpc, claim, is_closed) = (self.grpc.try_clone()?, self.claim.clone(), self.is_closed.clone());
         Ok(Self {
             listeners,
-            grpc,
-            claim,
-            is_closed,
+            grpc: self.grpc.try_clone()?,
+            claim: self.claim.clone(),
+            is_closed: self.is_closed.clone(),
             ..*self
         })
     }
 
     /// Another handle that has these ports too. They also get `::1`, to which Node may resolve `localhost`.
     pub fn with_ports(&self, ip: IpAddr, ports: &[u16]) -> anyhow::Result<Self> {
-        let mut wider = self.try_clone()?;
+        let serves_localhost = ip == Ipv4Addr::LOCALHOST || ip == Ipv4Addr::UNSPECIFIED;
+        let mut extended = self.try_clone()?;
         for &port in ports {
-            if !wider.ports().contains(&port) {
-                wider
-                    .listeners
-                    .push(bind_exclusively(SocketAddr::new(ip, port)).with_context(|| taken(port))?);
+            if !extended.ports().contains(&port) {
+                let listener = bind_exclusively(SocketAddr::new(ip, port)).with_context(|| port_in_use(port))?;
+                extended.listeners.push(listener);
             }
 
-            let twin = SocketAddr::from((Ipv6Addr::LOCALHOST, port));
-            if (ip == Ipv4Addr::LOCALHOST || ip == Ipv4Addr::UNSPECIFIED) && !wider.bound().any(|bound| bound == twin) {
-                match bind_exclusively(twin) {
-                    Err(error) if error.kind() == ErrorKind::AddrInUse => return Err(error).context(taken(port)),
+            let ipv6 = SocketAddr::from((Ipv6Addr::LOCALHOST, port));
+            if serves_localhost && !extended.bound().any(|bound| bound == ipv6) {
+                match bind_exclusively(ipv6) {
+                    Ok(listener) => extended.listeners.push(listener),
+                    Err(error) if error.kind() == ErrorKind::AddrInUse => return Err(error).context(port_in_use(port)),
                     // The machine may have no IPv6.
-                    bound => wider.listeners.extend(bound),
+                    Err(_) => {}
                 }
             }
         }
-        Ok(wider)
+        Ok(extended)
     }
 
     /// Makes the gateway look dead to HTTP clients once a condition holds, while it still follows the chain.
@@ -145,9 +148,8 @@ impl Listeners {
                 for socket in self.sockets() {
                     socket.set_nonblocking(true)?;
                     // Tokio's listener cannot report readiness without accepting, but its stream can.
-                    sockets.push(tokio::net::TcpStream::from_std(
-                        OwnedFd::from(socket.try_clone()?).into(),
-                    )?);
+                    let stream = OwnedFd::from(socket.try_clone()?).into();
+                    sockets.push(tokio::net::TcpStream::from_std(stream)?);
                 }
                 let any = futures_util::future::select_all(sockets.iter().map(|socket| Box::pin(socket.readable())));
                 Ok(tokio::time::timeout(Duration::from_millis(1), any).await.is_ok())
@@ -175,10 +177,8 @@ impl Listeners {
         for listener in self.listeners.drain(..) {
             listener.set_nonblocking(true)?;
             let listener = tokio::net::TcpListener::from_std(listener)?;
-            let (capped, router) = (
-                Capped::new(listener, CONNECTIONS_MAX, SILENCE, Arc::default()),
-                router.clone(),
-            );
+            let capped = Capped::new(listener, CONNECTIONS_MAX, IDLE_TIMEOUT, Arc::default());
+            let router = router.clone();
             let task = tokio::spawn(http_server::serve(capped, move |_, permit| {
                 router.clone().layer(Extension(Arc::clone(permit)))
             }));
@@ -205,11 +205,10 @@ impl Listeners {
 
 /// A response that closes the connection instead.
 fn hang_up() -> Response {
-    Response::new(Body::from_stream(futures_util::stream::iter([Err::<Bytes, _>(
-        io::Error::other("closed"),
-    )])))
+    let failing = futures_util::stream::iter([Err::<Bytes, _>(io::Error::other("closed"))]);
+    Response::new(Body::from_stream(failing))
 }
 
-fn taken(port: u16) -> String {
+fn port_in_use(port: u16) -> String {
     format!("cannot listen on port {port}; stop what uses it, or change --rpc-port")
 }

@@ -12,7 +12,7 @@ const MEMBER: &str = "sundog";
 /// The longest origin. A request with a longer one counts as untagged.
 const BYTES_MAX: usize = 8 * 1024;
 
-/// Whose request it is.
+/// The kind of code that made a request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
@@ -63,14 +63,22 @@ impl Origin {
     pub(crate) fn split_message(text: &[u8]) -> Option<(Arc<Self>, String)> {
         let mut message: Value = serde_json::from_slice(text).ok()?;
         let origin: Self = serde_json::from_value(message.as_object_mut()?.remove(MEMBER)?).ok()?;
-        (origin.bytes() <= BYTES_MAX).then(|| (Arc::new(origin), message.to_string()))
+        if origin.bytes() > BYTES_MAX {
+            return None;
+        }
+        Some((Arc::new(origin), message.to_string()))
     }
 
     /// The test, if the product made the request.
     pub fn product_test(&self) -> Option<&str> {
-        self.test.as_deref().filter(|_| self.role == Role::Product)
+        if self.role == Role::Product {
+            self.test.as_deref()
+        } else {
+            None
+        }
     }
 
+    /// Roughly how much memory it takes.
     pub(crate) fn bytes(&self) -> usize {
         let texts = [
             &self.test,

@@ -1,4 +1,4 @@
-//! Decides which request meets which fault.
+//! Decides which request gets which fault.
 
 use crate::{
     Profile, Trigger,
@@ -14,7 +14,7 @@ const SEEDS_PER_CYCLE: u64 = 3;
 /// A seed also enables each other kind, with a chance of one in this many.
 const EXTRA_ONE_IN: u64 = 4;
 
-/// The faults that a seed's first transactions meet, one each.
+/// The faults that a seed's first transactions get, one each.
 const OPENINGS: [Kind; 7] = [
     Kind::LostResponse,
     Kind::Drop,
@@ -24,8 +24,8 @@ const OPENINGS: [Kind; 7] = [
     Kind::Fork,
     Kind::Skip,
 ];
-/// The faults that wait for the first request that suits them. Those that suit the fewest requests choose first.
-const DEBUTS: [Kind; 9] = [
+/// The faults that hit the first request that suits them. Those that suit the fewest requests come first.
+const EAGER: [Kind; 9] = [
     Kind::LostAuction,
     Kind::Unbundled,
     Kind::UnrootedTable,
@@ -36,9 +36,9 @@ const DEBUTS: [Kind; 9] = [
     Kind::Strangers,
     Kind::Skip,
 ];
-/// These do so only in the second cycle of seeds. They suit an app's very first request, so an app that never retries
-/// would not get any further in any seed.
-const LATE_DEBUTS: [Kind; 7] = [
+/// The faults that are eager only in the second cycle of seeds. They suit an app's very first request, so if they were
+/// always eager, an app that never retries would not get any further in any seed.
+const EAGER_IN_SECOND_CYCLE: [Kind; 7] = [
     Kind::Disconnect,
     Kind::Hang,
     Kind::RateLimit,
@@ -53,28 +53,26 @@ const LATE_DEBUTS: [Kind; 7] = [
 pub struct Plan {
     pub(crate) source: Source,
     pub(crate) scope: Scope,
-    pub(crate) dealing: Dealing,
+    pub(crate) selection: Selection,
     /// Whether the app may ask for recent fees, so that congestion needs a history.
     pub(crate) reads_fees: bool,
 }
 
 /// How far a run may depart from [`Plan::fault_at`], which knows only a request's position.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Dealing {
+pub(crate) enum Selection {
+    /// Each request gets exactly the fault of its position.
     Fixed,
     /// A request draws only faults that can affect it.
     Endless,
-    /// The same for a run that may be short. Each of the `debuts` hits the first request that suits it, and `hang`
-    /// happens at most once. The `urgent` debuts also displace an opening fault.
-    Short {
-        debuts: Vec<Kind>,
-        urgent: Vec<Kind>,
-    },
+    /// Like `Endless`, for a run that may be short. Each `eager` fault hits the first request that suits it, and `hang`
+    /// happens at most once. An eager fault that is also `urgent` displaces an opening fault.
+    Short { eager: Vec<Kind>, urgent: Vec<Kind> },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Source {
-    /// The first transactions meet the `opening` faults, one each. All other faults are drawn at a profile's rates.
+    /// The first transactions get the `opening` faults, one each. All other faults are drawn at a profile's rates.
     Seeded {
         seed: u64,
         profile: Profile,
@@ -91,7 +89,7 @@ impl Plan {
         Self {
             source,
             scope: Scope::Everything,
-            dealing: Dealing::Fixed,
+            selection: Selection::Fixed,
             reads_fees: true,
         }
     }
@@ -123,7 +121,7 @@ impl Plan {
         Self {
             source,
             scope: Scope::Everything,
-            dealing: Dealing::Endless,
+            selection: Selection::Endless,
             reads_fees: true,
         }
     }
@@ -135,31 +133,38 @@ impl Plan {
         profile.rates.retain(|kind, rate| rate.percent > 0 && kind.is_drawn());
         let kinds: Vec<Kind> = profile.rates.keys().copied().collect();
         let cycle = SEEDS_PER_CYCLE.min(kinds.len() as u64);
-        let (round, has_choice) = (seed / SEEDS_PER_CYCLE, kinds.len() > 1);
+        let round = seed / SEEDS_PER_CYCLE;
+        let has_other_kinds = kinds.len() > 1;
 
-        let mut turns = Vec::new();
+        // The seeds of a cycle share the kinds out in turn, and each seed adds some other kinds at random.
+        let mut assigned = Vec::new();
         for (index, kind) in (0..).zip(kinds) {
-            // A client without a timeout waits a hang out, which makes its run much longer.
-            let is_rationed = kind == Kind::Hang && has_choice;
-            if index % cycle == seed % cycle && (!is_rationed || round % 2 == 1) {
-                turns.push(kind);
-            } else if is_rationed || !draw(seed, kind, "enabled").is_multiple_of(EXTRA_ONE_IN) {
+            // A client without a timeout waits a hang out, which makes its run much longer. So `hang` gets its turn
+            // only in every second cycle, and is never added at random.
+            let is_rare = kind == Kind::Hang && has_other_kinds;
+            if index % cycle == seed % cycle && (!is_rare || round % 2 == 1) {
+                assigned.push(kind);
+            } else if is_rare || !draw(seed, kind, "enabled").is_multiple_of(EXTRA_ONE_IN) {
                 profile.rates.remove(&kind);
             }
         }
 
-        // At these rates, a test with only a few requests would miss some faults in every default seed.
-        let in_turn = |kinds: &[Kind]| Vec::from_iter(kinds.iter().copied().filter(|kind| turns.contains(kind)));
-        let (mut opening, mut debuts) = (in_turn(&OPENINGS), in_turn(&DEBUTS));
+        // At the profile's rates, a test with only a few requests would miss some faults in every default seed. So the
+        // assigned kinds are injected early, and each cycle starts with a different opening.
+        let assigned_among =
+            |kinds: &[Kind]| -> Vec<Kind> { kinds.iter().copied().filter(|kind| assigned.contains(kind)).collect() };
+        let mut opening = assigned_among(&OPENINGS);
         let rotation = round.checked_rem(opening.len() as u64).unwrap_or_default();
         opening.rotate_left(rotation as usize);
+
+        let mut eager = assigned_among(&EAGER);
         let mut urgent = vec![Kind::UnrootedTable];
         if round == 1 {
-            debuts.extend(in_turn(&LATE_DEBUTS));
+            eager.extend(assigned_among(&EAGER_IN_SECOND_CYCLE));
             urgent.push(Kind::FrontRun);
         }
         Self {
-            dealing: Dealing::Short { debuts, urgent },
+            selection: Selection::Short { eager, urgent },
             ..Self::of(Source::Seeded { seed, profile, opening })
         }
     }
@@ -195,8 +200,8 @@ impl Plan {
         }
     }
 
-    /// Whether its faults only try the timeouts of a test's product. Those count seconds, and the faults count blocks, so
-    /// short slots would let an impatient product pass.
+    /// Whether its faults only exercise the timeouts of a test's product. Timeouts count seconds and faults count
+    /// blocks, so short slots would let a product pass whose timeouts are too short.
     pub fn needs_mainnet_pace(&self) -> bool {
         let Source::Exactly(faults) = &self.source else {
             return false;
@@ -238,29 +243,37 @@ impl Plan {
         let Source::Exactly(faults) = &self.source else {
             return false;
         };
-        let is_next = |Trigger {
-                           transaction,
-                           method,
-                           nth,
-                       }: &Trigger| {
+        if !send.is_first_send() {
+            return false;
+        }
+
+        faults.iter().any(|fault| {
+            let trigger = &fault.trigger;
             // In a script, position 0.1 also stands for a first subscription that follows a transaction.
-            let after = if self.scope == Scope::Everything {
-                1.max(*transaction)
+            let transaction = if self.scope == Scope::Everything {
+                trigger.transaction.max(1)
             } else {
-                *transaction
+                trigger.transaction
             };
-            method == SIGNATURE_SUBSCRIBE && *nth == 1 && after == send.transaction
-        };
-        let breaks = |fault: &Fault| matches!(fault.kind, Kind::Silence | Kind::Disconnect) && is_next(&fault.trigger);
-        send.is_first_send() && faults.iter().any(breaks)
+            matches!(fault.kind, Kind::Silence | Kind::Disconnect)
+                && trigger.method == SIGNATURE_SUBSCRIBE
+                && trigger.nth == 1
+                && transaction == send.transaction
+        })
     }
 
+    /// The opening fault for a request, if it is the first send of one of the run's first transactions.
     pub(crate) fn opening_at(&self, trigger: &Trigger) -> Option<Kind> {
         let Source::Seeded { opening, .. } = &self.source else {
             return None;
         };
-        let kind = *opening.get((trigger.transaction as usize).checked_sub(1)?)?;
-        (trigger.is_first_send() || trigger.is_first_bundle_send() && kind.applies_to(trigger)).then_some(kind)
+        let index = (trigger.transaction as usize).checked_sub(1)?;
+        let kind = *opening.get(index)?;
+        if trigger.is_first_send() || (trigger.is_first_bundle_send() && kind.applies_to(trigger)) {
+            Some(kind)
+        } else {
+            None
+        }
     }
 
     /// The kind that a request draws among those that suit it. If it draws several, the lowest draw wins.
@@ -272,9 +285,9 @@ impl Plan {
         let mut drawn = Vec::new();
         for (kind, rate) in &profile.rates {
             // These change the chain. If every poll drew them, a polling app would never see a healthy cluster.
-            let is_resting = matches!(kind, Kind::Skip | Kind::Strangers) && !trigger.nth.is_power_of_two();
+            let is_throttled = matches!(kind, Kind::Skip | Kind::Strangers) && !trigger.nth.is_power_of_two();
             let number = draw(*seed, *kind, &position);
-            if kind.is_drawn() && !is_resting && number % 100 < u64::from(rate.percent) && suits(*kind) {
+            if kind.is_drawn() && !is_throttled && number % 100 < u64::from(rate.percent) && suits(*kind) {
                 drawn.push((number, *kind));
             }
         }
@@ -295,11 +308,13 @@ impl Plan {
         let Source::Seeded { seed, .. } = &self.source else {
             return None;
         };
+        // `drawn_at` uses the last two digits of the same draw for the rate, so they must not bias this choice.
         let index = (draw(*seed, kind, purpose) / 100).checked_rem(options.len() as u64)?;
         Some(options[index as usize])
     }
 }
 
+/// A random number that depends only on its arguments, so that the order of requests does not change it.
 fn draw(seed: u64, kind: Kind, purpose: &str) -> u64 {
     xxh3_64(format!("{seed} {} {purpose}", kind.name()).as_bytes())
 }
@@ -313,14 +328,12 @@ mod tests {
     }
 
     #[test]
-    fn any_three_consecutive_seeds_enable_every_random_fault_but_hang_which_one_in_six_has() {
+    fn three_consecutive_seeds_cover_every_random_fault_and_six_cover_hang_once() {
         let kinds: Vec<_> = (0..50).map(|seed| Plan::of_seed(&production(), seed).kinds()).collect();
         for three in kinds.windows(3) {
-            let enabled = BTreeSet::from_iter(three.iter().flatten().copied().chain([Kind::Hang]));
-            assert_eq!(
-                Vec::from_iter(Kind::ALL.into_iter().filter(|kind| !enabled.contains(kind))),
-                [Kind::FailOnChain]
-            );
+            let enabled: BTreeSet<_> = three.iter().flatten().copied().chain([Kind::Hang]).collect();
+            let missing: Vec<_> = Kind::ALL.into_iter().filter(|kind| !enabled.contains(kind)).collect();
+            assert_eq!(missing, [Kind::FailOnChain]);
         }
         for six in kinds.windows(6) {
             assert_eq!(six.iter().filter(|kinds| kinds.contains(&Kind::Hang)).count(), 1);
@@ -349,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn a_test_with_one_transaction_meets_a_different_fault_in_each_default_seed() {
+    fn a_test_with_one_transaction_gets_a_different_fault_in_each_default_seed() {
         let met = |seed| {
             Plan::of_seed(&production(), seed)
                 .fault_at(&Trigger::first_send(1))
@@ -387,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn tests_that_share_a_run_each_meet_their_own_fault() {
+    fn tests_that_share_a_run_each_get_their_own_fault() {
         let faults = [Kind::Drop, Kind::Hang].map(|kind| Fault::new(kind, 0, Trigger::first_send(1)));
         let plan = Plan::exactly(faults.to_vec()).within(Scope::Tests(vec!["a".into(), "b".into()]));
         let met = |test: &str| {

@@ -26,7 +26,7 @@ pub struct Node {
     pub stake: u64,
     /// How many slots it is kept behind; 0 if it keeps up.
     pub lag: u32,
-    /// Whether it obeys fault orders, which Agave does not.
+    /// Whether it accepts fault commands, which Agave does not.
     pub takes_faults: bool,
 }
 
@@ -47,22 +47,21 @@ pub(crate) struct Pool {
 
 impl Pool {
     pub(crate) fn new(nodes: Vec<Node>) -> anyhow::Result<Self> {
+        // `max_by_key` returns the last maximum, so reversing makes the first node win a tie.
         let primary = (0..nodes.len())
             .rev()
             .max_by_key(|node| nodes[*node].stake)
             .context("there is no node")?;
+
         let mut authorities = Vec::new();
         for node in &nodes {
-            authorities.push(
-                node.rpc
-                    .parse::<Uri>()?
-                    .authority()
-                    .context("a node has no RPC address")?
-                    .clone(),
-            );
+            let uri: Uri = node.rpc.parse()?;
+            let authority = uri.authority().context("a node has no RPC address")?;
+            authorities.push(authority.clone());
         }
         let clients = nodes.iter().map(|node| Client::new(&node.rpc).as_app()).collect();
         let ledger_clients = nodes.iter().map(|node| Client::new(&node.rpc)).collect();
+
         let mut connector = HttpConnector::new();
         connector.set_nodelay(true);
         let mut builder = legacy::Client::builder(TokioExecutor::new());
@@ -111,14 +110,10 @@ impl Pool {
         Ok(simulated.value.err)
     }
 
-    /// How far a transaction has come on a node.
+    /// The commitment that a transaction has reached on a node.
     pub(crate) fn commitment_of(&self, node: usize, signature: &str) -> Option<Commitment> {
-        Some(
-            self.statuses(node, &[signature.to_owned()])?
-                .pop()??
-                .commitment()
-                .into(),
-        )
+        let status = self.statuses(node, &[signature.to_owned()])?.pop()??;
+        Some(status.commitment().into())
     }
 
     /// Sends an app's request to a node, with its headers: the node refuses cheats from foreign web pages by `Origin`.
@@ -127,6 +122,7 @@ impl Pool {
         *request.method_mut() = head.method.clone();
         let uri = Uri::builder().scheme("http").authority(self.authorities[node].clone());
         *request.uri_mut() = uri.path_and_query(head.uri.path_and_query()?.clone()).build().ok()?;
+
         *request.headers_mut() = head.headers.clone();
         for hop_by_hop in [
             header::HOST,
@@ -136,6 +132,8 @@ impl Pool {
         ] {
             request.headers_mut().remove(hop_by_hop);
         }
-        Some(self.http.request(request).await.ok()?.map(Body::new))
+
+        let response = self.http.request(request).await.ok()?;
+        Some(response.map(Body::new))
     }
 }

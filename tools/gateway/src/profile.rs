@@ -47,7 +47,7 @@ const RATES: [(Kind, [Cell; 3]); 22] = [
 /// How often one kind of fault happens.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Rate {
-    /// Of the requests that it applies to.
+    /// The chance that a request gets the fault, if the fault applies to it.
     pub percent: u32,
     /// Each fault has one of these. Empty for kinds without a length.
     pub lengths: Vec<u32>,
@@ -99,13 +99,11 @@ impl Profile {
         let mut rates = BTreeMap::new();
         for (kind, columns) in RATES {
             let (percent, lengths) = columns[column];
-            rates.insert(
-                kind,
-                Rate {
-                    percent: if is_calm { 0 } else { percent },
-                    lengths: lengths.to_vec(),
-                },
-            );
+            let rate = Rate {
+                percent: if is_calm { 0 } else { percent },
+                lengths: lengths.to_vec(),
+            };
+            rates.insert(kind, rate);
         }
         Some(Self { rates })
     }
@@ -116,11 +114,10 @@ impl Profile {
         let Some(mut profile) = Self::named(base) else {
             bail!("there is no base `{}`; use calm, {}", quote(base), STRESSED.join(", "));
         };
+
         for (kind, change) in file.faults {
-            let (name, rate) = (
-                kind.name(),
-                profile.rates.get_mut(&kind).expect("a profile has every kind"),
-            );
+            let name = kind.name();
+            let rate = profile.rates.get_mut(&kind).expect("a profile has every kind");
             if let Some(percent) = change.percent {
                 ensure!(
                     percent <= PERCENT_MAX,

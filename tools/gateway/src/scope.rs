@@ -12,7 +12,7 @@ use xxhash_rust::xxh3::xxh3_64;
 /// Tests whose requests are counted at once. The one that has been quiet for longest is forgotten.
 const TESTS_MAX: usize = 64;
 
-/// The requests that can meet a fault.
+/// The requests that can get a fault.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Scope {
     #[default]
@@ -29,7 +29,7 @@ impl Scope {
     pub(crate) fn covers(&self, origin: Option<&Origin>) -> bool {
         match self {
             Self::Everything => true,
-            Self::Product => !self.is_set_up(origin),
+            Self::Product => !self.is_test_code(origin),
             Self::Test(name) => origin
                 .and_then(Origin::product_test)
                 .is_some_and(|id| names_test(name, id)),
@@ -43,8 +43,9 @@ impl Scope {
         matches!(self, Self::Test(_) | Self::Tests(_))
     }
 
-    /// Whether every node must have a request's effects before the product reads them.
-    pub(crate) fn is_set_up(&self, origin: Option<&Origin>) -> bool {
+    /// Whether a request counts as test code, whose effects every node must have before the product reads them. Under
+    /// `Everything`, all requests count as the product's.
+    pub(crate) fn is_test_code(&self, origin: Option<&Origin>) -> bool {
         *self != Self::Everything && origin.is_none_or(|origin| origin.role != Role::Product)
     }
 }
@@ -81,15 +82,14 @@ impl Positions {
         let in_test = self
             .of_test(origin)
             .and_then(|numbering| numbering.next(method, signature));
-        let in_scope = if self.scope.counts_by_test() {
+        let in_scope = if !self.scope.covers(origin) {
+            None
+        } else if self.scope.counts_by_test() {
             in_test.clone()
         } else {
             in_run
         };
-        Position {
-            in_test,
-            in_scope: in_scope.filter(|_| self.scope.covers(origin)),
-        }
+        Position { in_test, in_scope }
     }
 
     /// Counts a request that cannot have an origin, and so belongs to the run under every scope.
@@ -110,6 +110,7 @@ impl Positions {
         Some(Trigger::first_send(numbering.transactions().saturating_add(1)))
     }
 
+    /// The numbering of the test whose product made a request. That test becomes the most recently active one.
     fn of_test(&mut self, origin: Option<&Origin>) -> Option<&mut Numbering> {
         let id = origin?.product_test()?;
         let known = self
@@ -152,15 +153,19 @@ impl Numbering {
         self.transactions
     }
 
-    /// Counts a request. `signature` identifies the transaction or bundle which it sends. Malformed requests have no position.
+    /// Counts a request. `signature` identifies the transaction or bundle which it sends. Malformed requests have no
+    /// position.
     pub(crate) fn next(&mut self, method: &str, signature: Option<&str>) -> Option<Trigger> {
-        if !is_method_name(method) || matches!(method, SEND | SEND_BUNDLE) && signature.is_none() {
+        if !is_method_name(method) || (matches!(method, SEND | SEND_BUNDLE) && signature.is_none()) {
             return None;
         }
 
-        let signature = signature.map(|signature| xxh3_64(signature.as_bytes()));
-        if let Some(signature) = signature.filter(|signature| !self.signatures.contains_key(signature)) {
-            self.signatures.insert(signature, ());
+        // A new transaction restarts the count of every method. A resend does not.
+        let signature_hash = signature.map(|signature| xxh3_64(signature.as_bytes()));
+        if let Some(hash) = signature_hash
+            && !self.signatures.contains_key(&hash)
+        {
+            self.signatures.insert(hash, ());
             self.transactions = self.transactions.saturating_add(1);
             self.calls.clear();
         }

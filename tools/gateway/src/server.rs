@@ -9,12 +9,12 @@ use crate::{
     http,
     idle::Idle,
     journal::{Journal, Record},
-    landing::{self, Leaders, Market, Stranger},
+    landing::{self, Leaders, Market, ThirdParty},
     plan::Plan,
     pool::Pool,
     scope::Positions,
     setup::Setup,
-    shared::{HELD_MAX, RootBank, Shared},
+    shared::{FAULT_PERMITS_MAX, RootBank, Shared},
     websocket::Sockets,
 };
 use axum::Router;
@@ -54,16 +54,18 @@ impl Gateway {
             .thread_name("gateway");
         let runtime = builder.enable_all().build()?;
         let _context = runtime.enter();
+
         let pool = Arc::new(Pool::new(nodes)?);
         let clock = Clock::follow(pool.client(pool.primary).clone())?;
         assert!(
             plan.lags().iter().all(|lag| pool.lagging_by(*lag).is_some()),
             "every lag has its node"
         );
+
         let shared = Arc::new(Shared {
             is_calm: plan.kinds().is_empty(),
             positions: Mutex::new(Positions::new(plan.scope.clone())),
-            dealer: Mutex::default(),
+            selector: Mutex::default(),
             plan,
             journal: Journal::start(output, Arc::clone(&pool), Arc::clone(&clock))?,
             clock,
@@ -73,9 +75,9 @@ impl Gateway {
             holdback: Holdback::default(),
             leaders: Leaders::new(&pool),
             market: Market::default(),
-            stranger: Stranger::default(),
+            third_party: ThirdParty::default(),
             root_bank: RootBank::default(),
-            held: Arc::new(Semaphore::new(HELD_MAX)),
+            fault_permits: Arc::new(Semaphore::new(FAULT_PERMITS_MAX)),
             pool,
             control,
         });
@@ -93,11 +95,9 @@ impl Gateway {
         let listener = self.listeners.grpc.try_clone()?;
         listener.set_nonblocking(true)?;
         let node = url.trim_start_matches("http://").parse().ok();
-        self.runtime.spawn(grpc::serve(
-            Arc::clone(&self.shared),
-            tokio::net::TcpListener::from_std(listener)?,
-            node,
-        ));
+        let listener = tokio::net::TcpListener::from_std(listener)?;
+        self.runtime
+            .spawn(grpc::serve(Arc::clone(&self.shared), listener, node));
         Ok(())
     }
 
@@ -124,15 +124,21 @@ impl Gateway {
     /// Ends all faults, lets transactions in flight land, and compares the traffic with the chain.
     pub fn finish(self) -> Record {
         let Shared {
-            clock, journal, held, ..
+            clock,
+            journal,
+            fault_permits,
+            ..
         } = &*self.shared;
         let ended = clock.stamp();
         clock.release();
 
-        let all_recorded = async { tokio::time::timeout(RELEASE_WAIT, held.acquire_many(HELD_MAX as u32)).await };
-        let is_whole = self.runtime.block_on(all_recorded).is_ok();
+        // A faulted request returns its permit only after it has reached the journal.
+        let all_permits =
+            async { tokio::time::timeout(RELEASE_WAIT, fault_permits.acquire_many(FAULT_PERMITS_MAX as u32)).await };
+        let is_all_recorded = self.runtime.block_on(all_permits).is_ok();
+
         let mut record = journal.conclude(ended);
-        record.is_complete &= is_whole;
+        record.is_complete &= is_all_recorded;
         record
     }
 }

@@ -1,22 +1,24 @@
 //! Keeps faults away from a test's set-up: cheats, airdrops, their confirmations, and test code's transactions.
 
 use crate::{Commitment, call::Call, clock::Clock, pool::Pool};
-use std::collections::VecDeque;
-use std::sync::{
-    Mutex,
-    atomic::{AtomicU64, Ordering},
+use std::{
+    collections::VecDeque,
+    sync::{
+        Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 use sundog_types::{
     bounded::{BoundedMap, Evict},
     lock,
 };
 
-/// Airdrops that are remembered. The confirmation of a forgotten one can meet faults.
+/// Airdrops that are remembered. The confirmation of a forgotten one can get faults.
 const AIRDROPS_MAX: usize = 16_384;
 /// The longest wait for a node to see the set-up, in blocks: the longest lag, and a blockhash's life.
 const WAIT_BLOCKS: u32 = 350;
 /// Test code's transactions that are waited for. Older ones have had the time to land.
-const UNSPREAD_MAX: usize = 64;
+const PENDING_MAX: usize = 64;
 /// The longest wait for them, in blocks. A test may send one that never lands on purpose.
 const LANDING_WAIT_BLOCKS: u32 = 20;
 
@@ -25,9 +27,9 @@ pub(crate) struct Setup {
     /// A confirmed slot that holds all set-up so far.
     slot: AtomicU64,
     /// What test code has sent since the product's last request. `None` if it has changed nothing.
-    unspread: Mutex<Option<VecDeque<String>>>,
-    /// Held while that spreads, so that the product's concurrent requests wait too.
-    spreading: Mutex<()>,
+    pending: Mutex<Option<VecDeque<String>>>,
+    /// Locked until `pending` has reached the lagging nodes, so that the product's concurrent requests wait too.
+    propagating: Mutex<()>,
 }
 
 impl Default for Setup {
@@ -35,14 +37,13 @@ impl Default for Setup {
         Self {
             airdrops: Mutex::new(BoundedMap::new(AIRDROPS_MAX, Evict::Lowest)),
             slot: AtomicU64::new(0),
-            unspread: Mutex::default(),
-            spreading: Mutex::default(),
+            pending: Mutex::default(),
+            propagating: Mutex::default(),
         }
     }
 }
 
-/// Whether a call is a cheat or an airdrop.
-pub(crate) fn is_setup(call: &Call) -> bool {
+pub(crate) fn is_cheat_or_airdrop(call: &Call) -> bool {
     ["requestAirdrop", "sundog_activateFeature"].contains(&call.method.as_str()) || call.method.starts_with("surfnet_")
 }
 
@@ -54,30 +55,31 @@ pub(crate) fn rewrites_history(request: &[u8]) -> bool {
 
 impl Setup {
     /// Notes that test code changed the chain, with these transactions if they are known.
-    pub(crate) fn defer(&self, signatures: Vec<String>) {
-        let mut unspread = lock(&self.unspread);
-        let unspread = unspread.get_or_insert_default();
+    pub(crate) fn add_pending(&self, signatures: Vec<String>) {
+        let mut pending = lock(&self.pending);
+        let pending = pending.get_or_insert_default();
         for signature in signatures {
-            unspread.push_front(signature);
+            pending.push_front(signature);
         }
-        unspread.truncate(UNSPREAD_MAX);
+        pending.truncate(PENDING_MAX);
     }
 
-    /// Blocks until the lagging nodes have those changes. A long set-up thus waits once, before the product starts.
-    pub(crate) fn catch_up(&self, pool: &Pool, clock: &Clock) {
-        let _spreading = lock(&self.spreading);
-        let Some(mut signatures) = lock(&self.unspread).take() else {
+    /// Blocks until the lagging nodes have the pending changes. A long set-up thus waits only once, before the product
+    /// starts.
+    pub(crate) fn await_pending(&self, pool: &Pool, clock: &Clock) {
+        let _propagating = lock(&self.propagating);
+        let Some(mut signatures) = lock(&self.pending).take() else {
             return;
         };
         clock.wait_until(LANDING_WAIT_BLOCKS, || {
             signatures.retain(|signature| pool.commitment_of(pool.primary, signature) < Some(Commitment::Confirmed));
             signatures.is_empty()
         });
-        self.spread(pool, clock, Vec::new());
+        self.await_propagation(pool, clock, Vec::new());
     }
 
     /// Keeps faults away from the calls that confirm these airdrops.
-    pub(crate) fn exempt(&self, airdrops: &[String]) {
+    pub(crate) fn exempt_airdrops(&self, airdrops: &[String]) {
         for signature in airdrops {
             lock(&self.airdrops).insert(signature.clone(), ());
         }
@@ -85,23 +87,26 @@ impl Setup {
 
     /// Whether a call asks only about airdrops.
     pub(crate) fn confirms_airdrop(&self, call: &Call) -> bool {
-        let (airdrops, subjects) = (lock(&self.airdrops), call.subjects());
+        let airdrops = lock(&self.airdrops);
+        let subjects = call.subjects();
         !subjects.is_empty() && subjects.iter().all(|subject| airdrops.contains_key(*subject))
     }
 
-    /// Blocks until the lagging nodes have the effect of a cheat or of these airdrops. If the app's next requests waited
-    /// instead, the wait would hide the lag from them.
-    pub(crate) fn spread(&self, pool: &Pool, clock: &Clock, airdrops: Vec<String>) {
-        self.exempt(&airdrops);
+    /// Blocks until the lagging nodes have the effect of a cheat or of these airdrops. If the app's next requests
+    /// waited instead, the wait would hide the lag from them.
+    pub(crate) fn await_propagation(&self, pool: &Pool, clock: &Clock, airdrops: Vec<String>) {
+        self.exempt_airdrops(&airdrops);
         let lagging: Vec<usize> = (0..pool.nodes.len()).filter(|node| pool.nodes[*node].lag > 0).collect();
         if lagging.is_empty() {
             return;
         }
+
         for signature in &airdrops {
             clock.wait_until(WAIT_BLOCKS, || {
                 pool.commitment_of(pool.primary, signature) >= Some(Commitment::Confirmed)
             });
         }
+
         let slot = pool.ledger_slot(pool.primary, Commitment::Confirmed);
         self.slot.fetch_max(slot, Ordering::Relaxed);
         for node in lagging {
@@ -111,10 +116,8 @@ impl Setup {
 
     /// Blocks until a lagging node has finalized as much of the set-up as the primary node has.
     pub(crate) fn await_finalized(&self, pool: &Pool, clock: &Clock, node: usize) {
-        let slot = self
-            .slot
-            .load(Ordering::Relaxed)
-            .min(pool.ledger_slot(pool.primary, Commitment::Finalized));
+        let setup_slot = self.slot.load(Ordering::Relaxed);
+        let slot = setup_slot.min(pool.ledger_slot(pool.primary, Commitment::Finalized));
         clock.wait_until(WAIT_BLOCKS, || pool.ledger_slot(node, Commitment::Finalized) >= slot);
     }
 }
@@ -126,8 +129,8 @@ mod tests {
     #[test]
     fn only_the_newest_transactions_of_a_long_set_up_are_waited_for() {
         let setup = Setup::default();
-        setup.defer((0..=UNSPREAD_MAX).map(|number| number.to_string()).collect());
-        let waiting = lock(&setup.unspread).take().expect("deferred");
-        assert!(waiting.len() == UNSPREAD_MAX && !waiting.contains(&"0".to_owned()));
+        setup.add_pending((0..=PENDING_MAX).map(|number| number.to_string()).collect());
+        let waiting = lock(&setup.pending).take().expect("deferred");
+        assert!(waiting.len() == PENDING_MAX && !waiting.contains(&"0".to_owned()));
     }
 }

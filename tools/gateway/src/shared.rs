@@ -4,15 +4,15 @@ use crate::{
     Control,
     call::Call,
     clock::Clock,
-    dealer::{Dealer, Target},
     fault::Fault,
     holdback::Holdback,
     idle::Idle,
     journal::{Exchange, Journal},
-    landing::{Leaders, Market, Stranger},
+    landing::{Leaders, Market, ThirdParty},
     plan::Plan,
     pool::Pool,
     scope::Positions,
+    selector::{FaultSelector, Target},
     setup::Setup,
     websocket::Sockets,
 };
@@ -23,8 +23,8 @@ use std::sync::{
 use sundog_types::lock;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Requests and transactions that faults may delay at once. Further ones meet no fault.
-pub(crate) const HELD_MAX: usize = 1_024;
+/// Requests and transactions that faults may delay at once. Further ones get no fault.
+pub(crate) const FAULT_PERMITS_MAX: usize = 1_024;
 
 /// What all requests share.
 pub(crate) struct Shared {
@@ -32,7 +32,7 @@ pub(crate) struct Shared {
     /// Whether the plan has no fault, so that requests need not be parsed on their way.
     pub is_calm: bool,
     pub positions: Mutex<Positions>,
-    pub dealer: Mutex<Dealer>,
+    pub selector: Mutex<FaultSelector>,
     pub pool: Arc<Pool>,
     pub control: Box<dyn Control>,
     pub clock: Arc<Clock>,
@@ -43,45 +43,46 @@ pub(crate) struct Shared {
     pub holdback: Holdback,
     pub leaders: Leaders,
     pub market: Market,
-    pub stranger: Stranger,
+    pub third_party: ThirdParty,
     pub root_bank: RootBank,
-    pub held: Arc<Semaphore>,
+    /// Each fault in progress owns a permit, so the gateway can wait for them all when it finishes.
+    pub fault_permits: Arc<Semaphore>,
 }
 
 impl Shared {
-    /// Counts a call, notes its position in the exchange, and returns the fault that it meets.
+    /// Counts a call, notes its position in the exchange, and returns its fault.
     pub(crate) fn fault_for(&self, call: &Call, target: &Target, exchange: &mut Exchange) -> Option<Fault> {
         if self.setup.confirms_airdrop(call) {
             return None;
         }
+
         let signature = call.bundle_id().or_else(|| call.signatures().pop());
         let position = lock(&self.positions).next(&call.method, signature.as_deref(), exchange.origin.as_deref());
         exchange.position = position.in_test;
 
         let origin = exchange.origin.as_deref();
         let plan = self.plan.for_origin(origin);
-        let fault = position
-            .in_scope
-            .as_ref()
-            .and_then(|trigger| lock(&self.dealer).deal(&plan, trigger, target));
-        if fault.is_none()
-            && position
-                .in_scope
-                .is_some_and(|trigger| plan.loses_notification_of(&trigger))
-            && let Some(signature) = signature
-        {
-            self.holdback.begin(signature, &self.clock);
+        let mut fault = None;
+        if let Some(trigger) = &position.in_scope {
+            fault = lock(&self.selector).select(&plan, trigger, target);
+            if fault.is_none()
+                && plan.loses_notification_of(trigger)
+                && let Some(signature) = signature
+            {
+                self.holdback.begin(signature, &self.clock);
+            }
         }
+
         self.idle.note_call(&call.method, origin, fault.is_some());
         fault
     }
 
     /// A permit to delay one request, unless too many are delayed. The record stays open until it is dropped.
-    pub(crate) fn hold(&self) -> Option<OwnedSemaphorePermit> {
-        Arc::clone(&self.held).try_acquire_owned().ok()
+    pub(crate) fn try_fault_permit(&self) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(&self.fault_permits).try_acquire_owned().ok()
     }
 
-    /// Runs work that waits for the cluster on a thread of its own.
+    /// Runs work that waits for the cluster on a blocking thread. `None` if the work panics or is cancelled.
     pub(crate) async fn blocking<T: Send + 'static>(
         self: &Arc<Self>,
         work: impl FnOnce(&Arc<Self>) -> T + Send + 'static,
@@ -91,7 +92,7 @@ impl Shared {
     }
 }
 
-/// Whether leaders resolve lookup tables in their root bank. Once they do, they keep to it.
+/// Whether leaders resolve lookup tables in their root bank. Once set, this lasts for the rest of the run.
 #[derive(Default)]
 pub(crate) struct RootBank(AtomicBool);
 

@@ -36,12 +36,10 @@ impl Tables {
     pub(crate) fn resolve(&mut self, pool: &Pool, transaction: &mut Transaction) {
         for (table, indexes) in std::mem::take(&mut transaction.lookups) {
             let has_all = |known: &Vec<String>| indexes.iter().all(|index| usize::from(*index) < known.len());
-            let addresses = self
-                .0
-                .remove(&table)
-                .filter(has_all)
-                .or_else(|| fetch(pool, &table))
-                .unwrap_or_default();
+            let addresses = match self.0.remove(&table) {
+                Some(cached) if has_all(&cached) => cached,
+                _ => fetch(pool, &table).unwrap_or_default(),
+            };
             for index in indexes {
                 transaction.writes.extend(addresses.get(usize::from(index)).cloned());
             }
@@ -52,7 +50,9 @@ impl Tables {
 
 /// Every account of a message, in the order that its instructions refer to. This blocks.
 pub(crate) fn account_keys(pool: &Pool, message: &VersionedMessage) -> Option<Vec<Pubkey>> {
-    let (mut keys, mut readonly) = (message.static_account_keys().to_vec(), Vec::new());
+    // The writable accounts of all tables come before any read-only one.
+    let mut keys = message.static_account_keys().to_vec();
+    let mut readonly = Vec::new();
     for lookup in message.address_table_lookups().unwrap_or_default() {
         let addresses = fetch(pool, &lookup.account_key.to_string())?;
         for (indexes, list) in [

@@ -1,4 +1,4 @@
-//! Carries out the fault that one of the product's calls meets.
+//! Injects a fault into one of the product's calls.
 
 use super::{provider, relay::Relay};
 use crate::{
@@ -18,7 +18,7 @@ use sundog_faults::DiversionStep;
 /// How long a request hangs. This outlasts the usual timeout of 30 seconds, and still lets a client without one go on.
 const HANG: Duration = Duration::from_secs(35);
 
-/// The longest response that is put together. A longer one becomes HTTP 502.
+/// The longest batch response that is assembled from its members. A longer one becomes HTTP 502.
 const JOINED_BYTES_MAX: usize = 32 << 20;
 
 /// One call under the run's conditions.
@@ -26,14 +26,14 @@ pub(super) struct Injection<'a> {
     shared: Arc<Shared>,
     relay: &'a mut Relay,
     call: &'a Call,
-    /// The lookup table because of which leaders would discard the call's transaction now.
-    barred_by: Option<String>,
+    /// A lookup table that the call's transaction needs. Leaders discard the transaction until the table is rooted.
+    blocking_table: Option<String>,
 }
 
 impl<'a> Injection<'a> {
     /// Serves a call. Its fault is noted in the exchange only if it happens.
     pub(crate) async fn serve(relay: &'a mut Relay, call: &'a Call, fault: Option<Fault>) -> Response {
-        let barred_by = if relay.needs_rooted_tables() {
+        let blocking_table = if relay.needs_rooted_tables() {
             relay.unrooted_table(call).await
         } else {
             None
@@ -43,50 +43,58 @@ impl<'a> Injection<'a> {
             shared: Arc::clone(&shared),
             relay,
             call,
-            barred_by,
+            blocking_table,
         };
+
         if let Some(fault) = fault
-            && injection.relay.hold().is_some()
+            && injection.relay.acquire_fault_permit()
         {
             injection.relay.exchange.fault = Some(fault.clone());
             if let Some(response) = injection.inject(&fault).await {
                 return response;
             }
-            // If the app ended while the fault was being prepared, that wait may be why.
-            injection.relay.exchange.fault.take_if(|_| !shared.clock.is_released());
+            // The fault did not happen. It stays on record if the app has ended, because the time spent preparing the
+            // fault may be why the app gave up.
+            if !shared.clock.is_released() {
+                injection.relay.exchange.fault = None;
+            }
         }
 
-        let sees_forks = call.commitment() == Commitment::Processed && call.method.starts_with("get");
-        match shared
-            .leaders
-            .forked_node()
-            .filter(|_| sees_forks && !shared.setup.confirms_airdrop(call))
+        // During a `fork` fault, `processed` reads see the block that the cluster is going to abandon.
+        let is_processed_read = call.commitment() == Commitment::Processed && call.method.starts_with("get");
+        if let Some(node) = shared.leaders.forked_node()
+            && is_processed_read
+            && !shared.setup.confirms_airdrop(call)
         {
-            Some(node) => injection.relay.forward(node).await,
-            None => injection.deliver().await,
+            return injection.relay.forward(node).await;
         }
+        injection.deliver().await
     }
 
     /// `None` if the fault cannot happen now, in which case the request has had no effect yet.
-    async fn inject(&mut self, &Fault { kind, length, .. }: &Fault) -> Option<Response> {
+    async fn inject(&mut self, fault: &Fault) -> Option<Response> {
+        let Fault { kind, length, .. } = *fault;
         match kind {
             Kind::RateLimit if self.relay.is_for_block_engine(self.call) => {
-                Some(self.instead(Outcome::EngineBusy, provider::engine_busy(&self.call.id)))
+                Some(self.substitute(Outcome::EngineBusy, provider::engine_busy(&self.call.id)))
             }
-            Kind::RateLimit => Some(self.instead(Outcome::Status(429), provider::rate_limit(&self.call.id))),
-            Kind::Quota => Some(self.instead(Outcome::OverQuota, provider::quota())),
+            Kind::RateLimit => Some(self.substitute(Outcome::Status(429), provider::rate_limit(&self.call.id))),
+            Kind::Quota => Some(self.substitute(Outcome::OverQuota, provider::quota())),
             Kind::BadGateway => Some(self.relay.refuse(StatusCode::BAD_GATEWAY)),
             Kind::Hang => {
                 let _ = tokio::time::timeout(HANG, self.relay.abandoned()).await;
-                Some(self.instead(Outcome::Lost, provider::cut()))
+                Some(self.substitute(Outcome::Lost, provider::close_connection()))
             }
             Kind::LostResponse => {
                 self.deliver().await;
-                Some(self.instead(Outcome::Lost, provider::cut()))
+                Some(self.substitute(Outcome::Lost, provider::close_connection()))
             }
             Kind::GatewayTimeout => {
                 self.deliver().await;
-                Some(self.instead(Outcome::Status(504), provider::refusal(StatusCode::GATEWAY_TIMEOUT)))
+                Some(self.substitute(
+                    Outcome::Status(504),
+                    provider::error_response(StatusCode::GATEWAY_TIMEOUT),
+                ))
             }
             Kind::Slow => {
                 let response = self.deliver().await;
@@ -94,9 +102,9 @@ impl<'a> Injection<'a> {
                 Some(response)
             }
 
-            // These would hand the transaction to a leader that takes it.
+            // These give the transaction to a node, and Sundog's leaders would execute it despite its table.
             Kind::Stale | Kind::Drop | Kind::Delay | Kind::Fork | Kind::FrontRun | Kind::FailOnChain
-                if self.barred_by.is_some() =>
+                if self.blocking_table.is_some() =>
             {
                 None
             }
@@ -110,32 +118,34 @@ impl<'a> Injection<'a> {
 
             Kind::UnrootedTable => {
                 self.shared.root_bank.enforce();
-                self.barred_by = self.relay.unrooted_table(self.call).await;
-                self.relay.exchange.detail.clone_from(&self.barred_by);
+                self.blocking_table = self.relay.unrooted_table(self.call).await;
+                self.relay.exchange.detail.clone_from(&self.blocking_table);
                 Some(self.deliver().await)
             }
             Kind::Disconnect | Kind::Silence => {
-                self.shared
-                    .sockets
-                    .break_all(kind, self.shared.clock.deadline(length))
-                    .then_some(())?;
+                let reopen_height = self.shared.clock.deadline(length);
+                let had_socket = self.shared.sockets.break_all(kind, reopen_height);
+                if !had_socket {
+                    return None;
+                }
                 Some(self.deliver().await)
             }
             Kind::Skip | Kind::Congestion | Kind::Strangers => {
                 let call = self.call.clone();
                 let detail = self
                     .shared
-                    .blocking(move |shared| landing::disturb(shared, &call, kind, length))
+                    .blocking(move |shared| landing::inject_chain_fault(shared, &call, kind, length))
                     .await??;
                 self.relay.exchange.detail = Some(detail);
                 Some(self.deliver().await)
             }
+            // This applies only to gRPC connections.
             Kind::StreamDrop => None,
         }
     }
 
-    /// Gives the app something else than a node's response.
-    fn instead(&mut self, outcome: Outcome, response: Response) -> Response {
+    /// Gives the app this response instead of a node's, and records that.
+    fn substitute(&mut self, outcome: Outcome, response: Response) -> Response {
         self.relay.exchange.withhold(outcome);
         response
     }
@@ -145,7 +155,7 @@ impl<'a> Injection<'a> {
         if self.relay.is_batch() && self.relay.needs_rooted_tables() {
             return serve_batch(self.relay, None).await;
         }
-        if self.barred_by.is_some() {
+        if self.blocking_table.is_some() {
             let call = self.call.clone();
             let accepted = self
                 .shared
@@ -157,9 +167,11 @@ impl<'a> Injection<'a> {
             }
         }
 
-        let held = self.hold_back().await;
+        let held_signature = self.hold_back().await;
         let response = self.relay.forward(self.shared.pool.primary).await;
-        if let Some(signature) = held.filter(|signature| !self.was_accepted(signature)) {
+        if let Some(signature) = held_signature
+            && !self.was_accepted(&signature)
+        {
             order_diversion(&self.shared, &signature, DiversionStep::Cancel).await;
         }
         response
@@ -168,7 +180,8 @@ impl<'a> Injection<'a> {
     /// Delays the copies of a send or a resend for as long as its transaction is held back. Returns its signature.
     async fn hold_back(&mut self) -> Option<String> {
         let shared = Arc::clone(&self.shared);
-        let (signature, permit) = (shared.holdback.held_in(self.call, &shared.clock)?, shared.hold()?);
+        let signature = shared.holdback.held_in(self.call, &shared.clock)?;
+        let permit = shared.try_fault_permit()?;
         order_diversion(&shared, &signature, DiversionStep::Delay).await?;
 
         let held = signature.clone();
@@ -182,12 +195,8 @@ impl<'a> Injection<'a> {
 
     /// Whether the node accepted the call's transaction or bundle.
     fn was_accepted(&self, signature: &str) -> bool {
-        let reply = self
-            .relay
-            .exchange
-            .outcome
-            .replies(std::slice::from_ref(self.call))
-            .remove(0);
+        let calls = std::slice::from_ref(self.call);
+        let reply = self.relay.exchange.outcome.replies(calls).remove(0);
         reply["result"] == signature || self.call.bundle_id().is_some_and(|id| reply["result"] == id)
     }
 
@@ -199,6 +208,8 @@ impl<'a> Injection<'a> {
                 .blocking(move |shared| shared.setup.await_finalized(&shared.pool, &shared.clock, node))
                 .await;
         }
+
+        // The record compares both responses, to tell whether the lag hid anything. Only a read is safe to repeat.
         if self.call.method.starts_with("get") {
             self.relay.forward(shared.pool.primary).await;
             self.relay.exchange.fresh = Some(self.relay.exchange.outcome.clone());
@@ -207,33 +218,33 @@ impl<'a> Injection<'a> {
     }
 
     /// Has the primary node accept a transaction, and lose every copy that it forwards, or delay it by some blocks.
-    /// A bundle goes by its first signature.
+    /// A bundle is identified by its first signature.
     async fn divert(&mut self, delay: Option<u32>) -> Option<Response> {
-        let (shared, signature, held) = (
-            &self.shared,
-            self.call.signatures().into_iter().next()?,
-            self.shared.hold()?,
-        );
-        order_diversion(
-            shared,
-            &signature,
-            delay.map_or(DiversionStep::Lose, |_| DiversionStep::Delay),
-        )
-        .await?;
+        let shared = &self.shared;
+        let signature = self.call.signatures().into_iter().next()?;
+        let permit = shared.try_fault_permit()?;
+        let step = match delay {
+            Some(_) => DiversionStep::Delay,
+            None => DiversionStep::Lose,
+        };
+        order_diversion(shared, &signature, step).await?;
+
         if let Some(blocks) = delay {
             // This starts first, because with `--confirm-sends` the node's response waits for the transaction.
-            let (shared, signature, due) = (Arc::clone(shared), signature.clone(), shared.clock.deadline(blocks));
+            let shared = Arc::clone(shared);
+            let signature = signature.clone();
+            let due_height = shared.clock.deadline(blocks);
             tokio::spawn(async move {
-                shared.clock.reach(due).await;
+                shared.clock.reach(due_height).await;
                 order_diversion(&shared, &signature, DiversionStep::Deliver).await;
-                drop(held);
+                drop(permit);
             });
         }
 
         let response = tokio::select! {
             response = self.relay.forward(shared.pool.primary) => response,
             // With `--confirm-sends`, the node would keep the record waiting until a dropped transaction expires.
-            () = shared.clock.released(), if delay.is_none() => return Some(provider::cut()),
+            () = shared.clock.released(), if delay.is_none() => return Some(provider::close_connection()),
         };
         if !self.was_accepted(&signature) {
             order_diversion(shared, &signature, DiversionStep::Cancel).await;
@@ -244,15 +255,19 @@ impl<'a> Injection<'a> {
 
     /// Lets a bundle fail, and sends the transactions that tip by themselves some blocks later.
     async fn unbundle(&mut self, blocks: u32) -> Option<Response> {
-        let (shared, call, held) = (Arc::clone(&self.shared), self.call.clone(), self.shared.hold()?);
+        let shared = Arc::clone(&self.shared);
+        let call = self.call.clone();
+        let permit = self.shared.try_fault_permit()?;
         let response = self.divert(None).await?;
+
+        // `divert` clears the fault if the node refused the bundle, and such a bundle must not pay a tip.
         if self.relay.exchange.fault.is_some() {
             tokio::spawn(async move {
                 shared.clock.reach(shared.clock.deadline(blocks)).await;
                 shared
                     .blocking(move |shared| landing::rebroadcast_tips(&shared.pool, &call))
                     .await;
-                drop(held);
+                drop(permit);
             });
         }
         Some(response)
@@ -261,18 +276,20 @@ impl<'a> Injection<'a> {
     /// Sends a transaction to a leader whose block the cluster abandons.
     async fn send_to_fork(&mut self, blocks: u32) -> Option<Response> {
         let signature = self.call.transaction()?.signature;
-        let (call, forked) = (self.call.clone(), signature.clone());
-        let place = self
+        let call = self.call.clone();
+        let forked_signature = signature.clone();
+        let block = self
             .shared
-            .blocking(move |shared| landing::fork(shared, &call, &forked, blocks))
+            .blocking(move |shared| landing::fork(shared, &call, &forked_signature, blocks))
             .await??;
-        self.relay.exchange.detail = Some(place);
+
+        self.relay.exchange.detail = Some(block);
         Some(self.relay.acknowledge(self.call, &signature))
     }
 
     async fn fail_on_chain(&mut self) -> Option<Response> {
         let call = self.call.clone();
-        let _race = self.shared.stranger.race.lock().await;
+        let _sends_paused = self.shared.third_party.pause_sends().await;
         let (signature, error) = self
             .shared
             .blocking(move |shared| landing::fail_on_chain(shared, &call))
@@ -284,21 +301,19 @@ impl<'a> Injection<'a> {
     }
 
     async fn front_run(&mut self) -> Option<Response> {
-        let (call, race) = (self.call.clone(), self.shared.stranger.race.lock().await);
-        let done = self
+        let call = self.call.clone();
+        let sends_paused = self.shared.third_party.pause_sends().await;
+        let front_run = self
             .shared
             .blocking(move |shared| landing::front_run(shared, &call))
             .await??;
-        drop(race);
+        drop(sends_paused);
 
-        self.relay.exchange.detail = Some(done.deed);
-        self.relay.exchange.was_prefunded = done.has_funded;
-        let request = json!({"jsonrpc": "2.0", "id": self.call.id, "method": SEND, "params": done.params});
-        Some(
-            self.relay
-                .forward_as(self.shared.pool.primary, request.to_string().into())
-                .await,
-        )
+        self.relay.exchange.detail = Some(front_run.description);
+        self.relay.exchange.was_prefunded = front_run.has_funded;
+        let request = json!({"jsonrpc": "2.0", "id": self.call.id, "method": SEND, "params": front_run.params});
+        let primary = self.shared.pool.primary;
+        Some(self.relay.forward_as(primary, request.to_string().into()).await)
     }
 }
 
@@ -309,42 +324,42 @@ pub(super) fn serve_batch(relay: &mut Relay, mut fault: Option<Fault>) -> BoxFut
         let primary = relay.shared.pool.primary;
         let calls = relay.exchange.calls();
         let members: Vec<Value> = serde_json::from_slice(&relay.exchange.request).unwrap_or_default();
-        // Only a node knows what to say to a malformed member.
-        if members.len() != calls.len() || relay.hold().is_none() {
+        // Only a node can produce the error for a malformed member.
+        if members.len() != calls.len() || !relay.acquire_fault_permit() {
             return relay.forward(primary).await;
         }
 
         let mut replies = Vec::new();
-        let mut room = JOINED_BYTES_MAX;
-        for (number, (call, member)) in (1..).zip(calls.iter().zip(members)) {
-            let mut part = relay.of_member(member.to_string().into());
-            let response = Injection::serve(&mut part, call, fault.take_if(|fault| fault.member == Some(number))).await;
+        let mut bytes_left = JOINED_BYTES_MAX;
+        for (number, (call, request)) in (1..).zip(calls.iter().zip(members)) {
+            let mut member_relay = relay.of_member(request.to_string().into());
+            let member_fault = fault.take_if(|fault| fault.member == Some(number));
+            let response = Injection::serve(&mut member_relay, call, member_fault).await;
+            let status = response.status();
 
-            let whole = &mut relay.exchange;
-            let part = part.exchange;
-            whole.member_nodes.push(part.node);
-            if part.fault.is_some() {
-                whole.fault = part.fault;
-                whole.fresh = part.fresh;
-            } else if !response.status().is_success() && !matches!(part.outcome, Outcome::BadRequest(_)) {
-                return relay.refuse(response.status());
+            let batch = &mut relay.exchange;
+            let member = member_relay.exchange;
+            batch.member_nodes.push(member.node);
+            if member.fault.is_some() {
+                batch.fault = member.fault;
+                batch.fresh = member.fresh;
+            } else if !status.is_success() && !matches!(member.outcome, Outcome::BadRequest(_)) {
+                return relay.refuse(status);
             }
 
-            let is_broken = response.status().is_server_error();
-            let Some(reply) = axum::body::to_bytes(response.into_body(), room)
-                .await
-                .ok()
-                .filter(|_| !is_broken)
-            else {
-                return relay.refuse(StatusCode::BAD_GATEWAY);
+            let reply = match axum::body::to_bytes(response.into_body(), bytes_left).await {
+                Ok(reply) if !status.is_server_error() => reply,
+                _ => return relay.refuse(StatusCode::BAD_GATEWAY),
             };
-            room -= reply.len();
+            bytes_left -= reply.len();
             // A call without an id gets no reply.
             if !reply.trim_ascii().is_empty() {
                 replies.push(reply);
             }
         }
-        relay.answer([b"[", replies.join(&b',').as_slice(), b"]"].concat().into())
+
+        let body = [b"[", replies.join(&b',').as_slice(), b"]"].concat();
+        relay.respond_with(body.into())
     })
 }
 

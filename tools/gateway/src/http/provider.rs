@@ -1,4 +1,4 @@
-//! The responses that a provider's load balancer makes up itself.
+//! The responses that a provider's load balancer generates without asking a node.
 
 use axum::{
     body::{Body, Bytes},
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use std::io;
 
 /// An HTTP error in plain text.
-pub(crate) fn refusal(status: StatusCode) -> Response {
+pub(crate) fn error_response(status: StatusCode) -> Response {
     with_cors((status, status.canonical_reason().unwrap_or_default()).into_response())
 }
 
@@ -37,10 +37,10 @@ pub(super) fn quota() -> Response {
     (StatusCode::TOO_MANY_REQUESTS, json_body(body.into())).into_response()
 }
 
-/// Closes the connection without a response.
-pub(super) fn cut() -> Response {
-    let cut = futures_util::stream::iter([Err::<Bytes, _>(io::Error::other("the response is lost"))]);
-    Body::from_stream(cut).into_response()
+/// Closes the connection without a response, by returning a body that fails at once.
+pub(super) fn close_connection() -> Response {
+    let failing = futures_util::stream::iter([Err::<Bytes, _>(io::Error::other("the response is lost"))]);
+    Body::from_stream(failing).into_response()
 }
 
 pub(super) fn json_body(body: Bytes) -> Response {

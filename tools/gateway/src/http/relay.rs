@@ -24,27 +24,31 @@ pub(super) struct Relay {
     pub exchange: Exchange,
     head: Parts,
     /// Closes when the app hangs up.
-    app: watch::Sender<()>,
-    /// Set once a fault holds the request.
-    held: Option<OwnedSemaphorePermit>,
+    app_connection: watch::Sender<()>,
+    /// Set once a fault acts on the request. It keeps the record open until the request is in it.
+    fault_permit: Option<OwnedSemaphorePermit>,
 }
 
 impl Relay {
-    pub(crate) fn new(shared: Arc<Shared>, mut head: Parts, mut exchange: Exchange, app: watch::Sender<()>) -> Self {
-        // The node may get another body than the app sent.
+    pub(crate) fn new(
+        shared: Arc<Shared>,
+        mut head: Parts,
+        mut exchange: Exchange,
+        app_connection: watch::Sender<()>,
+    ) -> Self {
+        // The node may get a different body than the app sent.
         head.headers.remove(header::CONTENT_LENGTH);
-        exchange.is_bundle_only = head
-            .uri
-            .query()
-            .unwrap_or_default()
+
+        let query = head.uri.query().unwrap_or_default();
+        exchange.is_bundle_only = query
             .split('&')
             .any(|pair| pair.eq_ignore_ascii_case("bundleOnly=true"));
         Self {
             shared,
             exchange,
             head,
-            app,
-            held: None,
+            app_connection,
+            fault_permit: None,
         }
     }
 
@@ -54,7 +58,12 @@ impl Relay {
             origin: self.exchange.origin.clone(),
             ..Exchange::new(self.exchange.began, request)
         };
-        Self::new(Arc::clone(&self.shared), self.head.clone(), exchange, self.app.clone())
+        Self::new(
+            Arc::clone(&self.shared),
+            self.head.clone(),
+            exchange,
+            self.app_connection.clone(),
+        )
     }
 
     pub(crate) fn is_batch(&self) -> bool {
@@ -69,22 +78,25 @@ impl Relay {
         self.head.uri.path().contains("/api/v1/")
     }
 
-    /// Lets a fault hold the request. `None` if too many are held already.
-    pub(crate) fn hold(&mut self) -> Option<()> {
-        self.held = Some(self.held.take().or_else(|| self.shared.hold())?);
-        Some(())
+    /// Returns whether a fault may act on the request. It may not if too many faults are in progress.
+    pub(crate) fn acquire_fault_permit(&mut self) -> bool {
+        if self.fault_permit.is_none() {
+            self.fault_permit = self.shared.try_fault_permit();
+        }
+        self.fault_permit.is_some()
     }
 
     /// Returns when the app hangs up or ends.
     pub(crate) async fn abandoned(&self) {
         tokio::select! {
-            () = self.app.closed() => {}
+            () = self.app_connection.closed() => {}
             () = self.shared.clock.released() => {}
         }
     }
 
+    /// Hands the finished exchange to the journal.
     pub(crate) async fn record(mut self) {
-        if self.held.is_some() && (self.app.is_closed() || self.shared.clock.is_released()) {
+        if self.fault_permit.is_some() && (self.app_connection.is_closed() || self.shared.clock.is_released()) {
             self.exchange.withhold(Outcome::Abandoned);
         }
         self.exchange.ended = self.shared.clock.stamp();
@@ -99,7 +111,9 @@ impl Relay {
     /// A table that a send needs and that is not rooted yet.
     pub(crate) async fn unrooted_table(&self, call: &Call) -> Option<String> {
         let message = call.decode()?.message;
-        message.address_table_lookups()?.first()?;
+        if message.address_table_lookups().is_none_or(<[_]>::is_empty) {
+            return None;
+        }
         self.shared
             .blocking(move |shared| landing::unrooted_table(&shared.pool, &message))
             .await?
@@ -107,14 +121,11 @@ impl Relay {
 
     /// Tells the app that its transaction was accepted.
     pub(crate) fn acknowledge(&mut self, call: &Call, signature: &str) -> Response {
-        self.answer(
-            json!({"jsonrpc": "2.0", "result": signature, "id": call.id})
-                .to_string()
-                .into(),
-        )
+        let reply = json!({"jsonrpc": "2.0", "result": signature, "id": call.id});
+        self.respond_with(reply.to_string().into())
     }
 
-    pub(crate) fn answer(&mut self, body: Bytes) -> Response {
+    pub(crate) fn respond_with(&mut self, body: Bytes) -> Response {
         self.exchange.outcome = if body.len() > RECORDED_BYTES_MAX {
             Outcome::TooLong
         } else {
@@ -125,30 +136,29 @@ impl Relay {
 
     pub(crate) fn refuse(&mut self, status: StatusCode) -> Response {
         self.exchange.outcome = Outcome::Status(status.as_u16());
-        provider::refusal(status)
+        provider::error_response(status)
     }
 
     pub(crate) async fn forward(&mut self, node: usize) -> Response {
         self.forward_as(node, self.exchange.request.clone()).await
     }
 
-    /// Has a node respond to another body in place of the app's.
+    /// Sends a node this body in place of the app's.
     pub(crate) async fn forward_as(&mut self, node: usize, request: Bytes) -> Response {
         self.exchange.node = Some(node);
         let Some(response) = self.shared.pool.forward(node, &self.head, Body::from(request)).await else {
             return self.refuse(StatusCode::BAD_GATEWAY);
         };
+
+        // The block engine's HTTP 400 carries a JSON-RPC error, which the record needs.
         let is_bad_request = response.status() == StatusCode::BAD_REQUEST && self.has_engine_path();
         if response.status() != StatusCode::OK && !is_bad_request {
             self.exchange.outcome = Outcome::Status(response.status().as_u16());
             return response;
         }
-        if response
-            .body()
-            .size_hint()
-            .upper()
-            .is_none_or(|length| length > RECORDED_BYTES_MAX as u64)
-        {
+
+        let length = response.body().size_hint().upper();
+        if length.is_none_or(|length| length > RECORDED_BYTES_MAX as u64) {
             self.exchange.outcome = Outcome::TooLong;
             return response;
         }

@@ -1,4 +1,4 @@
-//! Reads a bundle's status as news about each of its transactions.
+//! Turns a bundle's status into a fact about each of its transactions.
 
 use super::Fact;
 use crate::{Commitment, call::Call};
@@ -58,7 +58,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_status_speaks_for_the_transactions_of_every_bundle_that_is_still_remembered() {
+    fn a_status_yields_facts_only_for_remembered_bundles() {
         let mut bundles = Bundles::default();
         for number in 0..=BUNDLES_MAX {
             bundles.add(number.to_string(), vec![format!("s{number}")]);

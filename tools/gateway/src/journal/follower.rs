@@ -29,24 +29,23 @@ pub(super) struct Follower {
     clock: Arc<Clock>,
     /// Transactions that have not landed, and the block height until which each may be on its way.
     pending: BTreeMap<String, u64>,
-    /// Slots that the app saw at `processed`, and whose fate is open.
+    /// Slots that the app saw at `processed`, and that are neither confirmed nor abandoned yet.
     unconfirmed: BTreeSet<u64>,
     pub landed: BTreeMap<String, Landing>,
     pub abandoned: BTreeSet<u64>,
-    /// Whether the chain could not be read at the last moment when it had the answers.
+    /// Whether the chain could not be read just before it ended or lost its history.
     pub has_gap: bool,
 }
 
 impl Follower {
     pub(crate) fn new(pool: Arc<Pool>, clock: Arc<Clock>) -> Self {
-        let (pending, unconfirmed, landed, abandoned) = Default::default();
         Self {
             pool,
             clock,
-            pending,
-            unconfirmed,
-            landed,
-            abandoned,
+            pending: BTreeMap::new(),
+            unconfirmed: BTreeSet::new(),
+            landed: BTreeMap::new(),
+            abandoned: BTreeSet::new(),
             has_gap: false,
         }
     }
@@ -59,7 +58,8 @@ impl Follower {
                     is_acknowledged,
                 } if !self.landed.contains_key(&transaction.signature) => {
                     let is_dropped = event.fault.as_ref().is_some_and(|fault| fault.kind == Kind::Drop);
-                    let was_submitted = *is_acknowledged || event.is_unanswered && event.node.is_some();
+                    let was_submitted = *is_acknowledged || (event.is_unanswered && event.node.is_some());
+                    // Every transaction is looked up, but `settle` waits only for one that can be on its way.
                     let until = self.pending.entry(transaction.signature.clone()).or_default();
                     if was_submitted && !is_dropped {
                         *until = self.clock.deadline(IN_FLIGHT_BLOCKS);
@@ -87,20 +87,24 @@ impl Follower {
         }
     }
 
-    /// Asks the chain about everything that is open. `None` if the node does not respond.
+    /// Asks the chain about all pending transactions and unconfirmed slots. `None` if the node does not respond.
     pub(crate) fn poll(&mut self) -> Option<()> {
-        self.look_up_landings().and(self.look_up_forks())
+        let landings = self.look_up_landings();
+        let forks = self.look_up_forks();
+        landings.and(forks)
     }
 
     /// Lets transactions in flight land, because the chain is about to end or lose its history.
     pub(crate) fn settle(&mut self) {
-        let (height, deadline) = (self.clock.height() + SETTLE_BLOCKS, Instant::now() + SETTLE_WAIT);
+        let height = self.clock.height() + SETTLE_BLOCKS;
+        let deadline = Instant::now() + SETTLE_WAIT;
         let mut is_read = self.poll().is_some();
         while is_read && self.has_in_flight() && self.clock.height() < height && Instant::now() < deadline {
             std::thread::sleep(2 * POLL_INTERVAL);
             is_read = self.poll().is_some();
         }
         self.has_gap |= !is_read;
+
         // Afterwards, these slots would be missing although no fork abandoned them.
         self.unconfirmed.clear();
     }
@@ -112,12 +116,8 @@ impl Follower {
 
     fn look_up_landings(&mut self) -> Option<()> {
         let signatures: Vec<String> = self.pending.keys().cloned().collect();
-        for (status, signature) in self
-            .pool
-            .statuses(self.pool.primary, &signatures)?
-            .into_iter()
-            .zip(signatures)
-        {
+        let statuses = self.pool.statuses(self.pool.primary, &signatures)?;
+        for (status, signature) in statuses.into_iter().zip(signatures) {
             if let Some(status) = status.filter(SignatureStatus::is_confirmed) {
                 let landing = Landing {
                     slot: status.slot,

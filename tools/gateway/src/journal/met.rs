@@ -1,4 +1,4 @@
-//! What an app must have experienced for each kind of fault to count. An injected fault that passed it by proves nothing.
+//! What an app must have experienced for each kind of fault to count. A fault that did not affect it proves nothing.
 
 use super::{Event, Fact, Landing, Record};
 use crate::{
@@ -10,7 +10,9 @@ impl Record {
     /// Whether the app really experienced the fault of one of this record's events. False if the event has none.
     pub fn has_met(&self, event: &Event) -> bool {
         let Some(fault) = &event.fault else { return false };
-        let (got_error, landing) = (event.is_unanswered || event.is_refused, self.landing_of(event));
+        let got_error = event.is_unanswered || event.is_refused;
+        let landing = self.landing_of(event);
+
         match fault.kind {
             // It got an error, or nothing.
             Kind::RateLimit | Kind::Quota | Kind::BadGateway | Kind::Hang => got_error,
@@ -140,7 +142,8 @@ mod tests {
 
     #[test]
     fn a_notification_is_lost_only_if_the_status_check_came_too_early_and_the_transaction_landed() {
-        let (asked, confirmed) = (Fact::Asked { signature: "S".into() }, told("S", Commitment::Confirmed));
+        let asked = Fact::Asked { signature: "S".into() };
+        let confirmed = told("S", Commitment::Confirmed);
         for fault in ["silence@signatureSubscribe:1.1", "disconnect-9@signatureSubscribe:1.1"] {
             let after = |later: &[Fact], landed| is_met(fault, &[&[asked.clone(), sent()], later].concat(), landed);
             assert!(!after(std::slice::from_ref(&confirmed), Some(1)));
@@ -186,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_history_must_list_a_strangers_transaction() {
+    fn strangers_is_met_only_if_the_history_lists_a_third_party_transaction() {
         let listing = |signature| [told(signature, Commitment::Confirmed), sent()];
         let met = ["S", "spam"].map(|name| is_met("strangers@getSignaturesForAddress:0.1", &listing(name), Some(1)));
         assert_eq!(met, [false, true]);

@@ -1,10 +1,10 @@
 //! Records what the app asked, what it was told, and what was true.
 
 mod bundles;
+mod event_store;
 mod follower;
-mod keeper;
 mod met;
-mod reader;
+mod parser;
 
 pub use crate::clock::Stamp;
 
@@ -19,9 +19,9 @@ use crate::{
     tables::Tables,
 };
 use axum::body::Bytes;
+use event_store::EventStore;
 use follower::Follower;
-use keeper::Keeper;
-use reader::Reader;
+use parser::Parser;
 use serde_json::Value;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -35,7 +35,8 @@ pub(crate) const RECORDED_BYTES_MAX: usize = 256 * 1024;
 
 /// Traffic that waits to be parsed. When it is full, requests wait.
 const QUEUE_MAX: usize = 64;
-/// How often the chain is asked about open transactions. A node keeps at least 512 slots, which take longer.
+/// How often the chain is asked about pending transactions. A node keeps at least 512 slots, so none is purged between
+/// two polls.
 const FOLLOW_INTERVAL: Duration = Duration::from_millis(500);
 
 /// What an event means for the app.
@@ -93,9 +94,9 @@ pub struct Event {
     pub origin: Option<Arc<Origin>>,
     /// Its request's position among those that the product made in its test. For gRPC, its position in the run.
     pub position: Option<Trigger>,
-    /// Its place in a batch, from 1.
+    /// Its index in a batch, from 1.
     pub member: Option<u32>,
-    /// Its transaction's place in a bundle, from 0. A bundle has one event for each transaction.
+    /// Its transaction's index in a bundle, from 0. A bundle has one event for each transaction.
     pub bundle_index: Option<u8>,
     /// What is in the transaction that it sends.
     pub contents: Contents,
@@ -116,7 +117,8 @@ pub struct Event {
 impl Event {
     /// Whether both belong to one `sendBundle` call.
     pub fn is_bundled_with(&self, other: &Self) -> bool {
-        self.bundle_index.and(other.bundle_index).is_some() && (self.began, self.member) == (other.began, other.member)
+        let both_are_bundled = self.bundle_index.is_some() && other.bundle_index.is_some();
+        both_are_bundled && self.began == other.began && self.member == other.member
     }
 
     /// The transaction that it sends.
@@ -156,26 +158,28 @@ pub struct Record {
 impl Record {
     /// Adds the record of a later cluster in the same run.
     pub fn append(&mut self, later: Self) {
-        let mut keeper = Keeper::default();
+        let mut store = EventStore::default();
         for event in std::mem::take(&mut self.events) {
-            keeper.add(event);
+            store.add(event);
         }
+
         for mut event in later.events {
             event.began.micros += self.ended.micros;
             event.ended.micros += self.ended.micros;
-            let Some(Transaction { signature, .. }) = keeper.add(event).and_then(Event::transaction) else {
+            let Some(Transaction { signature, .. }) = store.add(event).and_then(Event::transaction) else {
                 continue;
             };
-            self.landed
-                .extend(later.landed.get(signature).map(|landing| (signature.clone(), *landing)));
+            if let Some(landing) = later.landed.get(signature) {
+                self.landed.insert(signature.clone(), *landing);
+            }
         }
 
-        self.events = keeper.events;
+        self.events = store.events;
         self.ended = Stamp {
             micros: self.ended.micros + later.ended.micros,
             slot: later.ended.slot,
         };
-        self.is_complete &= later.is_complete && !keeper.has_overflowed;
+        self.is_complete &= later.is_complete && !store.has_overflowed;
         self.blockhash_held = self.blockhash_held.max(later.blockhash_held);
         // The two chains use the same slot numbers.
         self.abandoned.clear();
@@ -216,7 +220,7 @@ pub(crate) enum Outcome {
     /// HTTP 429 from the block engine.
     EngineBusy,
     Lost,
-    /// The app hung up or ended while a fault held its request.
+    /// The app hung up or ended while a fault delayed its request.
     Abandoned,
 }
 
@@ -270,7 +274,7 @@ impl Exchange {
         calls
     }
 
-    /// Notes that the app got something else than the node's response.
+    /// Notes that the app got something other than the node's response.
     pub(crate) fn withhold(&mut self, instead: Outcome) {
         let response = std::mem::replace(&mut self.outcome, instead);
         self.unseen.get_or_insert(response);
@@ -369,32 +373,36 @@ impl Journal {
 }
 
 fn list_faults(mut queue: mpsc::Receiver<Work>, lines: &std::sync::mpsc::SyncSender<String>) {
-    let mut reader = Reader::default();
+    let mut parser = Parser::default();
     while let Some(work) = queue.blocking_recv() {
         let Work::Read(traffic) = work else { continue };
-        for fault in reader.read(traffic).into_iter().filter_map(|event| event.fault) {
+        for fault in parser.read(traffic).into_iter().filter_map(|event| event.fault) {
             let _ = lines.try_send(format!("injected {fault}"));
         }
     }
 }
 
 fn record(mut queue: mpsc::Receiver<Work>, pool: &Arc<Pool>, clock: Arc<Clock>) {
-    let (mut reader, mut keeper, mut tables) = (Reader::default(), Keeper::default(), Tables::default());
+    let mut parser = Parser::default();
+    let mut store = EventStore::default();
+    let mut tables = Tables::default();
     let mut follower = Follower::new(Arc::clone(pool), clock);
     let mut polled = Instant::now();
+
     let reply = loop {
         match queue.blocking_recv() {
             Some(Work::Read(traffic)) => {
-                for mut event in reader.read(traffic) {
+                for mut event in parser.read(traffic) {
                     if let Some(Fact::Sent { transaction, .. }) = event.facts.first_mut() {
                         tables.resolve(pool, transaction);
                     }
-                    if let Some(event) = keeper.add(event) {
+                    if let Some(event) = store.add(event) {
                         follower.watch(event);
                     }
                 }
             }
             Some(Work::Tick) => {}
+            // Dropping the sender at the end of this arm wakes the caller.
             Some(Work::Settle(_done)) => follower.settle(),
             Some(Work::End(reply)) => break reply,
             None => return,
@@ -406,18 +414,19 @@ fn record(mut queue: mpsc::Receiver<Work>, pool: &Arc<Pool>, clock: Arc<Clock>) 
         }
     };
 
+    // Close the queue first, so that late requests do not wait for room in it.
     drop(queue);
     follower.settle();
-    keeper
+    store
         .events
         .sort_unstable_by_key(|event| (event.began, event.member, event.bundle_index));
-    keeper.events.shrink_to_fit();
+    store.events.shrink_to_fit();
     let _ = reply.send(Record {
-        events: keeper.events,
+        events: store.events,
         ended: Stamp::default(),
         landed: follower.landed,
         abandoned: follower.abandoned,
-        is_complete: !keeper.has_overflowed && !follower.has_gap,
-        blockhash_held: reader.blockhashes.held,
+        is_complete: !store.has_overflowed && !follower.has_gap,
+        blockhash_held: parser.blockhashes.longest_use,
     });
 }

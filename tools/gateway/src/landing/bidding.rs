@@ -60,6 +60,8 @@ pub(crate) fn congest(shared: &Arc<Shared>, accounts: &[String], blocks: u32) ->
         .take(ACCOUNTS_MAX)
         .collect();
     let first = keys.first().map(Pubkey::to_string)?;
+
+    // There is one congestion at a time, so a second request for one of its accounts extends it.
     {
         let mut current = lock(&shared.market.congestion);
         if let Some(congestion) = current.as_mut() {
@@ -85,7 +87,12 @@ pub(crate) fn congest(shared: &Arc<Shared>, accounts: &[String], blocks: u32) ->
 /// report a block's lowest price for every account, so this works before the app's accounts are known.
 pub(crate) fn fill_fee_history(shared: &Arc<Shared>) {
     let mut bidder = Bidder::new(shared, Vec::new());
-    let bidding = tokio::task::spawn_blocking(move || bidder.start().map(|()| bidder.run()));
+    let bidding = tokio::task::spawn_blocking(move || {
+        if bidder.start().is_some() {
+            bidder.run();
+        }
+    });
+
     let deadline = Instant::now() + HISTORY_WAIT;
     while lacks_price(&shared.pool, &[], HISTORY_PERCENT) && !bidding.is_finished() && Instant::now() < deadline {
         std::thread::sleep(4 * POLL_INTERVAL);
@@ -120,8 +127,9 @@ struct Bidder {
     key: Keypair,
     /// Empty if it only fills the fee history, by congesting its own account.
     keys: Vec<Pubkey>,
-    /// What one account may use in a block.
+    /// The compute units that may write one account in a block.
     units: u64,
+    /// How many bids were made. Each contains its number, so that their signatures differ.
     bids: u32,
     /// The signatures of bids that are not confirmed.
     waiting: Vec<String>,
@@ -148,6 +156,7 @@ impl Bidder {
         }
     }
 
+    /// Funds the bidder, and returns once its first bid is confirmed.
     fn start(&mut self) -> Option<()> {
         let shared = Arc::clone(&self.shared);
         let Shared { pool, clock, .. } = &*shared;
@@ -169,7 +178,7 @@ impl Bidder {
         let shared = Arc::clone(&self.shared);
         while !shared.clock.has_reached(self.end_height()) {
             self.top_up();
-            shared.clock.wait_until(1, || false);
+            shared.clock.sleep_blocks(1);
         }
     }
 
@@ -190,14 +199,15 @@ impl Bidder {
         } else {
             BACKLOG_MAX
         };
-        while (self.waiting.len() as u64) < blocks_left.clamp(BACKLOG_MIN, backlog_max) {
+        let backlog = blocks_left.clamp(BACKLOG_MIN, backlog_max);
+        while (self.waiting.len() as u64) < backlog {
             self.bids += 1;
             let bid = bid(&self.key, &self.keys, self.units, self.bids, blockhash);
-            self.waiting.push(
-                pool.client(pool.primary)
-                    .send_transaction(&bid, Preflight::Skip, None)
-                    .ok()?,
-            );
+            let signature = pool
+                .client(pool.primary)
+                .send_transaction(&bid, Preflight::Skip, None)
+                .ok()?;
+            self.waiting.push(signature);
         }
         Some(landed)
     }
@@ -218,10 +228,12 @@ fn account_limit(pool: &Pool) -> Option<u64> {
         .client(pool.primary)
         .accounts(&[RAISE_ACCOUNT_LIMIT, RAISE_BLOCK_LIMIT], Commitment::Confirmed.into())
         .ok()?;
-    Some(match [0, 1].map(|gate| gates[gate].is_some()) {
-        [false, _] => 12_000_000,
-        [true, false] => 24_000_000,
-        [true, true] => 40_000_000,
+    let raises_account_limit = gates[0].is_some();
+    let raises_block_limit = gates[1].is_some();
+    Some(match (raises_account_limit, raises_block_limit) {
+        (false, _) => 12_000_000,
+        (true, false) => 24_000_000,
+        (true, true) => 40_000_000,
     })
 }
 
@@ -232,6 +244,7 @@ fn bid(payer: &Keypair, accounts: &[Pubkey], units: u64, number: u32, blockhash:
         accounts: Vec::new(),
         data: data.concat(),
     };
+    // These set the compute unit limit, the price, and the limit on loaded data.
     let mut instructions = vec![
         instruction(compute_budget::ID, &[&[2], &REQUESTED_UNITS.to_le_bytes()]),
         instruction(compute_budget::ID, &[&[3], &PRICE.to_le_bytes()]),
@@ -239,15 +252,17 @@ fn bid(payer: &Keypair, accounts: &[Pubkey], units: u64, number: u32, blockhash:
         instruction(compute_budget::ID, &[&[4], &1_u32.to_le_bytes()]),
     ];
 
-    let room = units - FIXED_UNITS - WRITE_LOCK_UNITS * (accounts.len() as u64 + 1);
-    let mut claims = room / SECP256K1_UNITS;
+    // A precompile instruction starts with its number of signatures, in one byte. The payer takes a write lock too.
+    let units_to_fill = units - FIXED_UNITS - WRITE_LOCK_UNITS * (accounts.len() as u64 + 1);
+    let mut claims = units_to_fill / SECP256K1_UNITS;
     while claims > 0 {
         let count = u8::try_from(claims).unwrap_or(u8::MAX);
         instructions.push(instruction(secp256k1_program::ID, &[&[count]]));
         claims -= u64::from(count);
     }
 
-    let rest = (room % SECP256K1_UNITS / ED25519_UNITS) as u8;
+    // The cheaper Ed25519 signatures fill the remainder.
+    let rest = (units_to_fill % SECP256K1_UNITS / ED25519_UNITS) as u8;
     let mut last = instruction(ed25519_program::ID, &[&[rest], &number.to_le_bytes()]);
     last.accounts = accounts
         .iter()

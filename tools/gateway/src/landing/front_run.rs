@@ -1,6 +1,6 @@
-//! A stranger gets to an account between a transaction's preflight and its execution.
+//! The `front-run` fault: a third party creates or funds an account between a transaction's preflight and execution.
 
-use super::{balance, confirm, preflight, stranger::Manner};
+use super::{balance, confirm, preflight, third_party::SendMode};
 use crate::{call::Call, effect::ASSOCIATED_TOKEN, shared::Shared, tables::account_keys};
 use serde_json::Value;
 use solana_instruction::{AccountMeta, Instruction};
@@ -9,7 +9,7 @@ use solana_sdk_ids::system_program;
 use solana_system_interface::instruction::transfer;
 use sundog_types::Pubkey;
 
-/// An instruction that creates its second account, in the order in which the stranger tries them.
+/// An instruction that creates its second account, in the order in which the third party tries them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Creation {
     TokenAccount,
@@ -21,11 +21,10 @@ enum Creation {
 /// The creations of a sanitized message, each with the indexes of its accounts.
 fn creations(message: &VersionedMessage) -> Vec<(Creation, &[u8])> {
     let mut found = Vec::new();
-    for instruction in message
-        .instructions()
-        .iter()
-        .filter(|instruction| instruction.accounts.len() >= 2)
-    {
+    for instruction in message.instructions() {
+        if instruction.accounts.len() < 2 {
+            continue;
+        }
         let program = message.static_account_keys()[usize::from(instruction.program_id_index)];
         let creation = match instruction.data.as_slice() {
             [] | [0] if program == ASSOCIATED_TOKEN => Creation::TokenAccount,
@@ -44,25 +43,29 @@ pub(crate) fn creates_account(message: &VersionedMessage) -> bool {
 }
 
 pub(crate) struct FrontRun {
-    /// What the stranger did, in words.
-    pub deed: String,
+    /// What the third party did, for the record.
+    pub description: String,
     /// Whether it funded an address, as opposed to creating a token account.
     pub has_funded: bool,
     /// The parameters that send the app's transaction without another preflight.
     pub params: Value,
 }
 
-/// Runs a send's preflight, and then has the stranger create or fund an account that it creates.
+/// Runs a send's preflight, and then has the third party create or fund an account that it creates.
 pub(crate) fn front_run(shared: &Shared, call: &Call) -> Option<FrontRun> {
     let Shared {
         pool,
         clock,
         market,
-        stranger,
+        third_party,
         ..
     } = shared;
-    let message = Some(call.decode()?.message).filter(creates_account)?;
-    let (params, keys) = (preflight(pool, call)?, account_keys(pool, &message)?);
+    let message = call.decode()?.message;
+    if !creates_account(&message) {
+        return None;
+    }
+    let params = preflight(pool, call)?;
+    let keys = account_keys(pool, &message)?;
 
     for (creation, indexes) in creations(&message) {
         let accounts: Vec<Pubkey> = indexes.iter().map(|index| keys[usize::from(*index)]).collect();
@@ -71,8 +74,8 @@ pub(crate) fn front_run(shared: &Shared, call: &Call) -> Option<FrontRun> {
             continue;
         }
 
-        let payer = stranger.funded(pool, clock)?;
-        let (deed, instruction) = if creation == Creation::System {
+        let payer = third_party.funded_address(pool, clock)?;
+        let (action, instruction) = if creation == Creation::System {
             let rent = pool.ledger().rent_minimum(0).ok()?;
             ("funded account", transfer(&payer, &account, rent.max(1)))
         } else {
@@ -83,11 +86,12 @@ pub(crate) fn front_run(shared: &Shared, call: &Call) -> Option<FrontRun> {
                 Instruction::new_with_bytes(ASSOCIATED_TOKEN, &[0], metas),
             )
         };
+
         // The node refuses this if the app's transaction also creates the mint.
-        if let Some(signature) = stranger.send(pool, market, vec![instruction], Manner::Checked) {
+        if let Some(signature) = third_party.send(pool, market, vec![instruction], SendMode::LegacyWithPreflight) {
             confirm(pool, clock, &signature);
             return Some(FrontRun {
-                deed: format!("{deed} {account}"),
+                description: format!("{action} {account}"),
                 has_funded: creation == Creation::System,
                 params,
             });

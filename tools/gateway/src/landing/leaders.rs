@@ -1,10 +1,10 @@
-//! Who leads next, and whether a fault is making a leader fork or skip its slots.
+//! The upcoming leaders, and whether a fault is making a leader fork or skip its slots.
 
 use crate::{Commitment, pool::Pool};
 use std::sync::atomic::{AtomicBool, Ordering};
 use sundog_net::client::Client;
 
-/// How many slots an order may take to reach the nodes.
+/// How many slots a fault command may take to reach the nodes.
 pub(super) const ORDER_SLOTS: u64 = 6;
 
 pub(crate) struct Leaders {
@@ -16,7 +16,7 @@ pub(crate) struct Leaders {
     pub(super) is_busy: AtomicBool,
     /// Whether the minority node is on its own fork now.
     pub(super) is_forked: AtomicBool,
-    /// Locked while a reader waits for skipped slots.
+    /// Locked while a request waits for skipped slots.
     pub(super) gap: tokio::sync::Mutex<()>,
 }
 
@@ -27,7 +27,7 @@ impl Leaders {
             let node = &pool.nodes[*index];
             *index != pool.primary && node.takes_faults && node.stake > 0 && 3 * u128::from(node.stake) < total
         };
-        // With a fifth of the stake, it leads often, and the others have votes to spare.
+        // Prefer the node nearest to a fifth of the stake: it leads often, and the others have votes to spare.
         let distance = |node: &usize| (5 * u128::from(pool.nodes[*node].stake)).abs_diff(total);
         let minority = (0..pool.nodes.len()).filter(is_dispensable).min_by_key(distance);
         let ledger = pool.ledger().clone();
@@ -47,22 +47,23 @@ impl Leaders {
 
     /// The node that is on a minority fork now.
     pub(crate) fn forked_node(&self) -> Option<usize> {
-        self.minority.filter(|_| self.is_forked.load(Ordering::Relaxed))
+        if self.is_forked.load(Ordering::Relaxed) {
+            self.minority
+        } else {
+            None
+        }
     }
 
     /// The identity of the leader this many slots from now.
     pub(super) fn leader_in(&self, slots: u64) -> Option<String> {
-        let slot = self
-            .ledger
-            .ledger_slot(Commitment::Processed.into())
-            .ok()?
-            .saturating_add(slots);
-        Some(self.ledger.slot_leaders(slot, 1).ok()?.pop()?.to_string())
+        let current = self.ledger.ledger_slot(Commitment::Processed.into()).ok()?;
+        let leader = self.ledger.slot_leaders(current.saturating_add(slots), 1).ok()?.pop()?;
+        Some(leader.to_string())
     }
 
-    /// Waits until a `skip` fault has made its gap, so that a reader which times out and asks again still meets the gap.
+    /// Waits until a `skip` fault has made its gap, so that a client which times out and asks again still sees the gap.
     pub(crate) async fn await_gap(&self) {
-        drop(self.gap.lock().await);
+        let _gap = self.gap.lock().await;
     }
 
     /// How many slots have no block.

@@ -15,7 +15,7 @@ pub(super) const PRICE: u64 = 2_000_000;
 
 #[derive(Default)]
 pub(crate) struct Market {
-    /// The congestion that lasts now. There is one at a time.
+    /// The current congestion. There is one at a time.
     pub(super) congestion: Mutex<Option<Congestion>>,
     /// How many bidders are at work, for that congestion or for the fee history.
     pub(super) bidders: AtomicUsize,
@@ -27,8 +27,8 @@ pub(super) struct Congestion {
 }
 
 impl Market {
-    /// Ends the congestion if it would hold up a cheat or an airdrop to one of these accounts.
-    pub(crate) fn spare(&self, accounts: &[&str]) {
+    /// Ends the congestion if it includes one of these accounts, so that it does not delay a test's set-up.
+    pub(crate) fn end_congestion_of(&self, accounts: &[&str]) {
         if let Some(congestion) = lock(&self.congestion).as_mut()
             && congestion
                 .accounts

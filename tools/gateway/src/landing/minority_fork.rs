@@ -29,8 +29,10 @@ pub(crate) fn fork(shared: &Arc<Shared>, call: &Call, signature: &str, blocks: u
         node,
     };
     let slot = fork.begin(params, signature)?;
-    // The task owns the fork, which therefore ends when the wait does.
-    tokio::task::spawn_blocking(move || fork.shared.clock.wait_until(blocks, || false).then_some(fork));
+    tokio::task::spawn_blocking(move || {
+        fork.shared.clock.sleep_blocks(blocks);
+        drop(fork);
+    });
     Some(format!("slot {slot} of node-{node}"))
 }
 
@@ -60,9 +62,9 @@ impl Fork {
         let node = self.node;
         let [withhold, partition] = self.orders();
         let leads_in = |slots| leaders.leader_in(slots).as_ref() == Some(&pool.nodes[node].identity);
-        clock
-            .wait_until(WINDOW_WAIT_BLOCKS, || leads_in(ORDER_SLOTS + WINDOW_SLOTS))
-            .then_some(())?;
+        if !clock.wait_until(WINDOW_WAIT_BLOCKS, || leads_in(ORDER_SLOTS + WINDOW_SLOTS)) {
+            return None;
+        }
 
         // Under Alpenglow, a leader that is cut off cannot start its window, so at first it only stops sending.
         control.order(&withhold).ok()?;

@@ -1,6 +1,7 @@
 //! What happens to a transaction between its acceptance and a block. Everything here blocks its thread.
 
 mod bidding;
+mod failure;
 mod front_run;
 mod leaders;
 mod market;
@@ -8,17 +9,16 @@ mod minority_fork;
 mod root_bank;
 mod skipped_slots;
 mod spam;
-mod spoiler;
-mod stranger;
+mod third_party;
 
 pub(crate) use bidding::{await_price, congest, fill_fee_history};
+pub(crate) use failure::fail_on_chain;
 pub(crate) use front_run::{creates_account, front_run};
 pub(crate) use leaders::Leaders;
 pub(crate) use market::Market;
 pub(crate) use minority_fork::fork;
 pub(crate) use root_bank::{accept_unrooted, unrooted_table};
-pub(crate) use spoiler::fail_on_chain;
-pub(crate) use stranger::Stranger;
+pub(crate) use third_party::ThirdParty;
 
 use crate::{
     Commitment,
@@ -41,7 +41,7 @@ const CONFIRM_WAIT_BLOCKS: u32 = 40;
 const FINALITY_WAIT_BLOCKS: u32 = 40;
 
 /// Changes the chain around a call, with `skip`, `congestion` or `strangers`. Returns the leader or account involved.
-pub(crate) fn disturb(shared: &Arc<Shared>, call: &Call, kind: Kind, length: u32) -> Option<String> {
+pub(crate) fn inject_chain_fault(shared: &Arc<Shared>, call: &Call, kind: Kind, length: u32) -> Option<String> {
     let writes = || {
         let mut transaction = call.transaction()?;
         Tables::default().resolve(&shared.pool, &mut transaction);
@@ -50,13 +50,13 @@ pub(crate) fn disturb(shared: &Arc<Shared>, call: &Call, kind: Kind, length: u32
     match kind {
         Kind::Skip => skipped_slots::skip_around(shared, call, length).map(|node| format!("node-{node}")),
         Kind::Congestion => congest(shared, &writes()?, length),
-        Kind::Strangers if call.method == SEND => spam::visit(shared, &writes()?),
-        Kind::Strangers => spam::visit_reader(shared, call),
+        Kind::Strangers if call.method == SEND => spam::spam_accounts(shared, &writes()?),
+        Kind::Strangers => spam::spam_subject_of(shared, call),
         _ => None,
     }
 }
 
-/// Gives the primary node an order about one transaction. `None` if it cannot take it.
+/// Tells the primary node what to do with the copies of a transaction that it forwards. `None` if that fails.
 pub(crate) fn divert(shared: &Shared, signature: &str, step: DiversionStep) -> Option<()> {
     let diversion = Diversion {
         signature: signature.parse().ok()?,
@@ -70,12 +70,8 @@ pub(crate) fn divert(shared: &Shared, signature: &str, step: DiversionStep) -> O
 pub(crate) fn rebroadcast_tips(pool: &Pool, call: &Call) {
     let config = json!({"encoding": call.option("encoding"), "skipPreflight": true});
     for (index, transaction) in call.decode_all().iter().enumerate() {
-        if transaction
-            .message
-            .static_account_keys()
-            .iter()
-            .any(|key| TIP_ACCOUNTS.contains(key))
-        {
+        let keys = transaction.message.static_account_keys();
+        if keys.iter().any(|key| TIP_ACCOUNTS.contains(key)) {
             submit(pool, pool.primary, &json!([call.param(0)[index], config]));
         }
     }
@@ -91,10 +87,12 @@ fn preflight(pool: &Pool, call: &Call) -> Option<Value> {
             "minContextSlot": call.option("minContextSlot"),
             "sigVerify": call.option("skipSigVerify") != true,
         });
-        if pool.simulate(call.param(0), &config).ok()?.is_some() {
+        let error = pool.simulate(call.param(0), &config).ok()?;
+        if error.is_some() {
             return None;
         }
     }
+
     let mut config = call.param(1).as_object().cloned().unwrap_or_default();
     config.insert("skipPreflight".to_owned(), true.into());
     config.remove("minContextSlot");
@@ -104,7 +102,10 @@ fn preflight(pool: &Pool, call: &Call) -> Option<Value> {
 /// Airdrops to one of the gateway's own keys, and waits for that.
 fn fund(pool: &Pool, clock: &Clock, key: &Pubkey, lamports: u64) -> Option<()> {
     let airdrop = pool.client(pool.primary).request_airdrop(key, lamports).ok()?;
-    confirm(pool, clock, &airdrop).then_some(())
+    if !confirm(pool, clock, &airdrop) {
+        return None;
+    }
+    Some(())
 }
 
 /// Waits for a transaction. Returns whether it was confirmed in time.

@@ -1,7 +1,7 @@
 //! Leaders that resolve lookup tables in their root bank, as Agave's do.
 //!
 //! Such a leader discards a transaction whose table entries are not rooted yet, although preflight passes. Sundog's
-//! leaders would take it, so the gateway keeps it from them, and plays the part of the node's retries.
+//! leaders would take it, so the gateway keeps it from them, and retries it as the node would.
 
 use super::{preflight, submit};
 use crate::{Commitment, call::Call, pool::Pool, shared::Shared, tables};
@@ -42,29 +42,30 @@ fn rooted_entries(pool: &Pool, table: &str) -> Option<usize> {
 /// Accepts a transaction that leaders would discard now, and retries it as often as the call allows. Returns its
 /// signature, or `None` if a node has to respond: to refuse it, or to sign it.
 pub(crate) fn accept_unrooted(shared: &Arc<Shared>, call: &Call) -> Option<String> {
-    let transaction = call
-        .decode()
-        .filter(|transaction| transaction.signatures[0] != Signature::default())?;
-    let (params, held) = (preflight(&shared.pool, call)?, shared.hold()?);
-    let retries = call
-        .option("maxRetries")
-        .as_u64()
-        .unwrap_or(RETRIES_MAX)
-        .min(RETRIES_MAX);
+    let transaction = call.decode()?;
+    if transaction.signatures[0] == Signature::default() {
+        return None;
+    }
+    let params = preflight(&shared.pool, call)?;
+    let permit = shared.try_fault_permit()?;
+    let max_retries = call.option("maxRetries").as_u64();
+    let retries = max_retries.unwrap_or(RETRIES_MAX).min(RETRIES_MAX);
 
-    let (shared, message) = (Arc::clone(shared), transaction.message);
-    let retry = move |shared: &Arc<Shared>| {
-        let is_taken = shared.clock.is_released() || unrooted_table(&shared.pool, &message).is_none();
-        is_taken && submit(&shared.pool, shared.pool.primary, &params).is_some()
+    let shared = Arc::clone(shared);
+    let message = transaction.message;
+    let try_submit = move |shared: &Arc<Shared>| {
+        let may_land = shared.clock.is_released() || unrooted_table(&shared.pool, &message).is_none();
+        may_land && submit(&shared.pool, shared.pool.primary, &params).is_some()
     };
     tokio::spawn(async move {
         for _ in 0..retries {
             shared.clock.reach(shared.clock.deadline(RETRY_BLOCKS)).await;
-            if shared.blocking(retry.clone()).await != Some(false) {
-                break;
+            match shared.blocking(try_submit.clone()).await {
+                Some(false) => {}
+                Some(true) | None => break,
             }
         }
-        drop(held);
+        drop(permit);
     });
     Some(transaction.signatures[0].to_string())
 }

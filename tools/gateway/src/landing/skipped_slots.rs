@@ -4,13 +4,15 @@ use super::{FINALITY_WAIT_BLOCKS, leaders::ORDER_SLOTS};
 use crate::{Commitment, call::Call, fault::SEND, shared::Shared};
 use std::sync::atomic::Ordering;
 
-/// Makes leaders skip slots just before and soon after the slot that a call is about to learn. Returns one of them.
+/// Makes leaders skip slots just before and soon after the slot that a call is about to learn. Returns the first
+/// leader's node.
 pub(super) fn skip_around(shared: &Shared, call: &Call, slots: u32) -> Option<usize> {
     // These calls return no slot, so they need not wait for a gap to appear.
     if matches!(call.method.as_str(), SEND | "getBlock") {
         return skip(shared, slots);
     }
 
+    // One gap goes before the slot that the call returns.
     let leaders = &shared.leaders;
     let _gap = leaders.gap.blocking_lock();
     let before = leaders.skipped(Commitment::Confirmed);
@@ -19,6 +21,7 @@ pub(super) fn skip_around(shared: &Shared, call: &Call, slots: u32) -> Option<us
         leaders.skipped(Commitment::Confirmed) > before
     });
 
+    // A second gap goes after it.
     skip(shared, slots);
     if call.commitment() == Commitment::Finalized && !call.method.starts_with("slot") {
         shared
@@ -29,15 +32,14 @@ pub(super) fn skip_around(shared: &Shared, call: &Call, slots: u32) -> Option<us
 }
 
 /// Makes the next leader skip its slots for a while. Returns its node.
-fn skip(
-    Shared {
+fn skip(shared: &Shared, slots: u32) -> Option<usize> {
+    let Shared {
         pool, control, leaders, ..
-    }: &Shared,
-    slots: u32,
-) -> Option<usize> {
+    } = shared;
     if leaders.is_busy.load(Ordering::Relaxed) {
         return None;
     }
+
     let leader = leaders.leader_in(ORDER_SLOTS)?;
     let node = pool
         .nodes

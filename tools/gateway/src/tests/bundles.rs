@@ -21,7 +21,10 @@ const SHOP: Pubkey = Pubkey::new_from_array([2; 32]);
 /// A transaction in base58 that pays each recipient.
 fn paying(recipients: &[Pubkey]) -> Value {
     let payer = Keypair::new_from_array([1; 32]);
-    let transfers = Vec::from_iter(recipients.iter().map(|to| transfer(&payer.pubkey(), to, 1_000)));
+    let transfers: Vec<_> = recipients
+        .iter()
+        .map(|to| transfer(&payer.pubkey(), to, 1_000))
+        .collect();
     let signed = Transaction::new_signed_with_payer(&transfers, Some(&payer.pubkey()), &[&payer], Hash::default());
     bs58::encode(encode_transaction(&signed.into())).into_string().into()
 }
@@ -31,7 +34,7 @@ fn bundle() -> Value {
 }
 
 #[test]
-fn only_the_tip_of_an_unbundled_bundle_is_sent_on_and_every_transaction_is_recorded() {
+fn unbundling_resends_only_the_tip_and_records_every_transaction() {
     let rig = Rig::new(&["unbundled-4@sendBundle:1"]);
     let id = rig.call(SEND_BUNDLE, &bundle()).expect("accepted");
     rig.until(|| !rig.chain().sends.is_empty());
@@ -58,7 +61,7 @@ fn a_bundle_that_the_node_refuses_pays_no_tip() {
 }
 
 #[test]
-fn the_block_engines_refusal_reaches_the_app_as_http_400_and_the_record_with_its_cause() {
+fn a_block_engine_error_is_relayed_as_http_400_and_recorded_with_its_cause() {
     for faults in [&[][..], &["lost-auction@sendBundle:1"]] {
         let rig = Rig::new(faults);
         rig.chain().fails_preflight = true;

@@ -37,7 +37,7 @@ fn take_messages(rig: &Rig) -> Vec<VersionedMessage> {
 }
 
 #[test]
-fn a_stranger_reaches_a_history_before_the_app_does_and_moves_no_lamports() {
+fn spam_is_sent_before_the_request_is_served_and_moves_no_lamports() {
     let rig = Rig::new(&[
         "strangers@getSignaturesForAddress:0.1",
         "strangers@sendTransaction:1",
@@ -66,9 +66,10 @@ fn a_stranger_reaches_a_history_before_the_app_does_and_moves_no_lamports() {
 }
 
 #[test]
-fn a_stranger_gets_to_a_new_account_only_after_preflight_has_passed() {
+fn an_account_creation_is_front_run_only_after_preflight_has_passed() {
     let faults = [1, 2, 3, 4].map(|number| format!("front-run@sendTransaction:{number}"));
-    let (rig, payer) = (Rig::new(&faults.each_ref().map(String::as_str)), payer().pubkey());
+    let rig = Rig::new(&faults.each_ref().map(String::as_str));
+    let payer = payer().pubkey();
     let accounts = vec![AccountMeta::new(payer, true), AccountMeta::new(ACCOUNT, false)];
     let create = |seed| create_account_with_seed(&payer, &ACCOUNT, &payer, seed, 1, 0, &OTHER);
     for creation in [
@@ -90,7 +91,8 @@ fn a_stranger_gets_to_a_new_account_only_after_preflight_has_passed() {
 
 #[test]
 fn a_resend_does_not_overtake_the_front_runner() {
-    let (rig, payer) = (Rig::new(&["front-run@sendTransaction:1"]), payer().pubkey());
+    let rig = Rig::new(&["front-run@sendTransaction:1"]);
+    let payer = payer().pubkey();
     let params = sending(
         create_account_with_seed(&payer, &ACCOUNT, &payer, "a", 1, 0, &OTHER),
         &[],
@@ -98,7 +100,7 @@ fn a_resend_does_not_overtake_the_front_runner() {
     let request = json!({"id": 1, "method": SEND, "params": params}).to_string();
     rig.chain().is_stalled = true;
     let _first = rig.begin(&request);
-    rig.until(|| rig.gateway.shared.stranger.race.try_lock().is_err());
+    rig.until(|| rig.gateway.shared.third_party.busy.try_lock().is_err());
 
     let _resend = rig.begin(&request);
     assert!(!rig.gateway.shared.clock.wait_until(3, || !rig.chain().sends.is_empty()));
@@ -108,7 +110,7 @@ fn a_resend_does_not_overtake_the_front_runner() {
 }
 
 #[test]
-fn leaders_take_a_lookup_only_once_it_is_rooted_and_only_from_a_retry() {
+fn a_transaction_with_an_unrooted_table_lands_only_when_retried_after_the_root() {
     let rig = Rig::new(&["unrooted-table@sendTransaction:2", "lost-response@sendTransaction:2.2"]);
     let tables = [AddressLookupTableAccount {
         key: OTHER,
@@ -132,12 +134,12 @@ fn leaders_take_a_lookup_only_once_it_is_rooted_and_only_from_a_retry() {
     rig.chain().root = 2;
     rig.until(|| !rig.chain().sends.is_empty());
     rig.call(SEND, &once).expect("accepted");
-    let taken = Vec::from_iter(rig.chain().sends.iter().map(|call| call.param(0).clone()));
+    let taken: Vec<_> = rig.chain().sends.iter().map(|call| call.param(0).clone()).collect();
     assert_eq!(taken, [retried[0].clone(), once[0].clone()]);
 }
 
 #[test]
-fn slots_are_skipped_behind_and_ahead_of_the_one_that_a_reader_learns() {
+fn slots_are_skipped_before_and_after_the_slot_that_a_call_returns() {
     let rig = Rig::new(&["skip-16@getSlot:0.1", "skip-8@getBlock:0.1"]);
     rig.call("getSlot", &json!([])).expect("a slot");
     assert_eq!(rig.chain().orders, ["skip 0 --for 16slots"; 2]);

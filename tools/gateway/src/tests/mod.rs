@@ -9,7 +9,7 @@ mod streams;
 use crate::{
     Fact, Transaction,
     call::Call,
-    shared::HELD_MAX,
+    shared::FAULT_PERMITS_MAX,
     tables::{TABLES_MAX, Tables},
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
@@ -46,7 +46,7 @@ fn transaction(blockhash: u8, price: Option<u8>) -> (Value, String) {
 }
 
 #[test]
-fn each_read_meets_its_own_fault_and_no_other() {
+fn each_read_gets_its_own_fault_and_no_other() {
     let rig = Rig::new(&[
         "rate-limit@getBalance:0.1",
         "bad-gateway@getBalance:0.2",
@@ -89,7 +89,9 @@ fn transactions_are_dropped_delayed_or_sent_without_a_response() {
         (rig.call("sendTransaction", &transaction(2, None).0), rig.take_log()),
         (None, vec![None])
     );
-    let ((delayed, signature), clock) = (transaction(3, Some(5)), &rig.gateway.shared.clock);
+
+    let (delayed, signature) = transaction(3, Some(5));
+    let clock = &rig.gateway.shared.clock;
     let due = clock.deadline(3);
     assert_eq!(rig.call("sendTransaction", &delayed), Some(signature.into()));
     assert!(
@@ -115,7 +117,7 @@ fn transactions_are_dropped_delayed_or_sent_without_a_response() {
 }
 
 #[test]
-fn a_transaction_that_the_node_refuses_meets_no_fault() {
+fn a_transaction_that_the_node_refuses_gets_no_fault() {
     let rig = Rig::new(&["drop@sendTransaction:1"]);
     let (mut params, _) = transaction(1, None);
     params[1]["minContextSlot"] = 99.into();
@@ -126,7 +128,8 @@ fn a_transaction_that_the_node_refuses_meets_no_fault() {
 
 #[test]
 fn writes_through_any_number_of_lookup_tables_are_resolved() {
-    let (rig, mut tables) = (Rig::new(&[]), Tables::default());
+    let rig = Rig::new(&[]);
+    let mut tables = Tables::default();
     let lookups = (0..=TABLES_MAX)
         .map(|table| (table.to_string(), vec![1, 200]))
         .collect();
@@ -160,7 +163,7 @@ fn unsigned_transactions_count_as_different_ones() {
 }
 
 #[test]
-fn airdrops_cheats_and_their_confirmations_meet_no_fault() {
+fn airdrops_cheats_and_their_confirmations_get_no_fault() {
     let methods = ["requestAirdrop", "surfnet_setAccount", "getSignatureStatuses"];
     let faults = methods.map(|method| format!("bad-gateway@{method}:0.1"));
     let rig = Rig::new(&faults.each_ref().map(String::as_str));
@@ -171,13 +174,13 @@ fn airdrops_cheats_and_their_confirmations_meet_no_fault() {
 }
 
 #[test]
-fn when_too_much_is_held_back_a_request_meets_no_fault() {
+fn a_request_gets_no_fault_when_the_fault_permits_run_out() {
     let rig = Rig::new(&["bad-gateway@getSlot:0.1"]);
     let _all = rig
         .gateway
         .shared
-        .held
-        .try_acquire_many(HELD_MAX as u32)
+        .fault_permits
+        .try_acquire_many(FAULT_PERMITS_MAX as u32)
         .expect("none is held");
     assert_eq!(rig.call("getSlot", &json!([])), Some(1.into()));
 }

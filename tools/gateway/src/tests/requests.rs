@@ -1,7 +1,7 @@
 //! Faults of HTTP requests and of batches.
 
 use super::{Rig, transaction};
-use crate::shared::HELD_MAX;
+use crate::shared::FAULT_PERMITS_MAX;
 use serde_json::{Value, json};
 use sundog_faults::DiversionStep;
 
@@ -36,7 +36,7 @@ fn a_429_has_a_providers_body() {
 }
 
 #[test]
-fn sends_take_effect_behind_a_504_or_a_lost_response_also_in_a_batch() {
+fn single_and_batched_sends_take_effect_despite_a_504_or_a_lost_response() {
     let rig = Rig::new(&[
         "gateway-timeout@batch:0.1",
         "gateway-timeout@batch:0.2",
@@ -59,7 +59,7 @@ fn sends_take_effect_behind_a_504_or_a_lost_response_also_in_a_batch() {
         .filter(|event| event.fault.is_some())
         .map(|event| event.member);
     assert_eq!(
-        (Vec::from_iter(faulted), record.landed.len()),
+        (faulted.collect::<Vec<_>>(), record.landed.len()),
         (vec![Some(2), Some(2), None], 3)
     );
     assert!(
@@ -91,7 +91,7 @@ fn a_fault_on_one_member_leaves_the_others_alone() {
         .filter(|event| event.fault.is_some())
         .map(|event| (event.member, event.node, event.is_refused));
     assert_eq!(
-        Vec::from_iter(faulted),
+        faulted.collect::<Vec<_>>(),
         [
             (Some(2), None, true),
             (Some(1), Some(1), false),
@@ -112,7 +112,8 @@ fn held_requests_are_recorded_as_unanswered_when_the_app_hangs_up_or_ends() {
         "hang@getBalance:1.1",
         "slow-200@getBalance:1.2",
     ]);
-    let await_held = |count| rig.until(|| rig.gateway.shared.held.available_permits() == HELD_MAX - count);
+    let await_held =
+        |count| rig.until(|| rig.gateway.shared.fault_permits.available_permits() == FAULT_PERMITS_MAX - count);
     let impatient = rig.begin(&send(1));
     await_held(1);
     drop(impatient);

@@ -92,7 +92,8 @@ impl Chain {
             "getSignatureStatuses" => {
                 json!({"value": vec![json!({"slot": 1, "confirmationStatus": "confirmed"}); call.subjects().len()]})
             }
-            "simulateTransaction" => json!({"value": {"err": self.fails_preflight.then_some("AccountNotFound")}}),
+            "simulateTransaction" if self.fails_preflight => json!({"value": {"err": "AccountNotFound"}}),
+            "simulateTransaction" => json!({"value": {"err": null}}),
             "sendTransaction" if call.option("minContextSlot") == 99 => {
                 return json!({"id": call.id, "error": {"code": -32016, "message": "no"}});
             }
@@ -133,7 +134,8 @@ impl Control for Arc<Mutex<Chain>> {
 
 /// Gives each subscription its call's id, and then notifies all subscriptions so far.
 async fn serve_websocket(stream: tokio::net::TcpStream) -> Option<()> {
-    let (mut socket, mut ids) = (tokio_tungstenite::accept_async(stream).await.ok()?, Vec::new());
+    let mut socket = tokio_tungstenite::accept_async(stream).await.ok()?;
+    let mut ids = Vec::new();
     loop {
         let id = Call::parse_all(&socket.next().await?.ok()?.into_data()).pop()?.id;
         socket
@@ -153,7 +155,8 @@ async fn serve_websocket(stream: tokio::net::TcpStream) -> Option<()> {
 /// Stands in for gRPC, which the gateway does not parse.
 async fn echo(mut stream: tokio::net::TcpStream) -> Option<()> {
     let (mut reader, mut writer) = stream.split();
-    tokio::io::copy(&mut reader, &mut writer).await.ok().map(drop)
+    tokio::io::copy(&mut reader, &mut writer).await.ok()?;
+    Some(())
 }
 
 fn bind(runtime: &Runtime) -> (SocketAddr, TcpListener) {
@@ -197,42 +200,37 @@ impl Rig {
     }
 
     pub(crate) fn within(scope: Scope, faults: &[&str]) -> Self {
-        let (runtime, chain) = (Runtime::new().expect("a runtime"), Arc::<Mutex<Chain>>::default());
+        let runtime = Runtime::new().expect("a runtime");
+        let chain = Arc::<Mutex<Chain>>::default();
         let mut nodes = Vec::new();
         for (number, lag) in [0, 9].into_iter().enumerate() {
             let chain = Arc::clone(&chain);
             let router = Router::new().fallback(move |uri: Uri, body: Bytes| async move {
                 let reply = lock(&chain).respond(number, &serde_json::from_slice(&body).unwrap_or_default());
                 let is_bad_request = uri.path().starts_with("/api/v1/") && reply["error"]["code"] == -32602;
-                (
-                    if is_bad_request {
-                        StatusCode::BAD_REQUEST
-                    } else {
-                        StatusCode::OK
-                    },
-                    reply.to_string(),
-                )
+                let status = if is_bad_request {
+                    StatusCode::BAD_REQUEST
+                } else {
+                    StatusCode::OK
+                };
+                (status, reply.to_string())
             });
             let (address, listener) = bind(&runtime);
             let capped = Capped::new(listener, 64, Duration::from_secs(60), Arc::default());
             runtime.spawn(sundog_net::http_server::serve(capped, move |_, _| router.clone()));
-            let (rpc, websocket) = (
-                format!("http://{address}"),
-                format!("ws://{}", listen(&runtime, serve_websocket)),
-            );
-            let (identity, stake) = (identity(number), u64::from(lag == 0));
             nodes.push(Node {
-                identity,
-                rpc,
-                websocket,
+                identity: identity(number),
+                rpc: format!("http://{address}"),
+                websocket: format!("ws://{}", listen(&runtime, serve_websocket)),
                 lag,
-                stake,
+                stake: u64::from(lag == 0),
                 takes_faults: true,
             });
         }
 
         let listeners = Listeners::bind(Ipv4Addr::LOCALHOST.into(), 0, None).expect("free ports");
-        let (url, grpc_url) = (listeners.rpc_url(), listeners.grpc_url());
+        let url = listeners.rpc_url();
+        let grpc_url = listeners.grpc_url();
         let plan = Plan::exactly(faults.iter().map(|fault| fault.parse().expect("a fault")).collect()).within(scope);
         let control = Box::new(Arc::clone(&chain));
         let gateway = Gateway::start(listeners, nodes, control, plan, Output::Record).expect("it starts");
@@ -289,7 +287,7 @@ impl Rig {
     }
 
     #[track_caller]
-    pub(crate) fn until(&self, holds: impl FnMut() -> bool) {
-        assert!(self.gateway.shared.clock.wait_until(400, holds));
+    pub(crate) fn until(&self, condition: impl FnMut() -> bool) {
+        assert!(self.gateway.shared.clock.wait_until(400, condition));
     }
 }

@@ -87,7 +87,8 @@ fn silence_spares_test_codes_subscriptions_on_the_same_socket() {
 #[test]
 fn a_disconnect_spares_test_codes_old_and_new_sockets() {
     let rig = Rig::within(Scope::Product, &["disconnect-200@blockSubscribe:0.2"]);
-    let (mut old, reopening) = (Socket::open(&rig), rig.gateway.shared.clock.deadline(200));
+    let mut old = Socket::open(&rig);
+    let reopening = rig.gateway.shared.clock.deadline(200);
     old.subscribe(1, "test").receives(&["reply 1", "news 1"]);
     Socket::open(&rig)
         .subscribe(2, "product")
@@ -98,7 +99,7 @@ fn a_disconnect_spares_test_codes_old_and_new_sockets() {
 }
 
 #[test]
-fn a_transaction_and_its_resends_wait_for_the_status_check_that_follows_a_doomed_subscription() {
+fn a_transaction_is_held_until_the_status_check_after_its_subscription_breaks() {
     let rig = Rig::new(&["silence@signatureSubscribe:2.1"]);
     rig.call(SEND, &transaction(1, None).0).expect("accepted");
     assert_eq!(rig.take_log(), [None], "another transaction is not held");
@@ -140,14 +141,14 @@ fn a_transaction_and_its_resends_wait_for_the_status_check_that_follows_a_doomed
 }
 
 #[test]
-fn a_held_transaction_goes_on_if_the_app_never_subscribes() {
+fn a_held_transaction_is_released_if_the_app_never_subscribes() {
     let rig = Rig::new(&["disconnect-1@signatureSubscribe:0.1"]);
     rig.call(SEND, &transaction(1, None).0).expect("accepted");
     rig.until(|| rig.take_log().contains(&Some(Deliver)));
 }
 
 #[test]
-fn a_subscription_meets_skipped_slots_and_strangers() {
+fn a_subscription_gets_skipped_slots_and_strangers() {
     let rig = Rig::new(&["skip-4@blockSubscribe:0.1", "strangers@blockSubscribe:0.2"]);
     Socket::open(&rig)
         .subscribe(1, "product")
@@ -174,11 +175,10 @@ fn a_grpc_connection_drops_under_any_scope_and_the_next_one_works() {
     assert_eq!(stream(&rig).read(&mut [0]).expect("closed"), 0);
     stream(&rig);
     let events = rig.gateway.finish().events;
-    let seen = Vec::from_iter(
-        events
-            .iter()
-            .map(|event| (event.method.as_str(), event.fault.is_some())),
-    );
+    let seen: Vec<_> = events
+        .iter()
+        .map(|event| (event.method.as_str(), event.fault.is_some()))
+        .collect();
     assert_eq!(seen, [("grpc", true), ("grpc", false)]);
 }
 

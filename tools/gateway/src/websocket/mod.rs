@@ -3,14 +3,14 @@
 //! As on a provider, one node serves a WebSocket for its whole life. If the plan has forks, that is the node which
 //! forks, so `processed` subscriptions report the abandoned block, and the others stall until the node is back.
 
-mod lead;
+mod exempt;
+mod pacer;
 mod relay;
 mod sockets;
-mod spared;
 
 pub(crate) use sockets::Sockets;
 
-use crate::{call::REQUEST_BYTES_MAX, fault::Kind, http::refusal, scope::Scope, shared::Shared};
+use crate::{call::REQUEST_BYTES_MAX, fault::Kind, http::error_response, scope::Scope, shared::Shared};
 use axum::{body::Body, extract::Request, http::StatusCode, response::Response};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
@@ -39,7 +39,7 @@ type Writer = Box<dyn AsyncWrite + Send + Unpin>;
 
 pub(crate) async fn upgrade(shared: Arc<Shared>, permit: Arc<ConnectionPermit>, mut request: Request) -> Response {
     let Ok(response) = create_response_with_body(&request, Body::empty) else {
-        return refusal(StatusCode::BAD_REQUEST);
+        return error_response(StatusCode::BAD_REQUEST);
     };
     // Under a narrower scope, only its subscriptions tell whether the product uses it.
     let breakage = if shared.plan.scope == Scope::Everything {
@@ -47,11 +47,12 @@ pub(crate) async fn upgrade(shared: Arc<Shared>, permit: Arc<ConnectionPermit>, 
     } else {
         None
     };
+
     let config = WebSocketConfig::default()
         .read_buffer_size(READ_BUFFER_BYTES)
         .write_buffer_size(0);
-    let Some((number, node)) = connect(&shared, config).await else {
-        return refusal(StatusCode::BAD_GATEWAY);
+    let Some((node_index, node)) = connect(&shared, config).await else {
+        return error_response(StatusCode::BAD_GATEWAY);
     };
 
     let upgraded = hyper::upgrade::on(&mut request);
@@ -65,21 +66,21 @@ pub(crate) async fn upgrade(shared: Arc<Shared>, permit: Arc<ConnectionPermit>, 
         let (reader, writer) = tokio::io::split(TokioIo::new(upgraded));
         let stream = tokio::io::join(reader, Box::new(writer) as Writer);
         let app = WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await;
-        SocketRelay::new(shared, app, node, number, breakage).run().await;
+        SocketRelay::new(shared, app, node, node_index, breakage).run().await;
     });
     response
 }
 
-/// Opens the other end of a new WebSocket. Returns its node too.
+/// Opens a WebSocket to the node that forks, or else to the primary node. Returns that node's index too.
 async fn connect(shared: &Shared, config: WebSocketConfig) -> Option<(usize, NodeSocket)> {
-    let forking = shared
-        .leaders
-        .minority()
-        .filter(|_| shared.plan.kinds().contains(&Kind::Fork));
-    for number in forking.into_iter().chain([shared.pool.primary]) {
-        let url = shared.pool.nodes[number].websocket.as_str();
+    let forking_node = match shared.leaders.minority() {
+        Some(node) if shared.plan.kinds().contains(&Kind::Fork) => Some(node),
+        _ => None,
+    };
+    for node in forking_node.into_iter().chain([shared.pool.primary]) {
+        let url = shared.pool.nodes[node].websocket.as_str();
         if let Ok((socket, _)) = tokio_tungstenite::connect_async_with_config(url, Some(config), true).await {
-            return Some((number, socket));
+            return Some((node, socket));
         }
     }
     None

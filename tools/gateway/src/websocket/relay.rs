@@ -1,18 +1,18 @@
-//! Passes one WebSocket's messages on, and carries out the faults of its subscriptions.
+//! Relays one WebSocket's messages, and injects the faults of its subscriptions.
 
 use super::{
     AppSocket, NodeSocket,
-    lead::LeadLimit,
-    spared::{Spared, is_spared},
+    exempt::{ExemptCalls, is_exempt},
+    pacer::NotificationPacer,
 };
 use crate::{
     call::Call,
-    dealer::Target,
     fault::{Fault, Kind},
     journal::{Exchange, RECORDED_BYTES_MAX, Traffic},
     landing,
     node_message::NodeMessage,
     origin::Origin,
+    selector::Target,
     shared::Shared,
 };
 use axum::body::Bytes;
@@ -29,13 +29,14 @@ pub(super) struct SocketRelay {
     app: AppSocket,
     node: NodeSocket,
     /// `None` if the node is the primary one.
-    lead: Option<LeadLimit>,
-    /// `None` until the product uses it. A silent one stops watching, because a disconnect would rescue its app.
+    pacer: Option<NotificationPacer>,
+    /// Reports the faults that break WebSockets. `None` until the product uses this one, and again once it is silent,
+    /// because a disconnect would rescue its app.
     breakage: Option<watch::Receiver<Option<Kind>>>,
     /// A call id, and the fault that follows its reply. The app learns that it is subscribed before anything breaks.
-    due: Option<(Value, Fault)>,
+    fault_after_reply: Option<(Value, Fault)>,
     is_silent: bool,
-    spared: Spared,
+    exempt: ExemptCalls,
 }
 
 impl SocketRelay {
@@ -43,21 +44,25 @@ impl SocketRelay {
         shared: Arc<Shared>,
         app: AppSocket,
         node: NodeSocket,
-        number: usize,
+        node_index: usize,
         breakage: Option<watch::Receiver<Option<Kind>>>,
     ) -> Self {
         let socket = shared.sockets.opened.fetch_add(1, Ordering::Relaxed);
-        let lead = (number != shared.pool.primary).then(LeadLimit::default);
+        let pacer = if node_index == shared.pool.primary {
+            None
+        } else {
+            Some(NotificationPacer::default())
+        };
         Self {
             shared,
             socket,
             app,
             node,
-            lead,
+            pacer,
             breakage,
-            due: None,
+            fault_after_reply: None,
             is_silent: false,
-            spared: Spared::default(),
+            exempt: ExemptCalls::default(),
         }
     }
 
@@ -70,10 +75,11 @@ impl SocketRelay {
                     message = self.node.next() => (false, message),
                 }
             };
+            // A fault takes priority over messages, while the two ends take turns fairly.
             let (from_app, message) = tokio::select! {
                 biased;
-                Some(kind) = broken(self.breakage.as_mut()) => {
-                    self.suffer(kind).await?;
+                Some(kind) = next_breakage(self.breakage.as_mut()) => {
+                    self.handle_breakage(kind).await?;
                     continue;
                 }
                 next = next => next,
@@ -96,22 +102,22 @@ impl SocketRelay {
     }
 
     /// `None` if the WebSocket must close.
-    async fn suffer(&mut self, kind: Kind) -> Option<()> {
+    async fn handle_breakage(&mut self, kind: Kind) -> Option<()> {
         if kind == Kind::Silence {
-            (self.is_silent, self.breakage) = (true, None);
+            self.is_silent = true;
+            self.breakage = None;
             return Some(());
         }
-        self.shared
-            .journal
-            .add(Traffic::Dropped {
-                socket: self.socket,
-                at: self.shared.clock.stamp(),
-            })
-            .await;
+
+        let dropped = Traffic::Dropped {
+            socket: self.socket,
+            at: self.shared.clock.stamp(),
+        };
+        self.shared.journal.add(dropped).await;
         None
     }
 
-    /// An app with a heartbeat must be able to notice the silence.
+    /// Flushes the library's pong into a sink, because an app with a heartbeat must be able to notice the silence.
     async fn discard_pong(&mut self) -> Option<()> {
         let writer = std::mem::replace(self.app.get_mut().writer_mut(), Box::new(tokio::io::sink()));
         self.app.flush().await.ok()?;
@@ -128,74 +134,77 @@ impl SocketRelay {
         let Some(call) = Call::parse_all(&text).into_iter().next() else {
             return self.node.send(message).await.ok();
         };
+
         let mut request = Box::new(Exchange {
             origin,
             ..Exchange::new(self.shared.clock.stamp(), text)
         });
-        let (fault, _held) = self.admit(&call, &mut request).await.zip(self.shared.hold()).unzip();
+        let fault = self.select_fault(&call, &mut request).await;
+        // Without a permit, the call gets no fault.
+        let (fault, _permit) = fault.zip(self.shared.try_fault_permit()).unzip();
         request.fault = fault;
 
-        // Skipped slots belong before the first notification, and a stranger's transactions among the notifications.
-        disturb(&self.shared, &call, &mut request, Kind::Skip).await;
+        // Skipped slots belong before the first notification, and a third party's transactions among the notifications.
+        inject_if_kind(&self.shared, &call, &mut request, Kind::Skip).await;
         let sent = self.node.send(message).await;
-        disturb(&self.shared, &call, &mut request, Kind::Strangers).await;
-        if let Some(
-            fault @ Fault {
-                kind: Kind::Disconnect | Kind::Silence,
-                ..
-            },
-        ) = &request.fault
+        inject_if_kind(&self.shared, &call, &mut request, Kind::Strangers).await;
+
+        if let Some(fault) = &request.fault
+            && matches!(fault.kind, Kind::Disconnect | Kind::Silence)
         {
-            self.due = Some((call.id, fault.clone()));
+            self.fault_after_reply = Some((call.id, fault.clone()));
         }
-        self.shared
-            .journal
-            .add(Traffic::FromApp {
-                socket: self.socket,
-                request,
-            })
-            .await;
+
+        let traffic = Traffic::FromApp {
+            socket: self.socket,
+            request,
+        };
+        self.shared.journal.add(traffic).await;
         sent.ok()
     }
 
-    /// Notes whose call it is, and returns the fault that it meets.
-    async fn admit(&mut self, call: &Call, request: &mut Exchange) -> Option<Fault> {
-        let is_spared = is_spared(&self.shared.plan.scope, request.origin.as_deref());
-        if is_spared {
-            self.spared.add(call);
+    /// Notes whether a call is exempt from faults, and returns its fault if it subscribes.
+    async fn select_fault(&mut self, call: &Call, request: &mut Exchange) -> Option<Fault> {
+        let is_exempt = is_exempt(&self.shared.plan.scope, request.origin.as_deref());
+        if is_exempt {
+            self.exempt.add(call);
         }
         if !call.method.ends_with("Subscribe") {
             return None;
         }
-        if let Some(lead) = &mut self.lead {
-            lead.note_subscribe(call);
+        if let Some(pacer) = &mut self.pacer {
+            pacer.note_subscribe(call);
         }
 
-        let is_working = !self.is_silent && self.due.is_none();
-        let fault = self.shared.fault_for(
-            call,
-            &Target {
-                has_socket: is_working,
-                ..Target::default()
-            },
-            request,
-        );
-        if !is_spared && is_working && self.breakage.is_none() {
+        // A broken WebSocket gets no further fault, but its subscriptions still take up positions.
+        let is_working = !self.is_silent && self.fault_after_reply.is_none();
+        let target = Target {
+            has_socket: is_working,
+            ..Target::default()
+        };
+        let fault = self.shared.fault_for(call, &target, request);
+        if !is_working {
+            return None;
+        }
+
+        if !is_exempt && self.breakage.is_none() {
             self.breakage = Some(self.shared.sockets.expose(&self.shared.clock).await);
         }
-        fault.filter(|fault| is_working && fault.kind.applies_to(&fault.trigger))
+        fault.filter(|fault| fault.kind.applies_to(&fault.trigger))
     }
 
     async fn relay_response(&mut self, message: Message) -> Option<()> {
         let text: Bytes = message.clone().into_data();
-        if !self.spared.claims(&text) && self.is_silent {
+        let is_exempt = self.exempt.note_message(&text);
+        if self.is_silent && !is_exempt {
             return Some(());
         }
-        if let Some(lead) = &mut self.lead {
-            lead.admit(&self.shared, &text).await;
+        if let Some(pacer) = &mut self.pacer {
+            pacer.await_primary(&self.shared, &text).await;
         }
+
         let is_reply_to = |id: &Value| serde_json::from_slice::<NodeMessage>(&text).is_ok_and(|reply| reply.id == *id);
-        if let Some((_, fault)) = self.due.take_if(|(id, _)| is_reply_to(id)) {
+        if let Some((_, fault)) = self.fault_after_reply.take_if(|(id, _)| is_reply_to(id)) {
             self.shared
                 .sockets
                 .break_all(fault.kind, self.shared.clock.deadline(fault.length));
@@ -204,35 +213,34 @@ impl SocketRelay {
 
         // The app may exit as soon as it has the message, so the journal comes first.
         if text.len() <= RECORDED_BYTES_MAX {
-            let at = self.shared.clock.stamp();
-            self.shared
-                .journal
-                .add(Traffic::FromNode {
-                    socket: self.socket,
-                    at,
-                    text,
-                })
-                .await;
+            let traffic = Traffic::FromNode {
+                socket: self.socket,
+                at: self.shared.clock.stamp(),
+                text,
+            };
+            self.shared.journal.add(traffic).await;
         }
         self.app.send(message).await.ok()
     }
 }
 
 /// The next fault that breaks an exposed WebSocket.
-async fn broken(breakage: Option<&mut watch::Receiver<Option<Kind>>>) -> Option<Kind> {
+async fn next_breakage(breakage: Option<&mut watch::Receiver<Option<Kind>>>) -> Option<Kind> {
     let breakage = breakage?;
     breakage.changed().await.ok()?;
     *breakage.borrow()
 }
 
 /// Carries out a subscription's fault if it is of this kind, and forgets the fault if the cluster does not allow it.
-async fn disturb(shared: &Arc<Shared>, call: &Call, request: &mut Exchange, kind: Kind) {
-    let Some(&Fault { length, .. }) = request.fault.as_ref().filter(|fault| fault.kind == kind) else {
-        return;
+async fn inject_if_kind(shared: &Arc<Shared>, call: &Call, request: &mut Exchange, kind: Kind) {
+    let length = match &request.fault {
+        Some(fault) if fault.kind == kind => fault.length,
+        _ => return,
     };
+
     let call = call.clone();
     request.detail = shared
-        .blocking(move |shared| landing::disturb(shared, &call, kind, length))
+        .blocking(move |shared| landing::inject_chain_fault(shared, &call, kind, length))
         .await
         .flatten();
     if request.detail.is_none() && !shared.clock.is_released() {

@@ -1,4 +1,4 @@
-//! Somebody else on the chain, who spams and front-runs an app.
+//! Another user of the chain, who spams and front-runs an app.
 
 use super::{Market, balance, fund, latest_blockhash, submit};
 use crate::{clock::Clock, pool::Pool};
@@ -16,49 +16,59 @@ use std::sync::{
 };
 use sundog_types::{Pubkey, lock, transaction::encode_transaction};
 
-/// What the stranger is given whenever it has less than half of it.
+/// The airdrop that the third party gets whenever it has less than half of this amount.
 pub(super) const FUNDS_LAMPORTS: u64 = 1_000_000_000;
 /// Enough to create a token account.
 const COMPUTE_UNITS: u32 = 100_000;
 /// What earlier versions may load by default. In version 1, an absent limit is zero.
 const LOADED_BYTES: u32 = 64 << 20;
 
-pub(crate) struct Stranger {
+pub(crate) struct ThirdParty {
     key: Keypair,
     /// Added to the compute unit limit, so that equal transactions get different signatures.
     sent: AtomicU16,
     /// Locked during an airdrop. Several at once could cover the transfer that must fail.
     funding: Mutex<()>,
-    /// Locked while a transaction is made to fail. Sends wait for that, or an impatient resend would win the race.
-    pub race: tokio::sync::Mutex<()>,
+    /// Locked while a transaction is made to fail. Sends wait for it, or an early resend would land first.
+    pub busy: tokio::sync::Mutex<()>,
 }
 
 /// How a transaction is encoded and sent.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Manner {
+pub(super) enum SendMode {
     Legacy,
     Version0,
-    /// Only if it passes preflight, which it does not under rules that lack this version.
+    /// Sent with preflight, which fails under rules that lack this version.
     Version1,
-    /// Legacy, and only if it passes preflight.
-    Checked,
+    LegacyWithPreflight,
 }
 
-impl Default for Stranger {
+impl Default for ThirdParty {
     fn default() -> Self {
         Self {
             key: Keypair::new(),
             sent: AtomicU16::new(0),
             funding: Mutex::default(),
-            race: tokio::sync::Mutex::default(),
+            busy: tokio::sync::Mutex::default(),
         }
     }
 }
 
-impl Stranger {
-    /// Its address, once that has funds. A reset can take them away at any time.
-    pub(super) fn funded(&self, pool: &Pool, clock: &Clock) -> Option<Pubkey> {
-        let (_funding, address) = (lock(&self.funding), self.key.pubkey());
+impl ThirdParty {
+    /// Makes the product's sends wait until the guard is dropped.
+    pub(crate) async fn pause_sends(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        self.busy.lock().await
+    }
+
+    /// Waits until no transaction is being made to fail.
+    pub(crate) async fn wait_until_idle(&self) {
+        let _busy = self.busy.lock().await;
+    }
+
+    /// Returns its address, after an airdrop if it needs one. A reset can take its funds away at any time.
+    pub(super) fn funded_address(&self, pool: &Pool, clock: &Clock) -> Option<Pubkey> {
+        let _funding = lock(&self.funding);
+        let address = self.key.pubkey();
         if balance(pool, &address)? < FUNDS_LAMPORTS / 2 {
             fund(pool, clock, &address, FUNDS_LAMPORTS)?;
         }
@@ -71,11 +81,13 @@ impl Stranger {
         pool: &Pool,
         market: &Market,
         mut instructions: Vec<Instruction>,
-        manner: Manner,
+        mode: SendMode,
     ) -> Option<String> {
         let units = COMPUTE_UNITS + u32::from(self.sent.fetch_add(1, Ordering::Relaxed));
         let price = market.price();
-        if manner != Manner::Version1 {
+
+        // Version 1 has the compute unit limit and the price in its config instead of in instructions.
+        if mode != SendMode::Version1 {
             for data in [[&[2], &units.to_le_bytes()[..]], [&[3], &price.to_le_bytes()[..]]] {
                 instructions.push(Instruction::new_with_bytes(
                     compute_budget::ID,
@@ -85,15 +97,16 @@ impl Stranger {
             }
         }
 
-        let (payer, blockhash) = (self.key.pubkey(), latest_blockhash(pool)?);
-        let message = match manner {
-            Manner::Legacy | Manner::Checked => {
+        let payer = self.key.pubkey();
+        let blockhash = latest_blockhash(pool)?;
+        let message = match mode {
+            SendMode::Legacy | SendMode::LegacyWithPreflight => {
                 VersionedMessage::Legacy(Message::new_with_blockhash(&instructions, Some(&payer), &blockhash))
             }
-            Manner::Version0 => {
+            SendMode::Version0 => {
                 VersionedMessage::V0(v0::Message::try_compile(&payer, &instructions, &[], blockhash).ok()?)
             }
-            Manner::Version1 => {
+            SendMode::Version1 => {
                 let Message {
                     header,
                     account_keys,
@@ -104,20 +117,20 @@ impl Stranger {
                     .with_compute_unit_limit(units)
                     .with_loaded_accounts_data_size_limit(LOADED_BYTES)
                     .with_priority_fee((price * u64::from(units)).div_ceil(1_000_000));
-                let lifetime_specifier = blockhash;
                 VersionedMessage::V1(v1::Message {
                     header,
                     config,
-                    lifetime_specifier,
+                    lifetime_specifier: blockhash,
                     account_keys,
                     instructions,
                 })
             }
         };
 
-        let is_checked = matches!(manner, Manner::Checked | Manner::Version1);
+        let runs_preflight = matches!(mode, SendMode::LegacyWithPreflight | SendMode::Version1);
         let signed = encode_transaction(&VersionedTransaction::try_new(message, &[&self.key]).ok()?);
-        let config = json!({"encoding": "base64", "skipPreflight": !is_checked, "preflightCommitment": "processed"});
+        let config =
+            json!({"encoding": "base64", "skipPreflight": !runs_preflight, "preflightCommitment": "processed"});
         submit(pool, pool.primary, &json!([BASE64_STANDARD.encode(signed), config]))
     }
 }

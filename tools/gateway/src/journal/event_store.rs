@@ -21,21 +21,22 @@ const TEXT_OVERHEAD_BYTES: usize = 64;
 const UNSETTLED_SLOTS: u64 = 350;
 
 #[derive(Default)]
-pub(super) struct Keeper {
+pub(super) struct EventStore {
     pub events: Vec<Event>,
     /// Whether an event that matters was lost.
     pub has_overflowed: bool,
     bytes: usize,
     /// Hashes of the app's signatures, and of the accounts that they write. The budget covers both sets.
-    own: BTreeSet<u64>,
+    app_subjects: BTreeSet<u64>,
     /// Hashes of what was kept since the last send or fault.
     seen: BTreeSet<u64>,
     last_send_slot: u64,
 }
 
-impl Keeper {
+impl EventStore {
     /// Returns the event if it was kept.
     pub(crate) fn add(&mut self, mut event: Event) -> Option<&Event> {
+        // Once the record is large, an event without a fault is kept only for what is new in it.
         let is_thinning = self.bytes > VERBATIM_BYTES_MAX;
         if is_thinning && event.fault.is_none() {
             event
@@ -57,6 +58,7 @@ impl Keeper {
             self.has_overflowed = true;
             return None;
         }
+
         self.bytes = bytes;
         self.index(&event);
         self.events.push(event);
@@ -67,13 +69,12 @@ impl Keeper {
         if event.fault.is_some() {
             // The app's retry must be kept, or it would seem to have given up.
             self.seen.clear();
-            self.own
-                .extend(event.transaction().map(|transaction| hash(&transaction.signature)));
         }
         if let Some(transaction) = event.transaction() {
-            self.own.extend(transaction.writes.iter().map(hash));
+            self.app_subjects.extend(transaction.writes.iter().map(hash));
             self.last_send_slot = event.began.slot;
-            if self.own.insert(hash(&transaction.signature)) {
+            let is_new_transaction = self.app_subjects.insert(hash(&transaction.signature));
+            if is_new_transaction {
                 self.seen.clear();
             }
         }
@@ -89,7 +90,7 @@ impl Keeper {
         }
     }
 
-    /// Equal for facts that say the same. `None` if a fact is about something that the app did not change.
+    /// A hash that is equal for equivalent facts. `None` if the fact is about something that the app did not change.
     fn key(&self, fact: &Fact) -> Option<u64> {
         let kind = std::mem::discriminant(fact);
         let (subject, slot, commitment) = match fact {
@@ -115,26 +116,24 @@ impl Keeper {
                 address,
                 slot,
                 commitment,
-            } => (
-                address,
-                self.last_send_slot.saturating_add(UNSETTLED_SLOTS).min(*slot),
-                commitment.name(),
-            ),
+            } => {
+                // Reads long after the last send count as equivalent, so that endless polling takes no more memory.
+                let last_distinct_slot = self.last_send_slot.saturating_add(UNSETTLED_SLOTS);
+                (address, last_distinct_slot.min(*slot), commitment.name())
+            }
         };
-        self.own
-            .contains(&hash(subject))
-            .then(|| hash((kind, subject, slot, commitment)))
+
+        if !self.app_subjects.contains(&hash(subject)) {
+            return None;
+        }
+        Some(hash((kind, subject, slot, commitment)))
     }
 }
 
 fn request_key(event: &Event) -> u64 {
-    hash((
-        &event.method,
-        event
-            .origin
-            .as_deref()
-            .map(|origin| (&origin.test, &origin.site, &origin.entry)),
-    ))
+    let origin = event.origin.as_deref();
+    let call_site = origin.map(|origin| (&origin.test, &origin.site, &origin.entry));
+    hash((&event.method, call_site))
 }
 
 fn hash(value: impl Hash) -> u64 {
@@ -195,31 +194,29 @@ mod tests {
 
     #[test]
     fn endless_polling_stops_taking_memory_and_later_sends_are_kept() {
-        let mut keeper = Keeper::default();
-        keeper.add(send(0));
+        let mut store = EventStore::default();
+        store.add(send(0));
         for slot in 0..100_000 {
-            keeper.add(read(slot));
+            store.add(read(slot));
         }
-        assert!(keeper.bytes < VERBATIM_BYTES_MAX + 4_096 && !keeper.has_overflowed);
-        assert!(keeper.add(send(1)).is_some());
-        assert_eq!(keeper.add(read(7)).expect("news").facts, read(7).facts[..1]);
+        assert!(store.bytes < VERBATIM_BYTES_MAX + 4_096 && !store.has_overflowed);
+        assert!(store.add(send(1)).is_some());
+        assert_eq!(store.add(read(7)).expect("news").facts, read(7).facts[..1]);
     }
 
     #[test]
     fn a_full_record_keeps_faults_and_says_that_it_is_incomplete() {
-        let mut keeper = Keeper::default();
-        let kept = (0..).take_while(|number| keeper.add(send(*number)).is_some()).count();
+        let mut store = EventStore::default();
+        let kept = (0..).take_while(|number| store.add(send(*number)).is_some()).count();
         assert!(
-            keeper.has_overflowed && kept > 25_000 && keeper.bytes <= BYTES_MAX,
+            store.has_overflowed && kept > 25_000 && store.bytes <= BYTES_MAX,
             "{kept}"
         );
-        assert!(
-            keeper
-                .add(Event {
-                    fault: "drop@sendTransaction:1".parse().ok(),
-                    ..send(kept)
-                })
-                .is_some()
-        );
+
+        let faulted = Event {
+            fault: "drop@sendTransaction:1".parse().ok(),
+            ..send(kept)
+        };
+        assert!(store.add(faulted).is_some());
     }
 }

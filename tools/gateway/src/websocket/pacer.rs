@@ -14,7 +14,7 @@ pub(super) const SUBSCRIPTIONS_MAX: usize = 1_024;
 /// The longest wait for the primary node, in blocks.
 const WAIT_BLOCKS: u32 = 8;
 
-pub(super) struct LeadLimit {
+pub(super) struct NotificationPacer {
     /// Subscribe calls without a response, by a hash of their id.
     requested: BoundedMap<u64, Commitment>,
     subscriptions: BoundedMap<u64, Commitment>,
@@ -22,7 +22,7 @@ pub(super) struct LeadLimit {
     reached: [u64; 3],
 }
 
-impl Default for LeadLimit {
+impl Default for NotificationPacer {
     fn default() -> Self {
         let empty = || BoundedMap::new(SUBSCRIPTIONS_MAX, Evict::Lowest);
         Self {
@@ -33,17 +33,18 @@ impl Default for LeadLimit {
     }
 }
 
+/// Hashes a call's id, which can be any JSON value.
 pub(super) fn key(id: &Value) -> u64 {
     xxh3_64(id.to_string().as_bytes())
 }
 
-impl LeadLimit {
+impl NotificationPacer {
     pub(crate) fn note_subscribe(&mut self, call: &Call) {
         self.requested.insert(key(&call.id), call.commitment());
     }
 
     /// Waits until the primary node has the slot that a message from the WebSocket's node is about.
-    pub(crate) async fn admit(&mut self, shared: &Arc<Shared>, text: &[u8]) {
+    pub(crate) async fn await_primary(&mut self, shared: &Arc<Shared>, text: &[u8]) {
         let Some((commitment, slot)) = self.subject(text) else {
             return;
         };
@@ -52,6 +53,7 @@ impl LeadLimit {
             return;
         }
         *reached = slot;
+
         let wait = move |shared: &Arc<Shared>| {
             let primary_slot = || shared.pool.client(shared.pool.primary).rpc_slot(commitment.into()).ok();
             shared
@@ -71,9 +73,11 @@ impl LeadLimit {
         };
 
         let result = notification.result;
-        let slot = result["context"]["slot"]
-            .as_u64()
-            .filter(|_| result["value"] != "receivedSignature")?;
+        // This only says that the node has received a transaction, so it reports no state.
+        if result["value"] == "receivedSignature" {
+            return None;
+        }
+        let slot = result["context"]["slot"].as_u64()?;
         let commitment = self.subscriptions.get(&notification.subscription).copied();
         Some((commitment.unwrap_or(Commitment::Processed), slot))
     }
@@ -86,22 +90,22 @@ mod tests {
 
     #[test]
     fn a_notification_has_the_commitment_of_its_subscription_unless_that_was_forgotten() {
-        let mut limit = LeadLimit::default();
+        let mut pacer = NotificationPacer::default();
         for id in 0..=SUBSCRIPTIONS_MAX {
             let params = vec!["S".into(), json!({"commitment": "confirmed"})];
-            limit.note_subscribe(&Call {
+            pacer.note_subscribe(&Call {
                 id: id.into(),
                 method: "signatureSubscribe".to_owned(),
                 params,
             });
             assert_eq!(
-                limit.subject(json!({"id": id, "result": id}).to_string().as_bytes()),
+                pacer.subject(json!({"id": id, "result": id}).to_string().as_bytes()),
                 None
             );
         }
         let mut subject = |subscription: usize, value: Value| {
             let result = json!({"context": {"slot": 7}, "value": value});
-            limit.subject(
+            pacer.subject(
                 json!({"params": {"subscription": subscription, "result": result}})
                     .to_string()
                     .as_bytes(),

@@ -3,7 +3,7 @@
 use crate::{
     Trigger,
     fault::{BATCH, Fault, GRPC, Kind},
-    plan::{Dealing, Plan, Source},
+    plan::{Plan, Selection, Source},
     scope::Scope,
 };
 use std::collections::BTreeSet;
@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 /// Subscription methods whose first call is recognized. A node has fewer, so further ones are not remembered.
 const STREAMS_MAX: usize = 32;
 
-/// What a request offers to faults, beyond its method.
+/// The properties of a request, other than its method, that decide which faults can affect it.
 #[derive(Clone, Default)]
 pub(crate) struct Target {
     /// Whether a WebSocket is open that a fault may break.
@@ -20,14 +20,14 @@ pub(crate) struct Target {
     /// Whether its transaction needs a table that is not rooted, and leaders would still take it.
     pub needs_unrooted_table: bool,
     /// For each member of a batch, whether it is a send.
-    pub members: Vec<bool>,
+    pub member_is_send: Vec<bool>,
 }
 
 impl Target {
     fn suits(&self, kind: Kind, trigger: &Trigger) -> bool {
         match kind {
             Kind::LostResponse | Kind::GatewayTimeout | Kind::Drop if trigger.method == BATCH => {
-                self.members.contains(&true)
+                self.member_is_send.contains(&true)
             }
             _ if !kind.applies_to(trigger) => false,
             Kind::Disconnect | Kind::Silence => self.has_socket,
@@ -38,39 +38,43 @@ impl Target {
     }
 
     /// The members that a fault may hit. `None` stands for the whole request, which is hit half of the time.
-    fn places(&self, kind: Kind) -> Vec<Option<u32>> {
-        let mut places = Vec::new();
-        for (member, is_send) in (1..).zip(&self.members) {
+    fn member_choices(&self, kind: Kind) -> Vec<Option<u32>> {
+        let mut choices = Vec::new();
+        for (member, is_send) in (1..).zip(&self.member_is_send) {
             if kind == Kind::Drop {
-                places.extend(is_send.then_some(Some(member)));
+                // Only a send can be dropped, and never the whole batch.
+                if *is_send {
+                    choices.push(Some(member));
+                }
             } else if kind.can_hit_member() {
-                places.extend([Some(member), None]);
+                choices.extend([Some(member), None]);
             }
         }
-        places
+        choices
     }
 }
 
-/// A lag hides only what is new. An app's first lookup is of the newest block or transaction, before faults slow it down.
+/// Whether a request is the best target for `stale`. A lag hides only recent data, and an app's first lookup asks for
+/// the newest block or transaction, before faults slow the app down.
 fn is_first_lookup(trigger: &Trigger) -> bool {
     trigger.nth == 1 && matches!(trigger.method.as_str(), "getBlock" | "getTransaction")
 }
 
-/// Remembers which faults a run has had.
+/// Selects each request's fault, and remembers which faults the run has had.
 #[derive(Default)]
-pub(crate) struct Dealer {
-    /// Each kind, and whether it hit a first send. A skip means one thing to a sender and another to an indexer, so
-    /// the one does not use up the other's debut.
-    dealt: BTreeSet<(Kind, bool)>,
+pub(crate) struct FaultSelector {
+    /// Each kind so far, and whether it hit a first send. A skip means one thing to a sender and another to an indexer,
+    /// so an eager fault happens once for each.
+    selected: BTreeSet<(Kind, bool)>,
     /// The subscription methods that the app has called, and `grpc`.
     streams: BTreeSet<String>,
 }
 
-impl Dealer {
-    /// The fault that a request meets.
-    pub(crate) fn deal(&mut self, plan: &Plan, trigger: &Trigger, target: &Target) -> Option<Fault> {
-        let fault = self.deal_at(plan, trigger, target);
-        if plan.scope != Scope::Everything || !self.is_first_stream(&trigger.method) {
+impl FaultSelector {
+    /// The fault for a request, if any.
+    pub(crate) fn select(&mut self, plan: &Plan, trigger: &Trigger, target: &Target) -> Option<Fault> {
+        let fault = self.select_at(plan, trigger, target);
+        if plan.scope != Scope::Everything || !self.note_stream(&trigger.method) {
             return fault;
         }
 
@@ -80,9 +84,9 @@ impl Dealer {
             transaction: 0,
             ..trigger.clone()
         };
-        match (&plan.source, &plan.dealing) {
+        match (&plan.source, &plan.selection) {
             (Source::Exactly(_), _) => fault.or_else(|| plan.fault_at(&first)),
-            (_, Dealing::Fixed) => fault,
+            (_, Selection::Fixed) => fault,
             _ => Some(Fault {
                 trigger: first,
                 ..fault?
@@ -90,49 +94,67 @@ impl Dealer {
         }
     }
 
-    fn is_first_stream(&mut self, method: &str) -> bool {
+    /// Notes a call, and returns whether it opens the first stream of its method.
+    fn note_stream(&mut self, method: &str) -> bool {
         let is_stream = method == GRPC || method.ends_with("Subscribe");
-        is_stream && self.streams.len() < STREAMS_MAX && self.streams.insert(method.to_owned())
+        if !is_stream || self.streams.len() >= STREAMS_MAX {
+            return false;
+        }
+        self.streams.insert(method.to_owned())
     }
 
-    fn deal_at(&mut self, plan: &Plan, trigger: &Trigger, target: &Target) -> Option<Fault> {
+    fn select_at(&mut self, plan: &Plan, trigger: &Trigger, target: &Target) -> Option<Fault> {
         let planned = plan.fault_at(trigger);
-        // A fee query starts the congestion of the next send, so that must depend on the position alone.
-        if plan.dealing == Dealing::Fixed || planned.as_ref().is_some_and(|fault| fault.kind == Kind::Congestion) {
+        // A fee query starts the congestion of the next send, so congestion must depend on the position alone.
+        let is_congestion = planned.as_ref().is_some_and(|fault| fault.kind == Kind::Congestion);
+        if plan.selection == Selection::Fixed || is_congestion {
             return planned;
         }
 
-        let kind = self.pick(plan, trigger, target)?;
-        self.dealt.insert((kind, trigger.is_first_send()));
+        let kind = self.select_kind(plan, trigger, target)?;
+        self.selected.insert((kind, trigger.is_first_send()));
+
         let member = plan
-            .choose(kind, &format!("{trigger} member"), &target.places(kind))
+            .choose(kind, &format!("{trigger} member"), &target.member_choices(kind))
             .flatten();
         let mut fault = Fault {
             member,
             ..plan.fault_of(kind, trigger)?
         };
         if kind == Kind::Stale && is_first_lookup(trigger) {
+            // The longest lag is the most likely to hide the data.
             fault.length = plan.lags().pop_last()?;
         }
         Some(fault)
     }
 
-    fn pick(&self, plan: &Plan, trigger: &Trigger, target: &Target) -> Option<Kind> {
+    fn select_kind(&self, plan: &Plan, trigger: &Trigger, target: &Target) -> Option<Kind> {
         let suits = |kind| kind != Kind::Congestion && target.suits(kind, trigger);
-        let Dealing::Short { debuts, urgent } = &plan.dealing else {
+        let Selection::Short { eager, urgent } = &plan.selection else {
             return plan.drawn_at(trigger, suits);
         };
-        let has_hung = self.dealt.iter().any(|(kind, _)| *kind == Kind::Hang);
+
+        // A client without a timeout waits out every hang, so a run gets at most one.
+        let has_hung = self.selected.iter().any(|(kind, _)| *kind == Kind::Hang);
         let suits = |kind| suits(kind) && !(kind == Kind::Hang && has_hung);
 
-        let is_new = |kind| !self.dealt.contains(&(kind, trigger.is_first_send()));
-        let debut = debuts.iter().copied().find(|kind| is_new(*kind) && suits(*kind));
-        if debut.is_some_and(|kind| urgent.contains(&kind)) {
-            return debut;
+        let is_new = |kind| !self.selected.contains(&(kind, trigger.is_first_send()));
+        let eager_kind = eager.iter().copied().find(|kind| is_new(*kind) && suits(*kind));
+        if eager_kind.is_some_and(|kind| urgent.contains(&kind)) {
+            return eager_kind;
         }
-        let opening = plan.opening_at(trigger).filter(|kind| suits(*kind));
-        let stale = (is_first_lookup(trigger) && !plan.lags().is_empty()).then_some(Kind::Stale);
-        opening.or(debut).or(stale).or_else(|| plan.drawn_at(trigger, suits))
+        if let Some(kind) = plan.opening_at(trigger)
+            && suits(kind)
+        {
+            return Some(kind);
+        }
+        if eager_kind.is_some() {
+            return eager_kind;
+        }
+        if is_first_lookup(trigger) && !plan.lags().is_empty() {
+            return Some(Kind::Stale);
+        }
+        plan.drawn_at(trigger, suits)
     }
 }
 
@@ -142,18 +164,18 @@ mod tests {
     use crate::{Profile, fault::SEND};
 
     /// The faults of an app that calls one method this often, in all default seeds.
-    fn met(method: &str, calls: u32, target: &Target) -> Vec<Fault> {
+    fn faults_of(method: &str, calls: u32, target: &Target) -> Vec<Fault> {
         let mut faults = Vec::new();
         for seed in 0..6 {
             let plan = Plan::of_seed(&Profile::named("production").expect("built in"), seed);
-            let mut dealer = Dealer::default();
+            let mut selector = FaultSelector::default();
             for nth in 1..=calls {
                 let trigger = Trigger {
                     transaction: u32::from(method.starts_with("send")),
                     method: method.to_owned(),
                     nth,
                 };
-                faults.extend(dealer.deal(&plan, &trigger, target));
+                faults.extend(selector.select(&plan, &trigger, target));
             }
         }
         assert!(faults.iter().all(Fault::is_valid), "{faults:?}");
@@ -161,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn an_app_with_a_single_request_meets_the_faults_that_suit_it() {
+    fn an_app_with_a_single_request_gets_the_faults_that_suit_it() {
         let plain = Target::default;
         let cases = [
             (
@@ -203,14 +225,17 @@ mod tests {
             (
                 BATCH,
                 Target {
-                    members: vec![true],
+                    member_is_send: vec![true],
                     ..plain()
                 },
                 "gateway-timeout",
             ),
         ];
         for (method, target, expected) in cases {
-            let names = Vec::from_iter(met(method, 1, &target).iter().map(|fault| fault.kind.name()));
+            let names: Vec<_> = faults_of(method, 1, &target)
+                .iter()
+                .map(|fault| fault.kind.name())
+                .collect();
             assert!(
                 expected.split(' ').all(|name| names.contains(&name)),
                 "{method} met {names:?}"
@@ -230,18 +255,21 @@ mod tests {
             ..Target::default()
         };
         let seeded = Plan::of_seed(&Profile::parse("faults.silence.percent = 1").expect("valid"), 0);
-        let fault = Dealer::default().deal(&seeded, &after(1), &target).expect("its debut");
+        let fault = FaultSelector::default()
+            .select(&seeded, &after(1), &target)
+            .expect("an eager fault");
         for sent in [0, 1] {
-            let (plan, mut dealer) = (Plan::exactly(vec![fault.clone()]), Dealer::default());
+            let plan = Plan::exactly(vec![fault.clone()]);
+            let mut selector = FaultSelector::default();
             assert_eq!(
-                [sent, 2].map(|sent| dealer.deal(&plan, &after(sent), &target)),
+                [sent, 2].map(|sent| selector.select(&plan, &after(sent), &target)),
                 [Some(fault.clone()), None]
             );
         }
     }
 
     #[test]
-    fn a_first_lookup_meets_the_longest_lag_in_the_first_cycle_of_seeds() {
+    fn a_first_lookup_gets_the_longest_lag_in_the_first_cycle_of_seeds() {
         for method in ["getBlock", "getTransaction"] {
             let plan = Plan::of_seed(&Profile::named("production").expect("built in"), 2);
             let trigger = Trigger {
@@ -249,25 +277,21 @@ mod tests {
                 method: method.to_owned(),
                 nth: 1,
             };
-            let fault = Dealer::default().deal(&plan, &trigger, &Target::default());
+            let fault = FaultSelector::default().select(&plan, &trigger, &Target::default());
             assert_eq!(fault, Some(Fault::new(Kind::Stale, 24, trigger)));
         }
     }
 
     #[test]
-    fn made_up_subscription_methods_are_not_all_remembered() {
-        let mut dealer = Dealer::default();
-        assert_eq!(
-            (0..99)
-                .filter(|number| dealer.is_first_stream(&format!("{number}Subscribe")))
-                .count(),
-            STREAMS_MAX
-        );
+    fn remembered_subscription_methods_are_bounded() {
+        let mut selector = FaultSelector::default();
+        let remembered = (0..99).filter(|number| selector.note_stream(&format!("{number}Subscribe")));
+        assert_eq!(remembered.count(), STREAMS_MAX);
     }
 
     #[test]
-    fn a_polling_app_meets_one_hang_and_few_skips() {
-        let faults = met("getSlot", 1_000, &Target::default());
+    fn a_polling_app_gets_one_hang_and_few_skips() {
+        let faults = faults_of("getSlot", 1_000, &Target::default());
         let count = |kind| faults.iter().filter(|fault| fault.kind == kind).count();
         assert_eq!(count(Kind::Hang), 1);
         assert!((2..12).contains(&count(Kind::Skip)), "{}", count(Kind::Skip));
@@ -275,24 +299,17 @@ mod tests {
 
     #[test]
     fn a_batch_is_hit_as_a_whole_and_in_its_members_and_only_its_sends_are_dropped() {
-        let faults = met(
-            BATCH,
-            200,
-            &Target {
-                members: vec![false, true],
-                ..Target::default()
-            },
-        );
-        let places = |kind| {
-            BTreeSet::from_iter(
-                faults
-                    .iter()
-                    .filter(|fault| fault.kind == kind)
-                    .map(|fault| fault.member),
-            )
+        let target = Target {
+            member_is_send: vec![false, true],
+            ..Target::default()
         };
-        assert_eq!(places(Kind::Drop), [Some(2)].into());
-        assert_eq!(places(Kind::Stale), [None, Some(1), Some(2)].into());
-        assert_eq!(places(Kind::LostResponse), [None].into());
+        let faults = faults_of(BATCH, 200, &target);
+        let members_hit = |kind| -> BTreeSet<Option<u32>> {
+            let of_kind = faults.iter().filter(|fault| fault.kind == kind);
+            of_kind.map(|fault| fault.member).collect()
+        };
+        assert_eq!(members_hit(Kind::Drop), [Some(2)].into());
+        assert_eq!(members_hit(Kind::Stale), [None, Some(1), Some(2)].into());
+        assert_eq!(members_hit(Kind::LostResponse), [None].into());
     }
 }

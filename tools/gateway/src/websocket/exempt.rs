@@ -1,35 +1,39 @@
 //! Tells test code's messages from the product's, on a WebSocket that both use.
 
-use super::lead::{SUBSCRIPTIONS_MAX, key};
+use super::pacer::{SUBSCRIPTIONS_MAX, key};
 use crate::{call::Call, node_message::NodeMessage, origin::Origin, scope::Scope};
 use sundog_types::bounded::{BoundedMap, Evict};
 
 /// Whether faults leave a call alone, because test code or another test made it.
-pub(super) fn is_spared(scope: &Scope, origin: Option<&Origin>) -> bool {
-    scope.is_set_up(origin) || origin.and_then(Origin::product_test).is_some() && !scope.covers(origin)
+pub(super) fn is_exempt(scope: &Scope, origin: Option<&Origin>) -> bool {
+    let has_test = origin.and_then(Origin::product_test).is_some();
+    scope.is_test_code(origin) || (has_test && !scope.covers(origin))
 }
 
-/// The calls and subscriptions that silence spares. When there are too many, the oldest subscription is forgotten.
-pub(super) struct Spared {
+/// The calls and subscriptions that `silence` does not affect. At capacity, the oldest subscription is forgotten.
+pub(super) struct ExemptCalls {
     /// Calls without a response, by a hash of their id.
     calls: BoundedMap<u64, ()>,
     subscriptions: BoundedMap<u64, ()>,
 }
 
-impl Default for Spared {
+impl Default for ExemptCalls {
     fn default() -> Self {
-        let [calls, subscriptions] = [(); 2].map(|()| BoundedMap::new(SUBSCRIPTIONS_MAX, Evict::Lowest));
-        Self { calls, subscriptions }
+        Self {
+            calls: BoundedMap::new(SUBSCRIPTIONS_MAX, Evict::Lowest),
+            subscriptions: BoundedMap::new(SUBSCRIPTIONS_MAX, Evict::Lowest),
+        }
     }
 }
 
-impl Spared {
+impl ExemptCalls {
     pub(crate) fn add(&mut self, call: &Call) {
         self.calls.insert(key(&call.id), ());
     }
 
-    /// Whether a message from the node is for one of them. It must see every message.
-    pub(crate) fn claims(&mut self, text: &[u8]) -> bool {
+    /// Returns whether a message from the node is exempt. Call it for every message, because replies carry the
+    /// subscription ids.
+    pub(crate) fn note_message(&mut self, text: &[u8]) -> bool {
         if self.calls.is_empty() && self.subscriptions.is_empty() {
             return false;
         }
@@ -39,7 +43,7 @@ impl Spared {
         }
 
         let is_reply = self.calls.remove(&key(&message.id)).is_some();
-        if let Some(subscription) = message.result.as_u64().filter(|_| is_reply) {
+        if is_reply && let Some(subscription) = message.result.as_u64() {
             self.subscriptions.insert(subscription, ());
         }
         is_reply
@@ -53,15 +57,19 @@ mod tests {
 
     #[test]
     fn the_oldest_of_too_many_subscriptions_is_forgotten() {
-        let mut spared = Spared::default();
+        let mut exempt = ExemptCalls::default();
         for id in 0..=SUBSCRIPTIONS_MAX {
-            spared.add(&Call {
+            exempt.add(&Call {
                 id: id.into(),
                 ..Call::batch()
             });
-            assert!(spared.claims(json!({"id": id, "result": id}).to_string().as_bytes()));
+            assert!(exempt.note_message(json!({"id": id, "result": id}).to_string().as_bytes()));
         }
-        let claimed = [0, 1].map(|id| spared.claims(json!({"params": {"subscription": id}}).to_string().as_bytes()));
-        assert_eq!(claimed, [false, true]);
+
+        let notifications = [0, 1].map(|id| json!({"params": {"subscription": id}}).to_string());
+        assert_eq!(
+            notifications.map(|text| exempt.note_message(text.as_bytes())),
+            [false, true]
+        );
     }
 }

@@ -20,7 +20,7 @@ const SUBSCRIPTIONS_MAX: usize = 16_384;
 /// The longest text that an event keeps, in characters.
 const TEXT_CHARS_MAX: usize = 100;
 
-pub(super) struct Reader {
+pub(super) struct Parser {
     /// Subscribe calls without a response, by WebSocket and request id.
     requested: BoundedMap<(u64, String), Call>,
     /// By WebSocket and subscription id.
@@ -29,12 +29,13 @@ pub(super) struct Reader {
     bundles: Bundles,
 }
 
-/// Measures how long the app holds on to a blockhash.
+/// Measures how long the app keeps a blockhash before it uses it.
 #[derive(Default)]
 pub(super) struct Blockhashes {
     /// When each was handed out, newest first.
     fetched: VecDeque<(String, Stamp)>,
-    pub held: Duration,
+    /// The longest time from fetching a blockhash to a send with it that got no JSON-RPC error.
+    pub longest_use: Duration,
 }
 
 impl Blockhashes {
@@ -54,15 +55,14 @@ impl Blockhashes {
             return 0;
         };
         if !is_refused {
-            self.held = self
-                .held
-                .max(Duration::from_micros(at.micros.saturating_sub(fetched.micros)));
+            let age = Duration::from_micros(at.micros.saturating_sub(fetched.micros));
+            self.longest_use = self.longest_use.max(age);
         }
         at.slot.saturating_sub(fetched.slot)
     }
 }
 
-impl Default for Reader {
+impl Default for Parser {
     fn default() -> Self {
         Self {
             requested: BoundedMap::new(SUBSCRIPTIONS_MAX, Evict::Lowest),
@@ -73,12 +73,12 @@ impl Default for Reader {
     }
 }
 
-impl Reader {
+impl Parser {
     pub(crate) fn read(&mut self, traffic: Traffic) -> Vec<Event> {
         match traffic {
             Traffic::Http(exchange) => http_events(*exchange, &mut self.blockhashes, &mut self.bundles),
-            Traffic::FromApp { socket, request } => Vec::from_iter(self.request(socket, *request)),
-            Traffic::FromNode { socket, at, text } => Vec::from_iter(self.message(socket, at, &text)),
+            Traffic::FromApp { socket, request } => self.request(socket, *request).into_iter().collect(),
+            Traffic::FromNode { socket, at, text } => self.message(socket, at, &text).into_iter().collect(),
             Traffic::Dropped { socket, at } => vec![self.dropped(socket, at)],
             Traffic::Grpc(event) => vec![*event],
         }
@@ -101,6 +101,7 @@ impl Reader {
         if !call.method.ends_with("Subscribe") {
             return None;
         }
+
         let mut event = Event {
             fault,
             detail,
@@ -113,13 +114,14 @@ impl Reader {
             ("accountSubscribe" | "logsSubscribe", Some(address)) => event.facts.push(Fact::Subscribed { address }),
             _ => return Some(event),
         }
+
         // Only these parts are needed later, and the rest can be long.
         call.params = vec![
             event.subject.clone().into(),
             serde_json::json!({"commitment": call.commitment().name()}),
         ];
-        self.requested
-            .insert((socket, shorten(&std::mem::take(&mut call.id).to_string())), call);
+        let id = shorten(&call.id.take().to_string());
+        self.requested.insert((socket, id), call);
         Some(event)
     }
 
@@ -132,10 +134,13 @@ impl Reader {
         };
 
         let call = self.subscriptions.get(&(socket, *subscription))?;
-        let (slot, commitment) = (result["context"]["slot"].as_u64()?, call.commitment());
+        let slot = result["context"]["slot"].as_u64()?;
+        let commitment = call.commitment();
         let mut event = event_of(call, at, at);
         let subject = event.subject.clone()?;
-        (event.method, event.response) = (shorten(&message.method), summarize_result(result));
+        event.method = shorten(&message.method);
+        event.response = summarize_result(result);
+
         if call.method != "signatureSubscribe" {
             event.facts.push(Fact::Notified {
                 address: subject,
@@ -143,12 +148,15 @@ impl Reader {
                 commitment,
             });
         } else if result["value"].is_object() {
+            // Otherwise the value is `receivedSignature`, which does not mean that the transaction is in a block.
             event.facts.push(Fact::Told {
                 signature: subject,
                 slot,
                 commitment,
             });
         }
+
+        // A logs notification also names its transaction.
         if let Some(signature) = result["value"]["signature"].as_str() {
             event.facts.push(Fact::Told {
                 signature: signature.to_owned(),
@@ -162,19 +170,21 @@ impl Reader {
     fn dropped(&mut self, socket: u64, at: Stamp) -> Event {
         let mut facts = Vec::new();
         for (_, call) in self.subscriptions.range((socket, 0)..=(socket, u64::MAX)) {
-            if call.method != "signatureSubscribe" {
-                facts.extend(call.param(0).as_str().map(|address| Fact::Unsubscribed {
+            if call.method != "signatureSubscribe"
+                && let Some(address) = call.param(0).as_str()
+            {
+                facts.push(Fact::Unsubscribed {
                     address: address.to_owned(),
-                }));
+                });
             }
         }
         self.subscriptions.retain(|(owner, _), _| *owner != socket);
-        let (method, response) = ("WebSocket".to_owned(), "the connection closed".to_owned());
+
         Event {
             began: at,
             ended: at,
-            method,
-            response,
+            method: "WebSocket".to_owned(),
+            response: "the connection closed".to_owned(),
             facts,
             ..Event::default()
         }
@@ -196,31 +206,30 @@ fn event_of(call: &Call, began: Stamp, ended: Stamp) -> Event {
     }
 }
 
+/// One event for each call of an HTTP request, or for each transaction if the call sends a bundle.
 fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes, bundles: &mut Bundles) -> Vec<Event> {
     let calls = exchange.calls();
     let is_batch = exchange.request.trim_ascii_start().starts_with(b"[");
+    let faulted_index = exchange.fault.as_ref().map_or(0, |fault| faulted_call(fault, &calls));
+    let replies = exchange.outcome.replies(&calls);
+    let unseen_replies = match &exchange.unseen {
+        Some(unseen) => unseen.replies(&calls),
+        None => Vec::new(),
+    };
+
     let mut events = Vec::new();
-    let faulted = exchange.fault.as_ref().map_or(0, |fault| faulted_call(fault, &calls));
-    let unseen = exchange
-        .unseen
-        .as_ref()
-        .map(|unseen| unseen.replies(&calls))
-        .unwrap_or_default();
-    for (index, (call, reply)) in calls.iter().zip(exchange.outcome.replies(&calls)).enumerate() {
+    for (index, (call, reply)) in calls.iter().zip(replies).enumerate() {
         let mut event = event_of(call, exchange.began, exchange.ended);
         event.node = exchange.member_nodes.get(index).copied().unwrap_or(exchange.node);
         event.response = summarize(&exchange.outcome, &reply);
-        if index == faulted {
-            event.lag_hid_nothing = exchange
-                .fresh
-                .as_ref()
-                .is_some_and(|fresh| says_the_same(&fresh.json(), &reply));
-            event.was_prefunded = exchange.was_prefunded;
-            let fresh = exchange.fresh.take().map(|fresh| summarize(&fresh, &fresh.json()));
-            (event.fault, event.detail) = (exchange.fault.take(), fresh.or(exchange.detail.take()));
+        if index == faulted_index {
+            move_fault_to_event(&mut exchange, &reply, &mut event);
         }
-        (event.origin, event.position) = (exchange.origin.clone(), exchange.position.clone());
-        event.member = is_batch.then_some(index as u32 + 1);
+        event.origin = exchange.origin.clone();
+        event.position = exchange.position.clone();
+        if is_batch {
+            event.member = Some(index as u32 + 1);
+        }
         event.is_unanswered = !matches!(
             exchange.outcome,
             Outcome::Body(_) | Outcome::BadRequest(_) | Outcome::TooLong
@@ -231,7 +240,9 @@ fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes, bundles: &
         if let Some(blockhash) = reply["result"]["value"]["blockhash"].as_str() {
             blockhashes.note_fetch(blockhash, exchange.began);
         }
-        let (sent, bundle_id) = (call.decode_all(), call.bundle_id());
+
+        let sent = call.decode_all();
+        let bundle_id = call.bundle_id();
         if sent.is_empty() {
             let is_about_bundles = BLOCK_ENGINE.contains(&call.method.as_str());
             event.facts = if is_about_bundles {
@@ -243,10 +254,11 @@ fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes, bundles: &
             continue;
         }
 
-        for (place, decoded) in (0..).zip(&sent) {
+        for (bundle_index, decoded) in (0..).zip(&sent) {
             let Some(mut transaction) = Transaction::of(decoded) else {
                 continue;
             };
+            // Only the first transaction of a bundle carries the fault.
             let mut event = Event {
                 fault: event.fault.take(),
                 ..event.clone()
@@ -256,9 +268,10 @@ fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes, bundles: &
                 let blockhash = decoded.message.recent_blockhash().to_string();
                 event.blockhash_age = blockhashes.note_use(&blockhash, exchange.began, event.is_refused);
             }
+
             if bundle_id.is_some() {
-                event.bundle_index = Some(place);
-            } else if let Some(accepted) = unseen.get(index).unwrap_or(&reply)["result"].as_str() {
+                event.bundle_index = Some(bundle_index);
+            } else if let Some(accepted) = unseen_replies.get(index).unwrap_or(&reply)["result"].as_str() {
                 // With `skipSigVerify`, the node may have replaced the signature.
                 accepted.clone_into(&mut transaction.signature);
             }
@@ -276,6 +289,19 @@ fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes, bundles: &
     events
 }
 
+fn move_fault_to_event(exchange: &mut Exchange, reply: &Value, event: &mut Event) {
+    event.fault = exchange.fault.take();
+    event.detail = exchange.detail.take();
+    event.was_prefunded = exchange.was_prefunded;
+
+    // The detail of a stale read is what the primary node responded.
+    if let Some(fresh) = exchange.fresh.take() {
+        let fresh_reply = fresh.json();
+        event.lag_hid_nothing = replies_agree(&fresh_reply, reply);
+        event.detail = Some(summarize(&fresh, &fresh_reply));
+    }
+}
+
 /// The call whose event carries a request's fault. For a whole batch that is the first send, where most is at stake.
 fn faulted_call(fault: &Fault, calls: &[Call]) -> usize {
     match fault.member {
@@ -286,7 +312,8 @@ fn faulted_call(fault: &Fault, calls: &[Call]) -> usize {
 
 /// What a read told the app.
 fn facts_of(call: &Call, reply: &Value) -> Vec<Fact> {
-    let (result, commitment) = (&reply["result"], call.commitment());
+    let result = &reply["result"];
+    let commitment = call.commitment();
     let subjects = call
         .subjects()
         .into_iter()
@@ -303,6 +330,7 @@ fn facts_of(call: &Call, reply: &Value) -> Vec<Fact> {
         }
         None => Fact::Asked { signature },
     };
+
     let mut facts = Vec::new();
     match call.method.as_str() {
         "getSignatureStatuses" => {
@@ -316,11 +344,9 @@ fn facts_of(call: &Call, reply: &Value) -> Vec<Fact> {
         "getTransaction" => facts.extend(subjects.map(|signature| told(signature, result))),
         "getSignaturesForAddress" => {
             for entry in result.as_array().into_iter().flatten() {
-                facts.extend(
-                    entry["signature"]
-                        .as_str()
-                        .map(|signature| told(signature.to_owned(), entry)),
-                );
+                if let Some(signature) = entry["signature"].as_str() {
+                    facts.push(told(signature.to_owned(), entry));
+                }
             }
         }
         "getAccountInfo" | "getBalance" | "getMultipleAccounts" | "getTokenAccountBalance" | "getTokenSupply" => {
@@ -352,7 +378,7 @@ fn summarize(outcome: &Outcome, reply: &Value) -> String {
 }
 
 /// Whether two replies agree, apart from the slot in their context.
-fn says_the_same(one: &Value, other: &Value) -> bool {
+fn replies_agree(one: &Value, other: &Value) -> bool {
     let [one, other] = [one, other].map(|reply| {
         ["/result/value", "/result", "/error"]
             .into_iter()
@@ -377,7 +403,8 @@ fn summarize_result(result: &Value) -> String {
 
 /// The start of a text, on one line.
 fn shorten(text: &str) -> String {
-    let mut short = printable(&String::from_iter(text.chars().take(TEXT_CHARS_MAX)));
+    let start: String = text.chars().take(TEXT_CHARS_MAX).collect();
+    let mut short = printable(&start);
     if text.chars().nth(TEXT_CHARS_MAX).is_some() {
         short.push('…');
     }
@@ -389,8 +416,10 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn frame(reader: &mut Reader, from_app: bool, message: &Value) -> Vec<Fact> {
-        let (socket, at, text) = (1, Stamp::default(), message.to_string().into());
+    fn frame(parser: &mut Parser, from_app: bool, message: &Value) -> Vec<Fact> {
+        let socket = 1;
+        let at = Stamp::default();
+        let text = message.to_string().into();
         let traffic = if from_app {
             Traffic::FromApp {
                 socket,
@@ -399,29 +428,30 @@ mod tests {
         } else {
             Traffic::FromNode { socket, at, text }
         };
-        reader.read(traffic).into_iter().flat_map(|event| event.facts).collect()
+        parser.read(traffic).into_iter().flat_map(|event| event.facts).collect()
     }
 
     #[test]
-    fn replies_that_differ_only_in_their_context_say_the_same() {
+    fn replies_that_differ_only_in_their_context_agree() {
         let reply =
             |slot: u64, value: Option<u64>| serde_json::json!({"result": {"context": {"slot": slot}, "value": value}});
-        assert!(says_the_same(&reply(40, Some(5)), &reply(9, Some(5))));
-        assert!(!says_the_same(&reply(40, Some(5)), &reply(9, None)));
+        assert!(replies_agree(&reply(40, Some(5)), &reply(9, Some(5))));
+        assert!(!replies_agree(&reply(40, Some(5)), &reply(9, None)));
     }
 
     #[test]
     fn a_subscription_is_followed_until_its_socket_is_dropped() {
-        let (mut reader, address) = (Reader::default(), "A".to_owned());
+        let mut parser = Parser::default();
+        let address = "A".to_owned();
         let subscribe =
             json!({"id": 4, "method": "logsSubscribe", "params": [{"mentions": ["A"]}, {"commitment": "confirmed"}]});
         assert_eq!(
-            frame(&mut reader, true, &subscribe),
+            frame(&mut parser, true, &subscribe),
             [Fact::Subscribed {
                 address: address.clone()
             }]
         );
-        assert_eq!(frame(&mut reader, false, &json!({"id": 4, "result": 9})), []);
+        assert_eq!(frame(&mut parser, false, &json!({"id": 4, "result": 9})), []);
         let result = json!({"context": {"slot": 7}, "value": {"signature": "S"}});
         let notification = json!({"method": "logsNotification", "params": {"subscription": 9, "result": result}});
         let told = Fact::Told {
@@ -430,7 +460,7 @@ mod tests {
             commitment: Commitment::Confirmed,
         };
         assert_eq!(
-            frame(&mut reader, false, &notification),
+            frame(&mut parser, false, &notification),
             [
                 Fact::Notified {
                     address: address.clone(),
@@ -441,10 +471,10 @@ mod tests {
             ]
         );
         assert_eq!(
-            reader.dropped(1, Stamp::default()).facts,
+            parser.dropped(1, Stamp::default()).facts,
             [Fact::Unsubscribed { address }]
         );
-        assert_eq!(frame(&mut reader, false, &notification), []);
+        assert_eq!(frame(&mut parser, false, &notification), []);
     }
 
     #[test]
@@ -476,38 +506,34 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_hold_of_a_remembered_blockhash_is_measured() {
-        let (mut blockhashes, at) = (Blockhashes::default(), |micros| Stamp { micros, slot: 0 });
+    fn the_longest_time_from_fetching_to_using_a_blockhash_is_measured() {
+        let mut blockhashes = Blockhashes::default();
+        let at = |micros| Stamp { micros, slot: 0 };
         for number in 0..=Blockhashes::CAPACITY as u64 {
             blockhashes.note_fetch(&number.to_string(), at(number));
         }
         for blockhash in ["0", "7", "9"] {
             blockhashes.note_use(blockhash, at(5_007), false);
         }
-        assert_eq!(
-            blockhashes.note_use(
-                "7",
-                Stamp {
-                    micros: 9_000,
-                    slot: 160
-                },
-                true
-            ),
-            160
-        );
-        assert_eq!(blockhashes.held, Duration::from_millis(5));
+
+        let refused_at = Stamp {
+            micros: 9_000,
+            slot: 160,
+        };
+        assert_eq!(blockhashes.note_use("7", refused_at, true), 160);
+        assert_eq!(blockhashes.longest_use, Duration::from_millis(5));
     }
 
     #[test]
     fn unanswered_subscriptions_are_bounded() {
-        let mut reader = Reader::default();
+        let mut parser = Parser::default();
         for id in 0..=SUBSCRIPTIONS_MAX {
             frame(
-                &mut reader,
+                &mut parser,
                 true,
                 &json!({"id": id, "method": "accountSubscribe", "params": ["A"]}),
             );
         }
-        assert_eq!(reader.requested.len(), SUBSCRIPTIONS_MAX);
+        assert_eq!(parser.requested.len(), SUBSCRIPTIONS_MAX);
     }
 }

@@ -17,9 +17,9 @@ use sundog_types::Pubkey;
 /// The most accounts that change their owner. Further ones stay as they are.
 const ACCOUNTS_MAX: usize = 8;
 /// No program has this address, so none can write to the accounts that it owns.
-const NOBODY: Pubkey = Pubkey::new_from_array([0x5d; 32]);
+const UNUSED_OWNER: Pubkey = Pubkey::new_from_array([0x5d; 32]);
 /// A cheat on an account of these programs has effects that cannot be undone.
-const SPARED_OWNERS: [Pubkey; 3] = [stake::ID, vote::ID, bpf_loader_upgradeable::ID];
+const EXEMPT_OWNERS: [Pubkey; 3] = [stake::ID, vote::ID, bpf_loader_upgradeable::ID];
 /// How long the app's earlier transactions get to land, so that they do not fail too.
 const QUIET_BLOCKS: u32 = 3;
 
@@ -30,23 +30,24 @@ enum Change {
     Lamports(u64),
 }
 
-/// Lands a send as a failed transaction, and returns its signature and its error. `None` if the chain has no cheatcodes,
-/// or if the transaction fails preflight or depends on none of its accounts.
+/// Lands a send as a failed transaction, and returns its signature and its error. `None` if the chain has no
+/// cheatcodes, or if the transaction fails preflight or depends on none of its accounts.
 pub(crate) fn fail_on_chain(shared: &Arc<Shared>, call: &Call) -> Option<(String, String)> {
     let pool = &shared.pool;
     let message = call.decode()?.message;
     let params = preflight(pool, call)?;
-    shared.clock.wait_until(QUIET_BLOCKS, || false);
+    shared.clock.sleep_blocks(QUIET_BLOCKS);
 
+    // Take away the accounts that the transaction writes.
     let mut transaction = call.transaction()?;
     Tables::default().resolve(pool, &mut transaction);
     let mut originals = owners(pool, &transaction, message.header().num_required_signatures.into());
-    let mut changes = Vec::from_iter(
-        originals
-            .iter()
-            .map(|(address, _)| (address.clone(), Change::Owner(NOBODY))),
-    );
+    let mut changes: Vec<_> = originals
+        .iter()
+        .map(|(address, _)| (address.clone(), Change::Owner(UNUSED_OWNER)))
+        .collect();
 
+    // Leave the payer just enough to get the transaction into a block.
     let payer = message.static_account_keys()[0];
     let funds = balance(pool, &payer)?;
     let reserve = fee_and_rent(pool, &message)?.min(funds);
@@ -54,15 +55,19 @@ pub(crate) fn fail_on_chain(shared: &Arc<Shared>, call: &Call) -> Option<(String
     changes.push(set_funds(reserve));
     let is_drained = apply(shared, &changes).last() == Some(&true);
 
-    let failure = execution_error(pool, call).and_then(|error| Some((submit(pool, pool.primary, &params)?, error)));
-    if let Some((signature, _)) = &failure {
-        confirm(&shared.pool, &shared.clock, signature);
+    // From here on, every path must restore the accounts.
+    let mut failure = None;
+    if let Some(error) = execution_error(pool, call)
+        && let Some(signature) = submit(pool, pool.primary, &params)
+    {
+        confirm(pool, &shared.clock, &signature);
+        failure = Some((signature, error));
     }
 
     if is_drained {
-        originals.push(set_funds(
-            balance(pool, &payer).unwrap_or(reserve).saturating_add(funds - reserve),
-        ));
+        // Add back what we took instead of restoring the old balance, so that the fee stays paid.
+        let remaining = balance(pool, &payer).unwrap_or(reserve);
+        originals.push(set_funds(remaining.saturating_add(funds - reserve)));
     }
     apply(shared, &originals);
     failure
@@ -79,8 +84,8 @@ fn owners(pool: &Pool, transaction: &Transaction, signers: usize) -> Vec<(String
         let Ok(Some(account)) = head else { continue };
 
         // Anyone can credit a wallet, and without its nonce account a transaction would not land at all.
-        let is_needed = account.owner != system_program::ID || index < signers && account.data.is_empty();
-        if is_needed && !SPARED_OWNERS.contains(&account.owner) && owners.len() < ACCOUNTS_MAX {
+        let is_needed = account.owner != system_program::ID || (index < signers && account.data.is_empty());
+        if is_needed && !EXEMPT_OWNERS.contains(&account.owner) && owners.len() < ACCOUNTS_MAX {
             owners.push((address.clone(), Change::Owner(account.owner)));
         }
     }
@@ -142,8 +147,8 @@ fn apply(shared: &Arc<Shared>, changes: &[(String, Change)]) -> Vec<bool> {
 fn execution_error(pool: &Pool, call: &Call) -> Option<String> {
     let config = json!({"encoding": call.option("encoding"), "commitment": "processed"});
     let error = pool.simulate(call.param(0), &config).ok()??;
-    error
-        .get("InstructionError")
-        .or(error.get("InsufficientFundsForRent"))
-        .map(|_| error.to_string())
+    if error.get("InstructionError").is_none() && error.get("InsufficientFundsForRent").is_none() {
+        return None;
+    }
+    Some(error.to_string())
 }

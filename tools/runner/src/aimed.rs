@@ -1,4 +1,4 @@
-//! The faults that a script's first transaction gets after the default seeds, which would rarely or never give it them.
+//! Extra runs after a script's default seeds, with faults on its first send that a seed rarely or never picks.
 
 use crate::trial::Trial;
 use sundog_gateway::{
@@ -33,22 +33,27 @@ pub(crate) fn faults(profile: &Profile, calm: &Record) -> Vec<Fault> {
 /// It may rightly give up with an error, so its exit code counts only if it went on to look for the effect.
 pub(crate) fn judge_failed_send(trial: &mut Trial) -> Option<String> {
     let record = &trial.record;
-    let [
-        Fault {
+    if !matches!(
+        record.faults()[..],
+        [Fault {
             kind: Kind::FailOnChain,
             ..
-        },
-    ] = record.faults()[..]
-    else {
+        }]
+    ) {
         return None;
-    };
+    }
+
     let failed = record
         .events
         .iter()
         .find(|event| event.fault.is_some())?
         .transaction()?;
     let is_told = |fact: &Fact| matches!(fact, Fact::Told { signature, .. } if *signature == failed.signature);
-    let since_told = Vec::from_iter(record.facts().map(|(_, fact)| fact).skip_while(|fact| !is_told(fact)));
+    let since_told: Vec<_> = record
+        .facts()
+        .map(|(_, fact)| fact)
+        .skip_while(|fact| !is_told(fact))
+        .collect();
 
     let mut has_sent_another = false;
     let mut has_looked = false;
@@ -63,10 +68,8 @@ pub(crate) fn judge_failed_send(trial: &mut Trial) -> Option<String> {
     if trial.failure.is_none() && !since_told.is_empty() && !has_sent_another {
         trial.failure = Some("false success: exit code 0, although its transaction failed".to_owned());
     } else if !has_looked && !trial.has_hung && trial.warnings.is_empty() {
-        return trial
-            .failure
-            .take()
-            .map(|why| format!("note: truthful error: {why} after its transaction failed"));
+        let why = trial.failure.take()?;
+        return Some(format!("note: truthful error: {why} after its transaction failed"));
     }
     None
 }
@@ -83,7 +86,7 @@ mod tests {
         record.events[0].fault = "fail-on-chain@sendTransaction:1".parse().ok();
         let mut trial = Trial {
             record,
-            failure: (exit_code > 0).then(String::new),
+            failure: if exit_code > 0 { Some(String::new()) } else { None },
             ..Trial::default()
         };
         judge_failed_send(&mut trial);
@@ -101,7 +104,7 @@ mod tests {
         let profile = Profile::load("production", Path::new("")).expect("built in");
         let mut calm = record(&[sent("a", true)], &[]);
         calm.events[0].method = "sendTransaction".to_owned();
-        let names = Vec::from_iter(faults(&profile, &calm).iter().map(Fault::to_string));
+        let names: Vec<_> = faults(&profile, &calm).iter().map(Fault::to_string).collect();
         assert_eq!(names, ["fail-on-chain@sendTransaction:1", "hang@sendTransaction:1"]);
         assert_eq!(faults(&profile, &Record::default()), []);
     }

@@ -77,14 +77,16 @@ pub(crate) fn run(
         let deadline = Instant::now() + if is_stopped { STOP_WAIT } else { CLEANUP_WAIT };
         wait(&mut child, || Instant::now() >= deadline)?;
     }
+
     drop(group);
-    // It may have left the group.
+    // The app's own process may have left the group.
     let _ = child.kill();
     child.wait()?;
     catch_up();
     if interrupt.is_asked() {
         bail!("interrupted");
     }
+
     let failure = match status {
         None if is_stopped => Some(STOPPED.to_owned()),
         None => Some(format!("timed out after {} s", limit.as_secs())),

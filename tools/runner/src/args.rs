@@ -122,7 +122,10 @@ impl TestArgs {
     }
 
     pub(crate) fn test_flags(&self) -> String {
-        let mut words = Vec::from_iter(self.whole_suite.then(|| "--whole-suite".to_owned()));
+        let mut words = Vec::new();
+        if self.whole_suite {
+            words.push("--whole-suite".to_owned());
+        }
         words.extend(self.test.iter().map(|name| format!("--test {}", quoted(name))));
         words.join(" ")
     }
@@ -140,9 +143,15 @@ impl TestArgs {
     pub(crate) fn command_line(&self, selection: &str) -> String {
         let mut words = vec!["sundog test".to_owned(), selection.trim().to_owned()];
         words.extend(self.product.iter().map(|path| format!("--product {}", quoted(path))));
-        words.extend(self.strict.then(|| "--strict".to_owned()));
-        words.extend(self.deny_warnings.then(|| "--deny-warnings".to_owned()));
-        words.extend((self.timeout != DEFAULT_TIMEOUT_SECONDS).then(|| format!("--timeout {}", self.timeout)));
+        if self.strict {
+            words.push("--strict".to_owned());
+        }
+        if self.deny_warnings {
+            words.push("--deny-warnings".to_owned());
+        }
+        if self.timeout != DEFAULT_TIMEOUT_SECONDS {
+            words.push(format!("--timeout {}", self.timeout));
+        }
         words.extend(self.rpc_port.map(|port| format!("--rpc-port {port}")));
         words.extend(self.localnet.shown.iter().cloned());
         words.push("--".to_owned());

@@ -24,21 +24,20 @@ pub(crate) fn fault_lines(record: &Record) -> Vec<Line> {
         .filter_map(|event| Some((event, event.fault.as_ref()?)))
         .collect();
     let left_out = faulted.len().saturating_sub(EXPLAINED_MAX);
-    let mut lines = Vec::from_iter(
-        (left_out > 0)
-            .then(|| format!("({left_out} earlier faults are not shown)"))
-            .map(Line::Other),
-    );
+    let mut lines = Vec::new();
+    if left_out > 0 {
+        lines.push(Line::Other(format!("({left_out} earlier faults are not shown)")));
+    }
+
     for (event, fault) in &faulted[left_out..] {
-        let subject = event
-            .subject
-            .as_deref()
-            .map(|subject| format!(" ({})", short(subject)))
-            .unwrap_or_default();
-        let member = fault
-            .member
-            .map(|member| format!(", member {member}: {}", event.method))
-            .unwrap_or_default();
+        let subject = match &event.subject {
+            Some(subject) => format!(" ({})", short(subject)),
+            None => String::new(),
+        };
+        let member = match fault.member {
+            Some(member) => format!(", member {member}: {}", event.method),
+            None => String::new(),
+        };
         lines.push(Line::Other(format!(
             "asked    {}{member}{subject}",
             fault.trigger.describe()
@@ -53,22 +52,25 @@ pub(crate) fn fault_lines(record: &Record) -> Vec<Line> {
 
 /// A busy machine skips slots without any fault, and the app may have ended because of that.
 fn unplanned_skip(record: &Record) -> Option<String> {
-    let last = record
-        .events
-        .last()
-        .filter(|event| event.error_code == Some(SLOT_SKIPPED))?;
+    let last = record.events.last()?;
+    if last.error_code != Some(SLOT_SKIPPED) {
+        return None;
+    }
+
     let is_planned = record
         .faults()
         .iter()
         .any(|fault| matches!(fault.kind, Kind::Skip | Kind::Fork));
-    (!is_planned).then(|| {
-        format!(
-            "note     the last {} met a slot that the cluster skipped by itself; expect slots without blocks",
-            last.method
-        )
-    })
+    if is_planned {
+        return None;
+    }
+    Some(format!(
+        "note     the last {} met a slot that the cluster skipped by itself; expect slots without blocks",
+        last.method
+    ))
 }
 
+/// What the app was told at a fault.
 fn told(event: &Event, fault: &Fault) -> String {
     let is_accepted = event.facts.iter().any(|fact| {
         matches!(
@@ -84,8 +86,11 @@ fn told(event: &Event, fault: &Fault) -> String {
         "" => "subscribed",
         response => response,
     };
+    if event.is_unanswered {
+        return response.to_owned();
+    }
+
     match fault.kind {
-        _ if event.is_unanswered => response.to_owned(),
         Kind::Slow => format!("{response}, {} blocks late", fault.length),
         Kind::Fork => format!("{response}, and then processed"),
         Kind::Disconnect => format!("{response}, and its WebSocket closed"),
@@ -97,7 +102,8 @@ fn told(event: &Event, fault: &Fault) -> String {
 
 /// What really happened at a fault.
 pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
-    let (length, detail) = (fault.length, event.detail.as_deref().unwrap_or_default());
+    let length = fault.length;
+    let detail = event.detail.as_deref().unwrap_or_default();
     let what = match fault.kind {
         Kind::Congestion | Kind::Skip | Kind::Fork | Kind::Strangers | Kind::FrontRun | Kind::FailOnChain
             if detail.is_empty() =>
@@ -142,6 +148,7 @@ pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
         Kind::UnrootedTable => format!("leaders discarded it until lookup table {} was rooted", short(detail)),
         _ => detail.to_owned(),
     };
+
     let Some(Fact::Sent { transaction, .. }) = event.facts.first() else {
         return what;
     };
@@ -273,7 +280,8 @@ mod tests {
     fn a_rate_limited_member_is_named_and_has_no_header_to_wait_for() {
         let mut record = record(&[sent("signature", false)], &[]);
         let event = &mut record.events[0];
-        (event.fault, event.method) = ("rate-limit@batch:0.1/2".parse().ok(), "sendTransaction".into());
+        event.fault = "rate-limit@batch:0.1/2".parse().ok();
+        event.method = "sendTransaction".into();
         let lines = explain(&record);
         assert_eq!(lines[0], "asked    batch #1, member 2: sendTransaction");
         assert!(lines[3].contains("each reply of a batch"), "{}", lines[3]);
@@ -283,7 +291,8 @@ mod tests {
     fn a_lost_response_is_explained_with_what_the_chain_says() {
         let mut record = record(&[sent("signature", false)], &[("signature", 88)]);
         let event = &mut record.events[0];
-        (event.fault, event.subject) = ("lost-response@sendTransaction:3".parse().ok(), Some("signature".into()));
+        event.fault = "lost-response@sendTransaction:3".parse().ok();
+        event.subject = Some("signature".into());
         event.response = "nothing".into();
         let expected = [
             "asked    sendTransaction #3 (signatur…)",

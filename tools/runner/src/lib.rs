@@ -12,6 +12,14 @@
 //! The planner and the judge are functions of a run's record and its tests' results. `sundog coverage` is one calm run
 //! whose transactions are traced.
 //!
+//! # Terms
+//! - The *product* is the code that the tests call. A *call* goes from a test into the product.
+//! - A *calm run* has no faults. Every other run is compared with it.
+//! - A *site* is a line of the product and the RPC method that it requests.
+//! - An *experiment* is one or two faults at a site, in one test.
+//! - A *lead* is a result that looks like a bug. It becomes a *finding* once it has repeated.
+//! - A *job* makes one run at a time, with its own ports and scratch directory.
+//!
 //! # Invariants
 //! - A run whose fault did not happen, or whose record has a gap, is never counted as covered.
 //! - A fault is named as a cause only if a run with just the named faults failed.
@@ -33,11 +41,11 @@ mod compare;
 mod coverage;
 mod explain;
 mod line;
-mod logbook;
 mod mentions;
 mod pace;
 mod reduce;
 mod report;
+mod reporter;
 #[cfg(test)]
 mod samples;
 mod scratch;

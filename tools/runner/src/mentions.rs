@@ -9,40 +9,44 @@ pub(crate) const NOTIFICATION: &str = "signatureNotification";
 
 /// The signatures that a request asks about. A history only happens to list its signatures.
 pub(crate) fn named_by(request: &Event) -> impl Iterator<Item = &str> {
-    request
-        .facts
-        .iter()
-        .filter(|_| request.method != HISTORY)
-        .filter_map(|fact| match fact {
-            Fact::Asked { signature } | Fact::NotFound { signature, .. } | Fact::Told { signature, .. } => {
-                Some(signature.as_str())
-            }
-            _ => None,
-        })
+    let facts = if request.method == HISTORY {
+        &[]
+    } else {
+        &request.facts[..]
+    };
+    facts.iter().filter_map(|fact| match fact {
+        Fact::Asked { signature } | Fact::NotFound { signature, .. } | Fact::Told { signature, .. } => {
+            Some(signature.as_str())
+        }
+        _ => None,
+    })
 }
 
 /// Gives each subscription whose origin is a guess to the code that deals with its transaction.
 ///
-/// A client that shares a WebSocket subscribes whenever that opens, on nobody's behalf. But it then asks for the same
-/// signature's status over HTTP, where the origin is known.
+/// A client with a shared WebSocket subscribes when the socket opens, which is outside any call. But it then asks for
+/// the same signature's status over HTTP, where the origin is known.
 pub(crate) fn attribute_subscriptions(events: &mut [Event]) {
     let mut next_to_ask = BTreeMap::new();
     let mut senders = BTreeMap::new();
     for event in events.iter().rev() {
-        senders.extend(
-            event
-                .transaction()
-                .map(|sent| sent.signature.clone())
-                .zip(event.origin.clone()),
-        );
+        if let Some(sent) = event.transaction()
+            && let Some(origin) = &event.origin
+        {
+            senders.insert(sent.signature.clone(), Arc::clone(origin));
+        }
     }
 
     for event in events.iter_mut().rev() {
         for signature in named_by(event) {
             match (event.method.as_str(), &event.origin) {
-                (STATUS, Some(origin)) => drop(next_to_ask.insert(signature.to_owned(), Arc::clone(origin))),
-                // Whoever asks after that has not been waiting for it.
-                (NOTIFICATION, _) => drop(next_to_ask.remove(signature)),
+                (STATUS, Some(origin)) => {
+                    next_to_ask.insert(signature.to_owned(), Arc::clone(origin));
+                }
+                // Code that asks after the notification has not been waiting for it.
+                (NOTIFICATION, _) => {
+                    next_to_ask.remove(signature);
+                }
                 _ => {}
             }
         }

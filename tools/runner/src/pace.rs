@@ -29,7 +29,7 @@ pub(crate) struct Pace {
 impl Pace {
     pub(crate) fn new(is_given: bool) -> Self {
         Self {
-            slot_ms: (!is_given).then_some(SHORTEST_SLOT_MS),
+            slot_ms: if is_given { None } else { Some(SHORTEST_SLOT_MS) },
             is_settled: is_given,
         }
     }
@@ -40,12 +40,13 @@ impl Pace {
 
     /// Whether a new cluster keeps up. If not, the next one gets longer slots. Only the first runs are measured.
     pub(crate) fn accepts(&mut self, cluster: &Cluster, interrupt: &Interrupt) -> bool {
-        match self.slot_ms.filter(|_| !self.is_settled) {
-            Some(slot_ms) => self.note(count_blocks(cluster, slot_ms, interrupt)),
-            None => true,
+        match self.slot_ms {
+            Some(slot_ms) if !self.is_settled => self.note(count_blocks(cluster, slot_ms, interrupt)),
+            _ => true,
         }
     }
 
+    /// Records a measurement. A slow cluster is accepted too if the slots cannot grow any longer.
     fn note(&mut self, blocks: u64) -> bool {
         let is_accepted = blocks >= BLOCKS_MIN || !self.slow_down();
         self.is_settled |= is_accepted;
@@ -58,8 +59,9 @@ impl Pace {
 
     /// Doubles the slot time, if it can grow.
     pub(crate) fn slow_down(&mut self) -> bool {
-        let Some(slot_ms) = self.slot_ms.filter(|_| self.can_slow_down()) else {
-            return false;
+        let slot_ms = match self.slot_ms {
+            Some(slot_ms) if self.can_slow_down() => slot_ms,
+            _ => return false,
         };
         tell(format_args!(
             "this machine does not keep up with {slot_ms} ms slots; trying {} ms",
@@ -116,7 +118,10 @@ impl StallWatch {
     /// Whether a period has just ended with under a quarter of its blocks. A cluster that makes more may still let the
     /// tests pass, so it is judged only if they fail.
     pub(crate) fn has_stalled(&mut self, meter: &Meter) -> bool {
-        meter.started.elapsed() >= self.last.time + self.period && self.end_period(meter.read())
+        if meter.started.elapsed() < self.last.time + self.period {
+            return false;
+        }
+        self.end_period(meter.read())
     }
 
     fn end_period(&mut self, total: Progress) -> bool {

@@ -39,7 +39,8 @@ struct Reducer<'a, 'b> {
 
 /// Reduces a failed run.
 pub(crate) fn reduce(trial: Trial, rerun: &mut Rerun<'_>) -> anyhow::Result<Reduction> {
-    let (faults, suspects) = (trial.record.faults(), suspects(&trial));
+    let faults = trial.record.faults();
+    let suspects = suspects(&trial);
     let best = Reduction {
         faults,
         trial,
@@ -53,11 +54,13 @@ pub(crate) fn reduce(trial: Trial, rerun: &mut Rerun<'_>) -> anyhow::Result<Redu
         rerun,
         is_out_of_time: false,
     };
+
     for suspect in suspects {
         reducer.try_subset(vec![suspect])?;
     }
     reducer.search()?;
     reducer.best.is_minimal = reducer.best.faults.len() <= 1 || !reducer.is_out_of_time;
+
     while reducer.best.attempts < REPEATS {
         let Some(trial) = (reducer.rerun)(&reducer.best.faults)? else {
             break;
@@ -73,6 +76,7 @@ pub(crate) fn reduce(trial: Trial, rerun: &mut Rerun<'_>) -> anyhow::Result<Redu
 enum Suspicion {
     /// The app was still waiting for that request when it ended.
     Stuck,
+    /// A warning points to that request.
     Warned,
     /// Its effect outlives the request, so the app may fail much later. The earliest comes first.
     Lasting(Stamp),
@@ -101,14 +105,10 @@ impl Suspicion {
 fn suspects(trial: &Trial) -> Vec<Fault> {
     let faults = trial.record.faults();
     let mut suspects: Vec<Fault> = Vec::new();
-    let mut faulted = Vec::from_iter(
-        trial
-            .record
-            .events
-            .iter()
-            .rev()
-            .filter_map(|event| Some((event, event.fault.as_ref()?))),
-    );
+    let newest_first = trial.record.events.iter().rev();
+    let mut faulted: Vec<_> = newest_first
+        .filter_map(|event| Some((event, event.fault.as_ref()?)))
+        .collect();
     faulted.sort_by_key(|(event, fault)| {
         // The polls that follow a transaction must not crowd out what happened to it.
         let position = (
@@ -117,6 +117,7 @@ fn suspects(trial: &Trial) -> Vec<Fault> {
         );
         (Suspicion::of(trial, event, fault), position)
     });
+
     for (_, fault) in faulted {
         if suspects.len() < SUSPECTS_MAX && suspects.iter().all(|suspect| suspect.kind != fault.kind) {
             suspects.push(without_retries(fault, &faults));
@@ -147,6 +148,7 @@ impl Reducer<'_, '_> {
         if !is_smaller || self.is_out_of_time || self.passed.contains(&faults) {
             return Ok(false);
         }
+
         let Some(trial) = (self.rerun)(&faults)? else {
             self.is_out_of_time = true;
             return Ok(false);
@@ -155,6 +157,7 @@ impl Reducer<'_, '_> {
             self.passed.push(faults);
             return Ok(false);
         }
+
         // A fault whose request never came is not part of the cause.
         let happened = trial.record.faults();
         let attempts = u32::from(happened.len() == faults.len());
@@ -212,7 +215,7 @@ mod tests {
             record.events.push(event);
         }
         Trial {
-            failure: fails.then(String::new),
+            failure: if fails { Some(String::new()) } else { None },
             record,
             ..Trial::default()
         }
@@ -223,7 +226,11 @@ mod tests {
         let mut runs = 0;
         let mut rerun = |faults: &[Fault]| {
             runs += 1;
-            Ok((runs <= runs_max).then(|| trial(faults, cause.iter().all(|fault| faults.contains(fault)))))
+            if runs > runs_max {
+                return Ok(None);
+            }
+            let fails = cause.iter().all(|fault| faults.contains(fault));
+            Ok(Some(trial(faults, fails)))
         };
         (reduce(trial(&drops(1..=32), true), &mut rerun).expect("no error"), runs)
     }
@@ -268,20 +275,20 @@ mod tests {
             "drop@sendTransaction:1",
         ];
         let mut trial = trial(&faults.map(|fault| fault.parse().expect("a fault")), true);
-        let kinds = |trial: &Trial| Vec::from_iter(suspects(trial).iter().map(|fault| fault.kind));
+        let kinds = |trial: &Trial| suspects(trial).iter().map(|fault| fault.kind).collect::<Vec<_>>();
         assert_eq!(kinds(&trial), [Kind::Hang, Kind::Silence, Kind::Drop]);
         trial.record.ended.micros = 2 * EXIT_MICROS;
         assert_eq!(kinds(&trial), [Kind::Silence, Kind::Drop, Kind::Hang]);
     }
 
     #[test]
-    fn without_time_the_result_says_that_it_is_unconfirmed() {
+    fn a_reduction_that_runs_out_of_time_is_unconfirmed() {
         let (reduction, _) = reduced(&drops([5, 20]), 2);
         assert!(!reduction.is_minimal && reduction.attempts == 0 && reduction.faults.len() == 32);
     }
 
     #[test]
-    fn a_failure_that_never_returns_is_counted_honestly() {
+    fn a_failure_that_never_repeats_keeps_its_faults_and_counts_no_reproduction() {
         let reduction =
             reduce(trial(&drops(1..=3), true), &mut |faults| Ok(Some(trial(faults, false)))).expect("no error");
         assert_eq!(

@@ -48,9 +48,13 @@ pub(crate) fn record(facts: &[Fact], landed: &[(&str, u64)]) -> Record {
     };
     for (slot, fact) in (1..).zip(facts) {
         record.ended = Stamp { micros: slot, slot };
-        let mut event = Event::default();
-        (event.began, event.ended, event.facts) = (record.ended, record.ended, vec![fact.clone()]);
-        record.events.push(event);
+
+        record.events.push(Event {
+            began: record.ended,
+            ended: record.ended,
+            facts: vec![fact.clone()],
+            ..Event::default()
+        });
     }
     for (signature, slot) in landed {
         record.landed.insert(
@@ -66,9 +70,12 @@ pub(crate) fn record(facts: &[Fact], landed: &[(&str, u64)]) -> Record {
 
 /// Makes one bundle of these sends. The last one tips.
 pub(crate) fn bundle_with_tip(sends: &mut [Event]) {
-    let (began, last) = (sends[0].began, sends.len() - 1);
+    let began = sends[0].began;
+    let last = sends.len() - 1;
     for (index, send) in sends.iter_mut().enumerate() {
-        (send.began, send.bundle_index, send.contents.has_tip) = (began, Some(index as u8), index == last);
+        send.began = began;
+        send.bundle_index = Some(index as u8);
+        send.contents.has_tip = index == last;
         send.position = Some(Trigger {
             transaction: 1,
             method: "sendBundle".to_owned(),

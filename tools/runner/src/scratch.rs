@@ -37,14 +37,9 @@ impl Scratch {
         let mut marker = OsString::from(format!("{MARKER}="));
         marker.push(directory.path());
 
+        let script = [IGNORE_SIGNALS, "read -r _", KILL_MARKED, CLEAN_UP, REMOVE].join("\n");
         let mut shell = Command::new("/bin/sh");
-        shell
-            .args([
-                "-c",
-                &[IGNORE_SIGNALS, "read -r _", KILL_MARKED, CLEAN_UP, REMOVE].join("\n"),
-                "sh",
-            ])
-            .arg(marker);
+        shell.args(["-c", &script, "sh"]).arg(marker);
         shell
             .process_group(0)
             .stdin(Stdio::piped())
@@ -83,7 +78,7 @@ impl Cleanup {
     /// A directory stays if something else has put a file into it.
     pub(crate) fn create_directory(&self, path: &Path) -> std::io::Result<()> {
         let missing = path.ancestors().take_while(|ancestor| !ancestor.exists());
-        let missing = Vec::from_iter(missing.map(|ancestor| quoted(&ancestor.to_string_lossy())));
+        let missing: Vec<_> = missing.map(|ancestor| quoted(&ancestor.to_string_lossy())).collect();
         // Directories go last, and the newest first.
         self.add(&format!(
             r#"set -- {} "$@"; trap 'rmdir -- "$@"' EXIT"#,
@@ -108,14 +103,13 @@ impl Cleanup {
 
 impl Drop for Cleanup {
     fn drop(&mut self) {
+        if !self.script.exists() {
+            return;
+        }
+
         // If the shell cannot start, the script stays for the guard.
-        if self.script.exists()
-            && Command::new("/bin/sh")
-                .arg(&self.script)
-                .process_group(0)
-                .output()
-                .is_ok()
-        {
+        let output = Command::new("/bin/sh").arg(&self.script).process_group(0).output();
+        if output.is_ok() {
             let _ = fs::remove_file(&self.script);
         }
     }

@@ -6,11 +6,11 @@ use crate::{
     args::inject_flag,
     attach::results::Status,
     explain::explain,
-    logbook::{Logbook, print_details, print_result, show_progress, warning_lines},
     reduce::{Reduction, reduce},
     report::{Run, coverage::Site},
+    reporter::{Reporter, print_details, print_result, show_progress, warning_lines},
     search::judge::judge,
-    trial::{Setup, Trial, Trials},
+    trial::{Job, Setup, Trial},
 };
 use std::time::{Duration, Instant};
 use sundog_gateway::{Profile, fault::Fault, plan::Plan, scope::Scope};
@@ -22,8 +22,8 @@ const REPEATED_FAULTS_MAX: usize = 16;
 
 pub(crate) struct Seeds<'a, 'b> {
     pub args: &'a TestArgs,
-    pub trials: &'b mut Trials<'a>,
-    pub logbook: &'b mut Logbook<'a>,
+    pub job: &'b mut Job<'a>,
+    pub reporter: &'b mut Reporter<'a>,
     /// The calm run of a suite whose requests have origins. A script is all product, and its exit code judges it.
     pub suite: Option<Trial>,
     /// Whether the calm run asked for recent fees.
@@ -32,7 +32,8 @@ pub(crate) struct Seeds<'a, 'b> {
 
 impl Seeds<'_, '_> {
     pub(crate) fn run(mut self, profile: &Profile, aimed: &[Fault]) -> anyhow::Result<()> {
-        let (started, seeds) = (Instant::now(), self.args.seeds_or_default());
+        let started = Instant::now();
+        let seeds = self.args.seeds_or_default();
         let is_late = || {
             self.args
                 .budget
@@ -48,7 +49,7 @@ impl Seeds<'_, '_> {
 
             let name = format!("seed {seed}");
             let trial = self.trial(&name, Plan::of_seed(profile, seed))?;
-            self.logbook.keep(Run::of(&name, &trial, Vec::new()))?;
+            self.reporter.record(Run::of(&name, &trial, Vec::new()))?;
             if trial.failure.is_none() {
                 print_details(&trial, &warning_lines(&trial));
                 continue;
@@ -61,7 +62,7 @@ impl Seeds<'_, '_> {
         }
 
         for fault in aimed {
-            if !is_late() && (self.args.keep_going || !self.logbook.report.has_failures()) {
+            if !is_late() && (self.args.keep_going || !self.reporter.report.has_failures()) {
                 self.aim(fault)?;
             }
         }
@@ -86,7 +87,7 @@ impl Seeds<'_, '_> {
             );
         }
         print_details(&trial, &lines);
-        self.logbook.keep(Run::of(fault.kind.name(), &trial, lines))
+        self.reporter.record(Run::of(fault.kind.name(), &trial, lines))
     }
 
     fn trial(&mut self, name: &str, plan: Plan) -> anyhow::Result<Trial> {
@@ -96,24 +97,29 @@ impl Seeds<'_, '_> {
         } else {
             Scope::Everything
         };
-        let mut trial = self.trials.run(
-            &Setup::of(self.args, plan.within(scope).with_fee_history(self.reads_fees)),
-            &[],
-        )?;
+        let plan = plan.within(scope).with_fee_history(self.reads_fees);
+        let mut trial = self.job.run(&Setup::of(self.args, plan), &[])?;
         anyhow::ensure!(
             trial.failure.is_some() || !trial.record.events.is_empty(),
             "{} made no request although the calm run did, so it tried nothing; turn off any cache of test results",
             name.trim()
         );
-        judge_failed_send(&mut trial).iter().for_each(say);
+        if let Some(note) = judge_failed_send(&mut trial) {
+            say(note);
+        }
 
         if let Some(calm) = &self.suite {
             trial.ensure_complete()?;
             let is_denied = self.args.deny_warnings && !trial.warnings.is_empty();
             // Tests after a timeout or a crash did not run, so they did not pass.
             let is_unfinished = trial.has_hung || trial.results.tests.len() < calm.results.tests.len();
-            let exit = trial.failure.take().filter(|_| is_denied || is_unfinished);
-            trial.failure = self.worst_finding(calm, &trial).or(exit);
+            let exit_failure = trial.failure.take();
+
+            // A suite is judged by its findings. Its exit code counts only where those cannot tell.
+            trial.failure = self.worst_finding(calm, &trial);
+            if trial.failure.is_none() && (is_denied || is_unfinished) {
+                trial.failure = exit_failure;
+            }
         } else if self.args.deny_warnings && trial.failure.is_none() {
             trial.ensure_complete()?;
         }
@@ -144,16 +150,18 @@ impl Seeds<'_, '_> {
 
     /// Reduces a failure, prints its cause, and puts that into the report in place of the last run.
     fn investigate(&mut self, seed: u64, trial: Trial) -> anyhow::Result<()> {
-        let (started, first) = (Instant::now(), trial.record.faults().len());
+        let started = Instant::now();
+        let initial_faults = trial.record.faults().len();
         let budget = Duration::from_secs(self.args.reduce_seconds);
         let mut rerun = |faults: &[Fault]| {
-            let has_time = started.elapsed() < budget;
-            has_time
-                .then(|| self.trial("  rerun", Plan::exactly(faults.to_vec())))
-                .transpose()
+            if started.elapsed() >= budget {
+                return Ok(None);
+            }
+            self.trial("  rerun", Plan::exactly(faults.to_vec())).map(Some)
         };
         let reduction = reduce(trial, &mut rerun)?;
-        let mut lines = vec![headline(seed, first, &reduction)];
+
+        let mut lines = vec![headline(seed, initial_faults, &reduction)];
         lines.extend(explain(&reduction.trial.record));
         lines.extend(warning_lines(&reduction.trial));
 
@@ -167,13 +175,13 @@ impl Seeds<'_, '_> {
         lines.push(self.args.repeat_line(&selection).to_string());
         print_details(&reduction.trial, &lines);
 
-        self.logbook.report.runs.pop();
-        self.logbook
-            .keep(Run::of(&format!("seed {seed}"), &reduction.trial, lines))
+        self.reporter.report.runs.pop();
+        self.reporter
+            .record(Run::of(&format!("seed {seed}"), &reduction.trial, lines))
     }
 }
 
-fn headline(seed: u64, first: usize, reduction: &Reduction) -> String {
+fn headline(seed: u64, initial_faults: usize, reduction: &Reduction) -> String {
     let Reduction {
         faults,
         failures,
@@ -185,8 +193,8 @@ fn headline(seed: u64, first: usize, reduction: &Reduction) -> String {
     let cause = match faults.len() {
         0 => "failed without any fault, so the tests may be flaky".to_owned(),
         _ if *attempts > 0 && *failures == 0 => format!("failed with {size}, so the tests may be flaky"),
-        _ if !is_minimal => format!("fails with {size} of {first}; more --reduce-seconds may find fewer"),
-        _ => format!("fails because of {size} of {first}"),
+        _ if !is_minimal => format!("fails with {size} of {initial_faults}; more --reduce-seconds may find fewer"),
+        _ => format!("fails because of {size} of {initial_faults}"),
     };
     match attempts {
         0 => format!("seed {seed} {cause} (no time was left to repeat it)"),

@@ -4,14 +4,14 @@ use crate::{
     TestArgs, aimed,
     attach::{first_test, results::Status},
     explain::explain,
-    logbook::{Logbook, print_details, print_result, show_progress, warning_lines},
     report::Run,
+    reporter::{Reporter, print_details, print_result, show_progress, warning_lines},
     search::{
         Search,
         judge::{first_line, second_calm},
     },
     seeds::Seeds,
-    trial::{Setup, Trial, Trials},
+    trial::{Job, Setup, Trial},
 };
 use anyhow::ensure;
 use std::{path::Path, process::ExitCode};
@@ -58,8 +58,8 @@ pub(crate) fn exit_code_of(command: impl FnOnce(&Interrupt) -> anyhow::Result<u8
 struct Session<'a> {
     args: &'a TestArgs,
     profile: Profile,
-    trials: Trials<'a>,
-    logbook: Logbook<'a>,
+    job: Job<'a>,
+    reporter: Reporter<'a>,
 }
 
 impl<'a> Session<'a> {
@@ -71,27 +71,29 @@ impl<'a> Session<'a> {
                 .any(|earlier| earlier.trigger == fault.trigger);
             ensure!(!is_taken, "{} has two faults; keep one", fault.trigger.describe());
         }
-        let trials = Trials::new(args, interrupt)?;
+        let job = Job::new(args, interrupt)?;
         Ok(Self {
             args,
             profile,
-            trials,
-            logbook: Logbook::open(args)?,
+            job,
+            reporter: Reporter::open(args)?,
         })
     }
 
     fn run(mut self) -> anyhow::Result<u8> {
         let is_single_run = !self.args.inject.is_empty() && self.args.test.is_empty();
         let code = if is_single_run { self.inject()? } else { self.search()? };
-        self.logbook.close()?;
+        self.reporter.close()?;
         Ok(code)
     }
 
     /// Runs the app once, and prints one line about it.
     fn trial(&mut self, name: &str, plan: Plan) -> anyhow::Result<Trial> {
         show_progress(name);
-        let mut trial = self.trials.run(&Setup::of(self.args, plan), &[])?;
-        aimed::judge_failed_send(&mut trial).iter().for_each(say);
+        let mut trial = self.job.run(&Setup::of(self.args, plan), &[])?;
+        if let Some(note) = aimed::judge_failed_send(&mut trial) {
+            say(note);
+        }
         if self.args.deny_warnings && trial.failure.is_none() {
             trial.ensure_complete()?;
         }
@@ -106,6 +108,7 @@ impl<'a> Session<'a> {
             self.args.product.is_empty(),
             "--inject alone hits any code; add --test NAME, or remove --product"
         );
+
         let trial = self.trial("inject", Plan::exactly(self.args.inject.clone()))?;
         let happened = trial.record.faults();
         let missing: Vec<Fault> = self
@@ -115,10 +118,11 @@ impl<'a> Session<'a> {
             .filter(|fault| !happened.contains(fault))
             .cloned()
             .collect();
+
         let mut lines = explain(&trial.record);
         lines.extend(warning_lines(&trial));
         print_details(&trial, &lines);
-        self.logbook.keep(Run::of("inject", &trial, lines))?;
+        self.reporter.record(Run::of("inject", &trial, lines))?;
         for fault in &missing {
             tell(format_args!(
                 "{fault} did not happen: the app made no such request, or the cluster did not allow it"
@@ -139,16 +143,18 @@ impl<'a> Session<'a> {
         }
 
         tell("Sundog cannot tell this runner's tests apart or lift their timeouts, so they count as one test");
-        self.trials.is_one_test = true;
+        self.job.is_one_test = true;
         self.trial("calm", Plan::CALM)
     }
 
     fn search(&mut self) -> anyhow::Result<u8> {
         let calm = self.calm_run()?;
-        let (set_aside, is_calm_broken) = (set_aside_lines(&calm), calm.failure.is_some());
+        let set_aside = set_aside_lines(&calm);
+        let is_calm_broken = calm.failure.is_some();
+        // A suite with failing tests is still searched through those that pass.
         let can_go_on = !set_aside.is_empty() && !calm.has_hung && calm.results.with_status(Status::Passed).count() > 0;
         print_details(&calm, &[warning_lines(&calm), set_aside.clone()].concat());
-        self.logbook.keep(Run::of("calm", &calm, set_aside))?;
+        self.reporter.record(Run::of("calm", &calm, set_aside))?;
         self.check_names(&calm)?;
 
         if is_calm_broken && (!can_go_on || self.profile.is_calm()) {
@@ -163,26 +169,32 @@ impl<'a> Session<'a> {
 
         // What was found before an error or Ctrl-C is still worth reading.
         let searched = self.try_faults(calm);
-        for line in self.logbook.report.conclusion() {
+        for line in self.reporter.report.conclusion() {
             say(line);
         }
         searched?;
 
-        let (doubt, shortfall) = (self.logbook.report.doubt(), self.logbook.report.shortfall());
-        doubt.iter().chain(&shortfall).for_each(say);
+        let unsettled_leads = self.reporter.report.unsettled_leads();
+        let coverage_shortfall = self.reporter.report.coverage_shortfall();
+        for line in unsettled_leads.iter().chain(&coverage_shortfall) {
+            say(line);
+        }
         if is_calm_broken {
             say("The tests that were set aside fail without any fault, so they were not checked.");
         }
-        say(self.logbook.report.summary());
+        say(self.reporter.report.summary());
 
-        if self.logbook.report.runs[1..].iter().any(|run| run.failure.is_some()) {
+        // The first run in the report is the calm one.
+        if self.reporter.report.runs[1..].iter().any(|run| run.failure.is_some()) {
             return Ok(FAILED_UNDER_CONDITIONS);
         }
-        Ok(if is_calm_broken || doubt.is_some() || shortfall.is_some() {
-            BROKEN
-        } else {
-            0
-        })
+        Ok(
+            if is_calm_broken || unsettled_leads.is_some() || coverage_shortfall.is_some() {
+                BROKEN
+            } else {
+                0
+            },
+        )
     }
 
     fn check_names(&self, calm: &Trial) -> anyhow::Result<()> {
@@ -207,41 +219,46 @@ impl<'a> Session<'a> {
         let is_suite = self.is_suite(&calm)?;
         let Self {
             args,
-            trials,
-            logbook,
+            job,
+            reporter,
             profile,
         } = self;
-        trials.attachment.is_enabled = is_suite || !args.test.is_empty();
+        job.attachment.is_enabled = is_suite || !args.test.is_empty();
         if is_suite {
-            second_calm::mark_random_fields(&mut calm, trials)?;
+            second_calm::mark_random_fields(&mut calm, job)?;
         }
+
         if !is_suite || args.seeds.is_some() {
             ensure!(
                 args.min_coverage.is_none(),
                 "a script has no call sites to cover; remove --min-coverage"
             );
             args.acceptance.refuse()?;
+
             let is_last_shard = args.shard.is_none_or(|shard| shard.index == shard.count);
             let aimed = if args.seeds.is_none() && is_last_shard {
                 aimed::faults(profile, &calm.record)
             } else {
                 Vec::new()
             };
-            let (reads_fees, suite) = (calm.record.reads_fees(), is_suite.then_some(calm));
-            return Seeds {
+            let reads_fees = calm.record.reads_fees();
+            let suite = if is_suite { Some(calm) } else { None };
+            let seeds = Seeds {
                 args,
-                trials,
-                logbook,
+                job,
+                reporter,
                 suite,
                 reads_fees,
-            }
-            .run(profile, &aimed);
+            };
+            return seeds.run(profile, &aimed);
         }
 
-        let search = Search::new(args, profile, logbook, &calm);
-        let Some(name) = args.test.last().filter(|_| !args.inject.is_empty()) else {
-            return search.run(trials);
+        let search = Search::new(args, profile, reporter, &calm);
+        let name = match args.test.last() {
+            Some(name) if !args.inject.is_empty() => name,
+            _ => return search.run(job),
         };
+
         let tests = calm.results.named(name);
         ensure!(
             tests.len() == 1,
@@ -253,7 +270,7 @@ impl<'a> Session<'a> {
             tests[0].status == Status::Passed,
             "`{name}` does not pass without faults; try --whole-suite"
         );
-        search.repeat(trials, &tests[0].id)
+        search.repeat(job, &tests[0].id)
     }
 
     /// Whether the product's requests can be told from the tests'. Says what is not attributed.
@@ -261,13 +278,13 @@ impl<'a> Session<'a> {
         for problem in &calm.results.problems {
             tell(format_args!("note: {problem}"));
         }
-        let (mut attributed, mut unattributed) = (0, 0);
-        for event in calm
-            .record
-            .events
-            .iter()
-            .filter(|event| !event.method.ends_with("Notification"))
-        {
+
+        let mut attributed = 0;
+        let mut unattributed = 0;
+        for event in &calm.record.events {
+            if event.method.ends_with("Notification") {
+                continue;
+            }
             match &event.origin {
                 Some(origin) => attributed += usize::from(origin.product_test().is_some()),
                 None => unattributed += 1,

@@ -71,7 +71,7 @@ mod tests {
             let covered: Vec<u64> = (1..=count)
                 .flat_map(|index| Shard { index, count }.of(&seeds))
                 .collect();
-            assert_eq!(covered, Vec::from_iter(seeds));
+            assert_eq!(covered, seeds.collect::<Vec<_>>());
         }
         for work in 0..20 {
             assert_eq!(

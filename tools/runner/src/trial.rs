@@ -48,7 +48,7 @@ pub(crate) const AGING_FAULTS: [Kind; 9] = [
 ];
 /// How long the app may clean up after the watched test. A failed test often leaves a socket or a poll behind.
 const CLEANUP_TIME: Duration = Duration::from_secs(5);
-/// On top of twice the calm run, for the waits for lagging nodes.
+/// A watched test must start within twice the first run's time plus this margin, which covers waits for lagging nodes.
 const START_MARGIN: Duration = Duration::from_secs(30);
 
 /// What a run showed.
@@ -69,7 +69,7 @@ pub(crate) struct Trial {
     pub can_fork: bool,
     /// Whether the app or its watched test exceeded its time limit.
     pub has_hung: bool,
-    /// The watched test that did.
+    /// The watched test that exceeded its time limit.
     pub overdue: Option<String>,
     /// Whether the search's time ran out before the watched test ended.
     pub is_cut_short: bool,
@@ -90,14 +90,17 @@ impl Trial {
     /// Whether a transaction that never landed had an old blockhash when it was first sent.
     fn has_lost_a_late_send(&self) -> bool {
         let mut seen = BTreeSet::new();
-        self.record.events.iter().any(|event| {
-            let first = event.transaction().filter(|sent| seen.insert(&sent.signature));
-            let is_lost = first.is_some_and(|sent| !self.record.landed.contains_key(&sent.signature));
-            is_lost && event.blockhash_age > LATE_SLOTS
-        })
+        for event in &self.record.events {
+            let Some(sent) = event.transaction() else { continue };
+            let is_first_send = seen.insert(&sent.signature);
+            if is_first_send && !self.record.landed.contains_key(&sent.signature) && event.blockhash_age > LATE_SLOTS {
+                return true;
+            }
+        }
+        false
     }
 
-    /// The run as one of the `tests` that met faults in it saw it, with an equal share of its time.
+    /// One test's part of a run that it shared with others. Each of the `tests` gets an equal share of the duration.
     pub(crate) fn part(&self, test: &str, tests: usize) -> Self {
         let mut part = self.clone();
         if tests > 1 {
@@ -137,13 +140,14 @@ impl Selection {
     pub(crate) fn of(args: &TestArgs) -> Self {
         let is_limited = !args.test.is_empty() && !args.whole_suite;
         Self {
-            names: is_limited.then(|| args.test.clone()),
+            names: if is_limited { Some(args.test.clone()) } else { None },
             files: None,
         }
     }
 
     pub(crate) fn of_tests<'a>(tests: impl IntoIterator<Item = &'a Test>) -> Self {
-        let (mut names, mut files) = (Vec::new(), Vec::new());
+        let mut names = Vec::new();
+        let mut files = Vec::new();
         for test in tests {
             names.push(test.id.clone());
             files.extend(test.file.clone());
@@ -151,7 +155,7 @@ impl Selection {
         files.dedup();
         Self {
             names: Some(names),
-            files: (!files.is_empty()).then_some(files),
+            files: if files.is_empty() { None } else { Some(files) },
         }
     }
 }
@@ -200,27 +204,32 @@ impl Setup {
             return None;
         }
         let is_late = self.deadline.is_some_and(|deadline| Instant::now() >= deadline);
-        let started = Vec::from_iter(self.watched.iter().filter_map(|(id, _)| results.test(id)));
+        let started: Vec<_> = self.watched.iter().filter_map(|(id, _)| results.test(id)).collect();
         let is_running = started.iter().any(|test| test.status == Status::Running);
-        let quiet = started
-            .iter()
-            .map(|test| test.since)
-            .max()
-            .unwrap_or(launched)
-            .elapsed();
+        let last_change = started.iter().map(|test| test.since).max().unwrap_or(launched);
+        let quiet = last_change.elapsed();
 
-        if !is_running && started.len() == self.watched.len() {
-            (is_late || quiet > CLEANUP_TIME).then_some(Stop::Done)
-        } else if self.overdue(results).is_some() || !is_running && quiet > start_limit {
+        let have_all_ended = !is_running && started.len() == self.watched.len();
+        if have_all_ended {
+            if is_late || quiet > CLEANUP_TIME {
+                return Some(Stop::Done);
+            }
+            return None;
+        }
+
+        let is_slow_to_start = !is_running && quiet > start_limit;
+        if self.overdue(results).is_some() || is_slow_to_start {
             Some(Stop::Hung)
+        } else if is_late {
+            Some(Stop::OutOfTime)
         } else {
-            is_late.then_some(Stop::OutOfTime)
+            None
         }
     }
 }
 
-/// What all runs of a command share.
-pub(crate) struct Trials<'a> {
+/// A job: it makes one run at a time, and keeps what those runs share.
+pub(crate) struct Job<'a> {
     args: &'a TestArgs,
     interrupt: &'a Interrupt,
     clusters: Clusters<'a>,
@@ -238,7 +247,7 @@ pub(crate) struct Trials<'a> {
     _scratch: Scratch,
 }
 
-impl<'a> Trials<'a> {
+impl<'a> Job<'a> {
     pub(crate) fn new(args: &'a TestArgs, interrupt: &'a Interrupt) -> anyhow::Result<Self> {
         let scratch = Scratch::new()?;
         let clusters = Clusters::new(&args.localnet, args.rpc_port, interrupt, scratch.path())?;
@@ -302,13 +311,14 @@ impl<'a> Trials<'a> {
     /// Makes a run on clusters that have these of mainnet's differences.
     pub(crate) fn run(&mut self, setup: &Setup, differences: &[Difference]) -> anyhow::Result<Trial> {
         self.clusters.differences = differences.to_vec();
-        let trial = self.run_until_unspoiled(setup);
+        let trial = self.run_with_lifetime_retry(setup);
         self.clusters.differences.clear();
         trial
     }
 
-    /// If a blockhash's shortened life may have spoiled a run, it is repeated, and later runs get mainnet's lifetime too.
-    fn run_until_unspoiled(&mut self, setup: &Setup) -> anyhow::Result<Trial> {
+    /// Repeats a run that may have lost a transaction to a shortened blockhash lifetime. The repeat and all later runs
+    /// get mainnet's lifetime.
+    fn run_with_lifetime_retry(&mut self, setup: &Setup) -> anyhow::Result<Trial> {
         let trial = self.run_once(setup)?;
         let is_instant = setup.speed == Speed::Instant;
         let slot_time = if is_instant {
@@ -337,7 +347,8 @@ impl<'a> Trials<'a> {
     }
 
     fn run_once(&mut self, setup: &Setup) -> anyhow::Result<Trial> {
-        let (started, timeout) = (Instant::now(), Duration::from_secs(self.args.timeout));
+        let started = Instant::now();
+        let timeout = Duration::from_secs(self.args.timeout);
         let is_quick = setup.speed != Speed::RealTime;
         let redirects = self.clusters.redirects.clone();
         let settings = Settings {
@@ -346,39 +357,47 @@ impl<'a> Trials<'a> {
             tests: setup.selection.names.as_deref(),
             files: setup.selection.files.as_deref(),
             lift_timeouts: *setup.plan.scope() != Scope::Everything || !setup.watched.is_empty(),
-            only_test: self.is_one_test.then_some(ONLY_TEST),
+            only_test: if self.is_one_test { Some(ONLY_TEST) } else { None },
             skips_time: is_quick,
             leaves_dead_socket: !setup.watched.is_empty() && setup.plan.kinds().contains(&Kind::Silence),
             redirects: &redirects,
         };
 
-        let (mut results, mut stop, mut app_duration) = (Results::default(), None, Duration::ZERO);
+        // `host` may run the app several times, and only the last attempt counts.
+        let mut results = Results::default();
+        let mut stop = None;
+        let mut app_duration = Duration::ZERO;
         let mut overdue = None;
         let lifetime = self.lifetime(&setup.plan);
         let mut hosted = self
             .clusters
-            .host(&setup.plan, lifetime, setup.speed, &mut |environment, is_void| {
-                let (events, launched) = (self.attachment.begin(&settings)?, Instant::now());
+            .host(&setup.plan, lifetime, setup.speed, &mut |environment, must_repeat| {
+                let events = self.attachment.begin(&settings)?;
+                let launched = Instant::now();
                 let environment = [environment, &self.attachment.environment(is_quick)].concat();
-                (results, stop) = (Results::default(), None);
+                results = Results::default();
+                stop = None;
                 if self.is_one_test {
                     results.start_only_test();
                 }
+
                 let launch = app::Launch {
                     words: &self.args.command,
                     environment: &environment,
                     limit: timeout,
                 };
                 let mut should_stop = || {
-                    // The last read reports a lasting error.
+                    // If an error persists, the final read below reports it.
                     let _ = results.read(&events);
                     stop = setup.reason_to_stop(&results, launched, self.start_limit.unwrap_or(timeout));
-                    stop.is_some() || is_void()
+                    stop.is_some() || must_repeat()
                 };
                 let ending = app::run(&launch, self.interrupt, &mut should_stop, None)?;
 
                 app_duration = launched.elapsed();
-                stop = stop.or((app_duration >= timeout).then_some(Stop::Hung));
+                if stop.is_none() && app_duration >= timeout {
+                    stop = Some(Stop::Hung);
+                }
                 overdue = setup.overdue(&results).cloned();
                 // An interrupted runner marks its open tests as failed, which would hide a hang.
                 if stop.is_none() {
@@ -401,12 +420,12 @@ impl<'a> Trials<'a> {
                 .lift_sites(&mut hosted.record);
         }
 
-        let is_denied = self.args.deny_warnings && !hosted.warnings.is_empty();
+        let mut failure = hosted.ending.failure;
+        if failure.is_none() && self.args.deny_warnings && !hosted.warnings.is_empty() {
+            failure = Some("warnings are denied".to_owned());
+        }
         Ok(Trial {
-            failure: hosted
-                .ending
-                .failure
-                .or(is_denied.then(|| "warnings are denied".to_owned())),
+            failure,
             record: hosted.record,
             results,
             warnings: hosted.warnings,
@@ -427,7 +446,7 @@ mod tests {
     use crate::samples::{record, sent};
 
     /// The app sends these transactions, the last of them with a blockhash of this age.
-    fn is_spoiled(sends: [&str; 2], age: u64, landed: &[(&str, u64)]) -> bool {
+    fn needs_repeat(sends: [&str; 2], age: u64, landed: &[(&str, u64)]) -> bool {
         let mut record = record(&sends.map(|signature| sent(signature, true)), landed);
         record.events[1].blockhash_age = age;
         Trial {
@@ -438,10 +457,10 @@ mod tests {
     }
 
     #[test]
-    fn only_a_new_transaction_that_an_old_blockhash_kept_from_landing_spoils_a_run() {
-        assert!(is_spoiled(["first", "copy"], 240, &[("first", 3)]));
-        assert!(!is_spoiled(["first", "copy"], 240, &[("copy", 245)]));
-        assert!(!is_spoiled(["first", "copy"], 20, &[]));
-        assert!(!is_spoiled(["first", "first"], 240, &[]));
+    fn a_run_is_repeated_only_if_a_first_send_with_an_old_blockhash_was_lost() {
+        assert!(needs_repeat(["first", "copy"], 240, &[("first", 3)]));
+        assert!(!needs_repeat(["first", "copy"], 240, &[("copy", 245)]));
+        assert!(!needs_repeat(["first", "copy"], 20, &[]));
+        assert!(!needs_repeat(["first", "first"], 240, &[]));
     }
 }

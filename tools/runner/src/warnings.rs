@@ -44,6 +44,12 @@ pub(crate) struct Warning {
     pub cause: Stamp,
 }
 
+impl Warning {
+    const fn new(mistake: Mistake, detail: String, cause: Stamp) -> Self {
+        Self { mistake, detail, cause }
+    }
+}
+
 impl std::fmt::Display for Warning {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}: {}", self.mistake.name(), self.detail)
@@ -61,7 +67,7 @@ struct History<'a> {
     transaction: &'a Transaction,
     first_send: &'a Event,
     landing: Option<Landing>,
-    /// Since when the app has been in doubt: it asked and learned nothing, or its send was not acknowledged.
+    /// When the app became unsure of the outcome: at its first status request, or at a send without acknowledgment.
     doubted: Option<Stamp>,
     /// The event, slot and commitment of each time that the app learned of it.
     told: Vec<(&'a Event, u64, Commitment)>,
@@ -115,7 +121,7 @@ pub(crate) fn find(record: &Record) -> Vec<Warning> {
     for history in &analysis.histories {
         let send = history.first_send;
         let outcome = if send.contents.is_only_tip() {
-            wasted_tip(record, send).map(|detail| (Mistake::WastedTip, detail, send.began))
+            wasted_tip(record, send).map(|detail| Warning::new(Mistake::WastedTip, detail, send.began))
         } else {
             analysis.landed_twice(history).or_else(|| analysis.gave_up(history))
         };
@@ -125,9 +131,7 @@ pub(crate) fn find(record: &Record) -> Vec<Warning> {
             analysis.rolled_back(history),
             analysis.missed_notification(history),
         ];
-        for (mistake, detail, cause) in found.into_iter().flatten() {
-            warnings.push(Warning { mistake, detail, cause });
-        }
+        warnings.extend(found.into_iter().flatten());
         if warnings.len() >= WARNINGS_MAX {
             break;
         }
@@ -139,31 +143,30 @@ pub(crate) fn find(record: &Record) -> Vec<Warning> {
 /// Describes a separate tip that landed without the other transactions of its bundle.
 pub(crate) fn wasted_tip(record: &Record, tip: &Event) -> Option<String> {
     let landing_of = |send: &Event| record.landed.get(&send.transaction()?.signature);
-    let landing = landing_of(tip).filter(|landing| landing.succeeded && tip.contents.is_only_tip())?;
+    let landing = landing_of(tip)?;
+    if !landing.succeeded || !tip.contents.is_only_tip() {
+        return None;
+    }
+
+    // The transactions of one bundle are events with the same start time.
     let start = record.events.partition_point(|event| event.began < tip.began);
     let mut request = record.events[start..]
         .iter()
         .take_while(|event| event.began == tip.began)
         .peekable();
     // Without this fault, the same tip may have paid for another bundle.
-    request
-        .peek()?
-        .fault
-        .as_ref()
-        .filter(|fault| fault.kind == Kind::Unbundled)?;
+    if request.peek()?.fault.as_ref()?.kind != Kind::Unbundled {
+        return None;
+    }
     let missing = request.find(|event| event.is_bundled_with(tip) && landing_of(event) != Some(landing))?;
 
-    let (tip, missing) = (
-        short(&tip.transaction()?.signature),
-        short(&missing.transaction()?.signature),
-    );
+    let tip = short(&tip.transaction()?.signature);
+    let missing = short(&missing.transaction()?.signature);
     Some(format!(
         "the tip {tip} landed in slot {} without {missing}, which it was meant to pay for",
         landing.slot
     ))
 }
-
-type Finding = (Mistake, String, Stamp);
 
 impl<'a> Analysis<'a> {
     fn of(record: &'a Record) -> Self {
@@ -191,6 +194,8 @@ impl<'a> Analysis<'a> {
                 });
             }
         }
+
+        // This is a second pass because an app may subscribe to a signature before it sends the transaction.
         for (event, fact) in record.facts() {
             let signature = match fact {
                 Fact::Sent { transaction, .. } => &transaction.signature,
@@ -210,7 +215,7 @@ impl<'a> Analysis<'a> {
                 Fact::Sent { is_acknowledged, .. } => {
                     // A resend that gets through settles the doubt of an app that has not asked.
                     if history.last_asked == Stamp::default() {
-                        history.doubted = (!is_acknowledged).then_some(event.ended);
+                        history.doubted = if *is_acknowledged { None } else { Some(event.ended) };
                     }
                     continue;
                 }
@@ -272,13 +277,16 @@ impl<'a> Analysis<'a> {
         }
     }
 
+    /// The accounts that a transaction writes, and that the app has read or subscribed to.
     fn written(&self, history: &History<'a>) -> Vec<(&'a str, &Account<'a>)> {
         let known = |address: &'a String| Some((address.as_str(), self.accounts.get(address.as_str())?));
         history.transaction.writes.iter().filter_map(known).collect()
     }
 
-    fn landed_twice(&self, first: &History<'a>) -> Option<Finding> {
-        let (landing, doubted) = (first.landing.filter(|landing| landing.succeeded)?, first.doubted?);
+    fn landed_twice(&self, first: &History<'a>) -> Option<Warning> {
+        let landing = first.landing.filter(|landing| landing.succeeded)?;
+        let doubted = first.doubted?;
+
         // Without a fault, an app that follows an accepted transaction to its end has not given up on it.
         let is_accepted = matches!(
             first.first_send.facts[..],
@@ -292,6 +300,7 @@ impl<'a> Analysis<'a> {
             return None;
         }
 
+        // Numbers count from 1, so this starts at the next transaction.
         for second in &self.histories[first.number..] {
             let sent = second.first_send.began;
             if first.was_known(sent, Commitment::Processed) || self.saw_nonce_advance(first, sent) {
@@ -300,13 +309,17 @@ impl<'a> Analysis<'a> {
             let is_retry = second.transaction.intent == first.transaction.intent
                 && second.test() == first.test()
                 && doubted.micros <= sent.micros;
-            if let Some(again) = second.landing.filter(|again| is_retry && again.succeeded) {
-                let (first_name, second_name) = (first.name(), second.name());
+            if is_retry
+                && let Some(again) = second.landing
+                && again.succeeded
+            {
+                let first_name = first.name();
+                let second_name = second.name();
                 let detail = format!(
                     "{first_name} was signed again as {second_name}; they landed in slots {} and {}",
                     landing.slot, again.slot
                 );
-                return Some((Mistake::LandedTwice, detail, first.first_send.began));
+                return Some(Warning::new(Mistake::LandedTwice, detail, first.first_send.began));
             }
         }
         None
@@ -314,10 +327,10 @@ impl<'a> Analysis<'a> {
 
     /// Whether the app had read an account that shows the outcome of a durable transaction, as nonce users do.
     fn saw_nonce_advance(&self, history: &History<'a>, by: Stamp) -> bool {
-        let Some(landing) = history
-            .landing
-            .filter(|_| history.first_send.contents.has_durable_nonce)
-        else {
+        if !history.first_send.contents.has_durable_nonce {
+            return false;
+        }
+        let Some(landing) = history.landing else {
             return false;
         };
         let mut reads = self
@@ -327,18 +340,22 @@ impl<'a> Analysis<'a> {
         reads.any(|(read, slot, _)| *slot >= landing.slot && read.ended.micros <= by.micros)
     }
 
-    fn gave_up(&self, history: &History<'a>) -> Option<Finding> {
+    fn gave_up(&self, history: &History<'a>) -> Option<Warning> {
         let is_unknown = history.told.is_empty() && !self.saw_nonce_advance(history, self.record.ended);
-        let landing = history.landing.filter(|_| history.doubted.is_some() && is_unknown)?;
+        if history.doubted.is_none() || !is_unknown {
+            return None;
+        }
+
+        let landing = history.landing?;
         let detail = format!(
             "the app stopped waiting for {}, which landed in slot {}",
             history.name(),
             landing.slot
         );
-        Some((Mistake::GaveUp, detail, history.first_send.began))
+        Some(Warning::new(Mistake::GaveUp, detail, history.first_send.began))
     }
 
-    fn stale_read(&self, history: &History<'a>) -> Option<Finding> {
+    fn stale_read(&self, history: &History<'a>) -> Option<Warning> {
         let landed = history.landing?.slot;
         for (address, account) in self.written(history) {
             for (index, (event, slot, commitment)) in account.reads.iter().enumerate() {
@@ -359,19 +376,20 @@ impl<'a> Analysis<'a> {
                         short(address),
                         history.name()
                     );
-                    return Some((Mistake::StaleRead, detail, event.began));
+                    return Some(Warning::new(Mistake::StaleRead, detail, event.began));
                 }
             }
         }
         None
     }
 
-    fn rolled_back(&self, history: &History<'a>) -> Option<Finding> {
+    fn rolled_back(&self, history: &History<'a>) -> Option<Warning> {
         let is_abandoned = |slot: &u64| self.record.abandoned.contains(slot);
         let fate = match history.landing {
             Some(landing) => format!("it landed again in slot {}", landing.slot),
             None => "it did not land again".to_owned(),
         };
+
         if let Some((event, slot, Commitment::Processed)) = history.told.last()
             && is_abandoned(slot)
             && event.began >= history.last_asked
@@ -380,8 +398,9 @@ impl<'a> Analysis<'a> {
                 "{} was last seen processed in slot {slot}, which was abandoned; {fate}",
                 history.name()
             );
-            return Some((Mistake::RolledBack, detail, history.first_send.began));
+            return Some(Warning::new(Mistake::RolledBack, detail, history.first_send.began));
         }
+
         for (address, account) in self.written(history) {
             if let Some((event, slot, Commitment::Processed)) = &account.last_seen
                 && is_abandoned(slot)
@@ -393,13 +412,13 @@ impl<'a> Analysis<'a> {
                     short(address),
                     history.name()
                 );
-                return Some((Mistake::RolledBack, detail, history.first_send.began));
+                return Some(Warning::new(Mistake::RolledBack, detail, history.first_send.began));
             }
         }
         None
     }
 
-    fn missed_notification(&self, history: &History<'a>) -> Option<Finding> {
+    fn missed_notification(&self, history: &History<'a>) -> Option<Warning> {
         let landed = history.landing?.slot;
         // Apps confirm their own transactions by status, which tells their listeners nothing.
         let was_listed = history
@@ -425,19 +444,16 @@ impl<'a> Analysis<'a> {
                     .events
                     .iter()
                     .rfind(|event| event.began <= *dropped && event.fault.is_some());
-                return Some((
-                    Mistake::MissedNotification,
-                    detail,
-                    faulted.map_or(*dropped, |event| event.began),
-                ));
+                let cause = faulted.map_or(*dropped, |event| event.began);
+                return Some(Warning::new(Mistake::MissedNotification, detail, cause));
             }
         }
         None
     }
 }
 
-/// A `getTransaction` that found nothing after the app knew better, and was not repeated.
-fn stale_lookup(history: &History<'_>) -> Option<Finding> {
+/// A `getTransaction` that did not find a transaction which the app had already seen, and was not repeated.
+fn stale_lookup(history: &History<'_>) -> Option<Warning> {
     let (event, commitment) = history.not_found.last()?;
     let was_repeated = history
         .told
@@ -451,7 +467,7 @@ fn stale_lookup(history: &History<'_>) -> Option<Finding> {
         history.name(),
         commitment.name()
     );
-    Some((Mistake::StaleRead, detail, event.began))
+    Some(Warning::new(Mistake::StaleRead, detail, event.began))
 }
 
 #[cfg(test)]
@@ -559,7 +575,7 @@ mod tests {
     }
 
     #[test]
-    fn data_from_an_abandoned_slot_is_reported_if_it_was_the_last_word() {
+    fn data_from_an_abandoned_slot_is_reported_unless_the_app_looked_again() {
         check(&[sent("a", true), told("a", 13, Processed)], &[], &[RolledBack]);
         check(&[sent("a", true), read(13, Processed)], &[], &[RolledBack]);
         check(&[sent("a", true), told("a", 13, Processed), asked("a")], &[], &[]);

@@ -78,10 +78,10 @@ fn template(root: &Path, runner: Option<&str>) -> Option<&'static Template> {
     if runner.is_some() || root.join("package.json").exists() {
         return Some(&WEB3JS);
     }
-    PYTHON_MANIFESTS
-        .iter()
-        .any(|name| root.join(name).exists())
-        .then_some(&SOLANA_PY)
+    if PYTHON_MANIFESTS.iter().any(|name| root.join(name).exists()) {
+        return Some(&SOLANA_PY);
+    }
+    None
 }
 
 fn declared_in(folder: &Path) -> Option<&'static Template> {

@@ -124,7 +124,8 @@ impl Attachment {
             return Ok(());
         };
 
-        let (real, value) = (quoted(&real.to_string_lossy()), quoted(value));
+        let real = quoted(&real.to_string_lossy());
+        let value = quoted(value);
         let search_path = quoted(&search_path.to_string_lossy());
         // A version manager's shim may look the program up again, and must not find this script a second time.
         let script = format!(

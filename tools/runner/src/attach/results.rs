@@ -154,7 +154,9 @@ impl Results {
             }
             Line::Start { test, file } => {
                 let Some(test) = self.entry(test, bytes) else { return };
-                (test.file, test.status, test.since) = (file, Status::Running, Instant::now());
+                test.file = file;
+                test.status = Status::Running;
+                test.since = Instant::now();
             }
             Line::End {
                 test,
@@ -164,8 +166,10 @@ impl Results {
                 is_assertion,
             } => {
                 let Some(test) = self.entry(test, bytes) else { return };
-                (test.status, test.since) = (status, Instant::now());
-                (test.error, test.is_assertion) = (error, is_assertion.unwrap_or_default());
+                test.status = status;
+                test.since = Instant::now();
+                test.error = error;
+                test.is_assertion = is_assertion.unwrap_or_default();
                 test.duration = Duration::from_millis(ms.unwrap_or_default());
             }
             Line::UnknownRunner => self.has_unknown_runner = true,
@@ -194,13 +198,12 @@ impl Results {
             return Some(&mut self.tests[index]);
         }
 
-        let (status, since, duration) = (Status::Running, Instant::now(), Duration::ZERO);
         self.tests.push(Test {
             id,
             file: None,
-            status,
-            since,
-            duration,
+            status: Status::Running,
+            since: Instant::now(),
+            duration: Duration::ZERO,
             error: None,
             is_assertion: false,
             skipped: Duration::ZERO,
@@ -252,7 +255,7 @@ impl Results {
         self.tests.iter().filter(|test| names_test(name, &test.id)).collect()
     }
 
-    /// The fewest last parts of an id that name no other test.
+    /// The shortest suffix of an id, in whole parts, that names no other test.
     pub(crate) fn short_name<'a>(&self, id: &'a str) -> &'a str {
         let mut names = id
             .rmatch_indices(" > ")
@@ -282,7 +285,7 @@ mod tests {
                 results.read(chunk).expect("in memory");
             }
             assert_eq!(
-                Vec::from_iter(results.tests.iter().map(|test| test.status)),
+                results.tests.iter().map(|test| test.status).collect::<Vec<_>>(),
                 [Status::Failed, Status::Running]
             );
             assert_eq!(results.short_name("a.js > sol > pays"), "sol > pays");
@@ -297,8 +300,9 @@ mod tests {
     }
 
     #[test]
-    fn full_results_stop_growing_and_say_so() {
-        let (mut results, bytes) = (Results::default(), CALL_BYTES_MAX / 4);
+    fn results_are_bounded_and_flag_an_overflow() {
+        let mut results = Results::default();
+        let bytes = CALL_BYTES_MAX / 4;
         for number in 0..20 {
             results.add(
                 Line::Start {

@@ -41,18 +41,17 @@ pub(super) fn combine(suite: &FlagLine, user: &FlagLine, notify: &mut dyn FnMut(
 
 /// Whether a validator that the suite starts can have the runner's short slots.
 pub(super) fn allows_short_slots(flags: &FlagLine) -> anyhow::Result<bool> {
-    Ok(!flags.flags().any(|flag| flag.row().from_suite == UnderTest::SetsSlots)
-        && flags.slots_per_epoch()? >= EPOCH_SLOTS)
+    let sets_slots = flags.flags().any(|flag| flag.row().from_suite == UnderTest::SetsSlots);
+    Ok(!sets_slots && flags.slots_per_epoch()? >= EPOCH_SLOTS)
 }
 
 /// A suite tunes its slot time for the single node of the test validator. Three cannot keep up with the shortest ones.
 pub(super) fn fit_cluster_to_slots(flags: &mut FlagLine, notify: &mut dyn FnMut(String)) -> anyhow::Result<()> {
     let slot_ms = flags.slot_time()?.as_millis();
-    if slot_ms < SHORTEST_SLOT_MS.into()
-        && !flags
-            .flags()
-            .any(|flag| matches!(flag, Flag::Validators | Flag::Stakes | Flag::Agave))
-    {
+    let sets_validators = flags
+        .flags()
+        .any(|flag| matches!(flag, Flag::Validators | Flag::Stakes | Flag::Agave));
+    if slot_ms < SHORTEST_SLOT_MS.into() && !sets_validators {
         notify(format!(
             "the suite asks for {slot_ms} ms slots, so its cluster has one validator"
         ));
@@ -78,7 +77,10 @@ fn blockhash_blocks(flags: &FlagLine, lifetime: Lifetime) -> anyhow::Result<Opti
     let is_fixed = flags
         .flags()
         .any(|flag| matches!(flag, Flag::Instant | Flag::Agave | Flag::BlockhashBlocks));
-    Ok((blocks > BLOCKHASH_BLOCKS && !is_fixed).then_some(blocks))
+    if is_fixed || blocks <= BLOCKHASH_BLOCKS {
+        return Ok(None);
+    }
+    Ok(Some(blocks))
 }
 
 #[cfg(test)]
@@ -87,7 +89,8 @@ mod tests {
     use std::time::Duration;
 
     fn line(text: &str) -> FlagLine {
-        FlagLine::parse(&Vec::from_iter(text.split_whitespace().map(str::to_owned))).expect("valid")
+        let words: Vec<_> = text.split_whitespace().map(str::to_owned).collect();
+        FlagLine::parse(&words).expect("valid")
     }
 
     #[test]
@@ -104,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn the_users_flags_are_added_to_the_suites_or_named() {
+    fn user_flags_are_merged_into_the_suites_and_conflicts_are_reported() {
         let suite = line("-rq -l here --stakes 5,3 --ticks-per-slot 8 --bpf-program A a.so --mint M --seconds 9");
         let user = line("--validators 1 --fast --bpf-program B b.so --mint M --alpenglow");
         let mut notices = Vec::new();

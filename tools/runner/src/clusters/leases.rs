@@ -34,6 +34,7 @@ pub(super) struct Lease {
 
 impl Lease {
     pub(crate) fn is_over(&self) -> bool {
+        // The read would block for as long as the other process keeps its end open.
         let is_open = |mut owner: &UnixStream| {
             owner
                 .read(&mut [0])
@@ -49,6 +50,7 @@ impl Lease {
         lock(&self.relays).clear();
     }
 
+    /// Names a port or ledger that both leases need.
     fn conflict(&self, other: &Self) -> Option<String> {
         if let Some(port) = self.ports.iter().find(|port| other.ports.contains(port)) {
             return Some(format!("port {port}"));
@@ -56,7 +58,10 @@ impl Lease {
         if self.ledger.is_some() && self.ledger == other.ledger {
             return self.ledger.as_ref().map(|ledger| ledger.display().to_string());
         }
-        (self.is_main && other.is_main).then(|| "the default RPC or WebSocket port".to_owned())
+        if self.is_main && other.is_main {
+            return Some("the default RPC or WebSocket port".to_owned());
+        }
+        None
     }
 }
 
@@ -65,15 +70,16 @@ impl Lease {
 pub(super) struct Leases(Mutex<Vec<Arc<Lease>>>);
 
 /// Releases a lease when it is dropped.
-pub(super) struct Held<'a> {
+pub(super) struct LeaseGuard<'a> {
     pub lease: Arc<Lease>,
     leases: &'a Leases,
 }
 
 impl Leases {
-    /// Waits for conflicting clusters that are about to end. The default cluster gives way to any other.
-    pub(crate) fn take(&self, lease: Lease) -> anyhow::Result<Held<'_>> {
-        let (lease, deadline) = (Arc::new(lease), Instant::now() + HANDOVER_WAIT);
+    /// Waits for conflicting clusters that are about to end. The default cluster is stopped for any other.
+    pub(crate) fn take(&self, lease: Lease) -> anyhow::Result<LeaseGuard<'_>> {
+        let lease = Arc::new(lease);
+        let deadline = Instant::now() + HANDOVER_WAIT;
         loop {
             let mut held = lock(&self.0);
             let Some((other, what)) = held.iter().find_map(|other| Some((other, lease.conflict(other)?))) else {
@@ -82,12 +88,13 @@ impl Leases {
                     "{CLUSTERS_MAX} validators are running; run fewer tests at once"
                 );
                 held.push(Arc::clone(&lease));
-                return Ok(Held { lease, leases: self });
+                return Ok(LeaseGuard { lease, leases: self });
             };
+
             if other.is_default && !lease.is_default {
                 other.end.ask();
             }
-            if lease.is_default || !other.is_over() && Instant::now() > deadline {
+            if lease.is_default || (!other.is_over() && Instant::now() > deadline) {
                 bail!("another validator of this suite is using {what}; stop that one first");
             }
             drop(held);
@@ -101,19 +108,22 @@ impl Leases {
 
     /// Ends the matching clusters, and waits for them. Returns whether there were any.
     pub(crate) fn end(&self, matches: impl Fn(&Lease) -> bool) -> bool {
-        let ended = lock(&self.0)
-            .iter()
-            .filter(|lease| matches(lease))
-            .inspect(|lease| lease.end.ask())
-            .count();
+        let mut has_matched = false;
+        for lease in lock(&self.0).iter() {
+            if matches(lease) {
+                lease.end.ask();
+                has_matched = true;
+            }
+        }
+
         while self.any(|lease| matches(lease) && lease.is_over()) {
             std::thread::sleep(POLL_INTERVAL);
         }
-        ended > 0
+        has_matched
     }
 }
 
-impl Drop for Held<'_> {
+impl Drop for LeaseGuard<'_> {
     fn drop(&mut self) {
         lock(&self.leases.0).retain(|lease| !Arc::ptr_eq(lease, &self.lease));
     }
@@ -126,7 +136,9 @@ mod tests {
     #[test]
     fn a_cluster_beyond_the_limit_is_refused_until_another_ends() {
         let leases = Leases::default();
-        let mut held = Vec::from_iter((0..CLUSTERS_MAX).map(|_| leases.take(Lease::default()).expect("room")));
+        let mut held: Vec<_> = (0..CLUSTERS_MAX)
+            .map(|_| leases.take(Lease::default()).expect("room"))
+            .collect();
         assert!(leases.take(Lease::default()).is_err());
         held.pop();
         assert!(leases.take(Lease::default()).is_ok());

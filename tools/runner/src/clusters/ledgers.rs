@@ -42,11 +42,18 @@ impl Ledgers {
     pub(crate) fn open(&mut self, named: &Path, resets: bool, notify: &dyn Fn(String)) -> anyhow::Result<TempDir> {
         let linked = fs::read_link(named.join(LINK)).unwrap_or_default();
         let index = self.stopped.iter().position(|ledger| ledger.path() == linked);
-        if let Some(ledger) = index.and_then(|index| self.stopped.remove(index)).filter(|_| !resets) {
-            return Ok(ledger);
+        if let Some(index) = index
+            && let Some(ledger) = self.stopped.remove(index)
+        {
+            // On a reset, dropping the stopped ledger deletes it.
+            if !resets {
+                return Ok(ledger);
+            }
         }
 
-        let (ledger, existing, place) = (self.create()?, Layout::new(named), named.display());
+        let ledger = self.create()?;
+        let existing = Layout::new(named);
+        let place = named.display();
         if resets && existing.genesis().exists() {
             hosted::erase_ledger(&existing)?;
         } else if continues(&existing) {
@@ -85,7 +92,10 @@ impl Ledgers {
         let files = hosted::ledger_files().map(|name| (name, ledger.join(name)));
         for (name, target) in files.chain([(LINK, ledger.to_owned())]) {
             let path = named.join(name);
-            if fs::read_link(&path).is_ok_and(|old| earlier.as_ref().is_some_and(|earlier| old.starts_with(earlier))) {
+            if let Ok(old_target) = fs::read_link(&path)
+                && let Some(earlier) = &earlier
+                && old_target.starts_with(earlier)
+            {
                 fs::remove_file(&path)?;
             }
             // Any other file may be somebody's key.
@@ -111,7 +121,8 @@ mod tests {
     #[test]
     fn a_ledger_resumes_until_it_is_reset_deleted_or_evicted() {
         let root = tempfile::tempdir().expect("a directory");
-        let (mut ledgers, named) = (Ledgers::new(root.path()), root.path().join("named"));
+        let mut ledgers = Ledgers::new(root.path());
+        let named = root.path().join("named");
         let first = cycle(&mut ledgers, &named, false);
         assert_eq!(cycle(&mut ledgers, &named, false), first);
         let second = cycle(&mut ledgers, &named, true);
@@ -130,7 +141,8 @@ mod tests {
     #[test]
     fn only_what_a_run_created_is_removed_afterwards() {
         let root = tempfile::tempdir().expect("a directory");
-        let (mut ledgers, old) = (Ledgers::new(root.path()), root.path().join("old"));
+        let mut ledgers = Ledgers::new(root.path());
+        let old = root.path().join("old");
         fs::create_dir(&old)
             .and_then(|()| fs::write(old.join("faucet-keypair.json"), "mine"))
             .expect("written");

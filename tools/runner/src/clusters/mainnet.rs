@@ -37,7 +37,8 @@ impl Difference {
     pub(crate) fn flags(self, users_slot: Option<Duration>) -> anyhow::Result<Vec<String>> {
         Ok(match self {
             Self::Rent => vec![format!("--lamports-per-byte={}", Like::Mainnet.dated_rent().0)],
-            Self::Consensus => Vec::from_iter(Like::Mainnet.runs_alpenglow().then(|| "--alpenglow".to_owned())),
+            Self::Consensus if Like::Mainnet.runs_alpenglow() => vec!["--alpenglow".to_owned()],
+            Self::Consensus => Vec::new(),
             Self::BlockhashLifetime if let Some(slot) = users_slot => {
                 vec![format!(
                     "--blockhash-blocks={}",
@@ -64,11 +65,13 @@ pub(crate) fn blockhash_time() -> anyhow::Result<Duration> {
 
 /// The runner's slots are shorter than mainnet's, so a blockhash gets the same time in more blocks.
 pub(super) fn lifetime(differences: &[Difference]) -> anyhow::Result<Option<Lifetime>> {
-    let time = differences
-        .contains(&Difference::BlockhashLifetime)
-        .then(blockhash_time)
-        .transpose()?;
-    Ok(time.map(|time| Lifetime { blocks: 0, time }))
+    if !differences.contains(&Difference::BlockhashLifetime) {
+        return Ok(None);
+    }
+    Ok(Some(Lifetime {
+        blocks: 0,
+        time: blockhash_time()?,
+    }))
 }
 
 /// Adds to the flags of a new genesis. What the user or the suite chose stays.
@@ -100,7 +103,8 @@ mod tests {
     use crate::clusters::flags;
 
     fn like_mainnet(given: &str) -> String {
-        let mut line = FlagLine::parse(&Vec::from_iter(given.split_whitespace().map(str::to_owned))).expect("valid");
+        let words: Vec<_> = given.split_whitespace().map(str::to_owned).collect();
+        let mut line = FlagLine::parse(&words).expect("valid");
         let lifetime = lifetime(&Difference::ALL).expect("valid").expect("mainnet's");
         flags::complete(&mut line, Some(50), lifetime).expect("valid");
         add_flags(&mut line, &Difference::ALL, None).expect("valid");

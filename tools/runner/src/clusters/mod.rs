@@ -21,7 +21,7 @@ pub(crate) use {
 
 use crate::{app::Ending, args::LocalnetFlags, pace::Pace, scratch, warnings::Warning};
 use ports::Ports;
-use run::{Habits, Run, Seen};
+use run::{ClusterUsage, Run, Seen};
 use std::{
     collections::{BTreeMap, BTreeSet},
     os::unix::net::UnixListener,
@@ -49,7 +49,7 @@ pub(crate) struct Lifetime {
     pub time: Duration,
 }
 
-/// Runs the app with these environment variables. The function says when the run is bound to be repeated.
+/// Runs the app with these environment variables. The callback returns true once the run must be repeated anyway.
 pub(crate) type App<'a> = dyn FnMut(&[(&str, String)], &dyn Fn() -> bool) -> anyhow::Result<Ending> + 'a;
 
 /// What the clusters of a run saw.
@@ -77,7 +77,7 @@ pub(crate) struct Clusters<'a> {
     collector: Option<Arc<Mutex<Collector>>>,
     is_collector_quiet: bool,
     /// What the earlier runs have shown.
-    habits: Habits,
+    usage: ClusterUsage,
     slot_time: Duration,
     /// The first job's ports that a suite may hard-code, and this job's own.
     pub redirects: BTreeMap<u16, u16>,
@@ -100,21 +100,21 @@ impl<'a> Clusters<'a> {
     /// The clusters of a further job, which have ports of their own.
     pub(crate) fn sibling(&self, given: &LocalnetFlags, scratch: &Path) -> anyhow::Result<Self> {
         let sibling = Self::on_port(given, self.interrupt, scratch, AnchorSetup::read()?, Some(0))?;
-        let redirects = lock(&sibling.ports).stand_in_for(&lock(&self.ports))?;
+        let redirects = lock(&sibling.ports).redirects_from(&lock(&self.ports))?;
         Ok(Self {
             redirects,
             pace: Mutex::new(lock(&self.pace).clone()),
             notices: Arc::clone(&self.notices),
             collector: self.collector.clone(),
-            habits: self.habits,
+            usage: self.usage,
             slot_time: self.slot_time,
             ..sibling
         })
     }
 
-    /// Whether the suite starts validators, whose ports and directories two runs would fight over.
+    /// Whether the suite starts validators, whose ports and directories would conflict between two runs.
     pub(crate) const fn has_own_validators(&self) -> bool {
-        self.habits.spawns
+        self.usage.spawns
     }
 
     fn on_port(
@@ -166,7 +166,7 @@ impl<'a> Clusters<'a> {
             is_collector_quiet: false,
             redirects: BTreeMap::new(),
             differences: Vec::new(),
-            habits: Habits::default(),
+            usage: ClusterUsage::default(),
         })
     }
 
@@ -178,10 +178,10 @@ impl<'a> Clusters<'a> {
 
     fn start_collecting(&self, layout: &Layout) -> std::io::Result<Option<Collecting>> {
         let notify: fn(String) = if self.is_collector_quiet { drop } else { tell };
-        self.collector
-            .clone()
-            .map(|collector| Collecting::start(layout, collector, notify))
-            .transpose()
+        let Some(collector) = &self.collector else {
+            return Ok(None);
+        };
+        Collecting::start(layout, Arc::clone(collector), notify).map(Some)
     }
 
     /// The slot time of the slowest cluster that the app used in its last run, or else of the default cluster.
@@ -201,20 +201,20 @@ impl<'a> Clusters<'a> {
             anyhow::ensure!(!self.interrupt.is_asked(), "interrupted");
             lock(&self.ports).restore()?;
             let (ending, mut seen) = Run::new(self, plan, lifetime, speed).host(app)?;
-            if !self.habits.spawns && !seen.habits.spawns && stand_ins::has_started(&self.scratch) {
-                // The suite was done before its validator had begun, so it took the default cluster for that.
-                seen.habits = Habits {
+            if !self.usage.spawns && !seen.usage.spawns && stand_ins::has_started(&self.scratch) {
+                // The suite ended before its validator had connected, so it mistook the default cluster for its own.
+                seen.usage = ClusterUsage {
                     spawns: true,
                     replaces_default: true,
-                    ..seen.habits
+                    ..seen.usage
                 };
                 lock(&self.ports).release_usual();
             }
 
             let must_repeat = self.prepare_repeat(&ending, &seen);
-            self.habits.spawns |= seen.habits.spawns;
-            self.habits.replaces_default |= seen.habits.replaces_default;
-            self.habits.uses_default |= seen.habits.uses_default;
+            self.usage.spawns |= seen.usage.spawns;
+            self.usage.replaces_default |= seen.usage.replaces_default;
+            self.usage.uses_default |= seen.usage.uses_default;
             self.slot_time = seen.slot_time.unwrap_or(self.slot_time);
 
             if !must_repeat {
@@ -238,22 +238,24 @@ impl<'a> Clusters<'a> {
     fn prepare_repeat(&self, ending: &Ending, seen: &Seen) -> bool {
         let has_failed = ending.failure.is_some();
         // Even without a request, an open port may have told the suite that its validator was ready.
-        if seen.habits.replaces_default && !self.habits.replaces_default && (seen.habits.uses_default || has_failed) {
+        if seen.usage.replaces_default && !self.usage.replaces_default && (seen.usage.uses_default || has_failed) {
             tell("the suite starts its own validator; repeating the run without the default cluster");
             return true;
         }
 
         // `anchor test`, for one, does not start its validator while the port is open.
-        let (port, output) = (ports::USUAL[0], ending.output.to_lowercase());
+        let port = ports::USUAL[0];
+        let output = ending.output.to_lowercase();
         let wants_port = output
             .lines()
             .any(|line| line.contains(&port.to_string()) && line.contains("in use"));
-        if has_failed && wants_port && !self.habits.uses_default && lock(&self.ports).release_usual() {
+        if has_failed && wants_port && !self.usage.uses_default && lock(&self.ports).release_usual() {
             tell(format_args!(
                 "the suite needs port {port} to be free; repeating the run without it"
             ));
             return true;
         }
+
         has_failed && seen.has_starved && lock(&self.pace).slow_down()
     }
 

@@ -1,7 +1,7 @@
 //! The ports on which the app finds its clusters.
 //!
 //! This process listens only on free ports. A port that a suite knows by its number belongs to a [`Relay`], because suites
-//! end whatever they find there.
+//! kill whatever process listens there.
 
 use anyhow::Context as _;
 use std::{
@@ -38,10 +38,14 @@ pub(super) struct Ports {
 
 /// The RPC and WebSocket ports that the suite asked for. Port 0 asks for none.
 pub(super) fn asked_by(spawn: &Spawn) -> Vec<u16> {
-    let rpc = Some(spawn.rpc_port).filter(|port| *port != 0);
-    rpc.into_iter()
-        .chain(spawn.websocket_port.or_else(|| rpc?.checked_add(1)))
-        .collect()
+    let mut ports = Vec::new();
+    let mut websocket_port = spawn.websocket_port;
+    if spawn.rpc_port != 0 {
+        ports.push(spawn.rpc_port);
+        websocket_port = websocket_port.or(spawn.rpc_port.checked_add(1));
+    }
+    ports.extend(websocket_port);
+    ports
 }
 
 impl Ports {
@@ -84,7 +88,7 @@ impl Ports {
         }
     }
 
-    /// Opens the main ports again if the suite has ended their owner.
+    /// Opens the main ports again if the suite has killed their relay.
     pub(crate) fn restore(&mut self) -> anyhow::Result<()> {
         if self.relay.as_ref().is_some_and(|relay| relay.has_ended()) {
             self.hold_main()
@@ -100,7 +104,7 @@ impl Ports {
     }
 
     /// Maps another job's ports to ours. Either of ours serves both HTTP and WebSocket.
-    pub(crate) fn stand_in_for(&self, other: &Self) -> anyhow::Result<BTreeMap<u16, u16>> {
+    pub(crate) fn redirects_from(&self, other: &Self) -> anyhow::Result<BTreeMap<u16, u16>> {
         self.publish(&other.held())?;
         let own = self.gateway.ports()[0];
         Ok(other.held().into_iter().map(|port| (port, own)).collect())
@@ -157,7 +161,9 @@ impl Ports {
     /// The ports that lead to the default cluster.
     fn held(&self) -> Vec<u16> {
         let mut ports = self.gateway.ports();
-        ports.extend(self.relay.iter().flat_map(|_| self.main));
+        if self.relay.is_some() {
+            ports.extend(self.main);
+        }
         ports
     }
 
@@ -208,10 +214,8 @@ mod tests {
     #[test]
     fn the_usual_ports_are_taken_if_they_are_free_and_no_port_was_chosen() {
         sundog_terminal::mute();
-        let (scratch, claim) = (
-            tempfile::tempdir().expect("a directory"),
-            PortClaim::take(67).expect("free ports"),
-        );
+        let scratch = tempfile::tempdir().expect("a directory");
+        let claim = PortClaim::take(67).expect("free ports");
         let usual = [claim.port(0), claim.port(1)];
         let bind = |rpc_port| Ports::bind(rpc_port, usual, scratch.path()).expect("free ports");
         let [chosen, first, second] = [Some(0), None, None].map(bind);

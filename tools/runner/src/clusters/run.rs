@@ -2,7 +2,7 @@
 
 use super::{
     App, Clusters, Lifetime, POLL_INTERVAL, flags,
-    leases::{Held, Lease, Leases},
+    leases::{Lease, LeaseGuard, Leases},
     ledgers::Ledgers,
     mainnet, ports,
     shortcuts::{self, Speed},
@@ -42,13 +42,13 @@ const REBIND_WAIT: Duration = Duration::from_secs(1);
 /// Once a run has this many warnings, those of its further clusters are dropped, and its record is incomplete.
 const WARNINGS_MAX: usize = 10_000;
 
-/// What the clusters of a run saw.
+/// What the clusters of a run have seen so far.
 #[derive(Default)]
 pub(super) struct Seen {
     pub record: Option<Record>,
     pub warnings: Vec<Warning>,
     pub can_fork: bool,
-    pub habits: Habits,
+    pub usage: ClusterUsage,
     /// Whether a cluster did not keep up with the runner's short slots.
     pub has_starved: bool,
     /// Whether it stalled so badly that the app is stopped, and the run is repeated with longer slots.
@@ -61,10 +61,12 @@ pub(super) struct Seen {
 
 /// How a suite gets its clusters.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Habits {
+pub(super) struct ClusterUsage {
+    /// Whether it starts a validator of its own.
     pub spawns: bool,
     /// Whether it starts a validator on the default cluster's ports.
     pub replaces_default: bool,
+    /// Whether it has sent a request to the default cluster.
     pub uses_default: bool,
 }
 
@@ -105,16 +107,15 @@ impl Drop for EndOnDrop<'_> {
 
 impl<'a> Run<'a> {
     pub(crate) fn new(clusters: &'a Clusters<'a>, plan: &'a Plan, lifetime: Lifetime, speed: Speed) -> Self {
-        let (leases, seen, end) = Default::default();
         Self {
             clusters,
             plan,
             lifetime,
             speed,
-            leases,
+            leases: Leases::default(),
             ledgers: Mutex::new(Ledgers::new(&clusters.scratch)),
-            seen,
-            end,
+            seen: Mutex::default(),
+            end: Interrupt::default(),
         }
     }
 
@@ -122,10 +123,12 @@ impl<'a> Run<'a> {
     pub(crate) fn host(self, app: &mut App<'_>) -> anyhow::Result<(Ending, Seen)> {
         // The previous run's last requests must not reach this run's chain.
         lock(&self.clusters.ports).gateway.drop_clients();
-        let (run, habits) = (&self, self.clusters.habits);
+
+        let run = &self;
+        let usage = self.clusters.usage;
         let ending = std::thread::scope(|scope| {
             let _end = EndOnDrop(&run.end);
-            if !habits.replaces_default && (habits.uses_default || !habits.spawns) {
+            if !usage.replaces_default && (usage.uses_default || !usage.spawns) {
                 let (ready, is_ready) = sync_channel(1);
                 let held = run.lease_default()?;
                 scope.spawn(move || run.host_default(&held, &|_| ready.send(()).unwrap_or_default()));
@@ -135,7 +138,10 @@ impl<'a> Run<'a> {
             scope.spawn(|| run.listen(scope));
             app(&run.clusters.environment, &|| {
                 let seen = lock(&run.seen);
-                seen.has_stalled || seen.habits.replaces_default && seen.habits.uses_default && !habits.replaces_default
+                // The app has used the default cluster in place of the validator that it turns out to start.
+                let has_used_wrong_cluster =
+                    seen.usage.replaces_default && seen.usage.uses_default && !usage.replaces_default;
+                seen.has_stalled || has_used_wrong_cluster
             })
         });
 
@@ -151,6 +157,7 @@ impl<'a> Run<'a> {
     fn listen<'scope>(&'scope self, scope: &'scope Scope<'scope, '_>) {
         let mut last_idle = Instant::now();
         loop {
+            // This is read first, so that a stand-in that connected before the end is still served.
             let has_ended = self.end.is_asked();
             while let Some((stream, _)) = self.clusters.stand_ins.as_ref().and_then(|socket| socket.accept().ok()) {
                 scope.spawn(move || {
@@ -164,7 +171,7 @@ impl<'a> Run<'a> {
                 return;
             }
 
-            let expects_spawn = self.clusters.habits.replaces_default || lock(&self.seen).habits.replaces_default;
+            let expects_spawn = self.clusters.usage.replaces_default || lock(&self.seen).usage.replaces_default;
             if !self.has_unserved_client() {
                 last_idle = Instant::now();
             } else if (!expects_spawn || last_idle.elapsed() > SPAWN_WAIT)
@@ -188,7 +195,7 @@ impl<'a> Run<'a> {
         lock(&self.clusters.ports).gateway.has_client().unwrap_or(true)
     }
 
-    fn lease_default(&self) -> anyhow::Result<Held<'_>> {
+    fn lease_default(&self) -> anyhow::Result<LeaseGuard<'_>> {
         self.leases.take(Lease {
             is_default: true,
             is_main: true,
@@ -200,7 +207,7 @@ impl<'a> Run<'a> {
         lease.is_over() || self.end.is_asked() || self.clusters.interrupt.is_asked()
     }
 
-    fn host_default(&self, held: &Held<'_>, on_ready: &dyn Fn(&Cluster)) {
+    fn host_default(&self, held: &LeaseGuard<'_>, on_ready: &dyn Fn(&Cluster)) {
         if let Err(error) = self.try_default(&held.lease, on_ready)
             && !self.is_canceled(&held.lease)
         {
@@ -208,6 +215,7 @@ impl<'a> Run<'a> {
         }
     }
 
+    /// Starts the default cluster, with longer slots each time, until the machine keeps up. Then serves it.
     fn try_default(&self, lease: &Arc<Lease>, on_ready: &dyn Fn(&Cluster)) -> anyhow::Result<()> {
         loop {
             let mut flags = self.clusters.default_flags.clone();
@@ -219,16 +227,13 @@ impl<'a> Run<'a> {
             let cluster = Cluster::read(&localnet.layout.cluster())?;
             if self.speed != Speed::RealTime || lock(&self.clusters.pace).accepts(&cluster, self.clusters.interrupt) {
                 let listeners = lock(&self.clusters.ports).gateway.try_clone()?;
-                return self.serve(
-                    Started {
-                        localnet: &mut localnet,
-                        listeners,
-                        slot_ms,
-                        instant_slot,
-                    },
-                    lease,
-                    on_ready,
-                );
+                let started = Started {
+                    localnet: &mut localnet,
+                    listeners,
+                    slot_ms,
+                    instant_slot,
+                };
+                return self.serve(started, lease, on_ready);
             }
         }
     }
@@ -278,9 +283,9 @@ impl<'a> Run<'a> {
 
     fn host_spawn(&self, spawn: &Spawn, stream: &UnixStream) -> anyhow::Result<()> {
         let is_main = lock(&self.clusters.ports).is_main(spawn);
-        lock(&self.seen).habits.spawns = true;
+        lock(&self.seen).usage.spawns = true;
         if is_main {
-            lock(&self.seen).habits.replaces_default = true;
+            lock(&self.seen).usage.replaces_default = true;
             lock(&self.clusters.ports).release_usual();
         }
 
@@ -290,17 +295,18 @@ impl<'a> Run<'a> {
         } else {
             Some(stream.try_clone()?)
         };
-        let (ports, ledger) = (ports::asked_by(spawn), spawn.ledger.clone());
         let held = self.leases.take(Lease {
             is_main,
-            ports,
-            ledger,
+            ports: ports::asked_by(spawn),
+            ledger: spawn.ledger.clone(),
             owner,
             ..Lease::default()
         })?;
         if self.is_canceled(&held.lease) {
             return Ok(());
         }
+
+        // A validator that the suite has stopped in the meantime has not failed.
         let hosted = self.try_spawn(spawn, &held.lease, stream);
         if self.is_canceled(&held.lease) { Ok(()) } else { hosted }
     }
@@ -314,6 +320,7 @@ impl<'a> Run<'a> {
             None => lock(&self.ledgers).create()?,
         };
 
+        // A ledger that resumes keeps the settings of its genesis.
         let mut slot_ms = None;
         let mut instant_slot = None;
         if !continues(&Layout::new(ledger.path())) {
@@ -335,23 +342,21 @@ impl<'a> Run<'a> {
             [rpc, websocket] => (url("http", rpc), url("ws", websocket)),
             _ => (listeners.rpc_url(), listeners.websocket_url()),
         };
-        self.serve(
-            Started {
-                localnet: &mut localnet,
-                listeners,
-                slot_ms,
-                instant_slot,
-            },
-            lease,
-            &|cluster| {
-                Reply::Ready {
-                    rpc: rpc.clone(),
-                    websocket: websocket.clone(),
-                    node: cluster.nodes[0].rpc.clone(),
-                }
-                .send(stream);
-            },
-        )?;
+        let on_ready = |cluster: &Cluster| {
+            let reply = Reply::Ready {
+                rpc: rpc.clone(),
+                websocket: websocket.clone(),
+                node: cluster.nodes[0].rpc.clone(),
+            };
+            reply.send(stream);
+        };
+        let started = Started {
+            localnet: &mut localnet,
+            listeners,
+            slot_ms,
+            instant_slot,
+        };
+        self.serve(started, lease, &on_ready)?;
 
         if spawn.ledger.is_some() && !self.end.is_asked() {
             localnet.close();
@@ -423,33 +428,37 @@ impl<'a> Run<'a> {
         let collecting = self.clusters.start_collecting(&localnet.layout)?;
         let meter = Meter::start(&cluster);
         on_ready(&cluster);
-        self.wait_for_end(lease, &meter, slot_ms.filter(|_| is_real_time));
+        let watched_slot_ms = if is_real_time { slot_ms } else { None };
+        self.wait_for_end(lease, &meter, watched_slot_ms);
         lease.close_ports();
         if self.clusters.interrupt.is_asked() {
             return Ok(());
         }
 
-        let (progress, can_fork) = (meter.read(), gateway.can_fork());
+        let progress = meter.read();
+        let can_fork = gateway.can_fork();
         let record = gateway.finish();
         drop(collecting);
+
         let mut seen = lock(&self.seen);
         if let Err(error) = localnet.check() {
             seen.error.get_or_insert(error);
         }
-        seen.has_starved |=
-            is_real_time && slot_ms.is_some_and(|slot_ms| progress.is_starved(slot_ms, &record.faults()));
+        seen.has_starved |= watched_slot_ms.is_some_and(|slot_ms| progress.is_starved(slot_ms, &record.faults()));
         if !record.events.is_empty() {
             seen.can_fork |= can_fork;
-            seen.habits.uses_default |= lease.is_default;
+            seen.usage.uses_default |= lease.is_default;
             // Slots that only this run's faults need must not lengthen the time limits of later runs.
-            let is_usual = is_real_time && !self.plan.needs_mainnet_pace();
-            seen.slot_time = seen.slot_time.max(localnet.slot_time().filter(|_| is_usual));
+            if is_real_time && !self.plan.needs_mainnet_pace() {
+                seen.slot_time = seen.slot_time.max(localnet.slot_time());
+            }
         }
         seen.add(record);
         Ok(())
     }
 
-    /// Meanwhile watches a cluster with the runner's slots, since an app would wait for a stalled one until `--timeout`.
+    /// Waits until the lease or the run ends. With `slot_ms`, it also watches for a stall, which an app would otherwise
+    /// wait out until `--timeout`.
     fn wait_for_end(&self, lease: &Lease, meter: &Meter, slot_ms: Option<u64>) {
         let mut watch = slot_ms.map(|slot_ms| StallWatch::new(slot_ms, self.plan.kinds()));
         while !lease.is_over() && !self.end.is_asked() {
@@ -460,7 +469,8 @@ impl<'a> Run<'a> {
 
             if lock(&self.clusters.pace).can_slow_down() {
                 let mut seen = lock(&self.seen);
-                (seen.has_starved, seen.has_stalled) = (true, true);
+                seen.has_starved = true;
+                seen.has_stalled = true;
             } else {
                 let notice =
                     "the cluster makes few blocks even with the longest slots, so tests may time out; free some CPU";

@@ -57,18 +57,18 @@ pub(super) fn add_flags(flags: &mut FlagLine, speed: Speed, plan: &Plan) -> anyh
     if is_instant && !flags.has("instant") && !flags.has("blockhash-blocks") {
         flags.set("blockhash-blocks", 150);
     }
-    flags.merge(&FlagLine::parse(&Vec::from_iter(
-        words.iter().map(ToString::to_string),
-    ))?);
-    let slot_time = (is_instant && flags.has("instant"))
-        .then(|| flags.slot_time())
-        .transpose()?;
+    let words: Vec<String> = words.iter().map(ToString::to_string).collect();
+    flags.merge(&FlagLine::parse(&words)?);
+    if !is_instant || !flags.has("instant") {
+        return Ok(None);
+    }
 
-    // A lag lasts for its slots' time, so it would grow with them.
-    if slot_time == Some(Duration::from_millis(SHORTEST_SLOT_MS)) && flags.has("slot-ms") && plan.lags().is_empty() {
+    // Longer idle slots save CPU, but a lag is counted in slots and would grow with them.
+    let slot_time = flags.slot_time()?;
+    if slot_time == Duration::from_millis(SHORTEST_SLOT_MS) && flags.has("slot-ms") && plan.lags().is_empty() {
         flags.set("slot-ms", IDLE_SLOT_MS);
     }
-    Ok(slot_time)
+    Ok(Some(slot_time))
 }
 
 #[cfg(test)]

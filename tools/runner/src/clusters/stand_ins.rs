@@ -19,7 +19,7 @@ pub(super) fn has_started(scratch: &Path) -> bool {
     scratch.join(STARTED).exists()
 }
 
-/// Creates them in `<scratch>/bin`, and returns the nonblocking socket that they connect to.
+/// Creates the stand-ins in `<scratch>/bin`, and returns the nonblocking socket that they connect to.
 pub(super) fn install(scratch: &Path) -> std::io::Result<UnixListener> {
     let socket = scratch.join("socket");
     let listener = UnixListener::bind(&socket)?;
@@ -27,7 +27,8 @@ pub(super) fn install(scratch: &Path) -> std::io::Result<UnixListener> {
 
     for program in PROGRAMS {
         // The link's name selects the command. The script names the socket even if the suite clears the environment.
-        let (link, script) = (scratch.join(program), scratch.join("bin").join(program));
+        let link = scratch.join(program);
+        let script = scratch.join("bin").join(program);
         symlink(std::env::current_exe()?, &link)?;
         let [socket, link, started] =
             [&socket, &link, &scratch.join(STARTED)].map(|path| quoted(&path.to_string_lossy()));

@@ -9,21 +9,28 @@ pub(crate) fn render(findings: &Findings<'_>) -> String {
         blocks.push(format!("**The comparison is incomplete:** {}", escaped(why)));
     }
 
+    let compares_gates = findings.file.is_none();
     let mut rows = Vec::new();
     for cause in findings.comparison.causes.iter().take(CAUSES_SHOWN) {
-        let changes = changes(&cause.transactions[0])
+        let changes: Vec<_> = changes(&cause.transactions[0])
             .into_iter()
-            .map(|(what, how)| format!("{what} {how}"));
-        let mut row = vec![cause.instructions.join(", "), cause.transactions.len().to_string()];
-        row.extend([
-            Vec::from_iter(changes).join("; "),
+            .map(|(what, how)| format!("{what} {how}"))
+            .collect();
+        let mut row = vec![
+            cause.instructions.join(", "),
+            cause.transactions.len().to_string(),
+            changes.join("; "),
             findings.place(cause).unwrap_or_default(),
-        ]);
-        row.extend(findings.file.is_none().then(|| cause.gates.join(", ")));
+        ];
+        if compares_gates {
+            row.push(cause.gates.join(", "));
+        }
         rows.push(row);
     }
     let mut heads = vec!["instruction", "transactions", "example of the change", "where"];
-    heads.extend(findings.file.is_none().then_some("gate"));
+    if compares_gates {
+        heads.push("gate");
+    }
     blocks.extend(table(&heads, rows));
 
     let rows = findings.unit_rows().into_iter().map(Vec::from).collect();
@@ -42,27 +49,29 @@ pub(crate) fn render(findings: &Findings<'_>) -> String {
 }
 
 fn table(heads: &[&str], rows: Vec<Vec<String>>) -> Option<String> {
+    if rows.is_empty() {
+        return None;
+    }
+
     let mut lines = vec![
         format!("| {} |", heads.join(" | ")),
         format!("|{}", "---|".repeat(heads.len())),
     ];
     for row in &rows {
-        lines.push(format!(
-            "| {} |",
-            Vec::from_iter(row.iter().map(|cell| escaped(cell))).join(" | ")
-        ));
+        let cells: Vec<_> = row.iter().map(|cell| escaped(cell)).collect();
+        lines.push(format!("| {} |", cells.join(" | ")));
     }
-    (!rows.is_empty()).then(|| lines.join("\n"))
+    Some(lines.join("\n"))
 }
 
 /// An account's data must not end a cell, or become a link or a tag.
 fn escaped(text: &str) -> String {
-    let letters = Vec::from_iter(printable(text).chars());
+    let letters: Vec<_> = printable(text).chars().collect();
     let mut escaped = String::new();
     for (index, letter) in letters.iter().enumerate() {
         // Markdown leaves an underscore within a word alone.
         let is_in_word = index > 0 && letters[index - 1].is_alphanumeric();
-        if "\\`*[]<|~&$".contains(*letter) || *letter == '_' && !is_in_word {
+        if "\\`*[]<|~&$".contains(*letter) || (*letter == '_' && !is_in_word) {
             escaped.push('\\');
         }
         escaped.push(*letter);

@@ -87,11 +87,10 @@ fn percent(text: &str) -> Result<f64, &'static str> {
 pub fn compare(args: &CompareArgs) -> ExitCode {
     exit_code_of(|interrupt| {
         // A bad file must not cost a whole run.
-        let build = args
-            .program
-            .as_deref()
-            .map(|path| read_build(path, args.program_id))
-            .transpose()?;
+        let build = match &args.program {
+            Some(path) => Some(read_build(path, args.program_id)?),
+            None => None,
+        };
         let comparison = run_suite(args, build.as_ref(), interrupt)?;
 
         let findings = Findings {
@@ -120,7 +119,9 @@ pub fn compare(args: &CompareArgs) -> ExitCode {
             ));
             code = CHANGED;
         }
-        if let Some(limit) = args.max_growth.filter(|_| !over_limit.is_empty()) {
+        if let Some(limit) = args.max_growth
+            && !over_limit.is_empty()
+        {
             let names = without_controls(&over_limit.join(", "));
             tell(format_args!(
                 "error: compute units grew by more than --max-growth {limit} in {names}"

@@ -13,7 +13,8 @@ const NOTE_COLUMNS: usize = 100;
 pub(crate) fn render(findings: &Findings<'_>) -> String {
     let mut lines = vec![findings.headline()];
     for (index, cause) in findings.comparison.causes.iter().take(CAUSES_SHOWN).enumerate() {
-        let (count, first) = (counted(cause.transactions.len(), "transaction"), &cause.transactions[0]);
+        let count = counted(cause.transactions.len(), "transaction");
+        let first = &cause.transactions[0];
         let place = findings
             .place(cause)
             .map(|place| format!(" at {place}"))
@@ -23,14 +24,12 @@ pub(crate) fn render(findings: &Findings<'_>) -> String {
             format!("{}. {}{place}, in {count}", index + 1, cause.instructions.join(", ")),
         ]);
 
-        let mut rows = Vec::from_iter(cause.gates.iter().map(|gate| ("gate", (*gate).to_owned())));
-        rows.extend(
-            cause
-                .location
-                .as_ref()
-                .and_then(|location| location.text.clone())
-                .map(|text| ("line", text)),
-        );
+        let mut rows: Vec<_> = cause.gates.iter().map(|gate| ("gate", (*gate).to_owned())).collect();
+        if let Some(location) = &cause.location
+            && let Some(text) = &location.text
+        {
+            rows.push(("line", text.clone()));
+        }
         rows.extend(changes(first));
         rows.push(("example", example(first)));
         lines.extend(rows.iter().map(|(label, text)| format!("  {label:<8}  {text}")));
@@ -56,5 +55,6 @@ pub(crate) fn render(findings: &Findings<'_>) -> String {
     for note in findings.notes() {
         lines.extend(wrapped(&note, NOTE_COLUMNS, "  "));
     }
-    Vec::from_iter(lines.iter().map(|line| printable(line))).join("\n")
+    let lines: Vec<_> = lines.iter().map(|line| printable(line)).collect();
+    lines.join("\n")
 }

@@ -84,8 +84,12 @@ impl<'a> Findings<'a> {
                 location.program
             ),
         };
-        let other_build = self.file.filter(|_| location.is_before);
-        Some(other_build.map_or(place.clone(), |file| format!("{place} of {}", file.display())))
+        if location.is_before
+            && let Some(other_build) = self.file
+        {
+            return Some(format!("{place} of {}", other_build.display()));
+        }
+        Some(place)
     }
 
     /// What the reader must know to judge the result.

@@ -79,7 +79,7 @@ pub fn coverage(args: &CoverageArgs) -> ExitCode {
         }
         written?;
 
-        let objections = match verdict::emptiness(&coverage, &workspace.build_command()) {
+        let objections = match verdict::missing_result(&coverage, &workspace.build_command()) {
             Some(objection) => vec![objection],
             None => {
                 tell(format_args!(

@@ -8,7 +8,8 @@ use sundog_debug::coverage::{Coverage, FileCoverage};
 const CALLERS_SHOWN: usize = 5;
 
 pub(crate) fn render(coverage: &Coverage) -> String {
-    let (mut rows, mut sources) = (String::new(), String::new());
+    let mut rows = String::new();
+    let mut sources = String::new();
     for (index, file) in coverage.files.iter().enumerate() {
         rows += &summary_row(index, file);
         sources += &source(index, file);
@@ -22,22 +23,25 @@ pub(crate) fn render(coverage: &Coverage) -> String {
         include_str!("page.html"),
         style = include_str!("page.css"),
         headline = headline(coverage),
-        warnings = String::from_iter(warnings),
+        warnings = warnings.collect::<String>(),
         rows = rows,
         sources = sources
     )
 }
 
 fn summary_row(index: usize, file: &FileCoverage) -> String {
-    let (path, share) = (escape(&file.path), file.share());
-    let (covered, lines) = (share.covered, share.lines);
+    let path = escape(&file.path);
+    let share = file.share();
+    let covered = share.covered;
+    let lines = share.lines;
     let link = |missed: &(u32, u32)| format!("<a href=\"#f{index}-{}\">{}</a>", missed.0, stretch(missed));
-    let partial = Vec::from_iter(file.partial().into_iter().map(|line| link(&(line, line))));
+    let missed: Vec<_> = file.missed().iter().map(link).collect();
+    let partial: Vec<_> = file.partial().into_iter().map(|line| link(&(line, line))).collect();
     format!(
         "<tr><th scope=\"row\"><a href=\"#f{index}\">{path}</a><td>{covered}/{lines}\
          <td><meter aria-hidden=\"true\" value=\"{covered}\" max=\"{lines}\"></meter> {share}<td>{}<td>{}<td>{}\n",
         taken(file.branch_share()),
-        Vec::from_iter(file.missed().iter().map(link)).join(", "),
+        missed.join(", "),
         partial.join(", ")
     )
 }
@@ -82,7 +86,11 @@ fn untested_copies(file: &FileCoverage, line: u32) -> String {
             .caller
             .as_ref()
             .map(|(path, line)| format!("{}:{line}", escape(path)));
-        callers.extend(caller.filter(|caller| !callers.contains(caller)));
+        if let Some(caller) = caller
+            && !callers.contains(&caller)
+        {
+            callers.push(caller);
+        }
     }
     if callers.len() > CALLERS_SHOWN {
         let left_out = callers.split_off(CALLERS_SHOWN).len();

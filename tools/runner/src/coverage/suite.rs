@@ -57,7 +57,8 @@ impl SuiteArgs {
     /// The workspace around the command, or else the projects that built the programs which the flags load.
     pub(crate) fn workspace(&self) -> Workspace {
         let programs = self.localnet.words.iter().filter(|word| word.ends_with(".so"));
-        debugging::builds_for(&Vec::from_iter(programs.map(|file| meant(Path::new(file)))))
+        let paths: Vec<_> = programs.map(|file| meant(Path::new(file))).collect();
+        debugging::builds_for(&paths)
     }
 
     /// Runs the tests. With `keeps_stdout`, they print to standard error.
@@ -79,7 +80,10 @@ impl SuiteArgs {
     ) -> anyhow::Result<(Ending, Collector)> {
         let trace_dir = collecting::trace_dir()?;
         let scratch = Scratch::new()?;
-        let suite_traces = (executions == Executions::ClustersAndTraces).then(|| scratch.path().join("traces"));
+        let suite_traces = match executions {
+            Executions::Clusters => None,
+            Executions::ClustersAndTraces => Some(scratch.path().join("traces")),
+        };
         anyhow::ensure!(
             suite_traces.is_none() || trace_dir.is_none(),
             "--traces gives the tests their own {TRACE_VARIABLE}; unset that variable"
@@ -97,25 +101,30 @@ impl SuiteArgs {
             blocks: 0,
             time: BLOCKHASH_TIME,
         };
-        let hosted = clusters.host(&Plan::CALM, lifetime, Speed::RealTime, &mut |environment, is_void| {
-            // A run that had to be repeated does not count.
-            *lock(&collector) = prepare(trace_dir.clone());
-            let mut environment = environment.to_vec();
-            if let Some(directory) = &suite_traces {
-                if directory.exists() {
-                    fs::remove_dir_all(directory)?;
+        let hosted = clusters.host(
+            &Plan::CALM,
+            lifetime,
+            Speed::RealTime,
+            &mut |environment, must_repeat| {
+                // A run that had to be repeated does not count.
+                *lock(&collector) = prepare(trace_dir.clone());
+                let mut environment = environment.to_vec();
+                if let Some(directory) = &suite_traces {
+                    if directory.exists() {
+                        fs::remove_dir_all(directory)?;
+                    }
+                    fs::create_dir(directory)?;
+                    environment.push((TRACE_VARIABLE, directory.display().to_string()));
                 }
-                fs::create_dir(directory)?;
-                environment.push((TRACE_VARIABLE, directory.display().to_string()));
-            }
 
-            let launch = Launch {
-                words: &self.command,
-                environment: &environment,
-                limit,
-            };
-            app::run(&launch, interrupt, &mut || is_void(), Some(&mut *output))
-        })?;
+                let launch = Launch {
+                    words: &self.command,
+                    environment: &environment,
+                    limit,
+                };
+                app::run(&launch, interrupt, &mut || must_repeat(), Some(&mut *output))
+            },
+        )?;
 
         let mut collector = std::mem::take(&mut *lock(&collector));
         if let Some(directory) = &suite_traces {

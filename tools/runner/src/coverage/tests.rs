@@ -78,6 +78,6 @@ fn the_page_names_the_first_callers_with_an_untested_copy_as_text() {
     }
     copies[0].hits = vec![1, 1];
 
-    let callers = Vec::from_iter((2..=6).map(|line| format!("&lt;a&gt;:{line}"))).join(", ");
+    let callers = [2, 3, 4, 5, 6].map(|line| format!("&lt;a&gt;:{line}")).join(", ");
     assert!(page::render(&coverage).contains(&format!("called from {callers}, 2 more<")));
 }

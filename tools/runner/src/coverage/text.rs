@@ -19,7 +19,8 @@ pub(crate) fn summary(coverage: &Coverage) -> String {
 
 /// Quotes the lines that ran but have an untaken branch, which line coverage shows as tested.
 fn partial_lines(coverage: &Coverage) -> String {
-    let (mut rows, mut left_out) = (Vec::new(), 0);
+    let mut rows = Vec::new();
+    let mut left_out = 0;
     for file in &coverage.files {
         for line in file.partial() {
             if rows.len() == PARTIAL_SHOWN {
@@ -68,8 +69,9 @@ fn quote(source: &str) -> String {
 fn table(coverage: &Coverage) -> String {
     let mut rows = Vec::new();
     for file in &coverage.files {
-        let (share, missed) = (file.share(), file.missed());
-        let mut shown = Vec::from_iter(missed.iter().take(STRETCHES_SHOWN).map(stretch));
+        let share = file.share();
+        let missed = file.missed();
+        let mut shown: Vec<_> = missed.iter().take(STRETCHES_SHOWN).map(stretch).collect();
         if missed.len() > shown.len() {
             shown.push(format!("{} more", missed.len() - shown.len()));
         }
@@ -93,7 +95,8 @@ fn table(coverage: &Coverage) -> String {
 }
 
 pub(crate) fn headline(coverage: &Coverage) -> String {
-    let (share, branches) = (coverage.share(), coverage.branch_share());
+    let share = coverage.share();
+    let branches = coverage.branch_share();
     let transactions = counted(coverage.transactions, "transaction");
     let lines = format!(
         "{transactions} ran {} of {} ({share})",
@@ -138,7 +141,8 @@ pub(crate) fn json(coverage: &Coverage, ending: &Ending) -> Value {
         }));
     }
 
-    let (share, branches) = (coverage.share(), coverage.branch_share());
+    let share = coverage.share();
+    let branches = coverage.branch_share();
     json!({
         "transactions": coverage.transactions,
         "lines": share.lines,

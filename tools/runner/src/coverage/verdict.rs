@@ -27,7 +27,7 @@ fn percent(text: &str) -> Result<f64, &'static str> {
 }
 
 /// Why a run has no result at all. `build_command` builds the workspace with line tables.
-pub(crate) fn emptiness(coverage: &Coverage, build_command: &str) -> Option<Objection> {
+pub(crate) fn missing_result(coverage: &Coverage, build_command: &str) -> Option<Objection> {
     let share = coverage.share();
     let why = if share.lines == 0 && !coverage.warnings.is_empty() {
         // Each program's warning has its own remedy, which need not be another build.
@@ -47,7 +47,8 @@ pub(crate) fn emptiness(coverage: &Coverage, build_command: &str) -> Option<Obje
 impl Thresholds {
     /// One for each threshold that is missed or cannot be checked.
     pub(crate) fn objections(&self, coverage: &Coverage) -> Vec<Objection> {
-        let (lines, branches) = (coverage.share(), coverage.branch_share());
+        let lines = coverage.share();
+        let branches = coverage.branch_share();
         let incomplete = |flag| {
             (
                 BROKEN,

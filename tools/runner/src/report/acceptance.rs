@@ -2,7 +2,7 @@
 
 use super::{
     Report,
-    accepted::{Accepted, is_mainnets},
+    accepted::{Accepted, is_mainnet_difference},
     checks::{Check, DENIED, State},
     findings::Verdict,
     place::{Place, is_caller_gone},
@@ -16,18 +16,18 @@ pub(crate) fn accept(check: &mut Check, accepted: &Accepted) -> bool {
     let Some(entry) = accepted.covering(check) else {
         return false;
     };
-    check.state = State::Accepted(Vec::from_iter(entry.reason.split_whitespace()).join(" "));
+    let words: Vec<&str> = entry.reason.split_whitespace().collect();
+    check.state = State::Accepted(words.join(" "));
     check.is_finding = false;
     true
 }
 
 /// Writes the findings to the file, with the leads that are listed under them, and accepts them in the report.
 pub(crate) fn accept_all(report: &mut Report, accepted: &mut Accepted) -> anyhow::Result<()> {
-    let mut found = Vec::from_iter(
-        report
-            .checks()
-            .filter(|check| check.is_finding || check.state == State::Likely),
-    );
+    let mut found: Vec<_> = report
+        .checks()
+        .filter(|check| check.is_finding || check.state == State::Likely)
+        .collect();
     found.sort_by_key(|check| {
         (
             &check.place.file,
@@ -40,7 +40,8 @@ pub(crate) fn accept_all(report: &mut Report, accepted: &mut Accepted) -> anyhow
 
     // Nobody should accept a finding without having seen it.
     report.findings.bug_lines().iter().for_each(say);
-    let (added, path) = (accepted.append(&found)?, accepted.path.display());
+    let added = accepted.append(&found)?;
+    let path = accepted.path.display();
     if added == 0 {
         say(format_args!("there is no new finding to add to {path}"));
     } else {
@@ -57,13 +58,14 @@ pub(crate) fn accept_all(report: &mut Report, accepted: &mut Accepted) -> anyhow
         ));
     }
 
-    honor(report, accepted);
+    apply_accepted(report, accepted);
     Ok(())
 }
 
 /// Takes the findings that the file covers out of a finished report.
-pub(crate) fn honor(report: &mut Report, accepted: &Accepted) {
-    let (mut excused, mut standing) = (Vec::new(), Vec::new());
+pub(crate) fn apply_accepted(report: &mut Report, accepted: &Accepted) {
+    let mut excused = Vec::new();
+    let mut standing = Vec::new();
     for run in &mut report.runs {
         let Some(check) = &mut run.check else { continue };
         let Some((verdict, line)) = check.verdict.clone() else {
@@ -71,7 +73,7 @@ pub(crate) fn honor(report: &mut Report, accepted: &Accepted) {
         };
         if check.is_finding {
             if accept(check, accepted) {
-                run.failure = check.is_denied.then(|| DENIED.to_owned());
+                run.failure = if check.is_denied { Some(DENIED.to_owned()) } else { None };
                 excused.push((verdict, line, check.fault.clone()));
             } else {
                 standing.push((verdict, line, check.fault.clone()));
@@ -88,27 +90,38 @@ pub(crate) fn honor(report: &mut Report, accepted: &Accepted) {
 }
 
 /// Reports the entries whose line is gone, or whose fault no longer does harm. `untried` has runs still to be made.
-pub(crate) fn note_fixed(report: &mut Report, accepted: &Accepted, untried: &[(String, Place)], bears_mainnet: bool) {
-    let checks = Vec::from_iter(report.runs.iter().filter_map(|run| run.check.as_ref()));
+pub(crate) fn note_fixed(
+    report: &mut Report,
+    accepted: &Accepted,
+    untried: &[(String, Place)],
+    passes_like_mainnet: bool,
+) {
+    let checks: Vec<_> = report.runs.iter().filter_map(|run| run.check.as_ref()).collect();
     for entry in &accepted.entries {
         let place = entry.place();
         let is_gone = || place.is_gone() || entry.callers.iter().any(|caller| is_caller_gone(caller));
         let is_harmless = |(verdict, _): &(Verdict, String)| *verdict != entry.verdict && !verdict.fails(false);
         for fault in &entry.faults {
-            let runs = Vec::from_iter(
-                checks
-                    .iter()
-                    .filter(|check| check.fault == *fault && entry.is_about(check)),
-            );
-            let was_tried = !runs.is_empty() || bears_mainnet && is_mainnets(fault);
-            if untried.iter().any(|(label, at)| label == fault && *at == place)
-                || !runs.iter().all(|check| check.verdict.as_ref().is_none_or(is_harmless))
-                || !was_tried && !is_gone()
-            {
+            if untried.iter().any(|(label, at)| label == fault && *at == place) {
                 continue;
             }
+            let runs: Vec<_> = checks
+                .iter()
+                .filter(|check| check.fault == *fault && entry.is_about(check))
+                .collect();
+            if !runs.iter().all(|check| check.verdict.as_ref().is_none_or(is_harmless)) {
+                continue;
+            }
+
+            // A run like mainnet that passes leaves no check in the report.
+            let was_tried = !runs.is_empty() || (passes_like_mainnet && is_mainnet_difference(fault));
+            if !was_tried && !is_gone() {
+                continue;
+            }
+
             let label = if was_tried { "fixed" } else { "line gone" };
-            let (verdict, path) = (entry.verdict.name(), accepted.path.display());
+            let verdict = entry.verdict.name();
+            let path = accepted.path.display();
             let Place { file, code, .. } = &place;
             report.fixed.insert(format!(
                 "{label}: {verdict} under {fault} at `{code}` in {file}; remove it from {path}"
@@ -120,15 +133,22 @@ pub(crate) fn note_fixed(report: &mut Report, accepted: &Accepted, untried: &[(S
 /// One line for each accepted fault and site, and for each lead that was listed under a finding that is now accepted.
 pub(super) fn excused_lines(report: &Report) -> BTreeSet<String> {
     let findings = report.checks().filter(|check| check.is_finding);
-    let found = BTreeSet::from_iter(findings.filter_map(|check| Some(check.verdict.as_ref()?.0)));
+    let found: BTreeSet<_> = findings.filter_map(|check| Some(check.verdict.as_ref()?.0)).collect();
     let is_listed = |(verdict, _): &(Verdict, String)| found.contains(verdict);
     let mut lines = BTreeSet::new();
     for run in &report.runs {
-        if let Some(check) = &run.check
-            && (matches!(check.state, State::Accepted(_))
-                || check.state == State::Likely && !check.verdict.iter().any(is_listed))
-        {
-            lines.extend(check.excuse().map(|excuse| format!("{excuse}, under {}", run.name)));
+        let Some(check) = &run.check else { continue };
+        let is_shown = match check.state {
+            State::Accepted(_) => true,
+            State::Likely => !check.verdict.iter().any(is_listed),
+            State::Settled | State::Lead => false,
+        };
+        if is_shown {
+            lines.extend(
+                check
+                    .skip_reason()
+                    .map(|skip_reason| format!("{skip_reason}, under {}", run.name)),
+            );
         }
     }
     lines

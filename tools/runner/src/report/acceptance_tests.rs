@@ -2,7 +2,7 @@
 
 use super::{
     Report, Run,
-    acceptance::{accept_all, honor, note_fixed},
+    acceptance::{accept_all, apply_accepted, note_fixed},
     accepted::{AcceptArgs, Accepted, Entry},
     cause::Cause,
     checks::{Check, State},
@@ -68,22 +68,21 @@ fn report(runs: &[(&str, Option<Verdict>, State)]) -> Report {
             report.findings.add(finding(bug, fault));
         }
         let verdict = verdict.map(|verdict| (verdict, site(3).line));
-        let (callers, is_finding) = ([TIP.to_owned()].into(), bug.is_some());
         let check = Check {
             fault: fault.to_owned(),
             place: place(),
-            callers,
+            callers: [TIP.to_owned()].into(),
             verdict,
-            is_finding,
+            is_finding: bug.is_some(),
             is_denied: false,
             state,
         };
-        let (check, cause) = (Some(check), vec![format!("repeat   sundog test --inject {fault}")]);
+        let cause = vec![format!("repeat   sundog test --inject {fault}")];
         let failure = bug.map(|bug| bug.name().to_owned());
         report.add(Run {
             name: format!("{fault} at {}", site(3)),
             failure,
-            check,
+            check: Some(check),
             cause,
             ..Run::default()
         });
@@ -141,11 +140,10 @@ fn the_end_of_a_long_call_keeps_its_place_when_another_call_with_that_end_is_add
         ),
     ] {
         let last_of = |methods: &[&str]| {
-            let calls = String::from_iter(
-                methods
-                    .iter()
-                    .map(|method| format!("  {}\n", call.replace("NAME", method))),
-            );
+            let calls: String = methods
+                .iter()
+                .map(|method| format!("  {}\n", call.replace("NAME", method)))
+                .collect();
             Place::within(
                 &site(1 + calls.lines().count()),
                 &format!("async function pay() {{\n{calls}}}\n"),
@@ -165,7 +163,7 @@ fn the_end_of_a_long_call_keeps_its_place_when_another_call_with_that_end_is_add
 }
 
 #[test]
-fn accepting_takes_findings_and_their_likely_twins_but_no_note_or_open_lead() {
+fn accept_writes_findings_and_likely_leads_but_no_notes_or_open_leads() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("new/accepted.toml");
     let mut report = report(&[
@@ -206,7 +204,7 @@ fn reasons_and_comments_survive_however_the_file_was_saved() {
 
     let crlf = text.replace('\n', "\r\n");
     let marked = format!("\u{feff}{crlf}");
-    let utf16 = Vec::from_iter(marked.encode_utf16().flat_map(u16::to_le_bytes));
+    let utf16: Vec<_> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
     for (saved, kept) in [(text.as_bytes(), &text), (marked.as_bytes(), &crlf), (&utf16, &crlf)] {
         // The file changes while the search runs.
         let mut accepted = load(&path).expect("valid");
@@ -216,13 +214,12 @@ fn reasons_and_comments_survive_however_the_file_was_saved() {
 
         accept_all(&mut failing("drop", PaidTwice), &mut accepted).expect("written");
         assert!(fs::read_to_string(&path).expect("UTF-8").starts_with(kept));
-        let reasons = Vec::from_iter(
-            load(&path)
-                .expect("valid")
-                .entries
-                .into_iter()
-                .map(|entry| entry.reason),
-        );
+        let reasons: Vec<_> = load(&path)
+            .expect("valid")
+            .entries
+            .into_iter()
+            .map(|entry| entry.reason)
+            .collect();
         assert_eq!(reasons, ["café", ""]);
     }
 
@@ -234,7 +231,7 @@ fn reasons_and_comments_survive_however_the_file_was_saved() {
 }
 
 #[test]
-fn a_bad_file_is_named_with_its_mistake_and_never_overwritten() {
+fn an_invalid_file_is_reported_and_never_overwritten() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("accepted.toml");
     let missing = Accepted::load(&AcceptArgs {
@@ -270,7 +267,7 @@ fn an_entry_covers_only_its_own_verdict_fault_and_place() {
         ..Accepted::default()
     };
     let fails = |mut report: Report| {
-        honor(&mut report, &accepted);
+        apply_accepted(&mut report, &accepted);
         (report.has_failures(), report.findings.counts().0)
     };
     assert_eq!(fails(failing("drop", FalseFailure)), (false, 0));
@@ -308,7 +305,7 @@ fn a_new_entry_covers_only_its_callers_and_an_old_one_covers_all() {
     let fails = |accepted: &Accepted| {
         [(TIP, "drop"), (TIP, "delay"), (payout, "drop"), (payout, "delay")].map(|(caller, fault)| {
             let mut report = through(caller, fault);
-            honor(&mut report, accepted);
+            apply_accepted(&mut report, accepted);
             report.has_failures()
         })
     };
@@ -345,8 +342,8 @@ fn a_caller_is_named_by_its_function_and_its_entry_is_reported_once_it_is_gone()
 fn an_unsettled_lead_passes_neither_the_search_nor_junit_nor_a_merge() {
     let open = report(&[("drop", None, State::Settled), ("delay", Some(PaidTwice), State::Lead)]);
     assert!(
-        open.doubt()
-            .is_some_and(|doubt| doubt.ends_with("sundog test --inject delay"))
+        open.unsettled_leads()
+            .is_some_and(|unsettled_leads| unsettled_leads.ends_with("sundog test --inject delay"))
     );
     assert!(junit::render(&open).contains(r#"errors="1" failures="0""#));
     let directory = tempfile::tempdir().expect("a directory");
@@ -363,15 +360,15 @@ fn an_unsettled_lead_passes_neither_the_search_nor_junit_nor_a_merge() {
         ("drop", Some(PaidTwice), State::Settled),
         ("delay", Some(PaidTwice), State::Likely),
     ]);
-    assert_eq!(alike.doubt(), None);
-    honor(
+    assert_eq!(alike.unsettled_leads(), None);
+    apply_accepted(
         &mut alike,
         &Accepted {
             entries: vec![Entry::new(PaidTwice, "drop", place())],
             ..Accepted::default()
         },
     );
-    assert!(alike.doubt().is_some());
+    assert!(alike.unsettled_leads().is_some());
 }
 
 #[test]
@@ -409,7 +406,7 @@ fn a_lead_stays_in_view_when_the_finding_that_listed_it_is_accepted() {
             .any(|line| line.starts_with("not repeated: false"))
     };
     assert!(!is_shown(&report));
-    honor(
+    apply_accepted(
         &mut report,
         &Accepted {
             entries: vec![Entry::new(FalseFailure, "drop", place())],
@@ -432,9 +429,12 @@ fn an_entry_is_fixed_only_if_all_its_runs_were_harmless_or_its_line_is_gone() {
         ..Accepted::default()
     };
     let said = |verdicts: &[Option<Verdict>], untried: &[(String, Place)]| {
-        let mut report = report(&Vec::from_iter(
-            verdicts.iter().map(|verdict| ("drop", *verdict, State::Settled)),
-        ));
+        let mut report = report(
+            &verdicts
+                .iter()
+                .map(|verdict| ("drop", *verdict, State::Settled))
+                .collect::<Vec<_>>(),
+        );
         for check in report.runs.iter_mut().filter_map(|run| run.check.as_mut()) {
             check.place = place.clone();
         }
@@ -468,20 +468,18 @@ fn an_entry_is_fixed_only_if_all_its_runs_were_harmless_or_its_line_is_gone() {
         entries: vec![Entry::new(FalseFailure, "mainnet-rent", place)],
         ..Accepted::default()
     };
-    for bears_mainnet in [false, true] {
+    for passes_like_mainnet in [false, true] {
         let mut report = report(&[]);
-        note_fixed(&mut report, &accepted, &[], bears_mainnet);
-        assert_eq!(report.fixed.len(), usize::from(bears_mainnet));
+        note_fixed(&mut report, &accepted, &[], passes_like_mainnet);
+        assert_eq!(report.fixed.len(), usize::from(passes_like_mainnet));
     }
 }
 
 #[test]
 fn a_merge_accepts_the_findings_of_all_shards_and_then_fails_only_for_new_ones() {
     let directory = tempfile::tempdir().expect("a directory");
-    let (reports, file) = (
-        directory.path().display().to_string(),
-        directory.path().join("accepted.toml"),
-    );
+    let reports = directory.path().display().to_string();
+    let file = directory.path().join("accepted.toml");
     let passes = |second: Verdict, flags: &[&str]| {
         for (shard, report) in [
             ("1/2", failing("drop", FalseFailure)),
@@ -533,7 +531,7 @@ fn junit_has_one_case_for_each_fault_and_site_with_its_final_verdict() {
         xml.contains(r#"tests="4" skipped="2" errors="0" failures="1""#),
         "{xml}"
     );
-    let cases = Vec::from_iter(xml.split("<testcase").skip(1));
+    let cases: Vec<_> = xml.split("<testcase").skip(1).collect();
     assert!(cases[0].contains(r#"<failure message="paid twice">"#));
     assert!(cases[1].contains(r#"<skipped message="not repeated: paid twice">"#));
     assert!(cases[2].contains(r#"<skipped message="accepted: false failure (&lt;later&gt;)">"#));

@@ -38,7 +38,7 @@ pub(crate) struct AcceptArgs {
 }
 
 impl AcceptArgs {
-    /// For a run that has no findings, on which these flags would have no effect.
+    /// Refuses both flags, for a command that cannot have findings.
     pub(crate) fn refuse(&self) -> anyhow::Result<()> {
         let flag = if self.accept { "--accept" } else { "--accepted" };
         ensure!(
@@ -78,10 +78,10 @@ impl Entry {
             twins_before,
             method,
         } = place;
-        let (faults, occurrence) = (vec![fault.to_owned()], (twins_before > 0).then_some(twins_before + 1));
+        let occurrence = if twins_before > 0 { Some(twins_before + 1) } else { None };
         Self {
             verdict,
-            faults,
+            faults: vec![fault.to_owned()],
             file,
             function,
             code,
@@ -150,7 +150,7 @@ impl Accepted {
         })
     }
 
-    /// Any other verdict, fault or caller is another bug.
+    /// The entry that accepts a check's finding. Any other verdict, fault or caller is another bug.
     pub(crate) fn covering(&self, check: &Check) -> Option<&Entry> {
         let (verdict, _) = check.verdict.as_ref()?;
         self.entries
@@ -166,32 +166,36 @@ impl Accepted {
             .iter()
             .filter(|entry| entry.file == file && entry.has_fault(fault))
             .peekable();
+        // Finding the place reads the source file, so that waits until an entry might match.
         near.peek()?;
 
         // An entry names the awaiting function only if that was to blame.
-        let (place, callers) = (Place::of(site), caller_names(lines.iter().map(String::as_str)));
+        let place = Place::of(site);
+        let callers = caller_names(lines.iter().map(String::as_str));
         let is_related = |entry: &Entry| entry.callers.is_subset(&callers) || callers.is_subset(&entry.callers);
-        near.any(|entry| is_related(entry) && entry.place() == place)
-            .then_some(place)
+        if near.any(|entry| is_related(entry) && entry.place() == place) {
+            Some(place)
+        } else {
+            None
+        }
     }
 
-    /// Appends what the file lacks, replaces it in one step, and returns how many entries that took.
+    /// Appends the findings that the file lacks, replaces it atomically, and returns the number of new entries.
     pub(crate) fn append(&mut self, found: &[&Check]) -> anyhow::Result<usize> {
         // The user may have edited the file during the search.
         let saved = read(&self.path)?;
         self.entries = parse(&self.path, &saved)?;
+
         let mut new: Vec<Entry> = Vec::new();
-        for check @ Check {
-            fault,
-            place,
-            callers,
-            verdict,
-            ..
-        } in found.iter().copied()
-        {
-            let Some((verdict, _)) = verdict.as_ref().filter(|_| self.covering(check).is_none()) else {
+        for check in found {
+            let Check {
+                fault, place, callers, ..
+            } = check;
+            let Some((verdict, _)) = &check.verdict else { continue };
+            if self.covering(check).is_some() {
                 continue;
-            };
+            }
+
             let is_same =
                 |entry: &Entry| entry.verdict == *verdict && entry.callers == *callers && entry.place() == *place;
             match new.iter_mut().find(|entry| is_same(entry)) {
@@ -236,7 +240,7 @@ impl Accepted {
 }
 
 /// Whether it names one of mainnet's differences, which stands in for a fault.
-pub(super) fn is_mainnets(fault: &str) -> bool {
+pub(super) fn is_mainnet_difference(fault: &str) -> bool {
     Difference::ALL.iter().any(|difference| difference.label() == fault)
 }
 
@@ -263,7 +267,7 @@ fn parse(path: &Path, bytes: &[u8]) -> anyhow::Result<Vec<Entry>> {
         for name in label.split('+') {
             let is_kind = serde_json::from_value::<Kind>(name.trim_end_matches("/member").into()).is_ok();
             ensure!(
-                is_kind || is_mainnets(name),
+                is_kind || is_mainnet_difference(name),
                 "{} names the unknown fault `{name}`; correct it",
                 path.display()
             );

@@ -4,7 +4,7 @@ use super::{findings::Verdict, place::Place};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The failure of a run that has nothing else against it.
+/// The failure of a run that fails only because of `--deny-warnings`.
 pub(crate) const DENIED: &str = "warnings are denied";
 
 /// What one run of a planned search checked.
@@ -41,7 +41,7 @@ pub(crate) enum State {
 
 impl Check {
     /// Why it has neither passed nor failed.
-    pub(crate) fn excuse(&self) -> Option<String> {
+    pub(crate) fn skip_reason(&self) -> Option<String> {
         let verdict = self.verdict.as_ref().map_or(DENIED, |(verdict, _)| verdict.name());
         match &self.state {
             State::Settled => None,

@@ -73,28 +73,32 @@ pub(crate) struct Coverage(Vec<SiteCoverage>);
 
 impl Coverage {
     pub(crate) fn at(&mut self, site: &Site) -> &mut SiteCoverage {
-        let index = self
-            .0
-            .binary_search_by(|known| known.site.cmp(site))
-            .unwrap_or_else(|index| {
-                self.0.insert(
-                    index,
-                    SiteCoverage {
-                        site: site.clone(),
-                        ..SiteCoverage::default()
-                    },
-                );
+        let index = match self.0.binary_search_by(|known| known.site.cmp(site)) {
+            Ok(index) => index,
+            Err(index) => {
+                let new = SiteCoverage {
+                    site: site.clone(),
+                    ..SiteCoverage::default()
+                };
+                self.0.insert(index, new);
                 index
-            });
+            }
+        };
         &mut self.0[index]
     }
 
     pub(crate) fn merge(&mut self, other: Self) {
         for theirs in other.0 {
             let ours = self.at(&theirs.site);
-            theirs.tried.iter().for_each(|fault| ours.note_tried(fault));
-            theirs.not_reached.iter().for_each(|fault| ours.note_not_reached(fault));
-            theirs.not_tried.iter().for_each(|fault| ours.note_planned(fault));
+            for fault in &theirs.tried {
+                ours.note_tried(fault);
+            }
+            for fault in &theirs.not_reached {
+                ours.note_not_reached(fault);
+            }
+            for fault in &theirs.not_tried {
+                ours.note_planned(fault);
+            }
         }
     }
 
@@ -109,7 +113,7 @@ impl Coverage {
         (tried, tried + left)
     }
 
-    /// How many faults the time did not suffice for.
+    /// How many faults were left when the time ran out.
     pub(crate) fn untried(&self) -> usize {
         self.0.iter().map(|each| each.not_tried.len()).sum()
     }
@@ -128,17 +132,15 @@ impl Coverage {
         let (tried, planned) = self.totals();
         let mut lines = Vec::new();
         for each in &self.0 {
-            let (missed, untried) = (&each.not_reached, &each.not_tried);
-
             let mut parts = Vec::new();
             if !each.tried.is_empty() {
-                parts.push(Vec::from_iter(each.tried.clone()).join(", "));
+                parts.push(listed(&each.tried));
             }
-            if !missed.is_empty() {
-                parts.push(format!("not reached: {}", Vec::from_iter(missed.clone()).join(", ")));
+            if !each.not_reached.is_empty() {
+                parts.push(format!("not reached: {}", listed(&each.not_reached)));
             }
-            if !untried.is_empty() {
-                parts.push(format!("{} not tried", untried.len()));
+            if !each.not_tried.is_empty() {
+                parts.push(format!("{} not tried", each.not_tried.len()));
             }
             if parts.is_empty() {
                 parts.push("no fault planned".to_owned());
@@ -157,4 +159,10 @@ impl Coverage {
         );
         lines
     }
+}
+
+/// Joins names with commas.
+pub(super) fn listed(names: &BTreeSet<String>) -> String {
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    names.join(", ")
 }

@@ -1,6 +1,9 @@
 //! Findings and notes, grouped by cause.
 
-use super::{cause::Cause, coverage::Site};
+use super::{
+    cause::Cause,
+    coverage::{Site, listed},
+};
 use crate::line::Line;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -47,7 +50,8 @@ impl Verdict {
 
     /// Whether it is a finding, which fails the command. Otherwise it is a note.
     pub(crate) fn fails(self, is_strict: bool) -> bool {
-        self <= if is_strict { Self::TestFailed } else { Self::Hung }
+        let mildest_finding = if is_strict { Self::TestFailed } else { Self::Hung };
+        self <= mildest_finding
     }
 }
 
@@ -79,20 +83,17 @@ pub(crate) struct Finding {
 
 impl Finding {
     pub(crate) fn new(verdict: Verdict, site: Site, fault: &str, cause: Cause, is_strict: bool) -> Self {
-        let (is_note, faults) = (!verdict.fails(is_strict), [fault.to_owned()].into());
-        let (callers, likely_sites) = Default::default();
-        let (is_shared, has_advice, is_quoted) = Default::default();
         Self {
             verdict,
-            is_note,
-            is_shared,
-            has_advice,
-            is_quoted,
+            is_note: !verdict.fails(is_strict),
+            is_shared: false,
+            has_advice: false,
+            is_quoted: false,
             site,
             cause,
-            faults,
-            callers,
-            likely_sites,
+            faults: [fault.to_owned()].into(),
+            callers: BTreeSet::new(),
+            likely_sites: BTreeSet::new(),
         }
     }
 
@@ -141,9 +142,10 @@ impl Findings {
                 self.0[index].callers.extend(finding.callers);
                 self.0[index].likely_sites.extend(finding.likely_sites);
             }
-            None => self
-                .0
-                .insert(self.0.partition_point(|known| known.rank() <= finding.rank()), finding),
+            None => {
+                let index = self.0.partition_point(|known| known.rank() <= finding.rank());
+                self.0.insert(index, finding);
+            }
         }
     }
 
@@ -185,7 +187,9 @@ impl Findings {
         let Some(known) = self.0.iter_mut().find(|known| known.is_alike(finding)) else {
             return false;
         };
-        known.likely_sites.extend(is_new.then(|| finding.site.line.clone()));
+        if is_new {
+            known.likely_sites.insert(finding.site.line.clone());
+        }
         true
     }
 
@@ -206,7 +210,8 @@ impl Findings {
                 listed(&note.faults)
             ));
             if note.has_advice || note.is_quoted || matches!(note.verdict, Verdict::Unclear | Verdict::NotRepeated) {
-                let mut shown = Vec::from_iter(note.cause.result.clone().map(Line::Result));
+                let mut shown = Vec::new();
+                shown.extend(note.cause.result.clone().map(Line::Result));
                 if note.has_advice {
                     shown.extend(note.cause.fixes.last().cloned().map(Line::Fix));
                 }
@@ -249,6 +254,7 @@ impl Findings {
         lines
     }
 
+    /// The findings, grouped by the bug that they seem to share.
     fn groups(&self) -> Vec<Vec<&Finding>> {
         let mut groups: Vec<Vec<&Finding>> = Vec::new();
         for finding in self.0.iter().filter(|finding| !finding.is_note) {
@@ -259,8 +265,4 @@ impl Findings {
         }
         groups
     }
-}
-
-fn listed(texts: &BTreeSet<String>) -> String {
-    Vec::from_iter(texts.iter().map(String::as_str)).join(", ")
 }

@@ -50,7 +50,7 @@ fn render_run(run: &Run) -> String {
     };
     let verdict = match &run.failure {
         Some(why) => format!("<span class=\"failed\">failed: {}</span>", escape(why)),
-        None => escape(run.excuse().as_deref().unwrap_or("passed")),
+        None => escape(run.skip_reason().as_deref().unwrap_or("passed")),
     };
     let mut html = format!(
         "<details{open}><summary><b>{}</b> {verdict}, {:.1} s</summary>\n",
@@ -80,7 +80,9 @@ fn render_run(run: &Run) -> String {
 fn render_row(row: &Row, start_ms: u64, end_ms: u64) -> String {
     let percent =
         |from: u64, to: u64| 100.0 * to.saturating_sub(from) as f64 / end_ms.saturating_sub(start_ms).max(1) as f64;
-    let (left, width) = (percent(start_ms, row.began_ms), percent(row.began_ms, row.ended_ms));
+    let left = percent(start_ms, row.began_ms);
+    let width = percent(row.began_ms, row.ended_ms);
+
     let mut request = escape(&row.method);
     if let Some(subject) = &row.subject {
         request += &format!(

@@ -13,11 +13,15 @@ pub(super) fn render(report: &Report) -> String {
     }
 
     // The file of a killed command must not look like a pass.
-    let unfinished = (!report.is_finished).then(|| "did not finish".to_owned());
+    let unfinished = if report.is_finished {
+        None
+    } else {
+        Some("did not finish".to_owned())
+    };
     let errors = [
         ("remaining runs", unfinished),
-        ("coverage", report.shortfall()),
-        ("unsettled runs", report.doubt()),
+        ("coverage", report.coverage_shortfall()),
+        ("unsettled runs", report.unsettled_leads()),
     ];
     for (name, why) in errors {
         let Some(why) = why else { continue };
@@ -39,7 +43,7 @@ fn case(name: &str, status: TestCaseStatus) -> TestCase {
 }
 
 fn case_of(run: &Run, seconds: f64) -> TestCase {
-    let (mut status, why) = match (&run.failure, run.excuse()) {
+    let (mut status, why) = match (&run.failure, run.skip_reason()) {
         (Some(why), _) => (TestCaseStatus::non_success(NonSuccessKind::Failure), Some(why.clone())),
         (None, Some(why)) => (TestCaseStatus::skipped(), Some(why)),
         (None, None) => (TestCaseStatus::success(), None),
@@ -68,7 +72,7 @@ fn duration(seconds: f64) -> Duration {
 
 /// The worst run of each fault and site, with the time of them all. Some CI systems show only the first of equal names.
 fn decisive_runs(report: &Report) -> Vec<(&Run, f64)> {
-    let weight = |run: &Run| (run.failure.is_some(), run.excuse().is_some());
+    let weight = |run: &Run| (run.failure.is_some(), run.skip_reason().is_some());
     let mut decisive: Vec<(&Run, f64)> = Vec::new();
     let mut indexes = BTreeMap::new();
     for run in &report.runs {

@@ -50,24 +50,29 @@ impl MergeArgs {
 /// Runs `sundog merge`.
 pub fn merge(args: &MergeArgs) -> anyhow::Result<()> {
     let mut accepted = Accepted::load(&args.acceptance)?;
-    let (directory, mut reports) = (meant(&args.directory), Vec::new());
+    let directory = meant(&args.directory);
+    let mut reports = Vec::new();
     for path in shard_files(&directory, true)? {
         let report = serde_json::from_slice(&files::read_bytes(&path, FILE_BYTES_MAX)?);
         reports.push(report.with_context(|| format!("{} is not a Sundog report; remove it", path.display()))?);
     }
+
     let (mut report, incomplete) = join(reports).with_context(|| format!("cannot merge {}", directory.display()))?;
     mark_findings(&mut report);
-    acceptance::honor(&mut report, &accepted);
+    acceptance::apply_accepted(&mut report, &accepted);
     if args.acceptance.accept {
         acceptance::accept_all(&mut report, &mut accepted)?;
     }
     report.write(&directory)?;
+
     let conclusion = report.conclusion();
     for run in &report.runs {
         if let Some(why) = &run.failure {
             say(format_args!("{} FAILED: {why}", run.name));
             if conclusion.is_empty() {
-                run.cause.iter().for_each(|line| say(format_args!("  {line}")));
+                for line in &run.cause {
+                    say(format_args!("  {line}"));
+                }
             }
         }
     }
@@ -77,13 +82,14 @@ pub fn merge(args: &MergeArgs) -> anyhow::Result<()> {
         report.summary(),
         report.path(&args.directory, "html").display()
     ));
+
     ensure!(
         incomplete.is_empty(),
         "these shards are missing or did not finish: {}; run them again",
         incomplete.join(", ")
     );
     ensure!(!report.has_failures(), "some runs failed; see above");
-    if let Some(why) = report.doubt().or_else(|| report.shortfall()) {
+    if let Some(why) = report.unsettled_leads().or_else(|| report.coverage_shortfall()) {
         bail!(why);
     }
     Ok(())
@@ -125,7 +131,10 @@ fn join(mut reports: Vec<Report>) -> anyhow::Result<(Report, Vec<String>)> {
     else {
         bail!("it has no shard reports; pass the directory of `--shard I/N --report DIR`");
     };
-    let (mut merged, mut finished, mut previous) = (Report::new(command, None), Vec::new(), None);
+
+    let mut merged = Report::new(command, None);
+    let mut finished = Vec::new();
+    let mut previous = None;
     for report in reports {
         let is_sibling = |count| count == first.count && count <= SHARDS_MAX && report.command == merged.command;
         let Some(shard) = report.shard.filter(|shard| is_sibling(shard.count)) else {
@@ -135,7 +144,10 @@ fn join(mut reports: Vec<Report>) -> anyhow::Result<(Report, Vec<String>)> {
             previous.replace(shard) != Some(shard),
             "shard {shard} is there twice; remove one"
         );
-        finished.extend(report.is_finished.then_some(shard.index));
+
+        if report.is_finished {
+            finished.push(shard.index);
+        }
         merged.min_coverage = merged.min_coverage.max(report.min_coverage);
         merged.fixed.extend(report.fixed);
         merged.findings.merge(report.findings);
@@ -147,6 +159,7 @@ fn join(mut reports: Vec<Report>) -> anyhow::Result<(Report, Vec<String>)> {
             merged.add(run);
         }
     }
+
     let missing = (1..=first.count).filter(|index| !finished.contains(index));
     let incomplete: Vec<String> = missing.map(|index| format!("{index}/{}", first.count)).collect();
     merged.is_finished = incomplete.is_empty();

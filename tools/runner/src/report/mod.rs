@@ -108,8 +108,11 @@ impl Run {
     }
 
     /// Why it has neither passed nor failed.
-    fn excuse(&self) -> Option<String> {
-        self.check.as_ref().filter(|_| self.failure.is_none())?.excuse()
+    fn skip_reason(&self) -> Option<String> {
+        if self.failure.is_some() {
+            return None;
+        }
+        self.check.as_ref()?.skip_reason()
     }
 }
 
@@ -122,28 +125,34 @@ fn timeline(record: &Record) -> Vec<Row> {
             .fault
             .as_ref()
             .map(|fault| (fault.to_string(), truth(record, event, fault)));
-        let (ended_ms, response) = (event.ended.micros / 1_000, event.response.clone());
-        let mut recent = rows
-            .iter_mut()
-            .rev()
-            .take(LOOP_LENGTH)
-            .take_while(|row| row.fault.is_none());
-        let same =
-            recent.find(|row| row.method == event.method && row.subject == event.subject && row.node == event.node);
-        if let Some(row) = same.filter(|_| fault.is_none()) {
-            (row.times, row.ended_ms, row.response) = (row.times + 1, ended_ms, response);
-            continue;
+        let ended_ms = event.ended.micros / 1_000;
+        let response = event.response.clone();
+
+        // A row with a fault stands alone, and no request is merged into a row before it.
+        if fault.is_none() {
+            let mut recent = rows
+                .iter_mut()
+                .rev()
+                .take(LOOP_LENGTH)
+                .take_while(|row| row.fault.is_none());
+            let same =
+                recent.find(|row| row.method == event.method && row.subject == event.subject && row.node == event.node);
+            if let Some(row) = same {
+                row.times += 1;
+                row.ended_ms = ended_ms;
+                row.response = response;
+                continue;
+            }
         }
-        let (began_ms, slot, node) = (event.began.micros / 1_000, event.began.slot, event.node);
-        let (method, subject) = (event.method.clone(), event.subject.clone());
+
         rows.push(Row {
-            began_ms,
+            began_ms: event.began.micros / 1_000,
             ended_ms,
-            slot,
-            method,
-            subject,
+            slot: event.began.slot,
+            method: event.method.clone(),
+            subject: event.subject.clone(),
             times: 1,
-            node,
+            node: event.node,
             response,
             fault,
         });
@@ -163,7 +172,8 @@ impl Report {
     pub(crate) fn add(&mut self, mut run: Run) {
         let is_clean = run.failure.is_none() && run.warnings.is_empty();
         let timelines = self.runs.iter().filter(|run| !run.timeline.is_empty()).count();
-        if timelines >= if is_clean { CLEAN_TIMELINES_MAX } else { TIMELINES_MAX } {
+        let timelines_max = if is_clean { CLEAN_TIMELINES_MAX } else { TIMELINES_MAX };
+        if timelines >= timelines_max {
             run.timeline = Vec::new();
         }
         if run.failure.is_none() {
@@ -172,7 +182,7 @@ impl Report {
         self.runs.push(run);
     }
 
-    /// Says what became of the lead that a run showed.
+    /// Records what became of the lead that a run showed.
     pub(crate) fn mark(&mut self, run: usize, state: State) {
         if let Some(check) = &mut self.runs[run].check {
             check.state = state;
@@ -202,15 +212,15 @@ impl Report {
     }
 
     /// Says how to settle the runs that looked like bugs, unless a finding fails the command anyway.
-    pub(crate) fn doubt(&self) -> Option<String> {
+    pub(crate) fn unsettled_leads(&self) -> Option<String> {
         if self.checks().any(|check| check.is_finding) {
             return None;
         }
-        let open = Vec::from_iter(
-            self.runs
-                .iter()
-                .filter(|run| run.check.as_ref().is_some_and(Check::is_open)),
-        );
+        let open: Vec<_> = self
+            .runs
+            .iter()
+            .filter(|run| run.check.as_ref().is_some_and(Check::is_open))
+            .collect();
         let repeat = open
             .first()?
             .cause
@@ -224,8 +234,8 @@ impl Report {
         ))
     }
 
-    /// Says so if the search was thinner than the user allows.
-    pub(crate) fn shortfall(&self) -> Option<String> {
+    /// The error message for a coverage below `--min-coverage`.
+    pub(crate) fn coverage_shortfall(&self) -> Option<String> {
         let percent = self.coverage.percent();
         let least = self.min_coverage.filter(|least| percent < usize::from(*least))?;
         Some(format!(
@@ -259,7 +269,7 @@ impl Report {
         }
     }
 
-    /// Writes all three files. Each replaces its predecessor in one step.
+    /// Writes all three files. Each is replaced atomically.
     pub(crate) fn write(&self, directory: &Path) -> anyhow::Result<()> {
         files::make_directory(directory)?;
         let paths = ["html", "json", "xml"].map(|extension| self.path(directory, extension));
@@ -309,7 +319,7 @@ mod tests {
     use crate::samples::{asked, record};
 
     #[test]
-    fn text_from_the_app_stays_text() {
+    fn text_from_the_app_is_escaped_in_both_reports() {
         let hostile = "<script>\"&\0\u{1b}[31mred";
         let text = || hostile.to_owned();
         let row = Row {
@@ -320,15 +330,14 @@ mod tests {
             ..Row::default()
         };
         let mut report = Report::new(text(), None);
-        let (cause, warnings, timeline) = (vec![text()], vec![text()], vec![row]);
         report.add(Run {
             name: text(),
             seconds: 1.0,
             failure: Some(text()),
-            cause,
-            warnings,
+            cause: vec![text()],
+            warnings: vec![text()],
             output: text(),
-            timeline,
+            timeline: vec![row],
             check: None,
         });
         for page in [junit::render(&report), html::render(&report)] {
@@ -352,7 +361,7 @@ mod tests {
     }
 
     #[test]
-    fn a_thin_search_shows_in_the_last_line_and_can_fail_the_junit_report() {
+    fn low_coverage_shows_in_the_summary_and_can_fail_the_junit_report() {
         let mut report = Report {
             is_finished: true,
             min_coverage: Some(50),
@@ -361,7 +370,7 @@ mod tests {
         let site = report.coverage.at(&coverage::Site::default());
         site.note_tried("drop");
         site.note_not_reached("stale");
-        assert!(report.summary().ends_with("tried 1 of 2 faults (50%)") && report.shortfall().is_none());
+        assert!(report.summary().ends_with("tried 1 of 2 faults (50%)") && report.coverage_shortfall().is_none());
         assert!(junit::render(&report).contains(r#"<property name="coverage_percent" value="50"/>"#));
 
         report.min_coverage = Some(51);

@@ -41,7 +41,7 @@ impl Place {
             method: site.method.clone(),
             ..Self::default()
         };
-        let lines = Vec::from_iter(source.lines());
+        let lines: Vec<_> = source.lines().collect();
         let Some(index) = number.checked_sub(1).filter(|index| *index < lines.len()) else {
             return Self {
                 code: format!("line {number}"),
@@ -66,7 +66,13 @@ impl Place {
             .code
             .strip_prefix("line ")
             .is_none_or(|number| number.parse::<usize>().is_err());
-        had_source && self.count_in(&Vec::from_iter(read_source(&self.file).lines())) <= self.twins_before
+        if !had_source {
+            return false;
+        }
+
+        let source = read_source(&self.file);
+        let lines: Vec<&str> = source.lines().collect();
+        self.count_in(&lines) <= self.twins_before
     }
 
     fn count_in(&self, lines: &[&str]) -> usize {
@@ -86,10 +92,8 @@ pub(crate) fn caller_names<'a>(lines: impl IntoIterator<Item = &'a str>) -> BTre
             line: line.to_owned(),
             method: String::new(),
         });
-        format!(
-            "{file}{CALLER_SEPARATOR}{}",
-            if function.is_empty() { code } else { function }
-        )
+        let name = if function.is_empty() { code } else { function };
+        format!("{file}{CALLER_SEPARATOR}{name}")
     };
     lines.into_iter().map(name).collect()
 }
@@ -128,10 +132,10 @@ fn code_at(lines: &[&str], index: usize) -> String {
     let start = lines[..index]
         .iter()
         .rfind(|above| indentation(above) <= indentation(line) && may_open(above));
-    start.map_or_else(
-        || code_of(line),
-        |start| format!("{} … {}", code_of(start), code_of(line)),
-    )
+    match start {
+        Some(start) => format!("{} … {}", code_of(start), code_of(line)),
+        None => code_of(line),
+    }
 }
 
 fn indentation(line: &str) -> usize {
@@ -143,9 +147,10 @@ fn may_open(line: &str) -> bool {
     line.trim_start().starts_with(|first| !")}]#/*".contains(first))
 }
 
-/// Goes by indentation, which JavaScript and Python have in common.
+/// Names the outermost function around a line. It goes by indentation, which JavaScript and Python have in common.
 fn function_around(lines: &[&str], index: usize) -> String {
-    let (mut depth, mut function) = (indentation(lines[index]), "");
+    let mut depth = indentation(lines[index]);
+    let mut function = "";
     for line in lines[..index].iter().rev() {
         if indentation(line) >= depth || !may_open(line) {
             continue;

@@ -3,7 +3,7 @@
 use super::{calls::have_same_effects, dependencies::Dependencies, experiment::Experiment, queue::Queue, suite::Suite};
 use crate::{
     clusters::Speed,
-    trial::{AGING_FAULTS, Setup, Trial, Trials},
+    trial::{AGING_FAULTS, Job, Setup, Trial},
 };
 use std::{collections::BTreeSet, time::Duration};
 use sundog_gateway::{fault::Kind, plan::Plan, scope::Scope};
@@ -22,10 +22,9 @@ const LASTING: [Kind; 6] = [
 
 /// How much longer than in the calm run a test may take before it has hung. These exceed the longest confirmation
 /// timeouts of web3.js and solana-py.
-const PATIENCE: Duration = Duration::from_secs(65);
-
-const PYTHON_PATIENCE: Duration = Duration::from_secs(95);
-/// How many times as long as the shortest slots mainnet's can be.
+const TIME_MARGIN: Duration = Duration::from_secs(65);
+const PYTHON_TIME_MARGIN: Duration = Duration::from_secs(95);
+/// The largest ratio of mainnet's slot time to our shortest one.
 const MAINNET_SLOWDOWN_MAX: u32 = 8;
 
 /// Experiments in different tests, the most promising first.
@@ -61,7 +60,7 @@ impl Batch {
             return false;
         }
 
-        // The others are along for the ride, so they must not need another node or wait for a real chain.
+        // The first experiment decides the cluster, so the others must not need another node or wait for a real chain.
         let adds_node = next.has_any(&[Kind::Stale]) && !first.has_any(&[Kind::Stale]);
         let suits_speed = match self.speed {
             Speed::Instant => suite.speed_for(next) == Speed::Instant,
@@ -72,26 +71,25 @@ impl Batch {
         let endangers = |earlier: &Experiment, later: &Experiment| {
             (later.misses > 0 || earlier.has_any(&LASTING)) && may_disturb(earlier, later, &suite.dependencies)
         };
-        suits_speed
-            && !adds_node
-            && !self
-                .experiments
-                .iter()
-                .any(|member| endangers(member, next) || endangers(next, member))
+        if !suits_speed || adds_node {
+            return false;
+        }
+        !self
+            .experiments
+            .iter()
+            .any(|member| endangers(member, next) || endangers(next, member))
     }
 
     /// The run that carries out these experiments.
-    pub(crate) fn setup(&self, suite: &Suite<'_>, trials: &Trials<'_>) -> Setup {
-        let patience = if suite.calm.results.runner.as_deref() == Some("pytest") {
-            PYTHON_PATIENCE
-        } else {
-            PATIENCE
-        };
+    pub(crate) fn setup(&self, suite: &Suite<'_>, job: &Job<'_>) -> Setup {
+        let is_python = suite.calm.results.runner.as_deref() == Some("pytest");
+        let margin = if is_python { PYTHON_TIME_MARGIN } else { TIME_MARGIN };
         let slowdown = if self.experiments[0].needs_mainnet_pace() {
             MAINNET_SLOWDOWN_MAX
         } else {
             1
         };
+
         let mut ids = BTreeSet::new();
         let mut watched = Vec::new();
         for Experiment {
@@ -102,7 +100,7 @@ impl Batch {
             ids.extend(suite.dependencies.needed_by(test));
 
             let blocks = slowdown * faults.iter().map(|fault| fault.length).sum::<u32>();
-            let limit = patience.max(trials.time_to_expire(blocks)) + 2 * slowdown * suite.calm_time(test);
+            let limit = margin.max(job.time_to_expire(blocks)) + 2 * slowdown * suite.calm_time(test);
             watched.push((test.clone(), limit));
         }
 
@@ -128,7 +126,7 @@ impl Batch {
             tests.resize(faults.len(), experiment.test.clone());
         }
 
-        // Each length of a lag would take a node.
+        // Each distinct lag needs a node of its own, so all stale reads share the longest.
         let lags = faults
             .iter()
             .filter(|fault| fault.kind == Kind::Stale)

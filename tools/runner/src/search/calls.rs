@@ -8,7 +8,7 @@ use sundog_gateway::{effect::Effect, journal::Event};
 #[derive(Default)]
 pub(crate) struct Call<'a> {
     pub requests: Vec<&'a Event>,
-    /// Those that met a fault.
+    /// The requests that met a fault.
     pub faulted: Vec<&'a Event>,
     /// The first send of each of its transactions that succeeded on the chain, apart from separate tips.
     pub landed: Vec<&'a Event>,
@@ -20,7 +20,8 @@ impl<'a> Call<'a> {
     /// Each test's calls, in the order of their first requests.
     pub(crate) fn by_test(trial: &'a Trial) -> BTreeMap<&'a str, Vec<Self>> {
         let mut tests: BTreeMap<&str, Vec<Self>> = BTreeMap::new();
-        let (mut indexes, mut signatures) = (BTreeMap::new(), BTreeSet::new());
+        let mut indexes = BTreeMap::new();
+        let mut signatures = BTreeSet::new();
         for event in &trial.record.events {
             let Some(origin) = event.origin.as_deref() else {
                 continue;
@@ -38,7 +39,9 @@ impl<'a> Call<'a> {
             }
 
             calls[index].requests.push(event);
-            calls[index].faulted.extend(event.fault.is_some().then_some(event));
+            if event.fault.is_some() {
+                calls[index].faulted.push(event);
+            }
             if let Some(transaction) = event.transaction()
                 && trial
                     .record
@@ -59,7 +62,10 @@ impl<'a> Call<'a> {
         let entry = calls[index].entry();
         let earlier = calls[..index].iter().filter(|call| call.entry() == entry).count();
         let mut alike = (0..others.len()).filter(|other| others[*other].entry() == entry);
-        alike.nth(earlier).or((index < others.len()).then_some(index))
+        match alike.nth(earlier) {
+            None if index < others.len() => Some(index),
+            found => found,
+        }
     }
 
     /// The line of the function that the test called, from which its first request came.
@@ -91,7 +97,7 @@ impl<'a> Call<'a> {
 #[derive(Default)]
 pub(crate) struct Tally<'a> {
     pub count: usize,
-    /// Each transaction that repeated an earlier one's data or accounts, after that earlier one.
+    /// Pairs of sends, of which the second repeated the data or the accounts of the first.
     pub repeats: Vec<[&'a Event; 2]>,
 }
 
@@ -126,11 +132,8 @@ impl<'a> Tally<'a> {
 pub(crate) fn have_same_effects(first: &Trial, second: &Trial, test: &str) -> bool {
     let [first, second] = [first, second].map(|trial| {
         let calls = Call::by_test(trial).remove(test).unwrap_or_default();
-        Vec::from_iter(
-            Tally::by_name(&calls)
-                .into_iter()
-                .map(|(name, tally)| (name, tally.count)),
-        )
+        let tallies = Tally::by_name(&calls).into_iter();
+        tallies.map(|(name, tally)| (name, tally.count)).collect::<Vec<_>>()
     });
     first == second
 }

@@ -1,7 +1,10 @@
 //! What a call's result claims, judging by its structure and by how it differs from the calm run's.
 //!
-//! A field's name says whether it states the outcome, only keeps the books, or is unknown. An unknown field speaks for a
-//! call only if a fault changes it and a second calm run does not, since the product may use another language.
+//! A result is flattened into *paths*, such as `result.status`. Each has a *token* that stands for its value, such as
+//! `true`, `number` or `list of 3`. A quoted token, such as `'paid'`, is a *label*.
+//!
+//! A field's name says whether it states the outcome, is bookkeeping, or is unknown. The product may name its fields in
+//! another language, so an unknown field counts too, but only if a fault changes it and a second calm run does not.
 
 use crate::attach::results::CallResult;
 use std::collections::BTreeSet;
@@ -29,11 +32,11 @@ const SUBJECT_WORDS: &str = "is was has have been not yet still fully in on at f
 /// The last words of names that identify a call or describe its effort.
 const BOOKKEEPING_WORDS: &str = "id uuid order ref reference nonce attempt attempts retries retried tries polls resends \
     resent cached elapsed duration latency ms preflight confirmations";
-/// Those of the words for success that may mean no more than "the request went through".
+/// The words for success that may mean no more than "the request went through".
 const GENERIC_WORDS: &str = "success successful succeeded ok done complete completed executed verified";
 /// The names of fields that explain a failure.
 const REASON_WORDS: &str = "error err reason message cause code";
-/// What a message says if it leaves the outcome open. A denial can have any words, so these are all that acquit one.
+/// What a message says if it leaves the outcome open. A denial can have any words, so only these clear a call.
 const OPEN_PHRASES: &str = "pending, unconfirmed, uncertain, unsettled, is unknown, outcome unknown, unknown outcome, \
     status unknown, may still, might still, may have, might have";
 
@@ -46,8 +49,9 @@ const ROOT: &str = "result";
 pub(super) enum Change {
     /// It may count payments or failures.
     Count,
-    /// A field has come or gone, or has another type or length.
+    /// A field was added or removed, or has another type or length.
     Structure,
+    /// A label has changed, or a flag of unknown meaning has become false.
     Wording,
     /// The result has become null, or a flag that states success has become false.
     Withdrawn,
@@ -58,11 +62,15 @@ pub(super) fn change(result: &CallResult, calm: &CallResult) -> Option<(Change, 
     let is_digit = |token: &str| token.parse::<u8>().is_ok();
     let mut most: Option<(Change, String)> = None;
     for path in changed_paths(result, calm) {
-        let (now, before) = (token(result, path), token(calm, path));
+        let now = token(result, path);
+        let before = token(calm, path);
         let is_noise = before == VARIES || is_bookkeeping(path);
+        // A missing identifier or a plain word can still be the product's way to say that nothing was paid.
+        if is_noise && !matches!(now, "null" | "''") && !is_caveat(path, now) {
+            continue;
+        }
+
         let change = match (before, now) {
-            // A missing identifier or a plain word can still be the product's way to say that nothing was paid.
-            _ if is_noise && !matches!(now, "null" | "''") && !is_reservation(path, now) => continue,
             ("true", "false") if path == ROOT || has_word(name(path), DONE_WORDS) => Change::Withdrawn,
             (_, "null") if path == ROOT => Change::Withdrawn,
             ("true", "false") => Change::Wording,
@@ -95,7 +103,7 @@ fn changed_paths<'a>(result: &'a CallResult, calm: &'a CallResult) -> BTreeSet<&
 
     let in_every_item = |of: &'a CallResult, path: &str| {
         let fields = of.shape.iter().filter(|(other, _)| names(other).eq(names(path)));
-        let mut tokens = Vec::from_iter(fields.map(|(_, token)| token));
+        let mut tokens: Vec<_> = fields.map(|(_, token)| token).collect();
         tokens.sort();
         tokens
     };
@@ -118,18 +126,19 @@ pub(super) fn mark_varying(calm: &mut CallResult, again: &CallResult) {
     let is_scalar = |token: &str| is_label(token) || matches!(token, "text" | "true" | "false");
     let mut paths = changed_paths(again, calm);
     paths.retain(|path| !states_outcome(path) && is_scalar(token(calm, path)) && is_scalar(token(again, path)));
-    for path in Vec::from_iter(paths.into_iter().map(str::to_owned)) {
+    let paths: Vec<String> = paths.into_iter().map(str::to_owned).collect();
+    for path in paths {
         calm.shape.insert(path, VARIES.to_owned());
     }
 }
 
 /// A field with which a call that only submits may be saying so, such as `status: 'pending'` or `confirmed: false`.
-pub(super) fn reservation(result: &CallResult) -> Option<String> {
-    let (path, token) = result.shape.iter().find(|(path, token)| is_reservation(path, token))?;
+pub(super) fn caveat(result: &CallResult) -> Option<String> {
+    let (path, token) = result.shape.iter().find(|(path, token)| is_caveat(path, token))?;
     Some(format!("{path} was {token}"))
 }
 
-fn is_reservation(path: &str, token: &str) -> bool {
+fn is_caveat(path: &str, token: &str) -> bool {
     let is_doubt = |text| has_word(text, OPEN_WORDS) || has_word(text, FAILURE_WORDS);
     let is_about_payment = is_about_payment(path);
     match token {
@@ -164,42 +173,49 @@ pub(super) fn affirmation(result: &CallResult) -> Option<Affirmation> {
             _ => return None,
         };
         let is_done = is_about_payment(path) && !is_bookkeeping(path) && has_word(said, DONE_WORDS);
-        is_done.then(|| {
-            if has_word(said, GENERIC_WORDS) {
-                Affirmation::Success
-            } else {
-                Affirmation::Landed
-            }
-        })
+        if !is_done {
+            None
+        } else if has_word(said, GENERIC_WORDS) {
+            Some(Affirmation::Success)
+        } else {
+            Some(Affirmation::Landed)
+        }
     };
     result.shape.iter().filter_map(of_field).max()
 }
 
-/// The words of a failure whose caller has the signature, unless it leaves the outcome open.
+/// Quotes a failure whose caller has the signature. Returns `None` if it leaves the outcome open or is a dependency's.
 pub(super) fn worded_denial(result: &CallResult, error: &str) -> Option<String> {
-    let labels = Vec::from_iter(
-        result
-            .shape
-            .iter()
-            .filter(|(path, token)| is_label(token) && !is_bookkeeping(path)),
-    );
-    let is_open_label = |token| has_word(token, OPEN_WORDS) && !has_word(token, "not never no");
-    let sentence = format!(" {} ", words(error).join(" "));
-    let is_open = result
+    let labels: Vec<_> = result
         .shape
         .iter()
-        .any(|(path, token)| token == "true" && has_word(name(path), OPEN_WORDS))
-        || labels.iter().any(|(_, token)| is_open_label(token))
-        || OPEN_PHRASES
-            .split(", ")
-            .any(|phrase| sentence.contains(&format!(" {phrase} ")));
+        .filter(|(path, token)| is_label(token) && !is_bookkeeping(path))
+        .collect();
 
-    // A dependency's own error is about its request. Those that deny a transaction have their own types.
-    if is_open || result.is_passed_on {
+    let is_open_label = |token| has_word(token, OPEN_WORDS) && !has_word(token, "not never no");
+    let sentence = format!(" {} ", words(error).join(" "));
+    let has_open_flag = result
+        .shape
+        .iter()
+        .any(|(path, token)| token == "true" && has_word(name(path), OPEN_WORDS));
+    let has_open_label = labels.iter().any(|(_, token)| is_open_label(token));
+    let has_open_phrase = OPEN_PHRASES
+        .split(", ")
+        .any(|phrase| sentence.contains(&format!(" {phrase} ")));
+    if has_open_flag || has_open_label || has_open_phrase {
         return None;
     }
-    let fields = labels.iter().map(|(path, token)| format!(", {path} was {token}"));
-    Some(format!("\"{error}\"{}", String::from_iter(fields)))
+
+    // A dependency's own error is about its request. Those that deny a transaction have their own types.
+    if result.is_passed_on {
+        return None;
+    }
+
+    let fields: String = labels
+        .iter()
+        .map(|(path, token)| format!(", {path} was {token}"))
+        .collect();
+    Some(format!("\"{error}\"{fields}"))
 }
 
 /// Whether a returned failure is only a flag, such as `false` or `ok: false`, without a word that might qualify it.
@@ -207,7 +223,7 @@ pub(super) fn is_bare_denial(result: &CallResult) -> bool {
     let qualifies = |(path, token): (&String, &String)| match token.as_str() {
         "true" => true,
         "null" | "false" => false,
-        _ => path != ROOT && (has_word(name(path), REASON_WORDS) || is_reservation(path, token)),
+        _ => path != ROOT && (has_word(name(path), REASON_WORDS) || is_caveat(path, token)),
     };
     result.has_failed && result.shape.values().any(|token| token == "false") && !result.shape.iter().any(qualifies)
 }
@@ -269,7 +285,8 @@ fn has_word(text: &str, known: &str) -> bool {
 
 /// The words of a sentence, or of a name in camel or snake case, in lowercase.
 fn words(text: &str) -> Vec<String> {
-    let (mut spaced, mut follows_lowercase) = (String::new(), false);
+    let mut spaced = String::new();
+    let mut follows_lowercase = false;
     for letter in text.chars() {
         if follows_lowercase && letter.is_uppercase() {
             spaced.push(' ');

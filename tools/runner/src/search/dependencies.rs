@@ -10,7 +10,7 @@ pub(super) struct Dependencies<'a> {
     /// For each test, the last other tests that wrote the accounts which it uses.
     writers: BTreeMap<&'a str, BTreeSet<&'a str>>,
     /// Tests that need earlier ones for a reason that the chain does not show.
-    entangled: BTreeSet<String>,
+    needs_all_earlier: BTreeSet<String>,
 }
 
 impl<'a> Dependencies<'a> {
@@ -38,12 +38,13 @@ impl<'a> Dependencies<'a> {
         Self {
             tests: &calm.results.tests,
             writers,
-            entangled: BTreeSet::new(),
+            needs_all_earlier: BTreeSet::new(),
         }
     }
 
-    pub(crate) fn entangle(&mut self, test: &str) {
-        self.entangled.insert(test.to_owned());
+    /// Makes a test depend on every test before it.
+    pub(crate) fn depend_on_all_earlier(&mut self, test: &str) {
+        self.needs_all_earlier.insert(test.to_owned());
     }
 
     /// The tests that start before this one.
@@ -54,12 +55,13 @@ impl<'a> Dependencies<'a> {
     /// The tests that must run before this one.
     pub(crate) fn needed_by(&self, id: &str) -> BTreeSet<&'a str> {
         let mut needed = self.writers.get(id).cloned().unwrap_or_default();
-        let mut needs_all = self.entangled.contains(id);
+        let mut needs_all = self.needs_all_earlier.contains(id);
+        // Going backwards collects the dependencies of dependencies in one pass.
         for test in self.earlier(id).iter().rev().map(|test| test.id.as_str()) {
             if needs_all || needed.contains(test) {
                 needed.insert(test);
                 needed.extend(self.writers.get(test).into_iter().flatten());
-                needs_all |= self.entangled.contains(test);
+                needs_all |= self.needs_all_earlier.contains(test);
             }
         }
         needed

@@ -22,10 +22,10 @@ pub(crate) enum Priority {
     UnknownOutcome,
     /// Its WebSocket stays open, and never tells it what has happened.
     LostNotification,
-    /// Its transaction is lost, and an old state suggests otherwise.
+    /// Its transaction is lost, and a stale read suggests that it landed.
     FalseEvidence,
     LostTransaction,
-    /// It loses sight of a transaction that it sent.
+    /// A request fails while it waits for a transaction that it sent.
     Confirmation,
     FailedTransaction,
     /// It does not see what an earlier call has written.
@@ -34,7 +34,7 @@ pub(crate) enum Priority {
     OtherCaller,
     ChainCondition,
     Transport,
-    /// Close to a fault that comes earlier.
+    /// Similar to a fault with a higher priority.
     #[default]
     Variant,
     /// It takes over half a minute.
@@ -70,20 +70,20 @@ impl Experiment {
         }
     }
 
-    /// Moves it to the first of its tests in which it fits. Returns whether there is one.
+    /// Rotates through the alternative tests until the experiment fits. Returns false if it fits in none.
     pub(crate) fn fit(&mut self, fits: impl Fn(&Self) -> bool) -> bool {
         for _ in 0..=self.alternatives.len() {
             if fits(self) {
                 return true;
             }
-            self.alternatives
-                .push((std::mem::take(&mut self.test), std::mem::take(&mut self.faults)));
+            let current = (std::mem::take(&mut self.test), std::mem::take(&mut self.faults));
+            self.alternatives.push(current);
             (self.test, self.faults) = self.alternatives.remove(0);
         }
         false
     }
 
-    /// The same with the longest lag, if this run was so slow that the lagging node already had the call's write.
+    /// This experiment with the longest lag, if its run was so slow that the lagging node already had the write.
     pub(crate) fn with_longer_lag(&self, record: &Record) -> Option<Self> {
         let read = record.events.iter().rfind(|event| event.fault.is_some())?;
         if !self.has_failed_to_hide(read) {
@@ -94,7 +94,11 @@ impl Experiment {
             alternatives: Vec::new(),
             ..self.clone()
         };
-        longer.faults.last_mut().filter(|lag| lag.length < LAG_MAX)?.length = LAG_MAX;
+        let lag = longer.faults.last_mut()?;
+        if lag.length >= LAG_MAX {
+            return None;
+        }
+        lag.length = LAG_MAX;
         Some(longer)
     }
 
@@ -148,11 +152,8 @@ impl Experiment {
     /// The names of its faults.
     pub(crate) fn label(&self) -> String {
         let name = |fault: &Fault| {
-            format!(
-                "{}{}",
-                fault.kind.name(),
-                if fault.member.is_some() { "/member" } else { "" }
-            )
+            let suffix = if fault.member.is_some() { "/member" } else { "" };
+            format!("{}{suffix}", fault.kind.name())
         };
         self.faults.iter().map(name).collect::<Vec<_>>().join("+")
     }

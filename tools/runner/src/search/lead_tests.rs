@@ -9,7 +9,6 @@ use super::{
 };
 use crate::{
     TestArgs,
-    logbook::Logbook,
     report::{
         Report, Run,
         accepted::Entry,
@@ -17,6 +16,7 @@ use crate::{
         findings::Verdict::{FalseFailure, PaidTwice},
         place::Place,
     },
+    reporter::Reporter,
 };
 use sundog_terminal::invocation::parse;
 
@@ -33,7 +33,8 @@ fn report() -> Report {
 
 #[test]
 fn a_lead_that_does_not_repeat_or_gets_no_time_is_only_a_note() {
-    let (mut leads, mut report) = (Leads::default(), report());
+    let mut leads = Leads::default();
+    let mut report = report();
     leads.add(lead(PAYS, "pay 5, status rate-limit, throw, crash"));
     leads.add(lead(PAYS, PAYS_TWICE));
 
@@ -46,13 +47,14 @@ fn a_lead_that_does_not_repeat_or_gets_no_time_is_only_a_note() {
 }
 
 #[test]
-fn a_rerun_that_misses_the_fault_never_acquits_and_leaves_it_untried() {
+fn a_rerun_that_misses_the_fault_leaves_the_lead_open_and_the_fault_untried() {
     let elsewhere = Site {
         line: "other.js:1".to_owned(),
         ..Site::default()
     };
     for hit in [None, Some(&elsewhere)] {
-        let (mut leads, mut report) = (Leads::default(), report());
+        let mut leads = Leads::default();
+        let mut report = report();
         leads.add(lead(PAYS, PAYS_TWICE));
 
         let mut reruns = Vec::new();
@@ -78,12 +80,13 @@ fn a_rerun_that_misses_the_fault_never_acquits_and_leaves_it_untried() {
 fn report_of(runs: &[(&str, &str)], is_confirmed: bool, is_accepted: bool) -> Report {
     sundog_terminal::mute();
     let args: TestArgs = parse(["--", "test"]).expect("valid");
-    let (calm, mut logbook) = (run(PAYS), Logbook::open(&args).expect("no files"));
+    let calm = run(PAYS);
+    let mut reporter = Reporter::open(&args).expect("no files");
     let site = Site::of(&calm.record.events[0]);
-    logbook
-        .accepted
-        .entries
-        .extend(is_accepted.then(|| Entry::new(FalseFailure, "gateway-timeout", Place::of(&site))));
+    if is_accepted {
+        let entry = Entry::new(FalseFailure, "gateway-timeout", Place::of(&site));
+        reporter.accepted.entries.push(entry);
+    }
 
     for (fault, steps) in runs {
         let faults = vec![format!("{fault}@sendTransaction:1").parse().expect("a fault")];
@@ -95,11 +98,13 @@ fn report_of(runs: &[(&str, &str)], is_confirmed: bool, is_accepted: bool) -> Re
         };
         let mut trial = run(steps);
         trial.record.is_complete = true;
-        logbook.report.coverage.at(&site).note_planned(fault);
+        reporter.report.coverage.at(&site).note_planned(fault);
         let outcome = Outcome::of(&Suite::new(&args, &calm), &experiment, &trial, "--test t0");
-        outcome.honoring(&logbook.accepted).keep(&mut logbook, is_confirmed);
+        outcome
+            .with_accepted(&reporter.accepted)
+            .record(&mut reporter, is_confirmed);
     }
-    logbook.report
+    reporter.report
 }
 
 #[test]

@@ -10,10 +10,10 @@ use crate::report::{
 use std::time::Duration;
 
 /// After this many leads of one kind did not repeat, the others wait until everything else has been tried.
-const REFUTALS_MAX: usize = 2;
+const REFUTED_MAX: usize = 2;
 /// After this many reruns that missed its fault, a lead waits until everything else has been tried.
 const PROMPT_MISSES: u8 = 2;
-/// After this many, it stays unsettled.
+/// After this many reruns that missed its fault, a lead stays unsettled.
 const MISSES_MAX: u8 = 4;
 
 pub(super) struct Lead {
@@ -43,8 +43,8 @@ impl Lead {
 #[derive(Default)]
 pub(super) struct Leads {
     open: Vec<Lead>,
-    /// Those that were rerun without becoming a finding.
-    fruitless: Vec<(String, Option<Verdict>)>,
+    /// The fault label and verdict of each lead that did not repeat.
+    refuted: Vec<(String, Option<Verdict>)>,
 }
 
 impl Leads {
@@ -59,10 +59,11 @@ impl Leads {
         });
     }
 
-    /// The worst lead that promises a new bug. With nothing else to do, one that promises a new line will do.
+    /// The worst lead that may be a new bug. If the search `is_idle`, a known bug at a new line qualifies too.
     pub(crate) fn next(&self, findings: &Findings, is_idle: bool, fits: impl Fn(Duration) -> bool) -> Option<usize> {
+        let misses_max = if is_idle { MISSES_MAX } else { PROMPT_MISSES };
         self.open.iter().position(|lead| {
-            let is_credible = self.fruitless.iter().filter(|kind| **kind == lead.kind()).count() < REFUTALS_MAX;
+            let is_credible = self.refuted.iter().filter(|kind| **kind == lead.kind()).count() < REFUTED_MAX;
             let is_wanted = match &lead.finding {
                 Some(finding) if is_idle => !findings.has(finding),
                 // It would take over a minute to confirm what every caller of that client has.
@@ -70,7 +71,7 @@ impl Leads {
                 Some(finding) => is_credible && !findings.has_alike(finding),
                 None => is_credible || is_idle,
             };
-            is_wanted && lead.misses < (if is_idle { MISSES_MAX } else { PROMPT_MISSES }) && fits(lead.duration)
+            is_wanted && lead.misses < misses_max && fits(lead.duration)
         })
     }
 
@@ -86,18 +87,23 @@ impl Leads {
         self.open.remove(index)
     }
 
-    /// Takes in a rerun, whose last fault `hit` a site or none. Only one that met the lead's fault can acquit it.
+    /// Records a lead's rerun, whose last fault `hit` a site or none. Only a hit at the lead's site can refute it.
     pub(crate) fn settle(&mut self, lead: Lead, hit: Option<&Site>, has_repeated: bool, report: &mut Report) {
-        if hit != Some(&lead.site) && !(has_repeated && hit.is_none()) {
-            return self.add(Lead {
+        let is_conclusive = match hit {
+            Some(site) => *site == lead.site,
+            None => has_repeated,
+        };
+        if !is_conclusive {
+            self.add(Lead {
                 misses: lead.misses + 1,
                 ..lead
             });
+            return;
         }
 
         report.mark(lead.run, State::Settled);
         if !has_repeated {
-            self.fruitless.push(lead.kind());
+            self.refuted.push(lead.kind());
             if let Some(finding) = lead.finding {
                 report
                     .findings
@@ -110,10 +116,8 @@ impl Leads {
     pub(crate) fn close(self, report: &mut Report) {
         let mut unsettled = Vec::new();
         for lead in self.open {
-            if lead
-                .finding
-                .as_ref()
-                .is_some_and(|finding| report.findings.add_likely_site(finding))
+            if let Some(finding) = &lead.finding
+                && report.findings.add_likely_site(finding)
             {
                 report.mark(lead.run, State::Likely);
                 report.coverage.at(&lead.site).note_tried(&lead.experiment.label());

@@ -1,12 +1,18 @@
-//! The search of a test suite. It screens faults with every shortcut that the suite bears, and reports only what then
-//! repeats without any.
+//! Searches a test suite for bugs. It first tries each fault with every shortcut that the suite tolerates. A result
+//! that looks like a bug is a *lead*, and becomes a finding only if it repeats without shortcuts.
+//!
+//! This file schedules the runs. `pool` has the threads that carry them out.
 //!
 //! ```text
-//!   planner --> queue --> batch --> jobs --> judge --> leads --> alone, in real time --> findings
+//!   planner --> queue --> batch --> pool --> judge --> leads --> alone, in real time --> findings
 //!                 ^--------- what it learned ---'
 //! ```
 
+pub(crate) mod activity;
+#[cfg(test)]
+mod activity_tests;
 mod batch;
+mod calibration;
 mod calls;
 mod claim;
 mod dependencies;
@@ -17,11 +23,8 @@ mod lead_tests;
 mod leads;
 mod outcome;
 mod planner;
+mod pool;
 mod queue;
-mod rehearsal;
-pub(crate) mod story;
-#[cfg(test)]
-mod story_tests;
 mod suite;
 #[cfg(test)]
 mod tests;
@@ -30,21 +33,18 @@ use crate::{
     TestArgs,
     attach::results::Status,
     clusters::Speed,
-    logbook::{Logbook, show_progress},
     report::{acceptance, coverage::Site, place::Place},
-    trial::{Selection, Setup, Trial, Trials},
+    reporter::{Reporter, show_progress},
+    trial::{Job, Selection, Setup, Trial},
 };
 use batch::Batch;
+use calibration::Calibration;
 use experiment::{Experiment, LAG_MAX};
 use leads::{Lead, Leads};
 use outcome::Outcome;
 use planner::Planner;
 use queue::Queue;
-use rehearsal::Rehearsal;
-use std::{
-    thread::ScopedJoinHandle,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 use suite::Suite;
 use sundog_gateway::{
     Profile,
@@ -56,55 +56,59 @@ use sundog_terminal::say;
 /// The default budget is this many calm runs, and at least [`BUDGET_MIN`].
 const CALM_RUNS: u32 = 10;
 const BUDGET_MIN: Duration = Duration::from_secs(120);
-/// What it takes to stop the app and its cluster.
-const SHUTDOWN: Duration = Duration::from_secs(4);
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// The time that it takes to stop the app and its cluster.
+const SHUTDOWN_TIME: Duration = Duration::from_secs(4);
 
 pub(crate) struct Search<'a, 'b> {
     suite: Suite<'b>,
-    logbook: &'b mut Logbook<'a>,
+    reporter: &'b mut Reporter<'a>,
     planner: Planner<'b>,
     queue: Queue,
     /// The experiments of accepted findings, which wait while the others go first.
     deferred: Vec<Experiment>,
-    /// The fault and place of each of those, until it has had a result.
+    /// The fault label and source location of each deferred experiment, until it has had a result.
     unchecked: Vec<(String, Place)>,
     leads: Leads,
     /// How many experiments reached their site and were judged.
     judged: usize,
-    /// Until then, a test may fail only because of a shortcut.
-    is_rehearsed: bool,
+    /// Whether we know which tests tolerate the shortcuts. Until then, a shortcut may be why a test fails.
+    is_calibrated: bool,
     /// Whether every test passed the run like mainnet.
-    bears_mainnet: bool,
-    /// A costly run holds up a single job, so cheap ones go first there until only this much time is left.
+    passes_like_mainnet: bool,
+    /// The last part of the budget. Until it begins, cheap runs go first, since a costly one would block a lone job.
     costly_time: Duration,
 }
 
 impl<'a, 'b> Search<'a, 'b> {
-    pub(crate) fn new(args: &'a TestArgs, profile: &'b Profile, logbook: &'b mut Logbook<'a>, calm: &'b Trial) -> Self {
+    pub(crate) fn new(
+        args: &'a TestArgs,
+        profile: &'b Profile,
+        reporter: &'b mut Reporter<'a>,
+        calm: &'b Trial,
+    ) -> Self {
         let planner = Planner::new(profile, calm.can_fork);
         Self {
             suite: Suite::new(args, calm),
-            logbook,
+            reporter,
             planner,
             queue: Queue::default(),
             deferred: Vec::new(),
             unchecked: Vec::new(),
             leads: Leads::default(),
             judged: 0,
-            is_rehearsed: false,
-            bears_mainnet: false,
+            is_calibrated: false,
+            passes_like_mainnet: false,
             costly_time: Duration::ZERO,
         }
     }
 
     /// Plans and runs the experiments. The budget includes the calm run.
-    pub(crate) fn run(mut self, trials: &mut Trials<'a>) -> anyhow::Result<()> {
+    pub(crate) fn run(mut self, job: &mut Job<'a>) -> anyhow::Result<()> {
         let Suite { args, calm, .. } = self.suite;
         let budget = args
             .budget
             .map_or(BUDGET_MIN.max(CALM_RUNS * calm.app_duration), Duration::from_secs);
-        self.suite.deadline = Some(Instant::now() + budget.saturating_sub(calm.duration + SHUTDOWN));
+        self.suite.deadline = Some(Instant::now() + budget.saturating_sub(calm.duration + SHUTDOWN_TIME));
         self.costly_time = budget * 2 / 5;
 
         let planned = self.plan()?;
@@ -117,8 +121,8 @@ impl<'a, 'b> Search<'a, 'b> {
             return Ok(());
         }
 
-        let explored = self.explore(trials);
-        std::mem::take(&mut self.leads).close(&mut self.logbook.report);
+        let explored = self.explore(job);
+        std::mem::take(&mut self.leads).close(&mut self.reporter.report);
         explored?;
         if !self.queue.is_empty() || !self.deferred.is_empty() {
             say("the time ran out; to try the rest, raise --budget or use --shard");
@@ -131,10 +135,10 @@ impl<'a, 'b> Search<'a, 'b> {
         // The tests that --test leaves out may still have the bug.
         if args.test.is_empty() {
             acceptance::note_fixed(
-                &mut self.logbook.report,
-                &self.logbook.accepted,
+                &mut self.reporter.report,
+                &self.reporter.accepted,
                 &self.unchecked,
-                self.bears_mainnet,
+                self.passes_like_mainnet,
             );
         }
         self.finish()
@@ -142,20 +146,20 @@ impl<'a, 'b> Search<'a, 'b> {
 
     fn finish(self) -> anyhow::Result<()> {
         if self.suite.args.acceptance.accept {
-            acceptance::accept_all(&mut self.logbook.report, &mut self.logbook.accepted)?;
+            acceptance::accept_all(&mut self.reporter.report, &mut self.reporter.accepted)?;
         }
-        self.logbook.save()
+        self.reporter.save()
     }
 
     /// Runs the one experiment of `--test NAME --inject FAULTS`.
-    pub(crate) fn repeat(self, trials: &mut Trials<'a>, test: &str) -> anyhow::Result<()> {
+    pub(crate) fn repeat(self, job: &mut Job<'a>, test: &str) -> anyhow::Result<()> {
         let args = self.suite.args;
         let experiment = Experiment {
             test: test.to_owned(),
             faults: args.inject.clone(),
             ..Experiment::default()
         };
-        let trial = self.run_alone(trials, &experiment, Selection::of(args))?;
+        let trial = self.run_alone(job, &experiment, Selection::of(args))?;
         trial.ensure_complete()?;
         anyhow::ensure!(
             trial.record.faults().len() >= experiment.faults.len(),
@@ -164,7 +168,7 @@ impl<'a, 'b> Search<'a, 'b> {
 
         let outcome = self.outcome(&experiment, &trial, &args.test_flags());
         let is_judged = outcome.hit.is_some() || outcome.fails();
-        outcome.keep(self.logbook, true);
+        outcome.record(self.reporter, true);
         anyhow::ensure!(
             is_judged,
             "the product did not notice the fault, so nothing was checked; run it again"
@@ -173,14 +177,14 @@ impl<'a, 'b> Search<'a, 'b> {
     }
 
     fn outcome(&self, experiment: &Experiment, trial: &Trial, flags: &str) -> Outcome {
-        Outcome::of(&self.suite, experiment, trial, flags).honoring(&self.logbook.accepted)
+        Outcome::of(&self.suite, experiment, trial, flags).with_accepted(&self.reporter.accepted)
     }
 
     fn plan(&mut self) -> anyhow::Result<usize> {
         let Suite { args, calm, .. } = self.suite;
         for event in &calm.record.events {
             if event.origin.as_ref().is_some_and(|origin| origin.role != Role::Test) {
-                self.logbook.report.coverage.at(&Site::of(event));
+                self.reporter.report.coverage.at(&Site::of(event));
             }
         }
 
@@ -197,8 +201,10 @@ impl<'a, 'b> Search<'a, 'b> {
         }
 
         // The time between two tests varies far more than that between two requests.
-        for experiment in experiments.iter_mut().filter(|experiment| experiment.after.is_some()) {
-            if let Some(lag) = experiment.faults.last_mut() {
+        for experiment in &mut experiments {
+            if experiment.after.is_some()
+                && let Some(lag) = experiment.faults.last_mut()
+            {
                 lag.length = lag.length.max(LAG_MAX.min(2 * lag.length));
             }
         }
@@ -208,17 +214,13 @@ impl<'a, 'b> Search<'a, 'b> {
         Ok(planned)
     }
 
-    /// Also lists them as untried, so that the coverage is right whenever the search ends.
+    /// Queues experiments and lists them as untried, so that the coverage is right whenever the search ends.
     fn enqueue(&mut self, experiments: Vec<Experiment>) {
         let mut fresh = Vec::new();
         for experiment in experiments {
             let label = experiment.label();
-            self.logbook.report.coverage.at(&experiment.site).note_planned(&label);
-            if let Some(place) = self
-                .logbook
-                .accepted
-                .place_of(&label, &experiment.site, &experiment.entries)
-            {
+            self.reporter.report.coverage.at(&experiment.site).note_planned(&label);
+            if let Some(place) = self.accepted_place(&label, &experiment) {
                 self.unchecked.push((label, place));
                 self.deferred.push(experiment);
             } else {
@@ -229,6 +231,13 @@ impl<'a, 'b> Search<'a, 'b> {
         self.release_deferred(self.queue.is_empty());
     }
 
+    /// The source location of the accepted finding that an experiment would repeat.
+    fn accepted_place(&self, label: &str, experiment: &Experiment) -> Option<Place> {
+        self.reporter
+            .accepted
+            .place_of(label, &experiment.site, &experiment.entries)
+    }
+
     /// Accepted findings get their turn late but within the budget, because they may have become worse or been fixed.
     fn release_deferred(&mut self, is_idle: bool) {
         if is_idle || !self.suite.has_time_for(self.costly_time) {
@@ -237,54 +246,64 @@ impl<'a, 'b> Search<'a, 'b> {
     }
 
     /// Tries the likeliest faults before it is known which shortcuts work.
-    fn open(&mut self, job: &mut Trials<'a>, rehearsal: &mut Rehearsal<'a, 'b>) -> anyhow::Result<()> {
+    fn run_first_batch(&mut self, job: &mut Job<'a>, calibration: &mut Calibration<'a, 'b>) -> anyhow::Result<()> {
         let Some(batch) = Batch::pack(&mut self.queue, &self.suite, false) else {
             return Ok(());
         };
         show_progress(&batch.experiments[0].label());
         let setup = batch.setup(&self.suite, job);
-        let trial = rehearsal.accompany(&self.suite, job, &setup)?;
+        let trial = calibration.run_beside_calm_run(&self.suite, job, &setup)?;
         self.review(&batch, &trial)
     }
 
-    fn explore(&mut self, first: &mut Trials<'a>) -> anyhow::Result<()> {
-        let mut rehearsal = Rehearsal::new(&self.suite, first)?;
-        self.open(first, &mut rehearsal)?;
-        for breakage in rehearsal.try_mainnet(&self.suite, first)? {
+    /// Alternates between quick runs on all jobs and the rerun of one lead, until the work or the time runs out.
+    fn explore(&mut self, first: &mut Job<'a>) -> anyhow::Result<()> {
+        let mut calibration = Calibration::new(&self.suite, first)?;
+        self.run_first_batch(first, &mut calibration)?;
+        for breakage in calibration.try_mainnet(&self.suite, first)? {
             Outcome::of_breakage(&self.suite, breakage)
-                .honoring(&self.logbook.accepted)
-                .keep(self.logbook, true);
+                .with_accepted(&self.reporter.accepted)
+                .record(self.reporter, true);
         }
-        self.bears_mainnet = rehearsal.bears_mainnet;
+        self.passes_like_mainnet = calibration.passes_like_mainnet;
 
-        let (mut rehearsal, mut others) = (Some(rehearsal), Vec::new());
+        let mut unfinished_calibration = Some(calibration);
+        let mut other_jobs = Vec::new();
         let deadline = self.suite.deadline;
         let overtime = Duration::from_secs(self.suite.args.reduce_seconds);
         loop {
             self.suite.deadline = deadline;
             self.release_deferred(self.queue.is_empty());
-            if let Some(rehearsal) = rehearsal.take_if(|_| !self.queue.is_empty() && self.next_lead(false).is_none()) {
-                others = rehearsal.finish(&mut self.suite, first)?;
-                self.is_rehearsed = true;
+
+            // Only quick runs depend on the calibration, so it waits while a lead is due.
+            if unfinished_calibration.is_some()
+                && !self.queue.is_empty()
+                && self.due_lead().is_none()
+                && let Some(calibration) = unfinished_calibration.take()
+            {
+                other_jobs = calibration.finish(&mut self.suite, first)?;
+                self.is_calibrated = true;
             }
-            self.screen(others.iter_mut().chain([&mut *first]).collect())?;
+            self.run_batches(other_jobs.iter_mut().chain([&mut *first]).collect())?;
+
+            // A minor lead is chosen before the deadline is extended, so it must fit into the budget itself.
             let minor_lead = self.next_lead(true);
 
             // A search that has seen a bug must not lose it only because the machine was busy. Every lead decides the
             // exit code as long as there is no finding, or if the findings are to be accepted.
-            let report = &self.logbook.report;
-            let is_decisive = self.suite.args.acceptance.accept || report.doubt().is_some();
+            let report = &self.reporter.report;
+            let is_decisive = self.suite.args.acceptance.accept || report.unsettled_leads().is_some();
             if is_decisive || !report.findings.has_products_own() {
                 self.suite.deadline = deadline.map(|deadline| deadline + overtime);
             }
-            let unlisted = self
-                .leads
-                .next_unlisted(&report.findings, |duration| self.suite.has_time_for(duration));
-            let Some(index) = self
-                .next_lead(false)
-                .or(minor_lead)
-                .or(unlisted.filter(|_| is_decisive))
-            else {
+
+            let mut next = self.due_lead().or(minor_lead);
+            if next.is_none() && is_decisive {
+                next = self
+                    .leads
+                    .next_unlisted(&report.findings, |duration| self.suite.has_time_for(duration));
+            }
+            let Some(index) = next else {
                 return Ok(());
             };
             let lead = self.leads.remove(index);
@@ -292,139 +311,141 @@ impl<'a, 'b> Search<'a, 'b> {
         }
     }
 
+    /// A lead that is worth stopping the quick runs for.
+    fn due_lead(&self) -> Option<usize> {
+        self.next_lead(false)
+    }
+
     fn next_lead(&self, is_idle: bool) -> Option<usize> {
-        self.leads.next(&self.logbook.report.findings, is_idle, |duration| {
+        self.leads.next(&self.reporter.report.findings, is_idle, |duration| {
             self.suite.has_time_for(duration)
         })
     }
 
     /// Keeps the jobs busy until a lead is due or nothing is left. All of them are idle when it returns.
-    fn screen(&mut self, mut idle: Vec<&mut Trials<'a>>) -> anyhow::Result<()> {
-        std::thread::scope(|scope| {
-            let mut running: Vec<(Batch, ScopedJoinHandle<'_, _>)> = Vec::new();
+    fn run_batches(&mut self, jobs: Vec<&mut Job<'a>>) -> anyhow::Result<()> {
+        pool::with_pool(jobs, |pool| {
             loop {
-                while !idle.is_empty()
-                    && let Some(batch) = self.next_batch(&Vec::from_iter(running.iter().map(|(batch, _)| batch)))
-                    && let Some(job) = idle.pop()
+                while pool.has_idle_job()
+                    && let Some(batch) = self.next_batch(&pool.running_batches())
                 {
                     show_progress(&batch.experiments[0].label());
-                    let setup = batch.setup(&self.suite, job);
-                    running.push((batch, scope.spawn(move || (job.run(&setup, &[]), job))));
-                }
-                if running.is_empty() {
-                    return Ok(());
+                    pool.start(batch, &self.suite);
                 }
 
-                let (batch, thread) = loop {
-                    match running.iter().position(|(_, thread)| thread.is_finished()) {
-                        Some(index) => break running.remove(index),
-                        None => std::thread::sleep(POLL_INTERVAL),
-                    }
+                let Some((batch, trial)) = pool.wait() else {
+                    return Ok(());
                 };
-                let (trial, job) = thread.join().expect("a job does not panic");
-                idle.push(job);
                 self.review(&batch, &trial?)?;
             }
         })
     }
 
+    /// Chooses the batch for an idle job, while the other jobs are busy with `running`.
     fn next_batch(&mut self, running: &[&Batch]) -> Option<Batch> {
-        // A lead waits for every job, and cheap runs can go on for as long as a costly one holds it up.
-        let is_held_up = running.iter().any(|batch| batch.experiments[0].is_costly());
-        let has_lead = self.next_lead(false).is_some();
-
+        let is_costly_running = running.iter().any(|batch| batch.experiments[0].is_costly());
+        let has_lead = self.due_lead().is_some();
         self.release_deferred(false);
 
-        // Beside two cheap runs, one job tries the costly kinds from the start.
+        // A lead waits for every job, so cheap runs can go on for as long as a costly one holds it up.
+        // Once two cheap runs are under way, a further job tries the costly faults from the start.
         let is_early = running.len() < 2 && self.suite.has_time_for(self.costly_time);
-        let cheap = if is_held_up || is_early && !has_lead {
-            Batch::pack(&mut self.queue, &self.suite, false)
-        } else {
-            None
-        };
-        if cheap.is_some() || has_lead {
-            return cheap;
+        let prefers_cheap = is_costly_running || (is_early && !has_lead);
+        if prefers_cheap && let Some(batch) = Batch::pack(&mut self.queue, &self.suite, false) {
+            return Some(batch);
         }
-        Batch::pack(&mut self.queue, &self.suite, true).or_else(|| {
-            self.release_deferred(true);
-            Batch::pack(&mut self.queue, &self.suite, true)
-        })
+        if has_lead {
+            return None;
+        }
+
+        if let Some(batch) = Batch::pack(&mut self.queue, &self.suite, true) {
+            return Some(batch);
+        }
+        self.release_deferred(true);
+        Batch::pack(&mut self.queue, &self.suite, true)
     }
 
-    /// Takes in what a batch showed. Its first experiment always gets a result, a miss or a longer lag, so the search ends.
+    /// Records the results of a batch, and requeues the experiments that got none.
+    ///
+    /// The first experiment always gets a result, a miss or a longer lag, which is why the search terminates.
     fn review(&mut self, batch: &Batch, trial: &Trial) -> anyhow::Result<()> {
         for (index, experiment) in batch.experiments.iter().enumerate() {
             let status = trial.results.test(&experiment.test).map(|test| test.status);
             let part = trial.part(&experiment.test, batch.experiments.len());
-            let is_stopped = trial.is_cut_short || trial.has_hung && !part.has_hung;
-            let is_unfinished = status.is_none() || status == Some(Status::Running) && is_stopped;
+            let has_other_test_hung = trial.has_hung && !part.has_hung;
+            let is_stopped = trial.is_cut_short || has_other_test_hung;
+            let is_unfinished = status.is_none() || (status == Some(Status::Running) && is_stopped);
             if is_unfinished && (index > 0 || trial.is_cut_short) {
                 self.queue.put_back(experiment.clone());
                 continue;
             }
 
             let outcome = self.outcome(experiment, &part, &self.suite.whole_suite_flags(&experiment.test));
-            if let Some(longer) = experiment
-                .with_longer_lag(&part.record)
-                .filter(|_| !outcome.fails() || part.has_hung)
+            if (!outcome.fails() || part.has_hung)
+                && let Some(longer) = experiment.with_longer_lag(&part.record)
             {
                 self.queue.put_back(longer);
                 continue;
             }
 
-            let is_disturbed = !self.is_rehearsed || batch.has_disturbed(experiment, trial, &self.suite);
-            let is_doubtful = is_unfinished || outcome.hit.is_none() || is_disturbed && outcome.rests_on_test();
+            // A shortcut or another test's fault can fail a test, so a verdict that rests on the test is tried again.
+            let is_disturbed = !self.is_calibrated || batch.has_disturbed(experiment, trial, &self.suite);
+            let is_doubtful = is_unfinished || outcome.hit.is_none() || (is_disturbed && outcome.rests_on_test());
             if !is_doubtful || experiment.needs_real_time() {
-                self.accept(experiment, &part, outcome);
+                self.record_outcome(experiment, &part, outcome);
                 continue;
             }
 
+            // A test that fails without any fault probably needs an earlier test that this run left out.
             if status == Some(Status::Failed) && part.record.faults().is_empty() && !is_disturbed {
-                self.suite.dependencies.entangle(&experiment.test);
+                self.suite.dependencies.depend_on_all_earlier(&experiment.test);
             }
             self.queue.put_back(Experiment {
                 misses: experiment.misses + 1,
                 ..experiment.clone()
             });
         }
-        self.logbook.save()
+        self.reporter.save()
     }
 
-    fn accept(&mut self, experiment: &Experiment, trial: &Trial, outcome: Outcome) {
+    /// Updates the coverage and the queue with the result of a quick run, and keeps a failure as a lead.
+    fn record_outcome(&mut self, experiment: &Experiment, trial: &Trial, outcome: Outcome) {
+        let label = experiment.label();
         if outcome.hit.as_ref() != Some(&experiment.site) {
-            self.logbook
+            self.reporter
                 .report
                 .coverage
                 .at(&experiment.site)
-                .note_not_reached(&experiment.label());
-        } else if let Some(place) =
-            self.logbook
-                .accepted
-                .place_of(&experiment.label(), &experiment.site, &experiment.entries)
+                .note_not_reached(&label);
+        } else if let Some(place) = self.accepted_place(&label, experiment)
             && let Some(index) = self
                 .unchecked
                 .iter()
-                .position(|(label, at)| *label == experiment.label() && *at == place)
+                .position(|(fault, at)| *fault == label && *at == place)
         {
             self.unchecked.swap_remove(index);
         }
+
         if outcome.hit.is_some() {
             self.judged += 1;
             self.queue
                 .learn(experiment, outcome.finding.as_ref().map(|finding| finding.verdict));
         }
 
+        // If the product coped with a fault on a send, its recovery code gets a second one.
         if outcome.finding.is_none() {
             let pairs = self.planner.plan_pairs(experiment, trial);
             self.enqueue(pairs);
         }
+
         if outcome.fails() {
             let duration = trial
                 .results
                 .test(&experiment.test)
                 .map_or(Duration::ZERO, |test| test.app_time());
             let site = outcome.hit.as_ref().unwrap_or(&experiment.site).clone();
-            let (finding, run) = (outcome.bug().cloned(), self.logbook.report.runs.len());
+            let finding = outcome.bug().cloned();
+            let run = self.reporter.report.runs.len();
             if self.suite.args.acceptance.accept {
                 self.queue.favor(&site);
             }
@@ -437,56 +458,61 @@ impl<'a, 'b> Search<'a, 'b> {
                 misses: 0,
             });
         }
-        outcome.keep(self.logbook, false);
+        outcome.record(self.reporter, false);
     }
 
-    fn confirm(&mut self, trials: &mut Trials<'a>, lead: Lead) -> anyhow::Result<()> {
+    /// Reruns a lead alone and in real time.
+    fn confirm(&mut self, job: &mut Job<'a>, lead: Lead) -> anyhow::Result<()> {
         show_progress(&lead.experiment.label());
-        let rerun = self
-            .suite
-            .isolate(&lead.experiment, trials)
-            .and_then(|rerun| Ok((self.run_alone(trials, &lead.experiment, rerun.selection)?, rerun.flags)));
+
         // The report still lists a lead after an error or Ctrl-C.
-        let (trial, flags) = match rerun {
-            Ok((trial, flags)) if !trial.is_cut_short => (trial, flags),
-            unfinished => {
+        let (trial, flags) = match self.rerun(job, &lead.experiment) {
+            Ok(rerun) => rerun,
+            Err(error) => {
                 self.leads.add(lead);
-                return unfinished.map(drop);
+                return Err(error);
             }
         };
+        if trial.is_cut_short {
+            self.leads.add(lead);
+            return Ok(());
+        }
 
         let outcome = self.outcome(&lead.experiment, &trial, &flags);
-        if let Some(experiment) = lead
-            .experiment
-            .with_longer_lag(&trial.record)
-            .filter(|_| !outcome.fails())
+        if !outcome.fails()
+            && let Some(experiment) = lead.experiment.with_longer_lag(&trial.record)
         {
             self.leads.add(Lead { experiment, ..lead });
             return Ok(());
         }
-        let hit = outcome.hit.as_ref().filter(|_| lead.experiment.was_met(&trial.record));
+
+        let hit = if lead.experiment.was_met(&trial.record) {
+            outcome.hit.as_ref()
+        } else {
+            None
+        };
         self.leads
-            .settle(lead, hit, outcome.bug().is_some(), &mut self.logbook.report);
-        outcome.keep(self.logbook, true);
-        self.logbook.save()
+            .settle(lead, hit, outcome.bug().is_some(), &mut self.reporter.report);
+        outcome.record(self.reporter, true);
+        self.reporter.save()
     }
 
-    fn run_alone(
-        &self,
-        trials: &mut Trials<'a>,
-        experiment: &Experiment,
-        selection: Selection,
-    ) -> anyhow::Result<Trial> {
+    /// Runs an experiment with as few other tests as possible. Also returns the flags that select those tests.
+    fn rerun(&self, job: &mut Job<'a>, experiment: &Experiment) -> anyhow::Result<(Trial, String)> {
+        let rerun = self.suite.isolate(experiment, job)?;
+        let trial = self.run_alone(job, experiment, rerun.selection)?;
+        Ok((trial, rerun.flags))
+    }
+
+    fn run_alone(&self, job: &mut Job<'a>, experiment: &Experiment, selection: Selection) -> anyhow::Result<Trial> {
         let batch = Batch {
             experiments: vec![experiment.clone()],
             speed: Speed::RealTime,
         };
-        trials.run(
-            &Setup {
-                selection,
-                ..batch.setup(&self.suite, trials)
-            },
-            &[],
-        )
+        let setup = Setup {
+            selection,
+            ..batch.setup(&self.suite, job)
+        };
+        job.run(&setup, &[])
     }
 }

@@ -1,15 +1,14 @@
 //! What a run showed about one experiment, and how that enters the report.
 
 use super::{
+    calibration::Breakage,
     experiment::Experiment,
     judge::{Judgment, judge},
-    rehearsal::Breakage,
     suite::Suite,
 };
 use crate::{
     args::inject_flag,
     explain::fault_lines,
-    logbook::{Logbook, warning_lines},
     report::{
         Run, acceptance,
         accepted::Accepted,
@@ -19,6 +18,7 @@ use crate::{
         findings::{Finding, Verdict},
         place::{Place, caller_names},
     },
+    reporter::{Reporter, warning_lines},
     trial::Trial,
 };
 use sundog_gateway::{fault::Kind, journal::Record};
@@ -35,10 +35,17 @@ pub(super) struct Outcome {
 impl Outcome {
     /// `trial` has no faults but the experiment's, and `flags` select its tests.
     pub(crate) fn of(suite: &Suite<'_>, experiment: &Experiment, trial: &Trial, flags: &str) -> Self {
-        let judgment = judge(suite.calm, trial, &experiment.test).filter(|_| trial.is_complete());
-        let counts = trial.is_complete() && (judgment.is_some() || experiment.was_met(&trial.record));
-        let mut faulted = trial.record.events.iter().filter(|event| event.fault.is_some());
-        let last_faulted = faulted.nth(experiment.faults.len() - 1).filter(|_| counts);
+        // A run with a gap in its record gives neither a verdict nor coverage.
+        let mut judgment = None;
+        let mut last_faulted = None;
+        if trial.is_complete() {
+            judgment = judge(suite.calm, trial, &experiment.test);
+            if judgment.is_some() || experiment.was_met(&trial.record) {
+                let mut faulted = trial.record.events.iter().filter(|event| event.fault.is_some());
+                last_faulted = faulted.nth(experiment.faults.len() - 1);
+            }
+        }
+
         let hit = last_faulted.map(Site::of);
         let requests = last_faulted
             .into_iter()
@@ -46,12 +53,10 @@ impl Outcome {
         let callers = caller_names(requests.filter_map(|request| request.origin.as_ref()?.entry.as_deref()));
         let is_denied = suite.args.deny_warnings && !trial.warnings.is_empty();
 
-        let mut cause = Cause::new(
-            &experiment.test,
-            fault_lines(&trial.record).into_iter().chain([suite
-                .args
-                .repeat_line(&format!("{flags} {}", inject_flag(&experiment.faults)))]),
-        );
+        let repeat = suite
+            .args
+            .repeat_line(&format!("{flags} {}", inject_flag(&experiment.faults)));
+        let mut cause = Cause::new(&experiment.test, fault_lines(&trial.record).into_iter().chain([repeat]));
         if is_denied {
             cause.story.extend(warning_lines(trial));
         }
@@ -64,10 +69,9 @@ impl Outcome {
         let verdict = finding
             .as_ref()
             .map(|finding| (finding.verdict, finding.site.line.clone()));
-        let (fault, place) = (experiment.label(), Place::of(site));
         let check = Check {
-            fault,
-            place,
+            fault: experiment.label(),
+            place: Place::of(site),
             callers,
             verdict,
             is_denied,
@@ -86,7 +90,7 @@ impl Outcome {
         }
     }
 
-    /// A difference of mainnet is no planned fault, so it adds nothing to the coverage.
+    /// A difference from mainnet is not a planned fault, so it adds nothing to the coverage.
     pub(crate) fn of_breakage(suite: &Suite<'_>, breakage: Breakage) -> Self {
         let Breakage {
             label,
@@ -95,10 +99,9 @@ impl Outcome {
             cause,
             trial,
         } = breakage;
-        let (fault, place) = (label.to_owned(), Place::of(&site));
         let check = Check {
-            fault,
-            place,
+            fault: label.to_owned(),
+            place: Place::of(&site),
             verdict: Some((verdict, site.line.clone())),
             ..Check::default()
         };
@@ -119,7 +122,7 @@ impl Outcome {
     }
 
     /// Excuses its finding if the team has accepted it.
-    pub(crate) fn honoring(mut self, accepted: &Accepted) -> Self {
+    pub(crate) fn with_accepted(mut self, accepted: &Accepted) -> Self {
         if self.bug().is_some() {
             acceptance::accept(&mut self.check, accepted);
         }
@@ -151,17 +154,19 @@ impl Outcome {
     }
 
     fn name(&self) -> &'static str {
+        if self.check.is_denied && self.bug().is_none() {
+            return DENIED;
+        }
         match &self.finding {
-            _ if self.check.is_denied && self.bug().is_none() => DENIED,
             Some(_) if self.is_accepted() => "accepted",
             Some(finding) => finding.verdict.name(),
-            _ if self.hit.is_some() => "passed",
-            _ => "not reached",
+            None if self.hit.is_some() => "passed",
+            None => "not reached",
         }
     }
 
     /// Prints a line, and adds it to the report. A failure counts only if it `is_confirmed`.
-    pub(crate) fn keep(mut self, logbook: &mut Logbook<'_>, is_confirmed: bool) {
+    pub(crate) fn record(mut self, reporter: &mut Reporter<'_>, is_confirmed: bool) {
         let is_lead = self.fails() && !is_confirmed;
         let name = format!("{}{}", self.name(), if is_lead { "?" } else { "" });
         say(format_args!(
@@ -169,7 +174,7 @@ impl Outcome {
             self.run.seconds, self.run.name
         ));
 
-        let report = &mut logbook.report;
+        let report = &mut reporter.report;
         match &self.hit {
             Some(site) if !is_lead => report.coverage.at(site).note_tried(&self.check.fault),
             None if self.finding.is_none() && !self.check.is_denied => return,
@@ -178,7 +183,7 @@ impl Outcome {
         if is_lead {
             self.check.state = State::Lead;
         } else {
-            self.run.failure = self.fails().then_some(name);
+            self.run.failure = if self.fails() { Some(name) } else { None };
             self.check.is_finding = self.bug().is_some();
             let is_accepted = self.is_accepted();
             match self.finding {

@@ -1,9 +1,9 @@
 //! Turns the calm run into experiments: each fault that applies at each of the product's call sites, then pairs.
 
 use super::{
+    activity::{CallRole, Follower, TestActivity},
     calls::Call,
     experiment::{Experiment, LAG_MAX, Priority},
-    story::{Duty, Follower, Stories},
 };
 use crate::{attach::results::Status, report::coverage::Site, trial::Trial};
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +19,7 @@ const EXPERIMENTS_MAX: usize = 10_000;
 /// The next run may be slower than the calm one by this many slots.
 const LAG_MARGIN: u64 = 24;
 
-/// A request of the product, and its place in its call.
+/// A request of the product that a fault can hit, and what its call is doing at that time.
 #[derive(Clone, Copy)]
 struct Target<'a> {
     test: &'a str,
@@ -30,16 +30,24 @@ struct Target<'a> {
     awaiter: Option<&'a str>,
 }
 
-/// What makes experiments alike: the site, the faults, their priority, and whether a durable nonce is involved.
-type Likeness = (Site, String, Priority, bool);
+/// Experiments with the same key differ only in their test, or in the caller through which they reach the site.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ExperimentKey {
+    site: Site,
+    label: String,
+    priority: Priority,
+    has_durable_nonce: bool,
+}
 
 pub(crate) struct Planner<'a> {
     profile: &'a Profile,
     can_fork: bool,
     /// The functions of the product through which each experiment is planned, and its number there.
-    callers: BTreeMap<Likeness, BTreeMap<Vec<String>, usize>>,
+    callers: BTreeMap<ExperimentKey, BTreeMap<Vec<String>, usize>>,
     calm_sites: BTreeSet<Site>,
+    /// How many experiments have been planned, which is also the number of the next one.
     total: usize,
+    /// The experiments that have not been handed out yet.
     planned: Vec<Experiment>,
 }
 
@@ -57,19 +65,23 @@ impl<'a> Planner<'a> {
 
     /// Plans for the tests that passed the calm run.
     pub(crate) fn plan(&mut self, calm: &Trial, is_wanted: impl Fn(&str) -> bool) -> Vec<Experiment> {
-        let (stories, writes) = (Stories::by_test(calm), Writes::of(&calm.record));
+        let activities = TestActivity::by_test(calm);
+        let writes = Writes::of(&calm.record);
         let mut tests: Vec<_> = calm
             .results
             .with_status(Status::Passed)
             .filter(|test| is_wanted(&test.id))
             .collect();
         // A site goes to the first test that reaches it: the quickest one that does not expect an error.
-        let calls_of = |id: &str| stories.get(id).map_or(&[][..], |stories| &stories.calls);
+        let calls_of = |id: &str| activities.get(id).map_or(&[][..], |activity| &activity.calls);
         tests.sort_by_cached_key(|test| (calls_of(&test.id).iter().any(Call::has_failed), test.duration));
 
-        for (test, stories) in tests.iter().filter_map(|test| stories.get_key_value(test.id.as_str())) {
-            for call in 0..stories.calls.len() {
-                self.plan_call(test, stories, call, &writes);
+        for (test, activity) in tests
+            .iter()
+            .filter_map(|test| activities.get_key_value(test.id.as_str()))
+        {
+            for call in 0..activity.calls.len() {
+                self.plan_call(test, activity, call, &writes);
             }
         }
         for test in tests.iter().rev() {
@@ -91,27 +103,32 @@ impl<'a> Planner<'a> {
             if let Some(origin) = &request.origin {
                 is_running = is_only_test || origin.test.as_deref() == Some(test);
             } else if is_running && request.method == "grpc" {
-                self.add(
-                    Target {
-                        test,
-                        request,
-                        send: None,
-                        awaiter: None,
-                    },
-                    Kind::StreamDrop,
-                    Priority::ChainCondition,
-                );
+                let target = Target {
+                    test,
+                    request,
+                    send: None,
+                    awaiter: None,
+                };
+                self.add(target, Kind::StreamDrop, Priority::ChainCondition);
             }
         }
     }
 
-    fn plan_call(&mut self, test: &str, stories: &Stories<'_>, index: usize, writes: &Writes<'_>) {
-        let duty = stories.duty(index);
-        let awaited = stories.followed_by(index).next_back().filter(|_| duty == Duty::Awaits);
-        let mut send = awaited.map(|story| story.send);
-        let mut own = stories.sent_by(index).filter(|story| story.has_succeeded).peekable();
+    fn plan_call(&mut self, test: &str, activity: &TestActivity<'_>, index: usize, writes: &Writes<'_>) {
+        let role = activity.role(index);
+        let mut send = None;
+        if role == CallRole::Awaits {
+            send = activity
+                .followed_by(index)
+                .next_back()
+                .map(|transaction| transaction.send);
+        }
+        let mut own = activity
+            .sent_by(index)
+            .filter(|transaction| transaction.has_succeeded)
+            .peekable();
 
-        for request in stories.calls[index].requests.iter().copied() {
+        for request in activity.calls[index].requests.iter().copied() {
             let target = Target {
                 test,
                 request,
@@ -121,21 +138,20 @@ impl<'a> Planner<'a> {
             self.calm_sites.insert(Site::of(request));
             if request.transaction().is_none() {
                 self.plan_read(target, writes);
-            } else if let Some(story) = own.next_if(|story| std::ptr::eq(story.send, request)) {
-                let awaiter = stories.awaiter(story).and_then(|call| stories.calls[call].entry());
-                let is_checked = matches!(duty, Duty::Confirms | Duty::Submits(Follower::Product));
+            } else if let Some(transaction) = own.next_if(|transaction| std::ptr::eq(transaction.send, request)) {
+                let awaiter = activity
+                    .awaiter(transaction)
+                    .and_then(|call| activity.calls[call].entry());
+                let is_checked = matches!(role, CallRole::Confirms | CallRole::Submits(Follower::Product));
                 self.plan_send(Target { awaiter, ..target }, is_checked);
                 // Only code that follows a transaction can be expected to notice its failure.
-                if is_checked || !story.mentions.is_empty() {
-                    self.add(
-                        Target {
-                            awaiter,
-                            send: None,
-                            ..target
-                        },
-                        Kind::FailOnChain,
-                        Priority::FailedTransaction,
-                    );
+                if is_checked || !transaction.mentions.is_empty() {
+                    let target = Target {
+                        awaiter,
+                        send: None,
+                        ..target
+                    };
+                    self.add(target, Kind::FailOnChain, Priority::FailedTransaction);
                 }
                 send = Some(request);
             }
@@ -176,25 +192,16 @@ impl<'a> Planner<'a> {
 
     fn plan_read(&mut self, target: Target<'_>, writes: &Writes<'_>) {
         let is_confirming = target.send.is_some();
-        self.add(
-            target,
-            Kind::RateLimit,
+        let while_confirming_or = |priority| {
             if is_confirming {
                 Priority::Confirmation
             } else {
-                Priority::Transport
-            },
-        );
+                priority
+            }
+        };
+        self.add(target, Kind::RateLimit, while_confirming_or(Priority::Transport));
         // web3.js retries after a rate limit by itself, so only another error reaches the code that waits.
-        self.add(
-            target,
-            Kind::BadGateway,
-            if is_confirming {
-                Priority::Confirmation
-            } else {
-                Priority::Variant
-            },
-        );
+        self.add(target, Kind::BadGateway, while_confirming_or(Priority::Variant));
 
         let own_write = writes
             .last_seen_by(target.request, None)
@@ -204,18 +211,25 @@ impl<'a> Planner<'a> {
         } else {
             Priority::ReadAfterWrite
         };
-        match own_write.zip(self.fault(target.request, Kind::Stale)) {
-            Some((write, stale)) => self.push(target, vec![write.hidden_by(stale)], priority, None),
-            None => self.add(target, Kind::Stale, Priority::Transport),
+        if let Some(write) = own_write
+            && let Some(stale) = self.fault(target.request, Kind::Stale)
+        {
+            self.push(target, vec![write.hidden_by(stale)], priority, None);
+        } else {
+            self.add(target, Kind::Stale, Priority::Transport);
         }
+
         // To a call whose transaction was lost, an older state of its account can look like a change.
         if let Some(send) = target.send
             && let Some(write) = writes.last_seen_by(target.request, Some(send))
-            && let Some((drop, stale)) = self
-                .fault(send, Kind::Drop)
-                .zip(self.fault(target.request, Kind::Stale))
+            && let Some(drop) = self.fault(send, Kind::Drop)
+            && let Some(stale) = self.fault(target.request, Kind::Stale)
         {
-            let after = (write.test != target.test).then_some(write.test);
+            let after = if write.test == target.test {
+                None
+            } else {
+                Some(write.test)
+            };
             self.push(
                 target,
                 vec![drop, write.hidden_by(stale)],
@@ -240,28 +254,29 @@ impl<'a> Planner<'a> {
 
     /// Plans a second fault for each request with which the product recovered from a fault on a send.
     pub(crate) fn plan_pairs(&mut self, first: &Experiment, trial: &Trial) -> Vec<Experiment> {
-        let [
-            fault @ Fault {
-                kind: Kind::GatewayTimeout | Kind::Drop | Kind::LostAuction,
-                ..
-            },
-        ] = first.faults.as_slice()
-        else {
+        let [fault] = first.faults.as_slice() else {
             return Vec::new();
         };
-        let stories = Stories::of(trial, &first.test);
-        for (index, call) in stories.calls.iter().enumerate() {
+        if !matches!(fault.kind, Kind::GatewayTimeout | Kind::Drop | Kind::LostAuction) {
+            return Vec::new();
+        }
+
+        let activity = TestActivity::of(trial, &first.test);
+        for (index, call) in activity.calls.iter().enumerate() {
             let mut requests = call
                 .requests
                 .iter()
                 .copied()
                 .skip_while(|request| request.fault.is_none());
-            let send = requests.next();
-            let awaiters = stories
+            let Some(send) = requests.next() else {
+                continue;
+            };
+
+            // The recovery goes on in the calls that await this call's transactions.
+            let awaiters = activity
                 .sent_by(index)
-                .filter_map(|story| stories.awaiter(story))
-                .filter(|_| send.is_some());
-            let requests = requests.chain(awaiters.flat_map(|call| stories.calls[call].requests.iter().copied()));
+                .filter_map(|transaction| activity.awaiter(transaction));
+            let requests = requests.chain(awaiters.flat_map(|call| activity.calls[call].requests.iter().copied()));
 
             for request in requests.filter(|request| request.position.as_ref() != Some(&fault.trigger)) {
                 // Code that only an error reaches is the least tested.
@@ -274,7 +289,7 @@ impl<'a> Planner<'a> {
                 let target = Target {
                     test: &first.test,
                     request,
-                    send,
+                    send: Some(send),
                     awaiter: None,
                 };
                 for kind in [Kind::Stale, Kind::RateLimit] {
@@ -301,15 +316,13 @@ impl<'a> Planner<'a> {
         }
     }
 
+    /// Plans an experiment. If the same caller already has it, this test becomes an alternative for that one.
     fn push(&mut self, target: Target<'_>, faults: Vec<Fault>, priority: Priority, after: Option<&str>) {
         if self.total == EXPERIMENTS_MAX {
             return;
         }
-        let (site, test, after) = (
-            Site::of(target.request),
-            target.test.to_owned(),
-            after.map(str::to_owned),
-        );
+
+        let site = Site::of(target.request);
         let origin = target.request.origin.as_deref();
         let library = origin
             .and_then(|origin| origin.client.as_ref().or(origin.transport.as_ref()))
@@ -317,35 +330,40 @@ impl<'a> Planner<'a> {
             .clone();
         let follows_send = target.send.is_some();
         let entry = origin.and_then(|origin| origin.entry.as_deref());
-        let entries = Vec::from_iter(entry.into_iter().chain(target.awaiter).map(str::to_owned));
+        let entries: Vec<String> = entry.into_iter().chain(target.awaiter).map(str::to_owned).collect();
+
         // A wait may use one helper in several places, and handle its errors in only some.
-        let via = origin.and_then(|origin| origin.via.clone()).filter(|_| follows_send);
-        let caller = Vec::from_iter(entries.iter().cloned().chain(via));
+        let mut caller = entries.clone();
+        if follows_send && let Some(origin) = origin {
+            caller.extend(origin.via.clone());
+        }
+
         let mut experiment = Experiment {
             priority,
             entries,
             site: site.clone(),
-            test,
-            after,
+            test: target.test.to_owned(),
+            after: after.map(str::to_owned),
             faults,
             library,
             follows_send,
             ..Experiment::default()
         };
 
-        let is_durable = target
-            .send
-            .into_iter()
-            .chain([target.request])
-            .any(|send| send.contents.has_durable_nonce);
-        let callers = self
-            .callers
-            .entry((site, experiment.label(), priority, is_durable))
-            .or_default();
+        let has_durable_nonce = target.request.contents.has_durable_nonce
+            || target.send.is_some_and(|send| send.contents.has_durable_nonce);
+        let key = ExperimentKey {
+            site,
+            label: experiment.label(),
+            priority,
+            has_durable_nonce,
+        };
+        let callers = self.callers.entry(key).or_default();
         if let Some(number) = callers.get(&caller) {
-            let index = (number + self.planned.len()).checked_sub(self.total);
-            if let Some(known) = index.map(|index| &mut self.planned[index]) {
-                known.add_alternative(experiment);
+            // An experiment that has been handed out can no longer be changed.
+            let handed_out = self.total - self.planned.len();
+            if let Some(index) = number.checked_sub(handed_out) {
+                self.planned[index].add_alternative(experiment);
             }
             return;
         }

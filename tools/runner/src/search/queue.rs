@@ -5,31 +5,41 @@ use crate::report::{coverage::Site, findings::Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// After this many equal results through the same library code, a fault's other sites go last.
-const LESSON_RESULTS: usize = 2;
+const PREDICTABLE_RESULTS: usize = 2;
 
+/// The coarse order of the experiments, earliest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Round {
     /// Its site has a finding that is to be accepted, and the entry should have all the faults that lead to that.
     Related,
     /// No site has had this kind of fault yet.
-    Debut,
+    FirstOfKind,
+    /// Another site has had this kind of fault.
     Repeat,
-    /// Its result can be foreseen.
-    Foreseen,
+    /// The same fault has given the same result several times in the same library code.
+    Predictable,
     /// A repeat that no shortcut helps, and that costs as much as dozens of the others.
     Costly,
 }
 
-/// The faults, the method that they hit, its place in its call, and the library code.
-type Lesson = (String, String, bool, String);
+/// Experiments with the same key are expected to give the same result.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ResultKey {
+    label: String,
+    method: String,
+    follows_send: bool,
+    library: String,
+}
 
-fn lesson_of(experiment: &Experiment) -> Lesson {
-    (
-        experiment.label(),
-        experiment.site.method.clone(),
-        experiment.follows_send,
-        experiment.library.clone(),
-    )
+impl ResultKey {
+    fn of(experiment: &Experiment) -> Self {
+        Self {
+            label: experiment.label(),
+            method: experiment.site.method.clone(),
+            follows_send: experiment.follows_send,
+            library: experiment.library.clone(),
+        }
+    }
 }
 
 /// The planner's limit bounds its collections.
@@ -38,7 +48,8 @@ pub(super) struct Queue {
     waiting: Vec<Experiment>,
     /// How often each kind of fault has been taken.
     taken: BTreeMap<String, usize>,
-    results: BTreeMap<Lesson, BTreeMap<Option<Verdict>, usize>>,
+    /// How often each verdict has occurred.
+    results: BTreeMap<ResultKey, BTreeMap<Option<Verdict>, usize>>,
     favored: BTreeSet<Site>,
 }
 
@@ -63,24 +74,20 @@ impl Queue {
     }
 
     pub(crate) fn learn(&mut self, experiment: &Experiment, verdict: Option<Verdict>) {
-        *self
-            .results
-            .entry(lesson_of(experiment))
-            .or_default()
-            .entry(verdict)
-            .or_default() += 1;
+        let counts = self.results.entry(ResultKey::of(experiment)).or_default();
+        *counts.entry(verdict).or_default() += 1;
     }
 
-    /// Removes the most promising experiment that fits. A kind's debut is kept for its likeliest site.
+    /// Removes the most promising experiment that fits. A fault is first tried at its likeliest site.
     pub(crate) fn take(&mut self, fits: impl Fn(&Experiment) -> bool) -> Option<Experiment> {
-        let mut order = Vec::from_iter(0..self.waiting.len());
+        let mut order: Vec<usize> = (0..self.waiting.len()).collect();
         order.sort_by_cached_key(|index| self.rank(&self.waiting[*index]));
 
         let mut likeliest = BTreeMap::new();
         let index = order.into_iter().find(|index| {
             let experiment = &self.waiting[*index];
             let best = *likeliest.entry(experiment.label()).or_insert(experiment.priority);
-            let is_due = experiment.priority == best || self.round(experiment) != Round::Debut;
+            let is_due = experiment.priority == best || self.round(experiment) != Round::FirstOfKind;
             is_due && self.waiting[*index].fit(&fits)
         })?;
 
@@ -95,20 +102,21 @@ impl Queue {
 
     fn round(&self, experiment: &Experiment) -> Round {
         let is_minor_pair = experiment.faults.len() > 1 && experiment.priority >= Priority::Transport;
-        let results = self.results.get(&lesson_of(experiment));
+        let results = self.results.get(&ResultKey::of(experiment));
         if self.favored.contains(&experiment.site) && !experiment.is_costly() {
             Round::Related
         } else if self.times_taken(experiment) == 0 && !is_minor_pair && !experiment.needs_real_time() {
-            Round::Debut
+            Round::FirstOfKind
         } else if experiment.is_costly() {
             Round::Costly
-        } else if results.is_some_and(|results| results.values().any(|count| *count >= LESSON_RESULTS)) {
-            Round::Foreseen
+        } else if results.is_some_and(|results| results.values().any(|count| *count >= PREDICTABLE_RESULTS)) {
+            Round::Predictable
         } else {
             Round::Repeat
         }
     }
 
+    /// The sort key of an experiment. Lower goes first.
     fn rank(&self, experiment: &Experiment) -> (Round, bool, Priority, usize, bool) {
         let is_on_read = !experiment.faults[0].trigger.is_first_send();
         (
@@ -134,7 +142,7 @@ mod tests {
     use sundog_gateway::{Commitment::Confirmed, Profile, Trigger};
 
     #[test]
-    fn a_lost_notification_is_among_the_first_five_faults_and_is_not_put_off_as_costly() {
+    fn silence_is_cheap_and_among_the_first_five_faults() {
         let record = record(&[sent("a", true), asked("a"), read(3, Confirmed)], &[("a", 1)]);
         let mut calm = Trial {
             record,

@@ -5,7 +5,7 @@ use crate::{
     TestArgs,
     attach::results::Status,
     clusters::Speed,
-    trial::{Selection, Setup, Trial, Trials},
+    trial::{Job, Selection, Setup, Trial},
 };
 use std::{
     collections::BTreeSet,
@@ -15,7 +15,7 @@ use sundog_gateway::{fault::Kind, plan::Plan};
 use sundog_terminal::invocation::quoted;
 
 /// How much longer than in the calm run a test may take in another run without faults.
-const CALM_PATIENCE: Duration = Duration::from_secs(15);
+const CALM_TIME_MARGIN: Duration = Duration::from_secs(15);
 /// The least time that a `hang` needs.
 const HANG_TIME: Duration = Duration::from_secs(40);
 
@@ -40,7 +40,7 @@ impl<'a> Suite<'a> {
         let mut dependencies = Dependencies::of(calm);
         if args.whole_suite {
             for test in &calm.results.tests {
-                dependencies.entangle(&test.id);
+                dependencies.depend_on_all_earlier(&test.id);
             }
         }
         let quick_tests = calm
@@ -112,7 +112,7 @@ impl<'a> Suite<'a> {
     pub(crate) fn calm_setup(&self, ids: &BTreeSet<&str>, speed: Speed) -> Setup {
         let watched = ids
             .iter()
-            .map(|id| (id.to_string(), CALM_PATIENCE + 2 * self.calm_time(id)))
+            .map(|id| (id.to_string(), CALM_TIME_MARGIN + 2 * self.calm_time(id)))
             .collect();
         Setup {
             plan: Plan::CALM,
@@ -124,10 +124,10 @@ impl<'a> Suite<'a> {
     }
 
     /// Selects a test alone if it passes alone with the same effects, and otherwise with all tests before it.
-    pub(crate) fn isolate(&self, experiment: &Experiment, trials: &mut Trials<'_>) -> anyhow::Result<Rerun> {
+    pub(crate) fn isolate(&self, experiment: &Experiment, job: &mut Job<'_>) -> anyhow::Result<Rerun> {
         let id = experiment.test.as_str();
-        let in_order = Vec::from_iter(experiment.after.as_deref().into_iter().chain([id]));
-        let mut ids = BTreeSet::from_iter(in_order.iter().copied());
+        let in_order: Vec<&str> = experiment.after.as_deref().into_iter().chain([id]).collect();
+        let mut ids: BTreeSet<&str> = in_order.iter().copied().collect();
         let earlier = self.dependencies.earlier(id);
 
         let mut passes_alone = earlier.iter().all(|test| ids.contains(test.id.as_str()));
@@ -137,15 +137,14 @@ impl<'a> Suite<'a> {
             } else {
                 Speed::RealTime
             };
-            passes_alone = self
-                .unchanged_in(&trials.run(&self.calm_setup(&ids, speed), &[])?)
-                .contains(id);
+            let alone = job.run(&self.calm_setup(&ids, speed), &[])?;
+            passes_alone = self.unchanged_in(&alone).contains(id);
         }
         if passes_alone {
-            let flags = Vec::from_iter(in_order.into_iter().map(|id| self.test_flag(id))).join(" ");
+            let flags: Vec<String> = in_order.into_iter().map(|id| self.test_flag(id)).collect();
             return Ok(Rerun {
                 selection: self.select(&ids),
-                flags,
+                flags: flags.join(" "),
             });
         }
 
@@ -162,13 +161,11 @@ impl<'a> Suite<'a> {
 
     fn test_flag(&self, id: &str) -> String {
         // With --test, the calm run has not seen the other tests' names.
-        format!(
-            "--test {}",
-            quoted(if self.args.test.is_empty() {
-                self.calm.results.short_name(id)
-            } else {
-                id
-            })
-        )
+        let name = if self.args.test.is_empty() {
+            self.calm.results.short_name(id)
+        } else {
+            id
+        };
+        format!("--test {}", quoted(name))
     }
 }

@@ -63,7 +63,8 @@ impl Script {
     fn step(&mut self, words: &[&str]) {
         match words[0] {
             "return" | "throw" => {
-                let (call, error) = (self.call.to_string(), words[1..].join(" "));
+                let call = self.call.to_string();
+                let error = words[1..].join(" ");
                 let mut line = json!({"event": "call", "call": call, "failed": words[0] == "throw", "error": error});
                 line["is_passed_on"] = words.contains(&"passed-on").into();
                 for (name, value) in words.iter().filter_map(|word| word.split_once('=')) {
@@ -78,14 +79,13 @@ impl Script {
                 self.call += 1;
             }
             "pass" | "fail" | "crash" => {
-                let (test, status) = (
-                    format!("t{}", self.test),
-                    if words[0] == "pass" { "passed" } else { "failed" },
-                );
+                let test = format!("t{}", self.test);
+                let status = if words[0] == "pass" { "passed" } else { "failed" };
                 self.report(
                     &json!({"event": "end", "test": test, "status": status, "is_assertion": words[0] == "fail", "error": words[1..].join(" ")}),
                 );
-                (self.test, self.transactions) = (self.test + 1, 0);
+                self.test += 1;
+                self.transactions = 0;
             }
             "bundled" => bundle_with_tip(&mut self.trial.record.events),
             "wait" => self.trial.has_hung = true,
@@ -117,29 +117,31 @@ impl Script {
         }
 
         let role = if words.contains(&"by-test") { "test" } else { "product" };
-        let (test, call, site) = (
-            format!("t{}", self.test),
-            self.call.to_string(),
-            format!("{}.js:1", words[0]),
-        );
+        let test = format!("t{}", self.test);
+        let call = self.call.to_string();
+        let site = format!("{}.js:1", words[0]);
         let site = words.iter().find_map(|word| word.strip_prefix('@')).unwrap_or(&site);
-        let client = words.contains(&"stock").then_some("send");
+        let client = if words.contains(&"stock") { Some("send") } else { None };
         let mut origin = json!({"test": test, "role": role, "site": site, "call": call, "client": client});
         origin["entry"] = words.iter().find_map(|word| word.strip_prefix("in:")).into();
         origin["via"] = words.iter().find_map(|word| word.strip_prefix("via:")).into();
-        (origin["is_guess"], origin["has_returned"]) =
-            (words.contains(&"guess").into(), words.contains(&"late").into());
+        origin["is_guess"] = words.contains(&"guess").into();
+        origin["has_returned"] = words.contains(&"late").into();
+
         let position = Trigger {
             transaction: self.transactions,
             method: method.to_owned(),
             nth: 1,
         };
-        let mut event = Event::default();
-        (event.method, event.facts, event.began) = (method.to_owned(), vec![fact], Stamp { micros: slot, slot });
-        event.origin = serde_json::from_value(origin)
-            .ok()
-            .filter(|_| words[0] != "notified")
-            .map(Arc::new);
+        let mut event = Event {
+            method: method.to_owned(),
+            facts: vec![fact],
+            began: Stamp { micros: slot, slot },
+            ..Event::default()
+        };
+        if words[0] != "notified" {
+            event.origin = serde_json::from_value(origin).ok().map(Arc::new);
+        }
         for word in words {
             event.contents.effects.extend(
                 word.parse()
@@ -223,7 +225,7 @@ fn a_bundle_is_judged_by_its_payment_and_by_a_tip_that_lands_alone() {
 
     let profile = Profile::load("production", Path::new("")).expect("built in");
     let planned = Planner::new(&profile, true).plan(&run(calm), |_| true);
-    let labels = Vec::from_iter(planned.iter().map(|experiment| experiment.label()));
+    let labels: Vec<_> = planned.iter().map(|experiment| experiment.label()).collect();
     assert_eq!(
         labels[..6],
         [
@@ -386,11 +388,14 @@ fn the_plan_of_a_huge_product_is_bounded() {
 
 #[test]
 fn shards_that_find_the_same_cause_merge_into_one_finding() {
-    let (calm, trial) = (run(PAYS), run("pay 5 gateway-timeout, throw, crash"));
+    let calm = run(PAYS);
+    let trial = run("pay 5 gateway-timeout, throw, crash");
     let judgment = judge(&calm, &trial, "t0").expect("a finding");
-    let (mut findings, mut coverage) = (Findings::default(), Coverage::default());
+    let mut findings = Findings::default();
+    let mut coverage = Coverage::default();
     for experiment in &Planner::new(&production(), true).plan(&calm, |_| true)[..2] {
-        let (mut found, mut covered) = (Findings::default(), Coverage::default());
+        let mut found = Findings::default();
+        let mut covered = Coverage::default();
         found.add(finding_of(&judgment, experiment, Cause::new("t0", []), false));
         covered.at(&experiment.site).note_tried(&experiment.label());
         covered.at(&Site::default()).note_planned(&experiment.label());
@@ -505,7 +510,7 @@ fn a_bare_send_that_returns_its_signature_claims_no_success() {
 }
 
 #[test]
-fn trusting_an_old_state_is_another_bug_than_ignoring_an_expiry() {
+fn false_successes_with_different_fixes_are_separate_findings() {
     let mut findings = Findings::default();
     for faulted in [
         "pay 5 drop lost, status, return, pass",
@@ -517,7 +522,7 @@ fn trusting_an_old_state_is_another_bug_than_ignoring_an_expiry() {
 }
 
 #[test]
-fn money_comes_first_and_a_stock_clients_weakness_is_listed_once_and_last() {
+fn findings_are_ordered_by_severity_with_stock_client_weaknesses_grouped_last() {
     let mut findings = Findings::default();
     for faulted in [
         "pay 5 gateway-timeout stock, throw passed-on, crash",
@@ -554,7 +559,7 @@ fn library(wrappers: usize) -> (Trial, Queue) {
 }
 
 #[test]
-fn each_kind_comes_once_before_any_repeats_and_a_foreseen_result_goes_last() {
+fn each_fault_is_tried_once_before_any_repeats_and_predictable_ones_go_last() {
     let (_, mut queue) = library(5);
     let mut order = Vec::new();
     while let Some(experiment) = queue.take(|_| true) {
@@ -563,7 +568,13 @@ fn each_kind_comes_once_before_any_repeats_and_a_foreseen_result_goes_last() {
     }
     assert_eq!(order[0], ("stale".to_owned(), "read.js:1".to_owned()));
 
-    let kinds = |runs: usize| std::collections::BTreeSet::from_iter(order[..runs].iter().map(|run| &run.0)).len();
+    let kinds = |runs: usize| {
+        order[..runs]
+            .iter()
+            .map(|run| &run.0)
+            .collect::<std::collections::BTreeSet<_>>()
+            .len()
+    };
     assert_eq!(kinds(kinds(order.len())), kinds(order.len()));
     let place = |label: &str, line: &str| {
         order
@@ -583,7 +594,8 @@ fn a_batch_is_bounded_and_has_one_experiment_for_each_test_and_one_lag() {
 
     let mut sizes = Vec::new();
     while let Some(batch) = Batch::pack(&mut queue, &suite, true) {
-        let tests = std::collections::BTreeSet::from_iter(batch.experiments.iter().map(|experiment| &experiment.test));
+        let tests: std::collections::BTreeSet<_> =
+            batch.experiments.iter().map(|experiment| &experiment.test).collect();
         assert!(tests.len() == batch.experiments.len() && batch.plan().lags().len() <= 1);
         sizes.push(tests.len());
     }
@@ -597,7 +609,7 @@ fn a_request_through_the_products_transport_counts_for_the_function_that_the_tes
         Arc::make_mut(origin).entry = Some("token:9".to_owned());
     }
     Transports::of(&record).lift_sites(&mut record);
-    let lines = Vec::from_iter(record.events.iter().map(|event| Site::of(event).line));
+    let lines: Vec<_> = record.events.iter().map(|event| Site::of(event).line).collect();
     assert_eq!(lines, ["token:9", "token:9", "pay:2", "pay:2", "read.js:1"]);
 }
 
@@ -635,7 +647,7 @@ fn the_faults_of_a_site_whose_finding_is_to_be_accepted_come_first() {
     };
     queue.favor(&site);
     let first = std::iter::from_fn(|| queue.take(|_| true)).take_while(|experiment| experiment.site == site);
-    let labels = Vec::from_iter(first.map(|experiment| experiment.label()));
+    let labels: Vec<_> = first.map(|experiment| experiment.label()).collect();
     assert!(
         ["gateway-timeout", "lost-response"]
             .iter()

@@ -1,14 +1,18 @@
 //! Judges a test under faults by what happened on the chain, against the same test's calm run.
+//!
+//! `hit` reduces each call that a fault has reached to what it claimed and what really happened, and `table` has the
+//! verdict for that pair. The test gets its worst verdict.
 
 mod hit;
 #[cfg(test)]
 pub(super) mod properties;
 pub(crate) mod second_calm;
+mod table;
 
 use super::{
+    activity::TestActivity,
     calls::{Call, Tally},
     claim::{self, Change},
-    story::Stories,
 };
 use crate::{
     attach::results::{Status, Test},
@@ -29,7 +33,7 @@ pub(crate) struct Judgment<'a> {
     pub verdict: Verdict,
     /// The request whose call site is at fault.
     pub request: &'a Event,
-    /// The request whose fault led to it. An earlier call may have made that.
+    /// The request that met the fault. It may belong to an earlier call.
     pub cause: &'a Event,
     pub detail: String,
     /// `None` if the usual fix for the fault applies.
@@ -63,18 +67,19 @@ impl<'a> Judgment<'a> {
 
 /// Judges one test that passed in `calm`. `None` if nothing went wrong, or if no fault reached it.
 pub(crate) fn judge<'a>(calm: &'a Trial, trial: &'a Trial, id: &str) -> Option<Judgment<'a>> {
-    let (test, calm_record) = (trial.results.test(id)?, &calm.record);
+    let test = trial.results.test(id)?;
     let case = Case {
         trial,
         test,
-        now: Stories::of(trial, id),
-        calm: Stories::of(calm, id),
-        calm_record,
+        now: TestActivity::of(trial, id),
+        calm: TestActivity::of(calm, id),
+        calm_record: &calm.record,
     };
     if let Some(judgment) = case.paid_twice() {
         return Some(judgment);
     }
 
+    // Verdicts are ordered worst first.
     let absent = Call::default();
     let hits = (0..case.now.calls.len()).filter_map(|call| Hit::of(&case, call, &absent));
     let judgments = hits.filter_map(|hit| hit.judge()).chain(case.wasted_tip());
@@ -83,12 +88,12 @@ pub(crate) fn judge<'a>(calm: &'a Trial, trial: &'a Trial, id: &str) -> Option<J
         .or_else(|| case.lost_stream())
 }
 
-/// One test in both runs.
+/// One test, in the run with faults (`now`) and in the calm run.
 struct Case<'a> {
     trial: &'a Trial,
     test: &'a Test,
-    now: Stories<'a>,
-    calm: Stories<'a>,
+    now: TestActivity<'a>,
+    calm: TestActivity<'a>,
     calm_record: &'a Record,
 }
 
@@ -100,17 +105,19 @@ impl<'a> Case<'a> {
         let calm = Tally::by_name(self.calm.calls.iter().filter(sends).take(made));
 
         for (name, tally) in Tally::by_name(&self.now.calls) {
-            let (count, repeats) = calm.get(name).map_or((0, 0), |calm| (calm.count, calm.repeats.len()));
             // A token account can be created only once, however often that is asked for.
-            if tally.count <= count || tally.repeats.len() <= repeats || name == Effect::TOKEN_ACCOUNT_CREATION {
+            if name == Effect::TOKEN_ACCOUNT_CREATION {
                 continue;
             }
-            let pair = tally
-                .repeats
-                .iter()
-                .find(|[first, _]| first.fault.is_some())
-                .or(tally.repeats.last())?;
-            let [first, second] = pair.map(|send| fate(&self.trial.record, send));
+            let calm_count = calm.get(name).map_or(0, |calm| calm.count);
+            let calm_repeats = calm.get(name).map_or(0, |calm| calm.repeats.len());
+            if tally.count <= calm_count || tally.repeats.len() <= calm_repeats {
+                continue;
+            }
+
+            let faulted_pair = tally.repeats.iter().find(|[first, _]| first.fault.is_some());
+            let pair = faulted_pair.or(tally.repeats.last())?;
+            let [first, second] = pair.map(|send| describe_landing(&self.trial.record, send));
             let detail = format!("the same {name} was made twice: {first}, and {second}");
             return Some(Judgment::new(Verdict::PaidTwice, pair[0], detail));
         }
@@ -118,19 +125,22 @@ impl<'a> Case<'a> {
     }
 
     fn wasted_tip(&self) -> Option<Judgment<'a>> {
-        let mut requests = self.now.calls.iter().flat_map(|call| call.requests.iter().copied());
-        let (request, detail) = requests.find_map(|send| Some((send, wasted_tip(&self.trial.record, send)?)))?;
-        Some(Judgment::new(Verdict::WastedTip, request, detail))
+        for request in self.now.calls.iter().flat_map(|call| &call.requests) {
+            if let Some(detail) = wasted_tip(&self.trial.record, request) {
+                return Some(Judgment::new(Verdict::WastedTip, request, detail));
+            }
+        }
+        None
     }
 
-    /// A gRPC stream has no origin, so only the test's result speaks for it.
+    /// A gRPC stream has no origin, so a dropped one is judged by the test's result alone.
     fn lost_stream(&self) -> Option<Judgment<'a>> {
         let request = self
             .trial
             .record
             .events
             .iter()
-            .find(|event| kind_of(event) == Some(Kind::StreamDrop))?;
+            .find(|event| fault_kind(event) == Some(Kind::StreamDrop))?;
         let verdict = match self.test.status {
             Status::Passed | Status::Skipped => return None,
             Status::Running if self.trial.has_hung => Verdict::Hung,
@@ -148,8 +158,8 @@ impl<'a> Case<'a> {
         }
     }
 
-    /// Whether the test's own code made its last request, so that the product has given control back.
-    fn has_test_code_gone_on(&self) -> bool {
+    /// Whether the test's last request came from its own code, which shows that the product had returned.
+    fn has_test_code_resumed(&self) -> bool {
         let mut origins = self
             .trial
             .record
@@ -161,15 +171,21 @@ impl<'a> Case<'a> {
             .is_some_and(|last| last.role == Role::Test)
     }
 
+    /// Whether more calls failed than in the calm run, or a result differs in more than a count.
     fn has_new_failures(&self) -> bool {
         let failures = |calls: &[Call<'_>]| calls.iter().filter(|call| call.has_failed()).count();
-        let mut changes = self.now.calls.iter().enumerate().filter_map(|(index, call)| {
-            claim::change(
-                call.result?,
-                self.calm.calls[self.now.counterpart(index, &self.calm)?].result?,
-            )
-        });
-        failures(&self.now.calls) > failures(&self.calm.calls) || changes.any(|(change, _)| change > Change::Count)
+        if failures(&self.now.calls) > failures(&self.calm.calls) {
+            return true;
+        }
+        (0..self.now.calls.len()).any(|call| self.result_change(call) > Some(Change::Count))
+    }
+
+    /// How a call's result differs from that of the same call in the calm run.
+    fn result_change(&self, call: usize) -> Option<Change> {
+        let result = self.now.calls[call].result?;
+        let counterpart = self.now.counterpart(call, &self.calm)?;
+        let (change, _) = claim::change(result, self.calm.calls[counterpart].result?)?;
+        Some(change)
     }
 
     /// An effect that a call had in the calm run, and that neither it nor another call has had now.
@@ -178,27 +194,28 @@ impl<'a> Case<'a> {
             let count = |calls: &[Call<'_>]| Tally::by_name(calls).get(name).map_or(0, |tally| tally.count);
             count(calls) < count(calm)
         };
-        let (now, calm) = (
-            &self.now.calls[call],
-            &self.calm.calls[self.now.counterpart(call, &self.calm)?],
-        );
-        let was_front_run = now.requests.iter().any(|event| kind_of(event) == Some(Kind::FrontRun));
+        let now = &self.now.calls[call];
+        let calm = &self.calm.calls[self.now.counterpart(call, &self.calm)?];
+        let was_front_run = now
+            .requests
+            .iter()
+            .any(|event| fault_kind(event) == Some(Kind::FrontRun));
 
         Tally::by_name([calm]).into_keys().find(|name| {
-            let is_done_by_stranger =
+            let is_done_by_third_party =
                 was_front_run && [Effect::CREATION, Effect::TOKEN_ACCOUNT_CREATION].contains(name);
             let is_missing_here = lacks(name, std::slice::from_ref(now), std::slice::from_ref(calm));
-            !is_done_by_stranger && is_missing_here && lacks(name, &self.now.calls, &self.calm.calls)
+            !is_done_by_third_party && is_missing_here && lacks(name, &self.now.calls, &self.calm.calls)
         })
     }
 }
 
-fn kind_of(event: &Event) -> Option<Kind> {
+fn fault_kind(event: &Event) -> Option<Kind> {
     event.fault.as_ref().map(|fault| fault.kind)
 }
 
-/// What became of the transaction of a send.
-fn fate(record: &Record, send: &Event) -> String {
+/// Says whether the transaction of a send landed, failed or was lost.
+fn describe_landing(record: &Record, send: &Event) -> String {
     let signature = send.transaction().map_or("", |transaction| &transaction.signature);
     match record.landed.get(signature) {
         Some(landing) if landing.succeeded => format!("{} landed in slot {}", short(signature), landing.slot),

@@ -1,4 +1,4 @@
-//! Properties of the verdicts: nothing irrelevant acquits a bug, or accuses correct code.
+//! Properties of the verdicts: an irrelevant difference neither hides a bug nor flags correct code.
 
 use super::{judge, second_calm};
 use crate::{
@@ -49,37 +49,39 @@ impl Payment {
     }
 
     fn add_to(&self, trial: &mut Trial) {
-        let (call, mut signature) = (self.function.to_string(), String::new());
+        let call = self.function.to_string();
+        let mut signature = String::new();
         let origin = json!({"test": "pays", "role": "product", "site": "send.js:1", "entry": call, "call": call});
         for (attempt, succeeded) in self.sends.iter().copied().enumerate() {
             let slot = 2 * trial.record.events.len() as u64;
             signature = format!("s{call}.{attempt}");
-            let mut send = Event::default();
-            (send.method, send.facts) = ("sendTransaction".to_owned(), vec![sent(&signature, true)]);
-            (send.began, send.origin) = (
-                Stamp { micros: slot, slot },
-                serde_json::from_value(origin.clone()).ok().map(Arc::new),
-            );
+            let mut send = Event {
+                method: "sendTransaction".to_owned(),
+                facts: vec![sent(&signature, true)],
+                began: Stamp { micros: slot, slot },
+                origin: serde_json::from_value(origin.clone()).ok().map(Arc::new),
+                ..Event::default()
+            };
             let mut poll = send.clone();
             poll.method = "getSignatureStatuses".to_owned();
-            (poll.facts, poll.began.micros) = (vec![told(&signature, slot, Commitment::Confirmed)], slot + 1);
+            poll.facts = vec![told(&signature, slot, Commitment::Confirmed)];
+            poll.began.micros = slot + 1;
 
             let trigger = Trigger {
                 transaction: 1,
                 method: send.method.clone(),
                 nth: 1,
             };
-            send.fault = self
-                .fault
-                .filter(|_| attempt == 0)
-                .map(|kind| Fault::new(kind, 0, trigger));
+            if attempt == 0 {
+                send.fault = self.fault.map(|kind| Fault::new(kind, 0, trigger));
+            }
             send.contents
                 .effects
                 .push(Effect::new("SOL transfer", self.function, 100 + self.function));
-            trial
-                .record
-                .events
-                .extend([send].into_iter().chain(self.polls.then_some(poll)));
+            trial.record.events.push(send);
+            if self.polls {
+                trial.record.events.push(poll);
+            }
             trial
                 .record
                 .landed
@@ -87,7 +89,11 @@ impl Payment {
         }
 
         let mut line = json!({"event": "call", "call": call, "failed": self.error.is_some(), "error": self.error});
-        line["signatures"] = json!(Vec::from_iter(self.gives_signature.then_some(signature)));
+        line["signatures"] = if self.gives_signature {
+            json!([signature])
+        } else {
+            json!([])
+        };
         for (path, token) in self.fields.split_whitespace().filter_map(|field| field.split_once('=')) {
             line["shape"][path] = token.into();
         }
@@ -113,9 +119,9 @@ pub(in crate::search) fn trial_of(payments: &[Payment], status: &str) -> Trial {
 }
 
 /// A call in the calm run and under a fault, and the verdict that it deserves.
-type Story = (Payment, Payment, Option<Verdict>);
+type Example = (Payment, Payment, Option<Verdict>);
 
-fn lost(calm: &Payment, fields: &str, verdict: Verdict) -> Story {
+fn lost(calm: &Payment, fields: &str, verdict: Verdict) -> Example {
     let faulted = Payment {
         fault: Some(Kind::Drop),
         sends: vec![false],
@@ -125,7 +131,7 @@ fn lost(calm: &Payment, fields: &str, verdict: Verdict) -> Story {
     (calm.clone(), faulted, Some(verdict))
 }
 
-fn bugs() -> Vec<Story> {
+fn bugs() -> Vec<Example> {
     let paid = Payment::returning("result.success=true");
     let timed_out = Payment {
         fault: Some(Kind::GatewayTimeout),
@@ -167,7 +173,7 @@ fn bugs() -> Vec<Story> {
     ]
 }
 
-fn correct_code() -> Vec<Story> {
+fn correct_code() -> Vec<Example> {
     let paid = Payment::returning("result.ok=true result.confirmed=true result.lage='bezahlt'");
     let submits = |fields| {
         let calm = Payment {
@@ -219,7 +225,7 @@ fn correct_code() -> Vec<Story> {
     ]
 }
 
-fn story() -> impl Strategy<Value = Story> {
+fn example() -> impl Strategy<Value = Example> {
     prop_oneof![prop::sample::select(bugs()), prop::sample::select(correct_code())]
 }
 
@@ -239,13 +245,13 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn an_unrelated_field_changes_no_verdict((calm, faulted, expected) in story(), fields in UNRELATED) {
+    fn an_unrelated_field_changes_no_verdict((calm, faulted, expected) in example(), fields in UNRELATED) {
         prop_assert_eq!(verdict(&passing(calm.with(&fields)), &passing(faulted.with(&fields))), expected);
     }
 
     #[test]
     fn the_status_of_something_else_changes_no_verdict(
-        (calm, faulted, expected) in story(),
+        (calm, faulted, expected) in example(),
         field in "result\\.(emailSent=true|taxIncluded=false|user\\.emailConfirmed=false|kycStatus='pending'|to\\.state='CA')",
     ) {
         prop_assert_eq!(verdict(&passing(calm.with(&field)), &passing(faulted.with(&field))), expected);
@@ -253,7 +259,7 @@ proptest! {
 
     #[test]
     fn a_record_of_the_calls_effort_changes_no_verdict(
-        (calm, faulted, expected) in story(),
+        (calm, faulted, expected) in example(),
         before in "(result\\.retried=false|result\\.cached=true|result\\.attempts=1|result\\.orderId=text)",
         after in "result\\.retried=true result\\.cached=false result\\.attempts=[2-9] result\\.orderId='QZ[A-Z]{4}'",
     ) {
@@ -262,7 +268,7 @@ proptest! {
 
     #[test]
     fn a_random_identifier_changes_no_verdict(
-        (calm, faulted, expected) in story(),
+        (calm, faulted, expected) in example(),
         name in "order|voucher|qz[a-z]{1,8}",
         codes in ["'AQZ[A-Z]{3}'", "'BQZ[A-Z]{3}'|text", "'[A-Z]{3}QZ'|text"],
     ) {
@@ -274,11 +280,11 @@ proptest! {
 
     #[test]
     fn reordered_calls_and_list_items_change_no_verdict(
-        (calm, faulted, expected) in story(),
+        (calm, faulted, expected) in example(),
         calls in Just(vec![0, 1, 2]).prop_shuffle(),
         coins in Just(vec!["'SOL'", "'USDC'", "text"]).prop_shuffle(),
     ) {
-        let list = |coins: &[&str]| String::from_iter((0..3).map(|at| format!(" result.coins.{at}.name={}", coins[at])));
+        let list = |coins: &[&str]| (0..3).map(|at| format!(" result.coins.{at}.name={}", coins[at])).collect::<String>();
         let beside = |payment| [
             payment,
             Payment { function: 1, ..Payment::returning("result='sent'") },
@@ -286,12 +292,12 @@ proptest! {
         ];
         let calm = trial_of(&beside(calm.with(&list(&["'SOL'", "'USDC'", "text"]))), "passed");
         let faulted = beside(faulted.with(&list(&coins)));
-        let reordered = Vec::from_iter(calls.into_iter().map(|at: usize| faulted[at].clone()));
+        let reordered: Vec<_> = calls.into_iter().map(|at: usize| faulted[at].clone()).collect();
         prop_assert_eq!(verdict(&calm, &trial_of(&reordered, "passed")), expected);
     }
 
     #[test]
-    fn a_failed_set_up_elsewhere_changes_no_verdict((calm, faulted, expected) in story(), other in story()) {
+    fn a_failed_set_up_elsewhere_changes_no_verdict((calm, faulted, expected) in example(), other in example()) {
         // A second calm run that went wrong must not make a status look random.
         let mut calm = passing(calm);
         prop_assert!(!second_calm::compare(&mut calm, &trial_of(&[other.1], "failed"), "pays"));
@@ -304,9 +310,9 @@ proptest! {
 }
 
 #[test]
-fn the_stories_of_bugs_are_findings_and_those_of_correct_code_are_not() {
-    for (stories, is_bug) in [(bugs(), true), (correct_code(), false)] {
-        for (calm, faulted, _) in stories {
+fn only_the_buggy_examples_are_findings() {
+    for (examples, is_bug) in [(bugs(), true), (correct_code(), false)] {
+        for (calm, faulted, _) in examples {
             let found = verdict(&passing(calm), &passing(faulted.clone()));
             assert_eq!(found.is_some_and(|verdict| verdict.fails(false)), is_bug, "{faulted:?}");
         }
@@ -333,12 +339,11 @@ fn a_denial_is_quoted_although_it_has_the_signature() {
         ),
         ("It is unknown if it succeeded or failed", "", TruthfulError, "unknown"),
     ] {
-        let (fault, error, fields) = (Some(Kind::GatewayTimeout), Some(error), fields.to_owned());
         let faulted = trial_of(
             &[Payment {
-                fault,
-                error,
-                fields,
+                fault: Some(Kind::GatewayTimeout),
+                error: Some(error),
+                fields: fields.to_owned(),
                 gives_signature: true,
                 ..paid.clone()
             }],

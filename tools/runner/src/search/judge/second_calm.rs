@@ -1,34 +1,33 @@
-//! Tells a random label in a result, such as an order code, from a status in words that Sundog does not know.
+//! Repeats the calm run to find random strings in results, such as order codes, which could be mistaken for a status.
 
 use crate::{
     attach::results::Status,
     clusters::Speed,
-    logbook::show_progress,
+    reporter::show_progress,
     search::{calls::Call, claim},
-    trial::{Selection, Setup, Trial, Trials},
+    trial::{Job, Selection, Setup, Trial},
 };
 use std::{collections::BTreeSet, time::Duration};
 use sundog_gateway::plan::Plan;
 
 /// How much longer than in the first calm run a test may take.
-const PATIENCE: Duration = Duration::from_secs(15);
+const TIME_MARGIN: Duration = Duration::from_secs(15);
 
-/// Repeats the calm run if a call that sends has such a label, and marks the fields that then differ.
-pub(crate) fn mark_random_fields(calm: &mut Trial, trials: &mut Trials<'_>) -> anyhow::Result<()> {
+/// Repeats the calm run if a call that sends returns a string of unknown meaning, and marks the fields that then differ.
+pub(crate) fn mark_random_fields(calm: &mut Trial, job: &mut Job<'_>) -> anyhow::Result<()> {
     let mut open = tests_with_unknown_labels(calm);
     for speed in [Speed::Instant, Speed::RealTime] {
         // A test may build on any earlier one.
         let Some(last) = calm.results.tests.iter().rposition(|test| open.contains(&test.id)) else {
             break;
         };
-        let tests = Vec::from_iter(
-            calm.results.tests[..=last]
-                .iter()
-                .filter(|test| test.status == Status::Passed),
-        );
+        let tests: Vec<_> = calm.results.tests[..=last]
+            .iter()
+            .filter(|test| test.status == Status::Passed)
+            .collect();
         let watched = tests
             .iter()
-            .map(|test| (test.id.clone(), PATIENCE + 2 * test.duration))
+            .map(|test| (test.id.clone(), TIME_MARGIN + 2 * test.duration))
             .collect();
         let setup = Setup {
             plan: Plan::CALM,
@@ -39,9 +38,9 @@ pub(crate) fn mark_random_fields(calm: &mut Trial, trials: &mut Trials<'_>) -> a
         };
 
         show_progress("calm");
-        let again = match trials.run(&setup, &[]) {
-            // The rehearsal reports why the user's flags allow no instant chain.
-            Err(_) if speed == Speed::Instant && !trials.is_interrupted() => continue,
+        let again = match job.run(&setup, &[]) {
+            // The calibration reports why the user's flags allow no instant chain.
+            Err(_) if speed == Speed::Instant && !job.is_interrupted() => continue,
             again => again?,
         };
         // The search's budget includes the calm runs.
@@ -69,7 +68,12 @@ pub(super) fn compare(calm: &mut Trial, again: &Trial, test: &str) -> bool {
     let mut pairs = Vec::new();
     for (index, call) in calls.iter().enumerate() {
         let id = call.requests[0].origin.as_ref().and_then(|origin| origin.call.clone());
-        pairs.extend(id.zip(Call::counterpart(&calls, index, &others).and_then(|other| others[other].result)));
+        if let Some(id) = id
+            && let Some(other) = Call::counterpart(&calls, index, &others)
+            && let Some(result) = others[other].result
+        {
+            pairs.push((id, result));
+        }
     }
     for (id, other) in pairs {
         if let Some(result) = calm.results.calls.get_mut(&id) {

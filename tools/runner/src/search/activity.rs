@@ -13,7 +13,7 @@ use sundog_gateway::{
 };
 
 /// One transaction of the product.
-pub(crate) struct Story<'a> {
+pub(crate) struct TrackedTransaction<'a> {
     pub send: &'a Event,
     /// The index of the call that made that request.
     pub sender: usize,
@@ -23,14 +23,15 @@ pub(crate) struct Story<'a> {
     test: TestInterest,
 }
 
-/// What the test's own code did about a transaction.
+/// Whether the test's own code checked on a transaction.
 #[derive(Clone, Copy, Default)]
 struct TestInterest {
     has_asked: bool,
-    /// When it first subscribed to the transaction's fate, or was told that.
+    /// When it first subscribed to the transaction's status, or received that.
     learned_at: Option<Stamp>,
 }
 
+/// A request that names a transaction, and the index of the call that made it.
 #[derive(Clone, Copy)]
 pub(crate) struct Mention<'a> {
     pub call: usize,
@@ -39,7 +40,7 @@ pub(crate) struct Mention<'a> {
 
 /// What a call's caller can rely on, once it has returned what it does on success.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Duty {
+pub(crate) enum CallRole {
     /// It sends, and checks on the result.
     Confirms,
     /// It sends, and leaves the rest to somebody else.
@@ -60,16 +61,16 @@ pub(crate) enum Follower {
 
 /// One test's calls and transactions. The run's record bounds them.
 #[derive(Default)]
-pub(crate) struct Stories<'a> {
+pub(crate) struct TestActivity<'a> {
     pub calls: Vec<Call<'a>>,
     /// In the order of their first sends.
-    stories: Vec<Story<'a>>,
-    /// For each call, the stories that it began or mentioned.
+    transactions: Vec<TrackedTransaction<'a>>,
+    /// For each call, the indexes of the transactions that it sent or mentioned.
     by_call: Vec<Vec<usize>>,
 }
 
-impl<'a> Stories<'a> {
-    /// Those of every test.
+impl<'a> TestActivity<'a> {
+    /// The activity of every test.
     pub(crate) fn by_test(trial: &'a Trial) -> BTreeMap<&'a str, Self> {
         let mut interests = BTreeMap::<&str, TestInterest>::new();
         for event in &trial.record.events {
@@ -77,7 +78,9 @@ impl<'a> Stories<'a> {
                 for signature in named_by(event) {
                     let interest = interests.entry(signature).or_default();
                     interest.has_asked = true;
-                    interest.learned_at = interest.learned_at.or(can_learn(event).then_some(event.began));
+                    if interest.learned_at.is_none() && can_learn(event) {
+                        interest.learned_at = Some(event.began);
+                    }
                 }
             }
         }
@@ -87,7 +90,7 @@ impl<'a> Stories<'a> {
             .collect()
     }
 
-    /// Those of one test.
+    /// The activity of one test.
     pub(crate) fn of(trial: &'a Trial, test: &str) -> Self {
         Self::by_test(trial).remove(test).unwrap_or_default()
     }
@@ -99,17 +102,22 @@ impl<'a> Stories<'a> {
         }
         requests.sort_by_key(|mention| mention.request.began);
 
-        let (mut stories, mut by_call) = (Vec::<Story<'a>>::new(), vec![Vec::new(); calls.len()]);
+        // A transaction belongs to the call that sent it first. A separate tip is not tracked.
+        let mut transactions: Vec<TrackedTransaction<'a>> = Vec::new();
+        let mut by_call = vec![Vec::new(); calls.len()];
         let mut by_signature = BTreeMap::<&str, usize>::new();
         for Mention { call, request } in requests.iter().copied() {
-            let Some(sent) = request.transaction().filter(|_| !request.contents.is_only_tip()) else {
+            let Some(sent) = request.transaction() else {
                 continue;
             };
+            if request.contents.is_only_tip() {
+                continue;
+            }
             let Entry::Vacant(entry) = by_signature.entry(&sent.signature) else {
                 continue;
             };
-            by_call[call].push(*entry.insert(stories.len()));
-            stories.push(Story {
+            by_call[call].push(*entry.insert(transactions.len()));
+            transactions.push(TrackedTransaction {
                 send: request,
                 sender: call,
                 has_succeeded: record
@@ -124,8 +132,8 @@ impl<'a> Stories<'a> {
         for mention @ Mention { call, request } in requests {
             for index in named_by(request).filter_map(|signature| by_signature.get(signature)) {
                 // A careful client subscribes before it sends. A lookup at that time is about an earlier attempt.
-                if request.began >= stories[*index].send.began || is_subscription(request) {
-                    stories[*index].mentions.push(mention);
+                if request.began >= transactions[*index].send.began || is_subscription(request) {
+                    transactions[*index].mentions.push(mention);
                     by_call[call].push(*index);
                 }
             }
@@ -137,76 +145,83 @@ impl<'a> Stories<'a> {
         }
         Self {
             calls,
-            stories,
+            transactions,
             by_call,
         }
     }
 
     /// The transactions that a call sent first.
-    pub(crate) fn sent_by(&self, call: usize) -> impl DoubleEndedIterator<Item = &Story<'a>> {
-        self.involving(call).filter(move |story| story.sender == call)
+    pub(crate) fn sent_by(&self, call: usize) -> impl DoubleEndedIterator<Item = &TrackedTransaction<'a>> {
+        self.involving(call)
+            .filter(move |transaction| transaction.sender == call)
     }
 
-    /// The transactions of other calls that it asked about.
-    pub(crate) fn followed_by(&self, call: usize) -> impl DoubleEndedIterator<Item = &Story<'a>> {
-        self.involving(call).filter(move |story| story.sender != call)
+    /// The transactions that a call asked about, and another call sent.
+    pub(crate) fn followed_by(&self, call: usize) -> impl DoubleEndedIterator<Item = &TrackedTransaction<'a>> {
+        self.involving(call)
+            .filter(move |transaction| transaction.sender != call)
     }
 
-    fn involving(&self, call: usize) -> impl DoubleEndedIterator<Item = &Story<'a>> {
-        self.by_call[call].iter().map(|index| &self.stories[*index])
+    fn involving(&self, call: usize) -> impl DoubleEndedIterator<Item = &TrackedTransaction<'a>> {
+        self.by_call[call].iter().map(|index| &self.transactions[*index])
     }
 
-    /// What a call has taken on.
-    pub(crate) fn duty(&self, call: usize) -> Duty {
-        let Some(story) = self.sent_by(call).next_back() else {
-            let is_awaiting = self.followed_by(call).any(|story| self.is_awaited_by(story, call));
-            return if is_awaiting { Duty::Awaits } else { Duty::Reads };
+    /// Classifies a call by the last transaction that it sent, or else by those that it followed.
+    pub(crate) fn role(&self, call: usize) -> CallRole {
+        let Some(transaction) = self.sent_by(call).next_back() else {
+            let is_awaiting = self
+                .followed_by(call)
+                .any(|transaction| self.is_awaited_by(transaction, call));
+            return if is_awaiting { CallRole::Awaits } else { CallRole::Reads };
         };
 
-        match self.awaiter(story) {
-            Some(_) => Duty::Submits(Follower::Product),
-            None if story.mentions.iter().any(|mention| mention.call == call) => Duty::Confirms,
+        match self.awaiter(transaction) {
+            Some(_) => CallRole::Submits(Follower::Product),
+            None if transaction.mentions.iter().any(|mention| mention.call == call) => CallRole::Confirms,
             // It may watch an account instead of the signature.
-            None if self.calls[call].checks_its_send() => Duty::Confirms,
-            None if story.test.has_asked => Duty::Submits(Follower::Test),
-            None => Duty::Submits(Follower::Nobody),
+            None if self.calls[call].checks_its_send() => CallRole::Confirms,
+            None if transaction.test.has_asked => CallRole::Submits(Follower::Test),
+            None => CallRole::Submits(Follower::Nobody),
         }
     }
 
     /// The first call to find out about a transaction, unless that is its sender or the test's own code.
-    pub(crate) fn awaiter(&self, story: &Story<'a>) -> Option<usize> {
-        let first = story
+    pub(crate) fn awaiter(&self, transaction: &TrackedTransaction<'a>) -> Option<usize> {
+        let first = transaction
             .mentions
             .iter()
-            .find(|mention| can_learn(mention.request) || mention.call == story.sender)?;
-        let is_ahead_of_test = story
+            .find(|mention| can_learn(mention.request) || mention.call == transaction.sender)?;
+        let is_ahead_of_test = transaction
             .test
             .learned_at
             .is_none_or(|learned| first.request.began < learned);
-        (first.call != story.sender && is_ahead_of_test).then_some(first.call)
+        if first.call == transaction.sender || !is_ahead_of_test {
+            return None;
+        }
+        Some(first.call)
     }
 
     /// A test may poll through the product, so every call of the awaiting function counts.
-    fn is_awaited_by(&self, story: &Story<'a>, call: usize) -> bool {
-        self.awaiter(story)
+    fn is_awaited_by(&self, transaction: &TrackedTransaction<'a>, call: usize) -> bool {
+        self.awaiter(transaction)
             .is_some_and(|first| self.calls[first].entry() == self.calls[call].entry())
     }
 
-    /// Whether a call is its function's last word on the transactions that it follows.
-    pub(crate) fn is_last_word(&self, call: usize) -> bool {
+    /// Whether no later call of the same function asks about the transactions that this call follows.
+    pub(crate) fn is_last_poll(&self, call: usize) -> bool {
         let is_repeat =
             |mention: &Mention<'_>| mention.call > call && self.calls[mention.call].entry() == self.calls[call].entry();
         self.followed_by(call)
-            .all(|story| !story.mentions.iter().any(is_repeat))
+            .all(|transaction| !transaction.mentions.iter().any(is_repeat))
     }
 
     /// The calls that dealt with a call's transactions before it did.
     pub(crate) fn predecessors(&self, call: usize) -> Vec<usize> {
         let mut calls = Vec::new();
-        for story in self.followed_by(call) {
-            calls.push(story.sender);
+        for transaction in self.followed_by(call) {
+            calls.push(transaction.sender);
             calls.extend(
-                story
+                transaction
                     .mentions
                     .iter()
                     .map(|mention| mention.call)
@@ -218,23 +233,23 @@ impl<'a> Stories<'a> {
         calls
     }
 
-    /// The same call in another run of the test. Polls differ in number, so a follower stands for its last one there.
-    pub(crate) fn counterpart(&self, call: usize, other: &Stories<'_>) -> Option<usize> {
-        let by_order = |call| Call::counterpart(&self.calls, call, &other.calls);
-        let last_word = |story: &Story<'_>| {
-            let mentions = other.sent_by(by_order(story.sender)?).flat_map(|story| &story.mentions);
-            mentions
-                .map(|mention| mention.call)
-                .rfind(|index| other.calls[*index].entry() == self.calls[call].entry())
-        };
-        self.followed_by(call)
-            .next()
-            .and_then(last_word)
-            .or_else(|| by_order(call))
+    /// The same call in another run of the test.
+    pub(crate) fn counterpart(&self, call: usize, other: &TestActivity<'_>) -> Option<usize> {
+        // The number of polls varies between runs, so a poll is matched with its function's last poll there.
+        if let Some(followed) = self.followed_by(call).next()
+            && let Some(sender) = Call::counterpart(&self.calls, followed.sender, &other.calls)
+        {
+            let mut mentions = other.sent_by(sender).flat_map(|transaction| &transaction.mentions);
+            let entry = self.calls[call].entry();
+            if let Some(last_poll) = mentions.rfind(|mention| other.calls[mention.call].entry() == entry) {
+                return Some(last_poll.call);
+            }
+        }
+        Call::counterpart(&self.calls, call, &other.calls)
     }
 }
 
-/// Whether a request was told of a transaction's fate, or subscribed to that, while its caller waited.
+/// Whether a request received a transaction's status, or subscribed to it, while its caller waited.
 fn can_learn(request: &Event) -> bool {
     let is_told = request.facts.iter().any(|fact| matches!(fact, Fact::Told { .. }));
     (is_told || is_subscription(request)) && !is_in_background(request)

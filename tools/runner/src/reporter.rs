@@ -13,17 +13,17 @@ use sundog_terminal::{invocation::meant, say};
 const OUTPUT_LINES: usize = 20;
 const WARNING_LINES: usize = 5;
 
-pub(crate) struct Logbook<'a> {
+pub(crate) struct Reporter<'a> {
     args: &'a TestArgs,
     pub report: Report,
     pub accepted: Accepted,
 }
 
-impl<'a> Logbook<'a> {
+impl<'a> Reporter<'a> {
     pub(crate) fn open(args: &'a TestArgs) -> anyhow::Result<Self> {
         let report = Report::new(args.command_line(&args.selection()), args.shard);
         let accepted = Accepted::load(&args.acceptance)?;
-        let logbook = Self {
+        let reporter = Self {
             args,
             accepted,
             report: Report {
@@ -32,18 +32,18 @@ impl<'a> Logbook<'a> {
             },
         };
         // A directory that cannot be written is reported before any time is spent.
-        logbook.save()?;
-        Ok(logbook)
+        reporter.save()?;
+        Ok(reporter)
     }
 
     pub(crate) fn save(&self) -> anyhow::Result<()> {
-        self.args
-            .report
-            .as_deref()
-            .map_or(Ok(()), |directory| self.report.write(&meant(directory)))
+        match &self.args.report {
+            Some(directory) => self.report.write(&meant(directory)),
+            None => Ok(()),
+        }
     }
 
-    pub(crate) fn keep(&mut self, run: Run) -> anyhow::Result<()> {
+    pub(crate) fn record(&mut self, run: Run) -> anyhow::Result<()> {
         self.report.add(run);
         self.save()
     }
@@ -71,10 +71,8 @@ pub(crate) fn show_progress(name: &str) {
 /// Prints one line about a run of the whole command.
 pub(crate) fn print_result(name: &str, trial: &Trial) {
     let verdict = if trial.failure.is_some() { "FAILED" } else { "passed" };
-    let (seconds, faults) = (
-        trial.duration.as_secs_f64(),
-        counted(trial.record.faults().len(), "fault"),
-    );
+    let seconds = trial.duration.as_secs_f64();
+    let faults = counted(trial.record.faults().len(), "fault");
     let why = trial.failure.as_ref().map(|why| format!(", {why}")).unwrap_or_default();
     say(format_args!("{name:<8} {verdict} {seconds:>5.1} s  {faults}{why}"));
 }

@@ -1,4 +1,4 @@
-//! Finds out, without faults, which shortcuts a suite can bear, and whether it passes on today's mainnet.
+//! Finds out, without faults, which shortcuts a suite tolerates, and whether it passes on today's mainnet.
 //!
 //! The first calm run takes every shortcut and is like mainnet, so a suite that passes it needs no other.
 
@@ -9,28 +9,28 @@ pub(super) use mainnet::Breakage;
 use super::suite::Suite;
 use crate::{
     clusters::{Difference, Speed, mainnet_blockhash_time},
-    logbook::show_progress,
-    trial::{Setup, Trial, Trials},
+    reporter::show_progress,
+    trial::{Job, Setup, Trial},
 };
 use std::{collections::BTreeSet, time::Duration};
 use sundog_queries::text::counted;
 use sundog_terminal::tell;
 
-pub(super) struct Rehearsal<'a, 'b> {
+pub(super) struct Calibration<'a, 'b> {
     /// The jobs apart from the first.
-    others: Vec<Trials<'a>>,
+    others: Vec<Job<'a>>,
     /// The tests that passed a calm run, beside another run if there are several jobs.
     passed: Option<BTreeSet<&'b str>>,
     /// The tests that did not pass the run like mainnet, once it has been made.
     mainnet_suspects: Option<BTreeSet<&'b str>>,
     /// Whether every test passed that run.
-    pub bears_mainnet: bool,
-    /// Why the latest run that could not take place did not.
+    pub passes_like_mainnet: bool,
+    /// The error of the latest run that could not take place.
     error: Option<String>,
 }
 
-impl<'a, 'b> Rehearsal<'a, 'b> {
-    pub(crate) fn new(suite: &Suite<'b>, first: &Trials<'a>) -> anyhow::Result<Self> {
+impl<'a, 'b> Calibration<'a, 'b> {
+    pub(crate) fn new(suite: &Suite<'b>, first: &Job<'a>) -> anyhow::Result<Self> {
         // Copies of a suite can reach each other's files and databases anywhere, so only the user can allow several.
         let jobs = suite.args.jobs.unwrap_or(1);
         let mut others = Vec::new();
@@ -50,16 +50,16 @@ impl<'a, 'b> Rehearsal<'a, 'b> {
             others,
             passed: None,
             mainnet_suspects: None,
-            bears_mainnet: false,
+            passes_like_mainnet: false,
             error: None,
         })
     }
 
     /// Makes a run on the first job, and a calm one beside it if there is a second job.
-    pub(crate) fn accompany(
+    pub(crate) fn run_beside_calm_run(
         &mut self,
         suite: &Suite<'b>,
-        first: &mut Trials<'a>,
+        first: &mut Job<'a>,
         setup: &Setup,
     ) -> anyhow::Result<Trial> {
         let calm = suite.calm_setup(&suite.quick_tests, Speed::Instant);
@@ -68,58 +68,66 @@ impl<'a, 'b> Rehearsal<'a, 'b> {
         } else {
             &[]
         };
-        let (own, beside) = std::thread::scope(|scope| {
-            let beside = self
-                .others
-                .first_mut()
-                .map(|second| scope.spawn(|| second.run(&calm, differences)));
-            (
-                first.run(setup, &[]),
-                beside.map(|thread| thread.join().expect("a job does not panic")),
-            )
-        });
-        let own = self.settle(first, own)?;
-        let Some(beside) = beside else { return Ok(own) };
-        let beside = self.settle(first, beside)?;
 
-        // The calm run proves nothing if it won a fight over a port or a file, and so kept the other run from its faults.
+        let (own, beside) = std::thread::scope(|scope| {
+            let second_job = self.others.first_mut();
+            let thread = second_job.map(|job| scope.spawn(|| job.run(&calm, differences)));
+            let own = first.run(setup, &[]);
+            let beside = thread.map(|thread| thread.join().expect("a job does not panic"));
+            (own, beside)
+        });
+        let own = self.tolerate_error(first, own)?;
+        let Some(beside) = beside else { return Ok(own) };
+        let beside = self.tolerate_error(first, beside)?;
+
+        // The calm run proves nothing if it took a port or a file from the other run, which then missed its faults.
         let is_fair = own.record.faults().len() >= setup.watched.len() || setup.plan.kinds().is_empty();
         let passed = if differences.is_empty() {
             Some(suite.unchanged_in(&beside))
         } else {
             self.note_mainnet(suite, &beside)
         };
-        self.passed = passed.filter(|_| is_fair);
+        self.passed = if is_fair { passed } else { None };
         Ok(own)
     }
 
-    /// Returns the tests that bear the shortcuts, unless a failure leaves it open whether mainnet is to blame.
+    /// Records the run like mainnet, and returns the tests that tolerate the shortcuts.
+    ///
+    /// Returns `None` if any test went differently, because either a shortcut or mainnet may be the cause.
     fn note_mainnet(&mut self, suite: &Suite<'b>, trial: &Trial) -> Option<BTreeSet<&'b str>> {
-        self.mainnet_suspects = Some(
-            suite
-                .quick_tests
-                .iter()
-                .copied()
-                .filter(|id| !trial.has_passed(id))
-                .collect(),
-        );
-        self.bears_mainnet = self.mainnet_suspects.as_ref().is_some_and(BTreeSet::is_empty);
-        Some(suite.unchanged_in(trial)).filter(|passed| *passed == suite.quick_tests)
+        let suspects: BTreeSet<_> = suite
+            .quick_tests
+            .iter()
+            .copied()
+            .filter(|id| !trial.has_passed(id))
+            .collect();
+        self.passes_like_mainnet = suspects.is_empty();
+        self.mainnet_suspects = Some(suspects);
+
+        let unchanged = suite.unchanged_in(trial);
+        if unchanged == suite.quick_tests {
+            Some(unchanged)
+        } else {
+            None
+        }
     }
 
     /// The tests that mainnet's rent, consensus or blockhash lifetime breaks. Only the first shard looks for the cause.
-    pub(crate) fn try_mainnet(&mut self, suite: &Suite<'b>, first: &mut Trials<'a>) -> anyhow::Result<Vec<Breakage>> {
+    pub(crate) fn try_mainnet(&mut self, suite: &Suite<'b>, first: &mut Job<'a>) -> anyhow::Result<Vec<Breakage>> {
         if self.mainnet_suspects.is_none() && suite.has_time_for(Duration::ZERO) {
             show_progress("mainnet");
             let trial = first.run(&suite.calm_setup(&suite.quick_tests, Speed::Instant), &Difference::ALL);
-            let trial = self.settle(first, trial)?;
-            self.passed = self.note_mainnet(suite, &trial).filter(|_| self.others.is_empty());
+            let trial = self.tolerate_error(first, trial)?;
+            let passed = self.note_mainnet(suite, &trial);
+            // With several jobs, the tests must also pass side by side.
+            self.passed = if self.others.is_empty() { passed } else { None };
         }
 
         let mut suspects = self.mainnet_suspects.replace(BTreeSet::new()).unwrap_or_default();
         // On a busy machine, the quick run's chain falls behind the clock, and its blockhashes last too long.
         if suite.calm.record.blockhash_held > mainnet_blockhash_time()? {
-            (suspects, self.bears_mainnet) = (suite.quick_tests.clone(), false);
+            suspects = suite.quick_tests.clone();
+            self.passes_like_mainnet = false;
         }
         if suspects.is_empty() || suite.args.shard.is_some_and(|shard| shard.index > 1) {
             return Ok(Vec::new());
@@ -135,14 +143,14 @@ impl<'a, 'b> Rehearsal<'a, 'b> {
     }
 
     /// Narrows the suite's quick tests, and returns the further jobs that can run beside `first`.
-    pub(crate) fn finish(mut self, suite: &mut Suite<'b>, first: &mut Trials<'a>) -> anyhow::Result<Vec<Trials<'a>>> {
+    pub(crate) fn finish(mut self, suite: &mut Suite<'b>, first: &mut Job<'a>) -> anyhow::Result<Vec<Job<'a>>> {
         show_progress("quick");
         let all = suite.quick_tests.clone();
         let calm = suite.calm_setup(&all, Speed::Instant);
         let mut passed = all.clone();
         if self.passed.is_none() && suite.has_time_for(Duration::ZERO) {
             self.error = None;
-            passed = suite.unchanged_in(&self.accompany(suite, first, &calm)?);
+            passed = suite.unchanged_in(&self.run_beside_calm_run(suite, first, &calm)?);
         }
         if let Some(side_by_side) = &self.passed {
             passed = &passed & side_by_side;
@@ -151,6 +159,8 @@ impl<'a, 'b> Rehearsal<'a, 'b> {
         if !suite.has_time_for(Duration::ZERO) {
             return Ok(Vec::new());
         }
+
+        // The copies of the suite may have disturbed each other, so see whether more tests pass alone.
         if passed != all && !self.others.is_empty() {
             let why = if self.error.take().is_some() {
                 "two runs could not take place"
@@ -158,7 +168,7 @@ impl<'a, 'b> Rehearsal<'a, 'b> {
                 "the tests do not pass"
             };
             let alone = first.run(&calm, &[]);
-            let alone = suite.unchanged_in(&self.settle(first, alone)?);
+            let alone = suite.unchanged_in(&self.tolerate_error(first, alone)?);
             if alone.len() > passed.len() || alone.is_empty() {
                 tell(format_args!("{why} side by side, so the search gets one job"));
                 self.others.clear();
@@ -180,8 +190,9 @@ impl<'a, 'b> Rehearsal<'a, 'b> {
         Ok(self.others)
     }
 
-    /// The user's flags may not allow an instant chain, so an error is only printed. A lasting one ends a later run.
-    fn settle(&mut self, job: &Trials<'_>, trial: anyhow::Result<Trial>) -> anyhow::Result<Trial> {
+    /// Prints a run's error and returns an empty trial, because the user's flags may not allow an instant chain.
+    /// An error with another cause will end a later run.
+    fn tolerate_error(&mut self, job: &Job<'_>, trial: anyhow::Result<Trial>) -> anyhow::Result<Trial> {
         let cause = match trial {
             Err(error) if !job.is_interrupted() => format!("{error:#}"),
             trial => return trial,

@@ -87,7 +87,8 @@ fn a_claim_gets_one_verdict_whichever_call_makes_it_and_whatever_the_test_notice
                 .iter()
                 .zip(joined_and_split(send, &wait, &format!("{ending}, {test}")))
             {
-                let (calm, trial) = (run(calm), run(&faulted));
+                let calm = run(calm);
+                let trial = run(&faulted);
                 assert_eq!(
                     judge(&calm, &trial, "t0").map(|judgment| judgment.verdict),
                     Some(verdict),
@@ -136,7 +137,7 @@ fn a_call_that_only_submits_claims_success_by_its_fields() {
 }
 
 #[test]
-fn calls_that_only_look_at_a_transaction_are_innocent() {
+fn a_call_that_only_looks_up_a_transaction_gets_no_finding() {
     for (then, after_failure) in [
         ("status by-test, status in:fee, return result=number", None),
         ("history in:list, return result=list_of_1", None),
@@ -149,7 +150,8 @@ fn calls_that_only_look_at_a_transaction_are_innocent() {
     ] {
         let steps = |fault, then| format!("pay 5{fault} in:submit, return signature=s0.1, {then}, pass");
         let failed = after_failure.map_or(then.to_owned(), |ending| then.replacen("return result=true", ending, 1));
-        let (calm, trial) = (run(&steps("", then)), run(&steps(" fail-on-chain failed", &failed)));
+        let calm = run(&steps("", then));
+        let trial = run(&steps(" fail-on-chain failed", &failed));
         assert!(
             judge(&calm, &trial, "t0").is_none_or(|judgment| !judgment.verdict.fails(false)),
             "{then}"
@@ -193,10 +195,8 @@ fn a_second_calls_failure_that_has_a_reason_is_no_finding() {
 
 #[test]
 fn a_test_may_poll_through_the_product() {
-    let (no, yes) = (
-        "poll in:isPaid, throw result=false",
-        "status in:isPaid, return result=true",
-    );
+    let no = "poll in:isPaid, throw result=false";
+    let yes = "status in:isPaid, return result=true";
     let steps = |fault, polls: &[&str], end| {
         format!(
             "pay 5{fault} in:submit, return signature=s0.1, {}, {end}",
@@ -218,17 +218,20 @@ fn a_second_calls_error_is_quoted_unless_it_is_a_dependencys() {
     let [_, calm] = joined_and_split("", "status", "return result=true, pass");
     for (error, verdict) in [("you were not charged", Unclear), ("429 passed-on", TruthfulError)] {
         let [_, faulted] = joined_and_split("", "poll rate-limit", &format!("throw {error}, crash"));
-        let (calm, trial) = (run(&calm), run(&faulted));
+        let calm = run(&calm);
+        let trial = run(&faulted);
         let judgment = judge(&calm, &trial, "t0").expect("a note");
         assert!(judgment.verdict == verdict && judgment.is_quoted && judgment.detail.contains(error));
     }
 }
 
 #[test]
-fn both_shapes_get_the_same_faults() {
+fn the_plan_is_the_same_whether_one_call_or_two_send_and_confirm() {
     let [joined, split] = joined_and_split("", "status", "return result=true, pass").map(|steps| {
         let plan = Planner::new(&production(), true).plan(&run(&steps), |_| true);
-        BTreeSet::from_iter(plan.iter().map(|each| (each.label(), each.site.clone(), each.priority)))
+        plan.iter()
+            .map(|each| (each.label(), each.site.clone(), each.priority))
+            .collect::<BTreeSet<_>>()
     });
     assert_eq!(joined, split);
     assert!(
@@ -245,11 +248,14 @@ fn a_call_that_subscribes_before_it_sends_is_expected_to_notice_a_failure() {
             "pay 5{fault}, subscribe, return signature=s0.1, read by-test, fail"
         ));
         let events = &mut trial.record.events;
-        (events[0].began, events[1].began) = (events[1].began, events[0].began);
+        let first_began = events[0].began;
+        events[0].began = events[1].began;
+        events[1].began = first_began;
         events.swap(0, 1);
         trial
     };
-    let (calm, trial) = (steps(""), steps(" fail-on-chain failed"));
+    let calm = steps("");
+    let trial = steps(" fail-on-chain failed");
     assert_eq!(
         judge(&calm, &trial, "t0").map(|judgment| judgment.verdict),
         Some(FalseSuccess)
@@ -262,13 +268,15 @@ fn a_shared_sender_is_tried_with_each_call_that_awaits_it() {
     let plan = Planner::new(&production(), true).plan(&run(&["a", "b", "a"].map(test).join(", ")), |_| true);
     let failures = plan.iter().filter(|experiment| experiment.label() == "fail-on-chain");
     assert_eq!(
-        Vec::from_iter(failures.map(|experiment| experiment.entries.join(" "))),
+        failures
+            .map(|experiment| experiment.entries.join(" "))
+            .collect::<Vec<_>>(),
         ["submit a", "submit b"]
     );
 }
 
 #[test]
-fn a_wait_gets_an_error_on_each_path_to_a_helper() {
+fn a_polling_helper_gets_a_fault_for_each_place_that_calls_it() {
     let calm = run("pay 5, poll via:listen, poll via:loop, status via:loop, return, pass");
     let plan = Planner::new(&production(), true).plan(&calm, |_| true);
     let errors = plan

@@ -4,10 +4,10 @@ use crate::{
     attach::results::Status,
     clusters::{Difference, Speed},
     line::Line,
-    logbook::show_progress,
     report::{cause::Cause, coverage::Site, findings::Verdict},
+    reporter::show_progress,
     search::{calls::Call, judge::first_line, suite::Suite},
-    trial::{Trial, Trials},
+    trial::{Job, Trial},
 };
 use std::collections::BTreeSet;
 use sundog_localnet::FlagLine;
@@ -16,7 +16,7 @@ use sundog_terminal::tell;
 
 /// A test that fails in real time with one of mainnet's differences, and passes without it.
 pub(in crate::search) struct Breakage {
-    /// Stands in the place of a fault's name.
+    /// Shown instead of a fault's name.
     pub label: &'static str,
     pub site: Site,
     /// A finding if the product failed, and a note if only the test did.
@@ -25,10 +25,10 @@ pub(in crate::search) struct Breakage {
     pub trial: Trial,
 }
 
-/// `suspects` did not pass a quick run like mainnet, which may also be the fault of a shortcut.
+/// `suspects` did not pass a quick run like mainnet, but a shortcut may have caused that too.
 pub(super) fn diagnose<'b>(
     suite: &Suite<'b>,
-    job: &mut Trials<'_>,
+    job: &mut Job<'_>,
     suspects: BTreeSet<&'b str>,
 ) -> anyhow::Result<Vec<Breakage>> {
     // The same tests run each time, so that only the cluster differs.
@@ -39,11 +39,11 @@ pub(super) fn diagnose<'b>(
 
     let (broken, unexplained) = isolate(suspects, &mut |differences| {
         show_progress("mainnet");
-        let trial = suite
-            .has_time_for(time)
-            .then(|| job.run(&setup, differences))
-            .transpose()?;
-        Ok(trial.filter(|trial| !trial.is_cut_short))
+        if !suite.has_time_for(time) {
+            return Ok(None);
+        }
+        let trial = job.run(&setup, differences)?;
+        Ok(if trial.is_cut_short { None } else { Some(trial) })
     })?;
     if let Some(first) = unexplained.first() {
         let tests = counted(unexplained.len(), "test");
@@ -113,10 +113,11 @@ impl Breakage {
             Difference::BlockhashLifetime => "fetch the blockhash just before signing, and go by lastValidBlockHeight",
         };
         let given = &suite.args.localnet;
-        let users_slot = given
-            .sets_slots
-            .then(|| FlagLine::parse(&given.words)?.slot_time())
-            .transpose()?;
+        let users_slot = if given.sets_slots {
+            Some(FlagLine::parse(&given.words)?.slot_time()?)
+        } else {
+            None
+        };
         let cluster = difference.flags(users_slot)?.join(" ");
         let repeat = suite.args.repeat_line(&format!(
             "--conditions calm {} {cluster}",
@@ -154,17 +155,15 @@ fn blame(calm: &Trial, trial: &Trial, id: &str) -> (Verdict, Site, String) {
     }
 
     let error = trial.results.test(id).and_then(|test| test.error.as_deref());
-    let what = error.map_or("the test did not finish".to_owned(), |error| {
-        format!("the test failed with: {}", first_line(error))
-    });
-    (
-        Verdict::TestFailed,
-        Site {
-            line: id.to_owned(),
-            method: "(test)".to_owned(),
-        },
-        what,
-    )
+    let what = match error {
+        Some(error) => format!("the test failed with: {}", first_line(error)),
+        None => "the test did not finish".to_owned(),
+    };
+    let site = Site {
+        line: id.to_owned(),
+        method: "(test)".to_owned(),
+    };
+    (Verdict::TestFailed, site, what)
 }
 
 #[cfg(test)]
@@ -195,7 +194,10 @@ mod tests {
         let tests = BTreeSet::from(["rent", "blockhash", "two at once", "a shortcut", "running alone"]);
         let (broken, open) =
             isolate(tests.clone(), &mut |differences| Ok(Some(run_of(differences)))).expect("no error");
-        let named = Vec::from_iter(broken.iter().map(|(difference, test, _)| (*difference, *test)));
+        let named: Vec<_> = broken
+            .iter()
+            .map(|(difference, test, _)| (*difference, *test))
+            .collect();
         assert_eq!(
             named,
             [(Difference::Rent, "rent"), (Difference::BlockhashLifetime, "blockhash")]

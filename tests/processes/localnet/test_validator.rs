@@ -89,7 +89,8 @@ fn cloning_trusts_the_certificates_in_ssl_cert_file() -> anyhow::Result<()> {
     let trusted = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
     let other = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
     let key = PrivateKeyDer::Pkcs8(trusted.signing_key.serialize_der().into());
-    let config = ServerConfig::builder()
+    let config = ServerConfig::builder_with_provider(rustls::crypto::aws_lc_rs::default_provider().into())
+        .with_safe_default_protocol_versions()?
         .with_no_client_auth()
         .with_single_cert(vec![trusted.cert.der().clone()], key)?;
     let config = Arc::new(config);

@@ -6,7 +6,7 @@ use super::{
 };
 use rustls::{
     ClientConfig,
-    crypto::ring,
+    crypto::aws_lc_rs,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
     sign::{CertifiedKey, SingleCertAndKey},
     version::{TLS12, TLS13},
@@ -61,8 +61,7 @@ pub(super) fn connector(settings: &Settings) -> Result<MakeRustlsConnect, String
     let versions = [(2, &TLS12), (3, &TLS13)]
         .into_iter()
         .filter(|(minor, _)| allowed.contains(minor));
-    #[expect(deprecated, reason = "the other provider needs a C build of AWS-LC")]
-    let builder = ClientConfig::builder_with_provider(ring::default_provider().into())
+    let builder = ClientConfig::builder_with_provider(aws_lc_rs::default_provider().into())
         .with_protocol_versions(&versions.map(|(_, version)| version).collect::<Vec<_>>())
         .map_err(|_| "the TLS protocol versions must include TLSv1.2 or TLSv1.3")?
         .dangerous()
@@ -96,7 +95,7 @@ fn identity(certificate: &Path, settings: &Settings) -> Result<SingleCertAndKey,
         .file("sslkey", ".postgresql/postgresql.key")
         .ok_or("sslcert has no key; give sslkey=FILE")?;
     let keys: Vec<PrivateKeyDer<'static>> = read_pem(&path, "unencrypted private key")?;
-    let key = ring::sign::any_supported_type(&keys[0]).map_err(|error| format!("{}: {error}", path.display()))?;
+    let key = aws_lc_rs::sign::any_supported_type(&keys[0]).map_err(|error| format!("{}: {error}", path.display()))?;
     Ok(CertifiedKey::new(read_pem(certificate, "certificate")?, key).into())
 }
 

@@ -8,7 +8,7 @@ use rustls::{
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
         verify_server_name,
     },
-    crypto::{self, WebPkiSupportedAlgorithms, ring},
+    crypto::{self, WebPkiSupportedAlgorithms, aws_lc_rs},
     pki_types::{CertificateDer, CertificateRevocationListDer, ServerName, UnixTime},
     server::ParsedCertificate,
 };
@@ -38,8 +38,7 @@ impl Verifier {
             roots.is_some() || !checks_name,
             "a name means nothing without a trusted chain"
         );
-        #[expect(deprecated, reason = "the other provider needs a C build of AWS-LC")]
-        let provider = ring::default_provider();
+        let provider = aws_lc_rs::default_provider();
         let algorithms = provider.signature_verification_algorithms;
         let chains = roots.clone().map(|roots| {
             let mut store = RootCertStore::empty();

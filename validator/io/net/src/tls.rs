@@ -52,6 +52,7 @@ impl Credentials {
         let mut pkcs8 = PKCS8_PREFIX.to_vec();
         pkcs8.extend_from_slice(&identity.to_bytes()[..32]);
         let key = PrivatePkcs8KeyDer::from(pkcs8);
+
         let pair = rcgen::KeyPair::from_pkcs8_der_and_sign_algo(&key, &rcgen::PKCS_ED25519)?;
         let mut params = rcgen::CertificateParams::new(vec!["localhost".to_owned()])?;
         params.distinguished_name.push(rcgen::DnType::CommonName, "Solana node");
@@ -81,7 +82,7 @@ impl Credentials {
         hmac_sha256(&self.key.secret_pkcs8_der()[PKCS8_PREFIX.len()..], purpose)
     }
 
-    fn parts(&self) -> (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>) {
+    fn chain_and_key(&self) -> (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>) {
         (
             vec![self.certificate.clone()],
             PrivateKeyDer::Pkcs8(self.key.clone_key()),
@@ -93,7 +94,7 @@ impl Credentials {
     /// # Errors
     /// If TLS refuses the certificate.
     pub fn server(&self, alpn: &[u8]) -> Result<Arc<quinn::crypto::rustls::QuicServerConfig>, TlsError> {
-        Ok(Arc::new(self.accepting(alpn)?.try_into()?))
+        Ok(Arc::new(self.server_config(alpn)?.try_into()?))
     }
 
     /// TLS under QUIC for opening connections of this protocol.
@@ -101,7 +102,7 @@ impl Credentials {
     /// # Errors
     /// If TLS refuses the certificate.
     pub fn client(&self, alpn: &[u8]) -> Result<Arc<quinn::crypto::rustls::QuicClientConfig>, TlsError> {
-        Ok(Arc::new(self.opening(alpn)?.try_into()?))
+        Ok(Arc::new(self.client_config(alpn)?.try_into()?))
     }
 
     /// TLS over TCP for accepting connections of this protocol. Sessions are not resumed: every connection proves its
@@ -110,7 +111,7 @@ impl Credentials {
     /// # Errors
     /// If TLS refuses the certificate.
     pub(crate) fn tls_server(&self, alpn: &[u8]) -> Result<Arc<rustls::ServerConfig>, TlsError> {
-        let mut config = self.accepting(alpn)?;
+        let mut config = self.server_config(alpn)?;
         config.send_tls13_tickets = 0;
         Ok(Arc::new(config))
     }
@@ -120,15 +121,15 @@ impl Credentials {
     /// # Errors
     /// If TLS refuses the certificate.
     pub fn tls_client(&self, alpn: &[u8]) -> Result<Arc<rustls::ClientConfig>, TlsError> {
-        let mut config = self.opening(alpn)?;
+        let mut config = self.client_config(alpn)?;
         config.resumption = rustls::client::Resumption::disabled();
         Ok(Arc::new(config))
     }
 
-    fn accepting(&self, alpn: &[u8]) -> Result<rustls::ServerConfig, TlsError> {
+    fn server_config(&self, alpn: &[u8]) -> Result<rustls::ServerConfig, TlsError> {
         let provider = provider();
         let verifier = Arc::new(HandshakeOnly(provider.signature_verification_algorithms));
-        let (chain, key) = self.parts();
+        let (chain, key) = self.chain_and_key();
         let mut config = rustls::ServerConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])?
             .with_client_cert_verifier(verifier)
@@ -138,10 +139,10 @@ impl Credentials {
         Ok(config)
     }
 
-    fn opening(&self, alpn: &[u8]) -> Result<rustls::ClientConfig, TlsError> {
+    fn client_config(&self, alpn: &[u8]) -> Result<rustls::ClientConfig, TlsError> {
         let provider = provider();
         let verifier = Arc::new(HandshakeOnly(provider.signature_verification_algorithms));
-        let (chain, key) = self.parts();
+        let (chain, key) = self.chain_and_key();
         let mut config = rustls::ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])?
             .dangerous()
@@ -155,22 +156,21 @@ impl Credentials {
 /// HMAC-SHA-256 (RFC 2104) under a key of at most 64 bytes.
 #[must_use]
 pub fn hmac_sha256(key: &[u8], message: &[u8]) -> [u8; 32] {
-    let suite = rustls::crypto::ring::cipher_suite::TLS13_AES_128_GCM_SHA256;
+    let suite = rustls::crypto::aws_lc_rs::cipher_suite::TLS13_AES_128_GCM_SHA256;
     let hkdf = suite.tls13().expect("a suite of TLS 1.3").hkdf_provider;
     let tag = hkdf.hmac_sign(&OkmBlock::new(key), message);
     tag.as_ref().try_into().expect("SHA-256 makes 32 bytes")
 }
 
-/// The ring provider, with Ed25519 as the only signature scheme.
+/// The AWS-LC provider, with Ed25519 as the only signature scheme.
 fn provider() -> Arc<CryptoProvider> {
-    #[expect(deprecated, reason = "the other provider needs a C build of AWS-LC")]
-    let mut provider = rustls::crypto::ring::default_provider();
-    let all = provider.signature_verification_algorithms.mapping;
-    let index = all
+    let mut provider = rustls::crypto::aws_lc_rs::default_provider();
+    let schemes = provider.signature_verification_algorithms.mapping;
+    let index = schemes
         .iter()
         .position(|(scheme, _)| *scheme == SignatureScheme::ED25519)
-        .expect("ring knows Ed25519");
-    let mapping = &all[index..=index];
+        .expect("AWS-LC supports Ed25519");
+    let mapping = &schemes[index..=index];
     provider.signature_verification_algorithms = WebPkiSupportedAlgorithms {
         all: mapping[0].1,
         mapping,
@@ -190,22 +190,25 @@ pub(crate) fn peer_identity(connection: &quinn::Connection) -> Option<Pubkey> {
 #[must_use]
 pub(crate) fn tcp_identity(connection: &rustls::CommonState, alpn: &[u8]) -> Option<Pubkey> {
     // A peer that offers no protocol at all passes the handshake.
-    connection.alpn_protocol().filter(|chosen| *chosen == alpn)?;
+    if connection.alpn_protocol() != Some(alpn) {
+        return None;
+    }
     identity_of(connection.peer_certificates()?.first()?)
 }
 
-/// The Ed25519 key of a certificate. A certificate that seems to contain two such keys is refused, since one of them is
-/// a trap.
+/// The Ed25519 key of a certificate. This searches for the key's prefix instead of parsing the DER, so it refuses a
+/// certificate with two matches: one could be a victim's key, planted beside the one that signed the handshake.
 #[must_use]
 pub(crate) fn identity_of(certificate: &[u8]) -> Option<Pubkey> {
     let mut matches = certificate
         .windows(SPKI_PREFIX.len())
         .enumerate()
-        .filter(|(_, w)| *w == SPKI_PREFIX);
+        .filter(|(_, window)| *window == SPKI_PREFIX);
     let (index, _) = matches.next()?;
     if matches.next().is_some() {
         return None;
     }
+
     let start = index + SPKI_PREFIX.len();
     let key: [u8; 32] = certificate.get(start..start + 32)?.try_into().ok()?;
     Some(Pubkey::new_from_array(key))
@@ -215,13 +218,15 @@ pub(crate) fn identity_of(certificate: &[u8]) -> Option<Pubkey> {
 #[derive(Debug)]
 struct HandshakeOnly(WebPkiSupportedAlgorithms);
 
-fn has_identity(certificate: &CertificateDer<'_>) -> Result<(), rustls::Error> {
-    let missing = || rustls::Error::General("the certificate has no Ed25519 key".into());
-    identity_of(certificate).map(drop).ok_or_else(missing)
+fn require_identity(certificate: &CertificateDer<'_>) -> Result<(), rustls::Error> {
+    match identity_of(certificate) {
+        Some(_) => Ok(()),
+        None => Err(rustls::Error::General("the certificate has no Ed25519 key".into())),
+    }
 }
 
 /// How both sides check signatures: with TLS 1.3 and Ed25519 only. The two traits have the same methods.
-macro_rules! signatures {
+macro_rules! signature_verification_methods {
     () => {
         fn verify_tls12_signature(
             &self,
@@ -256,10 +261,10 @@ impl ServerCertVerifier for HandshakeOnly {
         _ocsp: &[u8],
         _now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        has_identity(end_entity).map(|()| ServerCertVerified::assertion())
+        require_identity(end_entity).map(|()| ServerCertVerified::assertion())
     }
 
-    signatures!();
+    signature_verification_methods!();
 }
 
 impl ClientCertVerifier for HandshakeOnly {
@@ -273,10 +278,10 @@ impl ClientCertVerifier for HandshakeOnly {
         _intermediates: &[CertificateDer<'_>],
         _now: UnixTime,
     ) -> Result<ClientCertVerified, rustls::Error> {
-        has_identity(end_entity).map(|()| ClientCertVerified::assertion())
+        require_identity(end_entity).map(|()| ClientCertVerified::assertion())
     }
 
-    signatures!();
+    signature_verification_methods!();
 }
 
 #[cfg(test)]
@@ -302,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn hmac_is_as_in_rfc_4231() {
+    fn hmac_matches_the_rfc_4231_test_vector() {
         let tag = hmac_sha256(b"Jefe", b"what do ya want for nothing?");
         let expected = "5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843";
         assert_eq!(

@@ -2,31 +2,32 @@
 
 use std::collections::VecDeque;
 
-/// Transactions that are kept: as many as one leader holds, some 50 MB at most. RPC refuses any beyond that
-/// ([`Backlog::takes`]); those that arrive all the same are dropped.
+/// The capacity of the retry pool: as many transactions as one leader holds, about 50 MB at most. RPC refuses any more
+/// ([`Backlog::takes`]), and those that arrive anyway are dropped.
 pub const SUBMISSIONS_MAX: usize = 16_384;
 
-/// Blocks within which a transaction must land, counted from the one whose hash it names: MAX_PROCESSING_AGE.
+/// For how many blocks a blockhash is valid: Agave's `MAX_PROCESSING_AGE`.
 pub const VALID_BLOCKS: u64 = 150;
 
-/// Transactions accepted however slowly they land: 14 in each of 150 blocks, which any machine can execute.
-const TAKEN_AT_FIRST: u64 = 2_048;
+/// How many transactions may be pending however slowly they land: 14 for each of 150 blocks, which any machine can
+/// execute.
+const BASE_ALLOWANCE: u64 = 2_048;
 
-/// Transactions accepted however few blocks they have left: they may well land in the next one.
-const TAKEN_AT_LEAST: u64 = 64;
+/// How many transactions may be pending however few blocks they have left, because they may land in the next one.
+const ALLOWANCE_MIN: u64 = 64;
 
-/// How many blocks' worth of transactions may wait while the cluster has time to spare. A little more than one is under
-/// way at any load, and the rest lets the load grow.
-const WAITING_BLOCKS: u64 = 3;
+/// How many blocks' worth of transactions may be pending while the cluster has spare capacity. A little more than one
+/// is in flight at any load, and the rest lets the load grow.
+const PENDING_BLOCKS: u64 = 3;
 
-/// With this [`Backlog::delay_percent`] the nodes have no time to spare. One block's worth may wait then, so the load
-/// stops growing, and with a longer delay it shrinks.
+/// At this [`Backlog::delay_percent`], the cluster has no spare capacity. One block's worth may then be pending, so the
+/// load stops growing. With a longer delay, it shrinks.
 pub(crate) const LATE_PERCENT: u64 = 15;
 
-/// Number of recent blocks over which landed transactions are averaged.
-const COUNTED_BLOCKS: u64 = 2;
+/// How many recent blocks the landing rate is averaged over.
+const AVERAGED_BLOCKS: u64 = 2;
 
-/// The transactions from RPC that wait to land, and how fast they do.
+/// The transactions from RPC that are pending, and how fast they land.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Backlog {
     /// Transactions that RPC has submitted since the node started.
@@ -40,21 +41,26 @@ pub struct Backlog {
 }
 
 impl Backlog {
-    /// Whether to accept one more transaction, which has `blocks_left` blocks left to land in. `handed_in` is how many
-    /// RPC has submitted by now: some may have been on their way when this backlog was recorded.
+    /// Whether to accept one more transaction, which has `blocks_left` blocks left to land in. `submitted_now` is
+    /// RPC's own count of submissions, which includes those that were in flight when this backlog was recorded.
     ///
     /// Only half of the recent landing rate is assumed for the blocks to come, so that accepted transactions still land
     /// when other clients send more or the machine is busy.
     #[must_use]
-    pub fn takes(&self, handed_in: u64, blocks_left: u64) -> bool {
-        let waiting = self.waiting.saturating_add(handed_in.saturating_sub(self.submitted));
-        let lands = self
-            .landed_per_block
-            .saturating_mul(blocks_left.min(2 * WAITING_BLOCKS))
-            / 2;
-        let lands = lands.min(self.landed_per_block.saturating_mul(LATE_PERCENT) / self.delay_percent.max(1));
-        let at_first = TAKEN_AT_FIRST * blocks_left.min(VALID_BLOCKS) / VALID_BLOCKS;
-        waiting < lands.max(at_first).clamp(TAKEN_AT_LEAST, SUBMISSIONS_MAX as u64)
+    pub fn takes(&self, submitted_now: u64, blocks_left: u64) -> bool {
+        let in_flight = submitted_now.saturating_sub(self.submitted);
+        let pending = self.waiting.saturating_add(in_flight);
+
+        // The landing rate sets the limit, unless the blockhash expires soon or confirmations are late.
+        let blocks_ahead = blocks_left.min(2 * PENDING_BLOCKS);
+        let limit_by_expiry = self.landed_per_block.saturating_mul(blocks_ahead) / 2;
+        let limit_by_delay = self.landed_per_block.saturating_mul(LATE_PERCENT) / self.delay_percent.max(1);
+        let limit_by_rate = limit_by_expiry.min(limit_by_delay);
+
+        // An idle cluster has a landing rate of zero, and must still accept a burst.
+        let base_allowance = BASE_ALLOWANCE * blocks_left.min(VALID_BLOCKS) / VALID_BLOCKS;
+        let limit = limit_by_rate.max(base_allowance);
+        pending < limit.clamp(ALLOWANCE_MIN, SUBMISSIONS_MAX as u64)
     }
 }
 
@@ -69,13 +75,12 @@ impl Landings {
     /// Records that `landed` transactions are in the blocks after the last reported height, up to this one.
     pub(crate) fn note(&mut self, block_height: u64, landed: u64) {
         match self.blocks.back_mut() {
-            Some((height, before)) if *height >= block_height => *before += landed,
+            Some((height, count)) if *height >= block_height => *count += landed,
             _ => self.blocks.push_back((block_height, landed)),
         }
-        while self
-            .blocks
-            .front()
-            .is_some_and(|(height, _)| height + COUNTED_BLOCKS <= block_height)
+
+        while let Some((height, _)) = self.blocks.front()
+            && height + AVERAGED_BLOCKS <= block_height
         {
             self.blocks.pop_front();
         }
@@ -83,7 +88,7 @@ impl Landings {
 
     /// How many land in a block, on average.
     pub(crate) fn per_block(&self) -> u64 {
-        self.blocks.iter().map(|(_, landed)| landed).sum::<u64>() / COUNTED_BLOCKS
+        self.blocks.iter().map(|(_, landed)| landed).sum::<u64>() / AVERAGED_BLOCKS
     }
 }
 
@@ -92,54 +97,56 @@ mod tests {
     use super::*;
 
     #[track_caller]
-    fn check((waiting, landed_per_block): (u64, u64), blocks_left: u64, taken: u64) {
+    fn check((waiting, landed_per_block): (u64, u64), blocks_left: u64, accepted: u64) {
         let backlog = Backlog {
             submitted: 100,
             waiting,
             landed_per_block,
             delay_percent: 0,
         };
-        let handed_in = (100..)
-            .find(|handed_in| !backlog.takes(*handed_in, blocks_left))
+        let submitted_now = (100..)
+            .find(|submitted_now| !backlog.takes(*submitted_now, blocks_left))
             .expect("there is an end");
-        assert_eq!(handed_in - 100, taken);
+        assert_eq!(submitted_now - 100, accepted);
     }
 
     #[test]
-    fn no_more_is_taken_than_can_land() {
-        check((0, 0), 150, TAKEN_AT_FIRST);
+    fn rpc_accepts_no_more_transactions_than_can_land() {
+        check((0, 0), 150, BASE_ALLOWANCE);
         check((2_000, 0), 150, 48);
         check((2_000, 80), 150, 48);
         check((2_000, 2_000), 150, 4_000);
         check((2_000, 2_000), 3, 1_000);
         check((9_000, 80), 150, 0);
-        check((0, 80), 1, TAKEN_AT_LEAST);
-        check((0, 0), 0, TAKEN_AT_LEAST);
+        check((0, 80), 1, ALLOWANCE_MIN);
+        check((0, 0), 0, ALLOWANCE_MIN);
         check((0, 100_000), 150, SUBMISSIONS_MAX as u64);
     }
 
     #[test]
-    fn the_later_blocks_are_confirmed_the_less_is_taken() {
-        let taken = |delay_percent| {
+    fn rpc_accepts_fewer_transactions_as_confirmations_get_later() {
+        let accepted = |delay_percent| {
             let backlog = Backlog {
                 landed_per_block: 5_000,
                 delay_percent,
                 ..Backlog::default()
             };
             (0..)
-                .take_while(|handed_in| backlog.takes(*handed_in, VALID_BLOCKS))
+                .take_while(|submitted_now| backlog.takes(*submitted_now, VALID_BLOCKS))
                 .count()
         };
         assert_eq!(
-            [1, LATE_PERCENT, 2 * LATE_PERCENT, 999].map(taken),
+            [1, LATE_PERCENT, 2 * LATE_PERCENT, 999].map(accepted),
             [15_000, 5_000, 2_500, 2_048]
         );
     }
 
     #[test]
-    fn what_landed_long_ago_says_nothing() {
+    fn the_landing_rate_ignores_old_blocks() {
         let mut landings = Landings::default();
-        (1..=32).for_each(|height| landings.note(height, 100));
+        for height in 1..=32 {
+            landings.note(height, 100);
+        }
         assert_eq!(landings.per_block(), 100);
         landings.note(33, 0);
         assert_eq!(landings.per_block(), 50);
@@ -148,9 +155,11 @@ mod tests {
     }
 
     #[test]
-    fn however_often_it_is_told_the_same_height_little_is_kept() {
+    fn reports_for_the_same_height_share_one_entry() {
         let mut landings = Landings::default();
-        (0..1_000).for_each(|_| landings.note(1, 16));
+        for _ in 0..1_000 {
+            landings.note(1, 16);
+        }
         assert_eq!((landings.blocks.len(), landings.per_block()), (1, 8_000));
     }
 }

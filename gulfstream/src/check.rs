@@ -1,4 +1,4 @@
-//! The one place where a packet becomes a verified transaction. Pure.
+//! The one place where a packet becomes a verified transaction. It has no state, so any thread can run it.
 
 use crate::DropReason;
 use crate::price::{Price, price};
@@ -16,7 +16,7 @@ use sundog_types::{
 /// Maximum number of top-level instructions in one transaction (SIMD-160).
 pub(crate) const INSTRUCTIONS_MAX: usize = 64;
 
-/// Accounts that one transaction may lock (gate increase_tx_account_lock_limit).
+/// The most accounts that one transaction may lock, with the feature gate `increase_tx_account_lock_limit`.
 pub(crate) const LOCKS_MAX: usize = 128;
 
 /// Maximum numbers of signatures and static keys that fit in a packet (protocol/transactions.md#sanity).
@@ -26,8 +26,9 @@ const STATIC_KEYS_MAX: usize = 38;
 /// An account index is one byte.
 const ACCOUNTS_MAX: usize = 256;
 
-/// A transaction that is well formed, locks no more than it may, and carries valid signatures. Only [`check_packets`] makes
-/// one. Whether its payer can pay and its blockhash is recent enough is for a bank to decide.
+/// A transaction that is well formed, is within the lock limit, and has valid signatures.
+///
+/// Only [`check_packets`] makes one. The bank decides whether its payer can pay and its blockhash is recent enough.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VerifiedTransaction {
     packet: Bytes,
@@ -37,7 +38,7 @@ pub struct VerifiedTransaction {
     is_vote: bool,
     /// When the machine received it.
     pub(crate) held_since: Option<Now>,
-    /// Whether it was sent to another leader, by this node or before it arrived here.
+    /// Whether we have forwarded it, or it was forwarded to us.
     pub(crate) forwarded: bool,
 }
 
@@ -77,7 +78,7 @@ impl VerifiedTransaction {
             .unwrap_or_default()
     }
 
-    /// Hash of the signed message, by which a bank recognises a repeated transaction
+    /// Hash of the signed message, by which a bank recognizes a repeated transaction
     /// (protocol/transactions.md#identity).
     #[must_use]
     pub fn message_hash(&self) -> Hash {
@@ -90,7 +91,7 @@ impl VerifiedTransaction {
         self.price
     }
 
-    /// Since when it waits for this node to lead.
+    /// When it began to wait for our blocks.
     #[must_use]
     pub fn held_since(&self) -> Option<Now> {
         self.held_since
@@ -105,7 +106,7 @@ impl VerifiedTransaction {
 
 #[cfg(test)]
 impl VerifiedTransaction {
-    /// An unsigned one, for tests that need many.
+    /// Skips verification, for tests that need many transactions.
     pub(crate) fn unchecked(transaction: &VersionedTransaction) -> Self {
         let packet = Bytes::from(sundog_types::transaction::encode_transaction(transaction));
         let decoded = decode_whole_transaction(&packet).expect("what was encoded decodes");
@@ -113,44 +114,52 @@ impl VerifiedTransaction {
     }
 }
 
-/// Checks each packet's size, form, indexes and locks, and then its signatures, since they cost the most
-/// (protocol/transactions.md#sanity, protocol/transactions.md#signatures). The signatures are verified together, but each
-/// packet is judged on its own, by the first rule that it breaks.
+/// Sanitizes each packet, and then verifies its signatures, which cost the most (protocol/transactions.md#sanity,
+/// protocol/transactions.md#signatures).
+///
+/// The signatures of all packets are verified in one call, but each packet gets its own result. An error names the first
+/// rule that the packet breaks.
 #[must_use]
 pub fn check_packets(packets: &[Bytes], verifier: &Verifier) -> Vec<Result<VerifiedTransaction, DropReason>> {
-    let shaped: Vec<_> = packets.iter().map(|packet| check_shape(packet)).collect();
+    let sanitized: Vec<_> = packets.iter().map(|packet| sanitize(packet)).collect();
+
     let mut checks = Vec::with_capacity(packets.len());
-    for (packet, decoded) in packets.iter().zip(&shaped) {
+    for (packet, decoded) in packets.iter().zip(&sanitized) {
         let Ok(decoded) = decoded else { continue };
-        let (transaction, message) = (&decoded.transaction, decoded.message_bytes(packet));
-        let signed = transaction
-            .signatures
-            .iter()
-            .zip(transaction.message.static_account_keys());
-        checks.extend(signed.map(|(signature, signer)| Check {
+        let message = decoded.message_bytes(packet);
+        let signatures = &decoded.transaction.signatures;
+        let signers = decoded.transaction.message.static_account_keys();
+        checks.extend(signatures.iter().zip(signers).map(|(signature, signer)| Check {
             signer,
             message,
             signature,
         }));
     }
-    // Strict: no malleable S, no point of small order, no batch equation.
-    let mut answers = verifier.holds_all(&checks).into_iter();
-    let judge = |(packet, decoded): (&Bytes, Result<DecodedTransaction, DropReason>)| {
+
+    // Verification is strict: no malleable S, no point of small order, no batch equation.
+    let mut verdicts = verifier.holds_all(&checks).into_iter();
+
+    let result_of = |(packet, decoded): (&Bytes, Result<DecodedTransaction, DropReason>)| {
         let decoded = decoded?;
-        // Consume all answers of this transaction, even after a signature that does not hold.
-        let own = answers.by_ref().take(decoded.transaction.signatures.len());
-        let signed = own.fold(true, |all, holds| all & holds) || verifier.is_impersonation(&decoded.transaction);
-        if signed {
+
+        // Do not stop at an invalid signature, or the next transaction would read this one's remaining verdicts.
+        let mut are_all_valid = true;
+        for is_valid in verdicts.by_ref().take(decoded.transaction.signatures.len()) {
+            are_all_valid &= is_valid;
+        }
+
+        // On a chain with a cheat authority, that authority may sign in place of the real signers.
+        if are_all_valid || verifier.is_impersonation(&decoded.transaction) {
             Ok(verified(packet, decoded))
         } else {
             Err(DropReason::BadSignature)
         }
     };
-    packets.iter().zip(shaped).map(judge).collect()
+    packets.iter().zip(sanitized).map(result_of).collect()
 }
 
-/// Checks everything but the signatures.
-fn check_shape(packet: &[u8]) -> Result<DecodedTransaction, DropReason> {
+/// Decodes a packet, and checks everything but its signatures.
+fn sanitize(packet: &[u8]) -> Result<DecodedTransaction, DropReason> {
     if packet.len() > size_limit(packet) {
         return Err(DropReason::TooLarge);
     }
@@ -158,7 +167,8 @@ fn check_shape(packet: &[u8]) -> Result<DecodedTransaction, DropReason> {
         DecodeError::Version(_) => DropReason::Version,
         _ => DropReason::Malformed,
     })?;
-    broken_rule(&decoded.transaction).map_or(Ok(decoded), Err)
+    check_sanity_rules(&decoded.transaction)?;
+    Ok(decoded)
 }
 
 fn verified(packet: &Bytes, decoded: DecodedTransaction) -> VerifiedTransaction {
@@ -179,54 +189,56 @@ fn are_distinct(keys: &[Pubkey]) -> bool {
     (1..keys.len()).all(|index| !keys[..index].contains(&keys[index]))
 }
 
-/// The first rule about counts, indexes and locks that a transaction breaks.
-fn broken_rule(transaction: &VersionedTransaction) -> Option<DropReason> {
+/// Checks a transaction's counts, indexes and locks, and reports the first rule that it breaks.
+fn check_sanity_rules(transaction: &VersionedTransaction) -> Result<(), DropReason> {
     let message = &transaction.message;
-    let (header, keys, instructions) = (message.header(), message.static_account_keys(), message.instructions());
-    let (signatures, signers) = (
-        transaction.signatures.len(),
-        usize::from(header.num_required_signatures),
-    );
+    let header = message.header();
+    let keys = message.static_account_keys();
+    let instructions = message.instructions();
     let lookups = message.address_table_lookups().unwrap_or_default();
-    let loads = |lookup: &MessageAddressTableLookup| lookup.writable_indexes.len() + lookup.readonly_indexes.len();
-    let accounts = keys.len() + lookups.iter().map(loads).sum::<usize>();
-    let is_sane = |instruction: &CompiledInstruction| {
+    let is_legacy = matches!(message, VersionedMessage::Legacy(_));
+    let is_v1 = matches!(message, VersionedMessage::V1(_));
+
+    let signatures = transaction.signatures.len();
+    let signers = usize::from(header.num_required_signatures);
+    let signatures_match_header = (1..=SIGNATURES_MAX).contains(&signatures) && signatures == signers;
+    // The fee payer is the first signer, and read-only signers come last.
+    let is_payer_writable = header.num_readonly_signed_accounts < header.num_required_signatures;
+    let keys_cover_header = signers + usize::from(header.num_readonly_unsigned_accounts) <= keys.len();
+
+    let accounts = keys.len() + lookups.iter().map(loaded_accounts).sum::<usize>();
+    let are_lookups_valid = lookups.iter().all(|lookup| loaded_accounts(lookup) > 0) && accounts <= ACCOUNTS_MAX;
+    let has_valid_indexes = |instruction: &CompiledInstruction| {
+        // A program must be a static key other than the fee payer.
         (1..keys.len()).contains(&usize::from(instruction.program_id_index))
             && instruction.accounts.iter().all(|index| usize::from(*index) < accounts)
     };
-    let is_v1 = matches!(message, VersionedMessage::V1(_));
+
     let rules = [
-        (
-            (1..=SIGNATURES_MAX).contains(&signatures) && signatures == signers,
-            DropReason::SignatureCount,
-        ),
-        // The payer is the first signer and must be writable.
-        (
-            header.num_readonly_signed_accounts < header.num_required_signatures,
-            DropReason::SignatureCount,
-        ),
-        (
-            signers + usize::from(header.num_readonly_unsigned_accounts) <= keys.len(),
-            DropReason::Unsanitary,
-        ),
+        (signatures_match_header, DropReason::SignatureCount),
+        (is_payer_writable, DropReason::SignatureCount),
+        (keys_cover_header, DropReason::Unsanitary),
         (is_v1 || keys.len() <= STATIC_KEYS_MAX, DropReason::Unsanitary),
-        (
-            !instructions.is_empty() || !matches!(message, VersionedMessage::Legacy(_)),
-            DropReason::NoInstructions,
-        ),
+        (!is_legacy || !instructions.is_empty(), DropReason::NoInstructions),
         (instructions.len() <= INSTRUCTIONS_MAX, DropReason::TooManyInstructions),
-        (
-            lookups.iter().all(|lookup| loads(lookup) > 0) && accounts <= ACCOUNTS_MAX,
-            DropReason::Unsanitary,
-        ),
-        (instructions.iter().all(is_sane), DropReason::Unsanitary),
-        // Keys from lookup tables are not known here; the bank checks those.
+        (are_lookups_valid, DropReason::Unsanitary),
+        (instructions.iter().all(has_valid_indexes), DropReason::Unsanitary),
+        // Keys from lookup tables are not known here, so the bank checks those.
         (keys.len() <= LOCKS_MAX, DropReason::TooManyLocks),
         (are_distinct(keys), DropReason::AccountTwice),
-        // Its own limits: the number of addresses, and the heap size.
+        // Version 1 has further limits, on the number of addresses and on the heap size.
         (!is_v1 || message.sanitize().is_ok(), DropReason::Unsanitary),
     ];
-    rules.into_iter().find(|(holds, _)| !holds).map(|(_, why)| why)
+    for (is_met, why) in rules {
+        if !is_met {
+            return Err(why);
+        }
+    }
+    Ok(())
+}
+
+fn loaded_accounts(lookup: &MessageAddressTableLookup) -> usize {
+    lookup.writable_indexes.len() + lookup.readonly_indexes.len()
 }
 
 /// The id of a transaction, read from its packet: its first signature. `None` if the packet is too short for one.
@@ -278,13 +290,13 @@ mod tests {
     }
 
     #[test]
-    fn a_packet_that_is_too_large_is_not_looked_at() {
+    fn an_oversized_packet_is_rejected_before_decoding() {
         assert_eq!(check(&[0; 1_233]), Err(DropReason::TooLarge));
         assert_eq!(check(&[0; 1_232]), Err(DropReason::Malformed));
     }
 
     #[test]
-    fn packets_together_get_the_answers_that_each_gets_alone() {
+    fn a_batch_gives_each_packet_the_result_that_it_gets_alone() {
         let mut rng = ChaCha8Rng::seed_from_u64(3);
         let good = [samples::transfer(Sample::default()), samples::vote(1, 2)];
         let mut refused = 0;
@@ -293,8 +305,8 @@ mod tests {
                 .map(|_| {
                     let mut bytes = good[rng.gen_range(0..2)].to_vec();
                     if rng.gen_ratio(1, 3) {
-                        let place = rng.gen_range(0..bytes.len());
-                        bytes[place] ^= 1 << rng.gen_range(0..8);
+                        let offset = rng.gen_range(0..bytes.len());
+                        bytes[offset] ^= 1 << rng.gen_range(0..8);
                     }
                     if rng.gen_ratio(1, 9) {
                         bytes.truncate(rng.gen_range(0..300));
@@ -305,9 +317,10 @@ mod tests {
             let alone: Vec<_> = packets.iter().map(|packet| check(packet)).collect();
             for verifier in [Verifier::default(), Verifier::without_memory()] {
                 assert_eq!(check_packets(&packets, &verifier), alone);
+                // A verifier with a cache now knows the valid signatures.
                 assert_eq!(check_packets(&packets, &verifier), alone);
             }
-            refused += alone.iter().filter(|answer| answer.is_err()).count();
+            refused += alone.iter().filter(|result| result.is_err()).count();
         }
         assert!(refused > 100, "{refused}");
     }
@@ -316,10 +329,10 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(256))]
 
         #[test]
-        fn no_altered_byte_passes(place in any::<prop::sample::Index>(), change in 1..=255u8) {
+        fn no_altered_byte_passes(position in any::<prop::sample::Index>(), change in 1..=255u8) {
             let mut bytes = samples::transfer(Sample::default()).to_vec();
-            let place = place.index(bytes.len());
-            bytes[place] ^= change;
+            let offset = position.index(bytes.len());
+            bytes[offset] ^= change;
             prop_assert!(check(&bytes).is_err());
         }
 

@@ -1,8 +1,8 @@
 //! Transactions that wait for our blocks, highest priority first: Agave's `TransactionStateContainer`.
 //!
-//! A leader that runs out of time never gets to the cheapest transactions, however long they wait. So those that a whole
-//! block has passed over share the next block with the best paying ones. After a block that ran out of compute units,
-//! the price alone decides, as in any fee market.
+//! A leader that runs out of time never gets to the cheapest transactions, however long they wait. A transaction that a
+//! whole block has passed over is therefore *overdue*, and the next block alternates between overdue transactions and the
+//! best paying ones. After a block that ran out of compute units, the price alone decides, as in any fee market.
 
 use crate::{DropReason, VerifiedTransaction, signature_of};
 use bytes::Bytes;
@@ -22,8 +22,13 @@ pub(crate) const HELD_SLOTS: u32 = 300;
 /// The most that a slow chain adds to that time.
 const DELAY_MAX: Duration = Duration::from_secs(600);
 
-/// Price, then order of arrival.
-type Rank = (u64, Reverse<u64>);
+/// A transaction's position in the queue. The greatest goes first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    priority: u64,
+    /// Its number in the order of arrival, reversed so that the earlier transaction wins a tie.
+    arrival: Reverse<u64>,
+}
 
 /// A priority queue with a bounded size.
 pub(crate) struct TransactionContainer {
@@ -33,13 +38,15 @@ pub(crate) struct TransactionContainer {
     ranked: BoundedMap<Rank, VerifiedTransaction>,
     by_signature: BTreeMap<Signature, Rank>,
     by_age: BTreeSet<(Now, Rank)>,
+    /// How many transactions have arrived so far.
     arrivals: u64,
     /// How many had arrived when our latest block began.
     arrivals_before_block: u64,
-    /// Those that our last block passed over, the oldest last. Some may have left the buffer since.
+    /// The transactions that our last block passed over, oldest last. Some may have left the buffer since.
     overdue: Vec<Rank>,
-    is_turn_of_overdue: bool,
-    /// Whether our latest block took any transaction. One that took none has passed over none.
+    /// Whether the next transaction comes from `overdue`, if that has any.
+    is_overdue_next: bool,
+    /// Whether our latest block took any transaction. An empty block makes nothing overdue.
     has_taken: bool,
     /// How many transactions were taken since a block last ended.
     taken: u64,
@@ -59,7 +66,7 @@ impl TransactionContainer {
             arrivals: 0,
             arrivals_before_block: 0,
             overdue: Vec::new(),
-            is_turn_of_overdue: false,
+            is_overdue_next: false,
             has_taken: false,
             taken: 0,
             is_block_full: false,
@@ -72,15 +79,19 @@ impl TransactionContainer {
 
     /// Whether it holds exactly these bytes.
     pub(crate) fn contains(&self, packet: &[u8]) -> bool {
-        let rank = signature_of(packet).and_then(|signature| self.by_signature.get(&signature));
-        rank.and_then(|rank| self.ranked.get(rank))
-            .is_some_and(|held| held.packet() == packet)
+        let Some(signature) = signature_of(packet) else {
+            return false;
+        };
+        let Some(rank) = self.by_signature.get(&signature) else {
+            return false;
+        };
+        self.ranked.get(rank).is_some_and(|held| held.packet() == packet)
     }
 
     /// Stores a transaction that arrived at `since`. Returns the cheapest one, if that was evicted for it.
     ///
     /// # Errors
-    /// Why it is not held.
+    /// If it is already held, or the buffer is full of transactions that pay at least as much.
     pub(crate) fn insert(
         &mut self,
         since: Now,
@@ -95,7 +106,10 @@ impl TransactionContainer {
             self.delay = Duration::ZERO;
         }
         self.arrivals += 1;
-        let rank = (transaction.price().priority(), Reverse(self.arrivals));
+        let rank = Rank {
+            priority: transaction.price().priority(),
+            arrival: Reverse(self.arrivals),
+        };
         transaction.held_since = Some(since);
         self.by_signature.insert(signature, rank);
         self.by_age.insert((since, rank));
@@ -116,18 +130,24 @@ impl TransactionContainer {
         self.pop_if(&mut |next| next.packet().len() <= bytes_max)
     }
 
-    /// The same with any condition.
+    /// Like [`Self::pop`], but the caller decides whether the next transaction fits.
     pub(crate) fn pop_if(&mut self, fits: &mut dyn FnMut(&VerifiedTransaction) -> bool) -> Option<VerifiedTransaction> {
-        while self.overdue.pop_if(|rank| !self.ranked.contains_key(rank)).is_some() {}
+        // Skip overdue transactions that have left the buffer.
+        while let Some(rank) = self.overdue.last()
+            && !self.ranked.contains_key(rank)
+        {
+            self.overdue.pop();
+        }
+
         let (rank, transaction) = match self.overdue.last() {
-            Some(rank) if self.is_turn_of_overdue => self.ranked.get_key_value(rank)?,
+            Some(rank) if self.is_overdue_next => self.ranked.get_key_value(rank)?,
             _ => self.ranked.last_key_value()?,
         };
         if !fits(transaction) {
             return None;
         }
 
-        self.is_turn_of_overdue = !self.is_turn_of_overdue;
+        self.is_overdue_next = !self.is_overdue_next;
         self.has_taken = true;
         self.taken += 1;
         self.remove_rank(*rank)
@@ -136,7 +156,7 @@ impl TransactionContainer {
     pub(crate) fn begin_block(&mut self) {
         self.arrivals_before_block = self.arrivals;
         self.is_block_full = false;
-        self.is_turn_of_overdue = false;
+        self.is_overdue_next = false;
         self.has_taken = false;
     }
 
@@ -145,12 +165,13 @@ impl TransactionContainer {
         if self.is_block_full {
             self.overdue.clear();
         } else if self.has_taken {
-            let passed_over = self
+            self.overdue = self
                 .ranked
                 .keys()
-                .filter(|(_, Reverse(arrival))| *arrival <= self.arrivals_before_block);
-            self.overdue = passed_over.copied().collect();
-            self.overdue.sort_unstable_by_key(|(_, arrival)| *arrival);
+                .filter(|rank| rank.arrival.0 <= self.arrivals_before_block)
+                .copied()
+                .collect();
+            self.overdue.sort_unstable_by_key(|rank| rank.arrival);
         }
         std::mem::take(&mut self.taken)
     }
@@ -167,17 +188,19 @@ impl TransactionContainer {
         let mut expired = Vec::new();
         while self.next_expiry().is_some_and(|expiry| now.reached(expiry)) {
             let (_, rank) = *self.by_age.first().expect("one expires");
-            expired.extend(self.remove_rank(rank).map(|transaction| transaction.signature()));
+            if let Some(transaction) = self.remove_rank(rank) {
+                expired.push(transaction.signature());
+            }
         }
         expired
     }
 
-    /// When the oldest one arrived.
+    /// When the oldest transaction arrived.
     pub(crate) fn oldest(&self) -> Option<Now> {
         self.by_age.first().map(|(since, _)| *since)
     }
 
-    /// When the oldest one expires.
+    /// When the oldest transaction expires.
     pub(crate) fn next_expiry(&self) -> Option<Now> {
         self.oldest().map(|since| since.after(self.held_for + self.delay))
     }
@@ -186,7 +209,8 @@ impl TransactionContainer {
         self.delay = DELAY_MAX.min(self.delay + delay);
     }
 
-    /// Calls `forward` with the best `count` transactions that no other leader has yet. It returns whether it sent one.
+    /// Calls `forward` with the best `count` transactions that have not been forwarded yet. `forward` returns whether it
+    /// sent the packet.
     pub(crate) fn forward_best(&mut self, count: usize, mut forward: impl FnMut(&Bytes) -> bool) {
         let unforwarded = self
             .ranked
@@ -239,7 +263,7 @@ mod tests {
     const SLOT: Duration = Duration::from_millis(400);
 
     #[test]
-    fn when_full_the_cheapest_loses() {
+    fn a_full_buffer_evicts_the_cheapest_transaction() {
         let mut buffer = TransactionContainer::new(SLOT);
         for number in 0..BUFFER_MAX as u64 {
             assert_eq!(buffer.insert(T0, samples::unsigned(number, 1_000)), Ok(None));
@@ -254,11 +278,10 @@ mod tests {
         assert!(matches!(buffer.insert(T0, newcomer(2_000)), Ok(Some(_))));
         assert_eq!(buffer.insert(T0, newcomer(2_000)), Err(DropReason::Duplicate));
         assert_eq!(buffer.len(), BUFFER_MAX);
-        assert!(
-            buffer.contains(newcomer(2_000).packet())
-                && !buffer.contains(newcomer(0).packet())
-                && !buffer.contains(&[1])
-        );
+        assert!(buffer.contains(newcomer(2_000).packet()));
+        assert!(!buffer.contains(newcomer(0).packet()));
+        assert!(!buffer.contains(&[1]));
+
         assert_eq!(buffer.pop(9_999), Some(held(newcomer(2_000))));
         assert_eq!(
             (buffer.by_signature.len(), buffer.by_age.len()),
@@ -268,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_held_clock_postpones_expiry_up_to_a_limit_until_the_buffer_is_empty() {
+    fn postponed_expiry_is_capped_and_resets_when_the_buffer_empties() {
         let mut buffer = TransactionContainer::new(SLOT);
         let expiry = T0.after(SLOT * HELD_SLOTS);
         assert_eq!(buffer.insert(T0, samples::unsigned(1, 5)), Ok(None));
@@ -287,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn at_the_same_price_the_first_goes_first() {
+    fn equal_priorities_are_taken_in_order_of_arrival() {
         let mut buffer = TransactionContainer::new(SLOT);
         for number in 1..4 {
             assert_eq!(buffer.insert(T0, samples::unsigned(number, 5)), Ok(None));

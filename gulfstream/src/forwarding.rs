@@ -61,17 +61,23 @@ impl Forwarding {
     pub(crate) fn send(&mut self, leaders: &UpcomingLeaders, port: Port, packet: &Bytes) -> Result<(), DropReason> {
         let mut result = Err(DropReason::NoLeader);
         for leader in leaders.targets() {
-            let address = self.addresses.get(&leader).and_then(|addresses| match port {
-                Port::Tpu => addresses.tpu_quic,
-                Port::TpuForwards => addresses.tpu_forwards_quic.or(addresses.tpu_quic),
-            });
-            let Some(address) = address else { continue };
+            let Some(address) = self.address_of(&leader, port) else {
+                continue;
+            };
 
             let (_, packets) = self.outbox.entry((leader, port)).or_insert((address, Vec::new()));
             packets.push(packet.clone());
             result = Ok(());
         }
         result
+    }
+
+    fn address_of(&self, leader: &Pubkey, port: Port) -> Option<SocketAddr> {
+        let addresses = self.addresses.get(leader)?;
+        match port {
+            Port::Tpu => addresses.tpu_quic,
+            Port::TpuForwards => addresses.tpu_forwards_quic.or(addresses.tpu_quic),
+        }
     }
 
     /// Emits the queued packets, in batches of the size that a leader verifies at once.
@@ -101,10 +107,10 @@ struct Budget {
 
 impl Budget {
     fn refill(&mut self, now: Now) {
-        if self
+        let is_due = self
             .refilled_at
-            .is_none_or(|at| now.since(at) >= Duration::from_secs(1))
-        {
+            .is_none_or(|at| now.since(at) >= Duration::from_secs(1));
+        if is_due {
             self.refilled_at = Some(now);
             self.remaining = self.per_second;
         }
@@ -118,7 +124,9 @@ mod tests {
 
     #[test]
     fn only_relayed_packets_that_have_a_leader_use_the_budget() {
-        let (now, packet, leader) = (Now::default(), Bytes::new(), Pubkey::from([2; 32]));
+        let now = Now::default();
+        let packet = Bytes::new();
+        let leader = Pubkey::from([2; 32]);
         let mut leaders = UpcomingLeaders::new(
             Pubkey::default(),
             Duration::from_millis(400),

@@ -71,7 +71,7 @@ pub use ports::{Effect, GulfstreamConfig, Input, Source};
 pub use price::price;
 pub(crate) use retry_pool::RETRY_SLOTS;
 #[cfg(test)]
-pub(crate) use sigverify::dedup::SEEN_SLOTS;
+pub(crate) use sigverify::dedup::DEDUP_SLOTS;
 pub(crate) use sigverify::queues::CHECK_BATCH_MAX;
 pub use sigverify::queues::CHECKS_MAX;
 pub use trail::{MARKS_MAX, Mark, Step, Trail};

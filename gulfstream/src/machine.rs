@@ -32,14 +32,14 @@ pub struct Gulfstream {
     pace: Pace,
     /// The time of the latest input or timeout.
     now: Now,
-    /// When our latest block ended. What is held from before then did not fit into it.
+    /// When our latest block ended. Held transactions that arrived before then are leftovers: they did not fit into it.
     produced_at: Option<Now>,
     metrics: Metrics,
     /// How long transactions waited in each stage. The leader adds the stages after this machine.
     pub stages: Stages,
     /// What happened to each transaction. The leader adds its steps here, too.
     pub trail: Trail,
-    /// Bundles take a way of their own.
+    /// Bundles, which are queued and forwarded separately from transactions.
     pub bundles: Bundles,
 }
 
@@ -76,7 +76,7 @@ impl Gulfstream {
         &self.metrics
     }
 
-    /// How long this machine takes a slot to last.
+    /// The slot duration that this machine assumes.
     #[must_use]
     pub const fn slot_time(&self) -> Duration {
         self.leaders.slot_duration
@@ -98,34 +98,41 @@ impl Gulfstream {
     /// How many transactions all clients together may send over QUIC in a slot.
     #[must_use]
     pub fn clients_per_slot(&self) -> u64 {
-        let held = self.transactions.len() as u64;
-        let left_over = self
-            .transactions
-            .oldest()
-            .filter(|oldest| Some(*oldest) <= self.produced_at);
-        if left_over.is_some_and(|oldest| self.pace.is_backlog(self.now, held, oldest)) {
-            return pace::WITH_BACKLOG;
+        if self.has_backlog() {
+            return pace::BACKLOG_PACE;
         }
-
-        // Held transactions are expected to wait until we lead, so only then does their age indicate overload.
-        let oldest = earliest(
-            self.sigverify.queues.oldest(),
-            self.leaders.leading.and(self.transactions.oldest()),
-        );
-        let is_overloaded = oldest.is_some_and(|since| self.now.since(since) >= WAIT_MAX);
-        if is_overloaded || self.pace.is_ahead_of_followers(self.now) {
-            return pace::AT_LEAST;
+        if self.is_overloaded() || self.pace.is_ahead_of_followers(self.now) {
+            return pace::THROTTLED_PACE;
         }
         if self.leaders.leading.is_none() {
-            return self.pace.per_slot_for_others();
+            return self.pace.per_slot_for_non_leader();
         }
 
         let queued = (self.sigverify.queues.len() + self.transactions.len()) as u64;
         if queued > self.pace.queue_max() {
-            pace::AT_LEAST
+            pace::THROTTLED_PACE
         } else {
             self.pace.per_slot()
         }
+    }
+
+    /// Whether our blocks have left more transactions behind than the cluster will soon land.
+    fn has_backlog(&self) -> bool {
+        let Some(oldest) = self.transactions.oldest() else {
+            return false;
+        };
+        let is_leftover = self.produced_at.is_some_and(|produced_at| oldest <= produced_at);
+        is_leftover && self.pace.is_backlog(self.now, self.transactions.len() as u64, oldest)
+    }
+
+    /// Whether a transaction has waited for [`WAIT_MAX`].
+    fn is_overloaded(&self) -> bool {
+        let mut oldest = self.sigverify.queues.oldest();
+        // Held transactions are expected to wait until we lead, so only then does their age indicate overload.
+        if self.leaders.leading.is_some() {
+            oldest = earliest(oldest, self.transactions.oldest());
+        }
+        oldest.is_some_and(|since| self.now.since(since) >= WAIT_MAX)
     }
 
     /// Whether we lead, or will so soon that votes and forwarded transactions are held for our blocks.
@@ -165,13 +172,13 @@ impl Gulfstream {
         self.transactions.len()
     }
 
-    /// When the oldest of them arrived.
+    /// When the oldest held transaction arrived, not counting votes.
     #[must_use]
     pub fn oldest_held(&self) -> Option<Now> {
         self.transactions.oldest()
     }
 
-    /// Takes the transaction that is next by price, if it `fits`. No other is considered, and no vote.
+    /// Takes the next transaction in line if it `fits`. Votes and the transactions behind it are not considered.
     pub fn take_if(&mut self, mut fits: impl FnMut(&VerifiedTransaction) -> bool) -> Option<VerifiedTransaction> {
         self.transactions.pop_if(&mut fits)
     }
@@ -186,8 +193,9 @@ impl Gulfstream {
         self.votes.drain(bytes_max).take(max).collect()
     }
 
-    /// Takes back transactions that did not fit into the block. They keep their age, so that they still expire. Those
-    /// of a bundle have none, and are ignored: they must never land alone.
+    /// Takes back transactions that did not fit into the block. They keep their age, so that they still expire.
+    ///
+    /// A bundle's transactions were never held and have no age. They are ignored, because they must never land alone.
     pub fn give_back(&mut self, transactions: Vec<VerifiedTransaction>) {
         for transaction in transactions {
             if let Some(since) = transaction.held_since {
@@ -196,13 +204,30 @@ impl Gulfstream {
         }
     }
 
-    /// Notes that the block in production has run out of compute units, so the price alone decides who is next.
+    /// Notes that the block in production has run out of compute units, so the next block is ordered by price alone.
     pub fn note_full_block(&mut self) {
         self.transactions.is_block_full = true;
     }
 
-    /// Queues a packet from the network for verification, unless we would have no use for it.
-    fn on_packet(&mut self, now: Now, source: Source, packet: Bytes) -> Result<(), DropReason> {
+    /// Handles a packet from the network, which is a bundle message or a transaction.
+    fn on_packet(&mut self, now: Now, source: Source, packet: Bytes) {
+        if bundles::is_message(&packet) {
+            self.trail.mark_bundle(&packet, &Step::Received(source));
+            if let Err(why) = self.admit_bundle_message(now, source, &packet) {
+                self.count_dropped(None, why);
+            }
+            return;
+        }
+
+        let signature = Origin::Network(source).traced_signature(&packet);
+        self.trail.mark(signature, Step::Received(source));
+        if let Err(why) = self.admit_transaction(now, source, packet) {
+            self.count_dropped(signature, why);
+        }
+    }
+
+    /// Queues a transaction from the network for verification, unless we would have no use for it.
+    fn admit_transaction(&mut self, now: Now, source: Source, packet: Bytes) -> Result<(), DropReason> {
         if packet.len() > size_limit(&packet) {
             return Err(DropReason::TooLarge);
         }
@@ -215,28 +240,38 @@ impl Gulfstream {
         self.sigverify.admit(now, source, packet)
     }
 
-    /// Takes a bundle or its rejection from another node. Clients send their bundles over RPC.
-    fn on_bundle_packet(&mut self, now: Now, source: Source, packet: &Bytes) {
-        let result = match source {
-            Source::Forwarded(_) if !self.sigverify.ingress.admit(now, source) => Err(DropReason::RateLimited),
-            Source::Forwarded(peer) => self.bundles.on_packet(now, peer, packet, self.leaders.slot()),
-            Source::Client(_) | Source::Vote => Err(DropReason::Malformed),
+    /// Accepts a bundle or its rejection from another node. Clients send their bundles over RPC.
+    fn admit_bundle_message(&mut self, now: Now, source: Source, packet: &Bytes) -> Result<(), DropReason> {
+        let Source::Forwarded(peer) = source else {
+            return Err(DropReason::Malformed);
         };
-        if let Err(why) = result {
+        if !self.sigverify.ingress.admit(now, source) {
+            return Err(DropReason::RateLimited);
+        }
+        self.bundles.on_packet(now, peer, packet, self.leaders.slot())
+    }
+
+    fn submit_bundle(&mut self, now: Now, packet: &Bytes, last_valid: Option<u64>) {
+        self.trail.mark_bundle(packet, &Step::Submitted);
+        if let Err(why) = self.bundles.on_submit(now, packet, last_valid) {
             self.count_dropped(None, why);
         }
     }
 
     /// Adds a transaction from RPC to the retry pool, and queues it for verification.
-    fn on_submit(&mut self, now: Now, packet: Bytes, last_valid: Option<u64>, retries_max: Option<u64>) {
+    fn submit_transaction(&mut self, now: Now, packet: Bytes, last_valid: Option<u64>, retries_max: Option<u64>) {
         self.metrics.submitted += 1;
-        let signature = signature_of(&packet).filter(|_| packet.len() <= size_limit(&packet));
-        let Some(signature) = signature else {
-            return self.count_lost(None, DropReason::Malformed);
+        let Some(signature) = signature_of(&packet) else {
+            self.count_lost(None, DropReason::Malformed);
+            return;
         };
+        if packet.len() > size_limit(&packet) {
+            self.count_lost(None, DropReason::Malformed);
+            return;
+        }
         self.trail.mark(signature, Step::Submitted);
 
-        // A client that limits retries does its own, and Agave forwards each of them.
+        // A client that limits our retries resends by itself. Agave forwards each resend, so it replaces our copy.
         if self.retry_pool.accepts_resend(&signature) {
             self.abandon(signature, DropReason::Duplicate);
         }
@@ -250,7 +285,8 @@ impl Gulfstream {
 
     fn on_verified(&mut self, now: Now, id: u64, results: Vec<Result<VerifiedTransaction, DropReason>>) {
         if id >= bundles::FIRST_CHECK_ID {
-            return self.bundles.auction.on_verified(now, id, results);
+            self.bundles.auction.on_verified(now, id, results);
+            return;
         }
 
         for (packet, result) in self.sigverify.queues.finish_batch(id).into_iter().zip(results) {
@@ -261,11 +297,12 @@ impl Gulfstream {
             match (packet.origin, result) {
                 (Origin::Rpc(_), Ok(transaction)) => self.route_submitted(now, transaction),
                 (Origin::Rpc(signature), Err(why)) => self.abandon(signature, why),
-                (Origin::Network(source), result) => {
-                    if let Err(why) = result.and_then(|transaction| self.route_verified(now, source, transaction)) {
+                (Origin::Network(source), Ok(transaction)) => {
+                    if let Err(why) = self.route_verified(now, source, transaction) {
                         self.count_dropped(packet.signature, why);
                     }
                 }
+                (Origin::Network(_), Err(why)) => self.count_dropped(packet.signature, why),
             }
         }
     }
@@ -300,9 +337,10 @@ impl Gulfstream {
             return;
         }
         if self.leaders.leading.is_some() && !self.retry_pool.is_forward_only(&transaction.signature()) {
-            return self.hold(now, transaction);
+            self.hold(now, transaction);
+        } else {
+            self.send_submitted(now, transaction);
         }
-        self.send_submitted(now, transaction);
     }
 
     /// Sends a transaction from RPC to the upcoming leaders, which may include us. The relay budget does not apply,
@@ -328,7 +366,10 @@ impl Gulfstream {
             match self.hold_vote(transaction.clone()) {
                 // Other calls to the vote program, such as withdrawals, compete on price.
                 Err(DropReason::NotAVote) => {}
-                Err(why) => return self.metrics.dropped[why] += 1,
+                Err(why) => {
+                    self.metrics.dropped[why] += 1;
+                    return;
+                }
                 Ok(()) => return,
             }
         }
@@ -337,17 +378,20 @@ impl Gulfstream {
         match self.transactions.insert(since, transaction) {
             Ok(evicted) => {
                 self.trail.mark(signature, Step::Held);
-                evicted
-                    .into_iter()
-                    .for_each(|cheapest| self.count_dropped(cheapest, DropReason::Outbid));
+                if let Some(cheapest) = evicted {
+                    self.count_dropped(cheapest, DropReason::Outbid);
+                }
             }
             Err(why) => self.count_dropped(signature, why),
         }
     }
 
     fn hold_vote(&mut self, vote: VerifiedTransaction) -> Result<(), DropReason> {
-        let has_evicted = self.votes.insert(self.sigverify.ingress.stake(&vote.payer()), vote)?;
-        self.metrics.dropped[DropReason::VotesFull] += u64::from(has_evicted);
+        let stake = self.sigverify.ingress.stake(&vote.payer());
+        let has_evicted = self.votes.insert(stake, vote)?;
+        if has_evicted {
+            self.metrics.dropped[DropReason::VotesFull] += 1;
+        }
         Ok(())
     }
 
@@ -358,7 +402,8 @@ impl Gulfstream {
             self.transactions.begin_block();
         } else if let Some(ended) = previous {
             self.produced_at = Some(now);
-            self.pace.produced(now, self.transactions.end_block());
+            let taken = self.transactions.end_block();
+            self.pace.on_produced(now, taken);
             if self.leaders.should_forward_after(ended) {
                 self.forward_leftovers(now);
             }
@@ -369,6 +414,14 @@ impl Gulfstream {
     fn forward_leftovers(&mut self, now: Now) {
         let relay = |packet: &Bytes| self.forwarding.relay(now, &self.leaders, packet).is_ok();
         self.transactions.forward_best(LEFTOVERS_MAX, relay);
+    }
+
+    /// Emits the verification batches that are ready, and the packets that are queued for other leaders.
+    fn flush_transactions(&mut self, now: Now, out: &mut Effects<Effect>) {
+        while let Some(batch) = self.sigverify.queues.next_batch(now) {
+            out.push(batch);
+        }
+        self.forwarding.flush(out);
     }
 
     /// Gives up on a transaction from RPC, unless it has already landed or expired.
@@ -401,26 +454,7 @@ impl Machine for Gulfstream {
         match input {
             Input::Packets { source, packets } => {
                 for packet in packets {
-                    if bundles::is_message(&packet) {
-                        self.trail.mark_bundle(&packet, &Step::Received(source));
-                        self.on_bundle_packet(now, source, &packet);
-                        continue;
-                    }
-                    let signature = signature_of(&packet).filter(|_| source != Source::Vote);
-                    self.trail.mark(signature, Step::Received(source));
-                    if let Err(why) = self.on_packet(now, source, packet) {
-                        self.count_dropped(signature, why);
-                    }
-                }
-            }
-            Input::Submit {
-                packet,
-                last_valid_block_height,
-                ..
-            } if bundles::is_message(&packet) => {
-                self.trail.mark_bundle(&packet, &Step::Submitted);
-                if let Err(why) = self.bundles.on_submit(now, &packet, last_valid_block_height) {
-                    self.count_dropped(None, why);
+                    self.on_packet(now, source, packet);
                 }
             }
             Input::Submit {
@@ -428,16 +462,19 @@ impl Machine for Gulfstream {
                 last_valid_block_height,
                 retries_max,
             } => {
-                self.on_submit(now, packet, last_valid_block_height, retries_max);
+                if bundles::is_message(&packet) {
+                    self.submit_bundle(now, &packet, last_valid_block_height);
+                } else {
+                    self.submit_transaction(now, packet, last_valid_block_height, retries_max);
+                }
             }
             Input::Checked { id, results } => self.on_verified(now, id, results),
 
             Input::Leaders(schedule) => self.leaders.schedule = schedule,
             Input::Peers(peers) => {
                 let staked = peers.iter().filter(|peer| peer.stake > 0);
-                self.sigverify
-                    .ingress
-                    .set_stakes(staked.map(|peer| (peer.identity, peer.stake)).collect_map());
+                let stakes = staked.map(|peer| (peer.identity, peer.stake)).collect_map();
+                self.sigverify.ingress.set_stakes(stakes);
                 self.forwarding.set_peers(&peers);
                 self.bundles.set_peers(&peers);
             }
@@ -456,25 +493,30 @@ impl Machine for Gulfstream {
                 self.pace.set_slot_time(slot_time);
             }
             Input::Leading { slot } => self.set_leading(now, slot),
-            Input::Overtaken if self.leaders.should_forward() => self.forward_leftovers(now),
-            Input::Overtaken => {}
+            Input::Overtaken => {
+                if self.leaders.should_forward() {
+                    self.forward_leftovers(now);
+                }
+            }
 
-            Input::Confirmed { after } => self.retry_pool.confirmed(self.pace.confirmed(now, after)),
+            Input::Confirmed { after } => {
+                let load_delay = self.pace.on_confirmed(now, after);
+                self.retry_pool.on_confirmed(load_delay);
+            }
             Input::Landed {
                 block_height,
                 signatures,
             } => {
                 self.bundles.on_confirmed(&signatures);
-                self.pace.landed(signatures.len() as u64);
-                self.metrics.landed += self.retry_pool.landed(block_height, &signatures);
-                signatures
-                    .iter()
-                    .for_each(|signature| self.transactions.remove(signature));
+                self.pace.on_landed(signatures.len() as u64);
+                self.metrics.landed += self.retry_pool.on_landed(block_height, &signatures);
+                for signature in &signatures {
+                    self.transactions.remove(signature);
+                }
             }
         }
 
-        out.extend(std::iter::from_fn(|| self.sigverify.queues.next_batch(now)));
-        self.forwarding.flush(out);
+        self.flush_transactions(now, out);
         self.bundles.flush(now, &self.leaders, out);
     }
 
@@ -493,18 +535,19 @@ impl Machine for Gulfstream {
             self.count_dropped(signature, DropReason::Stale);
         }
 
-        out.extend(std::iter::from_fn(|| self.sigverify.queues.next_batch(now)));
-        self.forwarding.flush(out);
+        self.flush_transactions(now, out);
         self.bundles.on_timeout(now);
         self.bundles.flush(now, &self.leaders, out);
     }
 
     fn poll_timeout(&self) -> Option<Now> {
-        let transactions = earliest(self.retry_pool.next_due(), self.transactions.next_expiry());
-        earliest(
-            earliest(transactions, self.sigverify.queues.due),
+        let deadlines = [
+            self.retry_pool.next_due(),
+            self.transactions.next_expiry(),
+            self.sigverify.queues.coalesce_until,
             self.bundles.poll_timeout(self.now),
-        )
+        ];
+        deadlines.into_iter().fold(None, earliest)
     }
 
     fn check_invariants(&self) {
@@ -521,7 +564,7 @@ impl Machine for Gulfstream {
 mod tests {
     use super::*;
     use crate::samples::{self, Sample};
-    use crate::{CHECK_BATCH_MAX, HELD_SLOTS, RETRY_SLOTS, SEEN_SLOTS, VALID_BLOCKS, samples::check};
+    use crate::{CHECK_BATCH_MAX, DEDUP_SLOTS, HELD_SLOTS, RETRY_SLOTS, VALID_BLOCKS, samples::check};
     use std::{net::SocketAddr, sync::Arc};
     use sundog_types::peer::{Addresses, Peer, Version};
 
@@ -546,14 +589,13 @@ mod tests {
             tpu_forwards_quic: Some(address(number, 7)),
             ..Addresses::default()
         };
-        let (stake, last_seen, version) = (100, T0, Version::default());
         Peer {
             identity: node(number),
             addresses,
-            stake,
-            last_seen,
+            stake: 100,
+            last_seen: T0,
             shred_version: 1,
-            version,
+            version: Version::default(),
             outset_us: 0,
             lowest_slot: Slot::ZERO,
         }
@@ -562,6 +604,7 @@ mod tests {
     /// Node 1 of a cluster in which these nodes lead four slots each, from slot 0, and then nobody.
     struct Cluster {
         gulfstream: Gulfstream,
+        /// Each forwarded batch: the leader's number, its port (8 is TPU, 7 is TPU forwards), and the packet count.
         sent: Vec<(u8, u16, usize)>,
         /// Packets whose signatures were checked.
         checked: usize,
@@ -584,29 +627,29 @@ mod tests {
             }
         }
 
-        /// Gives an input, runs the checks it asks for, and notes what is sent.
-        fn give(&mut self, now: Now, input: Input) {
+        /// Handles an input, verifies the batches that it emits, and records the forwarded ones.
+        fn handle(&mut self, now: Now, input: Input) {
             let mut out = Vec::new();
             self.gulfstream.handle(now, input, &mut out);
             self.gulfstream.check_invariants();
-            self.play(now, out);
+            self.run_effects(now, out);
         }
 
         fn wait(&mut self, now: Now) {
             let mut out = Vec::new();
             self.gulfstream.handle_timeout(now, &mut out);
             self.gulfstream.check_invariants();
-            self.play(now, out);
+            self.run_effects(now, out);
         }
 
-        fn play(&mut self, now: Now, effects: Vec<Effect>) {
+        fn run_effects(&mut self, now: Now, effects: Vec<Effect>) {
             for effect in effects {
                 match effect {
                     Effect::Check { id, packets } => {
                         assert!(packets.len() <= CHECK_BATCH_MAX);
                         self.checked += packets.len();
                         let results = packets.iter().map(|packet| check(packet)).collect();
-                        self.give(now, Input::Checked { id, results });
+                        self.handle(now, Input::Checked { id, results });
                     }
                     Effect::Forward { to, addr, transactions } => {
                         let number = to.as_ref()[0];
@@ -618,7 +661,7 @@ mod tests {
         }
 
         fn packet(&mut self, now: Now, source: Source, packet: &Bytes) {
-            self.give(
+            self.handle(
                 now,
                 Input::Packets {
                     source,
@@ -628,7 +671,7 @@ mod tests {
         }
 
         fn submit(&mut self, packet: Bytes, retries_max: Option<u64>) {
-            self.give(
+            self.handle(
                 T0,
                 Input::Submit {
                     packet,
@@ -665,7 +708,7 @@ mod tests {
         let mut cluster = Cluster::new(&[2, 3]);
         let packet = samples::transfer(Sample::default());
         let signature = signature_of(&packet).expect("it is signed");
-        cluster.give(
+        cluster.handle(
             T0,
             Input::Submit {
                 packet,
@@ -678,12 +721,12 @@ mod tests {
     }
 
     #[test]
-    fn what_rpc_gets_goes_to_the_next_two_leaders() {
+    fn an_rpc_transaction_goes_to_the_next_two_leaders() {
         Cluster::new(&[2, 2, 3, 4]).check(None, &[(2, 8, 1), (3, 8, 1)], 0);
     }
 
     #[test]
-    fn what_rpc_gets_is_held_too_if_this_node_is_one_of_them() {
+    fn an_rpc_transaction_is_held_if_we_are_one_of_the_next_two_leaders() {
         Cluster::new(&[2, 1, 3, 4]).check(None, &[(2, 8, 1)], 1);
     }
 
@@ -700,10 +743,10 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_keeps_what_it_gets() {
+    fn the_current_leader_holds_transactions_without_forwarding_them() {
         for source in [None, Some(Source::Client(None)), Some(Source::Forwarded(node(2)))] {
             let mut cluster = Cluster::new(&[1, 2, 3]);
-            cluster.give(
+            cluster.handle(
                 T0,
                 Input::Leading {
                     slot: Some(Slot::new(0)),
@@ -714,7 +757,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clients_transaction_is_passed_on_once_and_held_by_who_leads_soon() {
+    fn a_client_transaction_is_relayed_once_and_held_if_we_lead_soon() {
         let source = Source::Client(None);
         Cluster::new(&[2, 3, 4, 2, 3, 1]).check(source, &[(2, 7, 1), (3, 7, 1)], 0);
         Cluster::new(&[2, 3, 4, 1]).check(source, &[(2, 7, 1), (3, 7, 1)], 1);
@@ -722,32 +765,33 @@ mod tests {
     }
 
     #[test]
-    fn what_was_forwarded_is_not_forwarded_again() {
+    fn a_forwarded_transaction_is_not_forwarded_again() {
         let source = Source::Forwarded(node(4));
         Cluster::new(&[2, 3, 1]).check(source, &[], 1);
         let cluster = Cluster::new(&[2, 3, 4, 2, 3, 1]).check(source, &[], 0);
         assert_eq!(cluster.dropped(DropReason::NotLeadingSoon), 1);
-        // Nor is it forwarded at the end of this node's own slots, when other leftovers are.
+
+        // Nor is it forwarded with the other leftovers at the end of our window.
         let mut cluster = Cluster::new(&[2, 3, 1]).check(source, &[], 1);
         let other = samples::transfer(Sample {
             lamports: 2,
             ..Sample::default()
         });
-        cluster.give(
+        cluster.handle(
             T0,
             Input::Leading {
                 slot: Some(Slot::new(11)),
             },
         );
         cluster.packet(T0, Source::Client(None), &other);
-        cluster.give(T0, Input::Leading { slot: None });
+        cluster.handle(T0, Input::Leading { slot: None });
         assert_eq!(cluster.sent, [(2, 7, 1), (3, 7, 1)]);
     }
 
     #[test]
     fn leftovers_beyond_one_round_of_forwarding_follow_with_the_next_block() {
         let mut cluster = Cluster::new(&[1, 2]);
-        cluster.give(
+        cluster.handle(
             T0,
             Input::Leading {
                 slot: Some(Slot::new(3)),
@@ -763,23 +807,23 @@ mod tests {
             );
         }
         let sent = |cluster: &Cluster| cluster.sent.iter().map(|(_, _, count)| count).sum::<usize>();
-        cluster.give(
+        cluster.handle(
             slots(4),
             Input::Tip {
                 slot: Slot::new(4),
                 block_height: 3,
             },
         );
-        cluster.give(slots(4), Input::Leading { slot: None });
+        cluster.handle(slots(4), Input::Leading { slot: None });
         assert_eq!(sent(&cluster), LEFTOVERS_MAX);
         for _ in 0..2 {
-            cluster.give(slots(5), Input::Overtaken);
+            cluster.handle(slots(5), Input::Overtaken);
             assert_eq!(sent(&cluster), LEFTOVERS_MAX + 10);
         }
     }
 
     #[test]
-    fn what_rpc_took_is_repeated_every_few_slots_until_it_lands() {
+    fn an_rpc_transaction_is_retried_until_it_lands() {
         let mut cluster = Cluster::new(&[2, 3]).check(None, &[(2, 8, 1), (3, 8, 1)], 0);
         cluster.sent.clear();
         assert_eq!(cluster.gulfstream.poll_timeout(), Some(slots(RETRY_SLOTS)));
@@ -787,7 +831,7 @@ mod tests {
         assert_eq!(cluster.sent, [(2, 8, 1), (3, 8, 1)]);
         let packet = samples::transfer(Sample::default());
         let signature = check(&packet).expect("good").signature();
-        cluster.give(
+        cluster.handle(
             T0,
             Input::Landed {
                 block_height: 1,
@@ -802,14 +846,14 @@ mod tests {
     fn retries_and_the_choice_of_leaders_follow_a_shorter_slot_time() {
         let shorter = GulfstreamConfig::default().slot / 2;
         let mut cluster = Cluster::new(&[2, 3, 4]);
-        cluster.give(
+        cluster.handle(
             T0,
             Input::Tip {
-                slot: Slot::new(4 - u64::from(RETRY_SLOTS)),
+                slot: Slot::ZERO,
                 block_height: 0,
             },
         );
-        cluster.give(T0, Input::SlotTime(shorter));
+        cluster.handle(T0, Input::SlotTime(shorter));
         cluster.submit(samples::transfer(Sample::default()), None);
         cluster.sent.clear();
 
@@ -820,9 +864,9 @@ mod tests {
     }
 
     #[test]
-    fn what_rpc_took_is_kept_until_it_expires() {
+    fn an_rpc_transaction_is_kept_until_it_expires() {
         let mut cluster = Cluster::new(&[2, 3]).check(None, &[(2, 8, 1), (3, 8, 1)], 0);
-        cluster.give(
+        cluster.handle(
             T0,
             Input::Tip {
                 slot: Slot::new(1),
@@ -830,7 +874,7 @@ mod tests {
             },
         );
         assert_eq!(cluster.gulfstream.backlog().waiting, 1);
-        cluster.give(
+        cluster.handle(
             T0,
             Input::Tip {
                 slot: Slot::new(1),
@@ -848,9 +892,9 @@ mod tests {
     }
 
     #[test]
-    fn what_is_repeated_is_held_here_when_this_node_leads_by_then() {
+    fn a_retry_is_held_if_we_have_become_the_leader() {
         let mut cluster = Cluster::new(&[2, 3, 1, 1]).check(None, &[(2, 8, 1), (3, 8, 1)], 0);
-        cluster.give(
+        cluster.handle(
             T0,
             Input::Tip {
                 slot: Slot::new(8),
@@ -862,7 +906,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_packet_is_looked_at_once_in_some_slots() {
+    fn a_duplicate_packet_is_verified_once_per_dedup_period() {
         let mut cluster = Cluster::new(&[1]);
         let packet = samples::transfer(Sample::default());
         for _ in 0..3 {
@@ -871,12 +915,12 @@ mod tests {
         assert_eq!(cluster.dropped(DropReason::Duplicate), 2);
         assert_eq!(cluster.checked, 1);
         assert_eq!(cluster.gulfstream.take(9, 9_999).len(), 1);
-        cluster.packet(slots(SEEN_SLOTS), Source::Client(None), &packet);
+        cluster.packet(slots(DEDUP_SLOTS), Source::Client(None), &packet);
         assert_eq!(cluster.gulfstream.held(), 1);
     }
 
     #[test]
-    fn what_is_held_too_long_is_dropped() {
+    fn a_transaction_that_is_held_too_long_is_dropped() {
         let mut cluster = Cluster::new(&[1]).check(Source::Client(None), &[], 1);
         assert_eq!(cluster.gulfstream.poll_timeout(), Some(slots(HELD_SLOTS)));
         cluster.wait(slots(HELD_SLOTS));
@@ -884,7 +928,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_given_back_keeps_its_age() {
+    fn a_requeued_transaction_keeps_its_age() {
         let mut cluster = Cluster::new(&[1]).check(Source::Client(None), &[], 1);
         let taken = cluster.gulfstream.take(1, 9_999);
         assert_eq!(cluster.gulfstream.poll_timeout(), None);
@@ -893,7 +937,7 @@ mod tests {
     }
 
     #[test]
-    fn half_of_what_a_leader_takes_are_votes_and_the_rest_goes_by_price() {
+    fn a_batch_is_half_votes_and_half_transactions_by_priority() {
         let mut cluster = Cluster::new(&[1]);
         for voter in 0..8 {
             cluster.packet(T0, Source::Vote, &samples::vote(voter, 5));
@@ -915,7 +959,7 @@ mod tests {
     }
 
     #[test]
-    fn no_more_bytes_are_taken_than_asked_for() {
+    fn a_batch_respects_its_byte_limit() {
         let mut cluster = Cluster::new(&[1]).check(Source::Client(None), &[], 1);
         let length = samples::transfer(Sample::default()).len();
         assert!(cluster.gulfstream.take(1, length - 1).is_empty());
@@ -923,13 +967,13 @@ mod tests {
     }
 
     #[test]
-    fn only_votes_pass_on_the_lane_of_votes() {
+    fn the_vote_queue_rejects_other_transactions() {
         let cluster = Cluster::new(&[1]).check(Source::Vote, &[], 0);
         assert_eq!(cluster.dropped(DropReason::NotAVote), 1);
     }
 
     #[test]
-    fn a_newer_vote_takes_the_place_of_an_older_one() {
+    fn a_newer_vote_replaces_an_older_one() {
         let mut cluster = Cluster::new(&[1]);
         for slot in [5, 7, 6] {
             cluster.packet(T0, Source::Vote, &samples::vote(1, slot));
@@ -941,7 +985,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_rpc_takes_goes_the_way_of_any_transaction() {
+    fn vote_program_transactions_from_rpc_are_forwarded_like_any_other() {
         for packet in [samples::vote(1, 5), samples::withdrawal()] {
             let mut cluster = Cluster::new(&[2, 3]);
             cluster.submit(packet, Some(0));
@@ -950,12 +994,12 @@ mod tests {
     }
 
     #[test]
-    fn what_is_done_to_a_vote_account_waits_among_the_transactions() {
+    fn a_vote_account_withdrawal_is_held_as_an_ordinary_transaction() {
         let mut cluster = Cluster::new(&[1]);
         cluster.packet(T0, Source::Client(None), &samples::withdrawal());
         assert!(cluster.gulfstream.take_votes(9, 9_999).is_empty());
         assert_eq!(cluster.gulfstream.take(9, 9_999).len(), 1);
-        cluster.packet(slots(SEEN_SLOTS), Source::Vote, &samples::withdrawal());
+        cluster.packet(slots(DEDUP_SLOTS), Source::Vote, &samples::withdrawal());
         assert_eq!(
             (cluster.gulfstream.held(), cluster.dropped(DropReason::NotAVote)),
             (0, 1)
@@ -963,12 +1007,12 @@ mod tests {
     }
 
     #[test]
-    fn what_rpc_took_while_no_leader_was_known_is_sent_once_one_is() {
+    fn an_rpc_transaction_waits_until_a_leader_is_known() {
         let mut cluster = Cluster::new(&[]);
         cluster.submit(samples::transfer(Sample::default()), Some(0));
         assert!(cluster.sent.is_empty());
         let leaders = (0..8).map(|slot| (Slot::new(slot), node(2))).collect();
-        cluster.give(T0, Input::Leaders(Arc::new(leaders)));
+        cluster.handle(T0, Input::Leaders(Arc::new(leaders)));
         cluster.wait(slots(1));
         assert_eq!(
             (cluster.sent.as_slice(), cluster.gulfstream.poll_timeout()),
@@ -987,10 +1031,10 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_does_not_hold_a_forward_only_transaction_until_that_ends() {
+    fn a_forward_only_transaction_is_not_held_until_the_flag_is_cleared() {
         let mut cluster = Cluster::new(&[1, 2, 1, 2]);
         let signature = signature_of(&samples::transfer(Sample::default())).expect("it is signed");
-        cluster.give(T0, Input::Leading { slot: Some(Slot::ZERO) });
+        cluster.handle(T0, Input::Leading { slot: Some(Slot::ZERO) });
         cluster.gulfstream.set_forward_only(signature, true);
         let mut cluster = cluster.check(None, &[(2, 8, 1)], 0);
         cluster.gulfstream.set_forward_only(signature, false);
@@ -999,7 +1043,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_rpc_takes_lands_waits_or_is_lost_for_a_reason() {
+    fn every_rpc_transaction_is_counted_as_landed_pending_or_lost() {
         let mut cluster = Cluster::new(&[2, 3]);
         let good = |lamports| {
             samples::transfer(Sample {
@@ -1020,7 +1064,7 @@ mod tests {
             Bytes::from_static(b"short"),
         ];
         for packet in packets {
-            cluster.give(
+            cluster.handle(
                 T0,
                 Input::Submit {
                     packet,
@@ -1030,13 +1074,14 @@ mod tests {
             );
         }
         let signatures = signature_of(&good(2)).into_iter().collect();
-        cluster.give(
+        cluster.handle(
             T0,
             Input::Landed {
                 block_height: 3,
                 signatures,
             },
         );
+
         let reasons = [DropReason::Duplicate, DropReason::BadSignature, DropReason::Malformed];
         assert_eq!(reasons.map(|why| cluster.lost(why)), [1, 1, 2]);
         let counted = |cluster: &Cluster| {
@@ -1050,7 +1095,7 @@ mod tests {
             )
         };
         assert_eq!(counted(&cluster), (7, 1, 4, 2));
-        cluster.give(
+        cluster.handle(
             T0,
             Input::Tip {
                 slot: Slot::new(1),
@@ -1069,7 +1114,7 @@ mod tests {
             source: Source::Client(Some(node(2))),
             packets,
         };
-        // The pool never answers these checks.
+        // The thread pool never finishes these batches.
         cluster.gulfstream.handle(T0, flood, &mut out);
         assert!(cluster.dropped(DropReason::LaneFull) > 0);
         cluster.packet(T0, Source::Vote, &samples::vote(1, 5));
@@ -1103,14 +1148,15 @@ mod tests {
         let mut cluster = Cluster::new(&[2, 3]);
         let mut slowed = Vec::new();
         for (slot, ms) in (1..).zip([10, 10, 200, 10, 320, 320, 320, 10, 10]) {
-            let (now, signatures) = (slots(slot), vec![Signature::default(); 2_000]);
-            cluster.give(
+            let now = slots(slot);
+            let signatures = vec![Signature::default(); 2_000];
+            cluster.handle(
                 now,
                 Input::Confirmed {
                     after: Duration::from_millis(ms),
                 },
             );
-            cluster.give(
+            cluster.handle(
                 now,
                 Input::Landed {
                     block_height: slot.into(),
@@ -1123,23 +1169,23 @@ mod tests {
     }
 
     #[test]
-    fn leftovers_stay_with_a_leader_whose_window_goes_on() {
+    fn leftovers_are_forwarded_only_when_our_window_ends() {
         let mut cluster = Cluster::new(&[1, 2]).check(Source::Client(None), &[], 1);
         for slot in 0..4 {
             assert_eq!(cluster.sent, []);
-            cluster.give(
+            cluster.handle(
                 slots(slot),
                 Input::Leading {
                     slot: Some(Slot::new(slot.into())),
                 },
             );
-            cluster.give(slots(slot + 1), Input::Leading { slot: None });
+            cluster.handle(slots(slot + 1), Input::Leading { slot: None });
         }
         assert_eq!(cluster.sent, [(2, 7, 1)]);
     }
 
     #[test]
-    fn the_trail_tells_why_a_transaction_was_dropped_and_nothing_of_votes() {
+    fn the_trail_records_drop_reasons_and_ignores_votes() {
         let mut cluster = Cluster::new(&[2, 3]);
         let mut forged = samples::transfer(Sample::default()).to_vec();
         forged[1..65].fill(7);

@@ -9,7 +9,7 @@ sundog_types::reasons! {
         TooLarge = "too_large",
         /// The bytes do not decode to a transaction.
         Malformed = "malformed",
-        /// A message version that is neither legacy nor 0.
+        /// An unknown message version (protocol/transactions.md#versions).
         Version = "version",
         /// The number of signatures is zero, more than twelve, or not what the message requires.
         SignatureCount = "signature_count",
@@ -23,7 +23,7 @@ sundog_types::reasons! {
         AccountTwice = "account_twice",
         /// More accounts than one transaction may lock.
         TooManyLocks = "too_many_locks",
-        /// A signature does not hold.
+        /// A signature is invalid.
         BadSignature = "bad_signature",
         /// The peer sends more than its share.
         RateLimited = "rate_limited",
@@ -45,9 +45,9 @@ sundog_types::reasons! {
         Stale = "stale",
         /// The budget for relaying clients' transactions is used up.
         RelayBudget = "relay_budget",
-        /// No address of a coming leader is known.
+        /// No upcoming leader has a known address.
         NoLeader = "no_leader",
-        /// Too many transactions from RPC wait already.
+        /// The retry pool is full.
         RetriesFull = "retries_full",
         /// Accepted by RPC, but expired before it landed.
         Expired = "expired",

@@ -15,7 +15,7 @@ struct Leader {
     gulfstream: Gulfstream,
     now: Now,
     sent: u64,
-    /// What was sent, until its check is asked for.
+    /// Sent transactions, which stand in for the results of verification.
     unchecked: VecDeque<VerifiedTransaction>,
     executed: usize,
     longest_wait: Duration,
@@ -24,25 +24,24 @@ struct Leader {
 impl Leader {
     fn new() -> Self {
         let gulfstream = Gulfstream::new(GulfstreamConfig::default(), Pubkey::from([1; 32]), [3; 32]);
-        let (now, sent, unchecked, executed, longest_wait) = Default::default();
         Self {
             gulfstream,
-            now,
-            sent,
-            unchecked,
-            executed,
-            longest_wait,
+            now: Now::default(),
+            sent: 0,
+            unchecked: VecDeque::new(),
+            executed: 0,
+            longest_wait: Duration::ZERO,
         }
     }
 
-    fn give(&mut self, input: Input) {
+    fn handle(&mut self, input: Input) {
         let mut effects = Vec::new();
         self.gulfstream.handle(self.now, input, &mut effects);
         self.gulfstream.check_invariants();
         for effect in effects {
             if let Effect::Check { id, packets } = effect {
                 let results = self.unchecked.drain(..packets.len()).map(Ok).collect();
-                self.give(Input::Checked { id, results });
+                self.handle(Input::Checked { id, results });
             }
         }
     }
@@ -61,7 +60,7 @@ impl Leader {
             packets.push(transaction.packet().clone());
             self.unchecked.push_back(transaction);
         }
-        self.give(Input::Packets {
+        self.handle(Input::Packets {
             source: Source::Client(None),
             packets,
         });
@@ -70,7 +69,7 @@ impl Leader {
     /// Leads slot after slot. `clients` says how many transactions arrive in each step.
     fn lead(&mut self, clients: impl Fn(&Gulfstream) -> usize) {
         for slot in 0..SLOTS {
-            self.give(Input::Leading {
+            self.handle(Input::Leading {
                 slot: Some(Slot::new(slot)),
             });
             for _ in 0..STEPS_PER_SLOT {
@@ -81,8 +80,8 @@ impl Leader {
                     self.note_wait(&transaction);
                 }
             }
-            self.give(Input::Leading { slot: None });
-            self.give(Input::Confirmed { after: Duration::ZERO });
+            self.handle(Input::Leading { slot: None });
+            self.handle(Input::Confirmed { after: Duration::ZERO });
         }
         for transaction in self.gulfstream.take(usize::MAX, usize::MAX) {
             self.note_wait(&transaction);
@@ -110,13 +109,13 @@ fn paced_clients_keep_a_slow_leader_busy_and_its_queue_short() {
 #[test]
 fn a_node_that_does_not_lead_reads_little_more_than_the_cluster_confirms() {
     let mut node = Leader::new();
-    node.give(Input::Confirmed { after: Duration::ZERO });
-    node.give(Input::Landed {
+    node.handle(Input::Confirmed { after: Duration::ZERO });
+    node.handle(Input::Landed {
         block_height: 1,
         signatures: vec![Default::default(); 1_000],
     });
     assert_eq!(node.gulfstream.clients_per_slot(), 1_250);
-    node.give(Input::Leading {
+    node.handle(Input::Leading {
         slot: Some(Slot::new(2)),
     });
     assert!(node.gulfstream.clients_per_slot() >= 3_000);
@@ -125,13 +124,13 @@ fn a_node_that_does_not_lead_reads_little_more_than_the_cluster_confirms() {
 #[test]
 fn a_long_queue_is_a_backlog_only_once_a_block_has_left_it_behind() {
     let mut node = Leader::new();
-    node.give(Input::Leading { slot: Some(Slot::ZERO) });
+    node.handle(Input::Leading { slot: Some(Slot::ZERO) });
     node.send(300);
     node.now = node.now.after(4 * SLOT);
-    node.give(Input::Confirmed { after: Duration::ZERO });
+    node.handle(Input::Confirmed { after: Duration::ZERO });
     assert_eq!((node.gulfstream.held(), node.gulfstream.clients_per_slot()), (300, 64));
 
-    node.give(Input::Leading { slot: None });
+    node.handle(Input::Leading { slot: None });
     assert_eq!((node.gulfstream.held(), node.gulfstream.clients_per_slot()), (300, 8));
 }
 
@@ -150,15 +149,15 @@ fn a_standing_queue_does_not_starve_the_transactions_that_pay_less() {
 /// A leader whose first block has ended with 100 transactions in its buffer.
 fn with_leftovers() -> Leader {
     let mut leader = Leader::new();
-    leader.give(Input::Leading { slot: Some(Slot::ZERO) });
+    leader.handle(Input::Leading { slot: Some(Slot::ZERO) });
     leader.send(100);
-    leader.give(Input::Leading { slot: None });
+    leader.handle(Input::Leading { slot: None });
     leader
 }
 
 /// Leads a slot that takes this many transactions, and counts the cheap ones among them.
 fn cheap_taken(leader: &mut Leader, slot: u64, count: usize, is_full: bool) -> usize {
-    leader.give(Input::Leading {
+    leader.handle(Input::Leading {
         slot: Some(Slot::new(slot)),
     });
     let taken = leader.gulfstream.take(count, usize::MAX);
@@ -166,7 +165,7 @@ fn cheap_taken(leader: &mut Leader, slot: u64, count: usize, is_full: bool) -> u
     if is_full {
         leader.gulfstream.note_full_block();
     }
-    leader.give(Input::Leading { slot: None });
+    leader.handle(Input::Leading { slot: None });
     taken
         .iter()
         .filter(|transaction| transaction.price().reward_lamports < 1_000_000)

@@ -9,7 +9,7 @@ use sundog_types::{Pubkey, Signature, Slot, peer::Peer};
 /// Where transactions come from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// A client over QUIC; its identity, if its certificate was read.
+    /// A QUIC client, with its identity if its certificate was read.
     Client(Option<Pubkey>),
     /// A validator, on the port for forwarded transactions: these are never forwarded again.
     Forwarded(Pubkey),
@@ -30,7 +30,7 @@ pub enum Input {
         /// How many times to send it again at most.
         retries_max: Option<u64>,
     },
-    /// The answer to [`Effect::Check`].
+    /// The response to [`Effect::Check`].
     Checked {
         /// The id of the batch.
         id: u64,
@@ -49,7 +49,7 @@ pub enum Input {
     },
     /// A feature gate has changed how long a slot lasts.
     SlotTime(Duration),
-    /// This node makes a block for this slot, or has stopped leading.
+    /// We have begun to produce a block, or have finished one.
     Leading {
         /// The slot; `None` if this node has stopped leading.
         slot: Option<Slot>,
@@ -71,9 +71,9 @@ pub enum Input {
 /// What Gulf Stream asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Run [`crate::check_packets`] on them and answer with [`Input::Checked`].
+    /// Run [`crate::check_packets`] on the packets, and respond with [`Input::Checked`].
     Check {
-        /// Returned with the answer.
+        /// Identifies the batch in the response.
         id: u64,
         /// At most `CHECK_BATCH_MAX`.
         packets: Vec<Bytes>,
@@ -94,9 +94,9 @@ pub enum Effect {
 pub struct GulfstreamConfig {
     /// Limits on how much is accepted.
     pub ingress: IngressConfig,
-    /// How many of clients' transactions are forwarded to leaders per second at most.
+    /// The most client transactions that we relay to leaders in a second.
     pub relays_per_second: u64,
-    /// How long a slot lasts at first: the times for sending again, remembering and holding are counted in slots.
+    /// The initial slot duration. The retry, deduplication and holding periods are counted in slots.
     pub slot: Duration,
     /// Which leaders get a transaction.
     pub forwarding: ForwardingPolicy,
@@ -118,19 +118,19 @@ impl Default for GulfstreamConfig {
 /// worth. Anything above that is dropped; a client sends again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IngressConfig {
-    /// For all peers with stake together; each gets a share in proportion to its stake.
+    /// For all staked peers together. Each gets a share in proportion to its stake.
     pub staked_per_second: u32,
-    /// For all peers without stake together.
+    /// For all unstaked peers together.
     pub unstaked_per_second: u32,
-    /// For one peer without stake; also the minimum for a peer with stake.
+    /// For one unstaked peer. It is also the minimum for a staked peer.
     pub peer_per_second: u32,
     /// For votes from all senders: transactions do not use up this budget.
     pub votes_per_second: u32,
 }
 
 impl Default for IngressConfig {
-    /// Peers with stake may send more than a few cores can verify. Those without stake may send as much together,
-    /// since the clients of a localnet have none, and each of them about what a laptop confirms.
+    /// Staked peers may send more than a few cores can verify. Unstaked peers together may send as much, because a
+    /// localnet's clients are unstaked. Each of them may send about what a laptop confirms.
     fn default() -> Self {
         Self {
             staked_per_second: 40_000,

@@ -42,7 +42,7 @@ impl Price {
 #[must_use]
 pub fn price(transaction: &VersionedTransaction) -> Price {
     let message = &transaction.message;
-    let (units, priority_fee) = requested(message);
+    let ComputeBudget { units, priority_fee } = compute_budget_of(message);
     let signatures = transaction.signatures.len();
     let base_fee = LAMPORTS_PER_SIGNATURE * signatures as u64;
     Price {
@@ -51,26 +51,37 @@ pub fn price(transaction: &VersionedTransaction) -> Price {
     }
 }
 
-/// The compute unit limit and the priority fee of a message.
-pub(crate) fn requested(message: &VersionedMessage) -> (u64, u64) {
+/// The compute units that a message requests, and what it offers for them.
+pub(crate) struct ComputeBudget {
+    pub(crate) units: u64,
+    /// In lamports, for all of the units.
+    priority_fee: u64,
+}
+
+/// A version 1 message has its budget in its config. Older versions use compute budget instructions.
+pub(crate) fn compute_budget_of(message: &VersionedMessage) -> ComputeBudget {
     match message {
         VersionedMessage::V1(message) => {
             let requested = Requested::of(&message.config);
-            (requested.units.into(), requested.priority_fee)
+            ComputeBudget {
+                units: requested.units.into(),
+                priority_fee: requested.priority_fee,
+            }
         }
-        _ => budget(message),
+        _ => budget_from_instructions(message),
     }
 }
 
-/// The compute unit limit and the priority fee that compute budget instructions set.
-fn budget(message: &VersionedMessage) -> (u64, u64) {
+fn budget_from_instructions(message: &VersionedMessage) -> ComputeBudget {
     let keys = message.static_account_keys();
-    let (mut limit, mut unit_price, mut default) = (None, 0, 0);
+    let mut limit = None;
+    let mut default_limit = 0;
+    let mut unit_price = 0;
     for instruction in message.instructions() {
         let Some(program) = keys.get(usize::from(instruction.program_id_index)) else {
             continue;
         };
-        default += if is_builtin(program) {
+        default_limit += if is_builtin(program) {
             UNITS_DEFAULT_BUILTIN
         } else {
             UNITS_DEFAULT
@@ -84,9 +95,14 @@ fn budget(message: &VersionedMessage) -> (u64, u64) {
             }
         }
     }
-    let units = limit.unwrap_or(default).min(UNITS_MAX.into());
+
+    let units = limit.unwrap_or(default_limit).min(UNITS_MAX.into());
+    // The unit price is in microlamports.
     let priority_fee = (u128::from(unit_price) * u128::from(units)).div_ceil(1_000_000);
-    (units, u64::try_from(priority_fee).unwrap_or(u64::MAX))
+    ComputeBudget {
+        units,
+        priority_fee: u64::try_from(priority_fee).unwrap_or(u64::MAX),
+    }
 }
 
 /// Number of accounts that the header or a lookup marks as writable.
@@ -133,7 +149,7 @@ mod tests {
 
     // A transfer has 2 write locks, 1 signature and 12 bytes of data; a limit and a price add 5 and 9 bytes.
     #[test]
-    fn without_a_budget_a_builtin_counts_little() {
+    fn a_builtin_without_a_budget_gets_the_small_default_limit() {
         check(
             Sample {
                 unit_limit: None,
@@ -173,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_budget_instruction_counts_with_extra_bytes_as_in_the_bank_but_not_when_it_is_cut() {
+    fn a_budget_instruction_may_have_trailing_bytes_but_is_ignored_if_truncated() {
         let sample = Sample {
             unit_limit: Some(1_000),
             unit_price: 1_000_000,
@@ -187,10 +203,9 @@ mod tests {
             let VersionedMessage::Legacy(message) = &mut transaction.message else {
                 panic!("a legacy message")
             };
-            message
-                .instructions
-                .iter_mut()
-                .for_each(|instruction| change(&mut instruction.data));
+            for instruction in &mut message.instructions {
+                change(&mut instruction.data);
+            }
             price(&transaction).reward_lamports
         };
         assert_eq!(reward_after(|data| data.push(0)), 2_500 + 1_000);
@@ -198,12 +213,12 @@ mod tests {
     }
 
     #[test]
-    fn more_pay_for_the_same_work_goes_first() {
+    fn priority_rises_with_the_reward_and_falls_with_the_cost() {
         let cheap = Price {
             reward_lamports: 10,
             cost_units: 100,
         };
-        let dear = Price {
+        let expensive = Price {
             reward_lamports: 11,
             cost_units: 100,
         };
@@ -211,6 +226,6 @@ mod tests {
             reward_lamports: 10,
             cost_units: 90,
         };
-        assert!(dear.priority() > cheap.priority() && small.priority() > cheap.priority());
+        assert!(expensive.priority() > cheap.priority() && small.priority() > cheap.priority());
     }
 }

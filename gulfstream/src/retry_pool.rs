@@ -12,23 +12,25 @@ use sundog_types::{Now, Signature};
 /// Slots between two sends of a transaction: 2 s at 400 ms.
 pub(crate) const RETRY_SLOTS: u32 = 5;
 
-/// Transactions retried in one call; the rest are sent by the next call, which follows at once.
+/// The most transactions retried in one call. If more are due, the next timeout is due at once.
 pub(crate) const RETRIES_PER_CALL_MAX: usize = 256;
 
-/// Minimum number of transactions that may be retried in a slot. The limit is twice the number that land in a block
-/// if that is more: repeating faster would keep the leaders busy with what they already hold.
+/// The smallest retry budget for a slot. The budget is twice the number of transactions that land in a block, if that
+/// is more. Retrying faster would keep the leaders busy with transactions that they already hold.
 const RETRIES_PER_SLOT_MIN: u64 = 256;
 /// With fewer pending transactions than this, RPC refuses only those that are about to expire.
-const CROWD: usize = 1_024;
-/// The transactions that a leader takes next: one batch.
-const FRONT: usize = 64;
+const LONG_BACKLOG_MIN: usize = 1_024;
+/// The front of the queue is the transactions that a leader takes next: one batch.
+const FRONT_LEN: usize = 64;
 
-struct Waiting {
-    /// `None` until its signatures are checked.
+/// A transaction from RPC that has neither landed nor expired.
+struct Pending {
+    /// `None` until its signatures are verified.
     transaction: Option<VerifiedTransaction>,
     last_valid_block_height: u64,
+    /// `None` if the client set no limit.
     retries_left: Option<u64>,
-    /// When it is retried.
+    /// The time of the next retry. `None` before verification, and once no retries are left.
     due: Option<Now>,
 }
 
@@ -36,7 +38,8 @@ struct Waiting {
 #[derive(Default)]
 pub(crate) struct RetryPool {
     slot: Duration,
-    waiting: BTreeMap<Signature, Waiting>,
+    pending: BTreeMap<Signature, Pending>,
+    /// The scheduled retries, earliest first.
     due: BTreeSet<(Now, Signature)>,
     landings: Landings,
     /// See [`Backlog::delay_percent`].
@@ -50,7 +53,7 @@ pub(crate) struct RetryPool {
 }
 
 impl RetryPool {
-    /// An empty table, for slots of this duration.
+    /// An empty pool, for slots of this duration.
     pub(crate) fn new(slot: Duration) -> Self {
         Self {
             slot,
@@ -63,86 +66,105 @@ impl RetryPool {
         self.slot = slot;
     }
 
-    /// Keeps a transaction that has yet to be checked.
+    /// Adds a transaction that is not verified yet.
     ///
     /// # Errors
-    /// Why it is not kept.
+    /// If it is already pending, or the pool is full.
     pub(crate) fn insert(
         &mut self,
         signature: Signature,
         last_valid: Option<u64>,
         retries_left: Option<u64>,
     ) -> Result<(), DropReason> {
-        if self.waiting.contains_key(&signature) {
+        if self.pending.contains_key(&signature) {
             return Err(DropReason::Duplicate);
         }
-        if self.waiting.len() >= SUBMISSIONS_MAX {
+        if self.pending.len() >= SUBMISSIONS_MAX {
             return Err(DropReason::RetriesFull);
         }
 
         // If RPC does not know when the transaction expires, allow it the lifetime of a blockhash.
         let last_valid_block_height = last_valid.unwrap_or(self.root_block_height.saturating_add(VALID_BLOCKS));
-        let waiting = Waiting {
+        let pending = Pending {
             transaction: None,
             last_valid_block_height,
             retries_left,
             due: None,
         };
-        self.waiting.insert(signature, waiting);
+        self.pending.insert(signature, pending);
         Ok(())
     }
 
     /// Schedules the first retry. Returns `false` if the transaction landed or expired while it was being verified.
     pub(crate) fn on_verified(&mut self, now: Now, transaction: &VerifiedTransaction) -> bool {
         let signature = transaction.signature();
-        let Some(waiting) = self.waiting.get_mut(&signature) else {
+        let Some(pending) = self.pending.get_mut(&signature) else {
             return false;
         };
-        waiting.transaction = Some(transaction.clone());
-        let has_retries = waiting.retries_left != Some(0);
-        self.schedule(&signature, has_retries.then(|| now.after(self.slot * RETRY_SLOTS)));
+        pending.transaction = Some(transaction.clone());
+        let retries_left = pending.retries_left;
+        self.schedule_retry(now, &signature, retries_left);
         true
     }
 
-    /// No leader could be reached: this does not count as a send, and the next try is one slot later.
+    /// Tries again one slot later, because no leader could be reached. The failed attempt does not use up a retry.
     pub(crate) fn on_send_failed(&mut self, now: Now, signature: &Signature) {
-        if let Some(waiting) = self.waiting.get_mut(signature) {
-            waiting.retries_left = waiting.retries_left.map(|left| left.saturating_add(1));
+        if let Some(pending) = self.pending.get_mut(signature) {
+            pending.retries_left = pending.retries_left.map(|left| left.saturating_add(1));
             self.schedule(signature, Some(now.after(self.slot)));
         }
     }
 
-    fn schedule(&mut self, signature: &Signature, due: Option<Now>) {
-        let Some(waiting) = self.waiting.get_mut(signature) else {
-            return;
-        };
-        if let Some(before) = std::mem::replace(&mut waiting.due, due) {
-            self.due.remove(&(before, *signature));
+    /// Schedules the retry that follows a send, unless no retries are left.
+    fn schedule_retry(&mut self, now: Now, signature: &Signature, retries_left: Option<u64>) {
+        if retries_left == Some(0) {
+            self.schedule(signature, None);
+        } else {
+            self.schedule(signature, Some(now.after(self.slot * RETRY_SLOTS)));
         }
-        self.due.extend(due.map(|due| (due, *signature)));
     }
 
-    /// The next transaction that is due to be retried.
+    /// Replaces a transaction's retry timer. `None` cancels it.
+    fn schedule(&mut self, signature: &Signature, due: Option<Now>) {
+        let Some(pending) = self.pending.get_mut(signature) else {
+            return;
+        };
+        if let Some(previous) = std::mem::replace(&mut pending.due, due) {
+            self.due.remove(&(previous, *signature));
+        }
+        if let Some(due) = due {
+            self.due.insert((due, *signature));
+        }
+    }
+
+    /// The next transaction to resend, if one is due and this slot's retry budget allows it.
     pub(crate) fn next_retry(&mut self, now: Now) -> Option<VerifiedTransaction> {
-        let (_, signature) = *self.due.first().filter(|(due, _)| now.reached(*due))?;
+        let (due, signature) = *self.due.first()?;
+        if !now.reached(due) {
+            return None;
+        }
+
         if now.since(self.budget_refilled_at) >= self.slot {
             self.budget = RETRIES_PER_SLOT_MIN.max(2 * self.landings.per_block());
             self.budget_refilled_at = now;
         }
-        self.budget = self.budget.checked_sub(1)?;
+        if self.budget == 0 {
+            return None;
+        }
+        self.budget -= 1;
 
-        let waiting = self.waiting.get_mut(&signature)?;
-        waiting.retries_left = waiting.retries_left.map(|left| left.saturating_sub(1));
-        let has_retries = waiting.retries_left != Some(0);
-        let transaction = waiting.transaction.clone();
-        self.schedule(&signature, has_retries.then(|| now.after(self.slot * RETRY_SLOTS)));
+        let pending = self.pending.get_mut(&signature)?;
+        let retries_left = pending.retries_left.map(|left| left.saturating_sub(1));
+        pending.retries_left = retries_left;
+        let transaction = pending.transaction.clone();
+        self.schedule_retry(now, &signature, retries_left);
         transaction
     }
 
     /// Whether a transaction was sent and has no retries left, so that a client's resend replaces it.
     pub(crate) fn accepts_resend(&self, signature: &Signature) -> bool {
-        let is_spent = |waiting: &Waiting| waiting.transaction.is_some() && waiting.due.is_none();
-        self.waiting.get(signature).is_some_and(is_spent)
+        let is_out_of_retries = |pending: &Pending| pending.transaction.is_some() && pending.due.is_none();
+        self.pending.get(signature).is_some_and(is_out_of_retries)
     }
 
     pub(crate) fn set_forward_only(&mut self, signature: Signature, is_set: bool) {
@@ -160,19 +182,26 @@ impl RetryPool {
     /// Removes a transaction, and returns whether it was there.
     pub(crate) fn remove(&mut self, signature: &Signature) -> bool {
         self.schedule(signature, None);
-        self.waiting.remove(signature).is_some()
+        self.pending.remove(signature).is_some()
     }
 
-    /// Removes the transactions that landed in the blocks up to this height, and returns how many of them were waiting.
-    pub(crate) fn landed(&mut self, block_height: u64, signatures: &[Signature]) -> u64 {
-        let landed = signatures.iter().filter(|signature| self.remove(signature)).count() as u64;
+    /// Removes the transactions that landed in the blocks up to this height, and returns how many of them were pending.
+    pub(crate) fn on_landed(&mut self, block_height: u64, signatures: &[Signature]) -> u64 {
+        let mut landed = 0;
+        for signature in signatures {
+            if self.remove(signature) {
+                landed += 1;
+            }
+        }
         self.landings.note(block_height, landed);
         landed
     }
 
-    /// Notes how long after its end a block was confirmed. A single late block does not make the cluster late.
-    pub(crate) fn confirmed(&mut self, after: Duration) {
-        let percent = (100 * after.as_micros() / self.slot.as_micros().max(1)).min(2 * u128::from(LATE_PERCENT));
+    /// Notes how much load has delayed the confirmation of a block.
+    pub(crate) fn on_confirmed(&mut self, delay: Duration) {
+        // Cap and smooth the delay, so that a single late block does not make the cluster count as late.
+        let percent = 100 * delay.as_micros() / self.slot.as_micros().max(1);
+        let percent = percent.min(2 * u128::from(LATE_PERCENT));
         self.delay_percent = (2 * self.delay_percent + percent as u64) / 3;
     }
 
@@ -180,55 +209,61 @@ impl RetryPool {
     pub(crate) fn expire(&mut self, block_height: u64) -> Vec<Signature> {
         self.root_block_height = block_height;
 
-        let expired = self
-            .waiting
+        let expired: Vec<Signature> = self
+            .pending
             .iter()
-            .filter(|(_, waiting)| waiting.last_valid_block_height < block_height);
-        let expired: Vec<Signature> = expired.map(|(signature, _)| *signature).collect();
-        expired.into_iter().filter(|signature| self.remove(signature)).collect()
+            .filter(|(_, pending)| pending.last_valid_block_height < block_height)
+            .map(|(signature, _)| *signature)
+            .collect();
+        for signature in &expired {
+            self.remove(signature);
+        }
+        expired
     }
 
     /// When the next transaction is due to be retried.
     pub(crate) fn next_due(&self) -> Option<Now> {
-        let due = self.due.first().map(|(due, _)| *due)?;
-        Some(if self.budget > 0 {
-            due
-        } else {
-            due.max(self.budget_refilled_at.after(self.slot))
-        })
+        let (due, _) = *self.due.first()?;
+        if self.budget > 0 {
+            return Some(due);
+        }
+        let next_refill = self.budget_refilled_at.after(self.slot);
+        Some(due.max(next_refill))
     }
 
     pub(crate) fn check_invariants(&self, metrics: &Metrics) {
-        let accounted = self.waiting.len() as u64 + metrics.landed + metrics.lost.total();
+        let accounted = self.pending.len() as u64 + metrics.landed + metrics.lost.total();
         assert_eq!(
             metrics.submitted, accounted,
             "each submission is pending, has landed, or is counted as lost"
         );
         if let Some((due, signature)) = self.due.first() {
-            let is_ready = |waiting: &Waiting| waiting.due == Some(*due) && waiting.transaction.is_some();
+            let is_ready = |pending: &Pending| pending.due == Some(*due) && pending.transaction.is_some();
             assert!(
-                self.waiting.get(signature).is_some_and(is_ready),
+                self.pending.get(signature).is_some_and(is_ready),
                 "the next retry is of a verified submission"
             );
         }
     }
 
-    /// The priority of the last of the [`FRONT`] best pending transactions, once many are pending.
+    /// The lowest priority among the [`FRONT_LEN`] best pending transactions. `None` while the backlog is short.
     pub(crate) fn front_priority(&self) -> Option<u64> {
-        if self.waiting.len() < CROWD {
+        if self.pending.len() < LONG_BACKLOG_MIN {
             return None;
         }
-        let verified = self.waiting.values().filter_map(|waiting| waiting.transaction.as_ref());
-        let mut priorities = Vec::from_iter(verified.map(|transaction| transaction.price().priority()));
-        let index = priorities.len().checked_sub(FRONT)?;
-        Some(*priorities.select_nth_unstable(index).1)
+
+        let verified = self.pending.values().filter_map(|pending| pending.transaction.as_ref());
+        let mut priorities: Vec<u64> = verified.map(|transaction| transaction.price().priority()).collect();
+        let index = priorities.len().checked_sub(FRONT_LEN)?;
+        let (_, priority, _) = priorities.select_nth_unstable(index);
+        Some(*priority)
     }
 
-    /// How many wait out of `submitted`, and how fast they land.
+    /// How many of the `submitted` transactions are pending, and how fast they land.
     pub(crate) fn backlog(&self, submitted: u64) -> Backlog {
         Backlog {
             submitted,
-            waiting: self.waiting.len() as u64,
+            waiting: self.pending.len() as u64,
             landed_per_block: self.landings.per_block(),
             delay_percent: self.delay_percent,
         }
@@ -247,9 +282,9 @@ mod tests {
         T0.after(SLOT * count)
     }
 
-    fn submit(pool: &mut RetryPool, number: u64, repeats: Option<u64>) -> Result<(), DropReason> {
+    fn submit(pool: &mut RetryPool, number: u64, retries_max: Option<u64>) -> Result<(), DropReason> {
         let transaction = samples::unsigned(number, 1);
-        pool.insert(transaction.signature(), Some(150), repeats)?;
+        pool.insert(transaction.signature(), Some(150), retries_max)?;
         assert!(pool.on_verified(T0, &transaction));
         Ok(())
     }
@@ -262,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_waits_is_repeated_every_few_slots_until_it_expires() {
+    fn a_pending_transaction_is_retried_until_it_expires() {
         let mut pool = RetryPool::new(SLOT);
         assert_eq!(submit(&mut pool, 1, None), Ok(()));
         assert!(pool.next_retry(slots(RETRY_SLOTS - 1)).is_none());
@@ -276,13 +311,13 @@ mod tests {
     }
 
     #[test]
-    fn one_is_repeated_no_more_often_than_asked_and_waited_for_all_the_same() {
-        for repeats in 0..3 {
+    fn a_transaction_stays_pending_after_its_retries_are_used_up() {
+        for retries_max in 0..3 {
             let mut pool = RetryPool::new(SLOT);
-            assert_eq!(submit(&mut pool, 1, Some(repeats)), Ok(()));
+            assert_eq!(submit(&mut pool, 1, Some(retries_max)), Ok(()));
             let retries = (0..99).filter(|slot| pool.next_retry(slots(*slot)).is_some()).count() as u64;
-            assert_eq!((retries, pool.next_due()), (repeats, None));
-            assert_eq!(pool.landed(9, &[samples::unsigned(1, 1).signature()]), 1);
+            assert_eq!((retries, pool.next_due()), (retries_max, None));
+            assert_eq!(pool.on_landed(9, &[samples::unsigned(1, 1).signature()]), 1);
         }
     }
 
@@ -297,23 +332,23 @@ mod tests {
     }
 
     #[test]
-    fn when_full_a_newcomer_is_not_kept() {
+    fn a_full_pool_refuses_new_transactions() {
         let mut pool = RetryPool::new(SLOT);
         assert!((0..SUBMISSIONS_MAX as u64).all(|number| submit(&mut pool, number, None).is_ok()));
         assert_eq!(submit(&mut pool, u64::MAX, None), Err(DropReason::RetriesFull));
         assert_eq!(submit(&mut pool, 0, None), Err(DropReason::Duplicate));
         assert!(pool.remove(&samples::unsigned(0, 1).signature()));
         assert_eq!(submit(&mut pool, u64::MAX, None), Ok(()));
-        assert_eq!((pool.due.len(), pool.waiting.len()), (SUBMISSIONS_MAX, SUBMISSIONS_MAX));
+        assert_eq!((pool.due.len(), pool.pending.len()), (SUBMISSIONS_MAX, SUBMISSIONS_MAX));
     }
 
     #[test]
-    fn no_more_is_repeated_in_a_slot_than_blocks_take() {
+    fn retries_are_limited_by_a_budget_per_slot() {
         let mut pool = RetryPool::new(SLOT);
         assert!((0..2_000).all(|number| submit(&mut pool, number, None).is_ok()));
-        let repeated = |pool: &mut RetryPool, now| std::iter::from_fn(|| pool.next_retry(now)).count();
-        assert_eq!(repeated(&mut pool, slots(5)) as u64, RETRIES_PER_SLOT_MIN);
+        let retried = |pool: &mut RetryPool, now| std::iter::from_fn(|| pool.next_retry(now)).count();
+        assert_eq!(retried(&mut pool, slots(5)) as u64, RETRIES_PER_SLOT_MIN);
         assert_eq!(pool.next_due(), Some(slots(6)), "it does not wake before it may go on");
-        assert_eq!(repeated(&mut pool, slots(6)) as u64, RETRIES_PER_SLOT_MIN);
+        assert_eq!(retried(&mut pool, slots(6)) as u64, RETRIES_PER_SLOT_MIN);
     }
 }

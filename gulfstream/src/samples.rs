@@ -38,16 +38,20 @@ fn keypair(number: u8) -> Keypair {
 }
 
 fn message(payer: Pubkey, sample: Sample) -> Message {
-    let call = |program_id_index, accounts: &[u8], data: Vec<u8>| CompiledInstruction {
+    let instruction = |program_id_index, accounts: &[u8], data: Vec<u8>| CompiledInstruction {
         program_id_index,
         accounts: accounts.to_vec(),
         data,
     };
     let transfer = [&2u32.to_le_bytes()[..], &sample.lamports.to_le_bytes()].concat();
-    let mut instructions = vec![call(2, &[0, 1], transfer)];
+    let mut instructions = vec![instruction(2, &[0, 1], transfer)];
     if let Some(limit) = sample.unit_limit {
-        instructions.push(call(3, &[], [&[2][..], &limit.to_le_bytes()].concat()));
-        instructions.push(call(3, &[], [&[3][..], &sample.unit_price.to_le_bytes()].concat()));
+        instructions.push(instruction(3, &[], [&[2][..], &limit.to_le_bytes()].concat()));
+        instructions.push(instruction(
+            3,
+            &[],
+            [&[3][..], &sample.unit_price.to_le_bytes()].concat(),
+        ));
     }
     Message {
         header: MessageHeader {
@@ -122,7 +126,7 @@ pub(crate) fn vote(voter: u8, slot: u64) -> Bytes {
     encode_transaction(&tower_sync_transaction(&vote_for(slot), Hash::default(), &key, &key)).into()
 }
 
-/// A signed withdrawal from a vote account: one instruction of the vote program, and no vote.
+/// A signed withdrawal from a vote account: a single vote program instruction that is not a vote.
 pub(crate) fn withdrawal() -> Bytes {
     let key = keypair(100);
     let mut withdrawal = tower_sync_transaction(&vote_for(1), Hash::default(), &key, &key);

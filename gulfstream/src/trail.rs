@@ -1,18 +1,18 @@
-//! What happened to each transaction here, for whoever asks why one did not land. Nothing is decided by it.
+//! A trace of what happened to each transaction on this node, to explain why one did not land. No decision depends on it.
 
 use crate::{DropReason, Source, bundles};
 use bytes::Bytes;
 use sundog_types::{Pubkey, Signature, Slot};
 
-/// Marks that wait to be taken: a second of a flood. Further ones are not made.
+/// The most marks that wait to be taken: one second of a flood. When full, new marks are dropped.
 pub const MARKS_MAX: usize = 65_536;
 
 /// Something that happened to a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// RPC handed it in.
+    /// Our RPC submitted it.
     Submitted,
-    /// It came from outside.
+    /// It arrived from the network.
     Received(Source),
     /// It was sent to this leader.
     Forwarded(Pubkey),
@@ -22,15 +22,16 @@ pub enum Step {
     Executed(Slot),
     /// The bank did not let it into that block, for this reason.
     Rejected(Box<str>),
-    /// Gulf Stream let it go.
+    /// Gulf Stream dropped it.
     Dropped(DropReason),
 }
 
-/// A step of a transaction.
+/// One entry of the trail: a step of one transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mark {
+    /// A short hash of the signature.
     tag: u64,
-    /// The whole signature, kept only for a step that ends the transaction's way.
+    /// The whole signature, kept only if this step lost the transaction.
     lost: Option<Box<Signature>>,
     is_expiry: bool,
     pub unix_ms: u64,
@@ -38,14 +39,15 @@ pub struct Mark {
 }
 
 impl Step {
-    /// Whether the node gave up on a transaction, other than as a copy or in favor of other leaders.
+    /// Whether the node gave up on a transaction. Duplicates, and transactions left to other leaders, do not count.
     const fn is_loss(&self) -> bool {
         match self {
             Self::Dropped(why) => !matches!(
                 why,
                 DropReason::Duplicate | DropReason::Stale | DropReason::NotLeadingSoon
             ),
-            step => matches!(step, Self::Rejected(_)),
+            Self::Rejected(_) => true,
+            _ => false,
         }
     }
 }
@@ -70,11 +72,14 @@ impl Mark {
     }
 }
 
-/// Eight bytes that stand for a signature. A copy with a damaged byte has others.
+/// Hashes a signature to eight bytes. Every byte counts, so that a corrupted copy gets a different tag.
 fn tag(signature: &Signature) -> u64 {
-    signature.as_ref().as_chunks().0.iter().fold(0, |tag: u64, word| {
-        tag.wrapping_mul(31).wrapping_add(u64::from_le_bytes(*word))
-    })
+    let (words, _) = signature.as_ref().as_chunks();
+    let mut tag: u64 = 0;
+    for word in words {
+        tag = tag.wrapping_mul(31).wrapping_add(u64::from_le_bytes(*word));
+    }
+    tag
 }
 
 /// The marks that were made since they were last taken.
@@ -98,16 +103,23 @@ impl Trail {
     }
 
     fn push(&mut self, signature: Option<Signature>, step: Step, is_expiry: bool) {
-        if let Some(signature) = signature.filter(|_| self.marks.len() < MARKS_MAX) {
-            let lost = step.is_loss().then(|| Box::new(signature));
-            self.marks.push(Mark {
-                tag: tag(&signature),
-                lost,
-                is_expiry,
-                unix_ms: self.unix_ms,
-                step,
-            });
+        let Some(signature) = signature else { return };
+        if self.marks.len() >= MARKS_MAX {
+            return;
         }
+
+        let lost = if step.is_loss() {
+            Some(Box::new(signature))
+        } else {
+            None
+        };
+        self.marks.push(Mark {
+            tag: tag(&signature),
+            lost,
+            is_expiry,
+            unix_ms: self.unix_ms,
+            step,
+        });
     }
 
     /// Notes a step of each transaction in a bundle's message, and returns their number.
@@ -130,22 +142,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_mark_is_an_expiry_by_its_cause_and_not_by_its_words() {
-        let (mut trail, signature) = (Trail::default(), Signature::default());
+    fn expiry_is_flagged_explicitly_and_not_inferred_from_the_message() {
+        let mut trail = Trail::default();
+        let signature = Signature::default();
         trail.mark(signature, Step::Dropped(DropReason::Expired));
         trail.mark_expiry(signature, Step::Rejected("too old".into()));
         trail.mark(signature, Step::Dropped(DropReason::Stale));
         trail.mark(signature, Step::Rejected("Blockhash not found".into()));
-        assert_eq!(
-            Vec::from_iter(trail.take().iter().map(Mark::is_expiry)),
-            [true, true, false, false]
-        );
+        let expiries: Vec<bool> = trail.take().iter().map(Mark::is_expiry).collect();
+        assert_eq!(expiries, [true, true, false, false]);
     }
 
     #[test]
     fn a_full_trail_makes_no_marks_until_they_are_taken() {
-        let (mut trail, signature) = (Trail::default(), Signature::from([1; 64]));
-        (0..=MARKS_MAX).for_each(|_| trail.mark(signature, Step::Held));
+        let mut trail = Trail::default();
+        let signature = Signature::from([1; 64]);
+        for _ in 0..=MARKS_MAX {
+            trail.mark(signature, Step::Held);
+        }
         assert_eq!(trail.take().len(), MARKS_MAX);
         trail.mark(signature, Step::Held);
         assert!(matches!(&trail.take()[..], [mark] if mark.is_of(&signature) && !mark.is_of(&[2; 64].into())));

@@ -14,17 +14,22 @@ use sundog_types::{
 /// Voters whose vote is held: more than any cluster has had. When full, the voter with the least stake is evicted.
 pub const VOTERS_MAX: usize = 4_096;
 
-/// Stake of the voter's node when the vote arrived, then the voter's identity.
-type Rank = (u64, Pubkey);
+/// A vote's position in the queue. The greatest goes first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    /// The stake of the voter's node when the vote arrived.
+    stake: u64,
+    voter: Pubkey,
+}
 
 /// One vote for each voter. Each vote carries the whole tower, so only the latest matters.
 pub(crate) struct VoteStorage {
+    /// Each vote, with the last slot that it votes for.
     ranked: BoundedMap<Rank, (Slot, VerifiedTransaction)>,
     by_voter: BTreeMap<Pubkey, Rank>,
 }
 
 impl VoteStorage {
-    /// No votes.
     pub(crate) const fn new() -> Self {
         Self {
             ranked: BoundedMap::new(VOTERS_MAX, Evict::Lowest),
@@ -32,33 +37,36 @@ impl VoteStorage {
         }
     }
 
-    /// Stores a vote; `stake` is the stake of its payer, the voter's node.
+    /// Stores a vote, and returns whether another voter's was evicted for it. `stake` is the stake of its fee payer,
+    /// which is the voter's node.
     ///
     /// # Errors
-    /// Why it is not held. `Ok(true)` means that another vote was evicted for it.
+    /// If it is not a vote, if we hold a newer one from its voter, or if the storage is full of higher-ranked votes.
     pub(crate) fn insert(&mut self, stake: u64, vote: VerifiedTransaction) -> Result<bool, DropReason> {
-        let parsed = parse_vote(vote.transaction()).filter(|_| vote.is_vote());
-        let parsed = parsed.ok_or(DropReason::NotAVote)?;
+        let parsed = parse_vote(vote.transaction()).ok_or(DropReason::NotAVote)?;
+        if !vote.is_vote() {
+            return Err(DropReason::NotAVote);
+        }
         let slot = Slot::new(parsed.last_slot);
 
         // Key by the fee payer, which has signed. Anyone can name another validator's vote account.
         let voter = vote.payer();
         if let Some(rank) = self.by_voter.get(&voter) {
             // A vote for the same slot is a refreshed one, with a newer blockhash.
-            if self.ranked.get(rank).is_some_and(|(held, _)| *held > slot) {
+            if self.ranked.get(rank).is_some_and(|(held_slot, _)| *held_slot > slot) {
                 return Err(DropReason::OldVote);
             }
             self.ranked.remove(rank);
             self.by_voter.remove(&voter);
         }
 
-        let rank = (stake, voter);
+        let rank = Rank { stake, voter };
         self.by_voter.insert(voter, rank);
-        let Some((least, _)) = self.ranked.insert(rank, (slot, vote)) else {
+        let Some((evicted, _)) = self.ranked.insert(rank, (slot, vote)) else {
             return Ok(false);
         };
-        self.by_voter.remove(&least.1);
-        if least == rank {
+        self.by_voter.remove(&evicted.voter);
+        if evicted == rank {
             Err(DropReason::VotesFull)
         } else {
             Ok(true)
@@ -67,7 +75,11 @@ impl VoteStorage {
 
     /// Removes votes by descending stake, until the next one would exceed `bytes_left`.
     pub(crate) fn drain(&mut self, mut bytes_left: usize) -> impl Iterator<Item = VerifiedTransaction> {
-        std::iter::from_fn(move || self.pop(bytes_left).inspect(|vote| bytes_left -= vote.packet().len()))
+        std::iter::from_fn(move || {
+            let vote = self.pop(bytes_left)?;
+            bytes_left -= vote.packet().len();
+            Some(vote)
+        })
     }
 
     /// The vote with the most stake behind it, if it is no larger than `bytes_max`.
@@ -77,7 +89,7 @@ impl VoteStorage {
             return None;
         }
         let rank = *rank;
-        self.by_voter.remove(&rank.1);
+        self.by_voter.remove(&rank.voter);
         self.ranked.remove(&rank).map(|(_, vote)| vote)
     }
 
@@ -97,7 +109,7 @@ mod tests {
     use crate::samples;
 
     #[test]
-    fn when_full_the_voter_with_least_stake_loses() {
+    fn a_full_storage_evicts_the_voter_with_the_least_stake() {
         let mut votes = VoteStorage::new();
         for voter in 0..VOTERS_MAX as u64 {
             assert_eq!(votes.insert(10, samples::unsigned_vote(voter, 1)), Ok(false));
@@ -110,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refreshed_vote_for_the_same_slot_is_taken() {
+    fn a_refreshed_vote_for_the_same_slot_is_accepted() {
         let mut votes = VoteStorage::new();
         assert_eq!(votes.insert(1, samples::unsigned_vote(1, 5)), Ok(false));
         assert_eq!(votes.insert(1, samples::unsigned_vote(1, 5)), Ok(false));

@@ -3,9 +3,10 @@
 use sha2::{Digest as _, Sha256};
 use sundog_types::{Hash, kernel::sha256};
 
-/// Hashes a hash, in whichever way is the fastest here: in a single chain, all that counts is how soon the next hash can
-/// begin. The kernel uses the SHA instructions of a processor that has them, and keeps the hash in registers; without
-/// these, ring's assembly is faster.
+/// A SHA-256 backend for a single chain, where latency matters and throughput does not.
+///
+/// The kernel uses the CPU's SHA extensions, and keeps the hash in registers. Without those extensions, ring's assembly
+/// is faster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Hasher {
     Kernel,
@@ -23,7 +24,7 @@ impl Hasher {
         if has_sha { Self::Kernel } else { Self::Ring }
     }
 
-    /// Hashes `times` times, each time the hash before.
+    /// Applies SHA-256 to `hash` repeatedly, `times` times.
     fn repeat(self, mut hash: [u8; 32], times: u64) -> [u8; 32] {
         if self == Self::Kernel {
             let mut chain = [sha256::Chain { hash, times }];
@@ -41,7 +42,7 @@ impl Hasher {
 /// An entry's part of the chain, without its transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// Hashes since the previous step, this one's included.
+    /// Hashes since the previous step, including this step's last hash.
     pub num_hashes: u64,
     /// The chain's state after it.
     pub hash: Hash,
@@ -49,19 +50,20 @@ pub struct Step {
 
 /// A hash chain that ticks (protocol/poh.md#hash-chain): Agave's `Poh`.
 ///
-/// With a number of hashes per tick, the last hash before the tick is kept for the tick: plain hashes
-/// stop there and records are refused. Without one, ticks come whenever they are asked for.
+/// If the hashes per tick are fixed, the last one is reserved for the tick: plain hashing stops before it, and records
+/// are refused. In low-power mode, the caller may tick at any time.
 #[derive(Clone, Debug)]
 pub struct Chain {
     hash: [u8; 32],
+    /// Hashes since the last tick or record.
     num_hashes: u64,
     hashes_per_tick: Option<u64>,
+    /// Hashes until the next tick, including the tick's own.
     remaining: u64,
 }
 
 impl Chain {
-    /// A chain that goes on from `start`, where a tick was just made. `hashes_per_tick`: `None` when
-    /// the clock alone decides about ticks.
+    /// A chain that continues from the tick whose hash is `start`. `hashes_per_tick` is `None` in low-power mode.
     ///
     /// # Panics
     /// If there is no room for a record before a tick, i.e. fewer than 2 hashes per tick.
@@ -91,8 +93,7 @@ impl Chain {
         self.num_hashes
     }
 
-    /// Hashes until the next tick, the tick's own included. Where ticks are not counted in hashes, this falls from
-    /// `u64::MAX`.
+    /// Hashes until the next tick, including the tick's own. In low-power mode, this counts down from `u64::MAX`.
     #[must_use]
     pub fn remaining(&self) -> u64 {
         self.remaining
@@ -139,14 +140,17 @@ impl Chain {
             .finalize()
             .into();
         self.remaining -= 1;
-        Some(self.step())
+        Some(self.finish_entry())
     }
 
-    /// Mixes several values in, one entry each. `None`, and nothing changes, unless all fit before the
-    /// tick.
+    /// Mixes in several batches, as one entry each.
+    ///
+    /// Returns `None`, and changes nothing, unless all of them fit before the tick.
     pub fn record_batches(&mut self, mixins: &[Hash]) -> Option<Vec<Step>> {
-        let fit = self.has_room(mixins.len());
-        fit.then(|| mixins.iter().filter_map(|mixin| self.record(mixin)).collect())
+        if !self.has_room(mixins.len()) {
+            return None;
+        }
+        Some(mixins.iter().filter_map(|mixin| self.record(mixin)).collect())
     }
 
     /// Whether this many records fit before the tick.
@@ -155,7 +159,7 @@ impl Chain {
         self.remaining > records as u64
     }
 
-    /// Makes one hash and, if it is due, the tick.
+    /// Makes one hash, and returns the tick if that hash completes it. In low-power mode, it always does.
     pub fn tick(&mut self) -> Option<Step> {
         self.hash = Sha256::digest(self.hash).into();
         self.remaining -= 1;
@@ -164,11 +168,11 @@ impl Chain {
             return None;
         }
         self.remaining = self.hashes_per_tick.unwrap_or(u64::MAX);
-        Some(self.step())
+        Some(self.finish_entry())
     }
 
-    /// Closes an entry whose last hash was just made.
-    fn step(&mut self) -> Step {
+    /// Ends the entry whose last hash was just made.
+    fn finish_entry(&mut self) -> Step {
         let num_hashes = self.num_hashes + 1;
         self.num_hashes = 0;
         Step {
@@ -190,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_hash_before_a_tick_is_the_tick() {
+    fn the_last_hash_is_reserved_for_the_tick() {
         let mut chain = Chain::new(Hash::default(), Some(3));
         assert!(chain.advance(100));
         assert_eq!(chain.record(&Hash::default()), None);

@@ -6,9 +6,9 @@ use sundog_types::{
     kernel::sha256::{DIGEST, Kernel},
 };
 
-/// Prefixes that keep a leaf of the tree from passing as an inner node.
-const LEAF: [u8; 1] = [0];
-const NODE: [u8; 1] = [1];
+/// Distinct prefixes keep a leaf of the Merkle tree from passing as an inner node.
+const LEAF_PREFIX: [u8; 1] = [0];
+const NODE_PREFIX: [u8; 1] = [1];
 
 /// The Merkle root over every signature of every transaction, in order (protocol/poh.md#mixin); zero when
 /// there is none.
@@ -17,7 +17,7 @@ pub fn mixin(transactions: &[VersionedTransaction]) -> Hash {
     mixin_of(&transactions.iter().collect::<Vec<_>>())
 }
 
-/// Like [`mixin`], for transactions that do not lie side by side.
+/// Like [`mixin`], for transactions that are not in one slice.
 #[must_use]
 pub fn mixin_of(transactions: &[&VersionedTransaction]) -> Hash {
     let signatures = transactions.iter().flat_map(|transaction| &transaction.signatures);
@@ -25,11 +25,9 @@ pub fn mixin_of(transactions: &[&VersionedTransaction]) -> Hash {
     roots(vec![signatures.len()], signatures).pop().expect("one for one")
 }
 
-/// The mixins of several entries, whose trees are built side by side.
+/// The mixin of each entry. The trees are built together, so that small ones still fill the kernel's SIMD lanes.
 pub(crate) fn mixins(entries: &[&[VersionedTransaction]]) -> Vec<Hash> {
-    let signatures =
-        |entry: &&[VersionedTransaction]| entry.iter().map(|transaction| transaction.signatures.len()).sum();
-    let widths = entries.iter().map(signatures).collect();
+    let widths = entries.iter().map(|entry| signature_count(entry)).collect();
     let signatures = entries
         .iter()
         .flat_map(|entry| entry.iter())
@@ -37,12 +35,21 @@ pub(crate) fn mixins(entries: &[&[VersionedTransaction]]) -> Vec<Hash> {
     roots(widths, signatures.map(AsRef::as_ref).collect())
 }
 
-/// The roots of trees over consecutive signatures, each with as many as `widths` says.
+fn signature_count(transactions: &[VersionedTransaction]) -> usize {
+    transactions
+        .iter()
+        .map(|transaction| transaction.signatures.len())
+        .sum()
+}
+
+/// The roots of several Merkle trees. The leaves of tree `i` are the next `widths[i]` signatures.
 fn roots(mut widths: Vec<usize>, signatures: Vec<&[u8]>) -> Vec<Hash> {
-    let mut level = digests(&LEAF, signatures);
+    let mut level = digests(&LEAF_PREFIX, signatures);
     while widths.iter().any(|width| *width > 1) {
-        level = narrower(&level, &mut widths);
+        level = parent_level(&level, &mut widths);
     }
+
+    // An empty tree has no node in `level`.
     let mut roots = level.into_iter();
     widths
         .iter()
@@ -56,30 +63,38 @@ fn roots(mut widths: Vec<usize>, signatures: Vec<&[u8]>) -> Vec<Hash> {
         .collect()
 }
 
-/// The next level of trees that lie side by side, with the `widths` given; a tree that is only its root stays. On a
-/// level of odd width, the last node is paired with itself.
-fn narrower(level: &[[u8; DIGEST]], widths: &mut [usize]) -> Vec<[u8; DIGEST]> {
+/// Computes the next level of every tree, and updates `widths` to match.
+///
+/// `level` holds the nodes of all trees back to back: `widths[i]` of them for tree `i`.
+fn parent_level(level: &[[u8; DIGEST]], widths: &mut [usize]) -> Vec<[u8; DIGEST]> {
+    // Pair the siblings in each tree. An odd last node is paired with itself.
+    let sibling_pair = |siblings: &[[u8; DIGEST]]| [siblings[0], *siblings.last().expect("chunks are not empty")];
     let mut pairs = Vec::with_capacity(level.len().div_ceil(2));
     let mut rest = level;
-    for width in widths.iter().filter(|width| **width > 0) {
-        let (tree, others) = rest.split_at(*width);
-        rest = others;
-        let joined = |pair: &[[u8; DIGEST]]| [pair[0], *pair.last().expect("chunks are not empty")];
-        pairs.extend(tree.chunks(2).filter(|_| *width > 1).map(joined));
+    for width in widths.iter() {
+        let (tree, later_trees) = rest.split_at(*width);
+        rest = later_trees;
+        if *width > 1 {
+            pairs.extend(tree.chunks(2).map(sibling_pair));
+        }
     }
-    let mut nodes = digests(&NODE, pairs.iter().map(|pair| pair.as_flattened()).collect()).into_iter();
-    let mut next = Vec::with_capacity(pairs.len() + widths.len());
-    let mut at = 0;
+
+    let messages = pairs.iter().map(|pair| pair.as_flattened()).collect();
+    let mut parents = digests(&NODE_PREFIX, messages).into_iter();
+
+    let mut next_level = Vec::with_capacity(pairs.len() + widths.len());
+    let mut offset = 0;
     for width in widths {
         match *width {
             0 => {}
-            1 => next.push(level[at]),
-            more => next.extend(nodes.by_ref().take(more.div_ceil(2))),
+            // This tree is finished, so its root is carried up unchanged.
+            1 => next_level.push(level[offset]),
+            children => next_level.extend(parents.by_ref().take(children.div_ceil(2))),
         }
-        at += *width;
+        offset += *width;
         *width = width.div_ceil(2);
     }
-    next
+    next_level
 }
 
 fn digests(prefix: &[u8], messages: Vec<&[u8]>) -> Vec<[u8; DIGEST]> {
@@ -95,7 +110,7 @@ mod tests {
     use solana_transaction::versioned::VersionedTransaction;
     use sundog_types::Signature;
 
-    fn by_the_book(transactions: &[VersionedTransaction]) -> Hash {
+    fn naive_mixin(transactions: &[VersionedTransaction]) -> Hash {
         let signatures = transactions.iter().flat_map(|transaction| &transaction.signatures);
         let hash = |prefix: u8, parts: &[&[u8]]| -> [u8; DIGEST] {
             Sha256::digest([&[prefix], &parts.concat()[..]].concat()).into()
@@ -111,21 +126,21 @@ mod tests {
     }
 
     #[test]
-    fn trees_built_side_by_side_have_the_roots_of_each_alone() {
+    fn batched_mixins_match_the_naive_merkle_root() {
         let transaction = |seed: usize, count: usize| VersionedTransaction {
             signatures: (0..count)
-                .map(|at| Signature::from([(seed * 31 + at * 7) as u8; 64]))
+                .map(|index| Signature::from([(seed * 31 + index * 7) as u8; 64]))
                 .collect(),
             ..VersionedTransaction::default()
         };
         let entry = |width: usize| {
             (0..width)
-                .map(|at| transaction(width + at, 1 + at % 3))
+                .map(|index| transaction(width + index, 1 + index % 3))
                 .collect::<Vec<_>>()
         };
         let entries: Vec<_> = [3, 0, 1, 64, 2, 0, 7, 33, 1].map(entry).into();
         let slices: Vec<_> = entries.iter().map(Vec::as_slice).collect();
-        let expected: Vec<_> = entries.iter().map(|entry| by_the_book(entry)).collect();
+        let expected: Vec<_> = entries.iter().map(|entry| naive_mixin(entry)).collect();
         assert_eq!(mixins(&slices), expected);
         assert_eq!(mixins(&[]), []);
         assert_eq!(entries.iter().map(|entry| mixin(entry)).collect::<Vec<_>>(), expected);

@@ -10,18 +10,18 @@ pub struct RecorderConfig {
     pub ticks_per_slot: u64,
     /// Time from tick to tick. More than zero.
     pub tick: Duration,
-    /// Hashes from tick to tick, at least 2; `None`: the clock alone decides, a tick is one hash.
+    /// Hashes from tick to tick, at least 2. `None` is low-power mode: ticks follow the clock, and take one hash each.
     pub hashes_per_tick: Option<u64>,
 }
 
 /// An input of a recorder.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecorderInput {
-    /// Stop ticking, forget the chain.
+    /// Stop ticking, and discard the chain.
     Sleep,
-    /// Start ticking from the end of a block, in place of whatever was going on.
+    /// Start ticking from the end of a block, replacing any current chain.
     Start {
-        /// Tells requests from before this start from those after it.
+        /// Identifies this start, so that requests meant for an earlier one can be refused.
         generation: u64,
         /// Height of that block's last tick.
         tick_height: TickHeight,
@@ -32,18 +32,18 @@ pub enum RecorderInput {
         /// Stop after the tick at this height.
         until: TickHeight,
     },
-    /// Make one entry for each mixin, if they fall into `slot`.
+    /// Make one entry for each mixin, if the chain is in `slot`.
     Record {
         /// The generation of the start that this is meant for.
         generation: u64,
-        /// Comes back with the answer.
+        /// Identifies the request in [`RecorderEffect::Recorded`] or [`RecorderEffect::Refused`].
         id: u64,
         /// The slot of the block that the entries are for.
         slot: Slot,
         /// At most `MIXINS_PER_RECORD_MAX`.
         mixins: Vec<Hash>,
     },
-    /// Stop ticking, and use this pace from the next start on.
+    /// Stop ticking, and use this configuration from the next start on.
     Pace(RecorderConfig),
     /// Make the remaining ticks of `slot` now. Those of the next slot are due at the usual pace from then on.
     Finish { generation: u64, slot: Slot },
@@ -66,7 +66,7 @@ pub enum RecorderEffect {
     Recorded {
         generation: u64,
         id: u64,
-        /// Number of hashes and hash of each entry, in the order of the mixins.
+        /// Each entry's hash count and hash, in the order of the mixins.
         entries: Vec<(u64, Hash)>,
     },
     /// The mixins are not part of the chain, and never will be.
@@ -74,13 +74,13 @@ pub enum RecorderEffect {
 }
 
 sundog_types::reasons! {
-    /// Why mixins were not recorded. A normal outcome: the transactions go back to where they came from.
+    /// Why mixins were not recorded. This is a normal outcome, and the leader requeues the transactions.
     pub enum Refusal {
         /// The recorder is not ticking.
         Asleep = "asleep",
-        /// The recorder was started again since.
+        /// The recorder was restarted after the request was made.
         OtherGeneration = "other_generation",
-        /// The slot's last tick was made, or only that is left to make.
+        /// The slot's last tick was made, or the mixins do not fit before it.
         SlotOver = "slot_over",
         /// The ticks have not reached the slot yet.
         SlotNotBegun = "slot_not_begun",

@@ -5,19 +5,17 @@ use crate::{Chain, Step};
 use std::time::Duration;
 use sundog_types::{Effects, Hash, Machine, Now, Slot, TickHeight, metrics::Tally};
 
-/// The most ticks made in one call. A recorder that is late (or slept through skipped slots) catches up in steps of
-/// this many, one slot of a usual cluster, and asks to be called again at once.
+/// The most ticks made in one call: one slot of a usual cluster. A recorder that is further behind, for example after
+/// skipped slots, asks to be called again at once.
 pub(crate) const TICKS_PER_CALL_MAX: u64 = 64;
 
-/// The most hashes made in one call, some milliseconds of work. The rest is made in the next call, which is due at
-/// once.
+/// The most hashes made in one call: a few milliseconds of work. If more are due, the next timeout is due at once.
 pub(crate) const HASHES_PER_CALL_MAX: u64 = 65_536;
 
-/// The most mixins in one record: as many as the transactions that are ever executed in one batch. More are refused.
+/// The most mixins in one record: one for each transaction of the largest batch. A larger record is refused.
 pub(crate) const MIXINS_PER_RECORD_MAX: usize = 64;
 
-/// Hashes that may fall due before the recorder wants to be called, so that a tick is never more than
-/// this much work behind its time.
+/// The recorder wakes whenever this many hashes are due, so that little work is left at a tick's deadline.
 const HASHES_PER_WAKE: u64 = 4_096;
 
 /// Counters of a recorder.
@@ -29,22 +27,24 @@ pub struct Metrics {
     /// Ticks made before they were due, to make room for records.
     pub early_ticks: u64,
     pub records: u64,
-    /// Mixins in them.
+    /// Mixins in those records.
     pub mixins: u64,
     /// Records refused, by reason.
     pub refused: Tally<Refusal>,
 }
 
-/// A chain that is ticking.
+/// The state of a recorder that has been started.
 struct Run {
     generation: u64,
     chain: Chain,
     /// Height of the last tick made.
     height: TickHeight,
+    /// Height of the last tick to make.
     until: TickHeight,
-    /// The tick at height `origin` was due at `since`.
-    origin: TickHeight,
-    since: Now,
+    /// Deadlines are measured from the tick at this height.
+    origin_height: TickHeight,
+    /// When the tick at `origin_height` was due.
+    origin_time: Now,
 }
 
 /// Paces the chain: makes each tick when it is due, hashes evenly in between, and records on demand.
@@ -58,14 +58,14 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// How long a validator lets ticks pile up while nothing is recorded. Waking two threads for a tick costs more than
-    /// its hashes.
+    /// How long a validator defers ticks while nothing is recorded. Waking two threads for a tick costs more than its
+    /// hashes.
     pub const IDLE_SLACK: Duration = Duration::from_millis(25);
 
     /// A recorder that sleeps until it is started.
     ///
     /// # Panics
-    /// If the configuration breaks a rule stated at its fields.
+    /// If the configuration breaks a rule that is documented on its fields.
     #[must_use]
     pub fn new(config: RecorderConfig) -> Self {
         assert!(config.ticks_per_slot > 0, "a slot has at least one tick");
@@ -84,19 +84,19 @@ impl Recorder {
         &self.metrics
     }
 
-    /// Height of the last tick made, while awake.
+    /// Height of the last tick made, or `None` while the recorder sleeps.
     #[must_use]
     pub fn tick_height(&self) -> Option<TickHeight> {
         self.run.as_ref().map(|run| run.height)
     }
 
-    /// Like [`Machine::poll_timeout`], but lets ticks pile up for as long as `slack`, so that one call makes several.
+    /// Like [`Machine::poll_timeout`], but defers ticks by up to `slack`, so that one call makes several.
     ///
-    /// The chain comes out the same, because a record first makes the ticks that are due. A slot's last tick is never
-    /// put off.
+    /// The chain is unaffected, because a record first makes the ticks that are due. A slot's last tick is never
+    /// deferred.
     #[must_use]
     pub fn poll_timeout_with_slack(&self, slack: Duration) -> Option<Now> {
-        let punctual = self.poll_timeout()?;
+        let without_slack = self.poll_timeout()?;
         let run = self.run.as_ref()?;
         let RecorderConfig {
             ticks_per_slot,
@@ -104,20 +104,19 @@ impl Recorder {
             hashes_per_tick,
         } = self.config;
 
-        let by_time = u64::try_from(slack.as_nanos() / tick.as_nanos()).unwrap_or(u64::MAX);
-        let ticks = by_time.min(HASHES_PER_WAKE / hashes_per_tick.unwrap_or(1));
+        let ticks_in_slack = u64::try_from(slack.as_nanos() / tick.as_nanos()).unwrap_or(u64::MAX);
+        let ticks_per_wake = HASHES_PER_WAKE / hashes_per_tick.unwrap_or(1);
+        let ticks = ticks_in_slack.min(ticks_per_wake);
         if ticks <= 1 {
-            return Some(punctual);
+            return Some(without_slack);
         }
 
         let slot_end = TickHeight::end_of(run.height.next().slot(ticks_per_slot), ticks_per_slot);
-        Some(run.tick_deadline(
-            &self.config,
-            run.height.saturating_add(ticks).min(slot_end).min(run.until),
-        ))
+        let wake_height = run.height.saturating_add(ticks).min(slot_end).min(run.until);
+        Some(run.tick_deadline(&self.config, wake_height))
     }
 
-    /// Makes the hashes and ticks that are due, as far as one call may.
+    /// Makes the hashes and ticks that are due, up to the limits for one call.
     fn catch_up(&mut self, now: Now, out: &mut Effects<RecorderEffect>) {
         let Some(run) = &mut self.run else { return };
         let mut hashes_left = HASHES_PER_CALL_MAX;
@@ -131,6 +130,7 @@ impl Recorder {
             if let Some(hashes_per_tick) = self.config.hashes_per_tick {
                 let done = hashes_per_tick - run.chain.remaining();
                 let wanted = if now.reached(due) {
+                    // The last hash is the tick itself.
                     run.chain.remaining() - 1
                 } else {
                     run.hashes_due(&self.config, now).saturating_sub(done)
@@ -148,22 +148,24 @@ impl Recorder {
             }
             run.tick(out);
             self.metrics.ticks += 1;
-            self.metrics.late_ticks += u64::from(now.reached(due.after(self.config.tick)));
+            if now.reached(due.after(self.config.tick)) {
+                self.metrics.late_ticks += 1;
+            }
         }
     }
 
+    /// Ends `slot` early, by making its remaining ticks due now.
     fn finish(&mut self, now: Now, generation: u64, slot: Slot, out: &mut Effects<RecorderEffect>) {
-        let end = TickHeight::end_of(slot, self.config.ticks_per_slot);
-        let Some(run) = self
-            .run
-            .as_mut()
-            .filter(|run| run.generation == generation && run.height < end)
-        else {
+        let slot_end = TickHeight::end_of(slot, self.config.ticks_per_slot);
+        let Some(run) = &mut self.run else { return };
+        if run.generation != generation || run.height >= slot_end {
             return;
-        };
-        // The ticks of skipped slots are made by then, so this is the work of one slot.
-        run.origin = end;
-        run.since = now;
+        }
+
+        // Every tick up to the origin is due at the origin's time. The ticks of skipped slots have already been made,
+        // so this is at most one slot of work.
+        run.origin_height = slot_end;
+        run.origin_time = now;
         self.catch_up(now, out);
     }
 
@@ -181,8 +183,8 @@ impl Recorder {
             return Err(Refusal::OtherGeneration);
         }
 
-        let room = self.config.hashes_per_tick.unwrap_or(u64::MAX) - 1;
-        if mixins.len() > MIXINS_PER_RECORD_MAX || mixins.len() as u64 > room {
+        let records_per_tick = self.config.hashes_per_tick.unwrap_or(u64::MAX) - 1;
+        if mixins.len() > MIXINS_PER_RECORD_MAX || mixins.len() as u64 > records_per_tick {
             return Err(Refusal::TooManyMixins);
         }
 
@@ -200,6 +202,7 @@ impl Recorder {
             if run.height.next() >= TickHeight::end_of(slot, ticks_per_slot).min(run.until) {
                 return Err(Refusal::SlotOver);
             }
+            // Fewer plain hashes are left than the record has mixins, so this reaches the tick.
             run.chain.advance(MIXINS_PER_RECORD_MAX as u64);
             run.tick(out);
             self.metrics.ticks += 1;
@@ -220,36 +223,37 @@ impl Run {
     fn hash_deadline(&self, config: &RecorderConfig, hashes: u64, hashes_per_tick: u64) -> Now {
         let tick_ns = config.tick.as_nanos();
         let tick_start_ns = self.tick_offset_ns(config, self.height.next()).saturating_sub(tick_ns);
-        self.after_origin(tick_start_ns.saturating_add(tick_ns * u128::from(hashes) / u128::from(hashes_per_tick)))
+        let into_tick_ns = tick_ns * u128::from(hashes) / u128::from(hashes_per_tick);
+        self.after_origin(tick_start_ns.saturating_add(into_tick_ns))
     }
 
     /// Every deadline is measured from the origin, so that a late tick does not delay the following ones.
     fn tick_offset_ns(&self, config: &RecorderConfig, height: TickHeight) -> u128 {
-        u128::from(height.get().saturating_sub(self.origin.get())).saturating_mul(config.tick.as_nanos())
+        let ticks = height.get().saturating_sub(self.origin_height.get());
+        u128::from(ticks).saturating_mul(config.tick.as_nanos())
     }
 
     /// Rounds up, so that the work is due by the time the timer fires.
     fn after_origin(&self, due_ns: u128) -> Now {
         let due_us = u64::try_from(due_ns.div_ceil(1_000)).unwrap_or(u64::MAX);
-        self.since.after(Duration::from_micros(due_us))
+        self.origin_time.after(Duration::from_micros(due_us))
     }
 
     /// How many hashes should have followed the last tick by `now`.
     fn hashes_due(&self, config: &RecorderConfig, now: Now) -> u64 {
-        let last = self.tick_deadline(config, self.height);
-        let passed_ns = now.since(last).as_nanos();
+        let last_tick_due = self.tick_deadline(config, self.height);
+        let elapsed_ns = now.since(last_tick_due).as_nanos();
         let hashes_per_tick = u128::from(config.hashes_per_tick.unwrap_or(0));
-        u64::try_from(passed_ns * hashes_per_tick / config.tick.as_nanos()).unwrap_or(u64::MAX)
+        u64::try_from(elapsed_ns * hashes_per_tick / config.tick.as_nanos()).unwrap_or(u64::MAX)
     }
 
-    /// Makes the tick, whose own hash must be the next one to make.
+    /// Makes the next tick. All hashes before it must have been made.
     fn tick(&mut self, out: &mut Effects<RecorderEffect>) {
         let Step { num_hashes, hash } = self.chain.tick().expect("only the tick's hash was left");
         self.height = self.height.next();
-        let (generation, height) = (self.generation, self.height);
         out.push(RecorderEffect::Tick {
-            generation,
-            height,
+            generation: self.generation,
+            height: self.height,
             num_hashes,
             hash,
         });
@@ -264,10 +268,9 @@ impl Machine for Recorder {
         match input {
             RecorderInput::Sleep => self.run = None,
             RecorderInput::Pace(config) => {
-                *self = Self {
-                    metrics: std::mem::take(&mut self.metrics),
-                    ..Self::new(config)
-                }
+                let metrics = std::mem::take(&mut self.metrics);
+                *self = Self::new(config);
+                self.metrics = metrics;
             }
             RecorderInput::Start {
                 generation,
@@ -276,15 +279,13 @@ impl Machine for Recorder {
                 since,
                 until,
             } => {
-                let chain = Chain::new(hash, self.config.hashes_per_tick);
-                let (height, origin) = (tick_height, tick_height);
                 self.run = Some(Run {
                     generation,
-                    chain,
-                    height,
+                    chain: Chain::new(hash, self.config.hashes_per_tick),
+                    height: tick_height,
                     until,
-                    origin,
-                    since,
+                    origin_height: tick_height,
+                    origin_time: since,
                 });
             }
             RecorderInput::Finish { generation, slot } => self.finish(now, generation, slot, out),
@@ -299,8 +300,7 @@ impl Machine for Recorder {
                     Ok(steps) => {
                         self.metrics.records += 1;
                         self.metrics.mixins += steps.len() as u64;
-                        let steps = steps.into_iter();
-                        let entries = steps.map(|step| (step.num_hashes, step.hash)).collect();
+                        let entries = steps.into_iter().map(|step| (step.num_hashes, step.hash)).collect();
                         out.push(RecorderEffect::Recorded {
                             generation,
                             id,
@@ -321,15 +321,20 @@ impl Machine for Recorder {
     }
 
     fn poll_timeout(&self) -> Option<Now> {
-        let run = self.run.as_ref().filter(|run| run.height < run.until)?;
+        let run = self.run.as_ref()?;
+        if run.height >= run.until {
+            return None;
+        }
+
         let tick_due = run.tick_deadline(&self.config, run.height.next());
         let Some(hashes_per_tick) = self.config.hashes_per_tick else {
             return Some(tick_due);
         };
 
         let done = hashes_per_tick - run.chain.remaining();
-        let wake = (done + HASHES_PER_WAKE).min(hashes_per_tick);
-        Some(tick_due.min(run.hash_deadline(&self.config, wake, hashes_per_tick)))
+        let wake_at_hash = (done + HASHES_PER_WAKE).min(hashes_per_tick);
+        let hashes_due = run.hash_deadline(&self.config, wake_at_hash, hashes_per_tick);
+        Some(tick_due.min(hashes_due))
     }
 
     fn check_invariants(&self) {
@@ -337,7 +342,7 @@ impl Machine for Recorder {
         run.chain.check_invariants(self.config.hashes_per_tick);
         // A recorder may be started at or beyond its last tick, and then makes none.
         assert!(
-            run.height <= run.until.max(run.origin),
+            run.height <= run.until.max(run.origin_height),
             "poh: no tick may follow the last one requested"
         );
     }
@@ -367,29 +372,26 @@ mod tests {
     }
 
     fn start(generation: u64, until: u64) -> RecorderInput {
-        let (hash, since) = (Hash::default(), T0);
-        let (tick_height, until) = (TickHeight::new(8), TickHeight::new(until));
         RecorderInput::Start {
             generation,
-            tick_height,
-            hash,
-            since,
-            until,
+            tick_height: TickHeight::new(8),
+            hash: Hash::default(),
+            since: T0,
+            until: TickHeight::new(until),
         }
     }
 
     fn record(generation: u64, slot: u64, mixins: usize) -> RecorderInput {
-        let (slot, mixins) = (Slot::new(slot), vec![Hash::new_from_array([9; 32]); mixins]);
         RecorderInput::Record {
             generation,
             id: 5,
-            slot,
-            mixins,
+            slot: Slot::new(slot),
+            mixins: vec![Hash::new_from_array([9; 32]); mixins],
         }
     }
 
     /// The effects in order: the height of each tick, and the number of entries of each record as a negative number.
-    fn told(out: &[RecorderEffect]) -> Vec<i64> {
+    fn summarize(out: &[RecorderEffect]) -> Vec<i64> {
         out.iter()
             .map(|effect| match effect {
                 RecorderEffect::Tick { height, .. } => i64::try_from(height.get()).unwrap(),
@@ -403,12 +405,12 @@ mod tests {
     fn check_refused(recorder: &mut Recorder, now: Now, input: RecorderInput, why: Refusal) {
         let mut out = Vec::new();
         recorder.handle(now, input, &mut out);
-        let told = RecorderEffect::Refused {
+        let expected = RecorderEffect::Refused {
             generation: 1,
             id: 5,
             why,
         };
-        assert_eq!(out.last(), Some(&told));
+        assert_eq!(out.last(), Some(&expected));
         assert_eq!(recorder.metrics().refused[why], 1);
     }
 
@@ -421,7 +423,7 @@ mod tests {
                 let mut out = Vec::new();
                 recorder.handle_timeout(due, &mut out);
                 recorder.check_invariants();
-                ticks.extend(told(&out).into_iter().map(|height| (height, due.since(T0))));
+                ticks.extend(summarize(&out).into_iter().map(|height| (height, due.since(T0))));
             }
             let expected: Vec<_> = (9..=20).zip(1u32..).map(|(height, i)| (height, TICK * i)).collect();
             assert_eq!(ticks, expected, "{hashes_per_tick:?}");
@@ -434,11 +436,11 @@ mod tests {
         let late = T0.after(TICK * 100);
         let mut out = Vec::new();
         recorder.handle_timeout(late, &mut out);
-        assert_eq!(told(&out), (9..9 + 64).collect::<Vec<_>>());
+        assert_eq!(summarize(&out), (9..9 + 64).collect::<Vec<_>>());
         assert!(recorder.poll_timeout().is_some_and(|due| late.reached(due)));
         out.clear();
         recorder.handle_timeout(late, &mut out);
-        assert_eq!(told(&out), (73..=108).collect::<Vec<_>>());
+        assert_eq!(summarize(&out), (73..=108).collect::<Vec<_>>());
         assert_eq!(recorder.poll_timeout(), Some(T0.after(TICK * 101)));
         assert_eq!(recorder.metrics().late_ticks, 99);
     }
@@ -447,8 +449,9 @@ mod tests {
     fn hashes_are_bounded_per_call() {
         let mut recorder = recorder(Some(1_000_000), 1_000);
         let late = T0.after(TICK * 2);
-        let (mut calls, mut out) = (0, Vec::new());
-        while told(&out).is_empty() {
+        let mut calls = 0;
+        let mut out = Vec::new();
+        while summarize(&out).is_empty() {
             recorder.handle_timeout(late, &mut out);
             calls += 1;
         }
@@ -456,7 +459,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_carries_the_hashes_of_the_time_before_it() {
+    fn a_record_includes_the_hashes_that_were_due_before_it() {
         let mut recorder = recorder(Some(1_000), 20);
         let mut out = Vec::new();
         recorder.handle(T0.after(TICK / 2), record(1, 2, 1), &mut out);
@@ -464,15 +467,18 @@ mod tests {
     }
 
     #[test]
-    fn what_is_recorded_verifies_with_whole_ticks() {
+    fn recorded_entries_verify_and_early_ticks_keep_their_hash_count() {
         let mut recorder = recorder(Some(12), 12);
-        let (mut out, mut now) = (Vec::new(), T0);
+        let mut out = Vec::new();
+        let mut now = T0;
         while recorder.poll_timeout().is_some() {
             now = now.after(TICK / 7);
             recorder.handle(now, record(1, 2, 5), &mut out);
             recorder.check_invariants();
         }
-        let (mut hash, mut entries) = (Hash::default(), Vec::new());
+
+        let mut hash = Hash::default();
+        let mut entries = Vec::new();
         for effect in &out {
             match effect {
                 RecorderEffect::Tick {
@@ -507,6 +513,7 @@ mod tests {
                 RecorderEffect::Refused { why, .. } => assert_eq!(*why, Refusal::SlotOver),
             }
         }
+
         assert_eq!(entries.iter().filter(|entry| entry.is_tick()).count(), 4);
         assert!(verify_tick_hash_count(&entries, Some(12), &mut 0));
         assert!(recorder.metrics().early_ticks > 0, "records crowded a tick out");
@@ -515,7 +522,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_for_another_time_is_refused() {
+    fn a_record_is_refused_outside_its_slot_or_generation() {
         check_refused(&mut recorder(None, 20), T0, record(1, 3, 1), Refusal::SlotNotBegun);
         check_refused(
             &mut recorder(None, 20),
@@ -529,17 +536,19 @@ mod tests {
             record(1, 2, 1),
             Refusal::SlotOver,
         );
+
         let mut asleep = recorder(None, 20);
         asleep.handle(T0, RecorderInput::Sleep, &mut Vec::new());
         assert_eq!(asleep.poll_timeout(), None);
         check_refused(&mut asleep, T0, record(1, 2, 1), Refusal::Asleep);
+
         let mut restarted = recorder(None, 20);
         restarted.handle(T0, start(2, 20), &mut Vec::new());
         check_refused(&mut restarted, T0, record(1, 2, 1), Refusal::OtherGeneration);
     }
 
     #[test]
-    fn more_mixins_than_fit_are_refused() {
+    fn a_record_with_too_many_mixins_is_refused() {
         let many = MIXINS_PER_RECORD_MAX + 1;
         check_refused(&mut recorder(None, 20), T0, record(1, 2, many), Refusal::TooManyMixins);
         check_refused(&mut recorder(Some(8), 20), T0, record(1, 2, 8), Refusal::TooManyMixins);
@@ -567,7 +576,8 @@ mod tests {
     fn slack_saves_calls_but_changes_neither_the_chain_nor_the_end_of_a_slot() {
         let run = |slack| {
             let mut recorder = recorder(Some(12), 18);
-            let (mut called_at_tick, mut out) = (Vec::new(), Vec::new());
+            let mut called_at_tick = Vec::new();
+            let mut out = Vec::new();
             while let Some(due) = recorder.poll_timeout_with_slack(slack) {
                 called_at_tick.push(due.since(T0).as_micros() / TICK.as_micros());
                 recorder.handle_timeout(due, &mut out);
@@ -575,8 +585,8 @@ mod tests {
             (called_at_tick, out)
         };
 
-        let (punctual, chain) = run(Duration::ZERO);
-        assert_eq!(punctual, Vec::from_iter(1..=10));
+        let (without_slack, chain) = run(Duration::ZERO);
+        assert_eq!(without_slack, (1..=10).collect::<Vec<_>>());
         assert_eq!(run(3 * TICK), (vec![3, 4, 7, 8, 10], chain.clone()));
         assert_eq!(run(Duration::MAX), (vec![4, 8, 10], chain));
     }

@@ -8,9 +8,12 @@ use sundog_types::{
     kernel::sha256::{self, DIGEST, Kernel},
 };
 
-/// Hashes that a tick may claim where the cluster does not count them. An honest leader makes one per
-/// tick and one per record there; this bounds what a lying one can make its followers compute.
+/// The most hashes that a tick may claim in low-power mode. An honest leader makes one per tick and one per record, so
+/// this only bounds the work that a Byzantine leader can cause its followers.
 pub(crate) const LOW_POWER_HASHES_PER_TICK_MAX: u64 = 100_000;
+
+/// Below this many hashes, about a millisecond of work, waking other threads costs more than it saves.
+const PARALLEL_HASHES_MIN: u64 = 50_000;
 
 /// Why a chain of entries is wrong. The block can never become valid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -18,7 +21,7 @@ pub enum EntryFault {
     /// The hash of an entry does not follow from the one before it.
     #[error("entry {index} does not follow from the one before it; the block is invalid")]
     InvalidEntryHash {
-        /// The entry's place among those checked.
+        /// The entry's index among those checked.
         index: usize,
     },
     /// The entries claim more hashes than allowed; none was computed.
@@ -43,10 +46,10 @@ pub enum TickFault {
     /// An entry follows the last tick.
     #[error("an entry follows the last tick; the block is invalid")]
     TrailingEntry,
-    /// The last tick came, but the block goes on.
+    /// The last tick is not in the slot's last shreds.
     #[error("the last tick came before the last shred; the block is invalid")]
     InvalidLastTick,
-    /// The hashes between two ticks are not as many as the cluster's configuration says.
+    /// The number of hashes between two ticks differs from the cluster's hashes per tick.
     #[error("a tick has the wrong number of hashes; the block is invalid")]
     InvalidTickHashCount,
 }
@@ -54,7 +57,7 @@ pub enum TickFault {
 /// How far the ticks of a block have been checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TickPosition {
-    /// Height of the last tick seen; the parent's at first.
+    /// Height of the last tick seen, which starts as the parent's last tick.
     pub height: TickHeight,
     /// Height at which the block is complete.
     pub end: TickHeight,
@@ -62,12 +65,13 @@ pub struct TickPosition {
     pub hashes: u64,
 }
 
-/// The hash after an entry of `num_hashes` hashes with these transactions (protocol/poh.md#hash-chain).
+/// The hash that `entry` must have if it follows `start` (protocol/poh.md#hash-chain).
 #[must_use]
 pub fn next_hash(start: Hash, entry: &Entry) -> Hash {
     if entry.num_hashes == 0 && entry.is_tick() {
         return start;
     }
+
     let mut chain = Chain::new(start, None);
     chain.advance(entry.num_hashes.saturating_sub(1));
     let step = if entry.is_tick() {
@@ -78,20 +82,19 @@ pub fn next_hash(start: Hash, entry: &Entry) -> Hash {
     step.expect("a chain without a tick length takes everything").hash
 }
 
-/// With fewer hashes than this, a millisecond's worth, waking other threads costs more than it saves.
-const WORTH_SHARING: u64 = 50_000;
-
 /// The hashes that a block of `ticks` ticks may claim, to be given to [`verify_entries`].
 #[must_use]
 pub fn hash_budget(ticks: u64, hashes_per_tick: Option<u64>) -> u64 {
     ticks.saturating_mul(hashes_per_tick.unwrap_or(LOW_POWER_HASHES_PER_TICK_MAX))
 }
 
-/// Recomputes every entry's hash, from `start`, the hash before the first one: several side by side, since the start of an
-/// entry is the claimed hash of the one before. Runs on the rayon pool that calls it.
+/// Recomputes the hash of every entry. `start` is the hash before the first one.
+///
+/// Each entry starts from the hash that its predecessor claims, so entries are verified in parallel, on the caller's
+/// rayon pool.
 ///
 /// # Errors
-/// The first entry that is wrong, or a claim of more than `budget` hashes in all.
+/// The first invalid entry, or a claim of more than `budget` hashes in total.
 pub fn verify_entries(start: Hash, entries: &[Entry], budget: u64) -> Result<(), EntryFault> {
     let claimed = entries
         .iter()
@@ -102,84 +105,102 @@ pub fn verify_entries(start: Hash, entries: &[Entry], budget: u64) -> Result<(),
             allowed: budget,
         });
     }
-    let fault = |index| EntryFault::InvalidEntryHash { index };
-    let share = share(entries.len(), rayon::current_num_threads(), Kernel::best());
-    if share >= entries.len() || claimed < WORTH_SHARING {
-        return first_wrong(start, entries).map_or(Ok(()), |index| Err(fault(index)));
-    }
-    let wrong = entries.par_chunks(share).enumerate().filter_map(|(chunk, some)| {
-        let first = chunk * share;
-        let before = first.checked_sub(1).map_or(start, |before| entries[before].hash);
-        Some(first + first_wrong(before, some)?)
-    });
-    wrong.min().map_or(Ok(()), |index| Err(fault(index)))
-}
 
-/// How many entries each thread takes: as many as fill all lanes of the kernel, since fewer would take as long. Entries
-/// are split up further only if all together do not fill the lanes once, and only if each thread then gets so few that
-/// the kernel does without its lanes.
-fn share(entries: usize, threads: usize, kernel: Kernel) -> usize {
-    let even = entries.div_ceil(threads);
-    if entries < kernel.lanes() && even <= kernel.few() {
-        even
+    let chunk_len = entries_per_thread(entries.len(), rayon::current_num_threads(), Kernel::best());
+    let invalid = if chunk_len >= entries.len() || claimed < PARALLEL_HASHES_MIN {
+        first_invalid(start, entries)
     } else {
-        even.next_multiple_of(kernel.lanes())
+        first_invalid_in_parallel(start, entries, chunk_len)
+    };
+    match invalid {
+        Some(index) => Err(EntryFault::InvalidEntryHash { index }),
+        None => Ok(()),
     }
 }
 
-/// The first of some entries that does not follow from the one before it.
-fn first_wrong(start: Hash, entries: &[Entry]) -> Option<usize> {
-    let kernel = Kernel::best();
-    let before = std::iter::once(start).chain(entries.iter().map(|entry| entry.hash));
-    // The last hash of an entry with transactions mixes them in.
-    let plain = |entry: &Entry| {
-        if entry.is_tick() {
-            entry.num_hashes
-        } else {
-            entry.num_hashes.saturating_sub(1)
-        }
+/// How many entries each thread verifies.
+///
+/// A partly filled SIMD pass takes as long as a full one, so this is normally a multiple of the kernel's lanes. The
+/// exception is when all entries do not fill one pass, and each thread gets so few that the kernel does not use SIMD.
+fn entries_per_thread(entries: usize, threads: usize, kernel: Kernel) -> usize {
+    let even_share = entries.div_ceil(threads);
+    if entries < kernel.lanes() && even_share <= kernel.few() {
+        even_share
+    } else {
+        even_share.next_multiple_of(kernel.lanes())
+    }
+}
+
+/// Like [`first_invalid`], with one rayon task for each `chunk_len` entries.
+fn first_invalid_in_parallel(start: Hash, entries: &[Entry], chunk_len: usize) -> Option<usize> {
+    let check_chunk = |(chunk_index, chunk): (usize, &[Entry])| {
+        let offset = chunk_index * chunk_len;
+        let chunk_start = if offset == 0 { start } else { entries[offset - 1].hash };
+        first_invalid(chunk_start, chunk).map(|index| offset + index)
     };
-    let mut chains: Vec<sha256::Chain> = before
+    entries.par_chunks(chunk_len).enumerate().filter_map(check_chunk).min()
+}
+
+/// The index of the first entry whose hash does not follow from its predecessor's.
+///
+/// Each step is done for all entries at once, so that the kernel can fill its SIMD lanes.
+fn first_invalid(start: Hash, entries: &[Entry]) -> Option<usize> {
+    let kernel = Kernel::best();
+
+    let start_hashes = std::iter::once(start).chain(entries.iter().map(|entry| entry.hash));
+    let mut chains: Vec<sha256::Chain> = start_hashes
         .zip(entries)
-        .map(|(before, entry)| sha256::Chain {
-            hash: before.to_bytes(),
-            times: plain(entry),
+        .map(|(start_hash, entry)| sha256::Chain {
+            hash: start_hash.to_bytes(),
+            times: plain_hashes(entry),
         })
         .collect();
     kernel.chains(&mut chains);
-    let records: Vec<usize> = (0..entries.len()).filter(|at| !entries[*at].is_tick()).collect();
-    let mixins = mixins(
-        &records
-            .iter()
-            .map(|at| entries[*at].transactions.as_slice())
-            .collect::<Vec<_>>(),
-    );
-    let mixed: Vec<[[u8; DIGEST]; 2]> = records
+
+    // Ticks are now complete. The other entries still need their last hash, `sha256(hash ‖ mixin)`.
+    let record_indexes: Vec<usize> = (0..entries.len()).filter(|index| !entries[*index].is_tick()).collect();
+    let batches: Vec<_> = record_indexes
         .iter()
-        .zip(mixins)
-        .map(|(at, mixin)| [chains[*at].hash, mixin.to_bytes()])
+        .map(|index| entries[*index].transactions.as_slice())
         .collect();
-    let mut digests = vec![[0; DIGEST]; records.len()];
-    kernel.digests(
-        &[],
-        &mixed.iter().map(|pair| pair.as_flattened()).collect::<Vec<_>>(),
-        &mut digests,
-    );
-    for (at, digest) in records.into_iter().zip(digests) {
-        chains[at].hash = digest;
+    let pairs: Vec<[[u8; DIGEST]; 2]> = record_indexes
+        .iter()
+        .zip(mixins(&batches))
+        .map(|(index, mixin)| [chains[*index].hash, mixin.to_bytes()])
+        .collect();
+
+    let mut digests = vec![[0; DIGEST]; record_indexes.len()];
+    let messages: Vec<&[u8]> = pairs.iter().map(|pair| pair.as_flattened()).collect();
+    kernel.digests(&[], &messages, &mut digests);
+    for (index, digest) in record_indexes.into_iter().zip(digests) {
+        chains[index].hash = digest;
     }
+
     chains
         .iter()
         .zip(entries)
         .position(|(chain, entry)| chain.hash != entry.hash.to_bytes())
 }
 
-/// Whether every tick took `hashes_per_tick` hashes. `carried`: the hashes since the last tick, before and after the
-/// call. Without a number per tick nothing is checked or carried.
+/// How many of an entry's hashes mix nothing in. If it has transactions, its last hash mixes them in.
+fn plain_hashes(entry: &Entry) -> u64 {
+    if entry.is_tick() {
+        entry.num_hashes
+    } else {
+        entry.num_hashes.saturating_sub(1)
+    }
+}
+
+/// Whether every tick took `hashes_per_tick` hashes.
+///
+/// `carried` counts the hashes since the last tick, from one call to the next. In low-power mode, nothing is checked or
+/// counted.
 pub fn verify_tick_hash_count(entries: &[Entry], hashes_per_tick: Option<u64>, carried: &mut u64) -> bool {
-    let Some(hashes_per_tick) = hashes_per_tick.filter(|hashes| *hashes > 0) else {
-        return true;
+    let hashes_per_tick = match hashes_per_tick {
+        None | Some(0) => return true,
+        Some(hashes) => hashes,
     };
+
     for entry in entries {
         *carried = carried.saturating_add(entry.num_hashes);
         if entry.is_tick() {
@@ -189,14 +210,16 @@ pub fn verify_tick_hash_count(entries: &[Entry], hashes_per_tick: Option<u64>, c
             *carried = 0;
         }
     }
+
+    // Trailing records must leave at least one hash for the next tick.
     *carried < hashes_per_tick
 }
 
-/// Checks the ticks of the next entries of a block, and moves `position` past them. `last`: nothing
-/// follows them in the slot.
+/// Checks the ticks of a block's next entries, and advances `position` past them. `last` says that these entries end
+/// the slot.
 ///
 /// # Errors
-/// The first rule that is broken; `position` is meaningless then.
+/// The first rule that is broken. `position` is then meaningless.
 pub fn verify_ticks(
     position: &mut TickPosition,
     entries: &[Entry],
@@ -205,6 +228,7 @@ pub fn verify_ticks(
 ) -> Result<(), TickFault> {
     let ticks = entries.iter().filter(|entry| entry.is_tick()).count() as u64;
     position.height = position.height.saturating_add(ticks);
+
     if position.height > position.end {
         return Err(TickFault::TooManyTicks);
     }
@@ -219,6 +243,7 @@ pub fn verify_ticks(
             return Err(TickFault::InvalidLastTick);
         }
     }
+
     if !verify_tick_hash_count(entries, hashes_per_tick, &mut position.hashes) {
         return Err(TickFault::InvalidTickHashCount);
     }
@@ -266,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tick_takes_its_number_of_hashes() {
+    fn a_tick_with_the_wrong_hash_count_is_rejected() {
         check(&[tick(3)], false, Err(TickFault::InvalidTickHashCount));
         check(&[record(2), tick(3)], false, Err(TickFault::InvalidTickHashCount));
         check(&[record(4)], false, Err(TickFault::InvalidTickHashCount));
@@ -293,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn claims_beyond_the_budget_cost_no_hash() {
+    fn entries_over_the_hash_budget_are_rejected_without_hashing() {
         let entries = [tick(u64::MAX), tick(2)];
         let fault = verify_entries(Hash::default(), &entries, hash_budget(64, None));
         let allowed = 6_400_000;
@@ -307,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_wrong_entry_is_named() {
+    fn the_first_invalid_entry_is_reported() {
         let mut hash = Hash::default();
         let mut entries: Vec<Entry> = (1..100)
             .map(|num_hashes| {
@@ -327,25 +352,26 @@ mod tests {
     }
 
     #[test]
-    fn entries_of_all_kinds_are_verified_side_by_side_as_one_by_one() {
+    fn batch_verification_agrees_with_next_hash_for_every_kind_of_entry() {
         let mut hash = Hash::default();
-        let kinds = |at: u64| match at % 5 {
+        let entry_at = |index: u64| match index % 5 {
             0 => record(0),
             1 => record(1),
             2 => tick(0),
             3 => Entry {
-                transactions: vec![VersionedTransaction::default(); at as usize],
-                ..record(at)
+                transactions: vec![VersionedTransaction::default(); index as usize],
+                ..record(index)
             },
-            _ => tick(at),
+            _ => tick(index),
         };
         let entries: Vec<Entry> = (0..200)
-            .map(|at| {
-                let entry = kinds(at);
+            .map(|index| {
+                let entry = entry_at(index);
                 hash = next_hash(hash, &entry);
                 Entry { hash, ..entry }
             })
             .collect();
+
         for count in [1, 15, 16, 17, 200] {
             assert_eq!(verify_entries(Hash::default(), &entries[..count], 100_000), Ok(()));
             for wrong in [0, count / 2, count - 1] {
@@ -357,7 +383,7 @@ mod tests {
         }
     }
 
-    /// Ticks of that many hashes each, from the default hash on.
+    /// A valid chain of `count` ticks that starts from the default hash.
     fn ticks(count: usize, num_hashes: u64) -> Vec<Entry> {
         let mut hash = Hash::default();
         let next = |_| {
@@ -370,9 +396,9 @@ mod tests {
         (0..count).map(next).collect()
     }
 
-    /// The result of verifying entries on two threads; they must have enough hashes to be shared.
+    /// Verifies entries on two threads. They must have enough hashes to be verified in parallel.
     fn on_two_threads(entries: &[Entry]) -> Result<(), EntryFault> {
-        assert!(entries.iter().map(|entry| entry.num_hashes).sum::<u64>() >= WORTH_SHARING);
+        assert!(entries.iter().map(|entry| entry.num_hashes).sum::<u64>() >= PARALLEL_HASHES_MIN);
         let pool = rayon::ThreadPoolBuilder::new()
             .num_threads(2)
             .build()
@@ -381,13 +407,15 @@ mod tests {
     }
 
     #[test]
-    fn the_first_wrong_entry_is_named_when_two_threads_share_them() {
+    fn the_first_invalid_entry_is_reported_across_threads() {
         let good = ticks(64, 1_000);
         assert_eq!(on_two_threads(&good), Ok(()));
         for wrong in [&[0][..], &[31], &[32], &[33], &[63], &[40, 20]] {
             let mut entries = good.clone();
-            // Only the count is wrong: the hash is what the next one starts from.
-            wrong.iter().for_each(|at| entries[*at].num_hashes += 1);
+            // Corrupt the count and not the hash, so that the next entry stays valid.
+            for index in wrong {
+                entries[*index].num_hashes += 1;
+            }
             let index = *wrong.iter().min().expect("one is wrong");
             assert_eq!(
                 on_two_threads(&entries),
@@ -415,23 +443,24 @@ mod tests {
     }
 
     #[test]
-    fn shares_fill_the_lanes_or_need_none() {
+    fn each_thread_gets_full_simd_passes_or_too_few_entries_for_simd() {
         for kernel in Kernel::available() {
-            let (lanes, few) = (kernel.lanes(), kernel.few());
+            let lanes = kernel.lanes();
+            let few = kernel.few();
             for threads in 1..=20 {
                 for entries in 0..200 {
-                    let share = share(entries, threads, kernel);
+                    let share = entries_per_thread(entries, threads, kernel);
                     assert!(share * threads >= entries, "all are taken");
                     assert!(
-                        share.is_multiple_of(lanes) || entries < lanes && share <= few,
+                        share.is_multiple_of(lanes) || (entries < lanes && share <= few),
                         "{kernel:?}"
                     );
                 }
                 assert_eq!(
-                    share(threads, threads, kernel),
+                    entries_per_thread(threads, threads, kernel),
                     if threads < lanes && few > 0 { 1 } else { lanes }
                 );
-                assert_eq!(share(lanes * threads, threads, kernel), lanes);
+                assert_eq!(entries_per_thread(lanes * threads, threads, kernel), lanes);
             }
         }
     }

@@ -1,13 +1,13 @@
 //! The bundles that wait for our blocks, ranked by tip per compute unit (protocol/bundles.md#auction).
 
 use super::wire::{Bid, Body, Bundle, Message, OfferId, Rejection};
-use crate::{DropReason, Effect, VerifiedTransaction, price::requested};
+use crate::{DropReason, Effect, VerifiedTransaction, price::compute_budget_of};
 use std::collections::{BTreeMap, VecDeque};
 use std::{cmp::Reverse, time::Duration};
 use sundog_types::{Now, Pubkey, Slot, bounded::Recent, schedule::LEADER_WINDOW_SLOTS};
 
 /// How long an auction collects bids, as on Jito.
-pub(super) const AUCTION: Duration = Duration::from_millis(50);
+pub(super) const AUCTION_DURATION: Duration = Duration::from_millis(50);
 /// Bundles that wait, verified or not: 20 MB at most. When it is full, a new one is dropped, and its sender repeats it.
 pub(super) const WAITING_MAX: usize = 1_024;
 /// Offers and written accounts that are remembered. When either is full, the oldest is forgotten.
@@ -36,17 +36,23 @@ impl Candidate {
     /// Whether `slot` comes before the window that its sender aimed at, so that our chain may be behind the sender's.
     #[must_use]
     pub fn is_early_in(&self, slot: Slot) -> bool {
-        slot.saturating_add(LEADER_WINDOW_SLOTS) <= self.origin.1.last_slot
+        slot.saturating_add(LEADER_WINDOW_SLOTS) <= self.offer_id().last_slot
     }
 
     fn is_valid_in(&self, slot: Slot) -> bool {
-        (self.first_slot..=self.origin.1.last_slot).contains(&slot)
+        (self.first_slot..=self.offer_id().last_slot).contains(&slot)
     }
 
     /// The highest goes first. Equal bids keep the order in which they were sent.
     fn rank(&self) -> (u128, Reverse<u64>) {
-        let per_unit = (u128::from(self.bid.tip_lamports) << 64) / u128::from(self.bid.units.max(1));
-        (per_unit, Reverse(self.origin.1.ticket))
+        // A fixed-point number, because a tip is often less than one lamport per unit.
+        let tip_per_unit = (u128::from(self.bid.tip_lamports) << 64) / u128::from(self.bid.units.max(1));
+        (tip_per_unit, Reverse(self.offer_id().ticket))
+    }
+
+    fn offer_id(&self) -> OfferId {
+        let (_sender, id) = self.origin;
+        id
     }
 }
 
@@ -57,10 +63,11 @@ pub struct Auction {
     verifying: BTreeMap<u64, (Origin, u64)>,
     next_check_id: u64,
     /// The bundles of the open auction.
-    bidding: Vec<Candidate>,
+    open_bids: Vec<Candidate>,
     pub(super) closes_at: Option<Now>,
+    /// The bundles whose auction has closed.
     ready: Vec<Candidate>,
-    /// Senders repeat their offers, and each must be executed only once.
+    /// Senders repeat their offers, and each must be executed only once. A rejected offer is stored with its rejection.
     seen: Recent<Origin, Option<Rejection>>,
     /// The bid of the last bundle that wrote each account.
     winners: Recent<Pubkey, Bid>,
@@ -74,7 +81,7 @@ impl Auction {
             unverified: VecDeque::new(),
             verifying: BTreeMap::new(),
             next_check_id: FIRST_CHECK_ID,
-            bidding: Vec::new(),
+            open_bids: Vec::new(),
             closes_at: None,
             ready: Vec::new(),
             seen: Recent::new(REMEMBERED_MAX),
@@ -92,17 +99,17 @@ impl Auction {
     /// Whether that block can take one now, or when the open auction closes.
     #[must_use]
     pub fn has_bids(&self, slot: Slot) -> bool {
-        self.is_ready(slot) || self.bidding.iter().any(|candidate| candidate.is_valid_in(slot))
+        self.is_ready(slot) || self.open_bids.iter().any(|candidate| candidate.is_valid_in(slot))
     }
 
     /// The best bundle for our block in `slot`.
     pub fn take(&mut self, slot: Slot) -> Option<Candidate> {
-        let valid = self
+        let (index, _) = self
             .ready
             .iter()
             .enumerate()
-            .filter(|(_, candidate)| candidate.is_valid_in(slot));
-        let (index, _) = valid.max_by_key(|(_, candidate)| candidate.rank())?;
+            .filter(|(_, candidate)| candidate.is_valid_in(slot))
+            .max_by_key(|(_, candidate)| candidate.rank())?;
         Some(self.ready.swap_remove(index))
     }
 
@@ -114,7 +121,7 @@ impl Auction {
         });
     }
 
-    /// Notes the accounts that a recorded bundle wrote, so that those it beat can be told.
+    /// Notes the accounts that a recorded bundle wrote, so that the bundles that it outbid can be told its bid.
     pub fn note_winner(&mut self, now: Now, candidate: &Candidate, written: &[Pubkey]) {
         for account in written {
             self.winners.note(now, *account, candidate.bid);
@@ -123,13 +130,18 @@ impl Auction {
 
     /// Drops a bundle, and tells its sender why. `accounts` are those of the transaction that failed.
     pub fn reject(&mut self, candidate: &Candidate, reason: String, accounts: &[Pubkey]) {
-        let mut writers = accounts.iter().filter_map(|account| self.winners.get(account));
-        let winner = writers.find(|(at, _)| at.reached(candidate.since)).map(|(_, bid)| *bid);
+        // A bundle that was recorded before this candidate's auction closed did not compete with it.
+        let winner = accounts
+            .iter()
+            .filter_map(|account| self.winners.get(account))
+            .find(|(recorded_at, _)| recorded_at.reached(candidate.since))
+            .map(|(_, bid)| *bid);
         self.send_rejection(candidate.origin, Rejection { reason, winner });
     }
 
     pub(super) fn on_offer(&mut self, now: Now, origin: Origin, bundle: Bundle) -> Result<(), DropReason> {
         if let Some((_, rejection)) = self.seen.get(&origin) {
+            // The sender repeats a rejected offer only if it has not received our rejection.
             if let Some(rejection) = rejection.clone() {
                 self.send_rejection(origin, rejection);
             }
@@ -173,18 +185,20 @@ impl Auction {
                 Err(why) => why.words(),
             };
             let reason = format!("transaction {} is invalid: {problem}", transactions.len() + 1);
-            return self.send_rejection(origin, Rejection { reason, winner: None });
+            self.send_rejection(origin, Rejection { reason, winner: None });
+            return;
         }
 
         let units = transactions
             .iter()
-            .map(|each| requested(&each.transaction().message).0)
+            .map(|verified| compute_budget_of(&verified.transaction().message).units)
             .sum();
-        let since = *self.closes_at.get_or_insert(now.after(AUCTION));
+        // The first bid opens an auction, and later ones join it.
+        let closes_at = *self.closes_at.get_or_insert(now.after(AUCTION_DURATION));
         let bid = Bid { tip_lamports, units };
-        self.bidding.push(Candidate {
+        self.open_bids.push(Candidate {
             origin,
-            since,
+            since: closes_at,
             first_slot: Slot::ZERO,
             bid,
             transactions,
@@ -192,31 +206,32 @@ impl Auction {
     }
 
     pub(super) fn close_if_due(&mut self, now: Now) {
-        if self.closes_at.take_if(|due| now.reached(*due)).is_some() {
-            self.ready.append(&mut self.bidding);
+        if self.closes_at.is_some_and(|due| now.reached(due)) {
+            self.closes_at = None;
+            self.ready.append(&mut self.open_bids);
         }
     }
 
     /// Drops the bundles whose window ended before `slot`. Their senders have moved on to the next leader.
     pub(super) fn expire(&mut self, slot: Slot) {
-        self.ready.retain(|candidate| candidate.origin.1.last_slot >= slot);
+        self.ready.retain(|candidate| candidate.offer_id().last_slot >= slot);
     }
 
     pub(super) fn check_invariants(&self) {
-        // The producer may give one back after another has taken its place.
+        // The block producer may give a bundle back after a new offer has filled the queue again.
         assert!(
             self.len() <= WAITING_MAX + 1,
             "the waiting bundles are within their capacity"
         );
         assert_eq!(
-            self.bidding.is_empty(),
+            self.open_bids.is_empty(),
             self.closes_at.is_none(),
             "an auction is open while it has bids"
         );
     }
 
     fn len(&self) -> usize {
-        self.unverified.len() + self.verifying.len() + self.bidding.len() + self.ready.len()
+        self.unverified.len() + self.verifying.len() + self.open_bids.len() + self.ready.len()
     }
 
     fn send_rejection(&mut self, origin: Origin, rejection: Rejection) {
@@ -224,12 +239,7 @@ impl Auction {
             *kept = Some(rejection.clone());
         }
         let (sender, id) = origin;
-        self.outbox.push((
-            sender,
-            Message {
-                id,
-                body: Body::Rejected(rejection),
-            },
-        ));
+        let body = Body::Rejected(rejection);
+        self.outbox.push((sender, Message { id, body }));
     }
 }

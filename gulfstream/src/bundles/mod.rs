@@ -31,7 +31,7 @@ use wire::Body;
 /// How far an offer's last slot may be from our estimate of the current one: twice the schedule that a sender knows.
 const HORIZON_SLOTS: u64 = 64;
 
-/// Both ends of a bundle's way. A node that leads sends its own bundles to itself.
+/// Sends our RPC's bundles to leaders, and receives bundles for our own blocks. A leader offers its bundles to itself.
 pub struct Bundles {
     me: Pubkey,
     /// The TPU addresses of the Sundog nodes in gossip.
@@ -64,28 +64,26 @@ impl Bundles {
         std::mem::swap(&mut self.offers, &mut predecessor.offers);
     }
 
-    /// Fails a submission in place of offering it, as if it had lost its auction.
+    /// For fault injection: fails a submission instead of offering it, as if it had lost its auction.
     pub fn forfeit(&mut self, submission: &Message) {
         self.offers.finish(submission.id.ticket, Status::Forfeited);
     }
 
     pub(crate) fn set_peers(&mut self, peers: &[Peer]) {
         // No other client understands these messages.
-        let sundogs = peers.iter().filter(|peer| peer.version.client == CLIENT_ID);
-        self.peers = sundogs
+        self.peers = peers
+            .iter()
+            .filter(|peer| peer.version.client == CLIENT_ID)
             .filter_map(|peer| Some((peer.identity, peer.addresses.tpu_quic?)))
             .collect_map();
     }
 
     pub(crate) fn on_submit(&mut self, now: Now, packet: &Bytes, last_valid: Option<u64>) -> Result<(), DropReason> {
-        let Message {
-            id,
-            body: Body::Offer(bundle),
-        } = Message::decode(packet)?
-        else {
+        let message = Message::decode(packet)?;
+        let Body::Offer(bundle) = message.body else {
             return Err(DropReason::Malformed);
         };
-        self.offers.insert(now, id.ticket, bundle, last_valid);
+        self.offers.insert(now, message.id.ticket, bundle, last_valid);
         self.should_offer = true;
         Ok(())
     }
@@ -100,7 +98,7 @@ impl Bundles {
 
     pub(crate) fn on_tip(&mut self, now: Now, slot: Slot, block_height: u64) {
         self.offers.expire(now, block_height);
-        // The clock may run ahead of our blocks, so only those expire bundles promptly.
+        // The clock may run ahead of our blocks, so leave a margin. `on_leading` expires bundles at the exact slot.
         self.auction.expire(slot.saturating_sub(HORIZON_SLOTS));
         self.should_offer = true;
     }
@@ -121,22 +119,26 @@ impl Bundles {
 
     /// Emits the offers, rejections and checks that are due.
     pub(crate) fn flush(&mut self, now: Now, leaders: &UpcomingLeaders, out: &mut Effects<Effect>) {
-        if std::mem::take(&mut self.should_offer) {
-            let takes_bundles = |leader: &Pubkey| *leader == self.me || self.peers.contains_key(leader);
-            for (leader, offer) in self.offers.take_due(now, leaders, takes_bundles) {
+        if self.should_offer {
+            self.should_offer = false;
+            let accepts_bundles = |leader: &Pubkey| *leader == self.me || self.peers.contains_key(leader);
+            for (leader, offer) in self.offers.take_due(now, leaders, accepts_bundles) {
                 self.send(now, leader, offer, out);
             }
         }
         while let Some((sender, rejection)) = self.auction.outbox.pop() {
             self.send(now, sender, rejection, out);
         }
-        out.extend(std::iter::from_fn(|| self.auction.next_check()));
+        while let Some(check) = self.auction.next_check() {
+            out.push(check);
+        }
     }
 
     pub(crate) fn poll_timeout(&self, now: Now) -> Option<Now> {
         if self.auction.outbox.is_empty() {
             earliest(self.offers.resend_at, self.auction.closes_at)
         } else {
+            // The block producer rejects bundles between our inputs, so only a timeout sends those rejections promptly.
             Some(now)
         }
     }

@@ -5,7 +5,7 @@
 
 use super::wire::{Body, Bundle, Message, OfferId, Rejection};
 use crate::leaders::UpcomingLeaders;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::{sync::Arc, time::Duration};
 use sundog_types::bounded::{BoundedMap, Evict};
 use sundog_types::compact::CompactCollect;
@@ -20,7 +20,7 @@ pub(super) const LIFETIME: Duration = Duration::from_secs(240);
 /// How often an offer is repeated, in case it or its rejection was lost.
 pub(super) const RESEND_EVERY: Duration = Duration::from_millis(400);
 /// Each missed window makes us aim one slot further ahead, up to this many: the network may be slower than the slots.
-const LEAD_SLOTS_MAX: u64 = 16;
+const SLOTS_AHEAD_MAX: u64 = 16;
 
 /// How far a bundle from our RPC has come.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,17 +46,32 @@ pub type Statuses = BoundedMap<u64, Status>;
 
 struct Pending {
     bundle: Bundle,
-    since: Now,
+    submitted_at: Now,
     last_valid_block_height: Option<u64>,
     /// The leader that has it, and the last slot of that leader's window.
     offered: Option<(Pubkey, Slot)>,
+    /// How many leader windows it has been offered for, including the current one.
     windows: u64,
 }
 
+impl Pending {
+    /// Whether any of the bundle's transactions is among `signatures`.
+    fn has_any_of(&self, signatures: &BTreeSet<&Signature>) -> bool {
+        self.bundle
+            .packets
+            .iter()
+            .filter_map(|packet| first_signature(packet))
+            .any(|signature| signatures.contains(&signature))
+    }
+}
+
+/// Our pending bundles, and the statuses of recent ones.
 pub(super) struct Offers {
+    /// By ticket.
     pending: BTreeMap<u64, Pending>,
     /// Shared with the published views, and copied only when it changes.
     pub(super) statuses: Arc<Statuses>,
+    /// When all open offers are next repeated.
     pub(super) resend_at: Option<Now>,
 }
 
@@ -72,18 +87,18 @@ impl Offers {
 
     pub(super) fn insert(&mut self, now: Now, ticket: u64, bundle: Bundle, last_valid_block_height: Option<u64>) {
         if self.pending.len() >= PENDING_MAX {
-            return self.finish(ticket, Status::Overloaded);
+            self.finish(ticket, Status::Overloaded);
+            return;
         }
-        self.pending.insert(
-            ticket,
-            Pending {
-                bundle,
-                since: now,
-                last_valid_block_height,
-                offered: None,
-                windows: 0,
-            },
-        );
+
+        let pending = Pending {
+            bundle,
+            submitted_at: now,
+            last_valid_block_height,
+            offered: None,
+            windows: 0,
+        };
+        self.pending.insert(ticket, pending);
         Arc::make_mut(&mut self.statuses).insert(ticket, Status::NoLeader);
         self.resend_at.get_or_insert(now.after(RESEND_EVERY));
     }
@@ -93,86 +108,91 @@ impl Offers {
         &mut self,
         now: Now,
         leaders: &UpcomingLeaders,
-        takes_bundles: impl Fn(&Pubkey) -> bool,
+        accepts_bundles: impl Fn(&Pubkey) -> bool,
     ) -> Vec<(Pubkey, Message)> {
         let is_resend_due = self.resend_at.is_some_and(|due| now.reached(due));
         if is_resend_due {
-            self.resend_at = (!self.pending.is_empty()).then(|| now.after(RESEND_EVERY));
+            self.resend_at = if self.pending.is_empty() {
+                None
+            } else {
+                Some(now.after(RESEND_EVERY))
+            };
         }
 
         let mut due = Vec::new();
         for (ticket, pending) in &mut self.pending {
-            let lead_slots = pending.windows.saturating_sub(1).min(LEAD_SLOTS_MAX);
-            let first_slot = leaders.slot().saturating_add(lead_slots);
-            let still_open = pending.offered.filter(|(_, last_slot)| *last_slot >= first_slot);
-            let window = still_open.or_else(|| leaders.next_window(first_slot, &takes_bundles));
+            let missed_windows = pending.windows.saturating_sub(1);
+            let first_slot = leaders.slot().saturating_add(missed_windows.min(SLOTS_AHEAD_MAX));
+            let window = match pending.offered {
+                // Stay with the same leader while the offer can still reach it in time.
+                Some((_, last_slot)) if last_slot >= first_slot => pending.offered,
+                _ => leaders.next_window(first_slot, &accepts_bundles),
+            };
 
             let is_new = window != pending.offered;
             if is_new {
                 pending.offered = window;
-                pending.windows += u64::from(window.is_some());
-                let status = window.map_or(Status::NoLeader, |(leader, last_slot)| Status::Offered {
-                    leader,
-                    last_slot,
-                });
+                let status = match window {
+                    Some((leader, last_slot)) => {
+                        pending.windows += 1;
+                        Status::Offered { leader, last_slot }
+                    }
+                    None => Status::NoLeader,
+                };
                 Arc::make_mut(&mut self.statuses).insert(*ticket, status);
             }
-            if let Some((leader, last_slot)) = window.filter(|_| is_new || is_resend_due) {
+
+            let Some((leader, last_slot)) = window else { continue };
+            if is_new || is_resend_due {
                 let id = OfferId {
                     ticket: *ticket,
                     last_slot,
                 };
-                due.push((
-                    leader,
-                    Message {
-                        id,
-                        body: Body::Offer(pending.bundle.clone()),
-                    },
-                ));
+                let body = Body::Offer(pending.bundle.clone());
+                due.push((leader, Message { id, body }));
             }
         }
         due
     }
 
-    /// Only the leader of the latest offer can end a bundle, because it could still land what an earlier one rejected.
     pub(super) fn on_rejected(&mut self, leader: Pubkey, id: OfferId, rejection: Rejection) {
-        if self
-            .pending
-            .get(&id.ticket)
-            .is_some_and(|pending| pending.offered == Some((leader, id.last_slot)))
-        {
-            self.finish(
-                id.ticket,
-                Status::Rejected {
-                    leader,
-                    rejection: Arc::new(rejection),
-                },
-            );
+        let Some(pending) = self.pending.get(&id.ticket) else {
+            return;
+        };
+        // Ignore the rejection of an earlier offer, because the latest offer's leader could still land the bundle.
+        if pending.offered != Some((leader, id.last_slot)) {
+            return;
         }
+
+        let rejection = Arc::new(rejection);
+        self.finish(id.ticket, Status::Rejected { leader, rejection });
     }
 
     pub(super) fn on_confirmed(&mut self, signatures: &[Signature]) {
         if self.pending.is_empty() {
             return;
         }
+
         let confirmed = signatures.iter().collect_set();
         self.finish_where(|pending| {
-            let mut ours = pending
-                .bundle
-                .packets
-                .iter()
-                .filter_map(|packet| first_signature(packet));
-            ours.any(|signature| confirmed.contains(&signature))
-                .then_some(Status::Confirmed)
+            if pending.has_any_of(&confirmed) {
+                Some(Status::Confirmed)
+            } else {
+                None
+            }
         });
     }
 
     pub(super) fn expire(&mut self, now: Now, block_height: u64) {
         self.finish_where(|pending| {
-            let is_expired = pending.last_valid_block_height.is_some_and(|last| last < block_height);
-            (is_expired || now.since(pending.since) >= LIFETIME).then_some(Status::Expired {
-                windows: pending.windows,
-            })
+            let is_blockhash_expired = pending.last_valid_block_height.is_some_and(|last| last < block_height);
+            if is_blockhash_expired || now.since(pending.submitted_at) >= LIFETIME {
+                Some(Status::Expired {
+                    windows: pending.windows,
+                })
+            } else {
+                None
+            }
         });
     }
 
@@ -187,6 +207,7 @@ impl Offers {
         );
     }
 
+    /// Ends each pending bundle for which `outcome` returns a final status.
     fn finish_where(&mut self, outcome: impl Fn(&Pending) -> Option<Status>) {
         self.pending.retain(|ticket, pending| {
             let Some(status) = outcome(pending) else { return true };

@@ -1,6 +1,6 @@
 //! Bundles in one node's Gulf Stream, and their wire form.
 
-use super::auction::{AUCTION, REMEMBERED_MAX, WAITING_MAX};
+use super::auction::{AUCTION_DURATION, REMEMBERED_MAX, WAITING_MAX};
 use super::offers::{LIFETIME, RESEND_EVERY};
 use super::wire::{Bundle, OfferId};
 use super::*;
@@ -15,17 +15,17 @@ const ME: Pubkey = Pubkey::new_from_array([1; 32]);
 const SUNDOG: Pubkey = Pubkey::new_from_array([2; 32]);
 const AGAVE: Pubkey = Pubkey::new_from_array([3; 32]);
 
-/// Runs checks at once, and returns the messages that leave.
-struct Bench {
+/// A node that verifies synchronously. Its methods return the messages that it sends.
+struct TestNode {
     machine: Gulfstream,
     now: Now,
 }
 
-impl Bench {
+impl TestNode {
     /// These leaders have four slots each, from slot 0.
     fn new(leaders: &[Pubkey]) -> Self {
         let now = Now::default();
-        let mut bench = Self {
+        let mut node = Self {
             machine: Gulfstream::new(GulfstreamConfig::default(), ME, [0; 32]),
             now,
         };
@@ -49,24 +49,23 @@ impl Bench {
                 lowest_slot: Slot::ZERO,
             }
         });
-        bench.give(Input::Peers(Arc::new(peers.to_vec())));
-        bench.give(Input::Leaders(Arc::new(
-            (0..)
-                .map(Slot::new)
-                .zip(leaders.iter().flat_map(|leader| [*leader; 4]))
-                .collect(),
-        )));
-        bench
+        node.handle(Input::Peers(Arc::new(peers.to_vec())));
+        let slot_leaders = leaders.iter().flat_map(|leader| [*leader; 4]);
+        let schedule = (0..).map(Slot::new).zip(slot_leaders).collect();
+        node.handle(Input::Leaders(Arc::new(schedule)));
+        node
     }
 
-    fn give(&mut self, input: impl Into<Option<Input>>) -> Vec<(Pubkey, Message)> {
-        let (mut effects, mut sent) = (Vec::new(), Vec::new());
+    /// Handles an input, or a timeout if there is none.
+    fn handle(&mut self, input: impl Into<Option<Input>>) -> Vec<(Pubkey, Message)> {
+        let mut effects = Vec::new();
         match input.into() {
             Some(input) => self.machine.handle(self.now, input, &mut effects),
             None => self.machine.handle_timeout(self.now, &mut effects),
         }
         self.machine.check_invariants();
 
+        let mut sent = Vec::new();
         for effect in effects {
             match effect {
                 Effect::Forward { to, transactions, .. } => {
@@ -74,7 +73,7 @@ impl Bench {
                 }
                 Effect::Check { id, packets } => {
                     let results = packets.iter().map(|packet| check(packet)).collect();
-                    sent.extend(self.give(Input::Checked { id, results }));
+                    sent.extend(self.handle(Input::Checked { id, results }));
                 }
             }
         }
@@ -83,18 +82,18 @@ impl Bench {
 
     fn wait(&mut self, time: Duration) -> Vec<(Pubkey, Message)> {
         self.now = self.now.after(time);
-        self.give(None)
+        self.handle(None)
     }
 
     fn tip(&mut self, slot: u64) -> Vec<(Pubkey, Message)> {
-        self.give(Input::Tip {
+        self.handle(Input::Tip {
             slot: Slot::new(slot),
             block_height: slot,
         })
     }
 
     fn submit(&mut self, last_valid_block_height: Option<u64>) -> Vec<(Pubkey, Message)> {
-        self.give(Input::Submit {
+        self.handle(Input::Submit {
             packet: offer(0).encode(),
             last_valid_block_height,
             retries_max: None,
@@ -102,7 +101,7 @@ impl Bench {
     }
 
     fn receive(&mut self, from: Pubkey, message: &Message) -> Vec<(Pubkey, Message)> {
-        self.give(Input::Packets {
+        self.handle(Input::Packets {
             source: Source::Forwarded(from),
             packets: vec![message.encode()],
         })
@@ -156,37 +155,38 @@ fn rejection(last_slot: u64, reason: &str) -> Message {
 
 #[test]
 fn a_bundle_goes_whole_to_one_sundog_leader_at_a_time_until_it_is_confirmed() {
-    let mut bench = Bench::new(&[AGAVE, SUNDOG, AGAVE, SUNDOG]);
-    assert_eq!(bench.submit(None), [(SUNDOG, offer(7))]);
-    assert_eq!(bench.wait(RESEND_EVERY), [(SUNDOG, offer(7))]);
-    assert_eq!(bench.tip(7), []);
-    assert_eq!(bench.tip(8), [(SUNDOG, offer(15))]);
+    let mut node = TestNode::new(&[AGAVE, SUNDOG, AGAVE, SUNDOG]);
+    assert_eq!(node.submit(None), [(SUNDOG, offer(7))]);
+    assert_eq!(node.wait(RESEND_EVERY), [(SUNDOG, offer(7))]);
+    assert_eq!(node.tip(7), []);
+    assert_eq!(node.tip(8), [(SUNDOG, offer(15))]);
 
-    bench.give(Input::Landed {
+    node.handle(Input::Landed {
         block_height: 8,
-        signatures: Vec::from_iter(signature_of(&bundle().packets[1])),
+        signatures: signature_of(&bundle().packets[1]).into_iter().collect(),
     });
-    assert_eq!((bench.wait(RESEND_EVERY), bench.status()), (vec![], Status::Confirmed));
-    assert_eq!(bench.machine.poll_timeout(), None);
+    assert_eq!((node.wait(RESEND_EVERY), node.status()), (vec![], Status::Confirmed));
+    assert_eq!(node.machine.poll_timeout(), None);
 }
 
 #[test]
-fn without_a_sundog_leader_a_bundle_waits_until_its_blockhash_or_its_time_runs_out() {
+fn a_bundle_without_a_sundog_leader_waits_until_it_expires() {
     for (last_valid, time) in [(Some(2), Duration::ZERO), (None, LIFETIME)] {
-        let mut bench = Bench::new(&[AGAVE]);
+        let mut node = TestNode::new(&[AGAVE]);
         assert_eq!(
-            (bench.submit(last_valid), bench.tip(2), bench.status()),
+            (node.submit(last_valid), node.tip(2), node.status()),
             (vec![], vec![], Status::NoLeader)
         );
-        bench.wait(time);
-        bench.tip(3);
-        assert_eq!(bench.status(), Status::Expired { windows: 0 });
+        node.wait(time);
+        node.tip(3);
+        assert_eq!(node.status(), Status::Expired { windows: 0 });
     }
 }
 
 #[test]
 fn a_pending_bundle_survives_a_change_of_identity() {
-    let (mut old, mut new) = (Bench::new(&[SUNDOG]), Bench::new(&[SUNDOG]));
+    let mut old = TestNode::new(&[SUNDOG]);
+    let mut new = TestNode::new(&[SUNDOG]);
     old.submit(None);
     new.machine.bundles.inherit(&mut old.machine.bundles);
     assert!(matches!(new.status(), Status::Offered { .. }));
@@ -195,37 +195,36 @@ fn a_pending_bundle_survives_a_change_of_identity() {
 
 #[test]
 fn only_the_leader_of_the_latest_offer_can_reject_a_bundle() {
-    let mut bench = Bench::new(&[SUNDOG, SUNDOG]);
-    bench.submit(None);
-    bench.tip(4);
-    bench.receive(SUNDOG, &rejection(3, "late"));
-    bench.receive(AGAVE, &rejection(7, "not asked"));
-    assert!(matches!(bench.status(), Status::Offered { .. }));
-    bench.receive(SUNDOG, &rejection(7, "failed"));
-    assert!(matches!(bench.status(), Status::Rejected { rejection, .. } if rejection.reason == "failed"));
+    let mut node = TestNode::new(&[SUNDOG, SUNDOG]);
+    node.submit(None);
+    node.tip(4);
+    node.receive(SUNDOG, &rejection(3, "late"));
+    node.receive(AGAVE, &rejection(7, "not asked"));
+    assert!(matches!(node.status(), Status::Offered { .. }));
+    node.receive(SUNDOG, &rejection(7, "failed"));
+    assert!(matches!(node.status(), Status::Rejected { rejection, .. } if rejection.reason == "failed"));
 }
 
 #[test]
 fn an_offer_is_executed_once_after_its_auction_within_its_window_and_never_singly() {
-    let mut bench = Bench::new(&[ME]);
-    bench.receive(SUNDOG, &offer(3));
-    bench.receive(SUNDOG, &offer(3));
-    assert!(bench.take(3).is_none());
-    bench.wait(AUCTION);
-    assert!(bench.take(4).is_none());
-    let candidate = bench.take(3).expect("the auction has closed");
-    assert!(bench.take(3).is_none());
+    let mut node = TestNode::new(&[ME]);
+    node.receive(SUNDOG, &offer(3));
+    node.receive(SUNDOG, &offer(3));
+    assert!(node.take(3).is_none());
+    node.wait(AUCTION_DURATION);
+    assert!(node.take(4).is_none());
+    let candidate = node.take(3).expect("the auction has closed");
+    assert!(node.take(3).is_none());
 
-    bench.machine.give_back(candidate.transactions.clone());
-    assert_eq!(bench.machine.held(), 0);
+    node.machine.give_back(candidate.transactions.clone());
+    assert_eq!(node.machine.held(), 0);
 
-    bench
-        .machine
+    node.machine
         .bundles
         .auction
         .reject(&candidate, "failed".to_owned(), &[]);
-    assert_eq!(bench.wait(Duration::ZERO), [(SUNDOG, rejection(3, "failed"))]);
-    assert_eq!(bench.receive(SUNDOG, &offer(3)), [(SUNDOG, rejection(3, "failed"))]);
+    assert_eq!(node.wait(Duration::ZERO), [(SUNDOG, rejection(3, "failed"))]);
+    assert_eq!(node.receive(SUNDOG, &offer(3)), [(SUNDOG, rejection(3, "failed"))]);
 }
 
 #[test]
@@ -238,7 +237,7 @@ fn a_forged_transaction_or_a_vote_rejects_the_whole_bundle() {
     ] {
         let mut bundle = bundle();
         bundle.packets[1] = packet;
-        let sent = Bench::new(&[ME]).receive(
+        let sent = TestNode::new(&[ME]).receive(
             SUNDOG,
             &Message {
                 id: id(7, 3),
@@ -254,13 +253,13 @@ fn a_forged_transaction_or_a_vote_rejects_the_whole_bundle() {
 
 #[test]
 fn offers_from_clients_and_for_distant_slots_are_dropped() {
-    let mut bench = Bench::new(&[ME]);
-    bench.give(Input::Packets {
+    let mut node = TestNode::new(&[ME]);
+    node.handle(Input::Packets {
         source: Source::Client(None),
         packets: vec![offer(3).encode()],
     });
-    bench.receive(SUNDOG, &offer(HORIZON_SLOTS + 1));
-    let dropped = &bench.machine.metrics().dropped;
+    node.receive(SUNDOG, &offer(HORIZON_SLOTS + 1));
+    let dropped = &node.machine.metrics().dropped;
     assert_eq!(
         (dropped[DropReason::Malformed], dropped[DropReason::NotLeadingSoon]),
         (1, 1)
@@ -269,33 +268,35 @@ fn offers_from_clients_and_for_distant_slots_are_dropped() {
 
 #[test]
 fn full_queues_refuse_new_bundles_and_the_oldest_status_is_forgotten() {
-    let (mut bundles, bundle, now) = (Bundles::new(ME), bundle(), Now::default());
-    let mut taken = 0;
+    let mut bundles = Bundles::new(ME);
+    let bundle = bundle();
+    let now = Now::default();
+    let mut accepted = 0;
     for ticket in 0..=STATUSES_MAX as u64 {
         bundles.offers.insert(now, ticket, bundle.clone(), None);
-        taken += usize::from(
-            bundles
-                .auction
-                .on_offer(now, (SUNDOG, id(ticket, 3)), bundle.clone())
-                .is_ok(),
-        );
+        let origin = (SUNDOG, id(ticket, 3));
+        if bundles.auction.on_offer(now, origin, bundle.clone()).is_ok() {
+            accepted += 1;
+        }
     }
     bundles.check_invariants();
 
     let statuses = bundles.statuses();
     assert_eq!(
-        (taken, statuses.len(), statuses.get(&0)),
+        (accepted, statuses.len(), statuses.get(&0)),
         (WAITING_MAX, STATUSES_MAX, None)
     );
     assert_eq!(
-        [PENDING_MAX - 1, PENDING_MAX].map(|at| &statuses[&(at as u64)]),
+        [PENDING_MAX - 1, PENDING_MAX].map(|ticket| &statuses[&(ticket as u64)]),
         [&Status::NoLeader, &Status::Overloaded]
     );
 }
 
 #[test]
-fn a_full_memory_forgets_the_oldest_offer_and_the_oldest_winner() {
-    let (mut auction, bundle, now) = (Auction::new(), bundle(), Now::default());
+fn a_full_auction_history_evicts_the_oldest_offer_and_winner() {
+    let mut auction = Auction::new();
+    let bundle = bundle();
+    let now = Now::default();
     let account = |ticket: u64| Pubkey::from(std::array::from_fn(|at| ticket.to_le_bytes()[at % 8]));
     for ticket in (0..=REMEMBERED_MAX as u64).chain([0]) {
         auction
@@ -305,11 +306,11 @@ fn a_full_memory_forgets_the_oldest_offer_and_the_oldest_winner() {
             panic!("offer {ticket} counts as new")
         };
         auction.on_verified(now, id, Vec::new());
-        auction.close_if_due(now.after(AUCTION));
+        auction.close_if_due(now.after(AUCTION_DURATION));
 
         let candidate = auction.take(Slot::ZERO).expect("it is the only one");
         auction.reject(&candidate, String::new(), &[account(0)]);
-        auction.note_winner(now.after(AUCTION), &candidate, &[account(ticket)]);
+        auction.note_winner(now.after(AUCTION_DURATION), &candidate, &[account(ticket)]);
     }
     let outbid = auction
         .outbox
@@ -352,7 +353,7 @@ fn messages() -> impl Strategy<Value = Message> {
     let offers =
         (any::<u64>(), packets).prop_map(|(tip_lamports, packets)| Body::Offer(Bundle { tip_lamports, packets }));
     let bids = any::<(u64, u64)>().prop_map(|(tip_lamports, units)| Bid { tip_lamports, units });
-    let reasons = vec(any::<char>(), 0..40).prop_map(String::from_iter);
+    let reasons = vec(any::<char>(), 0..40).prop_map(|chars| chars.into_iter().collect::<String>());
     let rejections =
         (reasons, option::of(bids)).prop_map(|(reason, winner)| Body::Rejected(Rejection { reason, winner }));
     (any::<(u64, u64)>(), prop_oneof![offers, rejections]).prop_map(|((ticket, slot), body)| Message {

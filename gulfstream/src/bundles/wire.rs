@@ -7,13 +7,16 @@ use sundog_types::{Signature, Slot};
 
 /// No transaction starts like this: the first byte would be version 127.
 const MAGIC: &[u8; 7] = b"\xffbundle";
+
+// The message kinds. `FAILED` and `OUTBID` are both rejections, and the second carries the winner's bid.
 const OFFER: u8 = 0;
 const FAILED: u8 = 1;
 const OUTBID: u8 = 2;
 
 /// The most transactions in a bundle, as on Jito.
 pub const TRANSACTIONS_MAX: usize = 5;
-/// The size of an offer of the largest transactions.
+/// The size of the largest offer: the magic, the kind, the ticket, the last slot, the tip, the count, and a field for
+/// each transaction.
 pub const MESSAGE_BYTES_MAX: usize = MAGIC.len() + 1 + 3 * 8 + 1 + TRANSACTIONS_MAX * (2 + V1_BYTES_MAX);
 /// A longer reason is truncated when it is sent.
 const REASON_BYTES_MAX: usize = 512;
@@ -28,17 +31,13 @@ pub fn is_message(packet: &[u8]) -> bool {
 /// The transactions that a packet offers as a bundle. Any other packet has none.
 #[must_use]
 pub fn packets_in(packet: &Bytes) -> Vec<Bytes> {
-    let Ok(Message {
-        body: Body::Offer(bundle),
-        ..
-    }) = Message::decode(packet)
-    else {
-        return Vec::new();
-    };
-    bundle.packets
+    match Message::decode(packet).map(|message| message.body) {
+        Ok(Body::Offer(bundle)) => bundle.packets,
+        _ => Vec::new(),
+    }
 }
 
-/// The first signature of each of those transactions.
+/// The first signature of each transaction that a packet offers as a bundle.
 pub(crate) fn signatures_in(packet: &Bytes) -> Vec<Signature> {
     packets_in(packet)
         .iter()
@@ -46,7 +45,7 @@ pub(crate) fn signatures_in(packet: &Bytes) -> Vec<Signature> {
         .collect()
 }
 
-/// Names one attempt to land a bundle, among those of one node.
+/// Identifies one attempt to land a bundle. It is unique only among one sender's offers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct OfferId {
     /// The sender's number for the bundle.
@@ -55,7 +54,7 @@ pub(super) struct OfferId {
     pub(super) last_slot: Slot,
 }
 
-/// What a bundle pays, and for how much.
+/// A bundle's tip, and the compute units that it pays for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bid {
     pub tip_lamports: u64,
@@ -135,9 +134,8 @@ impl Message {
                     bytes.put_u64_le(winner.tip_lamports);
                     bytes.put_u64_le(winner.units);
                 }
-                let end = (0..=REASON_BYTES_MAX)
-                    .rfind(|end| reason.is_char_boundary(*end))
-                    .unwrap_or(0);
+                // The receiver requires valid UTF-8, so never cut a character in two.
+                let end = reason.floor_char_boundary(REASON_BYTES_MAX);
                 put_field(&mut bytes, &reason.as_bytes()[..end]);
             }
         }
@@ -170,11 +168,11 @@ impl Message {
             }
             _ => return Err(DropReason::Malformed),
         };
-        if rest.is_empty() {
-            Ok(Self { id, body })
-        } else {
-            Err(DropReason::Malformed)
+
+        if !rest.is_empty() {
+            return Err(DropReason::Malformed);
         }
+        Ok(Self { id, body })
     }
 }
 
@@ -212,11 +210,10 @@ fn put_field(bytes: &mut Vec<u8>, field: &[u8]) {
 
 fn take_field(rest: &mut Bytes) -> Result<Bytes, DropReason> {
     let length = usize::from(rest.try_get_u16_le().map_err(truncated)?);
-    if length <= rest.len() {
-        Ok(rest.split_to(length))
-    } else {
-        Err(DropReason::Malformed)
+    if length > rest.len() {
+        return Err(DropReason::Malformed);
     }
+    Ok(rest.split_to(length))
 }
 
 fn take_u64(rest: &mut Bytes) -> Result<u64, DropReason> {

@@ -9,22 +9,22 @@ use std::{
 };
 use sundog_types::Now;
 
-/// For how many slots something counts as seen. This is less than the interval between two sends of a transaction
+/// For how many slots an entry is remembered. This is less than the interval between two sends of a transaction
 /// ([`crate::RETRY_SLOTS`]): a sender that hears nothing sends the same bytes again, and they must get through.
-pub(crate) const SEEN_SLOTS: u32 = 3;
+pub(crate) const DEDUP_SLOTS: u32 = 3;
 
 /// How many keys are remembered: more than a second's worth at 40,000 per second. When full, the oldest is forgotten
 /// early, and the bank catches the duplicate.
-pub(crate) const SEEN_MAX: usize = 65_536;
+pub(crate) const ENTRIES_MAX: usize = 65_536;
 
-const _: () = assert!(SEEN_SLOTS < crate::RETRY_SLOTS);
+const _: () = assert!(DEDUP_SLOTS < crate::RETRY_SLOTS);
 
 /// Hash buckets. A full table has eight keys in each.
-const BUCKETS: usize = SEEN_MAX / 8;
+const BUCKETS: usize = ENTRIES_MAX / 8;
 
 struct Entry {
     key: u64,
-    at: Now,
+    seen_at: Now,
     /// The number of the previous entry in the same bucket.
     previous: u64,
 }
@@ -34,12 +34,12 @@ struct Entry {
 /// Entries are numbered as they arrive, and each bucket is a chain from its newest entry to older ones. Forgetting the
 /// oldest entry therefore touches no chain: a chain ends at the first number that is too old.
 pub(crate) struct Deduper {
-    lasts: Duration,
+    lifetime: Duration,
     salted: DefaultHasher,
     entries: VecDeque<Entry>,
     /// The number of the oldest entry. Numbers start at 1.
     oldest: u64,
-    /// For each bucket, the number of its newest entry.
+    /// For each bucket, the number of its newest entry, or 0 if it never had one.
     newest: Vec<u64>,
 }
 
@@ -49,7 +49,7 @@ impl Deduper {
         let mut salted = DefaultHasher::new();
         salted.write(salt);
         Self {
-            lasts: slot * SEEN_SLOTS,
+            lifetime: slot * DEDUP_SLOTS,
             salted,
             entries: VecDeque::new(),
             oldest: 1,
@@ -58,15 +58,13 @@ impl Deduper {
     }
 
     pub(crate) fn set_slot_time(&mut self, slot: Duration) {
-        self.lasts = slot * SEEN_SLOTS;
+        self.lifetime = slot * DEDUP_SLOTS;
     }
 
     /// Records these bytes, and returns whether they were new.
     pub(crate) fn insert(&mut self, now: Now, bytes: &[u8]) -> bool {
-        while self
-            .entries
-            .front()
-            .is_some_and(|entry| now.since(entry.at) >= self.lasts)
+        while let Some(entry) = self.entries.front()
+            && now.since(entry.seen_at) >= self.lifetime
         {
             self.forget_oldest();
         }
@@ -85,12 +83,16 @@ impl Deduper {
             number = entry.previous;
         }
 
-        if self.entries.len() == SEEN_MAX {
+        if self.entries.len() == ENTRIES_MAX {
             self.forget_oldest();
         }
         let number = self.oldest + self.entries.len() as u64;
         let previous = std::mem::replace(&mut self.newest[bucket], number);
-        self.entries.push_back(Entry { key, at: now, previous });
+        self.entries.push_back(Entry {
+            key,
+            seen_at: now,
+            previous,
+        });
         true
     }
 
@@ -114,21 +116,21 @@ mod tests {
     }
 
     #[test]
-    fn a_repetition_is_noticed_until_it_is_forgotten() {
+    fn a_duplicate_is_detected_until_its_entry_expires() {
         let mut seen = Deduper::new(SLOT, &[3; 32]);
         assert!(seen.insert(T0, &hash(1)));
-        assert!(!seen.insert(T0.after(SLOT * SEEN_SLOTS / 2), &hash(1)));
-        assert!(seen.insert(T0.after(SLOT * SEEN_SLOTS), &hash(1)));
+        assert!(!seen.insert(T0.after(SLOT * DEDUP_SLOTS / 2), &hash(1)));
+        assert!(seen.insert(T0.after(SLOT * DEDUP_SLOTS), &hash(1)));
     }
 
     #[test]
-    fn when_full_the_oldest_is_forgotten() {
+    fn a_full_deduper_evicts_its_oldest_entry() {
         let mut seen = Deduper::new(SLOT, &[3; 32]);
-        for number in 0..=SEEN_MAX {
+        for number in 0..=ENTRIES_MAX {
             assert!(seen.insert(T0, &hash(number)));
         }
-        assert_eq!(seen.entries.len(), SEEN_MAX);
-        assert!((1..=SEEN_MAX).all(|number| !seen.insert(T0, &hash(number))));
+        assert_eq!(seen.entries.len(), ENTRIES_MAX);
+        assert!((1..=ENTRIES_MAX).all(|number| !seen.insert(T0, &hash(number))));
         assert!(seen.insert(T0, &hash(0)));
     }
 }

@@ -10,8 +10,8 @@ use sundog_types::{
     rate::{Bucket, Rate},
 };
 
-/// Peers with a bucket of their own, counted separately for those with stake and those without. When full, the peer
-/// that has been silent for longest loses its bucket, and starts with a full one when it sends again.
+/// How many staked peers, and how many unstaked ones, have a bucket of their own. When full, the peer that has been
+/// silent for longest is evicted, and starts with a full bucket when it sends again.
 pub(crate) const BUCKETS_MAX: usize = 4_096;
 
 /// Decides which packets are accepted.
@@ -44,7 +44,7 @@ impl Ingress {
         self.stakes = stakes;
     }
 
-    /// Stake of a node.
+    /// The stake of a node, or 0 if it is unknown.
     pub(crate) fn stake(&self, node: &Pubkey) -> u64 {
         self.stakes.get(node).copied().unwrap_or(0)
     }
@@ -52,41 +52,52 @@ impl Ingress {
     /// Whether one more packet from this source is accepted.
     pub(crate) fn admit(&mut self, now: Now, source: Source) -> bool {
         match source {
-            Source::Vote => self.votes.take(now, a_second_of(self.config.votes_per_second)),
+            Source::Vote => self
+                .votes
+                .take(now, with_one_second_burst(self.config.votes_per_second)),
             Source::Client(None) => self.admit_unstaked(now),
-            Source::Client(Some(peer)) | Source::Forwarded(peer) => match self.stake(&peer) {
-                0 => self.admit_unstaked(now) && take(&mut self.unstaked, now, peer, self.config.peer_per_second),
-                stake => {
-                    let share = self.share(stake);
-                    take(&mut self.staked, now, peer, share)
-                }
-            },
+            Source::Client(Some(peer)) | Source::Forwarded(peer) => self.admit_peer(now, peer),
         }
     }
 
-    fn admit_unstaked(&mut self, now: Now) -> bool {
-        self.all_unstaked
-            .take(now, a_second_of(self.config.unstaked_per_second))
+    fn admit_peer(&mut self, now: Now, peer: Pubkey) -> bool {
+        let stake = self.stake(&peer);
+        if stake > 0 {
+            let per_second = self.staked_rate(stake);
+            return take_token(&mut self.staked, now, peer, per_second);
+        }
+
+        if !self.admit_unstaked(now) {
+            return false;
+        }
+        take_token(&mut self.unstaked, now, peer, self.config.peer_per_second)
     }
 
-    fn share(&self, stake: u64) -> u32 {
-        let all = u128::from(self.config.staked_per_second);
-        let share = all * u128::from(stake) / u128::from(self.total_stake.max(1));
+    /// Takes a token from the bucket that all unstaked peers share.
+    fn admit_unstaked(&mut self, now: Now) -> bool {
+        self.all_unstaked
+            .take(now, with_one_second_burst(self.config.unstaked_per_second))
+    }
+
+    /// Packets per second for a staked peer: its share by stake, but never less than an unstaked peer gets.
+    fn staked_rate(&self, stake: u64) -> u32 {
+        let total_rate = u128::from(self.config.staked_per_second);
+        let share = total_rate * u128::from(stake) / u128::from(self.total_stake.max(1));
         u32::try_from(share)
             .unwrap_or(u32::MAX)
             .max(self.config.peer_per_second)
     }
 }
 
-/// The rate whose bucket holds one second's worth.
-const fn a_second_of(per_second: u32) -> Rate {
+/// A rate that allows a burst of one second's worth of packets.
+const fn with_one_second_burst(per_second: u32) -> Rate {
     Rate::new(per_second, per_second)
 }
 
-/// Takes one use from a peer's bucket.
-fn take(buckets: &mut Recent<Pubkey, Bucket>, now: Now, peer: Pubkey, per_second: u32) -> bool {
+/// Takes a token from a peer's bucket, and marks the peer as recently active.
+fn take_token(buckets: &mut Recent<Pubkey, Bucket>, now: Now, peer: Pubkey, per_second: u32) -> bool {
     let mut bucket = buckets.remove(&peer).unwrap_or_default();
-    let taken = bucket.take(now, a_second_of(per_second));
+    let taken = bucket.take(now, with_one_second_burst(per_second));
     buckets.note(now, peer, bucket);
     taken
 }
@@ -122,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn each_way_in_has_its_own_rate() {
+    fn staked_peers_and_votes_have_separate_rate_limits() {
         let mut ingress = ingress();
         check(&mut ingress, T0, Source::Client(Some(key(1))), 600);
         check(&mut ingress, T0, Source::Forwarded(key(2)), 399);
@@ -131,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn those_without_stake_share_a_rate_of_which_none_gets_all() {
+    fn unstaked_peers_have_a_shared_and_an_individual_limit() {
         let mut ingress = ingress();
         for peer in 10..12 {
             let admitted = (0..120).filter(|_| ingress.admit(T0, Source::Client(Some(key(peer)))));
@@ -149,15 +160,15 @@ mod tests {
     }
 
     #[test]
-    fn when_full_the_peer_unheard_for_longest_loses_its_bucket() {
+    fn a_full_table_evicts_the_least_recently_active_peer() {
         let mut buckets = Recent::new(BUCKETS_MAX);
         for peer in 0..=BUCKETS_MAX as u64 {
             let now = T0.after(Duration::from_micros(peer));
-            assert!(take(&mut buckets, now, key(peer), 1));
+            assert!(take_token(&mut buckets, now, key(peer), 1));
         }
         assert_eq!(buckets.len(), BUCKETS_MAX);
         let now = T0.after(Duration::from_micros(BUCKETS_MAX as u64));
-        assert!(!take(&mut buckets, now, key(1), 1), "its bucket is still empty");
-        assert!(take(&mut buckets, now, key(0), 1), "forgotten, so it starts anew");
+        assert!(!take_token(&mut buckets, now, key(1), 1), "its bucket is still empty");
+        assert!(take_token(&mut buckets, now, key(0), 1), "forgotten, so it starts anew");
     }
 }

@@ -18,18 +18,19 @@ use sundog_types::Now;
 /// Packets between the network and signature verification.
 pub(crate) struct SigVerify {
     pub(crate) ingress: Ingress,
+    /// Deduplicates raw packets, before verification.
     packets: Deduper,
+    /// Deduplicates message hashes, after verification.
     messages: Deduper,
     pub(crate) queues: Queues,
 }
 
 impl SigVerify {
     pub(crate) fn new(config: IngressConfig, slot: Duration, seed: &[u8; 32]) -> Self {
-        let deduper = || Deduper::new(slot, seed);
         Self {
             ingress: Ingress::new(config),
-            packets: deduper(),
-            messages: deduper(),
+            packets: Deduper::new(slot, seed),
+            messages: Deduper::new(slot, seed),
             queues: Queues::default(),
         }
     }

@@ -12,28 +12,28 @@ use sundog_types::{
     rate::{Bucket, Rate},
 };
 
-/// Packets in one batch of checks: a few milliseconds on one core.
+/// The most packets in one verification batch: a few milliseconds on one core.
 pub(crate) const CHECK_BATCH_MAX: usize = 64;
 
-/// Batches that the pool is given at a time. More would only wait there, where votes could not overtake them.
+/// The most batches in flight. More would only queue in the thread pool, where votes could not overtake them.
 pub const CHECKS_MAX: usize = 16;
 
 /// How many of these batches are reserved for votes.
 pub(crate) const CHECKS_RESERVED_FOR_VOTES: usize = 4;
 
-/// Transactions that wait for a batch. When full, the new one is dropped: those ahead of it would be checked first
-/// anyway.
-pub(crate) const LANE_MAX: usize = 8_192;
+/// The capacity of the queue for transactions from the network. When it is full, the new one is dropped: those ahead of
+/// it would be verified first anyway.
+pub(crate) const TRANSACTION_QUEUE_MAX: usize = 8_192;
 
-/// Transactions from this node's RPC that wait for a batch: there is room for every submission that is kept.
-pub(crate) const SUBMITTED_LANE_MAX: usize = SUBMISSIONS_MAX;
+/// The capacity of the queue for transactions from our RPC, which is that of the retry pool.
+pub(crate) const RPC_QUEUE_MAX: usize = SUBMISSIONS_MAX;
 
-/// Votes that wait for a batch. When full, the new one is dropped; its voter votes again soon.
-pub(crate) const VOTE_LANE_MAX: usize = 4_096;
+/// The capacity of the vote queue. When it is full, the new vote is dropped: its voter votes again soon.
+pub(crate) const VOTE_QUEUE_MAX: usize = 4_096;
 
 /// The rate limit for partial batches. Beyond it we coalesce packets, because even a small batch wakes two
 /// threads. Votes never wait.
-const SHORT_BATCHES: Rate = Rate::new(200, 32);
+const PARTIAL_BATCH_RATE: Rate = Rate::new(200, 32);
 /// How long a partial batch then waits for more packets.
 const COALESCE_WAIT: Duration = Duration::from_millis(5);
 
@@ -42,15 +42,25 @@ const COALESCE_WAIT: Duration = Duration::from_millis(5);
 pub(crate) enum Origin {
     /// From a client or another validator.
     Network(Source),
-    /// From this node's RPC; it is kept under this signature.
+    /// From our RPC. The retry pool keeps it under this signature.
     Rpc(Signature),
+}
+
+impl Origin {
+    /// The unverified signature under which the trail records a packet. Votes are not traced.
+    pub(crate) fn traced_signature(self, packet: &[u8]) -> Option<Signature> {
+        if self == Self::Network(Source::Vote) {
+            return None;
+        }
+        signature_of(packet)
+    }
 }
 
 /// What we keep of a packet while it is being verified.
 pub(crate) struct PacketMeta {
     pub(crate) origin: Origin,
     pub(crate) received_at: Now,
-    /// The unverified signature, for the trail. Votes are not traced.
+    /// See [`Origin::traced_signature`].
     pub(crate) signature: Option<Signature>,
 }
 
@@ -62,9 +72,9 @@ pub(crate) struct Queues {
     transactions: VecDeque<(PacketMeta, Bytes)>,
     in_flight: BTreeMap<u64, Vec<PacketMeta>>,
     last_id: u64,
-    short_batches: Bucket,
+    partial_batches: Bucket,
     /// When the batch that we are coalescing is due.
-    pub(crate) due: Option<Now>,
+    pub(crate) coalesce_until: Option<Now>,
 }
 
 impl Queues {
@@ -74,39 +84,45 @@ impl Queues {
     /// When its queue is full.
     pub(crate) fn push(&mut self, now: Now, origin: Origin, packet: Bytes) -> Result<(), DropReason> {
         let (queue, max) = match origin {
-            Origin::Network(Source::Vote) => (&mut self.votes, VOTE_LANE_MAX),
-            Origin::Rpc(_) => (&mut self.submitted, SUBMITTED_LANE_MAX),
-            Origin::Network(Source::Client(_) | Source::Forwarded(_)) => (&mut self.transactions, LANE_MAX),
+            Origin::Network(Source::Vote) => (&mut self.votes, VOTE_QUEUE_MAX),
+            Origin::Rpc(_) => (&mut self.submitted, RPC_QUEUE_MAX),
+            Origin::Network(Source::Client(_) | Source::Forwarded(_)) => {
+                (&mut self.transactions, TRANSACTION_QUEUE_MAX)
+            }
         };
         if queue.len() >= max {
             return Err(DropReason::LaneFull);
         }
 
-        let signature = signature_of(&packet).filter(|_| origin != Origin::Network(Source::Vote));
-        queue.push_back((
-            PacketMeta {
-                origin,
-                received_at: now,
-                signature,
-            },
-            packet,
-        ));
+        let meta = PacketMeta {
+            origin,
+            received_at: now,
+            signature: origin.traced_signature(&packet),
+        };
+        queue.push_back((meta, packet));
         Ok(())
     }
 
-    /// The next batch to check, if there is one and the pool may have one more. Transactions from RPC and those from
-    /// outside take turns, so that neither keeps the other out.
+    /// The next batch to verify, if one is ready and the thread pool has capacity for it. Votes go first.
     pub(crate) fn next_batch(&mut self, now: Now) -> Option<Effect> {
-        let due = self.due.take().filter(|due| !now.reached(*due));
+        // The timer stays cleared unless we are still coalescing below.
+        let previous_deadline = self.coalesce_until.take();
+
         let queue = if !self.votes.is_empty() && self.in_flight.len() < CHECKS_MAX {
             &mut self.votes
         } else if self.in_flight.len() < CHECKS_MAX - CHECKS_RESERVED_FOR_VOTES {
-            let is_short = (1..CHECK_BATCH_MAX).contains(&self.submitted.len().max(self.transactions.len()));
-            if is_short && !self.short_batches.take(now, SHORT_BATCHES) {
-                self.due = due.or(Some(now.after(COALESCE_WAIT)));
+            let longest_queue = self.submitted.len().max(self.transactions.len());
+            let is_partial = (1..CHECK_BATCH_MAX).contains(&longest_queue);
+            if is_partial && !self.partial_batches.take(now, PARTIAL_BATCH_RATE) {
+                self.coalesce_until = match previous_deadline {
+                    // New packets must not postpone the ones that are already waiting.
+                    Some(deadline) if !now.reached(deadline) => Some(deadline),
+                    _ => Some(now.after(COALESCE_WAIT)),
+                };
                 return None;
             }
 
+            // RPC and the network take turns, so that neither can starve the other.
             let is_rpc_turn = self.last_id.is_multiple_of(2) || self.transactions.is_empty();
             if is_rpc_turn && !self.submitted.is_empty() {
                 &mut self.submitted
@@ -131,28 +147,27 @@ impl Queues {
         })
     }
 
-    /// How many packets are being checked or wait for that, not counting the queue of votes.
+    /// How many packets are queued or being verified, not counting the vote queue.
     pub(crate) fn len(&self) -> usize {
-        self.submitted.len() + self.transactions.len() + self.in_flight.values().map(Vec::len).sum::<usize>()
+        let in_flight: usize = self.in_flight.values().map(Vec::len).sum();
+        self.submitted.len() + self.transactions.len() + in_flight
     }
 
-    /// When the packet arrived that has waited longest for its check, not counting the queue of votes.
+    /// When the oldest unverified packet arrived, not counting the vote queue.
     pub(crate) fn oldest(&self) -> Option<Now> {
-        let queued = [&self.submitted, &self.transactions].map(|queue| queue.front().map(|(meta, _)| meta));
-        let checking = self.in_flight.values().next().and_then(|batch| batch.first());
-        queued
-            .into_iter()
-            .chain([checking])
-            .flatten()
-            .map(|meta| meta.received_at)
-            .min()
+        let fronts = [
+            self.submitted.front().map(|(meta, _)| meta),
+            self.transactions.front().map(|(meta, _)| meta),
+            self.in_flight.values().next().and_then(|batch| batch.first()),
+        ];
+        fronts.into_iter().flatten().map(|meta| meta.received_at).min()
     }
 
     pub(crate) fn check_invariants(&self) {
         let queues = [
-            (&self.votes, VOTE_LANE_MAX),
-            (&self.submitted, SUBMITTED_LANE_MAX),
-            (&self.transactions, LANE_MAX),
+            (&self.votes, VOTE_QUEUE_MAX),
+            (&self.submitted, RPC_QUEUE_MAX),
+            (&self.transactions, TRANSACTION_QUEUE_MAX),
         ];
         assert!(
             queues.iter().all(|(queue, max)| queue.len() <= *max),
@@ -197,27 +212,30 @@ mod tests {
     }
 
     #[test]
-    fn a_full_queue_drops_the_newcomer_and_leaves_the_other_queues_alone() {
+    fn a_full_queue_drops_new_packets_without_affecting_the_other_queues() {
         let mut queues = Queues::default();
-        assert_eq!(fill(&mut queues, Source::Client(None)), LANE_MAX);
+        assert_eq!(fill(&mut queues, Source::Client(None)), TRANSACTION_QUEUE_MAX);
         let submitted = Origin::Rpc(Signature::default());
-        assert!((0..SUBMITTED_LANE_MAX).all(|_| queues.push(T0, submitted, Bytes::new()).is_ok()));
+        assert!((0..RPC_QUEUE_MAX).all(|_| queues.push(T0, submitted, Bytes::new()).is_ok()));
         assert_eq!(queues.push(T0, submitted, Bytes::new()), Err(DropReason::LaneFull));
-        assert_eq!(fill(&mut queues, Source::Vote), VOTE_LANE_MAX);
+        assert_eq!(fill(&mut queues, Source::Vote), VOTE_QUEUE_MAX);
     }
 
     #[test]
-    fn a_flood_from_outside_and_what_rpc_took_are_checked_in_turns() {
+    fn network_and_rpc_batches_alternate() {
         let mut queues = Queues::default();
         fill(&mut queues, Source::Client(None));
         let submitted = Origin::Rpc(Signature::default());
-        (0..9 * CHECK_BATCH_MAX).for_each(|_| queues.push(T0, submitted, Bytes::new()).expect("there is room"));
+        for _ in 0..9 * CHECK_BATCH_MAX {
+            queues.push(T0, submitted, Bytes::new()).expect("there is room");
+        }
+
         let batches = std::iter::from_fn(|| next_id(&mut queues)).collect::<Vec<_>>();
-        let of_rpc = batches
+        let rpc_batches = batches
             .iter()
             .filter(|id| queues.finish_batch(**id)[0].origin == submitted)
             .count();
-        assert_eq!((batches.len(), of_rpc), (12, 6));
+        assert_eq!((batches.len(), rpc_batches), (12, 6));
     }
 
     #[test]
@@ -255,10 +273,10 @@ mod tests {
             .collect();
         assert_eq!(sizes, [vec![1; 32], vec![CHECK_BATCH_MAX]].concat());
         assert_eq!(send(Source::Vote), 1);
-        assert_eq!(queues.due, Some(T0.after(COALESCE_WAIT)));
+        assert_eq!(queues.coalesce_until, Some(T0.after(COALESCE_WAIT)));
         assert!(
             matches!(queues.next_batch(T0.after(COALESCE_WAIT)), Some(Effect::Check { packets, .. }) if packets.len() == 4)
         );
-        assert_eq!(queues.due, None);
+        assert_eq!(queues.coalesce_until, None);
     }
 }

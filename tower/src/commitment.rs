@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 use std::sync::Arc;
 use sundog_types::{Hash, Pubkey, Slot, compact::CompactSort, stakes::EpochStakes};
 
-/// Votes remembered per voter. A vote confirms its block within a few slots or not at all; a voter that
-/// floods pushes out only its own older votes.
+/// The most votes that are kept per voter. A vote confirms its block within a few slots or not at all, and a voter that
+/// floods us evicts only its own older votes.
 pub(crate) const MAX_VOTES_PER_VOTER: usize = 64;
 
-/// Electorates kept: those of the root's epoch and of the next are fixed by the root, and a fork that is not rooted yet may
-/// be some epochs ahead of it.
+/// The most electorates that are kept. The root fixes the stakes of its own epoch and the next, but an unrooted fork
+/// may be several epochs ahead.
 pub(crate) const MAX_ELECTORATES: usize = 8;
 
 /// Share of stake that shows that a block has spread, exclusive (protocol/votes.md#propagation).
@@ -25,27 +25,28 @@ pub(crate) const DUPLICATE: f64 = 0.52;
 /// Share of stake that confirms a block, exclusive (protocol/votes.md#levels).
 const OPTIMISTIC: f64 = 2.0 / 3.0;
 
-/// How much of the stake voted for a block. Ordered.
+/// How much of the stake voted for a block, in ascending order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     /// A third or less.
     Low,
     /// More than a third: some honest node has it, and no other version of it can be confirmed.
     Propagated,
-    /// More than 52 %: no other version of it can get there, unless more than 4 % of the stake votes for several.
+    /// More than 52%: duplicate-confirmed. No other version can reach this unless over 4% of the stake equivocates.
     Duplicate,
-    /// More than two thirds: confirmed.
+    /// More than two thirds: optimistically confirmed.
     Optimistic,
 }
 
+/// The votes for one block.
 #[derive(Clone, Debug, Default)]
 struct Tally {
-    /// Each with the block id that its vote named.
+    /// The block ID in each voter's vote, or the default hash if it had none.
     voters: BTreeMap<Pubkey, Hash>,
     stake: u64,
 }
 
-/// The voters that count from some slot on, and their total stake.
+/// The stakes of one epoch, with their sum.
 #[derive(Clone, Debug, Default)]
 struct Electorate {
     stakes: Arc<EpochStakes>,
@@ -56,16 +57,17 @@ struct Electorate {
 #[derive(Clone, Debug, Default)]
 pub struct Commitment {
     root: Slot,
-    /// By the first slot that each applies to: the root's electorate, and the known ones after it.
+    /// The root's electorate and the known ones after it, keyed by the first slot that each applies to.
     electorates: BTreeMap<Slot, Electorate>,
-    /// For slots whose electorate is unknown.
-    nobody: Electorate,
+    /// Stands in for an unknown electorate, so that no vote counts there.
+    empty_electorate: Electorate,
     tallies: BTreeMap<BlockKey, Tally>,
+    /// The blocks that each voter is counted for, so that we can evict its oldest vote.
     by_voter: BTreeMap<Pubkey, BTreeSet<BlockKey>>,
 }
 
 impl Commitment {
-    /// Nothing counted yet above `root`.
+    /// A tracker without votes, which ignores slots below `root`.
     #[must_use]
     pub fn new(root: Slot) -> Self {
         Self {
@@ -74,87 +76,91 @@ impl Commitment {
         }
     }
 
-    /// Sets whose votes count from a slot on, and for how much. Votes already counted are weighed again. Returns
-    /// `false` if nothing changed. The first electorate applies from slot 0. When full, the oldest is evicted.
+    /// Sets the stakes that apply from a slot on, and recounts the votes for those slots. Returns `false` if nothing
+    /// changed. The first electorate applies from slot 0. When full, the oldest is evicted.
     pub fn set_electorate(&mut self, from: Slot, stakes: &Arc<EpochStakes>) -> bool {
-        let known = &self.at(from).stakes;
+        // Every block brings its epoch's stakes, so compare the pointers before the maps.
+        let known = &self.electorate_at(from).stakes;
         if Arc::ptr_eq(known, stakes) || known == stakes {
             return false;
         }
+
         let from = if self.electorates.is_empty() { Slot::ZERO } else { from };
-        self.electorates.insert(
-            from,
-            Electorate {
-                stakes: Arc::clone(stakes),
-                total: stakes.total(),
-            },
-        );
+        let electorate = Electorate {
+            stakes: Arc::clone(stakes),
+            total: stakes.total(),
+        };
+        self.electorates.insert(from, electorate);
         if self.electorates.len() > MAX_ELECTORATES {
             self.electorates.pop_first();
         }
 
+        self.recount_from(from);
+        true
+    }
+
+    /// Weighs the votes from slot `from` on by the current electorates, and drops the votes of unstaked voters.
+    fn recount_from(&mut self, from: Slot) {
         let mut tallies = std::mem::take(&mut self.tallies);
         for ((slot, _), tally) in tallies.range_mut((from, Hash::default())..) {
             let electorate = self.electorate(*slot);
             tally.voters.retain(|voter, _| electorate.of_vote_account(voter) > 0);
-            tally.stake = tally.voters.keys().map(|v| electorate.of_vote_account(v)).sum();
+            tally.stake = tally.voters.keys().map(|voter| electorate.of_vote_account(voter)).sum();
         }
         tallies.retain(|_, tally| !tally.voters.is_empty());
+
         for (voter, votes) in &mut self.by_voter {
             votes.retain(|key| tallies.get(key).is_some_and(|tally| tally.voters.contains_key(voter)));
         }
         self.by_voter.retain(|_, votes| !votes.is_empty());
         self.tallies = tallies;
-        true
     }
 
-    fn at(&self, slot: Slot) -> &Electorate {
-        self.electorates
-            .range(..=slot)
-            .next_back()
-            .map_or(&self.nobody, |(_, electorate)| electorate)
+    fn electorate_at(&self, slot: Slot) -> &Electorate {
+        match self.electorates.range(..=slot).next_back() {
+            Some((_, electorate)) => electorate,
+            None => &self.empty_electorate,
+        }
     }
 
-    /// Whose votes count for a block of `slot`.
+    /// The stakes that weigh the votes for a block in `slot`.
     #[must_use]
     pub fn electorate(&self, slot: Slot) -> &EpochStakes {
-        &self.at(slot).stakes
+        &self.electorate_at(slot).stakes
     }
 
-    /// Whether a voter counts for any slot from the root on, as far as is known.
+    /// Whether a voter has stake in any known epoch from the root on.
     pub(crate) fn has_stake(&self, voter: &Pubkey) -> bool {
         self.electorates
             .values()
             .any(|electorate| electorate.stakes.of_vote_account(voter) > 0)
     }
 
-    /// Counts a vote with the block id that it names, or zero.
+    /// Counts a vote. `block_id` is the default hash if the vote carries none.
     pub(crate) fn add_vote(&mut self, voter: Pubkey, key: BlockKey, block_id: Hash) -> Result<(), DropReason> {
-        let stake = self.electorate(key.0).of_vote_account(&voter);
+        let (slot, _) = key;
+        let stake = self.electorate(slot).of_vote_account(&voter);
         if stake == 0 {
             return Err(DropReason::Unstaked);
         }
-        if key.0 < self.root {
+        if slot < self.root {
             return Err(DropReason::Stale);
         }
 
-        let oldest_stake = self
-            .by_voter
-            .get(&voter)
-            .and_then(BTreeSet::first)
-            .map_or(0, |(oldest, _)| {
-                // It may be from an epoch in which the voter had a different stake.
-                self.electorate(*oldest).of_vote_account(&voter)
-            });
+        // The vote that we may have to evict can be from an epoch in which the voter had a different stake.
+        let oldest_stake = match self.by_voter.get(&voter).and_then(BTreeSet::first) {
+            Some((oldest, _)) => self.electorate(*oldest).of_vote_account(&voter),
+            None => 0,
+        };
+
         let votes = self.by_voter.entry(voter).or_default();
         if votes.contains(&key) {
             // A vote that we first read from a bank had no block ID.
-            let known = self
-                .tallies
-                .get_mut(&key)
-                .and_then(|tally| tally.voters.get_mut(&voter));
-            if let Some(known) = known.filter(|known| **known == Hash::default()) {
-                *known = block_id;
+            if let Some(tally) = self.tallies.get_mut(&key)
+                && let Some(known_id) = tally.voters.get_mut(&voter)
+                && *known_id == Hash::default()
+            {
+                *known_id = block_id;
             }
             return Err(DropReason::Known);
         }
@@ -164,12 +170,15 @@ impl Commitment {
             if votes.first().is_some_and(|oldest| key < *oldest) {
                 return Err(DropReason::Stale);
             }
-            if let Some(Entry::Occupied(mut tally)) = votes.pop_first().map(|oldest| self.tallies.entry(oldest)) {
-                if tally.get_mut().voters.remove(&voter).is_some() {
-                    tally.get_mut().stake = tally.get().stake.saturating_sub(oldest_stake);
+            if let Some(oldest) = votes.pop_first()
+                && let Entry::Occupied(mut entry) = self.tallies.entry(oldest)
+            {
+                let tally = entry.get_mut();
+                if tally.voters.remove(&voter).is_some() {
+                    tally.stake = tally.stake.saturating_sub(oldest_stake);
                 }
-                if tally.get().voters.is_empty() {
-                    tally.remove();
+                if tally.voters.is_empty() {
+                    entry.remove();
                 }
             }
         }
@@ -183,17 +192,24 @@ impl Commitment {
 
     /// How much of the stake voted for exactly this block.
     pub fn level(&self, slot: Slot, hash: Hash) -> Level {
-        let stake = self.tallies.get(&(slot, hash)).map_or(0, |tally| tally.stake);
-        let above = |share| exceeds(stake, self.total(slot), share);
-        match () {
-            () if above(OPTIMISTIC) => Level::Optimistic,
-            () if above(DUPLICATE) => Level::Duplicate,
-            () if above(PROPAGATED) => Level::Propagated,
-            () => Level::Low,
+        let stake = self.voted_stake(slot, hash);
+        let total = self.total(slot);
+        if exceeds(stake, total, OPTIMISTIC) {
+            Level::Optimistic
+        } else if exceeds(stake, total, DUPLICATE) {
+            Level::Duplicate
+        } else if exceeds(stake, total, PROPAGATED) {
+            Level::Propagated
+        } else {
+            Level::Low
         }
     }
 
-    /// Who voted for exactly this block, each with the block id of its vote; zero for one that named none.
+    fn voted_stake(&self, slot: Slot, hash: Hash) -> u64 {
+        self.tallies.get(&(slot, hash)).map_or(0, |tally| tally.stake)
+    }
+
+    /// The voters for exactly this block, each with the block ID in its vote, or the default hash if it had none.
     pub fn voters(&self, slot: Slot, hash: Hash) -> impl Iterator<Item = (&Pubkey, Hash)> + '_ {
         self.tallies
             .get(&(slot, hash))
@@ -201,26 +217,30 @@ impl Commitment {
             .flat_map(|tally| tally.voters.iter().map(|(voter, id)| (voter, *id)))
     }
 
-    /// The versions of a slot's block that were voted for.
+    /// The bank hashes that were voted for in a slot.
     pub fn versions(&self, slot: Slot) -> impl Iterator<Item = Hash> + '_ {
         let versions = (slot, Hash::default())..=(slot, Hash::new_from_array([u8::MAX; 32]));
         self.tallies.range(versions).map(|((_, hash), _)| *hash)
     }
 
-    /// All stake that counts for a block of `slot`, in lamports.
+    /// The total stake in the epoch of `slot`, in lamports.
     #[must_use]
     pub fn total(&self, slot: Slot) -> u64 {
-        self.at(slot).total
+        self.electorate_at(slot).total
     }
 
     /// The bank hash that more than 52% of the stake voted for in `slot`.
     ///
-    /// Byzantine voters can push several versions that far. The most stake wins, and then the lowest hash, so nodes with
-    /// the same votes agree and only a new vote can change the result.
+    /// Byzantine voters can push several versions that far. The most stake wins, and then the lowest hash, so nodes
+    /// with the same votes agree and only a new vote can change the result.
     pub(crate) fn duplicate_confirmed_hash(&self, slot: Slot) -> Option<Hash> {
-        let stake = |hash: &Hash| self.tallies.get(&(slot, *hash)).map_or(0, |tally| tally.stake);
-        let most = self.versions(slot).max_by_key(|hash| (stake(hash), Reverse(*hash)))?;
-        (self.level(slot, most) >= Level::Duplicate).then_some(most)
+        let heaviest = self
+            .versions(slot)
+            .max_by_key(|hash| (self.voted_stake(slot, *hash), Reverse(*hash)))?;
+        if self.level(slot, heaviest) < Level::Duplicate {
+            return None;
+        }
+        Some(heaviest)
     }
 
     /// The block ID that more than a third of the stake, and so an honest validator, sent with its votes for a bank.
@@ -247,6 +267,7 @@ impl Commitment {
         self.superminority_id(slot, votes)
     }
 
+    /// The block ID with the most stake among `votes`, if that is more than a third.
     fn superminority_id<'a>(&self, slot: Slot, votes: impl Iterator<Item = (&'a Pubkey, Hash)>) -> Option<Hash> {
         let mut stakes = BTreeMap::<Hash, u64>::new();
         for (voter, block_id) in votes.filter(|(_, id)| *id != Hash::default()) {
@@ -255,7 +276,10 @@ impl Commitment {
         }
 
         let (block_id, stake) = stakes.into_iter().max_by_key(|(_, stake)| *stake)?;
-        is_superminority(stake, self.total(slot)).then_some(block_id)
+        if !is_superminority(stake, self.total(slot)) {
+            return None;
+        }
+        Some(block_id)
     }
 
     pub(crate) fn latest_duplicate_confirmed(&self) -> Option<Slot> {
@@ -267,26 +291,33 @@ impl Commitment {
 
     /// The latest duplicate-confirmed block at or below `last`.
     pub(crate) fn latest_duplicate_confirmed_through(&self, last: Slot) -> Option<BlockKey> {
-        let blocks = self.tallies.range(..=(last, Hash::new_from_array([u8::MAX; 32]))).rev();
-        blocks
-            .map(|((slot, _), _)| *slot)
-            .find_map(|slot| Some((slot, self.duplicate_confirmed_hash(slot)?)))
+        let up_to_last = ..=(last, Hash::new_from_array([u8::MAX; 32]));
+        for (&(slot, _), _) in self.tallies.range(up_to_last).rev() {
+            if let Some(hash) = self.duplicate_confirmed_hash(slot) {
+                return Some((slot, hash));
+            }
+        }
+        None
     }
 
-    /// Removes votes below `root`, and the electorates that applied only to them. Returns whether there were any of
-    /// those.
+    /// Removes the votes below `root`, and the electorates that applied only to them. Returns whether an electorate was
+    /// removed.
     pub fn set_root(&mut self, root: Slot) -> bool {
         self.root = root;
-        let holds_from = self.electorates.range(..=root).next_back().map(|(from, _)| *from);
-        let before = self.electorates.len();
-        self.electorates = self.electorates.split_off(&holds_from.unwrap_or_default());
-        let first = (root, Hash::default());
-        self.tallies = self.tallies.split_off(&first);
+
+        // The root's electorate is keyed by its first slot, which may be below the root.
+        let root_electorate = self.electorates.range(..=root).next_back().map(|(from, _)| *from);
+        let electorates_before = self.electorates.len();
+        self.electorates = self.electorates.split_off(&root_electorate.unwrap_or_default());
+
+        let first_kept = (root, Hash::default());
+        self.tallies = self.tallies.split_off(&first_kept);
         for votes in self.by_voter.values_mut() {
-            *votes = votes.split_off(&first);
+            *votes = votes.split_off(&first_kept);
         }
         self.by_voter.retain(|_, votes| !votes.is_empty());
-        self.electorates.len() < before
+
+        self.electorates.len() < electorates_before
     }
 
     pub(crate) fn check_invariants(&self, root: Slot) {
@@ -322,11 +353,16 @@ pub(crate) fn is_superminority(stake: u64, total: u64) -> bool {
 pub fn supermajority_root(roots: impl IntoIterator<Item = (u64, Slot)>, total: u64) -> Option<Slot> {
     let mut roots: Vec<(Slot, u64)> = roots.into_iter().map(|(stake, slot)| (slot, stake)).collect();
     roots.compact_sort_by(|a, b| b.cmp(a));
-    let mut behind = 0_u64;
-    roots.into_iter().find_map(|(slot, stake)| {
-        behind = behind.saturating_add(stake);
-        exceeds(behind, total, OPTIMISTIC).then_some(slot)
-    })
+
+    // A validator has rooted every ancestor of its root, so the stake accumulates from the newest root down.
+    let mut rooted_stake = 0_u64;
+    for (slot, stake) in roots {
+        rooted_stake = rooted_stake.saturating_add(stake);
+        if exceeds(rooted_stake, total, OPTIMISTIC) {
+            return Some(slot);
+        }
+    }
+    None
 }
 
 #[cfg(test)]
@@ -377,7 +413,7 @@ mod tests {
     }
 
     #[test]
-    fn of_two_versions_with_52_percent_the_one_with_more_stake_is_chosen_whichever_came_first() {
+    fn the_heavier_of_two_duplicate_confirmed_versions_wins_in_any_vote_order() {
         let slot = Slot::new(4);
         let [small, large] = [[5; 32], [6; 32]].map(Hash::new_from_array);
         let chosen = |stakes: &[u64], votes: &[(u8, Hash)]| {
@@ -422,7 +458,7 @@ mod tests {
     }
 
     #[test]
-    fn more_than_a_third_is_a_level_of_its_own_and_the_version_voted_for_is_kept() {
+    fn more_than_a_third_propagates_a_block_and_a_repeated_vote_adds_its_block_id() {
         let mut commitment = commitment(&[34, 33, 33]);
         let block = (Slot::new(4), HASH);
         let _ = commitment.add_vote(key(1), (block.0, block.1), Hash::default());
@@ -431,16 +467,16 @@ mod tests {
             commitment.add_vote(key(1), block, Hash::new_from_array([8; 32])),
             Err(DropReason::Known)
         );
-        let told: Vec<Hash> = commitment.voters(block.0, block.1).map(|(_, id)| id).collect();
+        let block_ids: Vec<Hash> = commitment.voters(block.0, block.1).map(|(_, id)| id).collect();
         assert_eq!(
-            told,
+            block_ids,
             [Hash::new_from_array([8; 32])],
-            "what the chain could not tell, gossip did"
+            "the gossip vote supplies the block ID that the landed vote lacked"
         );
     }
 
     #[test]
-    fn a_flooding_voter_pushes_out_only_its_own_votes() {
+    fn a_flooding_voter_evicts_only_its_own_votes() {
         let mut commitment = commitment(&[10, 10, 1]);
         for voter in 1..=2 {
             let _ = commitment.add_vote(key(voter), (Slot::new(4), HASH), Hash::default());
@@ -467,13 +503,14 @@ mod tests {
     }
 
     #[test]
-    fn each_vote_weighs_what_its_slots_epoch_says() {
+    fn a_vote_is_weighed_by_the_stakes_of_its_slots_epoch() {
         let mut commitment = commitment(&[10, 30]);
-        let (old, new) = (Slot::new(99), Slot::new(100));
+        let old = Slot::new(99);
+        let new = Slot::new(100);
         assert!(commitment.set_electorate(new, &electorate(&[30, 0, 10])));
         assert!(
             !commitment.set_electorate(Slot::new(140), &electorate(&[30, 0, 10])),
-            "the same goes on"
+            "the stakes are unchanged"
         );
         for voter in 1..=3 {
             let _ = commitment.add_vote(key(voter), (old, HASH), Hash::default());
@@ -482,22 +519,23 @@ mod tests {
         let voters = |commitment: &Commitment, slot| commitment.voters(slot, HASH).count();
         assert_eq!((voters(&commitment, old), voters(&commitment, new)), (2, 2));
         assert_eq!((commitment.total(old), commitment.total(new)), (40, 40));
-        let mut first_alone = Commitment::new(Slot::ZERO);
-        first_alone.set_electorate(Slot::ZERO, &electorate(&[10, 30]));
-        let _ = first_alone.add_vote(key(1), (old, HASH), Hash::default());
-        let _ = first_alone.add_vote(key(1), (new, HASH), Hash::default());
+
+        let mut one_voter = Commitment::new(Slot::ZERO);
+        one_voter.set_electorate(Slot::ZERO, &electorate(&[10, 30]));
+        let _ = one_voter.add_vote(key(1), (old, HASH), Hash::default());
+        let _ = one_voter.add_vote(key(1), (new, HASH), Hash::default());
         assert_eq!(
-            [old, new].map(|slot| first_alone.level(slot, HASH)),
+            [old, new].map(|slot| one_voter.level(slot, HASH)),
             [Level::Low, Level::Low]
         );
-        first_alone.set_electorate(new, &electorate(&[30, 0, 10]));
+        one_voter.set_electorate(new, &electorate(&[30, 0, 10]));
         assert_eq!(
-            [old, new].map(|slot| first_alone.level(slot, HASH)),
+            [old, new].map(|slot| one_voter.level(slot, HASH)),
             [Level::Low, Level::Optimistic]
         );
-        assert!(first_alone.has_stake(&key(2)), "for the slots below");
-        first_alone.set_root(new);
-        assert!(!first_alone.has_stake(&key(2)) && first_alone.has_stake(&key(3)));
+        assert!(one_voter.has_stake(&key(2)), "for the slots below");
+        one_voter.set_root(new);
+        assert!(!one_voter.has_stake(&key(2)) && one_voter.has_stake(&key(3)));
     }
 
     #[test]

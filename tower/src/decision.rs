@@ -1,4 +1,4 @@
-//! What was decided last: where to build, whether to vote, and why.
+//! The outcome of vote selection: which block to build on, whether to vote, and why.
 
 use crate::fork_choice::BlockKey;
 use crate::switch::Switch;
@@ -15,29 +15,30 @@ sundog_types::reasons! {
     ///  on another fork, proven            any                         Switched
     ///  on another fork, not proven        own fork valid              OwnFork    (its heaviest tip)
     ///                                     own fork a duplicate        Deepest    (its longest chain)
-    ///  on an unconfirmed duplicate        an ancestor of the vote     Rollback   (that ancestor: a way out must grow)
-    ///  its block was thrown away          its slot, other version     OtherVersion
+    ///  on an unconfirmed duplicate        an ancestor of the vote     Rollback   (that ancestor, to start a new fork)
+    ///  its block was purged               its slot, other version     OtherVersion
     ///                                     anything else               Purged     (left without proof)
     ///  its block is unknown               any                         Stray
     /// ```
     pub enum Reset {
         /// The heaviest block; it is on the last vote's fork.
         Heaviest = "heaviest",
-        /// The heaviest block; enough stake is locked out of the last vote's fork to leave it.
+        /// The heaviest block; a switch proof lets us leave the last vote's fork.
         Switched = "switched",
-        /// The heaviest block on the last vote's fork: leaving that fork is not allowed yet, and unless somebody builds
-        /// on it, the votes that are locked to it never land.
+        /// The heaviest block on the last vote's fork. We may not switch yet, and the votes that are locked to this
+        /// fork can only land if somebody builds on it.
         OwnFork = "own_fork",
-        /// The tip of the longest chain on the last vote's fork, which contains an unconfirmed duplicate: the votes that
-        /// would confirm it may only be able to land in a block built on it.
+        /// The tip of the longest chain on the last vote's fork, which contains an unconfirmed duplicate block. The
+        /// votes that would confirm it may have no other block to land in.
         Deepest = "deepest",
-        /// The heaviest block, an ancestor of the last vote, which is for or above an unconfirmed duplicate.
+        /// The heaviest block; it is an ancestor of the last vote, which is for an unconfirmed duplicate block or its
+        /// descendant.
         Rollback = "rollback",
-        /// The heaviest block; it is the version of the last voted slot that the cluster chose.
+        /// The heaviest block; it is the duplicate-confirmed version of the last voted slot.
         OtherVersion = "other_version",
-        /// The heaviest block; the last vote's block was thrown away because the cluster chose another version.
+        /// The heaviest block; the last vote's block was purged because the cluster chose another version.
         Purged = "purged",
-        /// The heaviest block; the last vote is from an earlier run and its block is not known here.
+        /// The heaviest block; the last vote is from before a restart, and we do not have its block.
         Stray = "stray",
     }
 }
@@ -47,9 +48,9 @@ sundog_types::reasons! {
 pub enum Verdict {
     /// There was nothing to vote for, or no account with stake to vote with.
     Nothing,
-    /// The previous vote's tower is still being written; this is decided again once it is durable.
+    /// The previous vote's tower is still being saved. Selection runs again once it is durable.
     Saving,
-    /// A vote for this block's slot was decided.
+    /// We vote for our block in this slot.
     Vote(Slot),
     /// No vote.
     Abstain(Abstain),

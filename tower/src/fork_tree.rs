@@ -1,4 +1,4 @@
-//! The tree of executed blocks above the root, one per slot.
+//! The tree of replayed blocks above the root, one per slot.
 
 use std::cell::Cell;
 use sundog_types::Slot;
@@ -6,12 +6,12 @@ use sundog_types::Slot;
 /// The most blocks in the tree: an hour of 400 ms slots without a new root. Their banks take far more memory than the
 /// tree. When full, the oldest leaf that is not needed is evicted; if there is none, the new block is dropped.
 pub(crate) const MAX_BLOCKS: usize = 8_192;
-/// A parent is usually among so many blocks before its child.
-const NEAR: usize = 8;
+/// How many entries before a block [`Forks::parents`] scans for its parent. The parent is usually that close.
+const PARENT_SCAN_LEN: usize = 8;
 
 /// A tree of blocks by slot, all of them descendants of its root.
 ///
-/// Every decision walks along forks, and blocks mostly come in order. So they are in a sorted list, the root first.
+/// Every decision walks along forks, and blocks mostly arrive in order, so they are kept in a list sorted by slot.
 #[derive(Clone, Debug)]
 pub(crate) struct Forks<T> {
     nodes: Vec<Node<T>>,
@@ -21,7 +21,7 @@ pub(crate) struct Forks<T> {
 #[derive(Clone, Debug)]
 struct Node<T> {
     slot: Slot,
-    /// The slot of the parent. That of the root is not in the tree.
+    /// The parent's slot. The root's parent is not in the tree.
     parent: Slot,
     /// How many blocks are built on it.
     children: usize,
@@ -55,14 +55,17 @@ impl<T> Forks<T> {
         self.nodes.len()
     }
 
-    /// Where a slot is in the list, or where it would go.
-    fn place(&self, slot: Slot) -> Result<usize, usize> {
-        // Most questions are about the newest blocks, among which few slots are missing.
+    /// The index of a slot in the list, or else the index to insert it at.
+    fn search(&self, slot: Slot) -> Result<usize, usize> {
         let newest = self.nodes.len() - 1;
-        let back = self.nodes[newest].slot.since(slot).ok_or(newest + 1)?.get();
-        let first = newest.saturating_sub(usize::try_from(back).unwrap_or(usize::MAX));
-        if self.nodes[first].slot == slot {
-            return Ok(first);
+        let Some(distance) = self.nodes[newest].slot.since(slot) else {
+            return Err(newest + 1);
+        };
+
+        // Most lookups are for recent blocks. If no slot was skipped since, the distance in slots gives the index.
+        let guess = newest.saturating_sub(usize::try_from(distance.get()).unwrap_or(usize::MAX));
+        if self.nodes[guess].slot == slot {
+            return Ok(guess);
         }
         self.nodes.binary_search_by_key(&slot, |node| node.slot)
     }
@@ -70,11 +73,12 @@ impl<T> Forks<T> {
     /// Adds a block under a parent. Callers check first that the parent is known and older, and that the slot is free.
     pub(crate) fn insert(&mut self, slot: Slot, parent: Slot, block: T) {
         assert!(parent < slot, "a parent is older");
-        let below = self.place(parent).expect("the parent is known");
-        self.nodes[below].children += 1;
-        let place = self.place(slot).expect_err("one block a slot");
+        let parent_index = self.search(parent).expect("the parent is known");
+        self.nodes[parent_index].children += 1;
+
+        let index = self.search(slot).expect_err("one block a slot");
         self.nodes.insert(
-            place,
+            index,
             Node {
                 slot,
                 parent,
@@ -85,43 +89,56 @@ impl<T> Forks<T> {
     }
 
     pub(crate) fn get(&self, slot: Slot) -> Option<&T> {
-        self.place(slot).ok().map(|place| &*self.nodes[place].block)
+        let index = self.search(slot).ok()?;
+        Some(&self.nodes[index].block)
     }
 
     pub(crate) fn get_mut(&mut self, slot: Slot) -> Option<&mut T> {
-        self.place(slot).ok().map(|place| &mut *self.nodes[place].block)
+        let index = self.search(slot).ok()?;
+        Some(&mut self.nodes[index].block)
     }
 
     pub(crate) fn contains(&self, slot: Slot) -> bool {
-        self.place(slot).is_ok()
+        self.search(slot).is_ok()
     }
 
     /// The parent of a block within the tree.
     pub(crate) fn parent(&self, slot: Slot) -> Option<Slot> {
-        self.place(slot)
-            .ok()
-            .filter(|place| *place > 0)
-            .map(|place| self.nodes[place].parent)
+        let index = self.search(slot).ok()?;
+        if index == 0 {
+            return None;
+        }
+        Some(self.nodes[index].parent)
     }
 
-    /// [`Self::parent`] for walks down a fork: it looks first just below the block that it was asked about last.
+    /// A faster [`Self::parent`] for walking down a fork. It looks just before its previous result first.
     pub(crate) fn parents(&self) -> impl Fn(Slot) -> Option<Slot> + '_ {
-        let last = Cell::new(0_usize);
+        let last_index = Cell::new(0_usize);
         move |slot| {
-            let near = (last.get().saturating_sub(NEAR)..last.get()).rfind(|place| self.nodes[*place].slot == slot);
-            last.set(near.or_else(|| self.place(slot).ok()).filter(|place| *place > 0)?);
-            Some(self.nodes[last.get()].parent)
+            let mut nearby = last_index.get().saturating_sub(PARENT_SCAN_LEN)..last_index.get();
+            let index = match nearby.rfind(|index| self.nodes[*index].slot == slot) {
+                Some(index) => index,
+                None => self.search(slot).ok()?,
+            };
+            if index == 0 {
+                return None;
+            }
+
+            last_index.set(index);
+            Some(self.nodes[index].parent)
         }
     }
 
-    /// The ancestors of `slot` within the tree from parent to root; none if it is unknown.
+    /// The ancestors of `slot` within the tree, from its parent to the root. An unknown slot has none.
     pub(crate) fn ancestors(&self, slot: Slot) -> impl Iterator<Item = Slot> + '_ {
-        // One pass downwards is faster than a search for each parent.
-        let place = self.place(slot).unwrap_or_default();
-        let (mut wanted, mut older) = (self.nodes[place].parent, self.nodes[..place].iter());
+        // One backward pass is faster than a search for each parent. For an unknown slot, index 0 leaves it empty.
+        let index = self.search(slot).unwrap_or_default();
+        let mut next_ancestor = self.nodes[index].parent;
+        let mut older = self.nodes[..index].iter();
         std::iter::from_fn(move || {
-            let parent = older.rfind(|node| node.slot == wanted)?;
-            Some(std::mem::replace(&mut wanted, parent.parent))
+            let ancestor = older.rfind(|node| node.slot == next_ancestor)?;
+            next_ancestor = ancestor.parent;
+            Some(ancestor.slot)
         })
     }
 
@@ -145,26 +162,36 @@ impl<T> Forks<T> {
 
     /// Removes a leaf that is not the root. Returns it, and its parent if that is a leaf now.
     pub(crate) fn remove_leaf(&mut self, slot: Slot) -> Option<(T, Option<&mut T>)> {
-        let place = self
-            .place(slot)
-            .ok()
-            .filter(|place| *place > 0 && self.nodes[*place].children == 0)?;
-        let node = self.nodes.remove(place);
-        let below = self.place(node.parent).expect("it is there as long as its children");
-        let parent = &mut self.nodes[below];
+        let index = self.search(slot).ok()?;
+        if index == 0 || self.nodes[index].children > 0 {
+            return None;
+        }
+        let node = self.nodes.remove(index);
+
+        let parent_index = self.search(node.parent).expect("it is there as long as its children");
+        let parent = &mut self.nodes[parent_index];
         parent.children -= 1;
-        Some((*node.block, (parent.children == 0).then_some(&mut *parent.block)))
+        let new_leaf = if parent.children == 0 {
+            Some(&mut *parent.block)
+        } else {
+            None
+        };
+        Some((*node.block, new_leaf))
     }
 
     /// Makes a known block the root and removes everything that does not descend from it.
     pub(crate) fn set_root(&mut self, root: Slot) {
         assert!(self.contains(root), "the root is known");
+
+        // Parents come before their children, so one pass finds every descendant, and `kept` stays sorted.
         let mut kept = Vec::with_capacity(self.nodes.len());
         self.nodes.retain(|node| {
-            let stays =
+            let is_kept =
                 node.slot == root || kept.last() == Some(&node.parent) || kept.binary_search(&node.parent).is_ok();
-            kept.extend(stays.then_some(node.slot));
-            stays
+            if is_kept {
+                kept.push(node.slot);
+            }
+            is_kept
         });
     }
 }
@@ -195,14 +222,15 @@ mod tests {
     }
 
     #[test]
-    fn blocks_are_found_in_whatever_order_they_come_and_are_asked_for() {
+    fn lookups_work_for_any_order_of_insertion_and_access() {
         let mut forks = Forks::new(s(3), 3);
         let links = (30..50)
             .map(|slot| (slot, 3))
             .chain([(90, 30), (9, 3), (91, 90), (10, 9), (60, 10)]);
-        links
-            .clone()
-            .for_each(|(slot, parent)| forks.insert(s(slot), s(parent), slot));
+        for (slot, parent) in links.clone() {
+            forks.insert(s(slot), s(parent), slot);
+        }
+
         let parents = forks.parents();
         for slot in (0..100).rev().chain([60, 10, 9, 3, 91, 90, 30]) {
             let parent = links.clone().find(|link| link.0 == slot).map(|link| s(link.1));
@@ -211,10 +239,9 @@ mod tests {
                 (parent, parent),
                 "slot {slot}"
             );
-            assert_eq!(
-                forks.get(s(slot)),
-                Some(&slot).filter(|_| parent.is_some() || slot == 3)
-            );
+            let is_in_tree = parent.is_some() || slot == 3;
+            let expected = if is_in_tree { Some(&slot) } else { None };
+            assert_eq!(forks.get(s(slot)), expected);
         }
     }
 

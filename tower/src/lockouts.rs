@@ -1,4 +1,4 @@
-//! The stack of votes that a voter is still bound by.
+//! A voter's stack of lockouts.
 
 use sundog_types::Slot;
 
@@ -10,24 +10,24 @@ pub(crate) const MAX_LOCKOUTS: usize = 31;
 pub struct Lockout {
     /// The slot voted for.
     pub slot: Slot,
-    /// How many votes deep it lies, itself included; at least 1.
+    /// It starts at 1, and grows as votes are cast on top of this one.
     pub confirmations: u32,
 }
 
 impl Lockout {
-    /// How many slots after its own the vote binds for: two to the power of its confirmations.
+    /// The length of the lockout in slots: two to the power of its confirmations.
     #[must_use]
     pub fn slots(&self) -> u64 {
         1 << self.confirmations.min(MAX_LOCKOUTS as u32)
     }
 
-    /// The last slot at which the vote still binds.
+    /// The last slot that the lockout covers.
     #[must_use]
     pub fn last_locked_out(&self) -> Slot {
         self.slot.saturating_add(self.slots())
     }
 
-    /// Whether the vote still binds at `slot`.
+    /// Whether the lockout is still in force at `slot`.
     #[must_use]
     pub fn binds_at(&self, slot: Slot) -> bool {
         self.last_locked_out() >= slot
@@ -51,53 +51,59 @@ impl Lockouts {
         }
     }
 
-    /// A stack read from an account or a file. Entries that break the order of a stack (falling slots, at or below the
-    /// root, no confirmation, beyond `MAX_LOCKOUTS`) are left out.
+    /// A stack read from an account or a file. An entry is left out if its slot does not ascend or is at or below the
+    /// root, if it has no confirmations, or if it comes after the first `MAX_LOCKOUTS`.
     #[must_use]
     pub fn from_parts(votes: &[(u64, u32)], root: Option<u64>) -> Self {
-        // With room for one more vote, which most callers try at once.
+        // Most callers simulate one more vote right away, so leave room for it.
         let mut this = Self {
             votes: Vec::with_capacity(votes.len().min(MAX_LOCKOUTS) + 1),
             root: root.map(Slot::new),
         };
         for &(slot, confirmations) in votes.iter().take(MAX_LOCKOUTS) {
             let slot = Slot::new(slot);
-            let above = this.last_voted().is_none_or(|last| slot > last);
+            let is_ascending = this.last_voted().is_none_or(|last| slot > last);
             // A root of 0 is what a fresh cluster starts from, and slot 0 itself is never voted for again.
-            let above_root = root.is_none_or(|root| slot.get() > root);
-            if above && above_root && confirmations > 0 {
+            let is_above_root = root.is_none_or(|root| slot.get() > root);
+            if is_ascending && is_above_root && confirmations > 0 {
                 this.votes.push(Lockout { slot, confirmations });
             }
         }
         this
     }
 
-    /// Votes for `slot`; older or equal slots change nothing. Returns the new root if the oldest vote
-    /// became one.
+    /// Votes for `slot`, unless it is not newer than the last vote. Returns the new root if the oldest vote became one.
     pub fn vote(&mut self, slot: Slot) -> Option<Slot> {
         if self.last_voted().is_some_and(|last| slot <= last) {
             return None;
         }
+
+        // Expired votes are popped from the top only, so one stays for as long as a vote above it is in force.
         while self.votes.last().is_some_and(|vote| !vote.binds_at(slot)) {
             self.votes.pop();
         }
-        let rooted = (self.votes.len() == MAX_LOCKOUTS).then(|| self.votes.remove(0).slot);
-        if rooted.is_some() {
-            self.root = rooted;
+
+        let mut new_root = None;
+        if self.votes.len() == MAX_LOCKOUTS {
+            new_root = Some(self.votes.remove(0).slot);
+            self.root = new_root;
         }
         self.votes.push(Lockout { slot, confirmations: 1 });
+
+        // A lockout doubles only once it has as many votes above it as confirmations.
         let depth = self.votes.len();
-        for (place, vote) in self.votes.iter_mut().enumerate() {
-            if depth > place + vote.confirmations as usize {
+        for (index, vote) in self.votes.iter_mut().enumerate() {
+            if depth > index + vote.confirmations as usize {
                 vote.confirmations += 1;
             }
         }
+
         assert!(self.votes.is_sorted_by(|a, b| a.slot < b.slot), "votes ascend");
-        rooted
+        new_root
     }
 
-    /// Raises the root to `root` and removes the votes at or below it for which `is_settled` says that they are on the
-    /// root's fork. A vote on another fork still binds until it expires, whatever the others have rooted.
+    /// Raises the root to `root`, and removes the votes at or below it that `is_settled` finds on the root's fork. A
+    /// vote on another fork keeps its lockout until it expires, whatever the cluster has rooted.
     pub fn raise_root(&mut self, root: Slot, is_settled: impl Fn(&Lockout) -> bool) {
         if self.root.is_none_or(|old| root > old) {
             self.root = Some(root);
@@ -127,7 +133,7 @@ impl Lockouts {
         self.votes.last().map(|vote| vote.slot)
     }
 
-    /// The vote `depth` places below the newest one, which is at depth 0.
+    /// The vote at `depth` in the stack. The newest is at depth 0.
     #[must_use]
     pub(crate) fn nth_recent(&self, depth: usize) -> Option<Lockout> {
         self.votes.iter().rev().nth(depth).copied()
@@ -139,8 +145,8 @@ impl Lockouts {
         self.last_voted().or(self.root).is_none_or(|last| slot > last)
     }
 
-    /// The vote that forbids a vote for `slot`: one that would still bind there and is neither `slot` nor
-    /// an ancestor of it.
+    /// The oldest vote that forbids a vote for `slot`: it would stay in the stack, and is not for an ancestor of
+    /// `slot`.
     #[must_use]
     pub fn forbidding(&self, slot: Slot, is_ancestor: impl Fn(Slot) -> bool) -> Option<Lockout> {
         let mut after = self.clone();
@@ -149,24 +155,24 @@ impl Lockouts {
             .votes
             .into_iter()
             .find(|vote| vote.slot != slot && !is_ancestor(vote.slot))?;
-        // With the lockout that it has: the vote that would double it is not cast.
+
+        // Return the vote as it is now, because the simulated vote may have doubled its lockout.
         self.votes.iter().copied().find(|vote| vote.slot == forbidding.slot)
     }
 
     /// Whether `other` holds every lockout of this stack, at least as deep. Votes at or below the root of `other` are
     /// rooted and do not matter.
     pub(crate) fn is_covered_by(&self, other: &Self) -> bool {
-        let within = |vote: &Lockout| {
-            let there = other
+        let is_covered = |vote: &Lockout| {
+            other
                 .votes
-                .binary_search_by_key(&vote.slot, |kept| kept.slot)
-                .map(|place| other.votes[place]);
-            there.is_ok_and(|kept| kept.confirmations >= vote.confirmations)
+                .binary_search_by_key(&vote.slot, |theirs| theirs.slot)
+                .is_ok_and(|index| other.votes[index].confirmations >= vote.confirmations)
         };
         self.votes
             .iter()
             .filter(|vote| Some(vote.slot) > other.root)
-            .all(within)
+            .all(is_covered)
     }
 
     /// The votes, oldest first.
@@ -220,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn partial_expiry_keeps_the_deep() {
+    fn a_short_gap_keeps_the_deep_votes() {
         check(&[1, 2, 3, 7], "1:3 7:1");
     }
 
@@ -240,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_that_break_the_order_are_left_out() {
+    fn from_parts_leaves_out_invalid_entries() {
         let stack = Lockouts::from_parts(&[(3, 4), (2, 3), (5, 0), (9, 1), (1, 1)], Some(2));
         assert_eq!(stack.to_parts(), [(3, 4), (9, 1)]);
         let long: Vec<(u64, u32)> = (1..100).map(|slot| (slot, 1)).collect();
@@ -248,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn a_forbidding_vote_names_the_last_slot_that_it_really_forbids() {
+    fn a_forbidding_vote_reports_its_current_lockout() {
         let lockouts = Lockouts::from_parts(&[(64, 4), (65, 3), (66, 2), (67, 1)], None);
         let until = |slot| {
             lockouts

@@ -24,10 +24,10 @@ sundog_types::reasons! {
     }
 }
 
-/// Counters since the machine was made.
+/// Counters since the machine started.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Metrics {
-    /// Executed blocks taken into the tree.
+    /// Frozen blocks inserted into the tree.
     pub blocks: u64,
     /// Votes decided and saved.
     pub votes: u64,
@@ -39,11 +39,11 @@ pub struct Metrics {
     pub resets: Tally<Reset>,
     /// Votes for the tip of the last vote's fork, cast because the last vote could no longer land.
     pub super_refreshed: u64,
-    /// Confirmed blocks that a root left behind.
+    /// Optimistically confirmed blocks that were not rooted.
     pub abandoned: u64,
     /// Times the root moved.
     pub roots: u64,
-    /// Times the account's tower was newer than this node's and was taken over.
+    /// Times we adopted a newer tower from our vote account.
     pub adopted: u64,
     /// Votes seen outside of blocks that were counted.
     pub votes_heard: u64,

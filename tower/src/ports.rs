@@ -17,7 +17,7 @@ pub struct VoterState {
     pub last_timestamp: i64,
 }
 
-/// A block that was executed and frozen.
+/// A block that was replayed and frozen.
 #[derive(Clone, Debug)]
 pub struct Block {
     pub slot: Slot,
@@ -47,31 +47,31 @@ pub struct Block {
 /// An input to [`crate::Consensus`].
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// A block was executed and frozen.
+    /// A block was replayed and frozen.
     Frozen(Block),
-    /// The block of a slot can never be executed here.
+    /// Our version of the slot's block failed replay.
     Dead(Slot),
-    /// Two versions of the slot's block exist: a proof was seen.
+    /// We have a proof that the slot's leader signed two blocks.
     Duplicate(Slot),
-    /// A vote for a block seen in gossip, at the TPU or in a block, its signature and its authorised voter checked. The
-    /// block id is zero if the vote names none: a leader does not know that of its own block.
+    /// A vote from gossip, the TPU or a block, whose signature and authorized voter were checked. The block ID is zero
+    /// if the vote carries none, as when a leader votes for its own block.
     VoteSeen {
         vote_account: Pubkey,
         slot: Slot,
         hash: Hash,
         block_id: Hash,
     },
-    /// The stakes of an epoch from its first slot on, fixed by the root: whose votes for its blocks count. If this input
-    /// does not come, the epoch's first block supplies the stakes.
+    /// The stakes of the epoch that begins at `first`, as fixed by the root. Without this input, the epoch's first
+    /// block supplies them.
     Epoch { first: Slot, stakes: Arc<EpochStakes> },
-    /// A node says that it has the block of a slot (protocol/gossip.md#epoch-slots): it counts towards propagation.
+    /// A node lists the slot in its EpochSlots (protocol/gossip.md#epoch-slots), which counts toward propagation.
     Announced { node: Pubkey, slot: Slot },
-    /// The answer to [`Effect::OtherVersion`]: this node's version of the slot was thrown away with everything built on
-    /// it, and the other one is being fetched.
+    /// The response to [`Effect::OtherVersion`]: our version of the slot was dumped with its descendants, and the other
+    /// version is being repaired.
     Forgotten {
         slot: Slot,
-        /// Whether votes of more than 52 % of the stake show that the cluster chose another version. The word of peers
-        /// alone is enough to throw a block away, but releases this node from no lockout.
+        /// Whether votes of more than 52% of the stake prove that the cluster chose another version. Our peers' word is
+        /// enough to dump a block, but releases us from no lockout.
         proven: bool,
     },
     /// A vote from this node's account, seen outside of blocks or known from the start. This run, an earlier run or
@@ -79,7 +79,7 @@ pub enum Input {
     OwnVote(VoterState),
     /// This node has caught up with the cluster, and would have seen votes from an earlier run in blocks or gossip.
     CaughtUp,
-    /// The blocks that an earlier run executed have been replayed, or never will be: the own votes in them are known.
+    /// The ledger has been replayed as far as it ever will be, so we know all our votes that landed in it.
     Reexecuted,
     /// The tower of the [`Effect::Save`] with this id is durable.
     Saved { id: u64 },
@@ -88,8 +88,8 @@ pub enum Input {
 /// An effect that [`crate::Consensus`] asks for.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Effect {
-    /// Write the whole tower file so that it survives a crash, then answer [`Input::Saved`] with this id. The vote is
-    /// sent only after that, and until then no other vote is decided.
+    /// Write the whole tower file durably, then respond with [`Input::Saved`] and this ID. The vote is sent only after
+    /// that, and no other vote is cast in the meantime.
     Save { id: u64, bytes: Vec<u8> },
     /// Sign and send a vote for `last_slot`, in a transaction with the last blockhash of another block. Repeated with a
     /// newer blockhash for a vote that has not landed.
@@ -98,41 +98,40 @@ pub enum Effect {
         blockhash_of: Slot,
         last_slot: Slot,
     },
-    /// The root moved to a block that was executed here: blocks that do not descend from it are gone.
+    /// The root moved to a block that we replayed. Blocks that do not descend from it were pruned.
     Root { slot: Slot },
-    /// Build on this block from now on. It was executed here.
+    /// Build on this block, which we replayed, from now on.
     Reset { slot: Slot },
-    /// More than two thirds of the stake voted for exactly this block, which is executed here. Ancestors
-    /// are confirmed with it; slots only rise.
+    /// More than two thirds of the stake voted for exactly this block, which we replayed. That confirms its ancestors
+    /// too. The slot only increases.
     Confirmed { slot: Slot, hash: Hash },
-    /// More than two thirds of the stake have this block or a descendant as root; it is the newest such one. Slots only
-    /// rise, and [`Effect::Root`] has come for the slot or a later one.
+    /// This is the newest block that more than two thirds of the stake have rooted. The slot only increases, and
+    /// [`Effect::Root`] has already reported it or a later one.
     Finalized { slot: Slot },
-    /// More than 52 % of the stake voted for a version of a block, with this bank hash, that this node does not have: its
-    /// own has another bank hash, or is dead. Throw it away and repair the slot.
+    /// The cluster duplicate-confirmed this bank hash, but our block is dead or has another. Dump ours and repair the
+    /// slot.
     OtherVersion { slot: Slot, hash: Hash },
-    /// This node executes a block differently from the others. It stops voting until it is restarted.
+    /// We replayed a block to a different bank hash than the cluster did. We do not vote while the mismatch lasts.
     Diverged(Divergence),
-    /// A block that more than two thirds of the stake had confirmed is not on the chain that was rooted: somebody
-    /// broke the voting rules.
+    /// An optimistically confirmed block is not on the rooted fork, so some validators broke the voting rules.
     Abandoned { slot: Slot, hash: Hash, root: Slot },
     /// This node did not vote for the heaviest block. Reported when the block or the kind of reason changes.
     Abstained { slot: Slot, why: Abstain },
 }
 
-/// A block for which more than a third of the stake voted with another bank hash than this node has, and too little with
-/// this node's.
+/// A bank hash mismatch: more than a third of the stake voted for another bank hash for the same block, and too little
+/// voted for ours.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Divergence {
     pub slot: Slot,
-    /// The bank hash here.
+    /// Our bank hash.
     pub ours: Hash,
-    /// The bank hash that the others have.
+    /// The other validators' bank hash.
     pub theirs: Hash,
-    /// Stake that voted for the others' hash, in lamports.
+    /// The stake that voted for `theirs`, in lamports.
     pub stake: u64,
     /// All stake, in lamports.
     pub total: u64,
-    /// Who voted for the others' hash.
+    /// The vote accounts that voted for `theirs`.
     pub voters: Vec<Pubkey>,
 }

@@ -1,9 +1,8 @@
-//! Whether the cluster has this node's own blocks.
+//! Whether our blocks have reached the cluster: Agave's `PropagatedStats`.
 //!
-//! A leader whose blocks reach nobody must not go on alone: until nodes with more than a third of the stake have its
-//! last block, it neither votes for blocks built on it nor begins another window (protocol/votes.md#propagation). A
-//! voter has a block if it voted for it or for a descendant, or says so in gossip; a voter that has a block has all its
-//! ancestors.
+//! A leader whose blocks reach nobody must not go on alone. Until more than a third of the stake has its latest block,
+//! it neither votes for descendants of that block nor begins another window (protocol/votes.md#propagation). A voter
+//! has a block if it voted for it or a descendant, or advertises it in gossip. It then has the block's ancestors too.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,103 +10,116 @@ use std::{
 };
 use sundog_types::{Now, Pubkey, Slot, stakes::EpochStakes};
 
-/// The most own blocks watched. A node produces fewer between two roots, and the newest on a fork stands for those
-/// below it. When full, the oldest is evicted, and so counts as propagated.
+/// The most of our blocks that are tracked. A leader produces fewer between two roots, and the newest on a fork stands
+/// for its ancestors. When full, the oldest is evicted, and then counts as propagated.
 pub(crate) const MAX_OWN_BLOCKS: usize = 256;
 
-/// An own block that too few nodes have is sent again after this time, then after twice as long, and so on.
-const RESEND_AFTER: Duration = Duration::from_secs(5);
-/// How often that time is doubled at most.
-const RESEND_DOUBLINGS: u32 = 6;
+/// A block that has not propagated is retransmitted after this delay, which then doubles each time.
+const RETRANSMIT_DELAY: Duration = Duration::from_secs(5);
+/// The most times that the delay doubles.
+const RETRANSMIT_DOUBLINGS_MAX: u32 = 6;
 
-/// Which voters have one own block.
+/// How far one of our blocks has propagated.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Support {
-    /// The newest own block below it, if that was watched.
-    below: Option<Slot>,
+struct PropagatedStats {
+    /// Our previous block on the same fork, if it was unrooted when we produced this one.
+    prev_leader_slot: Option<Slot>,
+    /// The voters that have the block. It is emptied once the block has propagated.
     voters: BTreeSet<Pubkey>,
     /// Their stake, in lamports.
-    pub(crate) stake: u64,
-    /// All stake when it was last counted, in lamports.
-    pub(crate) total: u64,
-    pub(crate) enough: bool,
-    /// When it is sent again, and how often it was.
-    resend_at: Now,
-    resent: u32,
+    stake: u64,
+    /// The total stake when a voter was last counted, in lamports.
+    total: u64,
+    is_propagated: bool,
+    retransmit_at: Now,
+    retransmits: u32,
 }
 
-/// Own blocks above the root, and who has them.
+/// Our blocks above the root, and the voters that have them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Propagation {
-    pub(crate) own: BTreeMap<Slot, Support>,
+    blocks: BTreeMap<Slot, PropagatedStats>,
 }
 
 impl Propagation {
-    /// Watches an own block from now on. `below` is the newest own block under it.
-    pub(crate) fn watch(&mut self, now: Now, slot: Slot, below: Option<Slot>) {
-        self.own.insert(
-            slot,
-            Support {
-                below,
-                resend_at: now.after(RESEND_AFTER),
-                ..Support::default()
-            },
-        );
-        if self.own.len() > MAX_OWN_BLOCKS {
-            self.own.pop_first();
+    /// Starts to track a block of ours. `prev_leader_slot` is our previous block on its fork.
+    pub(crate) fn track(&mut self, now: Now, slot: Slot, prev_leader_slot: Option<Slot>) {
+        let stats = PropagatedStats {
+            prev_leader_slot,
+            retransmit_at: now.after(RETRANSMIT_DELAY),
+            ..PropagatedStats::default()
+        };
+        self.blocks.insert(slot, stats);
+        if self.blocks.len() > MAX_OWN_BLOCKS {
+            self.blocks.pop_first();
         }
     }
 
-    /// Notes that a voter has the own block of `slot`, and so all own blocks below it.
-    pub(crate) fn support(&mut self, slot: Slot, voter: &Pubkey, stakes: &EpochStakes) {
+    /// Records that a voter has our block in `slot`, and therefore our earlier blocks on that fork.
+    pub(crate) fn add_voter(&mut self, slot: Slot, voter: &Pubkey, stakes: &EpochStakes) {
         let stake = stakes.of_vote_account(voter);
-        let mut at = Some(slot).filter(|_| stake > 0);
-        let mut enough = false;
-        while let Some(own) = at.and_then(|slot| self.own.get_mut(&slot)).filter(|own| !own.enough) {
-            if !enough {
-                if !own.voters.insert(*voter) {
+        if stake == 0 {
+            return;
+        }
+
+        let mut next_slot = Some(slot);
+        let mut is_propagated = false;
+        while let Some(slot) = next_slot
+            && let Some(stats) = self.blocks.get_mut(&slot)
+            && !stats.is_propagated
+        {
+            // Once a block has propagated, so have its ancestors, and they need no counting.
+            if !is_propagated {
+                // A known voter was already counted for the ancestors too.
+                if !stats.voters.insert(*voter) {
                     return;
                 }
-                own.stake = own.stake.saturating_add(stake);
-                own.total = stakes.total();
-                enough = u128::from(own.stake) * 3 > u128::from(own.total);
+                stats.stake = stats.stake.saturating_add(stake);
+                stats.total = stakes.total();
+                is_propagated = u128::from(stats.stake) * 3 > u128::from(stats.total);
             }
-            own.enough = enough;
-            if enough {
-                own.voters = BTreeSet::new();
+
+            if is_propagated {
+                stats.is_propagated = true;
+                stats.voters = BTreeSet::new();
             }
-            at = own.below;
+            next_slot = stats.prev_leader_slot;
         }
     }
 
-    /// Whether the own block of `slot` is to be sent again now, because too few nodes have it. If so, counts it as sent.
-    pub(crate) fn resend(&mut self, now: Now, slot: Slot) -> bool {
-        let waits = |own: &&mut Support| !own.enough && now.reached(own.resend_at);
-        let Some(own) = self.own.get_mut(&slot).filter(waits) else {
+    /// Whether our block in `slot` is due for a retransmit, because it has not propagated. If so, it counts as sent.
+    pub(crate) fn poll_retransmit(&mut self, now: Now, slot: Slot) -> bool {
+        let Some(stats) = self.blocks.get_mut(&slot) else {
             return false;
         };
-        own.resent += 1;
-        own.resend_at = now.after(RESEND_AFTER * (1 << own.resent.min(RESEND_DOUBLINGS)));
+        if stats.is_propagated || !now.reached(stats.retransmit_at) {
+            return false;
+        }
+
+        stats.retransmits += 1;
+        let backoff = 1 << stats.retransmits.min(RETRANSMIT_DOUBLINGS_MAX);
+        stats.retransmit_at = now.after(RETRANSMIT_DELAY * backoff);
         true
     }
 
-    /// How much stake has the own block of `slot`, and all stake, in lamports, while that is too little; `None` too if it
-    /// is not watched: rooted, or not an own one.
-    pub(crate) fn lacking(&self, slot: Slot) -> Option<(u64, u64)> {
-        self.own
-            .get(&slot)
-            .filter(|own| !own.enough)
-            .map(|own| (own.stake, own.total))
+    /// The stake that has our block in `slot`, and the total stake, in lamports. Returns `None` if the block has
+    /// propagated or is not tracked.
+    pub(crate) fn pending_stake(&self, slot: Slot) -> Option<(u64, u64)> {
+        let stats = self.blocks.get(&slot)?;
+        if stats.is_propagated {
+            return None;
+        }
+        Some((stats.stake, stats.total))
     }
 
-    /// Removes own blocks for which `keep` is false: those at or below a root, or thrown away.
+    /// Stops tracking the blocks for which `keep` is false, because they were rooted, pruned or purged.
     pub(crate) fn retain(&mut self, keep: impl Fn(Slot) -> bool) {
-        self.own.retain(|slot, _| keep(*slot));
+        self.blocks.retain(|slot, _| keep(*slot));
     }
 
-    /// How many own blocks are watched.
+    /// How many blocks are tracked.
     pub(crate) fn len(&self) -> usize {
-        self.own.len()
+        self.blocks.len()
     }
 }
 
@@ -124,14 +136,12 @@ mod tests {
 
     fn stakes(stakes: &[u64]) -> EpochStakes {
         let voters = (1_u8..).zip(stakes).map(|(number, &stake)| {
-            (
-                key(number),
-                VoteStake {
-                    node: key(number),
-                    authorized_voter: key(number),
-                    stake,
-                },
-            )
+            let vote_stake = VoteStake {
+                node: key(number),
+                authorized_voter: key(number),
+                stake,
+            };
+            (key(number), vote_stake)
         });
         EpochStakes {
             by_vote_account: voters.collect(),
@@ -140,61 +150,67 @@ mod tests {
 
     #[test]
     fn more_than_a_third_of_the_stake_makes_a_block_propagated() {
-        let (stakes, slot) = (stakes(&[20, 13, 1, 65]), Slot::new(9));
+        let stakes = stakes(&[20, 13, 1, 65]);
+        let slot = Slot::new(9);
         let mut propagation = Propagation::default();
-        propagation.watch(START, slot, None);
-        propagation.support(slot, &key(1), &stakes);
-        propagation.support(slot, &key(1), &stakes);
-        propagation.support(slot, &key(2), &stakes);
+        propagation.track(START, slot, None);
+        propagation.add_voter(slot, &key(1), &stakes);
+        propagation.add_voter(slot, &key(1), &stakes);
+        propagation.add_voter(slot, &key(2), &stakes);
         assert_eq!(
-            propagation.lacking(slot),
+            propagation.pending_stake(slot),
             Some((33, 99)),
             "a third is not more than a third"
         );
-        propagation.support(slot, &key(9), &stakes);
-        assert!(propagation.lacking(slot).is_some(), "without stake nobody counts");
-        propagation.support(slot, &key(3), &stakes);
-        assert!(propagation.lacking(slot).is_none());
+        propagation.add_voter(slot, &key(9), &stakes);
+        assert!(
+            propagation.pending_stake(slot).is_some(),
+            "an unstaked voter does not count"
+        );
+        propagation.add_voter(slot, &key(3), &stakes);
+        assert!(propagation.pending_stake(slot).is_none());
     }
 
     #[test]
-    fn who_has_a_block_has_the_own_blocks_below_it() {
-        let (stakes, slot) = (stakes(&[10, 10, 10]), Slot::new);
+    fn a_voter_for_our_block_counts_for_our_earlier_blocks() {
+        let stakes = stakes(&[10, 10, 10]);
+        let slot = Slot::new;
         let mut propagation = Propagation::default();
-        propagation.watch(START, slot(3), None);
-        propagation.watch(START, slot(7), Some(slot(3)));
-        propagation.support(slot(3), &key(1), &stakes);
-        propagation.support(slot(7), &key(2), &stakes);
-        assert!(propagation.lacking(slot(7)).is_some() && propagation.lacking(slot(3)).is_none());
-        propagation.support(slot(7), &key(1), &stakes);
-        assert!(propagation.lacking(slot(7)).is_none());
+        propagation.track(START, slot(3), None);
+        propagation.track(START, slot(7), Some(slot(3)));
+        propagation.add_voter(slot(3), &key(1), &stakes);
+        propagation.add_voter(slot(7), &key(2), &stakes);
+        assert!(propagation.pending_stake(slot(7)).is_some() && propagation.pending_stake(slot(3)).is_none());
+        propagation.add_voter(slot(7), &key(1), &stakes);
+        assert!(propagation.pending_stake(slot(7)).is_none());
     }
 
     #[test]
-    fn a_block_that_nobody_has_is_sent_again_ever_more_seldom() {
-        let (mut propagation, slot) = (Propagation::default(), Slot::new(9));
-        propagation.watch(START, slot, None);
+    fn an_unpropagated_block_is_retransmitted_with_exponential_backoff() {
+        let mut propagation = Propagation::default();
+        let slot = Slot::new(9);
+        propagation.track(START, slot, None);
         let at = |seconds| START.after(Duration::from_secs(seconds));
         let sent: Vec<u64> = (0..1_000)
-            .filter(|second| propagation.resend(at(*second), slot))
+            .filter(|second| propagation.poll_retransmit(at(*second), slot))
             .collect();
         assert_eq!(sent, [5, 15, 35, 75, 155, 315, 635, 955]);
-        propagation.support(slot, &key(1), &stakes(&[1]));
-        assert!(!propagation.resend(at(9_999), slot), "enough have it");
+        propagation.add_voter(slot, &key(1), &stakes(&[1]));
+        assert!(!propagation.poll_retransmit(at(9_999), slot), "it has propagated");
     }
 
     #[test]
-    fn the_oldest_own_block_is_let_go_when_too_many_wait() {
+    fn the_oldest_block_is_evicted_at_capacity() {
         let mut propagation = Propagation::default();
         for slot in 0..=MAX_OWN_BLOCKS as u64 {
-            propagation.watch(START, Slot::new(slot), slot.checked_sub(1).map(Slot::new));
+            propagation.track(START, Slot::new(slot), slot.checked_sub(1).map(Slot::new));
         }
         assert_eq!(propagation.len(), MAX_OWN_BLOCKS);
-        assert!(!propagation.own.contains_key(&Slot::ZERO));
-        propagation.support(Slot::new(9), &key(1), &stakes(&[1]));
+        assert!(!propagation.blocks.contains_key(&Slot::ZERO));
+        propagation.add_voter(Slot::new(9), &key(1), &stakes(&[1]));
         assert!(
-            propagation.lacking(Slot::new(1)).is_none(),
-            "the way down ends where it is forgotten"
+            propagation.pending_stake(Slot::new(1)).is_none(),
+            "the walk stops at the evicted block"
         );
         propagation.retain(|slot| slot > Slot::new(200));
         assert_eq!(propagation.len(), 56);

@@ -1,7 +1,7 @@
 //! Which slots below the root have a block on its fork (protocol/votes.md#below-the-root).
 //!
-//! The tree of forks ends at the root, but a tower that is read from a file or taken over may hold older votes. One on
-//! the root's fork is fulfilled. One on another fork binds until it expires.
+//! The fork tree ends at the root, but a tower that we restore or adopt may hold older votes. A vote on the root's fork
+//! can be dropped. A vote on another fork keeps its lockout until it expires.
 
 use crate::{fork_choice::BlockKey, lockouts::Lockout, threshold};
 use std::collections::BTreeMap;
@@ -17,11 +17,11 @@ pub struct RootFork {
     root: BlockKey,
     /// The oldest block that is known.
     oldest: Slot,
-    /// The blocks before and after each run of skipped slots.
+    /// Each run of skipped slots, from the block before it to the block after it.
     gaps: BTreeMap<Slot, Slot>,
 }
 
-/// A root of whose ancestors nothing is known.
+/// A root whose ancestors are unknown.
 impl From<BlockKey> for RootFork {
     fn from(root: BlockKey) -> Self {
         Self {
@@ -49,7 +49,7 @@ impl RootFork {
         this
     }
 
-    /// The newest block.
+    /// The newest block on the fork.
     pub(crate) fn root(&self) -> BlockKey {
         self.root
     }
@@ -64,21 +64,25 @@ impl RootFork {
             child = parent;
         }
         self.root = root;
-        while self.gaps.len() > MAX_GAPS {
-            self.oldest = self.gaps.pop_first().map_or(self.oldest, |(_, after)| after);
+
+        while self.gaps.len() > MAX_GAPS
+            && let Some((_, after_gap)) = self.gaps.pop_first()
+        {
+            self.oldest = after_gap;
         }
     }
 
-    /// Whether a vote is on this fork. Where its slot is not known, a deep vote counts as on it, because more than two
-    /// thirds of the stake were behind it. A shallow one does not, and soon expires.
+    /// Whether a vote is on this fork.
     pub(crate) fn has(&self, vote: &Lockout) -> bool {
+        // Outside the known range we go by depth. A deep vote passed the vote threshold, so more than two thirds of the
+        // stake were on its fork. A shallow one may be on another fork, but soon expires.
         if !(self.oldest..=self.root.0).contains(&vote.slot) {
             return vote.confirmations as usize > threshold::DEPTH;
         }
-        self.gaps
-            .range(..vote.slot)
-            .next_back()
-            .is_none_or(|(_, after)| *after <= vote.slot)
+
+        // Only the last gap that begins before the vote can contain it.
+        let last_gap = self.gaps.range(..vote.slot).next_back();
+        last_gap.is_none_or(|(_, after_gap)| *after_gap <= vote.slot)
     }
 }
 
@@ -99,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn a_known_slot_decides_however_deep_the_vote_is() {
+    fn a_vote_in_the_known_range_is_on_the_fork_only_if_its_slot_is() {
         let mut fork = RootFork::new(key(9), [9, 8, 4, 3].map(Slot::new));
         fork.advance(key(14), [11, 10, 9].map(Slot::new).into_iter());
         for confirmations in [1, 31] {
@@ -109,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn depth_decides_where_the_slot_is_not_known() {
+    fn a_vote_outside_the_known_range_is_on_the_fork_only_if_it_is_deep() {
         let fork = RootFork::new(key(9), [8].map(Slot::new));
         for slot in [7, 10] {
             assert_eq!((has(&fork, slot, 8), has(&fork, slot, 9)), (false, true));

@@ -60,7 +60,7 @@ impl SavedTower {
     /// The part of a tower that is saved.
     #[must_use]
     pub fn of(tower: &Tower) -> Self {
-        let last_vote = tower.last_vote().map_or_else(nothing, VoteOnWire::tower_sync);
+        let last_vote = tower.last_vote().map_or_else(empty_vote, VoteOnWire::tower_sync);
         let slot = last_vote.slots.last().map_or(0, |&(slot, _)| slot);
         let last_timestamp = (slot, tower.last_timestamp());
         Self {
@@ -92,35 +92,44 @@ impl SavedTower {
         let mut data = signer.identity().to_bytes().to_vec();
         data.extend((threshold::DEPTH as u64).to_le_bytes());
         data.extend(threshold::SIZE.to_le_bytes());
-        let votes = self.lockouts.votes().iter();
-        let votes = votes
-            .map(|v| Lockout::new_with_confirmation_count(v.slot.get(), v.confirmations))
+
+        // Agave stores the lockouts inside a whole vote state.
+        let votes = self
+            .lockouts
+            .votes()
+            .iter()
+            .map(|vote| Lockout::new_with_confirmation_count(vote.slot.get(), vote.confirmations))
             .collect();
-        let root_slot = self.lockouts.root().map(Slot::get);
         let state = VoteState1_14_11 {
             votes,
-            root_slot,
+            root_slot: self.lockouts.root().map(Slot::get),
             ..VoteState1_14_11::default()
         };
         data.extend(bincode::serialize(&state).expect("a vote state is plain data"));
-        let plain = VoteInstruction {
+
+        // The last vote is stored like its instruction, but with the file's tag in place of the instruction's four
+        // bytes.
+        let last_vote = VoteInstruction {
             switch_proof: None,
             ..self.last_vote.clone()
         };
-        let instruction = plain
+        let instruction = last_vote
             .encode()
             .expect("a tower's votes ascend and its counts fit a byte");
-        let tag = KINDS
+        let file_tag = KINDS
             .iter()
-            .position(|(kind, _)| *kind == plain.kind)
+            .position(|(kind, _)| *kind == last_vote.kind)
             .expect("every kind has its tag");
-        data.extend((tag as u32).to_le_bytes());
+        data.extend((file_tag as u32).to_le_bytes());
         data.extend(&instruction[4..]);
-        data.extend(self.last_timestamp.0.to_le_bytes());
-        data.extend(self.last_timestamp.1.to_le_bytes());
+
+        let (timestamp_slot, timestamp) = self.last_timestamp;
+        data.extend(timestamp_slot.to_le_bytes());
+        data.extend(timestamp.to_le_bytes());
+
         let signature = signer.sign(SignRole::Tower, &data);
-        let head = [&VERSION.to_le_bytes()[..], signature.as_ref()].concat();
-        [head, (data.len() as u64).to_le_bytes().to_vec(), data].concat()
+        let header = [&VERSION.to_le_bytes()[..], signature.as_ref()].concat();
+        [header, (data.len() as u64).to_le_bytes().to_vec(), data].concat()
     }
 
     /// Reads a file and checks that `identity` signed it.
@@ -131,16 +140,19 @@ impl SavedTower {
         if bytes.len() > MAX_FILE_BYTES {
             return Err(SavedError::TooLong(bytes.len()));
         }
-        let (tag, rest) = head::<4>(bytes)?;
-        if u32::from_le_bytes(tag) != VERSION {
+
+        let (version, rest) = split_array::<4>(bytes)?;
+        if u32::from_le_bytes(version) != VERSION {
             return Err(SavedError::Malformed("unknown version"));
         }
-        let (signature, rest) = head::<64>(rest)?;
-        let (length, data) = head::<8>(rest)?;
+        let (signature, rest) = split_array::<64>(rest)?;
+        let (length, data) = split_array::<8>(rest)?;
         if u64::from_le_bytes(length) != data.len() as u64 {
             return Err(SavedError::Malformed("wrong length"));
         }
-        let (found, rest) = head::<32>(data)?;
+
+        // Another identity's file would fail the signature check too, but this error tells the operator more.
+        let (found, rest) = split_array::<32>(data)?;
         let found = Pubkey::new_from_array(found);
         if found != *identity {
             return Err(SavedError::OtherIdentity {
@@ -151,19 +163,22 @@ impl SavedTower {
         if !Signature::from(signature).verify(identity.as_ref(), data) {
             return Err(SavedError::BadSignature(*identity));
         }
+
         decode_body(rest)
     }
 }
 
-fn head<const N: usize>(bytes: &[u8]) -> Result<([u8; N], &[u8]), SavedError> {
+/// Splits the first `N` bytes off the front.
+fn split_array<const N: usize>(bytes: &[u8]) -> Result<([u8; N], &[u8]), SavedError> {
     let (head, tail) = bytes
         .split_first_chunk()
         .ok_or(SavedError::Malformed("it ends early"))?;
     Ok((*head, tail))
 }
 
+/// Decodes the signed data after the identity.
 fn decode_body(bytes: &[u8]) -> Result<SavedTower, SavedError> {
-    let (_depth_and_size, mut rest) = head::<16>(bytes)?;
+    let (_threshold_depth_and_size, mut rest) = split_array::<16>(bytes)?;
     let options = bincode::DefaultOptions::new()
         .with_fixint_encoding()
         .allow_trailing_bytes();
@@ -171,26 +186,37 @@ fn decode_body(bytes: &[u8]) -> Result<SavedTower, SavedError> {
         .with_limit(MAX_FILE_BYTES as u64)
         .deserialize_from(&mut rest)
         .map_err(|_| SavedError::Malformed("not a vote state"))?;
-    let (tag, rest) = head::<4>(rest)?;
-    let split = rest
+
+    // The last vote has no length prefix, so it ends where the 16 bytes of the timestamp begin.
+    let (file_tag, rest) = split_array::<4>(rest)?;
+    let vote_len = rest
         .len()
         .checked_sub(16)
         .ok_or(SavedError::Malformed("it ends early"))?;
-    let (body, timestamp) = rest.split_at(split);
-    let (slot, seconds) = head::<8>(timestamp)?;
-    let (seconds, _) = head::<8>(seconds)?;
-    let (_, tag) = KINDS
-        .get(u32::from_le_bytes(tag) as usize)
+    let (vote_bytes, timestamp) = rest.split_at(vote_len);
+    let (slot, seconds) = split_array::<8>(timestamp)?;
+    let (seconds, _) = split_array::<8>(seconds)?;
+
+    let (_, instruction_tag) = KINDS
+        .get(u32::from_le_bytes(file_tag) as usize)
         .ok_or(SavedError::Malformed("unknown kind of vote"))?;
-    let mut last_vote = VoteInstruction::decode(&[&tag.to_le_bytes(), body].concat())
+    let mut last_vote = VoteInstruction::decode(&[&instruction_tag.to_le_bytes(), vote_bytes].concat())
         .map_err(|_| SavedError::Malformed("not a vote"))?;
-    let votes: Vec<(u64, u32)> = state.votes.iter().map(|v| (v.slot(), v.confirmation_count())).collect();
+
+    // `from_parts` leaves out invalid entries, but a lockout from the file must not get lost silently.
+    let votes: Vec<(u64, u32)> = state
+        .votes
+        .iter()
+        .map(|vote| (vote.slot(), vote.confirmation_count()))
+        .collect();
     if Lockouts::from_parts(&votes, None).votes().len() != votes.len() {
         return Err(SavedError::Malformed("its votes are not a stack"));
     }
+
     // A file may list a vote for its own root. A root never expires, so nothing is lost without it.
     let lockouts = Lockouts::from_parts(&votes, state.root_slot);
     last_vote.slots.retain(|(slot, _)| Some(*slot) > last_vote.root);
+
     let last_timestamp = (u64::from_le_bytes(slot), i64::from_le_bytes(seconds));
     Ok(SavedTower {
         lockouts,
@@ -200,7 +226,7 @@ fn decode_body(bytes: &[u8]) -> Result<SavedTower, SavedError> {
 }
 
 /// The last vote to write for a tower that has not voted.
-fn nothing() -> VoteInstruction {
+fn empty_vote() -> VoteInstruction {
     VoteInstruction {
         kind: VoteKind::TowerSync,
         slots: Vec::new(),
@@ -227,11 +253,10 @@ mod tests {
     fn tower(slots: u64) -> Tower {
         let mut tower = Tower::new(Slot::new(0));
         for slot in 1..=slots {
-            let (hash, block_id) = (Hash::new_from_array([1; 32]), Hash::new_from_array([2; 32]));
             let ballot = Ballot {
                 slot: Slot::new(slot),
-                hash,
-                block_id,
+                hash: Hash::new_from_array([1; 32]),
+                block_id: Hash::new_from_array([2; 32]),
                 switch: false,
             };
             tower.cast(Pubkey::default(), ballot, 1_760_000_000);
@@ -240,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tower_survives_its_file() {
+    fn a_tower_round_trips_through_its_file() {
         for slots in [0, 1, 31, 40] {
             let tower = tower(slots);
             let bytes = SavedTower::of(&tower).encode(&identity());
@@ -273,26 +298,26 @@ mod tests {
     fn every_changed_or_missing_byte_is_noticed() {
         let bytes = SavedTower::of(&tower(33)).encode(&identity());
         let me = identity().identity();
-        for place in 0..bytes.len() {
+        for index in 0..bytes.len() {
             let mut changed = bytes.clone();
-            changed[place] ^= 1;
-            assert!(SavedTower::decode(&changed, &me).is_err(), "byte {place}");
-            assert!(SavedTower::decode(&bytes[..place], &me).is_err(), "cut at {place}");
+            changed[index] ^= 1;
+            assert!(SavedTower::decode(&changed, &me).is_err(), "byte {index}");
+            assert!(SavedTower::decode(&bytes[..index], &me).is_err(), "cut at {index}");
         }
         assert_eq!(SavedTower::decode(&[0; 5_000], &me), Err(SavedError::TooLong(5_000)));
     }
 
     proptest! {
         #[test]
-        fn signed_nonsense_does_not_panic(
+        fn decoding_a_corrupt_body_does_not_panic(
             body in proptest::collection::vec(any::<u8>(), 0..2_500), cut in 0..400_usize
         ) {
             let _ = decode_body(&body);
             let bytes = SavedTower::of(&tower(5)).encode(&identity());
             let mut mixed = bytes[108..].to_vec();
-            for (place, byte) in body.iter().enumerate().take(cut) {
-                let place = place * 31 % mixed.len();
-                mixed[place] ^= byte;
+            for (index, byte) in body.iter().enumerate().take(cut) {
+                let index = index * 31 % mixed.len();
+                mixed[index] ^= byte;
             }
             let _ = decode_body(&mixed);
         }

@@ -1,7 +1,7 @@
 //! The switch threshold: whether we may vote on a fork that does not contain our last vote.
 //!
-//! Optimistic confirmation takes more than two thirds of the stake. If more than 38% is locked out of our fork, it cannot
-//! be confirmed unless over 4.6% breaks the rules, so leaving it is safe (protocol/votes.md#switching).
+//! Optimistic confirmation takes more than two thirds of the stake. If more than 38% is locked out of our fork, it
+//! cannot be confirmed unless over 4.6% breaks the rules, so leaving it is safe (protocol/votes.md#switching).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
@@ -27,8 +27,8 @@ pub enum Switch {
     Proven,
     /// Too little stake is locked out of it. Both amounts are in lamports.
     Failed { stake: u64, total: u64 },
-    /// The last vote is for or above an unconfirmed duplicate block, the newest of them in this slot, and the candidate is
-    /// an ancestor of that vote: build there, but do not vote.
+    /// The last vote is for an unconfirmed duplicate block or its descendant, and the candidate is an ancestor of that
+    /// vote. We build on the candidate but do not vote. `duplicate` is the newest such block.
     Rollback { duplicate: Slot },
 }
 
@@ -39,8 +39,8 @@ pub struct Question<'a> {
     /// This node's root.
     pub root: Slot,
     pub last_vote: Slot,
-    /// Whether its block is known, in the version that was voted for. Otherwise (restored after a restart) nothing is
-    /// known about its fork, and every known fork counts as a different one.
+    /// Whether we have the last vote's block, in the version that we voted for. Otherwise its fork is given by
+    /// `purged`. If that is missing too, as after a restart, every fork counts as a different one.
     pub known: bool,
     /// If that block was purged, its surviving ancestors.
     pub purged: Option<&'a BTreeSet<Slot>>,
@@ -73,9 +73,8 @@ pub fn check(question: &Question<'_>) -> Switch {
     let mut ancestors = Ancestors::new(question);
 
     // Fork choice only falls back to an ancestor of our vote when it has excluded a duplicate block in between.
-    if let Some(duplicate) = question
-        .duplicate
-        .filter(|_| ancestors.of_last_vote.contains(candidate))
+    if let Some(duplicate) = question.duplicate
+        && ancestors.of_last_vote.contains(candidate)
     {
         return Switch::Rollback { duplicate };
     }
@@ -119,7 +118,7 @@ pub fn check(question: &Question<'_>) -> Switch {
     }
 }
 
-/// The two forks of a switch.
+/// The ancestors of the last vote and of the candidate.
 struct Ancestors<'a> {
     question: &'a Question<'a>,
     of_last_vote: Fork,
@@ -130,18 +129,18 @@ struct Ancestors<'a> {
 
 impl<'a> Ancestors<'a> {
     fn new(question: &'a Question<'a>) -> Self {
-        let of = |slot| Fork(successors((question.parents)(slot), |&slot| (question.parents)(slot)).collect());
-        let of_purged_vote = || Fork(question.purged.into_iter().flatten().rev().copied().collect());
+        let parent_of = question.parents;
+        let ancestors_of = |slot| Fork(successors(parent_of(slot), |&slot| parent_of(slot)).collect());
 
         let of_last_vote = if question.known {
-            of(question.last_vote)
+            ancestors_of(question.last_vote)
         } else {
-            of_purged_vote()
+            Fork(question.purged.into_iter().flatten().rev().copied().collect())
         };
         Self {
             question,
             of_last_vote,
-            of_candidate: of(question.candidate),
+            of_candidate: ancestors_of(question.candidate),
             is_valid: BTreeMap::new(),
         }
     }

@@ -1,7 +1,7 @@
-//! Whether enough stake supports a vote before it is buried deep.
+//! The vote threshold: whether enough stake supports a vote before it goes deep into the tower.
 //!
-//! A vote with eight on top of it binds for 512 slots. It goes that deep only if more than two thirds of the stake
-//! voted for the same slot or above it, so that a voter alone on its fork stays free to leave it.
+//! A vote with eight on top of it has a lockout of 512 slots. It goes that deep only if more than two thirds of the
+//! stake voted for its block or a descendant, so that a validator that is alone on its fork can still leave it.
 
 use crate::lockouts::Lockouts;
 use sundog_types::Slot;
@@ -12,10 +12,10 @@ pub const DEPTH: usize = 8;
 /// Share of stake that must be behind the vote at [`DEPTH`], exclusive.
 pub const SIZE: f64 = 2.0 / 3.0;
 
-/// The checks that are made: depth and share. Only [`DEPTH`] forbids; the shallow ones are for information.
+/// The depth and the share of stake of each check. Only [`DEPTH`] forbids a vote; the shallow ones are informational.
 const CHECKS: [(usize, f64); 3] = [(4, 0.38), (5, 0.38), (DEPTH, SIZE)];
 
-/// A stricter check for a cluster that cannot wait out long lockouts: an unsupported vote binds for at most 32 slots.
+/// A stricter check for a cluster that cannot wait out long lockouts. An unsupported vote locks out at most 32 slots.
 pub(crate) const SHORT_CHECK: (usize, f64) = (5, SIZE);
 
 /// A check that did not pass.
@@ -37,8 +37,8 @@ impl Failed {
     }
 }
 
-/// The checks that would fail if `candidate` were voted for on top of `stack`. `voted` returns how much stake voted for
-/// a slot or above it according to the candidate's bank; `None` if the bank has no such vote.
+/// The checks that would fail if we voted for `candidate` on top of `stack`. `voted` returns the stake that voted for a
+/// slot or its descendants according to the candidate's bank, or `None` if the bank has no such vote.
 pub fn failures(
     stack: &Lockouts,
     candidate: Slot,
@@ -57,17 +57,25 @@ pub(crate) fn failures_of(
 ) -> Vec<Failed> {
     let mut after = stack.clone();
     after.vote(candidate);
-    let failed = |(depth, size)| {
-        let vote = after.nth_recent(depth)?;
+
+    let mut failures = Vec::new();
+    for &(depth, size) in checks {
+        let Some(vote) = after.nth_recent(depth) else { continue };
         let stake = voted(vote.slot);
-        // A vote that gets no deeper commits to nothing new.
-        let unchanged = stack.votes().contains(&vote);
-        let fails = stake.is_none_or(|stake| !unchanged && stake as f64 / total_stake as f64 <= size);
-        fails.then_some(Failed {
-            depth,
-            slot: vote.slot,
-            stake: stake.unwrap_or(0),
-        })
-    };
-    checks.iter().copied().filter_map(failed).collect()
+
+        // A lockout that does not grow commits us to nothing new.
+        let is_unchanged = stack.votes().contains(&vote);
+        let fails = match stake {
+            Some(stake) => !is_unchanged && stake as f64 / total_stake as f64 <= size,
+            None => true,
+        };
+        if fails {
+            failures.push(Failed {
+                depth,
+                slot: vote.slot,
+                stake: stake.unwrap_or(0),
+            });
+        }
+    }
+    failures
 }

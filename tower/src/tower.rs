@@ -1,36 +1,37 @@
-//! This node's own votes, and whether the next one is allowed.
+//! Our tower, and whether it allows the next vote.
 
 use crate::lockouts::{Lockout, Lockouts};
 use crate::threshold;
 use sundog_types::{Hash, Pubkey, Slot, vote::VoteOnWire};
 
-/// Why the tower abstained. Every variant is a normal outcome, not a fault. Stakes are in lamports, `total` is all of it.
+/// Why the tower abstained. Every variant is a normal outcome, not a fault. Stakes are in lamports, `total` is all of
+/// it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Abstain {
     /// The block is not newer than the last vote, or than the root if there is none.
     NotNewer { last: Slot },
-    /// An earlier vote still binds, through the slot `until`, and its block is not an ancestor of this one.
+    /// Our vote for slot `by`, which is not an ancestor of this block, locks us out through slot `until`.
     LockedOut { by: Slot, until: Slot },
-    /// Too little stake supports the vote for `slot`, which this one would bury deep.
+    /// Too little stake supports our vote for `slot`, which this vote would push to the threshold depth.
     Threshold { slot: Slot, stake: u64, total: u64 },
     /// Too little stake is locked out of the last vote's fork to leave it.
     Switch { stake: u64, total: u64 },
-    /// The last vote is for or above an unconfirmed duplicate, and the block is an ancestor of that vote.
+    /// The last vote is for an unconfirmed duplicate block or its descendant, and this block is an ancestor of it.
     Rollback { duplicate: Slot },
-    /// Too little stake has this node's newest own block below this one (protocol/votes.md#propagation).
+    /// Too little stake has our latest block on this fork, in slot `own` (protocol/votes.md#propagation).
     Propagation { own: Slot, stake: u64, total: u64 },
-    /// The operator said to vote although earlier votes were lost, and their shallow lockouts may last
-    /// through the slot `until`.
+    /// The operator permits voting although earlier votes were lost, but their shallow lockouts may last through slot
+    /// `until`.
     Waiting { until: Slot },
     /// More than a third of the stake voted for another bank hash for the block of `slot`: see
     /// [`crate::Effect::Diverged`].
     Diverged { slot: Slot },
     /// There is no tower file, and votes from an earlier run may still be discovered.
     Listening,
-    /// Blocks that an earlier run executed are replayed first: the votes in them may be newer than the tower.
+    /// The ledger is still being replayed, and may hold votes of ours that are newer than the tower.
     Reexecuting,
-    /// Votes from this node's account were seen, the newest for `last`, that the tower does not know: the tower file was
-    /// lost or is outdated, or another instance is voting.
+    /// We saw votes from our account that the tower lacks, the newest for slot `last`. The tower file was lost or is
+    /// outdated, or a duplicate instance is voting.
     Forgotten { last: Slot },
 }
 
@@ -75,7 +76,7 @@ pub struct Ballot {
     pub slot: Slot,
     /// The block's bank hash.
     pub hash: Hash,
-    /// Its block id; zero for a block that this node produced.
+    /// The block ID, or zero for a block that we produced.
     pub block_id: Hash,
     /// Whether the vote leaves the fork of the last one.
     pub switch: bool,
@@ -118,7 +119,8 @@ impl Tower {
         &self.lockouts
     }
 
-    /// The last vote as it was sent, if known: after the account's tower is taken over, the vote's hash may be unknown.
+    /// The last vote as it was sent. It may be unknown after we adopt the tower in our vote account, which has no
+    /// hashes.
     #[must_use]
     pub fn last_vote(&self) -> Option<&VoteOnWire> {
         self.last_vote.as_ref()
@@ -130,8 +132,7 @@ impl Tower {
         self.last_timestamp
     }
 
-    /// Raises the root and removes the votes at or below it for which `is_settled` says that they are on the root's
-    /// fork.
+    /// Raises the root, and removes the votes at or below it that `is_settled` finds on the root's fork.
     pub fn raise_root(&mut self, root: Slot, is_settled: impl Fn(&Lockout) -> bool) {
         self.lockouts.raise_root(root, is_settled);
         if self.lockouts.last_voted().is_none() {
@@ -157,8 +158,8 @@ impl Tower {
         }
     }
 
-    /// Whether enough stake is behind the votes that a vote for `slot` would bury deep. `voted` returns how much stake
-    /// voted for an ancestor of `slot` or for a block above that ancestor.
+    /// Checks the vote threshold for a vote for `slot`. `voted` returns the stake that voted for an ancestor of `slot`
+    /// or for that ancestor's descendants.
     ///
     /// # Errors
     /// The vote that has too little support.
@@ -174,7 +175,7 @@ impl Tower {
         }
     }
 
-    /// The same at the depth of [`threshold::SHORT_CHECK`].
+    /// Like [`Self::supported`], but at the depth of [`threshold::SHORT_CHECK`].
     pub(crate) fn supported_early(&self, slot: Slot, voted: impl Fn(Slot) -> u64, total: u64) -> Result<(), Abstain> {
         let checks = [threshold::SHORT_CHECK];
         match threshold::failures_of(&checks, &self.lockouts, slot, |slot| Some(voted(slot)), total).pop() {
@@ -193,11 +194,18 @@ impl Tower {
     /// If the ballot is not newer than the last vote: callers check [`Self::allows`] first.
     pub fn cast(&mut self, vote_account: Pubkey, ballot: Ballot, seconds: i64) -> VoteOnWire {
         assert!(self.lockouts.is_recent(ballot.slot), "a vote is newer than the last");
-        // Those that `raise_root` kept have expired or are on this fork. The vote program refuses a tower that lists them.
+
+        // The votes that `raise_root` kept at or below the root have expired or are on this fork. The vote program
+        // rejects a tower that lists them.
         self.lockouts.drop_rooted();
         self.lockouts.vote(ballot.slot);
-        let timestamp = (seconds >= self.last_timestamp).then_some(seconds);
-        self.last_timestamp = timestamp.unwrap_or(self.last_timestamp);
+
+        let mut timestamp = None;
+        if seconds >= self.last_timestamp {
+            timestamp = Some(seconds);
+            self.last_timestamp = seconds;
+        }
+
         let vote = VoteOnWire {
             vote_account,
             slots: self.lockouts.to_parts(),

@@ -1,11 +1,11 @@
 //! Checks that our tower has every vote that we ever sent. A validator that has lost one could violate its lockout.
 //!
-//! With a tower file, we vote once the ledger is replayed, because the votes in it would expose an outdated file. Without
-//! one, we first catch up with the cluster, so that we see our earlier votes in blocks or gossip.
+//! With a tower file, we vote once the ledger is replayed, because the votes in it would expose an outdated file.
+//! Without one, we first catch up with the cluster, so that we see our earlier votes in blocks or gossip.
 //!
 //! A vote of ours that we do not recognize means that the file is missing or outdated, or that a duplicate instance is
-//! running. Agave adopts the on-chain tower and carries on. We stop voting, unless the operator permits us to adopt that
-//! tower and wait out its shallow lockouts. Its deep lockouts passed the vote threshold, and apply as usual.
+//! running. Agave adopts the on-chain tower and carries on. We stop voting, unless the operator permits us to adopt
+//! that tower and wait out its shallow lockouts. Its deep lockouts passed the vote threshold, and apply as usual.
 
 use crate::lockouts::{Lockout, Lockouts};
 use crate::threshold;
@@ -65,9 +65,12 @@ impl VoteHistory {
 
     /// Records our tower after a new vote.
     pub(crate) fn record_vote(&mut self, tower: &Lockouts) {
-        self.ours.extend(tower.last_voted().map(|last| (last, tower.clone())));
+        if let Some(last) = tower.last_voted() {
+            self.ours.insert(last, tower.clone());
+        }
         if self.ours.len() > VOTES_MAX {
-            self.earlier.known_to = self.earlier.known_to.max(self.ours.pop_first().map(|(slot, _)| slot));
+            let evicted = self.ours.pop_first().map(|(slot, _)| slot);
+            self.earlier.known_to = self.earlier.known_to.max(evicted);
         }
     }
 
@@ -132,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn with_its_file_it_votes_at_once() {
+    fn a_node_with_its_tower_file_votes_at_once() {
         let mut history = VoteHistory::new(Start::default(), Some(slot(9)));
         assert!(!history.observe(&stack(&[(8, 2), (9, 1)])), "the file has it");
         assert_eq!(history.allows(slot(10)), Ok(()));
@@ -142,7 +145,7 @@ mod tests {
         assert_eq!(
             history.allows(slot(11)),
             Ok(()),
-            "what is too old to be checked does not land with the rest"
+            "the vote program may leave out old votes of a tower"
         );
     }
 
@@ -175,21 +178,21 @@ mod tests {
     }
 
     #[test]
-    fn a_vote_that_it_does_not_know_stops_it() {
+    fn an_unknown_vote_of_ours_stops_voting() {
         let mut history = VoteHistory::new(Start::default(), Some(slot(9)));
         assert!(
             !history.observe(&stack(&[(9, 2), (12, 1)])),
-            "nobody said to take it over"
+            "the operator did not permit adopting it"
         );
         assert_eq!(
             history.allows(slot(5_000)),
             Err(Abstain::Forgotten { last: slot(12) }),
-            "for good"
+            "waiting does not help"
         );
     }
 
     #[test]
-    fn another_runs_vote_older_than_the_last_own_one_is_noticed_too() {
+    fn an_unknown_vote_is_detected_even_if_older_than_our_last() {
         let mut history = VoteHistory::new(Start::default(), Some(slot(9)));
         history.record_vote(&stack(&[(9, 2), (20, 1)]));
         history.observe(&stack(&[(9, 2), (12, 1)]));
@@ -197,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_restart_agreed_to_forget_is_no_news() {
+    fn votes_voided_by_a_cluster_restart_count_as_known() {
         let mut history = VoteHistory::new(
             Start {
                 known_to: Some(slot(50)),
@@ -216,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_file_it_listens_first() {
+    fn a_node_without_a_tower_file_catches_up_before_voting() {
         let mut history = VoteHistory::new(
             Start {
                 listen: true,
@@ -232,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn told_to_vote_it_waits_for_the_shallow_lockouts_that_it_sees() {
+    fn a_node_permitted_to_vote_waits_out_the_shallow_lockouts_of_lost_votes() {
         let mut history = VoteHistory::new(
             Start {
                 listen: true,
@@ -243,7 +246,7 @@ mod tests {
         );
         assert!(
             history.observe(&stack(&[(10, 31), (33, 8), (40, 1)])),
-            "the tower is taken over"
+            "the tower is adopted"
         );
         assert!(!history.observe(&stack(&[(10, 31), (33, 8), (40, 1)])), "once");
         history.on_caught_up();
@@ -264,9 +267,11 @@ mod tests {
     }
 
     #[test]
-    fn own_votes_remembered_are_bounded() {
+    fn the_vote_history_is_bounded() {
         let mut history = VoteHistory::new(Start::default(), None);
-        (1..=5_000).for_each(|vote| history.record_vote(&stack(&[(vote, 1)])));
+        for vote in 1..=5_000 {
+            history.record_vote(&stack(&[(vote, 1)]));
+        }
         assert_eq!(history.ours.len(), VOTES_MAX);
         history.observe(&stack(&[(3, 1)]));
         history.observe(&stack(&[(5_000, 1)]));

@@ -10,11 +10,11 @@ use sundog_types::{
     alpenglow::{BlockRef, Certificate, Claim, Message, REWARD_DELAY_SLOTS, Rank, Signature, Vote},
 };
 
-/// Votes are taken this far beyond the newest ready window, as in Agave. Later ones are refused.
+/// Votes are accepted this far beyond the newest ready window, as in Agave.
 pub(crate) const VOTES_AHEAD_SLOTS: u64 = 40;
-/// Votes are kept this far behind it, which is enough for the rewards in its blocks.
+/// Votes are kept this far behind the newest ready window, which is enough for the reward proofs in its blocks.
 pub(crate) const VOTES_BEHIND_SLOTS: u64 = 2 * REWARD_DELAY_SLOTS;
-/// Certificates are taken this far beyond the finalized slot, as in Agave. Later ones are refused.
+/// Certificates are accepted this far beyond the finalized slot, as in Agave.
 pub(crate) const CERTIFICATES_AHEAD_SLOTS: u64 = 30_000;
 
 impl Votor {
@@ -24,19 +24,25 @@ impl Votor {
     /// Why it is not.
     pub fn wants_vote(&self, rank: Rank, vote: Vote) -> Result<(), Refusal> {
         let slot = vote.slot();
+
+        // Notarize and skip votes still matter after finality, until a footer has rewarded them.
         let earns_reward = matches!(vote, Vote::Notarize(_) | Vote::Skip(_));
-        let decided = if earns_reward {
+        let last_stale = if earns_reward {
             self.last_proven_final.saturating_sub(REWARD_DELAY_SLOTS)
         } else {
             self.last_proven_final
         };
-        if slot <= decided.max(self.current.saturating_sub(VOTES_BEHIND_SLOTS)) {
+        if slot <= last_stale.max(self.current.saturating_sub(VOTES_BEHIND_SLOTS)) {
             return Err(Refusal::Stale);
         }
         if slot > self.current.saturating_add(VOTES_AHEAD_SLOTS) || self.epoch(slot).is_none() {
             return Err(Refusal::Early);
         }
-        self.pools.get(&slot).map_or(Ok(()), |pool| pool.admits(rank, vote))
+
+        match self.pools.get(&slot) {
+            Some(pool) => pool.check_vote(rank, vote),
+            None => Ok(()),
+        }
     }
 
     /// Whether a certificate is worth verifying.
@@ -56,34 +62,43 @@ impl Votor {
         }
     }
 
-    pub(crate) fn tally(&mut self, now: Now, ballot: (Rank, Vote, Signature), out: &mut Vec<Effect>) {
-        let (rank, vote, signature) = ballot;
-        let slot = vote.slot();
-        let ranks = self.epoch(slot).map(|epoch| epoch.ranks.clone());
-        let Some(ranks) = ranks.filter(|_| self.wants_vote(rank, vote).is_ok()) else {
+    /// Counts a verified vote, and builds the certificates that it completes.
+    pub(crate) fn add_vote(&mut self, now: Now, rank: Rank, vote: Vote, signature: Signature, out: &mut Vec<Effect>) {
+        // The vote may have become stale or a duplicate while it was being verified.
+        if self.wants_vote(rank, vote).is_err() {
             return;
-        };
+        }
+        let slot = vote.slot();
+        let Some(epoch) = self.epoch(slot) else { return };
+        let ranks = epoch.ranks.clone();
         let Some(member) = ranks.get(rank) else { return };
-        self.pools
-            .entry(slot)
-            .or_default()
-            .count(rank, member.stake, vote, signature);
+
+        let pool = self.pools.entry(slot).or_default();
+        pool.count(rank, member.stake, vote, signature);
+
+        // The strongest claim comes first, and its certificate may make the weaker ones unnecessary.
         for claim in claims_of(vote) {
-            let pool = self.pools.get(&slot).filter(|_| self.wants_certificate(claim).is_ok());
-            if let Some(certificate) = pool.and_then(|pool| pool.certify(claim, &ranks, self.config.scheme)) {
-                self.certify(now, certificate, true, out);
+            if self.wants_certificate(claim).is_ok()
+                && let Some(pool) = self.pools.get(&slot)
+                && let Some(certificate) = pool.build_certificate(claim, &ranks, self.config.scheme)
+            {
+                self.add_certificate(now, certificate, true, out);
             }
         }
-        self.review(slot, out);
+        self.try_vote(slot, out);
     }
 
-    pub(crate) fn certify(&mut self, now: Now, certificate: Certificate, relay: bool, out: &mut Vec<Effect>) {
+    /// Stores a certificate that we built or verified, and acts on it.
+    pub(crate) fn add_certificate(&mut self, now: Now, certificate: Certificate, relay: bool, out: &mut Vec<Effect>) {
         let claim = certificate.claim;
         let slot = claim.slot();
         if self.wants_certificate(claim).is_err() {
             return;
         }
-        out.extend(relay.then(|| Effect::Send(Message::Certificate(certificate.clone()).into())));
+        if relay {
+            out.push(Effect::Send(Message::Certificate(certificate.clone()).into()));
+        }
+
         let pool = self.pools.entry(slot).or_default();
         pool.certificates.insert(claim, certificate);
         if let Some((block, fast)) = pool.finalized() {
@@ -91,12 +106,16 @@ impl Votor {
             self.finalize(now, block, fast, out);
         }
         self.extend_ready(now, slot, out);
-        self.review(slot, out);
-        self.review(slot.next(), out);
+
+        // A vote in the next slot may have been waiting for its parent's certificate.
+        self.try_vote(slot, out);
+        self.try_vote(slot.next(), out);
     }
 
     fn finalize(&mut self, now: Now, block: BlockRef, fast: bool, out: &mut Vec<Effect>) {
         self.last_proven_final = block.slot;
+
+        // Keep the last few final slots, because their votes have yet to be rewarded.
         let forgotten = block.slot.saturating_sub(REWARD_DELAY_SLOTS);
         self.history.forget_through(forgotten);
         self.outbox.forget_through(forgotten);
@@ -107,9 +126,11 @@ impl Votor {
             ..BlockRef::default()
         });
         self.expired = self.expired.split_off(&block.slot.next());
+
+        // After a restart, the root may already be ahead of this block.
         if block.slot > self.finalized.slot {
             self.finalized = block;
-            self.timers.finalized(now, block.slot);
+            self.timers.on_finalized(now, block.slot);
             out.push(Effect::Finalized { block, fast });
             self.advance(now, block.slot.next());
         }
@@ -121,17 +142,22 @@ impl Votor {
             return;
         }
         let parents = self.parents_after(slot);
+        if parents.is_empty() {
+            return;
+        }
+
+        // The parents are ready for every window that follows `slot` with only skipped slots in between.
         let mut next = slot.next();
-        while !parents.is_empty() {
+        loop {
             if self.begins_window(next) {
                 let ready = self.ready.entry(next).or_default();
-                let new = parents.iter().filter(|parent| ready.insert(**parent));
-                out.extend(new.map(|parent| Effect::Ready {
-                    slot: next,
-                    parent: *parent,
-                }));
+                for &parent in &parents {
+                    if ready.insert(parent) {
+                        out.push(Effect::Ready { slot: next, parent });
+                    }
+                }
                 self.advance(now, next);
-                self.review(next, out);
+                self.try_vote(next, out);
             }
             if !self.has_certificate(Claim::Skip(next)) {
                 break;
@@ -140,12 +166,14 @@ impl Votor {
         }
     }
 
-    /// The certified blocks up to `last` after which every slot up to `last` is skipped.
+    /// The blocks that the slot after `last` may build on: certified ones that only skipped slots follow.
     fn parents_after(&self, last: Slot) -> Vec<BlockRef> {
         let mut parents = Vec::new();
         let mut slot = last;
         while slot > self.finalized.slot {
-            parents.extend(self.pools.get(&slot).into_iter().flat_map(Pool::certified));
+            if let Some(pool) = self.pools.get(&slot) {
+                parents.extend(pool.certified());
+            }
             if !self.has_certificate(Claim::Skip(slot)) {
                 return parents;
             }
@@ -155,18 +183,21 @@ impl Votor {
         parents
     }
 
-    /// Moves on to a slot, if the node is not beyond it yet.
+    /// Makes `slot` the current slot and starts its window's timers, unless we are already past it.
     pub(crate) fn advance(&mut self, now: Now, slot: Slot) {
         if slot < self.current {
             return;
         }
+
+        // Only the votes go. The certificates stay until finality, because ready parents are derived from them.
         let forgotten = self.current.saturating_sub(VOTES_BEHIND_SLOTS)..=slot.saturating_sub(VOTES_BEHIND_SLOTS);
-        self.pools
-            .range_mut(forgotten)
-            .for_each(|(_, pool)| pool.forget_votes());
+        for (_, pool) in self.pools.range_mut(forgotten) {
+            pool.forget_votes();
+        }
+
         self.current = slot;
         if self.is_started {
-            self.timers.open(now, slot, self.slot_time(slot));
+            self.timers.start_window(now, slot, self.slot_time(slot));
             self.postpone_repeats(now);
         }
     }
@@ -179,12 +210,13 @@ impl Votor {
         self.pools.get(&claim.slot()).is_some_and(|pool| pool.has(claim))
     }
 
+    /// Whether a block has a certificate that lets others build on it, or is the latest final block.
     pub(crate) fn is_certified(&self, block: BlockRef) -> bool {
-        let certified = self.pools.get(&block.slot).into_iter().flat_map(Pool::certified);
-        certified.chain([self.finalized]).any(|known| known == block)
+        let pool = self.pools.get(&block.slot);
+        block == self.finalized || pool.is_some_and(|pool| pool.certified().any(|certified| certified == block))
     }
 
-    /// Whether certificates finalize this very block.
+    /// Whether this block was finalized directly, rather than as an ancestor of a final block.
     pub(crate) fn is_final(&self, block: BlockRef) -> bool {
         let proven = self.pools.get(&block.slot).and_then(Pool::finalized);
         block == self.finalized || proven.is_some_and(|(known, _)| known == block)

@@ -8,13 +8,13 @@ use sundog_types::{
     alpenglow::{BlockRef, Certificate, Message, Vote},
 };
 
-/// The start of the file. It ends with the format's number.
+/// The first bytes of the file. The last of them is the format's version.
 const MAGIC: &[u8; 8] = b"votor\0\0\x01";
 
 /// What a node must remember to vote safely.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct History {
-    /// No vote may be cast up to this slot, because earlier ones there are forgotten.
+    /// We cast no vote up to this slot, because we no longer know how we voted there.
     pub(crate) floor: Slot,
     votes: BTreeMap<Slot, Vec<Vote>>,
     /// Datagrams with the latest finalization and the certificates after it. If every node restarts, these are all that
@@ -57,12 +57,9 @@ impl History {
     }
 
     pub(crate) fn notarized(&self, slot: Slot) -> Option<BlockRef> {
-        self.in_slot(slot).find_map(|vote| {
-            if let Vote::Notarize(block) = vote {
-                Some(block)
-            } else {
-                None
-            }
+        self.in_slot(slot).find_map(|vote| match vote {
+            Vote::Notarize(block) => Some(block),
+            _ => None,
         })
     }
 
@@ -103,20 +100,21 @@ impl History {
     }
 
     pub(crate) fn take_certificates(&mut self) -> Vec<Certificate> {
-        let certificate = |bytes: Vec<u8>| match Message::decode(&bytes, 0) {
-            Ok(Message::Certificate(certificate)) => Some(certificate),
-            _ => None,
-        };
-        std::mem::take(&mut self.certificates)
-            .into_iter()
-            .filter_map(certificate)
-            .collect()
+        let mut certificates = Vec::new();
+        for datagram in std::mem::take(&mut self.certificates) {
+            if let Ok(Message::Certificate(certificate)) = Message::decode(&datagram, 0) {
+                certificates.push(certificate);
+            }
+        }
+        certificates
     }
 
     pub(crate) fn encode<'a>(&self, identity: &Pubkey, certificates: impl Iterator<Item = &'a Certificate>) -> Vec<u8> {
         let datagrams: Vec<Vec<u8>> = certificates
-            .map(|each| Message::Certificate(each.clone()).encode(0))
+            .map(|certificate| Message::Certificate(certificate.clone()).encode(0))
             .collect();
+
+        // `decode` reads this as `(Pubkey, History)`, so the order must match the fields.
         let content = (identity, self.floor, &self.votes, datagrams);
         let content = bincode::serialize(&content).expect("plain values always encode");
         [&MAGIC[..], &Sha256::digest(&content), &content].concat()
@@ -134,14 +132,16 @@ impl History {
     /// # Errors
     /// If it is damaged, or another node's.
     pub fn decode(bytes: &[u8], identity: &Pubkey) -> Result<Self, HistoryError> {
-        let parts = bytes.strip_prefix(MAGIC).and_then(<[u8]>::split_first_chunk::<32>);
-        let intact = parts.filter(|(checksum, content)| Sha256::digest(content)[..] == checksum[..]);
-        let decoded = intact.and_then(|(_, content)| bincode::deserialize::<(Pubkey, Self)>(content).ok());
-        let (owner, history) = decoded.ok_or(HistoryError::Damaged)?;
-        if owner == *identity {
-            Ok(history)
-        } else {
-            Err(HistoryError::OtherIdentity(owner))
+        let rest = bytes.strip_prefix(MAGIC).ok_or(HistoryError::Damaged)?;
+        let (checksum, content) = rest.split_first_chunk::<32>().ok_or(HistoryError::Damaged)?;
+        if Sha256::digest(content)[..] != checksum[..] {
+            return Err(HistoryError::Damaged);
         }
+
+        let (owner, history) = bincode::deserialize::<(Pubkey, Self)>(content).map_err(|_| HistoryError::Damaged)?;
+        if owner != *identity {
+            return Err(HistoryError::OtherIdentity(owner));
+        }
+        Ok(history)
     }
 }

@@ -14,13 +14,13 @@ use sundog_types::{
     machine::earliest,
 };
 
-/// The most epochs whose ranks are kept. When full, the oldest goes.
+/// The most epochs whose ranks are kept. When full, the oldest is evicted.
 pub(crate) const EPOCHS_MAX: usize = 16;
-/// The most blocks above the finalized slot whose parents are known. When full, the lowest goes: a node that far from
-/// finality is catching up, and no longer votes there.
+/// The most blocks above the finalized slot whose parents are known. When full, the lowest is evicted: a node that far
+/// from finality is catching up, and no longer votes there.
 pub(crate) const BLOCKS_MAX: usize = 1_024;
 
-/// What Votor is set up with.
+/// The settings of [`Votor`].
 #[derive(Clone, Copy, Debug)]
 pub struct Config {
     pub identity: Pubkey,
@@ -29,19 +29,21 @@ pub struct Config {
     pub first_slot: Slot,
 }
 
-/// A block whose data is here.
-pub(crate) struct Known {
+/// A block whose data we have.
+pub(crate) struct KnownBlock {
     pub(crate) parent: BlockRef,
     pub(crate) is_replayed: bool,
 }
 
-/// One validator's part in Alpenglow. A node without stake follows with it too.
+/// Alpenglow's voting protocol for one node. An unstaked node runs it too, to follow finality.
 pub struct Votor {
     pub(crate) config: Config,
+    /// Keyed by each epoch's first slot.
     epochs: BoundedMap<Slot, EpochRanks>,
     pub(crate) pools: BTreeMap<Slot, Pool>,
+    /// The ready parents of each window, keyed by its first slot.
     pub(crate) ready: BTreeMap<Slot, BTreeSet<BlockRef>>,
-    pub(crate) blocks: BoundedMap<BlockRef, Known>,
+    pub(crate) blocks: BoundedMap<BlockRef, KnownBlock>,
     pub(crate) history: History,
     pub(crate) outbox: Outbox,
     pub(crate) timers: Timers,
@@ -58,7 +60,8 @@ pub struct Votor {
 }
 
 impl Votor {
-    /// Starts from a final block and the history of an earlier run. The effects say what that run knew.
+    /// Starts from a final block and the history of an earlier run. The effects report the finality and the ready
+    /// parents that follow from the saved certificates.
     #[must_use]
     pub fn new(config: Config, now: Now, root: BlockRef, history: History) -> (Self, Vec<Effect>) {
         let mut votor = Self {
@@ -76,9 +79,10 @@ impl Votor {
             current: root.slot.next(),
             is_started: false,
         };
+
         let mut out = Vec::new();
         for certificate in votor.history.take_certificates() {
-            votor.certify(now, certificate, false, &mut out);
+            votor.add_certificate(now, certificate, false, &mut out);
         }
         votor.extend_ready(now, votor.finalized.slot, &mut out);
         (votor, out)
@@ -96,7 +100,7 @@ impl Votor {
         self.current
     }
 
-    /// The votes that this node has cast lately.
+    /// Our recent votes.
     #[must_use]
     pub const fn history(&self) -> &History {
         &self.history
@@ -107,14 +111,14 @@ impl Votor {
         self.ready.get(&slot).into_iter().flatten().copied()
     }
 
-    /// Who votes on a slot, if that is known.
+    /// The ranks of the epoch that contains `slot`, if they are known.
     #[must_use]
     pub fn epoch(&self, slot: Slot) -> Option<&EpochRanks> {
-        self.epochs
-            .range(..=slot)
-            .next_back()
-            .map(|(_, epoch)| epoch)
-            .filter(|epoch| epoch.slots.contains(&slot))
+        let (_, epoch) = self.epochs.range(..=slot).next_back()?;
+        if !epoch.slots.contains(&slot) {
+            return None;
+        }
+        Some(epoch)
     }
 
     pub(crate) fn own_rank(&self, slot: Slot) -> Option<Rank> {
@@ -124,15 +128,14 @@ impl Votor {
     /// The length of a slot. Beyond the known epochs it is that of the last one.
     #[must_use]
     pub fn slot_time(&self, slot: Slot) -> Duration {
-        self.epochs
-            .range(..=slot)
-            .next_back()
-            .map(|(_, epoch)| epoch.slot_time)
-            .unwrap_or_default()
+        match self.epochs.range(..=slot).next_back() {
+            Some((_, epoch)) => epoch.slot_time,
+            None => Duration::ZERO,
+        }
     }
 
-    /// Gives the timeouts that are set from now on a shorter slot time, if a feature gate has brought one since their
-    /// epochs were announced.
+    /// Caps the slot time of the known epochs, because a feature gate has shortened it since they were announced.
+    /// Running timeouts do not change.
     pub fn shorten_slots(&mut self, slot_time: Duration) {
         self.epochs.retain(|_, epoch| {
             epoch.slot_time = epoch.slot_time.min(slot_time);
@@ -145,26 +148,35 @@ impl Votor {
     pub fn finality(&self) -> Option<Finality> {
         let pool = self.pools.get(&self.last_proven_final)?;
         let (block, fast) = pool.finalized()?;
-        let votes = |claim: Claim| Aggregate::of(&pool.certificates[&claim], self.config.scheme);
-        let finalize = votes(if fast {
-            Claim::FastFinalize(block)
-        } else {
-            Claim::Finalize(block.slot)
-        });
+        let aggregate = |claim: Claim| Aggregate::of(&pool.certificates[&claim], self.config.scheme);
+
+        if fast {
+            return Some(Finality {
+                block,
+                finalize: aggregate(Claim::FastFinalize(block)),
+                notarize: None,
+            });
+        }
+
+        // A finalize certificate names only a slot, so the notarize certificate must identify the block.
         Some(Finality {
             block,
-            finalize,
-            notarize: (!fast).then(|| votes(Claim::Notarize(block))),
+            finalize: aggregate(Claim::Finalize(block.slot)),
+            notarize: Some(aggregate(Claim::Notarize(block))),
         })
     }
 
-    /// Adds to a footer who voted in a slot: all who skipped it, and all who notarized its strongest block.
+    /// Adds a slot's reward proofs to a footer: its skip votes, and the notarize votes for its block with the most
+    /// stake.
     pub fn prove_votes(&self, slot: Slot, footer: &mut Footer) {
         let Some(pool) = self.pools.get(&slot) else { return };
         let proof = |vote: Vote| pool.reward_proof(vote, self.config.scheme);
-        let strongest = pool.notarized().max_by_key(|(_, stake)| *stake);
+
         footer.skip_reward = proof(Vote::Skip(slot)).map(|votes| (slot, votes));
-        footer.notarize_reward = strongest.and_then(|(block, _)| Some((block, proof(Vote::Notarize(block))?)));
+        footer.notarize_reward = match pool.notarized().max_by_key(|(_, stake)| *stake) {
+            Some((block, _)) => proof(Vote::Notarize(block)).map(|votes| (block, votes)),
+            None => None,
+        };
     }
 
     /// The state of the slots that have votes or certificates, the newest first.
@@ -181,7 +193,8 @@ impl Votor {
         self.pools.get(&vote.slot()).map_or(0, |pool| pool.stake(vote))
     }
 
-    /// Has the slots before `end` time out by `at`, because no block is coming for them. Safety rests on no timeout.
+    /// Makes the slots before `end` time out by `at`, because no block is coming for them. Safety does not depend on
+    /// timeouts.
     pub fn expire_early(&mut self, end: Slot, at: Now) {
         self.timers.expire_early(end, at);
     }
@@ -198,25 +211,32 @@ impl Votor {
     }
 
     fn start(&mut self, now: Now, out: &mut Vec<Effect>) {
-        if std::mem::replace(&mut self.is_started, true) {
+        if self.is_started {
             return;
         }
-        self.timers.finalized(now, self.finalized.slot);
+        self.is_started = true;
+
+        // The time before the start does not count as a stall.
+        self.timers.on_finalized(now, self.finalized.slot);
         self.queue_history(out);
         self.advance(now, self.current);
-        self.review_all(out);
+        self.try_vote_all(out);
     }
 
-    fn review_all(&mut self, out: &mut Vec<Effect>) {
+    /// Applies the voting rules to every slot that has a block or has timed out.
+    fn try_vote_all(&mut self, out: &mut Vec<Effect>) {
         let with_blocks = self.blocks.keys().map(|block| block.slot);
         let slots = with_blocks.chain(self.expired.iter().copied()).collect_set();
-        slots.into_iter().for_each(|slot| self.review(slot, out));
+        for slot in slots {
+            self.try_vote(slot, out);
+        }
     }
 
-    fn learn(&mut self, block: BlockRef, known: Known, out: &mut Vec<Effect>) {
-        if known.is_replayed || !self.blocks.contains_key(&block) {
-            self.blocks.insert(block, known);
-            self.review(block.slot, out);
+    fn add_block(&mut self, block: BlockRef, parent: BlockRef, is_replayed: bool, out: &mut Vec<Effect>) {
+        // A block that we have replayed must not go back to being only stored.
+        if is_replayed || !self.blocks.contains_key(&block) {
+            self.blocks.insert(block, KnownBlock { parent, is_replayed });
+            self.try_vote(block.slot, out);
         }
     }
 }
@@ -229,29 +249,15 @@ impl Machine for Votor {
         match input {
             Input::Epoch(epoch) => {
                 self.epochs.insert(epoch.slots.start, epoch);
-                self.review_all(out);
+                self.try_vote_all(out);
             }
             Input::Start => self.start(now, out),
             Input::Pause => self.is_started = false,
             Input::AbstainThrough(slot) => self.history.floor = self.history.floor.max(slot),
-            Input::Block { block, parent } => self.learn(
-                block,
-                Known {
-                    parent,
-                    is_replayed: true,
-                },
-                out,
-            ),
-            Input::Parent { block, parent } => self.learn(
-                block,
-                Known {
-                    parent,
-                    is_replayed: false,
-                },
-                out,
-            ),
-            Input::Vote { rank, vote, signature } => self.tally(now, (rank, vote, signature), out),
-            Input::Certificate { certificate, relay } => self.certify(now, certificate, relay, out),
+            Input::Block { block, parent } => self.add_block(block, parent, true, out),
+            Input::Parent { block, parent } => self.add_block(block, parent, false, out),
+            Input::Vote { rank, vote, signature } => self.add_vote(now, rank, vote, signature, out),
+            Input::Certificate { certificate, relay } => self.add_certificate(now, certificate, relay, out),
             Input::Signed { vote, signature } => self.on_signed(now, vote, signature, out),
             Input::Saved { id } => self.on_saved(now, id, out),
         }
@@ -261,7 +267,7 @@ impl Machine for Votor {
     fn handle_timeout(&mut self, now: Now, out: &mut Effects<Effect>) {
         for slot in self.timers.take_due(now) {
             self.expired.insert(slot);
-            self.review(slot, out);
+            self.try_vote(slot, out);
         }
         if self.outbox.repeat_at.is_some_and(|due| now.reached(due)) {
             self.repeat(now, out);
@@ -288,6 +294,7 @@ impl Machine for Votor {
             self.expired.first().is_none_or(|slot| *slot > self.last_proven_final),
             "votor: a final slot cannot time out"
         );
+
         let forgotten = self.last_proven_final.saturating_sub(REWARD_DELAY_SLOTS);
         assert!(
             self.history.floor >= forgotten,
@@ -300,7 +307,8 @@ impl Machine for Votor {
             );
         }
         if let Some((slot, newest)) = self.pools.last_key_value() {
-            newest.check_invariants(*slot, self.epoch(*slot).map_or(u64::MAX, |epoch| epoch.ranks.total()));
+            let total_stake = self.epoch(*slot).map_or(u64::MAX, |epoch| epoch.ranks.total());
+            newest.check_invariants(*slot, total_stake);
         }
     }
 }

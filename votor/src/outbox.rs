@@ -7,22 +7,27 @@ use sundog_types::{
     alpenglow::{Message, Signature, Vote},
 };
 
-struct Own {
+/// A vote of ours, and how far it is on its way out.
+struct OwnVote {
     /// The save that makes it durable, or 0 if an earlier run saved it.
     save: u64,
     signature: Option<Signature>,
     is_sent: bool,
 }
 
-/// It holds the votes of the history, and repeats no more than those and the certificates.
+/// Our votes on their way out. It is bounded, because it holds only votes from the history, and repeats only those and
+/// the certificates.
 #[derive(Default)]
 pub(crate) struct Outbox {
-    votes: BTreeMap<(Slot, Vote), Own>,
+    votes: BTreeMap<(Slot, Vote), OwnVote>,
     /// The end of the last window in which a vote was forgotten before it was sent.
     unsent_window_end: Slot,
+    /// The ID of the last save that we requested.
     requested: u64,
+    /// The ID of the last save that completed.
     saved: u64,
     is_dirty: bool,
+    /// The messages that remain in the current round of repeats.
     pub(crate) repeats: VecDeque<Message>,
     pub(crate) repeat_at: Option<Now>,
 }
@@ -33,36 +38,33 @@ impl Outbox {
         self.is_dirty = true;
     }
 
-    /// Whether a vote in this slot may rest on one that was forgotten before it was sent.
+    /// Whether a vote in this slot may depend on one that was forgotten before it was sent.
     pub(crate) fn follows_unsent_vote(&self, slot: Slot) -> bool {
         slot < self.unsent_window_end
     }
 
     /// Holds a new vote until it is signed and the next save is complete.
     pub(crate) fn push(&mut self, vote: Vote) {
-        self.votes.insert(
-            (vote.slot(), vote),
-            Own {
-                save: self.requested + 1,
-                signature: None,
-                is_sent: false,
-            },
-        );
+        self.insert_unsigned(vote, self.requested + 1);
     }
 
     /// Holds a vote from the history until it is signed again.
     pub(crate) fn push_again(&mut self, vote: Vote) {
         // After a pause, the vote may be from this run and still wait for its save.
-        let unsaved = self.votes.get(&(vote.slot(), vote)).filter(|own| own.save > self.saved);
-        let save = unsaved.map_or(0, |own| own.save);
-        self.votes.insert(
-            (vote.slot(), vote),
-            Own {
-                save,
-                signature: None,
-                is_sent: false,
-            },
-        );
+        let save = match self.votes.get(&(vote.slot(), vote)) {
+            Some(own) if own.save > self.saved => own.save,
+            _ => 0,
+        };
+        self.insert_unsigned(vote, save);
+    }
+
+    fn insert_unsigned(&mut self, vote: Vote, save: u64) {
+        let own = OwnVote {
+            save,
+            signature: None,
+            is_sent: false,
+        };
+        self.votes.insert((vote.slot(), vote), own);
     }
 
     /// Returns whether the vote is still held.
@@ -93,7 +95,7 @@ impl Outbox {
     pub(crate) fn send_ready(&mut self, out: &mut Vec<Effect>) -> Vec<(Vote, Signature)> {
         let mut sent = Vec::new();
         for ((_, vote), own) in &mut self.votes {
-            // Votes leave in order, so that no peer sees a vote before the one that it rests on.
+            // Votes leave in order, so that no peer sees a vote before the one that it depends on.
             let Some(signature) = own.signature else { break };
             let is_durable = own.save <= self.saved;
             if own.is_sent || !is_durable {
@@ -102,6 +104,7 @@ impl Outbox {
 
             own.is_sent = true;
             out.push(Effect::Send(Message::Vote(*vote, signature).into()));
+            // A vote that is only being sent again was reported the first time.
             if own.save > 0 {
                 out.push(Effect::Voted(*vote));
             }
@@ -110,23 +113,27 @@ impl Outbox {
         sent
     }
 
-    /// The votes that were sent for later slots than this one.
+    /// The votes that we have sent for slots after `slot`.
     pub(crate) fn sent_after(&self, slot: Slot) -> impl Iterator<Item = Message> {
-        let later = self
-            .votes
+        self.votes
             .iter()
-            .filter(move |((voted, _), own)| own.is_sent && *voted > slot);
-        later.filter_map(|((_, vote), own)| Some(Message::Vote(*vote, own.signature?)))
+            .filter(move |((voted, _), own)| own.is_sent && *voted > slot)
+            .filter_map(|((_, vote), own)| Some(Message::Vote(*vote, own.signature?)))
     }
 
-    /// If a vote goes before it was sent, so do those that rest on it in its window. Their slots are final by now.
+    /// Drops the votes up to `slot`. If one of them was never sent, the rest of its window is dropped too, because
+    /// those votes depend on it. Their slots are final by now.
     pub(crate) fn forget_through(&mut self, slot: Slot) {
-        let unsent = self
+        let last_unsent = self
             .votes
             .iter()
             .rev()
             .find(|((voted, _), own)| *voted <= slot && !own.is_sent);
-        let keep_from = unsent.map_or(slot.next(), |((voted, _), _)| window_of(*voted).end.max(slot.next()));
+        let keep_from = match last_unsent {
+            Some(((voted, _), _)) => window_of(*voted).end.max(slot.next()),
+            None => slot.next(),
+        };
+
         self.unsent_window_end = self.unsent_window_end.max(keep_from);
         self.votes.retain(|(voted, _), _| *voted >= keep_from);
     }
@@ -142,6 +149,7 @@ impl Outbox {
             is_saving || !self.is_dirty,
             "votor: an unsaved vote must have a save under way"
         );
+
         let Some(((slot, vote), own)) = self.votes.last_key_value() else {
             return;
         };

@@ -13,23 +13,25 @@ pub(crate) const FALLBACKS_MAX: usize = 3;
 /// The most certificates of a slot. Reaching it takes over 20 % Byzantine stake, and further ones are refused.
 pub(crate) const CERTIFICATES_MAX: usize = 16;
 
+/// The validators that cast one vote, and their stake.
 #[derive(Default)]
 struct Tally {
     stake: u64,
     signatures: BTreeMap<Rank, Signature>,
 }
 
-/// What is known of a slot. The conflict rules leave a validator at most five votes in it.
+/// The votes and certificates of one slot. The conflict rules allow each validator at most five votes in it.
 #[derive(Default)]
 pub(crate) struct Pool {
     votes: BTreeMap<Vote, Tally>,
     pub(crate) certificates: BTreeMap<Claim, Certificate>,
-    /// Whether the fast path finalized its block, once one of the two has.
+    /// Once the slot's block is final, whether it took the fast path.
     pub(crate) fast: Option<bool>,
 }
 
-/// Whether no correct validator casts both of two different votes in one slot.
+/// Whether two different votes in one slot cannot both come from an honest validator.
 fn conflict(one: Vote, other: Vote) -> bool {
+    // Ordering the pair lets each conflict be listed once.
     match (one.min(other), one.max(other)) {
         (Vote::Notarize(_), Vote::Notarize(_) | Vote::Skip(_))
         | (Vote::Finalize(_), Vote::Skip(_) | Vote::NotarizeFallback(_) | Vote::SkipFallback(_))
@@ -40,14 +42,16 @@ fn conflict(one: Vote, other: Vote) -> bool {
 }
 
 /// Checks a validator's vote against the others that it has cast in the slot.
-pub(crate) fn fits(vote: Vote, earlier: impl Iterator<Item = Vote>) -> Result<(), Refusal> {
-    let is_fallback = |vote: Vote| usize::from(matches!(vote, Vote::NotarizeFallback(_)));
-    let mut fallbacks = is_fallback(vote);
+pub(crate) fn check_conflicts(vote: Vote, earlier: impl Iterator<Item = Vote>) -> Result<(), Refusal> {
+    let is_fallback = |vote: Vote| matches!(vote, Vote::NotarizeFallback(_));
+    let mut fallbacks = usize::from(is_fallback(vote));
     for other in earlier {
         if other == vote {
             return Err(Refusal::Duplicate);
         }
-        fallbacks += is_fallback(other);
+        if is_fallback(other) {
+            fallbacks += 1;
+        }
         if conflict(vote, other) || fallbacks > FALLBACKS_MAX {
             return Err(Refusal::Conflict);
         }
@@ -56,15 +60,17 @@ pub(crate) fn fits(vote: Vote, earlier: impl Iterator<Item = Vote>) -> Result<()
 }
 
 impl Pool {
-    pub(crate) fn admits(&self, rank: Rank, vote: Vote) -> Result<(), Refusal> {
+    /// Checks a vote against those that we have counted for the same rank.
+    pub(crate) fn check_vote(&self, rank: Rank, vote: Vote) -> Result<(), Refusal> {
         let earlier = self
             .votes
             .iter()
-            .filter(|(_, tally)| tally.signatures.contains_key(&rank));
-        fits(vote, earlier.map(|(vote, _)| *vote))
+            .filter(|(_, tally)| tally.signatures.contains_key(&rank))
+            .map(|(vote, _)| *vote);
+        check_conflicts(vote, earlier)
     }
 
-    /// Counts a vote that it [admits](Self::admits).
+    /// Counts a vote that passed [`Self::check_vote`].
     pub(crate) fn count(&mut self, rank: Rank, stake: u64, vote: Vote, signature: Signature) {
         let tally = self.votes.entry(vote).or_default();
         assert!(tally.signatures.insert(rank, signature).is_none(), "a vote counts once");
@@ -79,7 +85,7 @@ impl Pool {
         self.votes.get(&vote).map_or(0, |tally| tally.stake)
     }
 
-    /// The stake behind a claim. Nobody casts both of its votes, so they add up.
+    /// The stake behind a claim. Its plain and its fallback vote conflict, so adding them counts no validator twice.
     pub(crate) fn support(&self, claim: Claim) -> u64 {
         let (plain, fallback) = claim.votes();
         self.stake(plain) + fallback.map_or(0, |vote| self.stake(vote))
@@ -97,7 +103,7 @@ impl Pool {
         self.certificates.contains_key(&claim)
     }
 
-    /// Whether a certificate would tell nothing new.
+    /// Whether a certificate is unnecessary: we have it or a stronger one, or the pool is full.
     pub(crate) fn covers(&self, claim: Claim) -> bool {
         let is_implied =
             matches!(claim, Claim::NotarizeFallback(block) if self.certified().any(|known| known == block));
@@ -119,47 +125,56 @@ impl Pool {
     }
 
     /// Aggregates the votes for a claim, if they have enough stake.
-    pub(crate) fn certify(&self, claim: Claim, ranks: &Ranks, scheme: Scheme) -> Option<Certificate> {
+    pub(crate) fn build_certificate(&self, claim: Claim, ranks: &Ranks, scheme: Scheme) -> Option<Certificate> {
         let is_enough = |stake| ranks.reaches(stake, claim.percent());
         if !is_enough(self.support(claim)) {
             return None;
         }
 
-        let (plain, fallback) = claim.votes();
-        let (signers, signature) = match (
-            self.sum(plain, scheme),
-            fallback.and_then(|vote| self.sum(vote, scheme)),
-        ) {
-            (Some((plain, one)), Some((fallback, other))) => {
-                (Signers::new(plain, fallback), scheme.aggregate([one, other].iter()))
-            }
+        let (plain_vote, fallback_vote) = claim.votes();
+        let plain = self.aggregate(plain_vote, scheme);
+        let fallback = fallback_vote.and_then(|vote| self.aggregate(vote, scheme));
+        let (signers, signature) = match (plain, fallback) {
+            (Some((plain, plain_sum)), Some((fallback, fallback_sum))) => (
+                Signers::new(plain, fallback),
+                scheme.aggregate([plain_sum, fallback_sum].iter()),
+            ),
             (Some((plain, sum)), None) => (Signers::new(plain, Vec::new()), sum),
             (None, Some((fallback, sum))) => (Signers::new(Vec::new(), fallback), sum),
             (None, None) => return None,
         };
-        is_enough(ranks.stake_of(signers.all())).then_some(Certificate {
+
+        // Count again, because a group whose signatures cancel out was left out.
+        if !is_enough(ranks.stake_of(signers.all())) {
+            return None;
+        }
+        Some(Certificate {
             claim,
             signature,
             signers,
         })
     }
 
-    /// The proof that a footer carries for all who cast a vote, if anybody did.
+    /// The footer's reward proof for the validators that cast `vote`, if there are any.
     pub(crate) fn reward_proof(&self, vote: Vote, scheme: Scheme) -> Option<Aggregate> {
-        let (ranks, sum) = self.sum(vote, scheme)?;
+        let (ranks, sum) = self.aggregate(vote, scheme)?;
         Some(Aggregate {
             signature: scheme.compress(&sum),
             signers: Signers::new(ranks, Vec::new()),
         })
     }
 
-    /// Who cast a vote, and the sum of their signatures. Validators can choose BLS keys that cancel out, and no verifier
-    /// accepts a group whose sum is zero. Such a group counts as absent, as in Agave.
-    fn sum(&self, vote: Vote, scheme: Scheme) -> Option<(Vec<Rank>, Signature)> {
+    /// The ranks that cast `vote`, and the sum of their signatures.
+    fn aggregate(&self, vote: Vote, scheme: Scheme) -> Option<(Vec<Rank>, Signature)> {
         let signatures = &self.votes.get(&vote)?.signatures;
         let sum = scheme.aggregate(signatures.values());
-        let is_zero = scheme == Scheme::Bls && sum == scheme.aggregate(std::iter::empty());
-        (!is_zero).then(|| (signatures.keys().copied().collect(), sum))
+
+        // Validators can choose BLS keys that cancel out, and no verifier accepts a group whose sum is zero. Such a
+        // group counts as absent, as in Agave.
+        if scheme == Scheme::Bls && sum == scheme.aggregate(std::iter::empty()) {
+            return None;
+        }
+        Some((signatures.keys().copied().collect(), sum))
     }
 
     /// Checks the pool of a slot whose validators have `total` stake.
@@ -180,38 +195,44 @@ impl Pool {
         );
     }
 
-    /// How far the slot's votes have come. A certificate counts for votes that did not arrive themselves.
+    /// The slot's progress, for reports.
     pub(crate) fn round(&self, slot: Slot, ranks: &Ranks) -> Round {
-        let most = |is_wanted: fn(&Claim) -> bool| {
-            let voted = self.votes.keys().flat_map(|vote| claims_of(*vote)).filter(is_wanted);
-            let certified = self
-                .certificates
-                .values()
-                .filter(|certificate| is_wanted(&certificate.claim));
-            let certified = certified.map(|certificate| ranks.stake_of(certificate.signers.all()));
-            let stake = voted
-                .map(|claim| self.support(claim))
-                .chain(certified)
-                .max()
-                .unwrap_or(0);
-            (u128::from(stake) * 1_000 / u128::from(ranks.total().max(1))) as u16
-        };
-        let mut round = Round {
-            slot: slot.get(),
-            notarize: most(|claim| matches!(claim, Claim::Notarize(_) | Claim::FastFinalize(_))),
-            notarize_fallback: most(|claim| claim.block().is_some()),
-            finalize: most(|claim| matches!(claim, Claim::Finalize(_))),
-            skip: most(|claim| matches!(claim, Claim::Skip(_))),
-            ..Round::default()
-        };
-        round.outcome = match self.fast {
+        let outcome = match self.fast {
             Some(true) => Outcome::Fast,
             Some(false) => Outcome::Slow,
             None if self.certified().next().is_some() => Outcome::Notarized,
             None if self.has(Claim::Skip(slot)) => Outcome::Skipped,
             None => Outcome::Open,
         };
-        round
+        Round {
+            slot: slot.get(),
+            notarize: self.best_permille(ranks, |claim| {
+                matches!(claim, Claim::Notarize(_) | Claim::FastFinalize(_))
+            }),
+            notarize_fallback: self.best_permille(ranks, |claim| claim.block().is_some()),
+            finalize: self.best_permille(ranks, |claim| matches!(claim, Claim::Finalize(_))),
+            skip: self.best_permille(ranks, |claim| matches!(claim, Claim::Skip(_))),
+            outcome,
+        }
+    }
+
+    /// The most stake behind any wanted claim, in thousandths of the total.
+    fn best_permille(&self, ranks: &Ranks, is_wanted: fn(&Claim) -> bool) -> u16 {
+        let mut stake = 0;
+        for claim in self.votes.keys().flat_map(|vote| claims_of(*vote)) {
+            if is_wanted(&claim) {
+                stake = stake.max(self.support(claim));
+            }
+        }
+
+        // A certificate may include votes that never reached us.
+        for certificate in self.certificates.values() {
+            if is_wanted(&certificate.claim) {
+                stake = stake.max(ranks.stake_of(certificate.signers.all()));
+            }
+        }
+
+        (u128::from(stake) * 1_000 / u128::from(ranks.total().max(1))) as u16
     }
 }
 

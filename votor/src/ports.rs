@@ -6,7 +6,7 @@ use sundog_types::{
     alpenglow::{BlockRef, Certificate, Message, Rank, Ranks, Signature, Vote},
 };
 
-/// Who votes in an epoch.
+/// The validators that vote in an epoch.
 #[derive(Clone, Debug)]
 pub struct EpochRanks {
     pub slots: Range<Slot>,
@@ -29,7 +29,7 @@ pub enum Input {
     AbstainThrough(Slot),
     /// A block was replayed, and is valid.
     Block { block: BlockRef, parent: BlockRef },
-    /// All of a block's data is here, but it was not replayed.
+    /// We have all of a block's data, but have not replayed it.
     Parent { block: BlockRef, parent: BlockRef },
     /// A vote with a valid signature.
     Vote {
@@ -39,9 +39,9 @@ pub enum Input {
     },
     /// A valid certificate. `relay` is false if it came in a block, which peers get anyway.
     Certificate { certificate: Certificate, relay: bool },
-    /// The answer to [`Effect::Sign`].
+    /// The response to [`Effect::Sign`].
     Signed { vote: Vote, signature: Signature },
-    /// The answer to [`Effect::Save`].
+    /// The response to [`Effect::Save`].
     Saved { id: u64 },
 }
 
@@ -54,13 +54,13 @@ pub enum Effect {
     Save { id: u64, bytes: Vec<u8> },
     /// Send this to every peer.
     Send(Box<Message>),
-    /// A new vote of this node is durable and was sent.
+    /// A new vote of ours is durable and was sent.
     Voted(Vote),
     /// The window that begins at `slot` may build on `parent`.
     Ready { slot: Slot, parent: BlockRef },
     /// A block is final, with all its ancestors.
     Finalized { block: BlockRef, fast: bool },
-    /// A fallback vote waits for this block's data. Answer with [`Input::Parent`].
+    /// A fallback vote waits for this block's data. Respond with [`Input::Parent`].
     Fetch(BlockRef),
 }
 
@@ -71,8 +71,8 @@ pub enum Refusal {
     Stale,
     /// Its slot is too far ahead, or in an epoch whose stakes are unknown.
     Early,
-    /// It is already here, or something stronger is.
+    /// We already have it, or something stronger.
     Duplicate,
-    /// No correct validator casts both it and an earlier vote of the same sender.
+    /// It conflicts with an earlier vote of the same sender, so an honest validator would not have cast it.
     Conflict,
 }

@@ -2,8 +2,8 @@
 
 use crate::{
     Effect, Votor,
-    pool::{Pool, fits},
-    timers::{each, window_of},
+    pool::{Pool, check_conflicts},
+    timers::{slots_in, window_of},
 };
 use sundog_types::{
     Slot,
@@ -15,12 +15,14 @@ use sundog_types::{
 const FALLBACK_PERCENT: u8 = 100 - FAST_FINALIZE_PERCENT + BYZANTINE_PERCENT;
 
 impl Votor {
-    /// Casts every vote that has become due in a slot, and in the slots after it that waited for those.
-    pub(crate) fn review(&mut self, first: Slot, out: &mut Vec<Effect>) {
-        for slot in each(first..window_of(first).end) {
+    /// Casts every vote that has become due in slot `first`, and in the later slots of its window that waited for
+    /// those.
+    pub(crate) fn try_vote(&mut self, first: Slot, out: &mut Vec<Effect>) {
+        for slot in slots_in(first..window_of(first).end) {
             if !self.may_vote(slot) {
                 continue;
             }
+
             let has_notarized = self.try_notarize(slot, out);
             if self.expired.contains(&slot) && !self.history.has_voted(slot) {
                 self.skip_window(slot, out);
@@ -29,6 +31,8 @@ impl Votor {
                 self.try_finalize(slot, out);
                 self.try_fallbacks(slot, out);
             }
+
+            // The next slot's block may already be replayed, and waiting for our notarize vote in this one.
             if !has_notarized {
                 break;
             }
@@ -41,84 +45,96 @@ impl Votor {
 
     /// Casts a vote unless it repeats or contradicts an earlier one.
     fn cast(&mut self, vote: Vote, out: &mut Vec<Effect>) {
-        if self.may_vote(vote.slot()) && fits(vote, self.history.in_slot(vote.slot())).is_ok() {
+        if self.may_vote(vote.slot()) && check_conflicts(vote, self.history.in_slot(vote.slot())).is_ok() {
             self.history.add(vote);
             self.queue(vote, out);
         }
     }
 
+    /// Notarizes a replayed block, unless we have voted in its slot. Returns whether it did.
     fn try_notarize(&mut self, slot: Slot, out: &mut Vec<Effect>) -> bool {
         if self.history.has_voted(slot) {
             return false;
         }
-        let in_slot = self.blocks.range(
-            BlockRef {
-                slot,
-                ..BlockRef::default()
-            }..,
-        );
-        let mut replayed = in_slot
-            .take_while(|(block, _)| block.slot == slot)
-            .filter(|(_, known)| known.is_replayed);
-        let Some((&block, _)) = replayed.find(|(block, known)| self.is_acceptable(**block, known.parent)) else {
-            return false;
+
+        let first_in_slot = BlockRef {
+            slot,
+            ..BlockRef::default()
         };
+        let votable = self
+            .blocks
+            .range(first_in_slot..)
+            .take_while(|(block, _)| block.slot == slot)
+            .find(|(block, known)| known.is_replayed && self.may_notarize(**block, known.parent));
+        let Some((&block, _)) = votable else { return false };
+
         self.cast(Vote::Notarize(block), out);
         true
     }
 
-    fn is_acceptable(&self, block: BlockRef, parent: BlockRef) -> bool {
-        let follows = if self.begins_window(block.slot) {
+    fn may_notarize(&self, block: BlockRef, parent: BlockRef) -> bool {
+        let has_valid_parent = if self.begins_window(block.slot) {
             self.ready_parents(block.slot).any(|ready| ready == parent)
         } else {
             let is_trusted = self.history.notarized(parent.slot) == Some(parent) || self.is_final(parent);
             parent.slot.next() == block.slot && is_trusted
         };
+
         // A node that replays late still votes for what the others chose, so that it earns its reward.
-        follows || self.has_certificate(Claim::Notarize(block)) || self.is_final(block)
+        has_valid_parent || self.has_certificate(Claim::Notarize(block)) || self.is_final(block)
     }
 
+    /// Votes to finalize once the block that we notarized has a notarize certificate. If we have cast a fallback vote
+    /// in the slot, [`Self::cast`] refuses this one as a conflict.
     fn try_finalize(&mut self, slot: Slot, out: &mut Vec<Effect>) {
-        if self
-            .history
-            .notarized(slot)
-            .is_some_and(|block| self.has_certificate(Claim::Notarize(block)))
-        {
+        let our_block = self.history.notarized(slot);
+        if our_block.is_some_and(|block| self.has_certificate(Claim::Notarize(block))) {
             self.cast(Vote::Finalize(slot), out);
         }
     }
 
     /// Skips the slots of a window that have no vote yet.
     fn skip_window(&mut self, slot: Slot, out: &mut Vec<Effect>) {
-        for slot in each(window_of(slot)) {
+        for slot in slots_in(window_of(slot)) {
             if slot > self.finalized.slot && !self.history.has_voted(slot) {
                 self.cast(Vote::Skip(slot), out);
             }
         }
     }
 
+    /// Casts the notarize fallback and skip fallback votes that have become safe. They only follow our initial vote.
     fn try_fallbacks(&mut self, slot: Slot, out: &mut Vec<Effect>) {
-        let Some((pool, epoch)) = self.pools.get(&slot).zip(self.epoch(slot)) else {
-            return;
-        };
+        let Some(pool) = self.pools.get(&slot) else { return };
+        let Some(epoch) = self.epoch(slot) else { return };
         if !self.history.has_voted(slot) {
             return;
         }
-        let own = self.history.notarized(slot);
-        let others = pool.notarized().filter(|(block, _)| Some(*block) != own);
-        let safe = others.filter(|(_, stake)| is_safe_to_notarize(*stake, pool.stake(Vote::Skip(slot)), &epoch.ranks));
+
+        let our_block = self.history.notarized(slot);
+        let skip_stake = pool.stake(Vote::Skip(slot));
         let mut due = Vec::new();
-        for (block, _) in safe {
-            match self.blocks.get(&block) {
-                _ if self.begins_window(slot) => due.push(Vote::NotarizeFallback(block)),
-                Some(known) if self.is_certified(known.parent) => due.push(Vote::NotarizeFallback(block)),
-                Some(_) => {}
-                None => out.push(Effect::Fetch(block)),
+        for (block, stake) in pool.notarized() {
+            if Some(block) == our_block || !is_safe_to_notarize(stake, skip_stake, &epoch.ranks) {
+                continue;
+            }
+            if self.begins_window(slot) {
+                due.push(Vote::NotarizeFallback(block));
+                continue;
+            }
+
+            // Past a window's first slot, the parent needs a certificate, and only the block's data names its parent.
+            let Some(known) = self.blocks.get(&block) else {
+                out.push(Effect::Fetch(block));
+                continue;
+            };
+            if self.is_certified(known.parent) {
+                due.push(Vote::NotarizeFallback(block));
             }
         }
-        if own.is_some() && is_safe_to_skip(pool, slot, &epoch.ranks) {
+        if our_block.is_some() && is_safe_to_skip(pool, slot, &epoch.ranks) {
             due.push(Vote::SkipFallback(slot));
         }
+
         for vote in due {
             self.skip_window(slot, out);
             self.cast(vote, out);
@@ -128,14 +144,15 @@ impl Votor {
 
 /// The paper's SafeToNotar: so much stake has voted for a block, or to skip, that no other block can be fast-finalized.
 fn is_safe_to_notarize(notarize: u64, skip: u64, ranks: &Ranks) -> bool {
-    let has_correct_voter = ranks.reaches(notarize, BYZANTINE_PERCENT);
+    let has_honest_voter = ranks.reaches(notarize, BYZANTINE_PERCENT);
     ranks.reaches(notarize, FALLBACK_PERCENT)
-        || has_correct_voter && ranks.reaches(notarize + skip, CERTIFICATE_PERCENT)
+        || (has_honest_voter && ranks.reaches(notarize + skip, CERTIFICATE_PERCENT))
 }
 
 /// The paper's SafeToSkip: so much stake has voted against the strongest block that none can be fast-finalized.
 fn is_safe_to_skip(pool: &Pool, slot: Slot, ranks: &Ranks) -> bool {
-    let stakes = || pool.notarized().map(|(_, stake)| stake);
-    let against = pool.stake(Vote::Skip(slot)) + stakes().sum::<u64>() - stakes().max().unwrap_or(0);
+    let notarize_stakes = || pool.notarized().map(|(_, stake)| stake);
+    let strongest = notarize_stakes().max().unwrap_or(0);
+    let against = pool.stake(Vote::Skip(slot)) + notarize_stakes().sum::<u64>() - strongest;
     ranks.reaches(against, FALLBACK_PERCENT)
 }

@@ -19,8 +19,8 @@ impl Votor {
         self.outbox.mark_dirty();
 
         // Within a leader window, we notarize a block either because we notarized its parent, or because it is already
-        // certified. If our vote for the parent was dropped unsent, peers cannot see the first reason. Without the second,
-        // the vote would look like a violation, so we do not send it.
+        // certified. If our vote for the parent was dropped unsent, peers cannot see the first reason. Without the
+        // second, the vote would look like a violation, so we do not send it.
         if let Vote::Notarize(block) = vote
             && self.outbox.follows_unsent_vote(block.slot)
             && !self.has_certificate(Claim::Notarize(block))
@@ -67,7 +67,7 @@ impl Votor {
     fn release(&mut self, now: Now, out: &mut Vec<Effect>) {
         for (vote, signature) in self.outbox.send_ready(out) {
             if let Some(rank) = self.own_rank(vote.slot()) {
-                self.tally(now, (rank, vote, signature), out);
+                self.add_vote(now, rank, vote, signature, out);
             }
         }
     }
@@ -83,7 +83,8 @@ impl Votor {
     /// Cancels the pending repeats, and restarts the timer that detects a stall.
     pub(crate) fn postpone_repeats(&mut self, now: Now) {
         self.outbox.repeats.clear();
-        self.outbox.repeat_at = Some(now.after((TIMEOUT_MARGIN + self.slot_time(self.current)) * 2));
+        let timeout = TIMEOUT_MARGIN + self.slot_time(self.current);
+        self.outbox.repeat_at = Some(now.after(timeout * 2));
     }
 
     /// Sends the next of the [recent](Self::recent) messages again. Votes travel as datagrams, so nothing else makes up

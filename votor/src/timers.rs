@@ -6,7 +6,7 @@ use sundog_types::{Now, Slot, bounded::before, schedule::LEADER_WINDOW_SLOTS};
 /// How long after its slot's end a block may still arrive.
 pub const TIMEOUT_MARGIN: Duration = Duration::from_millis(400);
 /// After this long without finality the network may be slower than the margin allows, so the margin grows.
-const STANDSTILL: Duration = Duration::from_secs(10);
+const STALL_AFTER: Duration = Duration::from_secs(10);
 const MARGIN_MAX: Duration = Duration::from_secs(3_600);
 
 /// The slots of the leader window that contains a slot.
@@ -16,15 +16,17 @@ pub fn window_of(slot: Slot) -> Range<Slot> {
     first..first.saturating_add(LEADER_WINDOW_SLOTS)
 }
 
-pub(crate) fn each(slots: Range<Slot>) -> impl Iterator<Item = Slot> {
+pub(crate) fn slots_in(slots: Range<Slot>) -> impl Iterator<Item = Slot> {
     (slots.start.get()..slots.end.get()).map(Slot::new)
 }
 
+/// The timeout of each slot that is waiting for its block.
 pub(crate) struct Timers {
     /// Only slots above the finalized one have a deadline, and certificates reach only so far beyond that.
     deadlines: BTreeMap<Slot, Now>,
-    /// The end of the newest window that has had deadlines.
-    opened_to: Slot,
+    /// The end of the newest window whose timers were started.
+    started_until: Slot,
+    /// [`TIMEOUT_MARGIN`], or more during a stall.
     margin: Duration,
     finalized_at: Now,
     /// Slots before this one time out by this time at the latest.
@@ -35,25 +37,31 @@ impl Timers {
     pub(crate) const fn new(now: Now) -> Self {
         Self {
             deadlines: BTreeMap::new(),
-            opened_to: Slot::ZERO,
+            started_until: Slot::ZERO,
             margin: TIMEOUT_MARGIN,
             finalized_at: now,
             early: None,
         }
     }
 
-    /// Sets the deadlines from `first` to the end of its window, unless that window or a later one has had them.
-    pub(crate) fn open(&mut self, now: Now, first: Slot, slot_time: Duration) {
+    /// Sets the deadlines from `first` to the end of its window, unless that window or a later one was already started.
+    pub(crate) fn start_window(&mut self, now: Now, first: Slot, slot_time: Duration) {
         let window = window_of(first);
-        if window.end <= self.opened_to {
+        if window.end <= self.started_until {
             return;
         }
-        self.opened_to = window.end;
-        if now.since(self.finalized_at) >= STANDSTILL {
+        self.started_until = window.end;
+
+        if now.since(self.finalized_at) >= STALL_AFTER {
             self.margin = (self.margin + self.margin / 20).min(MARGIN_MAX);
         }
-        for (slot, place) in each(window).zip(1..).filter(|(slot, _)| *slot >= first) {
-            self.deadlines.insert(slot, now.after(self.margin + slot_time * place));
+
+        // A slot's deadline depends on its position in the whole window, even if we join in the middle.
+        for (slot, position) in slots_in(window).zip(1..) {
+            if slot >= first {
+                self.deadlines
+                    .insert(slot, now.after(self.margin + slot_time * position));
+            }
         }
         if let Some((end, at)) = self.early {
             self.expire_early(end, at);
@@ -78,7 +86,8 @@ impl Timers {
         }
     }
 
-    pub(crate) fn finalized(&mut self, now: Now, slot: Slot) {
+    /// Cancels the timers up to a final slot, and resets the margin.
+    pub(crate) fn on_finalized(&mut self, now: Now, slot: Slot) {
         self.deadlines = self.deadlines.split_off(&slot.next());
         self.margin = TIMEOUT_MARGIN;
         self.finalized_at = now;

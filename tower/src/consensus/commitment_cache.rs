@@ -38,16 +38,20 @@ impl BlockCommitmentCache {
     /// our saved tower, which is usually ahead of the account.
     pub(super) fn aggregate<T>(&mut self, block: &Block, forks: &Forks<T>, ours: Option<(Pubkey, Slot)>) {
         let roots = block.votes.iter().filter_map(|voter| {
-            let saved_root = ours
-                .filter(|(account, _)| *account == voter.vote_account)
-                .map(|(_, root)| root);
-            Some((voter.stake, voter.root.map(Slot::new).max(saved_root)?))
+            let mut root = voter.root.map(Slot::new);
+            if let Some((our_account, saved_root)) = ours
+                && our_account == voter.vote_account
+            {
+                root = root.max(Some(saved_root));
+            }
+            Some((voter.stake, root?))
         });
         let Some(root) = supermajority_root(roots, block.total_stake) else {
             return;
         };
 
-        // A slot below our root has left the tree, but it must be an ancestor, because this fork's bank has it as a root.
+        // A slot below our root has left the tree, but it must be an ancestor, because this fork's bank has it as a
+        // root.
         if root > self.supermajority_root && (root <= forks.root() || forks.is_ancestor(root, block.slot)) {
             self.supermajority_root = root;
         }
@@ -81,7 +85,8 @@ mod tests {
 
     #[test]
     fn the_confirmed_slot_never_moves_backward() {
-        let (mut cache, mut out) = (BlockCommitmentCache::new(slot(0)), Vec::new());
+        let mut cache = BlockCommitmentCache::new(slot(0));
+        let mut out = Vec::new();
         for block in [2, 1, 2].map(key) {
             cache.confirm(block, &mut out);
         }
@@ -96,7 +101,8 @@ mod tests {
 
     #[test]
     fn a_slot_is_finalized_once_both_we_and_a_supermajority_have_rooted_it() {
-        let (mut cache, mut out) = (BlockCommitmentCache::new(slot(0)), Vec::new());
+        let mut cache = BlockCommitmentCache::new(slot(0));
+        let mut out = Vec::new();
         let mut tip = block(5, 4);
         tip.votes[2].root = Some(4);
         cache.aggregate(&tip, chain(5).forks(), Some((account(1), slot(2))));

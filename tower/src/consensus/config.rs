@@ -20,13 +20,13 @@ pub struct ConsensusConfig {
 /// voting rules are broken and conflicting blocks get rooted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Checks {
-    /// No vote while an earlier one forbids it.
+    /// Never vote against an unexpired lockout.
     pub lockout: bool,
-    /// No vote that buries an earlier one deep while too little stake supports that one.
+    /// Never deepen a lockout past the threshold depth while too little stake supports it.
     pub threshold: bool,
-    /// No vote that leaves the last vote's fork without a switch proof.
+    /// Never leave the last vote's fork without a switch proof.
     pub switch: bool,
-    /// No vote for a block built on one of ours that has not propagated.
+    /// Never vote for a descendant of our block before that block has propagated.
     pub propagation: bool,
 }
 

@@ -1,4 +1,5 @@
-//! Slots in which our block may not be the cluster's: Agave's `DuplicateSlotsTracker`, in `cluster_slot_state_verifier`.
+//! Slots in which our block may not be the cluster's: Agave's `DuplicateSlotsTracker`, in
+//! `cluster_slot_state_verifier`.
 //!
 //! A duplicate proof, the result of replay and the cluster's votes can arrive in any order, so the tracker remembers
 //! the first two until the slot is rooted. It also remembers our last vote's fork if we have to purge it.
@@ -70,7 +71,9 @@ impl DuplicateSlotsTracker {
             return;
         }
 
-        if let Some(last_vote) = last_vote.filter(|voted| forks.is_on_fork(slot, *voted)) {
+        if let Some(last_vote) = last_vote
+            && forks.is_on_fork(slot, last_vote)
+        {
             let ancestors = forks.ancestors(slot).collect_set();
             self.purged_vote = Some(PurgedVote {
                 slot: last_vote,
@@ -78,7 +81,9 @@ impl DuplicateSlotsTracker {
                 duplicate: slot,
                 is_proven,
             });
-        } else if let Some(vote) = self.purged_vote.as_mut().filter(|vote| vote.ancestors.contains(&slot)) {
+        } else if let Some(vote) = &mut self.purged_vote
+            && vote.ancestors.contains(&slot)
+        {
             // Our fork left the cluster's earlier than we thought.
             vote.ancestors.retain(|ancestor| *ancestor < slot);
             vote.duplicate = slot;
@@ -120,7 +125,8 @@ mod tests {
 
     #[test]
     fn a_repair_is_requested_once_for_each_dump() {
-        let (mut tracker, mut out) = (DuplicateSlotsTracker::default(), Vec::new());
+        let mut tracker = DuplicateSlotsTracker::default();
+        let mut out = Vec::new();
         tracker.dump_then_repair(key(1), &mut out);
         tracker.dump_then_repair(key(1), &mut out);
         assert_eq!(out.len(), 1);

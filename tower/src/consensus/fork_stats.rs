@@ -56,31 +56,34 @@ impl ForkStats {
         let stakes = || voters().map(|voter| (voter.vote_account, voter.stake));
         let has_parent_stakes = stakes().count() == parent.stakes.len()
             && stakes().all(|(voter, stake)| parent.stakes.get(&voter) == Some(&stake));
+        let stakes = if has_parent_stakes {
+            Arc::clone(&parent.stakes)
+        } else {
+            Arc::new(stakes().collect())
+        };
+
+        let latest_leader_slot = if block.mine {
+            Some(block.slot)
+        } else {
+            parent.latest_leader_slot
+        };
+        let our_vote_state = block
+            .votes
+            .iter()
+            .find(|voter| Some(voter.vote_account) == vote_account);
 
         Self {
             bank_hash: block.hash,
             block_id: block.block_id,
             leader: block.leader,
             is_our_block: block.mine,
-            latest_leader_slot: if block.mine {
-                Some(block.slot)
-            } else {
-                parent.latest_leader_slot
-            },
+            latest_leader_slot,
             block_height: parent.block_height + 1,
             voted_stakes,
             lockout_intervals,
-            stakes: if has_parent_stakes {
-                Arc::clone(&parent.stakes)
-            } else {
-                Arc::new(stakes().collect())
-            },
+            stakes,
             total_stake: block.total_stake,
-            our_vote_state: block
-                .votes
-                .iter()
-                .find(|voter| Some(voter.vote_account) == vote_account)
-                .cloned(),
+            our_vote_state: our_vote_state.cloned(),
         }
     }
 

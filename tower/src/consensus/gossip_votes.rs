@@ -24,11 +24,11 @@ impl LatestGossipVotes {
 
     /// The votes whose blocks have not been pruned or purged since.
     pub(super) fn in_tree(&self, progress: &ProgressMap) -> BTreeMap<Pubkey, Slot> {
-        let votes = self
-            .0
+        self.0
             .iter()
-            .filter(|(_, block)| progress.key_of(block.0) == Some(**block));
-        votes.map(|(voter, (slot, _))| (*voter, *slot)).collect()
+            .filter(|(_, block)| progress.key_of(block.0) == Some(**block))
+            .map(|(voter, (slot, _))| (*voter, *slot))
+            .collect()
     }
 
     pub(super) fn retain(&mut self, keep: impl Fn(&Pubkey, Slot) -> bool) {

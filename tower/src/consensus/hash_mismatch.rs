@@ -1,8 +1,8 @@
 //! Detects that we replayed a block to a different bank hash than the cluster did.
 //!
-//! Two bank hashes for one slot mean either a duplicate block, which repair resolves, or two results for the same block,
-//! which it cannot. Agave treats both alike: `dump_then_repair_correct_slots` retries, and eventually panics. We tell
-//! them apart by the block ID in each vote, and stop voting while a mismatch lasts.
+//! Two bank hashes for one slot mean either a duplicate block, which repair resolves, or two results for the same
+//! block, which it cannot. Agave treats both alike: `dump_then_repair_correct_slots` retries, and eventually panics. We
+//! tell them apart by the block ID in each vote, and stop voting while a mismatch lasts.
 
 use super::{gossip_votes::LatestGossipVotes, progress_map::ProgressMap};
 use crate::commitment::{Commitment, Level, is_superminority};
@@ -64,7 +64,8 @@ impl MismatchDetector {
                 continue;
             }
 
-            let is_overdue = evidence.progress.forks().slots().next_back() >= Some(slot.saturating_add(GRACE_SLOTS));
+            let newest_slot = evidence.progress.forks().slots().next_back();
+            let is_overdue = newest_slot >= Some(slot.saturating_add(GRACE_SLOTS));
             let is_decisive = dispute.stake as f64 > dispute.total as f64 * DECISIVE_SHARE;
             if is_overdue || is_decisive {
                 let mismatch = evidence.first_disputed_ancestor(slot).unwrap_or(dispute);
@@ -92,12 +93,14 @@ impl Evidence<'_> {
     /// The other bank hash that more than a third of the stake computed for our version of `slot`, if there is one.
     /// A vote is for our version if it carries our block ID, or `other_id`.
     fn dispute(&self, slot: Slot, other_id: Option<Hash>) -> Option<Divergence> {
-        let stats = self
-            .progress
-            .forks()
-            .get(slot)
-            .filter(|stats| stats.block_id != Hash::default())?;
-        let (stakes, total) = (self.commitment.electorate(slot), self.commitment.total(slot));
+        let stats = self.progress.forks().get(slot)?;
+        // Without a block ID, we cannot tell a mismatch from a duplicate block.
+        if stats.block_id == Hash::default() {
+            return None;
+        }
+
+        let stakes = self.commitment.electorate(slot);
+        let total = self.commitment.total(slot);
         let is_our_version = |id| id == stats.block_id || Some(id) == other_id;
         let is_leader = |voter| {
             stakes
@@ -107,17 +110,16 @@ impl Evidence<'_> {
         };
 
         let tally = |theirs| {
-            // A leader's vote has no block ID, so it counts once another vote ties its bank hash to our version. If that
-            // vote is a lie, both validators are Byzantine, and together they hold less than a third.
+            // A leader's vote has no block ID, so it counts once another vote ties its bank hash to our version. If
+            // that vote is a lie, both validators are Byzantine, and together they hold less than a third.
             let votes = || self.commitment.voters(slot, theirs);
             let counts_leader = votes().any(|(_, id)| id == stats.block_id);
-            let votes = votes().filter(|(voter, id)| is_our_version(*id) || (counts_leader && is_leader(*voter)));
+            let voters: Vec<Pubkey> = votes()
+                .filter(|(voter, id)| is_our_version(*id) || (counts_leader && is_leader(*voter)))
+                .map(|(voter, _)| *voter)
+                .filter(|voter| !self.has_retracted(voter, slot))
+                .collect();
 
-            let voters = Vec::from_iter(
-                votes
-                    .map(|(voter, _)| *voter)
-                    .filter(|voter| !self.has_retracted(voter, slot)),
-            );
             let stake = voters
                 .iter()
                 .map(|voter| stakes.of_vote_account(voter))
@@ -134,36 +136,38 @@ impl Evidence<'_> {
 
         let other_hashes = self.commitment.versions(slot).filter(|hash| *hash != stats.bank_hash);
         let heaviest = other_hashes.map(tally).max_by_key(|dispute| dispute.stake)?;
-        is_superminority(heaviest.stake, total).then_some(heaviest)
+        if !is_superminority(heaviest.stake, total) {
+            return None;
+        }
+        Some(heaviest)
     }
 
     /// Every descendant inherits a wrong bank hash, so the oldest dispute is the one to debug. The block ID of `slot`
     /// already commits to its ancestors, so their votes also count with the default ID.
     fn first_disputed_ancestor(&self, slot: Slot) -> Option<Divergence> {
-        let unrooted = self
-            .progress
+        self.progress
             .forks()
             .ancestors(slot)
-            .filter(|slot| *slot > self.progress.root());
-        unrooted
+            .filter(|slot| *slot > self.progress.root())
             .filter_map(|slot| self.dispute(slot, Some(Hash::default())))
             .last()
     }
 
     fn is_still_disputed(&self, mismatch: &Divergence) -> bool {
+        // The electorates of epochs before the root's are gone.
         let stakes = self.commitment.electorate(mismatch.slot.max(self.progress.root()));
-        let retracted = mismatch
-            .voters
-            .iter()
-            .filter(|voter| self.has_retracted(voter, mismatch.slot));
-        let remaining = retracted
-            .map(|voter| stakes.of_vote_account(voter))
-            .fold(mismatch.stake, u64::saturating_sub);
+
+        let mut remaining = mismatch.stake;
+        for voter in &mismatch.voters {
+            if self.has_retracted(voter, mismatch.slot) {
+                remaining = remaining.saturating_sub(stakes.of_vote_account(voter));
+            }
+        }
         is_superminority(remaining, mismatch.total)
     }
 
-    /// Whether a vote for another bank hash in `slot` is outdated: the voter has since voted for one of our banks, or it
-    /// is our own vote from before a restart.
+    /// Whether a vote for another bank hash in `slot` is outdated: the voter has since voted for one of our banks, or
+    /// it is our own vote from before a restart.
     fn has_retracted(&self, voter: &Pubkey, slot: Slot) -> bool {
         self.gossip_votes.has_voted_after(voter, slot) || Some(*voter) == self.vote_account
     }
@@ -183,12 +187,11 @@ mod tests {
 
     impl Node {
         fn new() -> Self {
-            let (detector, gossip_votes) = Default::default();
             Self {
-                detector,
+                detector: MismatchDetector::default(),
                 progress: chain(0),
                 commitment: commitment(),
-                gossip_votes,
+                gossip_votes: LatestGossipVotes::default(),
             }
         }
 

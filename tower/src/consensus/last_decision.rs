@@ -63,7 +63,9 @@ impl LastDecision {
             Verdict::Abstain(Abstain::NotNewer { .. }) => return,
             Verdict::Abstain(why) => why,
         };
-        if self.abstained.replace((candidate, why.name())) != Some((candidate, why.name())) {
+        let abstained = Some((candidate, why.name()));
+        if self.abstained != abstained {
+            self.abstained = abstained;
             *metrics.abstained.entry(why.name()).or_default() += 1;
             out.push(Effect::Abstained { slot: candidate, why });
         }
@@ -87,14 +89,14 @@ mod tests {
 
     #[test]
     fn a_failed_switch_is_reported_once_and_retried_after_an_interval() {
-        let (mut last, mut out) = (LastDecision::new(key(0)), Vec::new());
+        let mut last = LastDecision::new(key(0));
+        let mut out = Vec::new();
         let why = |stake| Abstain::Switch { stake, total: 100 };
         for stake in [10, 20] {
-            let (switch, vote) = (Switch::Failed { stake, total: 100 }, Verdict::Abstain(why(stake)));
             let decision = Decision {
                 best: key(9),
-                switch,
-                vote,
+                switch: Switch::Failed { stake, total: 100 },
+                vote: Verdict::Abstain(why(stake)),
                 build_on: key(3),
                 reset: Reset::OwnFork,
             };

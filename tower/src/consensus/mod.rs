@@ -1,7 +1,7 @@
 //! The consensus machine: frozen banks and votes go in, and our votes, roots and resets come out.
 //!
-//! [`Consensus`] is the deciding half of Agave's `ReplayStage`. It routes each input (`replay.rs`) between parts that own
-//! their state. The voting rules are pure functions over those parts (`select.rs`).
+//! [`Consensus`] is the deciding half of Agave's `ReplayStage`. It routes each input (`replay.rs`) between parts that
+//! own their state. The voting rules are pure functions over those parts (`select.rs`).
 //!
 //! | file | owns | in Agave |
 //! |---|---|---|
@@ -74,9 +74,8 @@ pub struct Consensus {
 }
 
 impl Consensus {
-    /// A machine that starts at a rooted block. Without a vote account it follows without
-    /// voting. `saved` is what [`SavedTower::decode`] read; without it, [`ConsensusConfig::start`] says whether it may vote
-    /// at once.
+    /// A machine that starts at a rooted block. Without a vote account, it follows the chain without voting. `saved` is
+    /// what [`SavedTower::decode`] read. Without it, [`ConsensusConfig::start`] says whether we may vote at once.
     #[must_use]
     pub fn new(
         config: ConsensusConfig,
@@ -87,7 +86,8 @@ impl Consensus {
     ) -> Self {
         assert!(config.max_blocks >= 64, "a tree that holds no full tower is of no use");
         let root_fork = root_fork.into();
-        let root @ (root_slot, _) = root_fork.root();
+        let root = root_fork.root();
+        let (root_slot, _) = root;
 
         Self {
             config,
@@ -105,8 +105,8 @@ impl Consensus {
         }
     }
 
-    /// Whether later votes must also pass the vote threshold at depth five. A fork that the cluster has not adopted then
-    /// locks us out for at most 32 slots instead of 256 (protocol/epochs.md#the-reserve).
+    /// Whether later votes must also pass the vote threshold at depth five. A fork that the cluster has not adopted
+    /// then locks us out for at most 32 slots instead of 256 (protocol/epochs.md#the-reserve).
     pub const fn keep_lockouts_short(&mut self, is_on: bool) {
         self.keeps_lockouts_short = is_on;
     }
@@ -182,12 +182,13 @@ impl Consensus {
     /// have propagated, unless it is so recent that it may still be on its way.
     #[must_use]
     pub fn may_build(&self, parent: Slot, slot: Slot) -> bool {
-        let is_recent = |ours: Slot| {
-            slot.since(ours)
-                .is_none_or(|distance| distance.get() < LEADER_WINDOW_SLOTS)
+        let Some(ours) = self.newest_own(parent) else {
+            return true;
         };
-        self.newest_own(parent)
-            .is_none_or(|ours| is_recent(ours) || self.is_propagated(ours))
+        let is_recent = slot
+            .since(ours)
+            .is_none_or(|distance| distance.get() < LEADER_WINDOW_SLOTS);
+        is_recent || self.is_propagated(ours)
     }
 
     /// Our latest block on the fork that we build on, if it has not propagated and is due for a retransmit
@@ -226,10 +227,9 @@ impl Consensus {
         if is_replayed || self.duplicates.slots().contains(&slot) {
             return Some((hash, None));
         }
-        Some((
-            hash,
-            self.commitment.block_id_with_leader((slot, hash), leader, stored_id),
-        ))
+
+        let block_id = self.commitment.block_id_with_leader((slot, hash), leader, stored_id);
+        Some((hash, block_id))
     }
 
     /// Whether we have yet to replay the latest block that was duplicate-confirmed [`STRANDED_SLOTS`] before `slot`, or
@@ -238,13 +238,18 @@ impl Consensus {
         let earlier = self
             .commitment
             .latest_duplicate_confirmed_through(slot.saturating_sub(STRANDED_SLOTS));
-        let earlier = earlier.filter(|(slot, _)| *slot > self.root());
-        if earlier.is_some_and(|block| self.progress.key_of(block.0) != Some(block)) {
-            return true;
+
+        let mut last_replayed = self.root();
+        if let Some((earlier_slot, _)) = earlier
+            && earlier_slot > self.root()
+        {
+            if self.progress.key_of(earlier_slot) != earlier {
+                return true;
+            }
+            last_replayed = earlier_slot;
         }
 
         // After a long partition, gossip has only the newest votes, and a halted cluster casts no more.
-        let last_replayed = earlier.map_or(self.root(), |(slot, _)| slot);
         slot > last_replayed.saturating_add(2 * STRANDED_SLOTS)
     }
 
@@ -265,15 +270,15 @@ impl Consensus {
     #[must_use]
     pub fn newest_chosen_on(&self, slot: Slot) -> Option<Slot> {
         let forks = self.progress.forks();
-        let later = forks
+        let is_confirmed = |slot| match self.progress.key_of(slot) {
+            Some((_, hash)) => self.commitment.duplicate_confirmed_hash(slot) == Some(hash),
+            None => false,
+        };
+        forks
             .slots()
             .rev()
             .take_while(|later| *later > slot)
-            .filter_map(|slot| self.progress.key_of(slot));
-        let confirmed = later.filter(|(slot, hash)| self.commitment.duplicate_confirmed_hash(*slot) == Some(*hash));
-        confirmed
-            .map(|(slot, _)| slot)
-            .find(|later| forks.is_ancestor(slot, *later))
+            .find(|later| is_confirmed(*later) && forks.is_ancestor(slot, *later))
     }
 }
 

@@ -24,14 +24,10 @@ impl OptimisticConfirmationVerifier {
         let above_root = self.unchecked.split_off(&(root.next(), Hash::default()));
         let up_to_root = std::mem::replace(&mut self.unchecked, above_root);
 
-        let rooted_version = move |slot| {
-            progress
-                .key_of(slot)
-                .filter(|_| progress.forks().is_on_fork(slot, root))
-        };
-        up_to_root
-            .into_iter()
-            .filter(move |block| rooted_version(block.0) != Some(*block))
+        up_to_root.into_iter().filter(move |&(slot, hash)| {
+            let is_rooted = progress.key_of(slot) == Some((slot, hash)) && progress.forks().is_on_fork(slot, root);
+            !is_rooted
+        })
     }
 
     pub(super) fn len(&self) -> usize {

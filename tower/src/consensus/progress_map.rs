@@ -27,15 +27,12 @@ pub(super) struct LastVote {
 
 impl ProgressMap {
     pub(super) fn new(root @ (slot, bank_hash): BlockKey) -> Self {
-        let forks = Forks::new(
-            slot,
-            ForkStats {
-                bank_hash,
-                ..ForkStats::default()
-            },
-        );
+        let stats = ForkStats {
+            bank_hash,
+            ..ForkStats::default()
+        };
         Self {
-            forks,
+            forks: Forks::new(slot, stats),
             fork_choice: ForkChoice::new(root),
             propagation: Propagation::default(),
         }
@@ -70,22 +67,23 @@ impl ProgressMap {
 
     /// Locates the tower's last vote. A vote at or below the root is `None`, because there is no fork left to leave.
     pub(super) fn last_vote(&self, tower: &Tower) -> Option<LastVote> {
-        let slot = tower.lockouts().last_voted().filter(|&slot| slot > self.root())?;
+        let slot = tower.lockouts().last_voted()?;
+        if slot <= self.root() {
+            return None;
+        }
 
         // A restored tower may not know the bank hash that it voted for. Any version matches then.
-        let voted_hash = tower
-            .last_vote()
-            .map(|vote| vote.hash)
-            .filter(|hash| *hash != Hash::default());
+        let voted_hash = tower.last_vote().map_or(Hash::default(), |vote| vote.hash);
         let block = self
             .key_of(slot)
-            .filter(|(_, hash)| voted_hash.is_none_or(|voted| voted == *hash));
+            .filter(|(_, hash)| voted_hash == Hash::default() || voted_hash == *hash);
         Some(LastVote { slot, block })
     }
 
     /// Our latest vote in the bank of `tip`.
     pub(super) fn my_latest_landed_vote(&self, tip: Slot) -> Option<Slot> {
-        latest_vote(self.forks.get(tip)?.our_vote_state.as_ref()?)
+        let our_vote_state = self.forks.get(tip)?.our_vote_state.as_ref()?;
+        latest_vote(our_vote_state)
     }
 
     /// Checks that a block is new and extends the tree.
@@ -110,14 +108,15 @@ impl ProgressMap {
     pub(super) fn insert(&mut self, now: Now, block: &Block, vote_account: Option<Pubkey>) {
         let parent = self.forks.get_mut(block.parent).expect("the parent was checked");
         let stats = ForkStats::new(block, parent, vote_account);
+        // Only fork tips keep their lockouts.
         parent.lockout_intervals = Vec::new();
 
         self.forks.insert(block.slot, block.parent, stats);
         self.fork_choice
             .add((block.slot, block.hash), (block.parent, block.parent_hash));
         if block.mine {
-            self.propagation
-                .watch(now, block.slot, self.latest_leader_slot(block.parent));
+            let prev_leader_slot = self.latest_leader_slot(block.parent);
+            self.propagation.track(now, block.slot, prev_leader_slot);
         }
     }
 
@@ -159,6 +158,8 @@ impl ProgressMap {
             .slots()
             .filter(|other| self.forks.is_on_fork(slot, *other))
             .collect_set();
+
+        // In descending order, each block is a leaf by the time that its turn comes.
         for &leaf in purged.iter().rev() {
             self.remove_leaf(leaf);
         }
@@ -177,13 +178,15 @@ impl ProgressMap {
     /// Adds each staked validator's latest vote in a new bank to fork choice, and returns those votes.
     pub(super) fn add_landed_votes(&mut self, block: &Block, commitment: &Commitment) -> Vec<(Pubkey, BlockKey)> {
         // Vote accounts store no bank hashes, but the vote program checked each vote against this fork's SlotHashes.
-        let voted_block = |voter: &VoterState| Some((voter.vote_account, self.key_of(latest_vote(voter)?)?));
-        let mut votes: Vec<_> = block
-            .votes
-            .iter()
-            .filter(|voter| voter.stake > 0)
-            .filter_map(voted_block)
-            .collect();
+        let mut votes = Vec::new();
+        for voter in &block.votes {
+            if voter.stake > 0
+                && let Some(slot) = latest_vote(voter)
+                && let Some(voted) = self.key_of(slot)
+            {
+                votes.push((voter.vote_account, voted));
+            }
+        }
 
         // Walk the fork once for all voters, because a delinquent validator's vote can be far down.
         let oldest = votes.iter().map(|(_, (slot, _))| *slot).min().unwrap_or(block.slot);
@@ -219,7 +222,10 @@ impl ProgressMap {
     /// Marks a block and its ancestors as duplicate-confirmed. Returns whether that is news.
     pub(super) fn mark_duplicate_confirmed(&mut self, block: BlockKey) -> bool {
         // Marking walks the block's whole subtree, so do not repeat it for every further vote.
-        !self.fork_choice.is_confirmed(&block) && !self.fork_choice.mark_valid(&block).is_empty()
+        if self.fork_choice.is_confirmed(&block) {
+            return false;
+        }
+        !self.fork_choice.mark_valid(&block).is_empty()
     }
 
     /// The latest ancestor of `tip` that has more than 52% of the stake on it or its descendants
@@ -231,11 +237,12 @@ impl ProgressMap {
         let stats = self.forks.get(tip)?;
         let is_enough = |stake| exceeds(stake, stats.total_stake, DUPLICATE);
 
-        let voted = stats
+        // First go by the unexpired votes in the tip's bank.
+        let latest_with_enough = stats
             .voted_stakes
             .keys()
             .rfind(|slot| is_enough(stats.voted_stake(**slot)));
-        let by_lockouts = voted.and_then(|voted| self.forks.ancestors(tip).find(|slot| slot <= voted));
+        let by_lockouts = latest_with_enough.and_then(|voted| self.forks.ancestors(tip).find(|slot| slot <= voted));
 
         // When blocks are rare, every vote can expire before the next one arrives. Fork choice still has those votes.
         let has_enough_weight = |block| is_enough(self.fork_choice.stake_behind(&block));
@@ -254,10 +261,11 @@ impl ProgressMap {
 
     /// The latest unrooted block that we produced on the fork that ends in `tip`.
     pub(super) fn latest_leader_slot(&self, tip: Slot) -> Option<Slot> {
-        self.forks
-            .get(tip)?
-            .latest_leader_slot
-            .filter(|slot| *slot > self.root())
+        let slot = self.forks.get(tip)?.latest_leader_slot?;
+        if slot <= self.root() {
+            return None;
+        }
+        Some(slot)
     }
 
     /// Checks that more than a third of the stake has our latest block on the fork that ends in `tip`.
@@ -265,7 +273,7 @@ impl ProgressMap {
         let Some(leader_slot) = self.latest_leader_slot(tip) else {
             return Ok(());
         };
-        let Some((stake, total)) = self.propagation.lacking(leader_slot) else {
+        let Some((stake, total)) = self.propagation.pending_stake(leader_slot) else {
             return Ok(());
         };
         Err(Abstain::Propagation {
@@ -278,20 +286,25 @@ impl ProgressMap {
     /// Records that `voter` has `slot`, and therefore our blocks below it. Returns whether that made the latest of them
     /// propagated.
     pub(super) fn update_propagation(&mut self, slot: Slot, voter: &Pubkey, commitment: &Commitment) -> bool {
-        let is_waiting = |leader_slot: &Slot| self.propagation.lacking(*leader_slot).is_some();
-        let Some(leader_slot) = self.latest_leader_slot(slot).filter(is_waiting) else {
+        let Some(leader_slot) = self.latest_leader_slot(slot) else {
             return false;
         };
+        if self.propagation.pending_stake(leader_slot).is_none() {
+            return false;
+        }
 
         self.propagation
-            .support(leader_slot, voter, commitment.electorate(leader_slot));
-        self.propagation.lacking(leader_slot).is_none()
+            .add_voter(leader_slot, voter, commitment.electorate(leader_slot));
+        self.propagation.pending_stake(leader_slot).is_none()
     }
 
     /// Our latest block on the fork that ends in `tip`, if it has not propagated and is due for a retransmit.
     pub(super) fn poll_retransmit(&mut self, now: Now, tip: Slot) -> Option<Slot> {
-        self.latest_leader_slot(tip)
-            .filter(|slot| self.propagation.resend(now, *slot))
+        let leader_slot = self.latest_leader_slot(tip)?;
+        if !self.propagation.poll_retransmit(now, leader_slot) {
+            return None;
+        }
+        Some(leader_slot)
     }
 
     pub(super) fn check_invariants(&self, max_blocks: usize) {
@@ -358,7 +371,8 @@ mod tests {
         assert_eq!(progress.purge(slot(2)), [slot(2), slot(4)].into());
         progress.check_invariants(3);
         let lockouts = &progress.forks.get(slot(1)).unwrap().lockout_intervals;
-        assert_eq!(Vec::from_iter(lockouts.iter().map(|lockout| lockout.start)), [slot(1)]);
+        let voted_slots: Vec<Slot> = lockouts.iter().map(|lockout| lockout.start).collect();
+        assert_eq!(voted_slots, [slot(1)]);
     }
 
     #[test]

@@ -58,8 +58,8 @@ impl Consensus {
     fn insert_block(&mut self, now: Now, block: &Block) -> Result<(), DropReason> {
         self.progress.check_insert(block)?;
         if self.progress.forks().len() >= self.config.max_blocks {
-            self.progress
-                .evict_leaf(self.voting.tower(), [block.parent, self.reset_block().0])?;
+            let in_use = [block.parent, self.reset_block().0];
+            self.progress.evict_leaf(self.voting.tower(), in_use)?;
             self.metrics.evicted += 1;
         }
 
@@ -74,6 +74,7 @@ impl Consensus {
         Ok(())
     }
 
+    /// Our vote account, unless this bank gives it to another identity.
     fn our_account_in(&self, block: &Block) -> Option<Pubkey> {
         if block.is_hot_spare {
             None
@@ -92,8 +93,11 @@ impl Consensus {
             self.gossip_votes.record(*voter, (slot, hash));
             self.progress.update_propagation(slot, voter, &self.commitment);
         }
-        if let Some(leader) = our_account.filter(|_| block.mine) {
-            self.progress.update_propagation(slot, &leader, &self.commitment);
+        // We have our own block without voting for it, so our stake counts toward its propagation at once.
+        if block.mine
+            && let Some(our_account) = our_account
+        {
+            self.progress.update_propagation(slot, &our_account, &self.commitment);
         }
 
         // A block that we dumped or evicted regains the weight of its votes.
@@ -106,19 +110,16 @@ impl Consensus {
                 self.check_slot_agrees_with_cluster(voted, out);
             }
         }
-        if let Some(ancestor) = self
-            .progress
-            .duplicate_confirmed_ancestor(slot, self.duplicates.slots())
-        {
+
+        let duplicates = self.duplicates.slots();
+        if let Some(ancestor) = self.progress.duplicate_confirmed_ancestor(slot, duplicates) {
             self.progress.mark_duplicate_confirmed(ancestor);
         }
 
         // The cluster may already have confirmed this block, or another version of it.
         self.check_slot_agrees_with_cluster((slot, hash), out);
-        if let Some(other_hash) = self
-            .commitment
-            .duplicate_confirmed_hash(slot)
-            .filter(|other| *other != hash)
+        if let Some(other_hash) = self.commitment.duplicate_confirmed_hash(slot)
+            && other_hash != hash
         {
             self.check_slot_agrees_with_cluster((slot, other_hash), out);
         }
@@ -128,11 +129,8 @@ impl Consensus {
             self.voting.observe(vote_state, &self.progress, &mut self.metrics);
         }
 
-        self.commitment_cache.aggregate(
-            block,
-            self.progress.forks(),
-            our_account.zip(self.voting.durable_root()),
-        );
+        let our_root = our_account.zip(self.voting.durable_root());
+        self.commitment_cache.aggregate(block, self.progress.forks(), our_root);
     }
 
     fn on_gossip_vote(&mut self, now: Now, voter: Pubkey, block @ (slot, _): BlockKey, out: &mut Effects<Effect>) {
@@ -156,10 +154,12 @@ impl Consensus {
             return;
         }
 
-        let stakes = self.commitment.electorate(slot);
-        let mut accounts = stakes.by_vote_account.iter().filter(|(_, vote)| vote.node == node);
-        if accounts.any(|(voter, _)| self.progress.update_propagation(slot, voter, &self.commitment)) {
-            self.decide(now, out);
+        // One identity may have several vote accounts.
+        for (voter, account) in &self.commitment.electorate(slot).by_vote_account {
+            if account.node == node && self.progress.update_propagation(slot, voter, &self.commitment) {
+                self.decide(now, out);
+                return;
+            }
         }
     }
 
@@ -188,9 +188,11 @@ impl Consensus {
     }
 
     fn on_dumped(&mut self, now: Now, slot: Slot, proven: bool, out: &mut Effects<Effect>) -> Result<(), DropReason> {
-        let voted = self.progress.last_vote(self.tower()).and_then(|vote| vote.block);
+        // The tracker reads our last vote's fork from the tree, so it runs before the purge.
+        let voted_block = self.progress.last_vote(self.tower()).and_then(|vote| vote.block);
+        let voted_slot = voted_block.map(|(slot, _)| slot);
         self.duplicates
-            .on_dumped(slot, proven, voted.map(|(slot, _)| slot), self.progress.forks());
+            .on_dumped(slot, proven, voted_slot, self.progress.forks());
         if !self.progress.forks().contains(slot) {
             return Err(DropReason::Known);
         }
@@ -201,8 +203,8 @@ impl Consensus {
         Ok(())
     }
 
-    /// Compares a block that has votes with our version of its slot, like Agave's function of this name. Returns whether
-    /// our version has just become duplicate-confirmed.
+    /// Compares a block that has votes with our version of its slot, like Agave's function of this name. Returns
+    /// whether our version has just become duplicate-confirmed.
     fn check_slot_agrees_with_cluster(&mut self, block @ (slot, hash): BlockKey, out: &mut Effects<Effect>) -> bool {
         let level = self.commitment.level(slot, hash);
         if level < Level::Propagated || slot <= self.root() {
@@ -236,13 +238,14 @@ impl Consensus {
     /// Roots, votes and refreshes, after a new bank or a saved tower.
     fn advance(&mut self, now: Now, out: &mut Effects<Effect>) {
         // No fork can be rooted against a supermajority's root, so we follow it if we lag behind or do not vote.
-        for slot in self
-            .voting
-            .durable_root()
-            .into_iter()
-            .chain([self.commitment_cache.supermajority_root()])
-        {
-            if let Some(root) = self.progress.key_of(slot).filter(|_| slot > self.root()) {
+        let roots = [
+            self.voting.durable_root(),
+            Some(self.commitment_cache.supermajority_root()),
+        ];
+        for slot in roots.into_iter().flatten() {
+            if slot > self.root()
+                && let Some(root) = self.progress.key_of(slot)
+            {
                 self.set_root(root, out);
             }
         }
@@ -282,16 +285,13 @@ impl Consensus {
             stats.block_id
         };
         let switch = selection.decision.switch == Switch::Proven;
-        self.voting.cast(
-            now,
-            Ballot {
-                slot,
-                hash: stats.bank_hash,
-                block_id,
-                switch,
-            },
-            out,
-        );
+        let ballot = Ballot {
+            slot,
+            hash: stats.bank_hash,
+            block_id,
+            switch,
+        };
+        self.voting.cast(now, ballot, out);
         self.duplicates.on_voted();
 
         self.metrics.votes += 1;
@@ -340,24 +340,14 @@ impl Consensus {
         self.progress.retain_voters(|voter| self.commitment.has_stake(voter));
     }
 
+    /// Borrows the detector together with the other parts that it reads.
     fn mismatch_with_evidence(&mut self) -> (&mut MismatchDetector, Evidence<'_>) {
-        let Self {
-            mismatch,
-            progress,
-            commitment,
-            gossip_votes,
-            voting,
-            ..
-        } = self;
-        let vote_account = voting.vote_account();
-        (
-            mismatch,
-            Evidence {
-                progress,
-                commitment,
-                gossip_votes,
-                vote_account,
-            },
-        )
+        let evidence = Evidence {
+            progress: &self.progress,
+            commitment: &self.commitment,
+            gossip_votes: &self.gossip_votes,
+            vote_account: self.voting.vote_account(),
+        };
+        (&mut self.mismatch, evidence)
     }
 }

@@ -34,14 +34,12 @@ pub(super) fn signer() -> Arc<Identity> {
 
 fn stakes() -> Arc<EpochStakes> {
     let entry = |(node, stake)| {
-        (
+        let vote_stake = VoteStake {
             node,
-            VoteStake {
-                node,
-                authorized_voter: node,
-                stake,
-            },
-        )
+            authorized_voter: node,
+            stake,
+        };
+        (node, vote_stake)
     };
     Arc::new(EpochStakes {
         by_vote_account: (0..).map(account).zip(STAKES).map(entry).collect(),
@@ -56,7 +54,8 @@ pub(super) fn commitment() -> Commitment {
 
 /// Another leader's block, in which nobody has voted. Its block ID equals its bank hash.
 pub(super) fn block(number: u64, parent: u64) -> Block {
-    let ((slot, hash), (parent, parent_hash)) = (key(number), key(parent));
+    let (slot, hash) = key(number);
+    let (parent, parent_hash) = key(parent);
     let voter = |(vote_account, stake)| VoterState {
         vote_account,
         stake,
@@ -90,22 +89,20 @@ pub(super) fn progress(blocks: &[(u64, u64)]) -> ProgressMap {
 
 /// A single fork from slot 0 to `tip`.
 pub(super) fn chain(tip: u64) -> ProgressMap {
-    progress(&Vec::from_iter((1..=tip).zip(0..)))
+    let blocks: Vec<_> = (1..=tip).zip(0..).collect();
+    progress(&blocks)
 }
 
 pub(super) fn tower(votes: &[u64]) -> Tower {
     let mut tower = Tower::new(Slot::ZERO);
     for (slot, hash) in votes.iter().copied().map(key) {
-        tower.cast(
-            account(0),
-            Ballot {
-                slot,
-                hash,
-                block_id: hash,
-                switch: false,
-            },
-            0,
-        );
+        let ballot = Ballot {
+            slot,
+            hash,
+            block_id: hash,
+            switch: false,
+        };
+        tower.cast(account(0), ballot, 0);
     }
     tower
 }

@@ -8,7 +8,7 @@ use super::{gossip_votes::LatestGossipVotes, vote_refresh::SLOT_HASHES_MAX};
 use crate::switch::{self, Switch};
 use crate::{Abstain, Decision, Reset, Tower, Verdict};
 use crate::{fork_choice::BlockKey, vote_history::VoteHistory};
-use std::{cell::LazyCell, cmp::Reverse, collections::BTreeSet};
+use std::{cell::LazyCell, cmp::Reverse};
 use sundog_types::{Hash, Pubkey, Slot};
 
 /// Everything that the rules may read.
@@ -45,12 +45,10 @@ pub(super) fn select_vote_and_reset_forks(view: &View<'_>) -> Selection {
     let (build_on, reset) = select_reset_fork(view, last_vote, heaviest, switch);
 
     let is_super_refresh = last_vote.is_some_and(|vote| needs_super_refresh(view, vote, build_on.0, reset));
-    let (candidate, proof) = if is_super_refresh {
-        (build_on.0, Switch::SameFork)
-    } else {
-        (heaviest.0, switch)
-    };
-    let vote = select_vote(view, candidate, proof);
+    let candidate = if is_super_refresh { build_on.0 } else { heaviest.0 };
+    // A super refresh stays on our fork, so it needs no switch proof.
+    let candidate_switch = if is_super_refresh { Switch::SameFork } else { switch };
+    let vote = select_vote(view, candidate, candidate_switch);
 
     Selection {
         decision: Decision {
@@ -79,18 +77,21 @@ fn check_switch(view: &View<'_>, last_vote: LastVote, heaviest: Slot) -> Switch 
     let voted_fork = last_vote
         .block
         .and_then(|block| view.progress.fork_choice().get(&block));
+
     // If the supermajority has rooted another fork, no block in the tree leads to the purged vote's ancestors.
-    let is_pruned = |ancestors: &BTreeSet<Slot>| !ancestors.contains(&forks.root());
-    let purged = view
-        .purged_vote
-        .filter(|purged| purged.slot == last_vote.slot)
-        .map(|purged| &purged.ancestors);
+    let purged_ancestors = match view.purged_vote {
+        Some(purged) if purged.slot == last_vote.slot && purged.ancestors.contains(&forks.root()) => {
+            Some(&purged.ancestors)
+        }
+        _ => None,
+    };
+
     switch::check(&switch::Question {
         parents: &forks.parents(),
         root: forks.root(),
         last_vote: last_vote.slot,
         known: last_vote.block.is_some(),
-        purged: purged.filter(|ancestors| !is_pruned(ancestors)),
+        purged: purged_ancestors,
         candidate: heaviest,
         duplicate: voted_fork.and_then(|fork| fork.latest_invalid_ancestor),
         tips: forks
@@ -126,7 +127,10 @@ fn switch_from_losing_duplicate(view: &View<'_>, last_vote: LastVote, heaviest: 
     // Our vote may have helped to confirm the duplicate's parent, so leaving that block too requires a proof.
     let builds_on = |slot| view.progress.forks().is_on_fork(slot, heaviest);
     let is_kept = |parent: &Slot| *parent <= view.progress.root() || builds_on(*parent);
-    (builds_on(purged.duplicate) || purged.ancestors.last().is_none_or(is_kept)).then_some(Switch::Proven)
+    if builds_on(purged.duplicate) || purged.ancestors.last().is_none_or(is_kept) {
+        return Some(Switch::Proven);
+    }
+    None
 }
 
 /// Whether the block that we voted for is gone because the cluster chose another version of it, or of an ancestor.
@@ -152,13 +156,15 @@ fn select_reset_fork(view: &View<'_>, vote: Option<LastVote>, heaviest: BlockKey
             None => (heaviest, Reset::Switched),
         },
         // We cannot leave our fork, so we extend it. Otherwise the votes for it would have no block to land in.
-        Switch::Failed { .. } => match vote.and_then(|vote| view.progress.fork_choice().get(&voted_block(view, vote)?))
-        {
-            Some(our_fork) if our_fork.is_candidate() => (our_fork.best, Reset::OwnFork),
-            Some(our_fork) => (our_fork.deepest, Reset::Deepest),
-            // Agave does not reset in this case, but building a block violates no lockout.
-            None => (heaviest, Reset::Stray),
-        },
+        Switch::Failed { .. } => {
+            let block = vote.and_then(|vote| voted_block(view, vote));
+            match block.and_then(|block| view.progress.fork_choice().get(&block)) {
+                Some(our_fork) if our_fork.is_candidate() => (our_fork.best, Reset::OwnFork),
+                Some(our_fork) => (our_fork.deepest, Reset::Deepest),
+                // Agave does not reset in this case, but building a block violates no lockout.
+                None => (heaviest, Reset::Stray),
+            }
+        }
     }
 }
 
@@ -180,7 +186,10 @@ fn voted_block(view: &View<'_>, last_vote: LastVote) -> Option<BlockKey> {
     } else {
         voted_id == stats.block_id
     };
-    (is_same_block && is_candidate).then_some(block)
+    if !is_same_block || !is_candidate {
+        return None;
+    }
+    Some(block)
 }
 
 /// Whether we are stuck on our fork with a vote that cannot land, even if refreshed. We then vote for the fork's tip
@@ -191,10 +200,13 @@ fn needs_super_refresh(view: &View<'_>, last_vote: LastVote, tip: Slot, reset: R
         return true;
     }
 
+    let is_stuck = matches!(reset, Reset::OwnFork | Reset::Deepest);
+    if !is_stuck {
+        return false;
+    }
+
     // The vote is too old, so a vote for the tip extends none of our lockouts.
-    let is_stuck_on_duplicate = reset == Reset::Deepest;
-    (reset == Reset::OwnFork || is_stuck_on_duplicate)
-        && view.progress.blocks_between(last_vote.slot, tip) > SLOT_HASHES_MAX
+    view.progress.blocks_between(last_vote.slot, tip) > SLOT_HASHES_MAX
         && view
             .progress
             .my_latest_landed_vote(tip)
@@ -215,7 +227,10 @@ fn select_vote(view: &View<'_>, candidate: Slot, switch: Switch) -> Verdict {
         return Verdict::Nothing;
     }
 
-    check_vote(view, candidate, stats, switch).map_or_else(Verdict::Abstain, |()| Verdict::Vote(candidate))
+    match check_vote(view, candidate, stats, switch) {
+        Ok(()) => Verdict::Vote(candidate),
+        Err(why) => Verdict::Abstain(why),
+    }
 }
 
 /// The checks that every vote must pass (protocol/votes.md#casting): Agave's `can_vote_on_candidate_bank`.
@@ -334,7 +349,7 @@ mod tests {
 
     #[test]
     fn a_validator_alone_on_its_fork_stops_after_eight_votes() {
-        let votes = Vec::from_iter(1..=8);
+        let votes: Vec<u64> = (1..=8).collect();
         assert_eq!(select(&chain(8), &votes[..7], &[], None).vote, Verdict::Vote(slot(8)));
 
         let threshold = Abstain::Threshold {
@@ -383,16 +398,13 @@ mod tests {
     /// A tower whose only vote is for slot 2, with a bank hash that we no longer compute.
     fn mismatched_tower(block_id: Hash) -> Tower {
         let mut tower = Tower::new(Slot::ZERO);
-        tower.cast(
-            account(0),
-            Ballot {
-                slot: slot(2),
-                hash: OTHER_HASH,
-                block_id,
-                switch: false,
-            },
-            0,
-        );
+        let ballot = Ballot {
+            slot: slot(2),
+            hash: OTHER_HASH,
+            block_id,
+            switch: false,
+        };
+        tower.cast(account(0), ballot, 0);
         tower
     }
 

@@ -30,7 +30,7 @@ fn assert_caught(invariant: &str, corrupt: fn(&mut Consensus)) {
 fn a_part_that_disagrees_with_the_block_tree_violates_an_invariant() {
     assert_caught("must stay within its capacity", |machine| machine.config.max_blocks = 3);
     assert_caught("to build on must be in the tree", |machine| {
-        drop(machine.progress.purge(slot(3)))
+        machine.progress.purge(slot(3));
     });
     assert_caught("only a rooted block", |machine| {
         machine.commitment_cache = BlockCommitmentCache::new(slot(1))
@@ -92,7 +92,7 @@ fn only_the_leaders_vote_counts_for_the_block_that_it_signed() {
 }
 
 #[test]
-fn a_leaders_vote_names_no_block_that_is_duplicate_or_replayed() {
+fn a_leaders_vote_implies_no_block_id_for_a_duplicate_or_replayed_slot() {
     for input in [
         Input::Duplicate(slot(LATER)),
         Input::Dead(slot(LATER)),

@@ -96,7 +96,8 @@ mod tests {
 
     #[test]
     fn a_landed_vote_is_not_refreshed() {
-        let (mut progress, mut tip) = (chain(20), block(21, 20));
+        let mut progress = chain(20);
+        let mut tip = block(21, 20);
         tip.votes[0].lockouts = vec![(1, 1)];
         progress.insert(T0, &tip, Some(account(0)));
         assert_eq!(poll_vote_for_slot_1(&progress), None);

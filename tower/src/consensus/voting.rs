@@ -40,13 +40,15 @@ impl Voting {
         signer: Arc<dyn Sign>,
     ) -> Self {
         let (root, _) = root_fork.root();
-        let mut tower = saved
-            .zip(vote_account)
-            .map_or(Tower::new(root), |(saved, account)| saved.tower(account));
+        let mut tower = match (saved, vote_account) {
+            (Some(saved), Some(account)) => saved.tower(account),
+            _ => Tower::new(root),
+        };
         let durable_root = tower.lockouts().root();
         let history = VoteHistory::new(config.start, tower.lockouts().last_voted());
 
-        // The cluster may have rooted past the saved tower, even on another fork: Agave's `adjust_lockouts_after_replay`.
+        // The cluster may have rooted past the saved tower, even on another fork: Agave's
+        // `adjust_lockouts_after_replay`.
         tower.raise_root(root, |vote| root_fork.has(vote));
 
         let refresh = VoteRefresh::new(config.refresh_after);
@@ -108,10 +110,11 @@ impl Voting {
 
     /// Sends the pending vote, now that its tower is durable. Returns the tower that was waiting for [`Self::adopt`].
     pub(super) fn on_saved(&mut self, id: u64, out: &mut Effects<Effect>) -> Result<Option<VoterState>, DropReason> {
-        let pending = self
-            .pending
-            .take_if(|_| id == self.last_save_id)
-            .ok_or(DropReason::Known)?;
+        if id != self.last_save_id {
+            return Err(DropReason::Known);
+        }
+        let pending = self.pending.take().ok_or(DropReason::Known)?;
+
         out.push(Effect::Vote {
             vote: pending.vote,
             blockhash_of: pending.slot,
@@ -125,11 +128,15 @@ impl Voting {
     /// Our last vote with a newer blockhash, if it was dropped and a refresh is due.
     pub(super) fn poll_refresh(&mut self, now: Now, progress: &ProgressMap, mismatch: Option<Slot>) -> Option<Effect> {
         let can_resend = mismatch.is_none() && !self.is_saving() && self.tower.last_vote().is_some();
-        let last_vote = progress.last_vote(&self.tower).filter(|_| can_resend);
+        let last_vote = if can_resend {
+            progress.last_vote(&self.tower)
+        } else {
+            None
+        };
 
-        let tip = self
-            .refresh
-            .poll(now, last_vote.and_then(|vote| vote.block), progress)?;
+        // Poll even without a vote to resend, because that clears the deadline.
+        let voted_block = last_vote.and_then(|vote| vote.block);
+        let tip = self.refresh.poll(now, voted_block, progress)?;
         Some(Effect::Vote {
             vote: self.tower.refresh()?,
             blockhash_of: tip,
@@ -139,12 +146,12 @@ impl Voting {
 
     /// Compares our history with a tower of ours that the cluster has, and adopts that tower if the operator allows it.
     pub(super) fn observe(&mut self, vote_state: &VoterState, progress: &ProgressMap, metrics: &mut Metrics) {
-        if !self
-            .history
-            .observe(&Lockouts::from_parts(&vote_state.lockouts, vote_state.root))
-        {
+        let lockouts = Lockouts::from_parts(&vote_state.lockouts, vote_state.root);
+        if !self.history.observe(&lockouts) {
             return;
         }
+
+        // The tower must not change while it is being saved, because `on_saved` takes its root as durable.
         match &mut self.pending {
             Some(pending) => pending.to_adopt = Some(vote_state.clone()),
             None => self.adopt(vote_state, progress, metrics),
@@ -176,11 +183,8 @@ impl Voting {
                 timestamp: Some(vote_state.last_timestamp),
                 switch: false,
             });
-        self.tower = Tower::restore(
-            lockouts,
-            last_vote,
-            vote_state.last_timestamp.max(self.tower.last_timestamp()),
-        );
+        let last_timestamp = vote_state.last_timestamp.max(self.tower.last_timestamp());
+        self.tower = Tower::restore(lockouts, last_vote, last_timestamp);
         metrics.adopted += 1;
     }
 
@@ -204,14 +208,18 @@ impl Voting {
 
         // A supermajority may root past our last vote, even while it is being saved.
         let last_voted = lockouts.last_voted().filter(|slot| *slot > root);
-        if let (Some(slot), Some(vote)) = (last_voted, self.tower.last_vote()) {
+        if let Some(slot) = last_voted
+            && let Some(vote) = self.tower.last_vote()
+        {
             assert_eq!(
                 vote.last_slot(),
                 Some(slot.get()),
                 "tower: the last vote must be the top lockout"
             );
         }
-        if let Some(pending) = self.pending.as_ref().filter(|pending| pending.slot > root) {
+        if let Some(pending) = &self.pending
+            && pending.slot > root
+        {
             assert_eq!(
                 last_voted,
                 Some(pending.slot),
@@ -238,24 +246,23 @@ mod tests {
         };
         let mut voting = Voting::new(&config, Some(account(0)), key(0).into(), None, signer());
 
-        let ((slot, hash), mut out) = (key(1), Vec::new());
-        voting.cast(
-            T0,
-            Ballot {
-                slot,
-                hash,
-                block_id: hash,
-                switch: false,
-            },
-            &mut out,
-        );
+        let (slot, hash) = key(1);
+        let ballot = Ballot {
+            slot,
+            hash,
+            block_id: hash,
+            switch: false,
+        };
+        let mut out = Vec::new();
+        voting.cast(T0, ballot, &mut out);
         assert!(matches!(out[..], [Effect::Save { id: 1, .. }]));
         voting
     }
 
     #[test]
     fn a_vote_is_sent_once_and_only_after_its_own_save() {
-        let (mut voting, mut out) = (saving(), Vec::new());
+        let mut voting = saving();
+        let mut out = Vec::new();
         let results = [0, 1, 1].map(|id| voting.on_saved(id, &mut out));
         assert_eq!(results, [Err(DropReason::Known), Ok(None), Err(DropReason::Known)]);
         assert!(matches!(out[..], [Effect::Vote { .. }]));
@@ -263,7 +270,8 @@ mod tests {
 
     #[test]
     fn a_newer_tower_is_adopted_only_after_the_pending_vote_is_sent() {
-        let (mut voting, mut metrics) = (saving(), Metrics::default());
+        let mut voting = saving();
+        let mut metrics = Metrics::default();
         let on_chain = VoterState {
             lockouts: vec![(3, 1)],
             ..block(4, 3).votes.remove(0)

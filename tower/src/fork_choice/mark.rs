@@ -1,4 +1,4 @@
-//! Changes to the tree itself: duplicates marked and confirmed, a new root, leaves removed.
+//! The operations that mark duplicate blocks, set the root, and remove leaves and voters.
 
 use super::{BlockKey, ForkChoice};
 use sundog_types::Pubkey;
@@ -7,49 +7,58 @@ impl ForkChoice {
     /// Marks a block as an unconfirmed duplicate: neither it nor its descendants are followed. Its stake still counts
     /// for its ancestors. Returns `false` and changes nothing if the block is unknown or already confirmed.
     pub fn mark_invalid(&mut self, key: &BlockKey) -> bool {
-        let Some(id) = self.tree.find(key).filter(|&id| !self.tree.at(id).confirmed) else {
+        let Some(id) = self.tree.find(key) else { return false };
+        if self.tree.at(id).confirmed {
             return false;
-        };
-        for below in self.tree.subtree(id) {
-            let node = self.tree.at_mut(below);
+        }
+
+        for descendant in self.tree.subtree(id) {
+            let node = self.tree.at_mut(descendant);
             node.invalid = node.invalid.max(Some(key.0));
             // All its children are invalid too, so none of them may be followed.
             node.heaviest = None;
         }
+
         if let Some(parent) = self.tree.at(id).parent {
-            self.tree.elect(parent);
-            self.tree.carry(parent, 0);
-            self.tree.settle();
+            self.tree.select_best_children(parent);
+            // No stake moves, but invalid ancestors choose their children again on any update.
+            self.tree.queue_change(parent, 0);
+            self.tree.propagate();
         }
         true
     }
 
-    /// Marks a block as confirmed by 52 % of the stake: it and its ancestors are valid whatever duplicate proofs exist.
-    /// Returns those newly confirmed, from the block down.
+    /// Marks a block and its ancestors as duplicate-confirmed, so that they are valid whatever duplicate proofs exist.
+    /// Returns the newly confirmed blocks, from this one toward the root.
     pub fn mark_valid(&mut self, key: &BlockKey) -> Vec<BlockKey> {
         let Some(id) = self.tree.find(key) else {
             return Vec::new();
         };
-        let line: Vec<_> = self.tree.line(id).collect();
-        let mut touched = self.tree.subtree(id);
-        touched.extend(&line[1..]);
-        for &id in &touched {
+        let path: Vec<_> = self.tree.path_to_root(id).collect();
+        let mut affected = self.tree.subtree(id);
+        affected.extend(&path[1..]);
+
+        // A descendant stays invalid if a later duplicate block lies between this one and it.
+        for &id in &affected {
             let node = self.tree.at_mut(id);
             if node.invalid <= Some(key.0) {
                 node.invalid = None;
             }
         }
-        let mut newly = Vec::new();
-        for &id in &line {
+
+        let mut newly_confirmed = Vec::new();
+        for &id in &path {
             let node = self.tree.at_mut(id);
-            if !std::mem::replace(&mut node.confirmed, true) {
-                newly.push(node.key);
+            if !node.confirmed {
+                node.confirmed = true;
+                newly_confirmed.push(node.key);
             }
         }
-        for id in touched {
-            self.tree.elect(id);
+
+        for id in affected {
+            self.tree.select_best_children(id);
         }
-        newly
+        newly_confirmed
     }
 
     /// Makes a known block the root and removes every block that does not descend from it. Returns `false` and changes
@@ -58,9 +67,11 @@ impl ForkChoice {
         let Some(id) = self.tree.find(root) else { return false };
         self.tree.set_root(id);
         self.root = id;
-        let Self { tree, voters, .. } = self;
-        for voter in voters.values_mut() {
-            voter.forget_unless(|_, block| tree.find(block).is_some());
+
+        for voter in self.voters.values_mut() {
+            if voter.node.is_some() && self.tree.find(&voter.block).is_none() {
+                voter.detach();
+            }
         }
         true
     }
@@ -68,26 +79,28 @@ impl ForkChoice {
     /// Removes a block that nothing is built on, with the stake on it; the voters' newest votes stay the same. Returns
     /// `false` and changes nothing for the root, unknown blocks and blocks with children.
     pub fn remove_leaf(&mut self, key: &BlockKey) -> bool {
-        let Some(gone) = self.tree.find(key) else { return false };
-        if !self.tree.remove_leaf(gone) {
+        let Some(leaf) = self.tree.find(key) else { return false };
+        if !self.tree.remove_leaf(leaf) {
             return false;
         }
+
         for voter in self.voters.values_mut() {
-            voter.forget_unless(|at, _| at != gone);
+            if voter.node == Some(leaf) {
+                voter.detach();
+            }
         }
         true
     }
 
     /// Removes the newest votes of voters for which `keep` is false, with the stake they put on blocks.
     pub fn retain_voters(&mut self, keep: impl Fn(&Pubkey) -> bool) {
-        let Self { tree, voters, .. } = self;
-        voters.retain(|key, voter| {
-            let kept = keep(key);
-            if let (Some(at), false) = (voter.at, kept) {
-                tree.shift(at, voter.stake.wrapping_neg());
+        self.voters.retain(|account, voter| {
+            let is_kept = keep(account);
+            if !is_kept && let Some(node) = voter.node {
+                self.tree.shift(node, voter.stake.wrapping_neg());
             }
-            kept
+            is_kept
         });
-        self.tree.settle();
+        self.tree.propagate();
     }
 }

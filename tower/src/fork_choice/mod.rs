@@ -1,13 +1,12 @@
-//! The heaviest subtree: which block has the most stake behind it.
+//! Fork choice by heaviest subtree: Agave's `HeaviestSubtreeForkChoice`.
 //!
-//! Every voter counts once, with its newest vote, for the voted block and all below it. From the root the
-//! heaviest child is followed to the tip. Blocks are told apart by slot and bank hash, since a cheating
-//! leader can make two of one slot; until one of them is confirmed by 52 % of the stake none is followed
-//! (protocol/votes.md#fork-choice, protocol/votes.md#duplicates).
+//! Each voter's latest vote adds its stake to the voted block and its ancestors. The best tip is found by following the
+//! heaviest child from the root. Blocks are keyed by slot and bank hash, because a Byzantine leader can produce two for
+//! one slot. A duplicate block is not followed until it is duplicate-confirmed (protocol/votes.md#fork-choice,
+//! protocol/votes.md#duplicates).
 //!
-//! A vote that moves costs a step for every block between its old place, its new place and their nearest common
-//! ancestor, however large the tree is; a batch costs one for every block that any of its votes passes. Finding the
-//! best tip costs a step for every block from the root to it.
+//! Moving a vote visits only the blocks from its old and its new block to their nearest common ancestor, however large
+//! the tree is. A batch of votes visits each such block once. Finding the best tip visits every block on the way to it.
 
 mod mark;
 mod tree;
@@ -39,12 +38,12 @@ pub struct BlockStatus {
     pub parent: Option<BlockKey>,
     /// The newest unconfirmed duplicate among itself and its ancestors.
     pub latest_invalid_ancestor: Option<Slot>,
-    /// Whether 52 % of the stake confirmed it or a descendant.
+    /// Whether it or a descendant is duplicate-confirmed.
     pub duplicate_confirmed: bool,
 }
 
 impl BlockStatus {
-    /// Whether the walk along the heaviest blocks may pass through it.
+    /// Whether fork choice may follow it, because neither it nor an ancestor is an unconfirmed duplicate.
     #[must_use]
     pub fn is_candidate(&self) -> bool {
         self.latest_invalid_ancestor.is_none()
@@ -55,28 +54,29 @@ impl BlockStatus {
 #[derive(Clone, Copy, Debug)]
 struct Voter {
     block: BlockKey,
-    /// The block's place; `None` once it has left the tree, and then no stake is counted.
-    at: Option<Id>,
+    /// The block's node. It is `None` once the block has left the tree, and the vote then carries no stake.
+    node: Option<Id>,
     stake: u64,
 }
 
 impl Voter {
-    fn forget_unless(&mut self, is_there: impl Fn(Id, &BlockKey) -> bool) {
-        if self.at.is_some_and(|at| !is_there(at, &self.block)) {
-            (self.at, self.stake) = (None, 0);
-        }
+    /// Records that the voted block has left the tree. The vote is kept, so that an older one cannot replace it.
+    fn detach(&mut self) {
+        self.node = None;
+        self.stake = 0;
     }
 
-    /// Of two versions of one slot's block, the one with the smaller hash counts.
-    fn is_overtaken_by(&self, (slot, hash): BlockKey) -> bool {
-        slot > self.block.0 || (slot == self.block.0 && hash < self.block.1)
+    /// A later slot replaces the vote. Between two versions of one slot, the smaller hash wins.
+    fn is_replaced_by(&self, (slot, hash): BlockKey) -> bool {
+        let (voted_slot, voted_hash) = self.block;
+        slot > voted_slot || (slot == voted_slot && hash < voted_hash)
     }
 }
 
 /// The tree of blocks with the stake behind each.
 ///
-/// The owner bounds it: it adds blocks and removes leaves, and it keeps only voters with stake. Stake is summed in
-/// lamports, of which there are far fewer than 2^64.
+/// The owner bounds its size by removing leaves and unstaked voters. Stake is summed in lamports, of which there are
+/// far fewer than 2^64.
 #[derive(Clone, Debug)]
 pub struct ForkChoice {
     root: Id,
@@ -114,7 +114,7 @@ impl ForkChoice {
         self.tree.tip(self.root, |node| node.deepest)
     }
 
-    /// What is known of a block.
+    /// The status of a block, if it is in the tree.
     #[must_use]
     pub fn get(&self, key: &BlockKey) -> Option<BlockStatus> {
         let id = self.tree.find(key)?;
@@ -123,8 +123,8 @@ impl ForkChoice {
         Some(self.status(id, best, deepest))
     }
 
-    /// Whether a block is known, and 52 % of the stake confirmed it or a descendant. Unlike [`Self::get`], this and the
-    /// next two walk to no tip.
+    /// Whether a block is in the tree, and it or a descendant is duplicate-confirmed. This is cheaper than
+    /// [`Self::get`], which walks to the tips.
     #[must_use]
     pub fn is_confirmed(&self, key: &BlockKey) -> bool {
         self.tree.find(key).is_some_and(|id| self.tree.at(id).confirmed)
@@ -140,7 +140,7 @@ impl ForkChoice {
         self.tree
             .find(key)
             .into_iter()
-            .flat_map(|id| self.tree.line(id))
+            .flat_map(|id| self.tree.path_to_root(id))
             .map(|id| self.tree.at(id).key)
     }
 
@@ -173,15 +173,16 @@ impl ForkChoice {
     /// Every block with what is known about it, in order of slot and hash.
     pub fn iter(&self) -> impl Iterator<Item = (BlockKey, BlockStatus)> + '_ {
         // Parents come before their children, so going backwards, a child's tip is known before its parent needs it.
-        let mut tips = vec![self.root(); 2 * self.tree.slab_len()];
+        let mut tips = vec![(self.root(), self.root()); self.tree.slab_len()];
         for id in self.tree.subtree(self.root).into_iter().rev() {
             let node = self.tree.at(id);
-            for (kind, next) in [node.heaviest, node.deepest].into_iter().enumerate() {
-                tips[2 * id.index() + kind] = next.map_or(node.key, |next| tips[2 * next.index() + kind]);
-            }
+            let best = node.heaviest.map_or(node.key, |child| tips[child.index()].0);
+            let deepest = node.deepest.map_or(node.key, |child| tips[child.index()].1);
+            tips[id.index()] = (best, deepest);
         }
+
         self.tree.ids().map(move |id| {
-            let (best, deepest) = (tips[2 * id.index()], tips[2 * id.index() + 1]);
+            let (best, deepest) = tips[id.index()];
             (self.tree.at(id).key, self.status(id, best, deepest))
         })
     }
@@ -191,16 +192,17 @@ impl ForkChoice {
         self.voters.iter().map(|(key, voter)| (key, voter.block, voter.stake))
     }
 
-    /// Adds an executed block under an older one. Known blocks, and blocks whose parent is unknown, change nothing.
-    /// Returns whether it was added.
+    /// Adds a frozen block as a child of `parent`. Returns `false` and changes nothing if the block is known or its
+    /// parent is unknown.
     pub fn add(&mut self, key: BlockKey, parent: BlockKey) -> bool {
-        match self.tree.find(&parent) {
-            Some(parent) if self.tree.find(&key).is_none() => {
-                self.tree.insert(key, parent);
-                true
-            }
-            _ => false,
+        let Some(parent) = self.tree.find(&parent) else {
+            return false;
+        };
+        if self.tree.find(&key).is_some() {
+            return false;
         }
+        self.tree.insert(key, parent);
+        true
     }
 
     /// Moves voters to their newest votes. A vote counts if its block is in the tree and newer than the voter's last
@@ -212,46 +214,49 @@ impl ForkChoice {
         stake_of: impl Fn(&Pubkey, Slot) -> u64,
     ) {
         for (voter, block) in votes {
-            let mut entry = self.voters.entry(voter);
-            if matches!(&entry, Entry::Occupied(known) if !known.get().is_overtaken_by(block)) {
+            let entry = self.voters.entry(voter);
+            let previous = match &entry {
+                Entry::Occupied(known) => Some(known.get()),
+                Entry::Vacant(_) => None,
+            };
+            if previous.is_some_and(|previous| !previous.is_replaced_by(block)) {
                 continue;
             }
-            let Some(at) = self.tree.find(&block) else {
+            let Some(node) = self.tree.find(&block) else {
                 continue;
             };
-            let stake = stake_of(&voter, block.0);
-            if let Entry::Occupied(known) = &mut entry
-                && let Voter {
-                    at: Some(old), stake, ..
-                } = *known.get()
+
+            // Take back the stake that was counted then, because the voter's stake may have changed with the epoch.
+            let new_stake = stake_of(&voter, block.0);
+            if let Some(previous) = previous
+                && let Some(old) = previous.node
             {
+                let stake = previous.stake;
                 self.tree.shift(old, stake.wrapping_neg());
             }
-            self.tree.shift(at, stake);
+
+            self.tree.shift(node, new_stake);
             entry.insert_entry(Voter {
                 block,
-                at: Some(at),
-                stake,
+                node: Some(node),
+                stake: new_stake,
             });
         }
-        self.tree.settle();
+        self.tree.propagate();
     }
 
     /// Counts the latest votes for a block that was removed and has been added again. [`Self::vote`] would ignore
     /// them, because they are not new.
     pub(crate) fn restore_votes(&mut self, block: BlockKey, stake_of: impl Fn(&Pubkey) -> u64) {
-        let Some(at) = self.tree.find(&block) else { return };
+        let Some(node) = self.tree.find(&block) else { return };
         for (account, voter) in &mut self.voters {
-            if voter.at.is_none() && voter.block == block {
-                *voter = Voter {
-                    block,
-                    at: Some(at),
-                    stake: stake_of(account),
-                };
-                self.tree.shift(at, voter.stake);
+            if voter.node.is_none() && voter.block == block {
+                voter.stake = stake_of(account);
+                voter.node = Some(node);
+                self.tree.shift(node, voter.stake);
             }
         }
-        self.tree.settle();
+        self.tree.propagate();
     }
 
     pub(crate) fn check_invariants(&self) {

@@ -1,12 +1,12 @@
-//! The tree itself: blocks in a slab, linked by their places in it, and the stake that moves through it.
+//! The tree behind fork choice: blocks in a slab, linked by index, with the stake on each subtree.
 //!
-//! No node stores a tip: each only knows its heaviest valid child and its deepest child, and a tip is found by
-//! following those. So a change of stake only travels as far as it changes a sum:
+//! A node stores its heaviest valid child and its deepest child, but no tip. A change of stake therefore propagates
+//! only as far as it changes a sum:
 //!
 //! ```text
-//!            o           a vote that moves from A to B takes its stake from A upwards
-//!            |           and brings it from B upwards; at X both meet, nothing is left
-//!            X           to carry, and the rest of the tree is not looked at
+//!            o           A vote moves from A to B. Its stake is subtracted from A upward
+//!            |           and added from B upward. The two changes cancel out at X, so
+//!            X           the rest of the tree is not visited.
 //!          /   \
 //!    -10  o     o  +10
 //!         |     |
@@ -22,7 +22,7 @@ use sundog_types::Slot;
 /// Invariant checks look at this many blocks below the newest one, where nearly all votes move.
 const CHECKED_BLOCKS: usize = 3;
 
-/// A place in the slab.
+/// An index into the slab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Id(u32);
 
@@ -32,34 +32,39 @@ impl Id {
     }
 }
 
-/// A block and its place in the tree.
+/// A block, its links and its stake.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Node {
     pub(super) key: BlockKey,
     pub(super) parent: Option<Id>,
     first_child: Option<Id>,
     next_sibling: Option<Id>,
-    /// The child with the most stake behind it, among those that may be followed.
+    /// The valid child with the most stake on its subtree.
     pub(super) heaviest: Option<Id>,
     /// The child with the longest chain.
     pub(super) deepest: Option<Id>,
+    /// The stake of the voters whose latest vote is for this block.
     pub(super) stake_at: u64,
+    /// The stake of the voters whose latest vote is for this block or a descendant.
     pub(super) stake_subtree: u64,
-    /// Stake gained at or below this block (or lost, as a wrapped negative) that is not in `stake_subtree` yet.
+    /// A change of stake that is not in `stake_subtree` yet. A loss is a wrapped negative number.
     pending: u64,
-    /// How many blocks it is above the very first root; only used in comparisons.
+    /// The distance in blocks from the first root that the tree had. It is only used in comparisons.
     depth: u32,
+    /// The number of blocks on the longest chain from here, including this one.
     pub(super) height: u32,
+    /// The latest unconfirmed duplicate among this block and its ancestors.
     pub(super) invalid: Option<Slot>,
     pub(super) confirmed: bool,
-    /// Whether it waits in the queue of [`Tree::settle`].
-    queued: bool,
-    /// Whether its heaviest and deepest child must be searched for again.
-    unsure: bool,
+    /// Whether [`Tree::propagate`] has yet to visit it.
+    is_queued: bool,
+    /// Whether `heaviest` and `deepest` may be outdated.
+    needs_selection: bool,
 }
 
-/// What children are compared by in the search for the heaviest one, and for the deepest one.
+/// The order in which children compete to be the heaviest. The smaller key wins a tie.
 type Weight = (u64, Reverse<BlockKey>);
+/// The order in which children compete to be the deepest: by height, and then as for [`Weight`].
 type Depth = (u32, u64, Reverse<BlockKey>);
 
 impl Node {
@@ -72,39 +77,44 @@ impl Node {
     }
 }
 
-/// Blocks by place, and places by key.
+/// A slab of blocks, with an index by key.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Tree {
     nodes: Vec<Node>,
     free: Vec<Id>,
-    places: BTreeMap<BlockKey, Id>,
-    /// Blocks whose stake changed, with their depths. Empty between calls, like the next two.
+    ids: BTreeMap<BlockKey, Id>,
+    /// The blocks whose stake changed, with their depths. It is empty after [`Self::propagate`].
     queue: Vec<(u32, Id)>,
-    /// Blocks of one depth whose pending stake is carried upwards.
-    wave: Vec<Id>,
-    /// Their parents.
-    next_wave: Vec<Id>,
+    /// The blocks at the depth that `propagate` is visiting. This buffer and the next are kept only to avoid
+    /// allocations.
+    level: Vec<Id>,
+    /// The parents of those blocks.
+    next_level: Vec<Id>,
 }
 
 impl Tree {
     pub(super) fn new(root: BlockKey) -> (Self, Id) {
         let mut this = Self::default();
-        let id = this.place(root, None);
+        let id = this.allocate(root, None);
         (this, id)
     }
 
-    fn place(&mut self, key: BlockKey, parent: Option<Id>) -> Id {
-        let above = parent.map(|parent| self.at(parent));
-        let node = Node {
+    /// Stores a new leaf, and links it as its parent's first child.
+    fn allocate(&mut self, key: BlockKey, parent: Option<Id>) -> Id {
+        let mut node = Node {
             key,
             parent,
-            next_sibling: above.and_then(|above| above.first_child),
-            depth: above.map_or(0, |above| above.depth + 1),
             height: 1,
-            invalid: above.and_then(|above| above.invalid),
             confirmed: parent.is_none(),
             ..Node::default()
         };
+        if let Some(parent) = parent {
+            let parent = self.at(parent);
+            node.next_sibling = parent.first_child;
+            node.depth = parent.depth + 1;
+            node.invalid = parent.invalid;
+        }
+
         let id = match self.free.pop() {
             Some(id) => {
                 self.nodes[id.index()] = node;
@@ -115,7 +125,8 @@ impl Tree {
                 Id(u32::try_from(self.nodes.len() - 1).expect("fewer blocks than 2^32"))
             }
         };
-        self.places.insert(key, id);
+
+        self.ids.insert(key, id);
         if let Some(parent) = parent {
             self.at_mut(parent).first_child = Some(id);
         }
@@ -131,11 +142,11 @@ impl Tree {
     }
 
     pub(super) fn find(&self, key: &BlockKey) -> Option<Id> {
-        self.places.get(key).copied()
+        self.ids.get(key).copied()
     }
 
     pub(super) fn len(&self) -> usize {
-        self.places.len()
+        self.ids.len()
     }
 
     /// The length of the slab: every [`Id::index`] is smaller.
@@ -145,14 +156,14 @@ impl Tree {
 
     /// Every block, in order of the keys.
     pub(super) fn ids(&self) -> impl Iterator<Item = Id> + '_ {
-        self.places.values().copied()
+        self.ids.values().copied()
     }
 
     fn children(&self, id: Id) -> impl Iterator<Item = Id> + '_ {
         std::iter::successors(self.at(id).first_child, |&child| self.at(child).next_sibling)
     }
 
-    /// The block and all that descends from it, parents before children.
+    /// The block and its descendants, parents before children.
     pub(super) fn subtree(&self, id: Id) -> Vec<Id> {
         let mut all = vec![id];
         let mut next = 0;
@@ -164,7 +175,7 @@ impl Tree {
     }
 
     /// The block and its ancestors, up to the root.
-    pub(super) fn line(&self, id: Id) -> impl Iterator<Item = Id> + '_ {
+    pub(super) fn path_to_root(&self, id: Id) -> impl Iterator<Item = Id> + '_ {
         std::iter::successors(Some(id), |&id| self.at(id).parent)
     }
 
@@ -176,170 +187,230 @@ impl Tree {
 
     /// Adds a block under a parent.
     pub(super) fn insert(&mut self, key: BlockKey, parent: Id) {
-        let id = self.place(key, Some(parent));
-        let above = self.at(parent);
-        // Below an invalid block, every new child becomes the heaviest; the walk from the root never gets there.
-        let rival = above
-            .heaviest
-            .map(|child| self.at(child))
-            .filter(|child| child.invalid.is_none());
-        if rival.is_none_or(|rival| rival.weight() < (0, Reverse(key))) {
+        let id = self.allocate(key, Some(parent));
+
+        // The new block has no stake, so it can only win a tie, or replace an invalid sibling. Every child of an
+        // invalid block is invalid, so there the newest always wins, but the walk from the root never gets that far.
+        let is_heaviest = match self.at(parent).heaviest {
+            Some(rival) => {
+                let rival = self.at(rival);
+                rival.invalid.is_some() || rival.weight() < (0, Reverse(key))
+            }
+            None => true,
+        };
+        if is_heaviest {
             self.at_mut(parent).heaviest = Some(id);
         }
-        self.heighten(id);
+
+        self.raise_heights(id);
     }
 
     /// Updates the height and the deepest child of a new leaf's ancestors, as far up as they change.
-    fn heighten(&mut self, leaf: Id) {
+    fn raise_heights(&mut self, leaf: Id) {
         let mut child = leaf;
         while let Some(parent) = self.at(child).parent {
-            let (rank, above) = (self.at(child).depth_rank(), self.at(parent));
-            if above
-                .deepest
-                .is_some_and(|rival| rival != child && self.at(rival).depth_rank() > rank)
+            if let Some(rival) = self.at(parent).deepest
+                && rival != child
+                && self.at(rival).depth_rank() > self.at(child).depth_rank()
             {
                 return;
             }
-            let grown = above.height <= rank.0;
-            let above = self.at_mut(parent);
-            above.deepest = Some(child);
-            above.height = above.height.max(rank.0 + 1);
-            if !grown {
+
+            let child_height = self.at(child).height;
+            let parent_node = self.at_mut(parent);
+            parent_node.deepest = Some(child);
+            if parent_node.height > child_height {
                 return;
             }
+            parent_node.height = child_height + 1;
             child = parent;
         }
     }
 
-    /// Removes a leaf that is not the root, with the stake on it.
+    /// Removes a leaf and the stake on it. Returns `false` for the root, and for a block with children.
     pub(super) fn remove_leaf(&mut self, id: Id) -> bool {
         let leaf = self.at(id);
-        let (Some(parent), None) = (leaf.parent, leaf.first_child) else {
+        let Some(parent) = leaf.parent else { return false };
+        if leaf.first_child.is_some() {
             return false;
-        };
-        let (key, stake, next) = (leaf.key, leaf.stake_subtree, leaf.next_sibling);
-        let before = self
+        }
+        let key = leaf.key;
+        let stake = leaf.stake_subtree;
+        let next_sibling = leaf.next_sibling;
+
+        let previous_sibling = self
             .children(parent)
             .find(|&child| self.at(child).next_sibling == Some(id));
-        match before {
-            Some(before) => self.at_mut(before).next_sibling = next,
-            None => self.at_mut(parent).first_child = next,
+        match previous_sibling {
+            Some(previous) => self.at_mut(previous).next_sibling = next_sibling,
+            None => self.at_mut(parent).first_child = next_sibling,
         }
-        self.places.remove(&key);
+        self.ids.remove(&key);
         self.free.push(id);
-        self.elect(parent);
-        let mut below = Some(parent);
-        while let Some(id) = below {
+
+        self.lower_heights(parent);
+        self.queue_change(parent, stake.wrapping_neg());
+        self.propagate();
+        true
+    }
+
+    /// Updates the best children and the height of a block that lost a child, and of its ancestors while they change.
+    fn lower_heights(&mut self, first: Id) {
+        let mut next = Some(first);
+        while let Some(id) = next {
+            self.select_best_children(id);
             let height = self.at(id).deepest.map_or(1, |child| self.at(child).height + 1);
             if height == self.at(id).height {
                 break;
             }
             self.at_mut(id).height = height;
-            below = self.at(id).parent;
-            if let Some(above) = below {
-                self.elect(above);
-            }
+            next = self.at(id).parent;
         }
-        self.carry(parent, stake.wrapping_neg());
-        self.settle();
-        true
     }
 
-    /// Makes a block the root; removes everything that does not descend from it.
+    /// Makes a block the root, and removes every block that does not descend from it.
     pub(super) fn set_root(&mut self, root: Id) {
-        let mut kept = vec![false; self.nodes.len()];
+        let mut is_kept = vec![false; self.nodes.len()];
         for id in self.subtree(root) {
-            kept[id.index()] = true;
+            is_kept[id.index()] = true;
         }
-        let free = &mut self.free;
-        self.places.retain(|_, id| {
-            if !kept[id.index()] {
-                free.push(*id);
+        self.ids.retain(|_, id| {
+            if !is_kept[id.index()] {
+                self.free.push(*id);
             }
-            kept[id.index()]
+            is_kept[id.index()]
         });
+
         let node = self.at_mut(root);
-        (node.parent, node.next_sibling) = (None, None);
+        node.parent = None;
+        node.next_sibling = None;
     }
 
-    /// Finds a block's heaviest and deepest child among all its children.
-    pub(super) fn elect(&mut self, id: Id) {
-        let may_be_followed = |child: &&Node| child.invalid.is_none();
-        let nodes = || self.children(id).map(|child| (child, self.at(child)));
-        let heaviest = nodes()
-            .filter(|(_, node)| may_be_followed(node))
-            .max_by_key(|(_, node)| node.weight());
-        let deepest = nodes().max_by_key(|(_, node)| node.depth_rank());
-        let (heaviest, deepest) = (heaviest.map(|(child, _)| child), deepest.map(|(child, _)| child));
+    /// Recomputes a block's heaviest and deepest child from all its children.
+    pub(super) fn select_best_children(&mut self, id: Id) {
+        let heaviest = self
+            .children(id)
+            .filter(|&child| self.at(child).invalid.is_none())
+            .max_by_key(|&child| self.at(child).weight());
+        let deepest = self.children(id).max_by_key(|&child| self.at(child).depth_rank());
+
         let node = self.at_mut(id);
-        (node.heaviest, node.deepest) = (heaviest, deepest);
+        node.heaviest = heaviest;
+        node.deepest = deepest;
     }
 
-    /// Changes the stake of the voters whose newest vote is this block. [`Self::settle`] must follow.
+    /// Adds `change` to the stake that voted for exactly this block. A loss is a wrapped negative number.
+    /// [`Self::propagate`] must follow.
     pub(super) fn shift(&mut self, id: Id, change: u64) {
         let node = self.at_mut(id);
         node.stake_at = node.stake_at.wrapping_add(change);
-        self.carry(id, change);
+        self.queue_change(id, change);
     }
 
-    /// Queues a change of stake to be carried upwards. [`Self::settle`] must follow.
-    pub(super) fn carry(&mut self, id: Id, change: u64) {
+    /// Queues a change to the subtree stake of a block and its ancestors. [`Self::propagate`] must follow.
+    pub(super) fn queue_change(&mut self, id: Id, change: u64) {
         let node = &mut self.nodes[id.index()];
         node.pending = node.pending.wrapping_add(change);
-        if !node.queued {
-            node.queued = true;
+        if !node.is_queued {
+            node.is_queued = true;
             self.queue.push((node.depth, id));
         }
     }
 
-    /// Carries pending stake upwards, level by level from the deepest, until nothing is left to carry.
-    pub(super) fn settle(&mut self) {
-        let (mut queue, mut wave, mut next) = (take(&mut self.queue), take(&mut self.wave), take(&mut self.next_wave));
+    /// Propagates the queued changes toward the root.
+    ///
+    /// It goes level by level from the deepest, so a block is visited once, after the changes of all its children have
+    /// been added up.
+    pub(super) fn propagate(&mut self) {
+        let mut queue = take(&mut self.queue);
+        let mut level = take(&mut self.level);
+        let mut next_level = take(&mut self.next_level);
+
+        // When the changes cancel out, the inner loop ends, and the outer one jumps to the next queued depth.
         queue.sort_unstable();
-        while let Some(&(level, _)) = queue.last() {
-            let mut level = level;
+        while let Some(&(mut depth, _)) = queue.last() {
             loop {
-                while let Some((_, id)) = queue.pop_if(|(depth, _)| *depth == level) {
-                    wave.push(id);
+                while let Some((_, id)) = queue.pop_if(|(queued_depth, _)| *queued_depth == depth) {
+                    level.push(id);
                 }
-                if wave.is_empty() {
+                if level.is_empty() {
                     break;
                 }
-                for id in wave.drain(..) {
-                    next.extend(self.pass_on(id));
+
+                for id in level.drain(..) {
+                    if let Some(parent) = self.apply_pending(id) {
+                        next_level.push(parent);
+                    }
                 }
-                std::mem::swap(&mut wave, &mut next);
-                level = level.wrapping_sub(1);
+                std::mem::swap(&mut level, &mut next_level);
+                // This wraps only past the first root, where no block is left to visit.
+                depth = depth.wrapping_sub(1);
             }
         }
-        (self.queue, self.wave, self.next_wave) = (queue, wave, next);
+
+        self.queue = queue;
+        self.level = level;
+        self.next_level = next_level;
     }
 
-    /// Applies the pending stake of a block whose children have none, and passes it on to the parent. Returns the
-    /// parent if it has to be processed and is not queued yet.
-    fn pass_on(&mut self, id: Id) -> Option<Id> {
+    /// Applies the pending stake of a block whose children have none, and adds it to the parent's. Returns the parent
+    /// if it needs a visit and is not queued yet.
+    fn apply_pending(&mut self, id: Id) -> Option<Id> {
         let node = self.at_mut(id);
-        node.queued = false;
-        let unsure = take(&mut node.unsure);
+        node.is_queued = false;
         let change = take(&mut node.pending);
-        let before = node.stake_subtree;
-        node.stake_subtree = before.wrapping_add(change);
-        let (parent, grown) = (node.parent, node.stake_subtree > before);
-        if unsure {
-            self.elect(id);
+        let stake_before = node.stake_subtree;
+        node.stake_subtree = stake_before.wrapping_add(change);
+        let has_grown = node.stake_subtree > stake_before;
+        if take(&mut node.needs_selection) {
+            self.select_best_children(id);
         }
-        let parent = parent?;
+
+        let parent = self.at(id).parent?;
         if self.at(parent).invalid.is_some() {
             // Any update below an invalid block replaces the heaviest child that `insert` set there.
-            self.at_mut(parent).unsure = true;
+            self.at_mut(parent).needs_selection = true;
         } else if change != 0 {
-            self.compare(parent, id, grown);
+            self.on_child_stake_changed(parent, id, has_grown);
         } else {
             return None;
         }
-        let above = self.at_mut(parent);
-        above.pending = above.pending.wrapping_add(change);
-        (!std::mem::replace(&mut above.queued, true)).then_some(parent)
+
+        let parent_node = self.at_mut(parent);
+        parent_node.pending = parent_node.pending.wrapping_add(change);
+        if parent_node.is_queued {
+            return None;
+        }
+        parent_node.is_queued = true;
+        Some(parent)
+    }
+
+    /// Updates the parent's heaviest and deepest child after the stake of its child `id` changed.
+    fn on_child_stake_changed(&mut self, parent: Id, id: Id, has_grown: bool) {
+        let parent_node = self.at(parent);
+
+        // If the best child lost stake, any sibling may have overtaken it. A loss of another child changes nothing.
+        if !has_grown {
+            if parent_node.heaviest == Some(id) || parent_node.deepest == Some(id) {
+                self.at_mut(parent).needs_selection = true;
+            }
+            return;
+        }
+
+        // A child that gained stake only has to beat the current best.
+        let child = self.at(id);
+        let beats_weight = |rival: Id| self.at(rival).weight() < child.weight();
+        let beats_depth = |rival: Id| self.at(rival).depth_rank() < child.depth_rank();
+        let is_heavier = child.invalid.is_none() && parent_node.heaviest.is_none_or(beats_weight);
+        let is_deeper = parent_node.deepest.is_none_or(beats_depth);
+
+        let parent_node = self.at_mut(parent);
+        if is_heavier {
+            parent_node.heaviest = Some(id);
+        }
+        if is_deeper {
+            parent_node.deepest = Some(id);
+        }
     }
 
     /// Checks the root, the newest block and its nearest ancestors.
@@ -349,13 +420,14 @@ impl Tree {
             "tower: every change of stake must be carried to the root"
         );
         assert_eq!(
-            self.places.len() + self.free.len(),
+            self.ids.len() + self.free.len(),
             self.nodes.len(),
             "tower: a slab entry is used or free"
         );
+
         self.check_block(root);
-        let (_, newest) = self.places.last_key_value().expect("there is always a root");
-        for id in self.line(*newest).take(1 + CHECKED_BLOCKS) {
+        let (_, newest) = self.ids.last_key_value().expect("there is always a root");
+        for id in self.path_to_root(*newest).take(1 + CHECKED_BLOCKS) {
             self.check_block(id);
         }
     }
@@ -375,6 +447,7 @@ impl Tree {
                 assert!(is_lighter, "tower: slot {} must follow its heaviest child", block.key.0);
             }
         }
+
         assert_eq!(
             block.stake_subtree, stake,
             "tower: the weight of slot {} must be its subtree's",
@@ -385,26 +458,5 @@ impl Tree {
             "tower: the height of slot {} must be its longest chain's",
             block.key.0
         );
-    }
-
-    /// Updates the parent's heaviest and deepest child after a child's stake changed.
-    fn compare(&mut self, parent: Id, id: Id, grown: bool) {
-        let (above, child) = (self.at(parent), self.at(id));
-        let is_best = above.heaviest == Some(id) || above.deepest == Some(id);
-        if !grown {
-            self.at_mut(parent).unsure |= is_best;
-            return;
-        }
-        let beats_weight = |rival: Id| self.at(rival).weight() < child.weight();
-        let beats_depth = |rival: Id| self.at(rival).depth_rank() < child.depth_rank();
-        let heavier = child.invalid.is_none() && above.heaviest.is_none_or(beats_weight);
-        let deeper = above.deepest.is_none_or(beats_depth);
-        let above = self.at_mut(parent);
-        if heavier {
-            above.heaviest = Some(id);
-        }
-        if deeper {
-            above.deepest = Some(id);
-        }
     }
 }

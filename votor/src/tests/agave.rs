@@ -16,8 +16,8 @@ impl Rig {
             file: Vec::new(),
             effects,
         };
-        rig.give(epoch(0..100_000));
-        rig.give(Input::Start);
+        rig.feed(epoch(0..100_000));
+        rig.feed(Input::Start);
         rig
     }
 
@@ -33,9 +33,12 @@ const fn skip(slot: u64) -> Claim {
 proptest! {
     #[test]
     fn certificates_give_the_same_ready_parents_in_any_order(
-        claims in Just(Vec::from_iter(
-            (2..8).map(skip).chain([block(1, 1), block(2, 1), block(5, 1), block(5, 2)].map(Claim::NotarizeFallback))
-        )).prop_shuffle(),
+        claims in Just(
+            (2..8)
+                .map(skip)
+                .chain([block(1, 1), block(2, 1), block(5, 1), block(5, 2)].map(Claim::NotarizeFallback))
+                .collect::<Vec<_>>()
+        ).prop_shuffle(),
     ) {
         let mut rig = Rig::new();
         for claim in claims {
@@ -48,7 +51,7 @@ proptest! {
 }
 
 #[test]
-fn a_late_certificate_for_a_missed_window_does_not_bring_that_window_back() {
+fn a_late_certificate_does_not_restart_a_missed_window() {
     let mut rig = Rig::new();
     rig.certify(Claim::NotarizeFallback(block(7, 1)));
     assert_eq!((rig.ready(4), rig.votor.current()), (vec![], Slot::new(8)));
@@ -100,8 +103,8 @@ fn a_postponed_window_times_out_that_much_later() {
     assert_eq!((rig.wait(due_ms + 2_999), rig.wait(1)), (vec![], skips(1..4)));
 }
 
-/// Ranks 0 and 1 cast `canceled` with signatures that sum to zero. Ranks 2 to 7 then cast `honest`, and only the last of
-/// them may complete a certificate. Returns the rig and the certificate's signers.
+/// Ranks 0 and 1 cast `canceled` with signatures that sum to zero. Ranks 2 to 7 then cast `honest`, and only the last
+/// of them may complete a certificate. Returns the rig and the certificate's signers.
 fn certify_beside_a_zero_sum(canceled: Vote, honest: Vote) -> (Rig, Signers) {
     const SIGN_BIT: u8 = 0x20;
     let signature = Scheme::Bls.sign(
@@ -113,12 +116,12 @@ fn certify_beside_a_zero_sum(canceled: Vote, honest: Vote) -> (Rig, Signers) {
     let negated = Scheme::Bls.decompress(&negated).expect("it is on the curve");
 
     let mut rig = Rig::on(Scheme::Bls, block(0, 0));
-    rig.give(Input::Vote {
+    rig.feed(Input::Vote {
         rank: 0,
         vote: canceled,
         signature,
     });
-    rig.give(Input::Vote {
+    rig.feed(Input::Vote {
         rank: 1,
         vote: canceled,
         signature: negated,
@@ -128,7 +131,7 @@ fn certify_beside_a_zero_sum(canceled: Vote, honest: Vote) -> (Rig, Signers) {
             !rig.votor.has_certificate(skip(1)),
             "the stake of ranks 0 and 1 does not count"
         );
-        rig.give(Input::Vote {
+        rig.feed(Input::Vote {
             rank,
             vote: honest,
             signature,

@@ -12,7 +12,7 @@ use sundog_types::{Hash, Machine as _, Now, Pubkey, Slot, alpenglow::*, consensu
 const SIGNATURE: Signature = Signature([0; 192]);
 const ME: Pubkey = Pubkey::new_from_array([9; 32]);
 
-/// Rank 9 of ten validators with 10 % each. Its disk and its key answer at once.
+/// A Votor with rank 9 among ten validators with 10% of the stake each. Saving and signing complete at once.
 struct Rig {
     votor: Votor,
     now: Now,
@@ -65,8 +65,8 @@ impl Rig {
             file: Vec::new(),
             effects,
         };
-        rig.give(epoch(0..100_000));
-        rig.give(Input::Start);
+        rig.feed(epoch(0..100_000));
+        rig.feed(Input::Start);
         rig
     }
 
@@ -74,26 +74,27 @@ impl Rig {
         Self::restored(History::default())
     }
 
-    fn raw(&mut self, input: Input) -> Vec<Effect> {
+    /// Handles an input, and leaves its effects to the caller.
+    fn handle(&mut self, input: Input) -> Vec<Effect> {
         let mut out = Vec::new();
         self.votor.handle(self.now, input, &mut out);
         self.votor.check_invariants();
         out
     }
 
-    /// Returns the votes that were cast.
-    fn serve(&mut self, out: Vec<Effect>) -> Vec<Vote> {
+    /// Carries out the effects, and returns the votes that were cast.
+    fn run_effects(&mut self, out: Vec<Effect>) -> Vec<Vote> {
         let mut cast = Vec::new();
         for effect in out {
             self.effects.push(effect.clone());
             match effect {
-                Effect::Sign(vote) => cast.extend(self.give(Input::Signed {
+                Effect::Sign(vote) => cast.extend(self.feed(Input::Signed {
                     vote,
                     signature: SIGNATURE,
                 })),
                 Effect::Save { id, bytes } => {
                     self.file = bytes;
-                    cast.extend(self.give(Input::Saved { id }));
+                    cast.extend(self.feed(Input::Saved { id }));
                 }
                 Effect::Voted(vote) => cast.push(vote),
                 _ => {}
@@ -102,19 +103,19 @@ impl Rig {
         cast
     }
 
-    fn give(&mut self, input: Input) -> Vec<Vote> {
-        let out = self.raw(input);
-        self.serve(out)
+    fn feed(&mut self, input: Input) -> Vec<Vote> {
+        let out = self.handle(input);
+        self.run_effects(out)
     }
 
     fn replay(&mut self, block: BlockRef, parent: BlockRef) -> Vec<Vote> {
-        self.give(Input::Block { block, parent })
+        self.feed(Input::Block { block, parent })
     }
 
-    fn hear(&mut self, ranks: std::ops::Range<Rank>, vote: Vote) -> Vec<Vote> {
+    fn receive_votes(&mut self, ranks: std::ops::Range<Rank>, vote: Vote) -> Vec<Vote> {
         ranks
             .flat_map(|rank| {
-                self.give(Input::Vote {
+                self.feed(Input::Vote {
                     rank,
                     vote,
                     signature: SIGNATURE,
@@ -129,7 +130,7 @@ impl Rig {
             signature: SIGNATURE,
             signers: Signers::new((0..8).collect(), vec![]),
         };
-        self.give(Input::Certificate {
+        self.feed(Input::Certificate {
             certificate,
             relay: true,
         })
@@ -143,7 +144,7 @@ impl Rig {
             self.now = due;
             self.votor.handle_timeout(due, &mut out);
             self.votor.check_invariants();
-            cast.extend(self.serve(out));
+            cast.extend(self.run_effects(out));
         }
         self.now = until;
         cast
@@ -154,20 +155,20 @@ impl Rig {
 fn eighty_percent_finalize_in_one_round_and_sixty_in_two() {
     let mut rig = Rig::new();
     assert_eq!(rig.replay(block(1, 1), block(0, 0)), [Vote::Notarize(block(1, 1))]);
-    assert_eq!(rig.hear(0..4, Vote::Notarize(block(1, 1))), []);
+    assert_eq!(rig.receive_votes(0..4, Vote::Notarize(block(1, 1))), []);
     assert_eq!(
-        rig.hear(4..6, Vote::Notarize(block(1, 1))),
+        rig.receive_votes(4..6, Vote::Notarize(block(1, 1))),
         [Vote::Finalize(Slot::new(1))]
     );
-    rig.hear(0..4, Vote::Finalize(Slot::new(1)));
+    rig.receive_votes(0..4, Vote::Finalize(Slot::new(1)));
     assert_eq!(rig.votor.finalized(), block(0, 0));
-    rig.hear(4..5, Vote::Finalize(Slot::new(1)));
+    rig.receive_votes(4..5, Vote::Finalize(Slot::new(1)));
     assert!(rig.effects.contains(&Effect::Finalized {
         block: block(1, 1),
         fast: false
     }));
     assert!(rig.votor.finality().unwrap().notarize.is_some());
-    rig.hear(0..8, Vote::Notarize(block(2, 1)));
+    rig.receive_votes(0..8, Vote::Notarize(block(2, 1)));
     assert!(rig.effects.contains(&Effect::Finalized {
         block: block(2, 1),
         fast: true
@@ -181,7 +182,7 @@ fn eighty_percent_finalize_in_one_round_and_sixty_in_two() {
 }
 
 #[test]
-fn a_block_waits_for_its_parent_to_be_ready_or_notarized_here() {
+fn a_block_is_notarized_only_once_its_parent_is_ready_or_has_our_vote() {
     let mut rig = Rig::new();
     assert_eq!(rig.replay(block(5, 1), block(4, 1)), []);
     assert_eq!(rig.replay(block(4, 1), block(2, 1)), []);
@@ -209,16 +210,16 @@ fn a_timeout_skips_the_rest_of_the_window_and_a_late_block_gets_no_vote() {
 }
 
 #[test]
-fn a_split_vote_brings_both_fallbacks_and_then_no_finalize_vote() {
+fn a_split_vote_triggers_both_fallbacks_and_prevents_a_finalize_vote() {
     let mut rig = Rig::new();
     rig.replay(block(1, 1), block(0, 0));
-    assert_eq!(rig.hear(0..3, Vote::Notarize(block(1, 2))), []);
+    assert_eq!(rig.receive_votes(0..3, Vote::Notarize(block(1, 2))), []);
     let mut expected = vec![Vote::NotarizeFallback(block(1, 2))];
     expected.extend(skips(2..4));
-    assert_eq!(rig.hear(3..4, Vote::Notarize(block(1, 2))), expected);
-    assert_eq!(rig.hear(4..6, Vote::Skip(Slot::new(1))), []);
+    assert_eq!(rig.receive_votes(3..4, Vote::Notarize(block(1, 2))), expected);
+    assert_eq!(rig.receive_votes(4..6, Vote::Skip(Slot::new(1))), []);
     assert_eq!(
-        rig.hear(6..7, Vote::Notarize(block(1, 3))),
+        rig.receive_votes(6..7, Vote::Notarize(block(1, 3))),
         [Vote::SkipFallback(Slot::new(1))]
     );
     assert_eq!(rig.certify(Claim::Notarize(block(1, 1))), []);
@@ -232,18 +233,18 @@ fn no_fallback_follows_a_finalize_vote() {
         rig.certify(Claim::Notarize(block(1, 1))),
         [Vote::Finalize(Slot::new(1))]
     );
-    assert_eq!(rig.hear(0..5, Vote::Skip(Slot::new(1))), skips(2..4));
+    assert_eq!(rig.receive_votes(0..5, Vote::Skip(Slot::new(1))), skips(2..4));
 }
 
 #[test]
 fn a_fallback_inside_a_window_needs_the_block_and_a_certified_parent() {
     let mut rig = Rig::new();
     rig.wait(1_200);
-    rig.hear(0..3, Vote::Skip(Slot::new(2)));
-    assert_eq!(rig.hear(3..5, Vote::Notarize(block(2, 1))), []);
+    rig.receive_votes(0..3, Vote::Skip(Slot::new(2)));
+    assert_eq!(rig.receive_votes(3..5, Vote::Notarize(block(2, 1))), []);
     assert!(rig.effects.contains(&Effect::Fetch(block(2, 1))));
     assert_eq!(
-        rig.give(Input::Parent {
+        rig.feed(Input::Parent {
             block: block(2, 1),
             parent: block(1, 1)
         }),
@@ -256,16 +257,16 @@ fn a_fallback_inside_a_window_needs_the_block_and_a_certified_parent() {
 }
 
 #[test]
-fn a_vote_leaves_only_when_it_is_both_signed_and_durable() {
+fn a_vote_is_sent_only_when_it_is_both_signed_and_durable() {
     let mut rig = Rig::new();
     let vote = Vote::Notarize(block(1, 1));
-    let asked = rig.raw(Input::Block {
+    let asked = rig.handle(Input::Block {
         block: block(1, 1),
         parent: block(0, 0),
     });
     assert!(matches!(asked[..], [Effect::Sign(_), Effect::Save { id: 1, .. }]));
     assert_eq!(
-        rig.raw(Input::Signed {
+        rig.handle(Input::Signed {
             vote,
             signature: SIGNATURE
         }),
@@ -273,7 +274,7 @@ fn a_vote_leaves_only_when_it_is_both_signed_and_durable() {
     );
     assert_eq!(rig.votor.recent().count(), 0);
     assert_eq!(
-        rig.raw(Input::Saved { id: 1 }),
+        rig.handle(Input::Saved { id: 1 }),
         [Effect::Send(Message::Vote(vote, SIGNATURE).into()), Effect::Voted(vote)]
     );
 }
@@ -282,16 +283,16 @@ fn a_vote_leaves_only_when_it_is_both_signed_and_durable() {
 fn a_late_vote_is_not_sent_if_the_vote_for_its_parent_never_was() {
     let mut rig = Rig::new();
     // The disk takes so long for the first two votes that slot 1 is forgotten.
-    let mut slow = rig.raw(Input::Block {
+    let mut slow = rig.handle(Input::Block {
         block: block(1, 1),
         parent: block(0, 0),
     });
-    slow.extend(rig.raw(Input::Block {
+    slow.extend(rig.handle(Input::Block {
         block: block(2, 1),
         parent: block(1, 1),
     }));
     rig.certify(Claim::FastFinalize(block(9, 1)));
-    assert_eq!(rig.serve(slow), []);
+    assert_eq!(rig.run_effects(slow), []);
     assert_eq!(rig.replay(block(3, 1), block(2, 1)), []);
     assert_eq!(rig.votor.history().notarized(Slot::new(3)), Some(block(3, 1)));
 }
@@ -322,16 +323,18 @@ fn a_restarted_node_keeps_its_votes_and_certificates_and_repeats_them() {
 #[test]
 fn a_node_without_its_history_abstains_where_it_may_have_voted() {
     let mut rig = Rig::new();
-    rig.give(Input::AbstainThrough(Slot::new(2)));
+    rig.feed(Input::AbstainThrough(Slot::new(2)));
     assert_eq!(rig.replay(block(1, 1), block(0, 0)), []);
     assert_eq!(rig.wait(2_000), skips(3..4));
 }
 
 #[test]
-fn timeouts_grow_in_a_standstill_and_finality_resets_them() {
+fn timeouts_grow_during_a_stall_and_finality_resets_them() {
     let mut rig = Rig::new();
     rig.wait(10_000);
-    (1..4).for_each(|slot| drop(rig.certify(Claim::Skip(Slot::new(slot)))));
+    for slot in 1..4 {
+        rig.certify(Claim::Skip(Slot::new(slot)));
+    }
     assert_eq!((rig.wait(819), rig.wait(1)), (vec![], skips(4..8)));
     rig.certify(Claim::FastFinalize(block(11, 1)));
     assert_eq!((rig.wait(799), rig.wait(1)), (vec![], skips(12..16)));
@@ -340,9 +343,9 @@ fn timeouts_grow_in_a_standstill_and_finality_resets_them() {
 #[test]
 fn a_footer_proves_the_skips_and_the_strongest_block() {
     let mut rig = Rig::new();
-    rig.hear(0..1, Vote::Notarize(block(1, 1)));
-    rig.hear(1..3, Vote::Notarize(block(1, 2)));
-    rig.hear(3..4, Vote::Skip(Slot::new(1)));
+    rig.receive_votes(0..1, Vote::Notarize(block(1, 1)));
+    rig.receive_votes(1..3, Vote::Notarize(block(1, 2)));
+    rig.receive_votes(3..4, Vote::Skip(Slot::new(1)));
     let mut footer = Footer::default();
     rig.votor.prove_votes(Slot::new(1), &mut footer);
     assert_eq!(footer.skip_reward.unwrap().1.signers.plain(), [3]);
@@ -354,8 +357,10 @@ fn a_footer_proves_the_skips_and_the_strongest_block() {
 fn every_pool_is_bounded() {
     let mut rig = Rig::new();
     let slot = Slot::new(1);
-    rig.hear(0..1, Vote::Skip(slot));
-    (0..3).for_each(|version| drop(rig.hear(0..1, Vote::NotarizeFallback(block(1, version)))));
+    rig.receive_votes(0..1, Vote::Skip(slot));
+    for version in 0..3 {
+        rig.receive_votes(0..1, Vote::NotarizeFallback(block(1, version)));
+    }
     for vote in [
         Vote::NotarizeFallback(block(1, 3)),
         Vote::Notarize(block(1, 4)),
@@ -374,34 +379,43 @@ fn every_pool_is_bounded() {
             .wants_certificate(Claim::Skip(Slot::new(CERTIFICATES_AHEAD_SLOTS + 1))),
         Err(Refusal::Early)
     );
-    (0..100).for_each(|version| drop(rig.certify(Claim::NotarizeFallback(block(2, version)))));
+
+    for version in 0..100 {
+        rig.certify(Claim::NotarizeFallback(block(2, version)));
+    }
     assert_eq!(rig.votor.pools[&Slot::new(2)].certificates.len(), CERTIFICATES_MAX);
 
     rig.certify(Claim::NotarizeFallback(block(VOTES_BEHIND_SLOTS + 3, 1)));
     assert_eq!(rig.votor.pools[&slot].stake(Vote::Skip(slot)), 0);
     assert_eq!(rig.votor.wants_vote(1, Vote::Skip(slot)), Err(Refusal::Stale));
-    (100..2_000).for_each(|slot| drop(rig.replay(block(slot, 1), block(0, 1))));
+
+    for slot in 100..2_000 {
+        rig.replay(block(slot, 1), block(0, 1));
+    }
     assert_eq!(rig.votor.blocks.len(), BLOCKS_MAX);
     rig.certify(Claim::FastFinalize(block(3_000, 1)));
     assert_eq!(
         (rig.votor.pools.len(), rig.votor.blocks.len(), rig.votor.ready.len()),
         (1, 0, 0)
     );
-    (1..=EPOCHS_MAX as u64).for_each(|number| drop(rig.give(epoch(number * 100_000..(number + 1) * 100_000))));
+
+    for number in 1..=EPOCHS_MAX as u64 {
+        rig.feed(epoch(number * 100_000..(number + 1) * 100_000));
+    }
     assert!(rig.votor.epoch(slot).is_none() && rig.votor.epoch(Slot::new(100_000)).is_some());
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(32))]
     #[test]
-    fn a_history_that_was_cut_or_changed_is_refused(place: prop::sample::Index, flip in 1..=255_u8) {
+    fn a_history_that_was_cut_or_changed_is_refused(index: prop::sample::Index, flip in 1..=255_u8) {
         let mut rig = Rig::new();
         rig.certify(Claim::FastFinalize(block(3, 1)));
         rig.wait(2_000);
-        let place = place.index(rig.file.len());
+        let index = index.index(rig.file.len());
         prop_assert_eq!(History::decode(&rig.file, &ME).unwrap().votes().collect::<Vec<_>>(), skips(4..8));
-        prop_assert_eq!(History::decode(&rig.file[..place], &ME), Err(HistoryError::Damaged));
-        rig.file[place] ^= flip;
+        prop_assert_eq!(History::decode(&rig.file[..index], &ME), Err(HistoryError::Damaged));
+        rig.file[index] ^= flip;
         prop_assert_eq!(History::decode(&rig.file, &ME), Err(HistoryError::Damaged));
     }
 }
@@ -410,20 +424,20 @@ proptest! {
 fn a_vote_still_waits_for_its_save_after_a_pause() {
     let mut rig = Rig::new();
     let vote = Vote::Notarize(block(1, 1));
-    rig.raw(Input::Block {
+    rig.handle(Input::Block {
         block: block(1, 1),
         parent: block(0, 0),
     });
-    rig.raw(Input::Pause);
-    rig.raw(Input::Start);
+    rig.handle(Input::Pause);
+    rig.handle(Input::Start);
     assert_eq!(
-        rig.raw(Input::Signed {
+        rig.handle(Input::Signed {
             vote,
             signature: SIGNATURE
         }),
         []
     );
-    assert!(rig.raw(Input::Saved { id: 1 }).contains(&Effect::Voted(vote)));
+    assert!(rig.handle(Input::Saved { id: 1 }).contains(&Effect::Voted(vote)));
 }
 
 #[test]

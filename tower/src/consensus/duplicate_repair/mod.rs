@@ -42,10 +42,8 @@ pub struct DuplicateRepair {
 
 #[derive(Clone, Debug, Default)]
 struct SlotRepair {
-    /// The block id that we are repairing, and since when. Without an id, any block but the dumped one will do.
-    in_progress: Option<(Option<Hash>, Now)>,
-    /// The block id that a trace demanded for this slot, and the duplicate-confirmed slot where that trace began.
-    traced: Option<(Hash, Slot)>,
+    in_progress: Option<PendingRepair>,
+    traced: Option<Trace>,
     /// Block ids that no peer served in time.
     unavailable: Vec<Hash>,
     timed_out_at: Option<Now>,
@@ -53,6 +51,22 @@ struct SlotRepair {
     ancestor_requests: u32,
     /// Whether to request ancestor hashes although the dead block is already dumped.
     needs_ancestor_hashes: bool,
+}
+
+/// A replacement block that we are waiting for.
+#[derive(Clone, Copy, Debug)]
+struct PendingRepair {
+    /// Without an id, any block but the dumped one will do.
+    block_id: Option<Hash>,
+    started_at: Now,
+}
+
+/// The block that a trace demanded for a slot.
+#[derive(Clone, Copy, Debug)]
+struct Trace {
+    block_id: Hash,
+    /// The duplicate-confirmed slot where the trace began.
+    voted: Slot,
 }
 
 impl SlotRepair {
@@ -88,14 +102,14 @@ impl DuplicateRepair {
         }
 
         let ours = chain.our_block(slot);
-        let confirmed = chain
-            .duplicate_confirmed(slot)
-            .filter(|(confirmed, _)| *confirmed == bank_hash);
-        let block_id = confirmed
-            .and_then(|(_, block_id)| block_id)
-            .filter(|id| !self.is_unavailable(slot, *id));
+        let block_id = match chain.duplicate_confirmed(slot) {
+            Some((confirmed, Some(id))) if confirmed == bank_hash && !self.is_unavailable(slot, id) => Some(id),
+            _ => None,
+        };
 
-        if let Some(block_id) = block_id.filter(|id| ours.block_id == Some(*id)) {
+        if let Some(block_id) = block_id
+            && ours.block_id == Some(block_id)
+        {
             // We replayed the right block with the wrong result. That is a bank hash mismatch, which repair cannot fix.
             if ours.bank_hash.is_some() {
                 return None;
@@ -119,7 +133,11 @@ impl DuplicateRepair {
                 repair.needs_ancestor_hashes = repair.timed_out_at.is_some();
             }
         }
-        (slot > chain.root()).then(|| self.replace(now, slot, block_id, true))
+
+        if slot <= chain.root() {
+            return None;
+        }
+        Some(self.replace(now, slot, block_id, true))
     }
 
     /// If the slot `voted` is duplicate-confirmed, replaces the nearest block of ours that does not match its chain.
@@ -130,7 +148,7 @@ impl DuplicateRepair {
 
         // Votes that we have not followed yet give unavailable blocks another chance.
         self.slots.retain(|slot, repair| {
-            let followed = repair.traced.map_or(*slot, |(_, traced_from)| traced_from);
+            let followed = repair.traced.map_or(*slot, |trace| trace.voted);
             if followed < voted && repair.may_retry(now) {
                 repair.unavailable.clear();
             }
@@ -144,7 +162,7 @@ impl DuplicateRepair {
     /// Continues the trace that fetched a dead block. The right block is dead too while its parent is the wrong one,
     /// and if we dumped it, the trace would fetch it again and never reach that parent.
     fn resume_trace(&mut self, now: Now, dead: Slot, chain: &impl SlotStates) -> Option<RepairAction> {
-        let (block_id, voted) = self.slots.get(&dead)?.traced?;
+        let Trace { block_id, voted } = self.slots.get(&dead)?.traced?;
         if voted <= dead || chain.our_block(dead).block_id != Some(block_id) {
             return None;
         }
@@ -174,11 +192,14 @@ impl DuplicateRepair {
             if ours.bank_hash.is_some() {
                 return None;
             }
-            (slot, block_id) = ours.parent?;
+            let (parent_slot, parent_id) = ours.parent?;
+            slot = parent_slot;
+            block_id = parent_id;
         }
         None
     }
 
+    /// Replaces the block that a trace from `voted` found to be wrong, unless newer votes back it.
     fn replace_traced(
         &mut self,
         now: Now,
@@ -192,7 +213,7 @@ impl DuplicateRepair {
         }
 
         if let Some(repair) = self.slots.get_or_insert_with(slot, SlotRepair::default) {
-            repair.traced = Some((block_id, voted));
+            repair.traced = Some(Trace { block_id, voted });
         }
         Some(self.replace(now, slot, Some(block_id), true))
     }
@@ -202,7 +223,8 @@ impl DuplicateRepair {
     fn has_newer_support(&self, slot: Slot, voted: Slot, chain: &impl SlotStates) -> bool {
         let ours = chain.our_block(slot);
         let traced = self.slots.get(&slot).and_then(|repair| repair.traced);
-        let is_from_newer_trace = traced.is_some_and(|(id, from)| ours.block_id == Some(id) && from > voted);
+        let is_from_newer_trace =
+            traced.is_some_and(|trace| ours.block_id == Some(trace.block_id) && trace.voted > voted);
 
         // Our descendants do not count against a rival that is itself duplicate-confirmed. Other nodes may never see
         // the votes for them, so we would stay behind on our own.
@@ -211,7 +233,7 @@ impl DuplicateRepair {
         ours.bank_hash.is_some() && (is_from_newer_trace || has_newer_descendant)
     }
 
-    /// Judges a block from bulk sync that differs from ours, and that its servers call finalized.
+    /// Decides what to do with a block from bulk sync that differs from ours, and that its servers call finalized.
     pub fn on_synced_block(&mut self, now: Now, slot: Slot, id: Option<Hash>, chain: &impl SlotStates) -> SyncVerdict {
         match chain.our_block(slot).bank_hash {
             None => SyncVerdict::Accept,
@@ -280,18 +302,19 @@ impl DuplicateRepair {
                 repair.unavailable.clear();
             }
 
-            let Some((wanted_id, started_at)) = repair.in_progress else {
+            let Some(pending) = repair.in_progress else {
                 return true;
             };
-            let has_arrived = ours
-                .block_id
-                .is_some_and(|id| wanted_id.is_none_or(|wanted| wanted == id));
+            let has_arrived = match pending.block_id {
+                Some(wanted) => ours.block_id == Some(wanted),
+                None => ours.block_id.is_some(),
+            };
             if has_arrived || ours.bank_hash.is_some() {
                 repair.in_progress = None;
-            } else if now.since(started_at) >= REPAIR_TIMEOUT {
+            } else if now.since(pending.started_at) >= REPAIR_TIMEOUT {
                 repair.in_progress = None;
                 repair.timed_out_at = Some(now);
-                repair.unavailable.extend(wanted_id);
+                repair.unavailable.extend(pending.block_id);
                 if repair.unavailable.len() > UNAVAILABLE_MAX {
                     repair.unavailable.remove(0);
                 }
@@ -308,9 +331,8 @@ impl DuplicateRepair {
     }
 
     fn is_repairing_without_id(&self, slot: Slot) -> bool {
-        self.slots
-            .get(&slot)
-            .is_some_and(|repair| matches!(repair.in_progress, Some((None, _))))
+        let pending = self.slots.get(&slot).and_then(|repair| repair.in_progress);
+        pending.is_some_and(|pending| pending.block_id.is_none())
     }
 
     fn is_unavailable(&self, slot: Slot, block_id: Hash) -> bool {
@@ -322,7 +344,10 @@ impl DuplicateRepair {
     /// Starts the clock on replacing a block, which must be above the root.
     fn replace(&mut self, now: Now, slot: Slot, block_id: Option<Hash>, is_proven: bool) -> RepairAction {
         if let Some(repair) = self.slots.get_or_insert_with(slot, SlotRepair::default) {
-            repair.in_progress = Some((block_id, now));
+            repair.in_progress = Some(PendingRepair {
+                block_id,
+                started_at: now,
+            });
         }
         RepairAction::Replace {
             slot,
@@ -366,18 +391,23 @@ mod tests {
         id(slot, version + 100)
     }
 
-    /// A chain of one block a slot, in version 0 unless changed, executed up to a slot. The root is 2.
+    /// A chain with a block in every slot, in version 0 unless a test changes it. The root is 2.
     #[derive(Clone, Default)]
     struct World {
         blocks: BTreeMap<Slot, OurBlock>,
-        chosen: BTreeMap<Slot, (Hash, Option<Hash>)>,
+        confirmed: BTreeMap<Slot, (Hash, Option<Hash>)>,
     }
 
     impl World {
-        fn new(executed: u64, whole: u64) -> Self {
+        /// The blocks up to `complete` have all their shreds, and those up to `replayed` are frozen.
+        fn new(replayed: u64, complete: u64) -> Self {
             let mut world = Self::default();
-            for number in 1..=whole {
-                let bank_hash = (number <= executed).then(|| bank(number, 0));
+            for number in 1..=complete {
+                let bank_hash = if number <= replayed {
+                    Some(bank(number, 0))
+                } else {
+                    None
+                };
                 let parent = Some((slot(number - 1), id(number - 1, 0)));
                 let block = OurBlock {
                     bank_hash,
@@ -390,9 +420,9 @@ mod tests {
             world
         }
 
-        /// The votes choose a version, and name its block id.
-        fn choose(&mut self, number: u64, version: u8) {
-            self.chosen
+        /// Duplicate-confirms a version, with votes that carry its block id.
+        fn confirm(&mut self, number: u64, version: u8) {
+            self.confirmed
                 .insert(slot(number), (bank(number, version), Some(id(number, version))));
         }
     }
@@ -403,20 +433,20 @@ mod tests {
         }
 
         fn duplicate_confirmed(&self, slot: Slot) -> Option<(Hash, Option<Hash>)> {
-            self.chosen.get(&slot).copied()
+            self.confirmed.get(&slot).copied()
         }
 
         fn is_duplicate_confirmed(&self, slot: Slot, hash: Hash) -> bool {
             let is_here = |slot, hash| self.our_block(slot).bank_hash == Some(hash);
             is_here(slot, hash)
                 && self
-                    .chosen
+                    .confirmed
                     .range(slot..)
                     .any(|(above, (hash, _))| is_here(*above, *hash))
         }
 
         fn latest_confirmed_descendant(&self, slot: Slot) -> Option<Slot> {
-            let mut above = self.chosen.range(slot.next()..);
+            let mut above = self.confirmed.range(slot.next()..);
             above
                 .rfind(|(above, (hash, _))| self.our_block(**above).bank_hash == Some(*hash))
                 .map(|(above, _)| *above)
@@ -436,50 +466,53 @@ mod tests {
     }
 
     #[test]
-    fn another_version_is_fetched_by_its_id_and_the_same_block_with_another_result_stays() {
-        let (mut repair, mut world) = (DuplicateRepair::default(), World::new(5, 5));
-        world.choose(4, 1);
+    fn another_version_is_repaired_but_a_bank_hash_mismatch_is_not() {
+        let mut repair = DuplicateRepair::default();
+        let mut world = World::new(5, 5);
+        world.confirm(4, 1);
         let action = repair.on_duplicate_confirmed(START, slot(4), bank(4, 1), &world);
         assert_eq!(action, replace(4, Some(id(4, 1)), true));
-        world.chosen.insert(slot(4), (bank(4, 1), None));
+        world.confirmed.insert(slot(4), (bank(4, 1), None));
         assert_eq!(
             repair.on_duplicate_confirmed(START, slot(4), bank(4, 1), &world),
             replace(4, None, true),
             "any other"
         );
-        world.chosen.insert(slot(4), (bank(4, 1), Some(id(4, 0))));
+        world.confirmed.insert(slot(4), (bank(4, 1), Some(id(4, 0))));
         assert_eq!(
             repair.on_duplicate_confirmed(START, slot(4), bank(4, 1), &world),
             None,
-            "that is for the tower to judge"
+            "repair cannot fix a bank hash mismatch"
         );
     }
 
     #[test]
-    fn a_dead_block_that_was_chosen_is_traced_to_another_parent_or_fetched_again() {
-        let (mut repair, mut world) = (DuplicateRepair::default(), World::new(4, 5));
-        world.choose(5, 0);
-        world.blocks.get_mut(&slot(5)).expect("whole").is_dead = true;
+    fn a_dead_confirmed_block_is_traced_to_another_parent_or_refetched() {
+        let mut repair = DuplicateRepair::default();
+        let mut world = World::new(4, 5);
+        world.confirm(5, 0);
+        world.blocks.get_mut(&slot(5)).expect("it is complete").is_dead = true;
         let action = repair.on_duplicate_confirmed(START, slot(5), bank(5, 0), &world);
         assert_eq!(
             action,
             Some(RepairAction::Refetch(slot(5))),
             "its parent is the one that it names"
         );
-        world.blocks.get_mut(&slot(5)).expect("whole").parent = Some((slot(4), id(4, 1)));
+        world.blocks.get_mut(&slot(5)).expect("it is complete").parent = Some((slot(4), id(4, 1)));
         let action = repair.on_duplicate_confirmed(START, slot(5), bank(5, 0), &world);
         assert_eq!(action, replace(4, Some(id(4, 1)), true));
     }
 
-    /// A trace from slot 8 has fetched slot 5, which is dead because another version of slot 4 is executed here.
+    /// A trace from slot 8 has fetched slot 5, which is dead because we replayed another version of slot 4.
     fn with_a_traced_block_that_is_dead() -> (DuplicateRepair, World) {
-        let (mut repair, mut world) = (DuplicateRepair::default(), World::new(4, 8));
+        let mut repair = DuplicateRepair::default();
+        let mut world = World::new(4, 8);
         let fetched = OurBlock {
             parent: Some((slot(4), id(4, 1))),
             is_dead: true,
             ..world.our_block(slot(5))
         };
-        world.choose(8, 0);
+        world.confirm(8, 0);
         world.blocks.insert(
             slot(5),
             OurBlock {
@@ -499,7 +532,7 @@ mod tests {
     fn a_trace_continues_below_a_dead_block_whose_slot_has_votes_for_no_block_id_or_for_a_rival() {
         for (hash, block_id) in [(bank(5, 0), None), (bank(5, 1), Some(id(5, 1)))] {
             let (mut repair, mut world) = with_a_traced_block_that_is_dead();
-            world.chosen.insert(slot(5), (hash, block_id));
+            world.confirmed.insert(slot(5), (hash, block_id));
             assert_eq!(
                 repair.on_duplicate_confirmed(START, slot(5), hash, &world),
                 replace(4, Some(id(4, 1)), true)
@@ -510,8 +543,8 @@ mod tests {
     #[test]
     fn a_traced_block_that_is_dead_on_the_right_parent_is_dumped() {
         let (mut repair, mut world) = with_a_traced_block_that_is_dead();
-        world.blocks.get_mut(&slot(4)).expect("whole").block_id = Some(id(4, 1));
-        world.choose(5, 1);
+        world.blocks.get_mut(&slot(4)).expect("it is complete").block_id = Some(id(4, 1));
+        world.confirm(5, 1);
         assert_eq!(
             repair.on_duplicate_confirmed(START, slot(5), bank(5, 1), &world),
             replace(5, Some(id(5, 1)), true)
@@ -519,10 +552,11 @@ mod tests {
     }
 
     #[test]
-    fn peers_are_asked_about_a_dumped_dead_block_once_no_other_version_has_come() {
-        let (mut repair, mut world) = (DuplicateRepair::default(), World::new(4, 5));
-        world.chosen.insert(slot(5), (bank(5, 0), None));
-        world.blocks.get_mut(&slot(5)).expect("whole").is_dead = true;
+    fn ancestor_hashes_are_requested_after_the_repair_of_a_dead_block_times_out() {
+        let mut repair = DuplicateRepair::default();
+        let mut world = World::new(4, 5);
+        world.confirmed.insert(slot(5), (bank(5, 0), None));
+        world.blocks.get_mut(&slot(5)).expect("it is complete").is_dead = true;
         assert_eq!(
             repair.on_duplicate_confirmed(START, slot(5), bank(5, 0), &world),
             replace(5, None, true)
@@ -541,13 +575,14 @@ mod tests {
     }
 
     #[test]
-    fn a_trace_follows_whole_blocks_to_the_first_that_differs_or_is_mixed_and_never_to_the_root() {
-        let (mut repair, mut world) = (DuplicateRepair::default(), World::new(3, 8));
-        world.choose(8, 0);
+    fn a_trace_stops_at_the_first_wrong_or_mixed_block_above_the_root() {
+        let mut repair = DuplicateRepair::default();
+        let mut world = World::new(3, 8);
+        world.confirm(8, 0);
         assert_eq!(
             repair.trace_ancestors(START, slot(8), &world),
             None,
-            "3 is executed as it is named"
+            "our slot 3 is replayed and has the right id"
         );
         let mut mixed = world.clone();
         mixed.blocks.insert(
@@ -578,23 +613,28 @@ mod tests {
             "now its id is known"
         );
         assert_eq!(repair.trace_ancestors(START, slot(8), &mixed), None, "it is fetched");
-        world.blocks.get_mut(&slot(3)).expect("whole").block_id = Some(id(3, 1));
+        world.blocks.get_mut(&slot(3)).expect("it is complete").block_id = Some(id(3, 1));
         assert_eq!(
             repair.trace_ancestors(START, slot(8), &world),
             replace(3, Some(id(3, 0)), true)
         );
         let mut rooted = World::new(0, 8);
-        rooted.choose(8, 0);
-        rooted.blocks.get_mut(&slot(2)).expect("whole").block_id = Some(id(2, 1));
+        rooted.confirm(8, 0);
+        rooted.blocks.get_mut(&slot(2)).expect("it is complete").block_id = Some(id(2, 1));
         assert_eq!(repair.trace_ancestors(START, slot(8), &rooted), None);
-        assert_eq!(repair.trace_ancestors(START, slot(7), &rooted), None, "nobody chose it");
+        assert_eq!(
+            repair.trace_ancestors(START, slot(7), &rooted),
+            None,
+            "it is not duplicate-confirmed"
+        );
     }
 
     #[test]
-    fn a_version_that_a_later_chosen_block_stands_on_stays_although_its_rival_was_chosen_too() {
-        let (mut repair, mut world) = (DuplicateRepair::default(), World::new(4, 6));
+    fn an_ancestor_of_a_later_confirmed_block_is_kept_although_its_rival_is_confirmed() {
+        let mut repair = DuplicateRepair::default();
+        let mut world = World::new(4, 6);
         let own = world.clone();
-        world.choose(4, 1);
+        world.confirm(4, 1);
         assert_eq!(
             repair.on_duplicate_confirmed(START, slot(4), bank(4, 1), &world),
             replace(4, Some(id(4, 1)), true)
@@ -605,7 +645,7 @@ mod tests {
             ..own.our_block(slot(4))
         };
         world.blocks.insert(slot(4), rival);
-        world.choose(6, 0);
+        world.confirm(6, 0);
         assert_eq!(
             repair.trace_ancestors(START, slot(6), &world),
             replace(4, Some(id(4, 0)), true)
@@ -614,8 +654,9 @@ mod tests {
         assert_eq!(repair.on_duplicate_confirmed(START, slot(4), bank(4, 1), &world), None);
     }
 
-    /// Slots 3 to 9 are executed, except for slot 6. That one is chosen, and is dead because it stands on a rival of 4.
-    fn with_a_chosen_block_on_a_rival() -> World {
+    /// Slots 3 to 9 are replayed, except for slot 6. It is duplicate-confirmed, but dead because its parent is a rival
+    /// of 4.
+    fn with_a_confirmed_block_on_a_rival() -> World {
         let mut world = World::new(9, 9);
         let parent = Some((slot(4), id(4, 1)));
         world.blocks.insert(
@@ -627,15 +668,15 @@ mod tests {
                 ..OurBlock::default()
             },
         );
-        world.choose(6, 0);
+        world.confirm(6, 0);
         world
     }
 
     #[test]
-    fn of_two_chosen_forks_the_one_with_the_newer_votes_stays() {
+    fn the_confirmed_fork_with_the_newer_votes_is_kept() {
         for (own, action) in [(5, replace(4, Some(id(4, 1)), true)), (7, None)] {
-            let mut world = with_a_chosen_block_on_a_rival();
-            world.choose(own, 0);
+            let mut world = with_a_confirmed_block_on_a_rival();
+            world.confirm(own, 0);
             assert_eq!(
                 DuplicateRepair::default().trace_ancestors(START, slot(6), &world),
                 action,
@@ -650,17 +691,18 @@ mod tests {
     }
 
     #[test]
-    fn a_rival_that_is_itself_chosen_is_fetched_whatever_stands_on_the_own_version() {
+    fn a_directly_confirmed_rival_is_repaired_despite_our_confirmed_descendants() {
         let mut world = World::new(9, 9);
-        world.choose(7, 0);
-        world.choose(4, 1);
+        world.confirm(7, 0);
+        world.confirm(4, 1);
         let action = DuplicateRepair::default().on_duplicate_confirmed(START, slot(4), bank(4, 1), &world);
         assert_eq!(action, replace(4, Some(id(4, 1)), true));
     }
 
     #[test]
     fn an_older_trace_does_not_undo_a_newer_one() {
-        let (mut repair, mut world) = (DuplicateRepair::default(), with_a_chosen_block_on_a_rival());
+        let mut repair = DuplicateRepair::default();
+        let mut world = with_a_confirmed_block_on_a_rival();
         let own = world.our_block(slot(4));
         world.blocks.insert(
             slot(4),
@@ -678,7 +720,7 @@ mod tests {
                 ..OurBlock::default()
             },
         );
-        world.choose(8, 0);
+        world.confirm(8, 0);
         assert_eq!(
             repair.trace_ancestors(START, slot(8), &world),
             replace(4, Some(id(4, 0)), true)
@@ -688,9 +730,10 @@ mod tests {
     }
 
     #[test]
-    fn what_bulk_sync_brings_gives_way_to_votes_and_to_the_root_alone() {
-        let (mut repair, mut world) = (DuplicateRepair::default(), World::new(5, 6));
-        world.choose(4, 0);
+    fn a_synced_block_replaces_ours_unless_ours_is_confirmed_or_rooted() {
+        let mut repair = DuplicateRepair::default();
+        let mut world = World::new(5, 6);
+        world.confirm(4, 0);
         let mut synced = |number: u64| repair.on_synced_block(START, slot(number), Some(id(number, 1)), &world);
         assert_eq!(synced(2), SyncVerdict::AlreadyRooted);
         assert_eq!(
@@ -705,9 +748,10 @@ mod tests {
     }
 
     #[test]
-    fn of_what_peers_agree_on_the_lowest_difference_counts_unless_votes_contradict_it() {
-        let (mut repair, mut world) = (DuplicateRepair::default(), World::new(6, 7));
-        world.choose(4, 0);
+    fn ancestor_hashes_dump_the_oldest_mismatch_unless_votes_back_our_block() {
+        let mut repair = DuplicateRepair::default();
+        let mut world = World::new(6, 7);
+        world.confirm(4, 0);
         let mut agreed = |hashes: &[(u64, u8)], world: &World| {
             let hashes: Vec<_> = hashes
                 .iter()
@@ -715,18 +759,18 @@ mod tests {
                 .collect();
             repair.on_ancestor_hashes(START, &hashes, world)
         };
-        assert_eq!(agreed(&[(6, 0), (5, 0), (4, 0)], &world), None, "all is as it is here");
-        assert_eq!(agreed(&[(2, 1)], &world), None, "what is rooted is not judged");
+        assert_eq!(agreed(&[(6, 0), (5, 0), (4, 0)], &world), None, "all hashes match ours");
+        assert_eq!(agreed(&[(2, 1)], &world), None, "a rooted block is never dumped");
         assert_eq!(agreed(&[(6, 1), (5, 1), (4, 0)], &world), replace(5, None, false));
         assert_eq!(agreed(&[(5, 1), (4, 1)], &world), None, "against signed votes");
         assert_eq!(agreed(&[(3, 1)], &world), None, "against signed votes for a descendant");
         assert_eq!(agreed(&[(7, 0), (6, 0)], &world), None, "7 is not executed yet");
-        world.blocks.get_mut(&slot(7)).expect("whole").is_dead = true;
+        world.blocks.get_mut(&slot(7)).expect("it is complete").is_dead = true;
         assert_eq!(agreed(&[(7, 0), (6, 0)], &world), Some(RepairAction::Refetch(slot(7))));
     }
 
     #[test]
-    fn stuck_slots_are_asked_about_from_the_lowest_on_and_ever_more_seldom() {
+    fn ancestor_requests_start_at_the_lowest_slot_and_back_off() {
         let mut repair = DuplicateRepair::default();
         let mut ask = |seconds| {
             std::iter::from_fn(|| {
@@ -743,9 +787,10 @@ mod tests {
     }
 
     #[test]
-    fn a_version_that_nobody_brings_is_given_up_and_not_fetched_or_traced_by_its_id_again() {
-        let (mut repair, mut world) = (DuplicateRepair::default(), World::new(5, 5));
-        world.choose(4, 1);
+    fn an_unavailable_block_id_times_out_and_is_not_requested_again() {
+        let mut repair = DuplicateRepair::default();
+        let mut world = World::new(5, 5);
+        world.confirm(4, 1);
         assert!(
             repair
                 .on_duplicate_confirmed(START, slot(4), bank(4, 1), &world)
@@ -778,10 +823,11 @@ mod tests {
     }
 
     #[test]
-    fn the_same_votes_try_a_given_up_version_again_only_while_its_rival_waits_for_a_parent() {
+    fn the_same_votes_retry_an_unavailable_block_only_while_ours_awaits_its_parent() {
         for (executed, again) in [(3, replace(4, Some(id(4, 1)), true)), (4, None)] {
-            let (mut repair, mut world) = (DuplicateRepair::default(), World::new(3, 4));
-            world.choose(4, 1);
+            let mut repair = DuplicateRepair::default();
+            let mut world = World::new(3, 4);
+            world.confirm(4, 1);
             assert!(repair.trace_ancestors(START, slot(4), &world).is_some());
             assert_eq!(repair.expire_repairs(at(10), &world), [slot(4)]);
             world.blocks = World::new(executed, 4).blocks;
@@ -794,7 +840,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_remembered_is_bounded_and_the_lowest_slots_stay() {
+    fn repair_state_is_bounded_and_keeps_the_lowest_slots() {
         let mut repair = DuplicateRepair::default();
         let stuck = || (3..3 + 2 * SLOTS_MAX as u64).map(Slot::new);
         while repair.next_ancestor_request(START, stuck()).is_some() {}
@@ -807,7 +853,7 @@ mod tests {
         );
         let mut world = World::default();
         for version in 0..2 * UNAVAILABLE_MAX as u8 {
-            world.choose(3, version);
+            world.confirm(3, version);
             repair.on_duplicate_confirmed(START, slot(3), bank(3, version), &world);
             assert_eq!(repair.expire_repairs(at(10), &world), [slot(3)]);
         }
@@ -815,13 +861,13 @@ mod tests {
     }
 
     #[test]
-    fn a_version_that_was_given_up_is_traced_again_from_a_newer_block_even_if_votes_back_the_loser() {
+    fn newer_votes_retry_an_unavailable_block_even_if_older_votes_back_ours() {
         let mut repair = DuplicateRepair::default();
         let mut world = World::new(4, 6);
         let loser = world.our_block(slot(4));
-        world.blocks.get_mut(&slot(5)).expect("it is whole").parent = Some((slot(4), id(4, 1)));
-        world.choose(4, 0);
-        world.choose(5, 0);
+        world.blocks.get_mut(&slot(5)).expect("it is complete").parent = Some((slot(4), id(4, 1)));
+        world.confirm(4, 0);
+        world.confirm(5, 0);
         assert_eq!(
             repair.trace_ancestors(START, slot(5), &world),
             replace(4, Some(id(4, 1)), true)
@@ -829,7 +875,7 @@ mod tests {
         world.blocks.remove(&slot(4));
         assert_eq!(repair.expire_repairs(at(10), &world), [slot(4)]);
         world.blocks.insert(slot(4), loser);
-        world.choose(6, 0);
+        world.confirm(6, 0);
         assert_eq!(repair.trace_ancestors(at(39), slot(6), &world), None, "it is too early");
         repair.expire_repairs(at(40), &world);
         assert_eq!(

@@ -1,6 +1,6 @@
 //! The settings of a gossip machine.
 
-use crate::table::{Limits, UNSTAKED_LASTS};
+use crate::table::{Limits, UNSTAKED_TIMEOUT};
 use crate::{cluster_info::Roster, ingress::rate_limiter::PacketLimits};
 use std::{net::SocketAddr, time::Duration};
 use sundog_types::{
@@ -31,42 +31,42 @@ pub struct KnownPeer {
 /// The settings of a gossip machine.
 #[derive(Clone, Debug)]
 pub struct GossipConfig {
-    /// The chain we are on. 0: adopt that of the first entrypoint that answers.
+    /// Our shred version. If it is 0, we adopt the shred version of the first entrypoint that responds.
     pub shred_version: u16,
     /// Addresses of nodes to start from; their identities are learned.
     pub entrypoints: Vec<SocketAddr>,
-    /// Peers of an earlier run, the best first: asked while they are not in the table. At most
+    /// Peers from an earlier run, best first. We pull from them while they are not in the table. At most
     /// [`crate::pull::entrypoints::KNOWN_MAX`] are used.
     pub known: Vec<KnownPeer>,
     /// Whether to talk to loopback and private addresses.
     pub allow_private: bool,
     pub contact: Contact,
-    /// How much of others' values is kept.
+    /// The capacity of the CRDS table.
     pub limits: Limits,
-    /// How much input is processed.
+    /// The rate limits for incoming traffic.
     pub packet_limits: PacketLimits,
     /// How many peers one value is pushed to.
     pub fanout: usize,
-    /// Pull filters are sized for at least this many hashes. Agave sizes them for 65,536, and one
-    /// implementation (Firedancer) refuses filters sized for fewer. A small value covers a small cluster with one
-    /// datagram, which is why a fresh node knows everybody at once.
+    /// Pull filters are sized for at least this many hashes. Agave sizes them for 65,536, and Agave 4 and Firedancer
+    /// reject smaller ones. A small value covers a small cluster with one datagram, so a new node learns of every peer
+    /// at once.
     pub pull_items_min: usize,
-    /// How often a round runs: it pushes what is new and renews the list of peers.
+    /// How often a round runs, which pushes new values and refreshes the peer list.
     pub round_every: Duration,
     /// How often we pull from a peer, unless pulls bring nothing. At least `round_every`.
     pub pull_every: Duration,
-    /// The same for the first `YOUNG_FOR`, when nearly everything is still unknown.
+    /// Replaces `pull_every` during our first few seconds, when nearly every value is missing.
     pub pull_every_young: Duration,
     /// How often our contact info is renewed and one peer of the active set is replaced.
     pub refresh_every: Duration,
     /// How long a received value may wait so that others share its datagram.
     pub push_delay: Duration,
-    /// Membership that is given rather than learned: only in simulated worlds of thousands of machines.
+    /// A fixed peer list instead of discovery. Only simulations of thousands of nodes have one.
     pub roster: Option<Roster>,
 }
 
 /// How long after its start a node pulls more often.
-pub(crate) const YOUNG_FOR: Duration = Duration::from_secs(5);
+pub(crate) const JOINING_PERIOD: Duration = Duration::from_secs(5);
 
 /// A setting that contradicts another. Correct the configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -110,15 +110,15 @@ impl GossipConfig {
     /// # Errors
     /// [`ConfigError`] naming the settings that contradict each other.
     pub fn validate(self) -> Result<Self, ConfigError> {
-        let zero =
+        let has_zero =
             self.fanout == 0 || self.round_every.is_zero() || self.limits.origins == 0 || self.limits.values == 0;
-        if zero {
+        if has_zero {
             return Err(ConfigError::Zero);
         }
         if self.pull_every.min(self.pull_every_young) < self.round_every {
             return Err(ConfigError::PullsFasterThanRounds);
         }
-        if self.refresh_every >= UNSTAKED_LASTS {
+        if self.refresh_every >= UNSTAKED_TIMEOUT {
             return Err(ConfigError::RefreshTooSlow);
         }
         Ok(self)

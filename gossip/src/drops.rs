@@ -1,4 +1,4 @@
-//! Why something that came in was dropped.
+//! The reasons for dropping a datagram, a value or a chunk of a duplicate block proof.
 
 sundog_types::reasons! {
     /// Why a datagram or a value was dropped. Every reason is a normal outcome and counted.
@@ -7,7 +7,7 @@ sundog_types::reasons! {
         Undecodable = "undecodable",
         /// A number is out of bounds, or parts contradict each other.
         OutOfBounds = "out_of_bounds",
-        /// Only values of retired kinds are in it, or none.
+        /// The message has no values, or only values of retired kinds.
         NothingLeft = "nothing_left",
         /// A signature is invalid.
         BadSignature = "bad_signature",
@@ -27,18 +27,17 @@ sundog_types::reasons! {
         Stale = "stale",
         /// It is the same value as the one that is kept.
         Duplicate = "duplicate",
-        /// The table is full of nodes with as much stake or more, or the origin has no stake and has used up its
-        /// places.
+        /// The table is full of nodes with at least as much stake, or an unstaked origin has too many values.
         TableFull = "table_full",
-        /// In a large cluster only nodes with stake may publish this.
+        /// In a large cluster, only staked nodes may publish this kind of value.
         Unstaked = "unstaked",
         /// A prune that is late or not for us, or a pong that answers no ping of ours.
         Unexpected = "unexpected",
-        /// The budget for answers to pulls is spent, or the caller's share of it.
+        /// The pull response budget is spent, or the caller's share of it is.
         OverBudget = "over_budget",
         /// This address sent more datagrams than one peer may.
         AddressRate = "address_rate",
-        /// All unproven addresses together sent more datagrams than they may.
+        /// All unverified addresses together exceeded their rate limit.
         StrangerRate = "stranger_rate",
         /// All senders together sent more datagrams than can be checked.
         PacketRate = "packet_rate",
@@ -48,13 +47,13 @@ sundog_types::reasons! {
         IdentityRate = "identity_rate",
         /// An origin publishes more values of a kind than it may.
         OriginRate = "origin_rate",
-        /// More unknown nodes were named than we ping: by this sender, at this address or on this host.
+        /// We may not ping another advertised address: the sender, the address or its host is at its rate limit.
         Introductions = "introductions",
-        /// Too many nodes without stake are known on one host.
+        /// The host has too many verified nodes to add an unstaked one.
         HostFull = "host_full",
         /// A pulled value is older than the time for which its origin's values are kept.
         TooOld = "too_old",
-        /// Answering pulls would have meant examining more values than the budget allows.
+        /// Serving a pull request would have scanned more values than the budget allows.
         OverScan = "over_scan",
     }
 }

@@ -1,8 +1,8 @@
-//! Proofs of duplicate slots, assembled from the chunks that others publish (protocol/gossip.md#duplicate-proofs).
+//! Reassembles duplicate block proofs from the chunks that peers publish (protocol/gossip.md#duplicate-proofs).
 //!
-//! The chunks themselves stay in the table, each under its place; this module only remembers which places hold the
-//! chunks of which proof. Chunks belong together if they have the same origin, slot, wallclock and number of chunks.
-//! When the last one arrives, all are read from the table: if one was overwritten meanwhile, there is no proof.
+//! The node that publishes a proof is its *reporter*. Chunks belong together if they have the same reporter, slot,
+//! wallclock and number of chunks. They stay in the CRDS table, and we only remember their indexes there. When the last
+//! one arrives, we read all of them from the table, so the proof is incomplete if one was overwritten in the meantime.
 
 use crate::{
     context::Context,
@@ -21,34 +21,36 @@ use sundog_types::{
     metrics::Tally,
 };
 
-/// Nodes whose chunks are remembered (protocol/gossip.md#duplicate-proofs). Full: the node with the least stake is
-/// evicted, and among equals the one silent for longest; a newcomer with less stake than all others is ignored.
+/// How many reporters we track (protocol/gossip.md#duplicate-proofs). At capacity, the lowest-staked one is evicted,
+/// and among equals the one that has been silent longest. A new reporter with less stake than all of them is ignored.
 pub(crate) const REPORTERS_MAX: usize = 512;
 
-/// Incomplete proofs remembered for one node (protocol/gossip.md#duplicate-proofs). Full: the oldest is dropped.
+/// How many incomplete proofs we track per reporter (protocol/gossip.md#duplicate-proofs). The oldest is evicted.
 pub(crate) const PARTIAL_MAX: usize = 128;
 
-/// Slots remembered for which one node's proof was reported. Full: the lowest is forgotten, and from then on that
-/// node's chunks for this slot and all below are ignored, so that no proof is reported twice.
+/// How many completed proofs we remember per reporter. The lowest slot is evicted, and the reporter's chunks up to that
+/// slot are ignored from then on, so that no proof is reported twice.
 pub(crate) const REPORTED_MAX: usize = 512;
 
 /// A proof that still lacks chunks.
 #[derive(Debug)]
-struct Partial {
-    order: u64,
+struct PartialProof {
+    /// The sequence number of its first chunk.
+    started: u64,
     wallclock: u64,
     num_chunks: u8,
-    /// The place in the table of each chunk that has arrived.
-    places: [Option<u16>; CHUNKS_MAX],
+    /// For each chunk that has arrived, its index in the table.
+    table_indexes: [Option<u16>; CHUNKS_MAX],
 }
 
-/// What one node has published about duplicate slots.
+/// The proofs of one reporter, by slot.
 #[derive(Debug)]
 struct Reporter {
+    /// The sequence number of its latest chunk.
     last_heard: u64,
-    partial: BTreeMap<u64, Partial>,
+    partial: BTreeMap<u64, PartialProof>,
     reported: BoundedMap<u64, ()>,
-    /// Chunks for slots up to this one are ignored.
+    /// The highest slot that was evicted from `reported`. Chunks up to this slot are ignored.
     floor: u64,
 }
 
@@ -79,13 +81,42 @@ impl Reporter {
         }
     }
 
-    fn forget_oldest(&mut self) -> bool {
-        let oldest = self
-            .partial
-            .iter()
-            .min_by_key(|(_, partial)| partial.order)
-            .map(|(slot, _)| *slot);
-        oldest.is_some_and(|slot| self.partial.remove(&slot).is_some())
+    /// Evicts the oldest incomplete proof. Returns whether there was one.
+    fn evict_oldest(&mut self) -> bool {
+        let Some((&slot, _)) = self.partial.iter().min_by_key(|(_, partial)| partial.started) else {
+            return false;
+        };
+        self.partial.remove(&slot);
+        true
+    }
+
+    /// Finds or starts the proof that a chunk belongs to. Each slot has one in progress, and the newest wins.
+    fn partial_for(
+        &mut self,
+        chunk: &DuplicateShred,
+        sequence: u64,
+        drops: &mut Tally<ChunkDrop>,
+    ) -> Result<&mut PartialProof, ChunkDrop> {
+        if let Some(known) = self.partial.get(&chunk.slot) {
+            if chunk.wallclock < known.wallclock {
+                return Err(ChunkDrop::Older);
+            }
+            if chunk.wallclock > known.wallclock {
+                self.partial.remove(&chunk.slot);
+                drops[ChunkDrop::Superseded] += 1;
+            } else if chunk.num_chunks != known.num_chunks {
+                return Err(ChunkDrop::Contradicts);
+            }
+        } else if self.partial.len() >= PARTIAL_MAX && self.evict_oldest() {
+            drops[ChunkDrop::Forgotten] += 1;
+        }
+
+        Ok(self.partial.entry(chunk.slot).or_insert(PartialProof {
+            started: sequence,
+            wallclock: chunk.wallclock,
+            num_chunks: chunk.num_chunks,
+            table_indexes: [None; CHUNKS_MAX],
+        }))
     }
 }
 
@@ -96,7 +127,8 @@ pub(crate) struct Duplicates {
     /// The root and the last slot of interest.
     window: Option<(u64, u64)>,
     reporters: BTreeMap<Pubkey, Reporter>,
-    next: u64,
+    /// Numbers the chunks as they arrive, which gives the order of eviction.
+    sequence: u64,
 }
 
 impl Duplicates {
@@ -112,7 +144,7 @@ impl Duplicates {
 
     /// Records a chunk that was just inserted at `index`, and reports the proof if that completes it.
     pub(crate) fn handle_chunk(&mut self, cx: &mut Context, index: u16, chunk: &DuplicateShred, table: &Table) {
-        match self.take(table, index, chunk, &mut cx.metrics.chunks) {
+        match self.add_chunk(table, index, chunk, &mut cx.metrics.chunks) {
             Ok(Some(proof)) => {
                 cx.metrics.proofs_reported += 1;
                 let slot = Slot::new(chunk.slot);
@@ -127,22 +159,25 @@ impl Duplicates {
         }
     }
 
-    /// Bytes held, at most.
+    /// An upper bound on the memory in use, in bytes.
     #[must_use]
     pub(crate) fn held_bytes(&self) -> usize {
-        let of = |reporter: &Reporter| reporter_bytes(reporter.partial.len(), reporter.reported.len());
-        held_by::<Pubkey, Reporter>(self.reporters.len()) + self.reporters.values().map(of).sum::<usize>()
+        let mut bytes = held_by::<Pubkey, Reporter>(self.reporters.len());
+        for reporter in self.reporters.values() {
+            bytes += reporter_bytes(reporter.partial.len(), reporter.reported.len());
+        }
+        bytes
     }
 
-    /// Handles a chunk that is in the table under `place`. Returns the whole proof if this was the last chunk. Counts
-    /// other chunks and proofs that this one made useless in `drops`.
+    /// Records a chunk that is in the table at `table_index`. Returns the proof if this chunk completes it. Any proof
+    /// that the chunk displaces is counted in `drops`.
     ///
     /// # Errors
-    /// Why the chunk, or its proof, is of no use.
-    pub(crate) fn take(
+    /// Why the chunk, or its proof, was dropped.
+    fn add_chunk(
         &mut self,
         table: &Table,
-        place: u16,
+        table_index: u16,
         chunk: &DuplicateShred,
         drops: &mut Tally<ChunkDrop>,
     ) -> Result<Option<DuplicateProof>, ChunkDrop> {
@@ -150,68 +185,45 @@ impl Duplicates {
         if num_chunks > CHUNKS_MAX || index >= num_chunks {
             return Err(ChunkDrop::Malformed);
         }
-        let inside = self
+        let is_in_window = self
             .window
             .is_some_and(|(root, last)| chunk.slot > root && chunk.slot <= last);
-        if !inside {
+        if !is_in_window {
             return Err(ChunkDrop::OutsideWindow);
         }
 
         self.make_room(table, &chunk.from)?;
-        self.next += 1;
-        let order = self.next;
+        self.sequence += 1;
         let reporter = self.reporters.entry(chunk.from).or_default();
-        reporter.last_heard = order;
+        reporter.last_heard = self.sequence;
         if chunk.slot <= reporter.floor || reporter.reported.contains_key(&chunk.slot) {
             return Err(ChunkDrop::Reported);
         }
 
-        // A reporter has one proof per slot in progress, and the newest wins.
-        let known = reporter
-            .partial
-            .get(&chunk.slot)
-            .map(|partial| (partial.wallclock, partial.num_chunks));
-        match known {
-            Some((wallclock, _)) if wallclock > chunk.wallclock => return Err(ChunkDrop::Older),
-            Some((wallclock, _)) if wallclock < chunk.wallclock => {
-                reporter.partial.remove(&chunk.slot);
-                drops[ChunkDrop::Superseded] += 1;
-            }
-            Some((_, chunks)) if chunks != chunk.num_chunks => return Err(ChunkDrop::Contradicts),
-            Some(_) => {}
-            None if reporter.partial.len() >= PARTIAL_MAX && reporter.forget_oldest() => {
-                drops[ChunkDrop::Forgotten] += 1;
-            }
-            None => {}
-        }
-
-        let partial = reporter.partial.entry(chunk.slot).or_insert(Partial {
-            order,
-            wallclock: chunk.wallclock,
-            num_chunks: chunk.num_chunks,
-            places: [None; CHUNKS_MAX],
-        });
-        if partial.places[index].is_some_and(|known| holds(table, known, chunk)) {
+        let partial = reporter.partial_for(chunk, self.sequence, drops)?;
+        if partial.table_indexes[index].is_some_and(|known| is_stored_at(table, known, chunk)) {
             return Err(ChunkDrop::Repeated);
         }
-        partial.places[index] = Some(place);
-        if partial.places.iter().flatten().count() < num_chunks {
+        partial.table_indexes[index] = Some(table_index);
+        if partial.table_indexes.iter().flatten().count() < num_chunks {
             return Ok(None);
         }
 
         let proof = join(table, chunk, partial);
         if proof == Err(ChunkDrop::Missing) {
             // An earlier chunk was overwritten in the table, so start over from this one.
-            partial.places[..].fill(None);
-            partial.places[index] = Some(place);
+            partial.table_indexes[..].fill(None);
+            partial.table_indexes[index] = Some(table_index);
             return Err(ChunkDrop::Missing);
         }
+        // Even if the chunks do not decode, we are done with them.
         reporter.partial.remove(&chunk.slot);
         let proof = proof?;
         reporter.report(chunk.slot);
         Ok(Some(proof))
     }
 
+    /// Evicts a reporter if that is needed to track `newcomer`.
     fn make_room(&mut self, table: &Table, newcomer: &Pubkey) -> Result<(), ChunkDrop> {
         if self.reporters.len() < REPORTERS_MAX || self.reporters.contains_key(newcomer) {
             return Ok(());
@@ -229,39 +241,39 @@ impl Duplicates {
 }
 
 const fn reporter_bytes(partial: usize, reported: usize) -> usize {
-    held_by::<u64, Partial>(partial) + held_by::<u64, ()>(reported)
+    held_by::<u64, PartialProof>(partial) + held_by::<u64, ()>(reported)
 }
 
-/// What [`Duplicates::held_bytes`] never exceeds.
+/// The maximum of [`Duplicates::held_bytes`].
 pub(crate) const DUPLICATES_BYTES_MAX: usize =
     held_by::<Pubkey, Reporter>(REPORTERS_MAX) + REPORTERS_MAX * reporter_bytes(PARTIAL_MAX, REPORTED_MAX);
 
-/// The chunk in a place of the table, if it still belongs to the same proof as `like`.
-fn chunk_at<'a>(table: &'a Table, place: u16, like: &DuplicateShred) -> Option<&'a DuplicateShred> {
+/// The chunk at this index of the table, if it still belongs to the same proof as `sibling`.
+fn chunk_at<'a>(table: &'a Table, table_index: u16, sibling: &DuplicateShred) -> Option<&'a DuplicateShred> {
     let label = Label {
-        origin: like.from,
+        origin: sibling.from,
         kind: Kind::DuplicateShred,
-        index: place,
+        index: table_index,
     };
-    let same = |chunk: &DuplicateShred| {
-        (chunk.slot, chunk.wallclock, chunk.num_chunks) == (like.slot, like.wallclock, like.num_chunks)
+    let CrdsData::DuplicateShred(_, chunk) = table.get(&label)?.value.data() else {
+        return None;
     };
-    match table.get(&label)?.value.data() {
-        CrdsData::DuplicateShred(_, chunk) if same(chunk) => Some(chunk),
-        _ => None,
-    }
+
+    let is_same_proof =
+        chunk.slot == sibling.slot && chunk.wallclock == sibling.wallclock && chunk.num_chunks == sibling.num_chunks;
+    if is_same_proof { Some(chunk) } else { None }
 }
 
-fn holds(table: &Table, place: u16, chunk: &DuplicateShred) -> bool {
-    chunk_at(table, place, chunk).is_some_and(|known| known.chunk_index == chunk.chunk_index)
+fn is_stored_at(table: &Table, table_index: u16, chunk: &DuplicateShred) -> bool {
+    chunk_at(table, table_index, chunk).is_some_and(|known| known.chunk_index == chunk.chunk_index)
 }
 
-fn join(table: &Table, chunk: &DuplicateShred, partial: &Partial) -> Result<DuplicateProof, ChunkDrop> {
+fn join(table: &Table, chunk: &DuplicateShred, partial: &PartialProof) -> Result<DuplicateProof, ChunkDrop> {
     let chunks: Vec<&DuplicateShred> = partial
-        .places
+        .table_indexes
         .iter()
         .flatten()
-        .filter_map(|place| chunk_at(table, *place, chunk))
+        .filter_map(|table_index| chunk_at(table, *table_index, chunk))
         .collect();
     if chunks.len() < usize::from(partial.num_chunks) {
         return Err(ChunkDrop::Missing);
@@ -326,19 +338,27 @@ mod tests {
             proof(slot as u8).chunks(self.nodes[number].identity(), slot, wallclock)
         }
 
-        fn hear(&mut self, number: usize, place: u16, chunk: DuplicateShred) -> Option<DuplicateProof> {
-            let value = CrdsValue::sign(CrdsData::DuplicateShred(place, chunk.clone()), &self.nodes[number]);
+        fn receive(&mut self, number: usize, table_index: u16, chunk: DuplicateShred) -> Option<DuplicateProof> {
+            let value = CrdsValue::sign(
+                CrdsData::DuplicateShred(table_index, chunk.clone()),
+                &self.nodes[number],
+            );
             self.table.offer(NOW, value);
-            self.note(place, &chunk)
+            self.note(table_index, &chunk)
         }
 
-        /// Passes on a chunk as stored, though it may not be in the table.
-        fn note(&mut self, place: u16, chunk: &DuplicateShred) -> Option<DuplicateProof> {
-            let taken = self.duplicates.take(&self.table, place, chunk, &mut self.drops);
-            taken.unwrap_or_else(|why| {
-                self.drops[why] += 1;
-                None
-            })
+        /// Handles a chunk without inserting it into the table.
+        fn note(&mut self, table_index: u16, chunk: &DuplicateShred) -> Option<DuplicateProof> {
+            match self
+                .duplicates
+                .add_chunk(&self.table, table_index, chunk, &mut self.drops)
+            {
+                Ok(proof) => proof,
+                Err(why) => {
+                    self.drops[why] += 1;
+                    None
+                }
+            }
         }
 
         /// How many proofs are incomplete.
@@ -362,22 +382,22 @@ mod tests {
             let chunks = world.chunks(0, 20, 5);
             let mut whole = Vec::new();
             for index in order {
-                whole.extend(world.hear(0, index as u16, chunks[index].clone()));
+                whole.extend(world.receive(0, index as u16, chunks[index].clone()));
             }
             assert_eq!(whole, [proof(20)]);
-            for (place, chunk) in world.chunks(0, 20, 6).into_iter().enumerate() {
-                assert_eq!(world.hear(0, 100 + place as u16, chunk), None);
+            for (table_index, chunk) in world.chunks(0, 20, 6).into_iter().enumerate() {
+                assert_eq!(world.receive(0, 100 + table_index as u16, chunk), None);
             }
             assert_eq!(world.dropped(ChunkDrop::Reported), 3);
         }
     }
 
     #[test]
-    fn only_slots_in_the_window_are_heard_and_the_root_forgets_what_is_below() {
+    fn only_slots_in_the_window_above_the_root_are_tracked() {
         let mut world = World::new(1);
         for slot in [9, 10, 1_000_011] {
             let chunk = world.chunks(0, slot, 1).remove(0);
-            assert_eq!(world.hear(0, slot as u16 % 512, chunk), None);
+            assert_eq!(world.receive(0, slot as u16 % 512, chunk), None);
         }
         assert_eq!(
             (
@@ -387,31 +407,32 @@ mod tests {
             (3, 0)
         );
         let chunk = world.chunks(0, 20, 1).remove(0);
-        world.hear(0, 0, chunk);
+        world.receive(0, 0, chunk);
         assert_eq!(world.partial(), 1);
         world.duplicates.set_root(Slot::new(20), 1_000_000);
         assert_eq!((world.partial(), world.duplicates.reporters.len()), (0, 0));
         let mut early = Duplicates::default();
-        let taken = early.take(&world.table, 0, &world.chunks(0, 20, 1)[0], &mut world.drops);
+        let taken = early.add_chunk(&world.table, 0, &world.chunks(0, 20, 1)[0], &mut world.drops);
         assert_eq!(taken, Err(ChunkDrop::OutsideWindow), "no root yet");
     }
 
     #[test]
     fn mixed_wallclocks_never_make_a_proof_and_the_newer_wins() {
         let mut world = World::new(1);
-        let (old, new) = (world.chunks(0, 20, 5), world.chunks(0, 20, 6));
-        assert_eq!(world.hear(0, 0, old[0].clone()), None);
-        assert_eq!(world.hear(0, 1, old[1].clone()), None);
-        assert_eq!(world.hear(0, 2, new[2].clone()), None);
-        assert_eq!(world.hear(0, 3, old[2].clone()), None);
+        let old = world.chunks(0, 20, 5);
+        let new = world.chunks(0, 20, 6);
+        assert_eq!(world.receive(0, 0, old[0].clone()), None);
+        assert_eq!(world.receive(0, 1, old[1].clone()), None);
+        assert_eq!(world.receive(0, 2, new[2].clone()), None);
+        assert_eq!(world.receive(0, 3, old[2].clone()), None);
         assert_eq!(
             (world.dropped(ChunkDrop::Superseded), world.dropped(ChunkDrop::Older)),
             (1, 1)
         );
-        assert_eq!(world.hear(0, 4, new[0].clone()), None);
-        assert_eq!(world.hear(0, 5, new[0].clone()), None);
+        assert_eq!(world.receive(0, 4, new[0].clone()), None);
+        assert_eq!(world.receive(0, 5, new[0].clone()), None);
         assert_eq!(world.dropped(ChunkDrop::Repeated), 1);
-        assert_eq!(world.hear(0, 6, new[1].clone()), Some(proof(20)));
+        assert_eq!(world.receive(0, 6, new[1].clone()), Some(proof(20)));
     }
 
     #[test]
@@ -423,36 +444,31 @@ mod tests {
             chunk_index,
             ..good[0].clone()
         };
-        for (place, (num_chunks, index)) in [(0, 0), (3, 3), (1, 200), (4, 0), (255, 254)].into_iter().enumerate() {
-            assert_eq!(world.hear(0, place as u16, bad(num_chunks, index)), None);
+        for (table_index, (num_chunks, index)) in [(0, 0), (3, 3), (1, 200), (4, 0), (255, 254)].into_iter().enumerate()
+        {
+            assert_eq!(world.receive(0, table_index as u16, bad(num_chunks, index)), None);
         }
         assert_eq!(world.dropped(ChunkDrop::Malformed), 5);
-        assert_eq!(world.hear(0, 10, good[0].clone()), None);
-        assert_eq!(world.hear(0, 11, bad(2, 1)), None, "another number of chunks");
+        assert_eq!(world.receive(0, 10, good[0].clone()), None);
+        assert_eq!(world.receive(0, 11, bad(2, 1)), None, "another number of chunks");
         assert_eq!(world.dropped(ChunkDrop::Contradicts), 1);
-        let lie = DuplicateShred {
+        let undecodable = DuplicateShred {
             slot: 21,
             num_chunks: 1,
             chunk_index: 0,
             chunk: vec![1; 9],
             ..good[0].clone()
         };
-        assert_eq!(world.hear(0, 12, lie.clone()), None);
-        assert_eq!(
-            world.hear(
-                0,
-                13,
-                DuplicateShred {
-                    chunk: Vec::new(),
-                    ..lie
-                }
-            ),
-            None
-        );
+        assert_eq!(world.receive(0, 12, undecodable.clone()), None);
+        let empty = DuplicateShred {
+            chunk: Vec::new(),
+            ..undecodable
+        };
+        assert_eq!(world.receive(0, 13, empty), None);
         assert_eq!(world.dropped(ChunkDrop::NoProof), 2);
-        assert_eq!(world.hear(0, 14, good[1].clone()), None);
+        assert_eq!(world.receive(0, 14, good[1].clone()), None);
         assert_eq!(
-            world.hear(0, 15, good[2].clone()),
+            world.receive(0, 15, good[2].clone()),
             Some(proof(20)),
             "the good ones still do"
         );
@@ -461,37 +477,38 @@ mod tests {
     #[test]
     fn a_chunk_that_was_overwritten_in_the_table_is_missing_until_it_comes_again() {
         let mut world = World::new(1);
-        let (chunks, other) = (world.chunks(0, 20, 5), world.chunks(0, 30, 6));
-        world.hear(0, 0, chunks[0].clone());
-        world.hear(0, 1, chunks[1].clone());
-        world.hear(0, 0, other[0].clone());
-        assert_eq!(world.hear(0, 2, chunks[2].clone()), None);
+        let chunks = world.chunks(0, 20, 5);
+        let other = world.chunks(0, 30, 6);
+        world.receive(0, 0, chunks[0].clone());
+        world.receive(0, 1, chunks[1].clone());
+        world.receive(0, 0, other[0].clone());
+        assert_eq!(world.receive(0, 2, chunks[2].clone()), None);
         assert_eq!(world.dropped(ChunkDrop::Missing), 1);
-        assert_eq!(world.hear(0, 3, chunks[0].clone()), None);
-        assert_eq!(world.hear(0, 4, chunks[1].clone()), Some(proof(20)));
+        assert_eq!(world.receive(0, 3, chunks[0].clone()), None);
+        assert_eq!(world.receive(0, 4, chunks[1].clone()), Some(proof(20)));
     }
 
     #[test]
     fn a_node_with_too_many_incomplete_proofs_loses_the_oldest() {
         let mut world = World::new(2);
         let honest = world.chunks(1, 50, 1);
-        world.hear(1, 0, honest[0].clone());
+        world.receive(1, 0, honest[0].clone());
         for slot in 0..PARTIAL_MAX as u64 + 7 {
             let chunk = world.chunks(0, 100 + slot, 1).remove(0);
             world.note(slot as u16 % 512, &chunk);
         }
         assert_eq!(world.partial(), PARTIAL_MAX + 1);
         assert_eq!(world.dropped(ChunkDrop::Forgotten), 7);
-        world.hear(1, 1, honest[1].clone());
+        world.receive(1, 1, honest[1].clone());
         assert_eq!(
-            world.hear(1, 2, honest[2].clone()),
+            world.receive(1, 2, honest[2].clone()),
             Some(proof(50)),
             "others are not disturbed"
         );
     }
 
     #[test]
-    fn a_node_that_tells_of_too_many_slots_is_no_more_heard_of_the_lowest() {
+    fn a_reporter_with_too_many_proofs_is_ignored_up_to_the_evicted_slot() {
         let mut world = World::new(1);
         let mut reported = 0;
         let mut report = |world: &mut World, slot: u64| {
@@ -500,7 +517,7 @@ mod tests {
                 second: vec![2],
             };
             let chunk = short.chunks(world.nodes[0].identity(), slot, slot).remove(0);
-            let whole = world.hear(0, slot as u16 % 512, chunk).is_some();
+            let whole = world.receive(0, slot as u16 % 512, chunk).is_some();
             reported += usize::from(whole);
             whole
         };
@@ -516,7 +533,7 @@ mod tests {
     }
 
     #[test]
-    fn of_too_many_nodes_those_with_the_least_stake_are_not_heard() {
+    fn at_capacity_the_lowest_staked_reporter_is_evicted_or_ignored() {
         let mut world = World::new(0);
         let stakes = (0..REPORTERS_MAX as u64 + 3)
             .map(|n| (Pubkey::from(key(n)), 1_000 + n))
@@ -541,7 +558,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_full_is_within_the_stated_bytes() {
+    fn memory_at_capacity_is_within_the_stated_bound() {
         let mut world = World::new(0);
         for number in 0..REPORTERS_MAX as u64 + 3 {
             let from = Pubkey::from(key(number));
@@ -556,7 +573,9 @@ mod tests {
                 );
             }
             let reporter = world.duplicates.reporters.get_mut(&from).expect("it came last");
-            (0..REPORTED_MAX as u64 + 3).for_each(|slot| reporter.report(1_000 + slot));
+            for slot in 0..REPORTED_MAX as u64 + 3 {
+                reporter.report(1_000 + slot);
+            }
         }
         assert_eq!(world.duplicates.held_bytes(), DUPLICATES_BYTES_MAX);
     }
@@ -572,12 +591,13 @@ mod tests {
 
         /// Two nodes, few slots, few wallclocks, random numbers: only proofs that were published are reported.
         #[test]
-        fn no_sequence_of_chunks_panics_or_makes_a_proof_that_nobody_said(seed: u64) {
+        fn random_chunks_never_panic_or_yield_an_unpublished_proof(seed: u64) {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let mut world = World::new(2);
             let mut reported = BTreeSet::new();
             for _ in 0..150 {
-                let (number, slot) = (rng.gen_range(0..2), rng.gen_range(9..14));
+                let number = rng.gen_range(0..2);
+                let slot = rng.gen_range(9..14);
                 let mut chunks = world.chunks(number, slot, rng.gen_range(0..3));
                 chunks.shuffle(&mut rng);
                 let mut chunk = chunks.remove(0);
@@ -585,8 +605,8 @@ mod tests {
                     chunk.num_chunks = rng.gen_range(0..6);
                     chunk.chunk_index = rng.gen_range(0..6);
                 }
-                let place = rng.gen_range(0..8);
-                if let Some(whole) = world.hear(number, place, chunk) {
+                let table_index = rng.gen_range(0..8);
+                if let Some(whole) = world.receive(number, table_index, chunk) {
                     prop_assert!(reported.insert((number, slot)), "reported twice");
                     prop_assert_eq!(whole.first.len() + whole.second.len(), 2_406);
                 }

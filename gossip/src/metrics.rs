@@ -54,23 +54,22 @@ sundog_types::metrics! {
 /// Pushed copies of values that arrived, by kind of value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Copies {
-    /// Those that were new.
+    /// Copies of values that were new.
     pub first: Tally<Kind>,
-    /// Those of values already known from an earlier copy or a pull, and outdated ones.
+    /// Copies of values that we already had, or that were stale.
     pub more: Tally<Kind>,
 }
 
 impl Count for Copies {
     fn values(&self, by: &'static str, label: &'static str) -> Vec<Value> {
-        let labelled = |(copy, tally): (&'static str, &Tally<Kind>)| {
-            let mut values = tally.values(by, label);
-            values.iter_mut().for_each(|value| value.labels.push(("copy", copy)));
-            values
-        };
-        [("first", &self.first), ("more", &self.more)]
-            .into_iter()
-            .flat_map(labelled)
-            .collect()
+        let mut values = Vec::new();
+        for (copy, tally) in [("first", &self.first), ("more", &self.more)] {
+            for mut value in tally.values(by, label) {
+                value.labels.push(("copy", copy));
+                values.push(value);
+            }
+        }
+        values
     }
 
     fn add(&mut self, other: &Self) {

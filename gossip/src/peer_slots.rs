@@ -1,12 +1,18 @@
-//! Reports which slots others have, each new one once (protocol/gossip.md#epoch-slots).
+//! Tracks which slots our peers have, from their `EpochSlots` values (protocol/gossip.md#epoch-slots).
 //!
-//! A node republishes its slots, with one or two more, several times a second. Of each value we read only the slots
-//! shortly above our root, and report only those that this node had not published before. Slots farther above stay in
-//! the table and are read when the root comes near, so that a node that is far behind learns in time who has what it
-//! will need.
+//! A peer republishes the same `EpochSlots` with one or two more slots, up to several times a second. We report each
+//! slot once per peer, and remember what we have reported in a bitmap of the [`SPAN`] slots above our root.
+//!
+//! A node that is far behind also receives slots beyond that span. Those values stay in the CRDS table, so we only
+//! remember the peer, and read its values again as the root advances:
+//!
+//! ```text
+//!  slots beyond the span --> postponed --(the root advances)--> rereading --(a batch per round)--> Effect::Slots
+//! ```
 
 use crate::{
     context::Context,
+    ingress::sanitize::EPOCH_SLOTS_INDEXES,
     ports::Effect,
     table::Table,
     wire::{
@@ -17,242 +23,293 @@ use crate::{
 use std::collections::{BTreeMap, BTreeSet};
 use sundog_types::{Pubkey, Slot, bounded::held_by, compact::CompactSort};
 
-/// Slots above the root that are reported, if the window of the root is not smaller: nearly an hour.
+/// How far above the root slots are reported, unless the root's window is smaller. This is nearly an hour of slots.
 pub const SPAN: u64 = 8_192;
 
-/// Bytes of bitmaps that are decompressed for one value. Few parts of an honest value overlap [`SPAN`]; if a value
-/// repeats itself, the rest is not read.
-pub(crate) const INFLATED_MAX: usize = 16 * 1_024;
+/// How many bytes of bitmaps we decompress for one value. Only a few bitmaps of an honest value overlap the span, but
+/// a malicious one can repeat the same range many times. A bitmap that would exceed the limit is skipped.
+const DECOMPRESSED_BYTES_MAX: usize = 16 * 1_024;
 
-/// How far the root must have moved before values left in the table are read again.
-const REREAD_AFTER: u64 = SPAN / 8;
+/// How many slots the root must advance before we read the postponed peers' values again.
+const REREAD_AFTER_SLOTS: u64 = SPAN / 8;
 
-/// Values and places read again in one round; the rest has its turn in the next.
+/// The most values that one round reads again.
 const VALUES_PER_ROUND: usize = 64;
-const PLACES_PER_ROUND: usize = 2_048;
 
-const WORDS: usize = SPAN as usize / 64;
+/// The most table lookups in one round. Each peer costs a lookup per `EpochSlots` index, even if it uses only one.
+const LOOKUPS_PER_ROUND: usize = 2_048;
 
-/// The slots that one node has published, within [`SPAN`] above `root`; slot `s` has bit `s % SPAN`.
-struct Marks {
-    root: u64,
-    words: Box<[u64; WORDS]>,
-}
+/// The length of a [`ReportedSlots`] bitmap.
+const BITMAP_WORDS: usize = SPAN as usize / 64;
 
-impl Marks {
-    fn new(root: u64) -> Self {
-        Self {
-            root,
-            words: Box::new([0; WORDS]),
-        }
-    }
-
-    fn set_root(&mut self, root: u64) {
-        if root.saturating_sub(self.root) >= SPAN {
-            self.words.fill(0);
-        } else {
-            for slot in self.root + 1..=root {
-                let place = slot % SPAN;
-                self.words[(place / 64) as usize] &= !(1 << (place % 64));
-            }
-        }
-        self.root = root.max(self.root);
-    }
-
-    /// Marks a slot above the root. Returns whether it is new.
-    fn add(&mut self, slot: u64) -> bool {
-        let place = slot % SPAN;
-        let word = &mut self.words[(place / 64) as usize];
-        let new = *word >> (place % 64) & 1 == 0;
-        *word |= 1 << (place % 64);
-        new
-    }
-}
-
-/// Tracks which slots of which nodes were reported. Agave's `ClusterSlots` reads the same values.
+/// Reports each slot that a peer advertises, once. Agave's `ClusterSlots` reads the same values.
 #[doc(alias = "ClusterSlots")]
 pub struct PeerSlots {
-    /// `None`: nothing is reported yet.
+    /// Nothing is reported until the root is known.
     root: Option<u64>,
+    /// How many slots above the root are of interest.
     window: u64,
-    /// Full: nodes that have left the table are forgotten. If there are none, newcomers are ignored.
-    origins: BTreeMap<Pubkey, Marks>,
+    /// The most peers in each of `reported`, `postponed` and `rereading`.
     capacity: usize,
-    /// Nodes with slots that were left in the table for later. Full: those of further nodes are not read again.
+    /// The slots that we have reported for each peer. At capacity, we forget the peers that have left the table, and
+    /// ignore new peers if that frees nothing.
+    reported: BTreeMap<Pubkey, ReportedSlots>,
+    /// Peers with slots that we could not report yet. At capacity, further peers' values are not read again.
     postponed: BTreeSet<Pubkey>,
-    /// Nodes taken from `postponed` whose values are being read again, the first one's from `place` on. Full: the others
-    /// wait.
+    /// Peers whose `EpochSlots` we are reading again. At capacity, further peers stay in `postponed`.
     rereading: BTreeSet<Pubkey>,
-    place: u8,
-    reread_at: u64,
-    /// Parts of values that were not read because too much would have had to be decompressed.
+    /// The next `EpochSlots` index to read for the first peer in `rereading`.
+    next_index: u8,
+    /// The root when we last moved peers from `postponed` to `rereading`.
+    last_reread_root: u64,
+    /// How many bitmaps were skipped because their value had reached the decompression limit.
     pub unread: u64,
-    /// Values of newcomers that were ignored because too many nodes are remembered.
+    /// How many values of new peers were ignored because we track too many peers.
     pub ignored: u64,
 }
 
 impl PeerSlots {
-    /// Remembers at most `capacity` nodes. Each costs 1 KiB.
+    /// Tracks at most `capacity` peers. Each costs 1 KiB.
     #[must_use]
     pub fn new(capacity: usize) -> Self {
         Self {
             root: None,
             window: 0,
-            origins: BTreeMap::new(),
             capacity,
+            reported: BTreeMap::new(),
             postponed: BTreeSet::new(),
             rereading: BTreeSet::new(),
-            place: 0,
-            reread_at: 0,
+            next_index: 0,
+            last_reread_root: 0,
             unread: 0,
             ignored: 0,
         }
     }
 
-    /// Reports the new slots of a value that was just inserted.
+    /// Reports the new slots in a value that was just inserted.
     pub(crate) fn handle_epoch_slots(&mut self, cx: &mut Context, value: &EpochSlots, table: &Table) {
         let slots = self.read(table, value);
         cx.metrics.slots_unread = self.unread;
         cx.metrics.slots_ignored = self.ignored;
 
         if !slots.is_empty() {
-            cx.metrics.slots_reported += slots.len() as u64;
-            cx.effects.push(Effect::Slots {
-                from: value.from,
-                slots,
-            });
+            report(cx, value.from, slots);
         }
     }
 
     /// Reports slots that were too far above the root when they arrived.
-    pub(crate) fn report_deferred(&mut self, cx: &mut Context, table: &Table) {
-        for (from, slots) in self.reread(table) {
-            cx.metrics.slots_reported += slots.len() as u64;
-            cx.effects.push(Effect::Slots { from, slots });
+    pub(crate) fn report_postponed(&mut self, cx: &mut Context, table: &Table) {
+        for (peer, slots) in self.reread(table) {
+            report(cx, peer, slots);
         }
-    }
-
-    /// Bytes held, at most.
-    #[must_use]
-    pub fn held_bytes(&self) -> usize {
-        held_bytes_at(self.origins.len(), self.postponed.len() + self.rereading.len())
-    }
-
-    /// Forgets nodes without stake, once stakes are known: they are ignored.
-    pub(crate) fn forget_unstaked(&mut self, table: &Table) {
-        let staked = |node: &Pubkey| !table.is_unstaked(node);
-        self.origins.retain(|node, _| staked(node));
-        self.postponed.retain(staked);
-        self.rereading.retain(staked);
-        self.place = 0;
     }
 
     /// Sets the root. Only slots within `window` above it are of interest.
     pub fn set_root(&mut self, root: Slot, window: u64) {
-        let first = self.root.is_none();
-        self.root = Some(root.get());
+        let root = root.get();
+        let is_first_root = self.root.is_none();
+        self.root = Some(root);
         self.window = window;
-        if first || root.get().saturating_sub(self.reread_at) >= REREAD_AFTER {
-            self.reread_at = root.get();
-            while self.rereading.len() < self.capacity
-                && let Some(node) = self.postponed.pop_first()
-            {
-                self.rereading.insert(node);
-            }
-            // Another node may come first now, and all of its places must be read.
-            self.place = 0;
+
+        if is_first_root || root.saturating_sub(self.last_reread_root) >= REREAD_AFTER_SLOTS {
+            self.last_reread_root = root;
+            self.start_rereading();
         }
     }
 
-    /// Reads a value that is in the table. Returns the slots that its node had not published before, ascending.
+    /// Forgets the unstaked peers, because [`Self::read`] ignores their values.
+    pub(crate) fn forget_unstaked(&mut self, table: &Table) {
+        let is_staked = |peer: &Pubkey| !table.is_unstaked(peer);
+        self.reported.retain(|peer, _| is_staked(peer));
+        self.postponed.retain(is_staked);
+        self.rereading.retain(is_staked);
+
+        // The peer that we were in the middle of may be gone.
+        self.next_index = 0;
+    }
+
+    /// Reads a value that is in the table. Returns the slots that are new for its origin, in ascending order.
     pub fn read(&mut self, table: &Table, value: &EpochSlots) -> Vec<Slot> {
-        let origin = value.from;
-        if table.is_unstaked(&origin) {
+        let peer = value.from;
+        if table.is_unstaked(&peer) {
             return Vec::new();
         }
         let Some(root) = self.root else {
-            self.postpone(table, origin);
+            self.postpone(table, peer);
             return Vec::new();
         };
-        let range = root + 1..=root.saturating_add(self.window.min(SPAN));
-        let end = |part: &CompressedSlots| part.first_slot.saturating_add(part.count);
-        if value.parts.iter().any(|part| end(part) > *range.end()) {
-            self.postpone(table, origin);
+
+        let span = root + 1..=root.saturating_add(self.window.min(SPAN));
+        let reaches_beyond_span = |part: &CompressedSlots| end_slot(part) > *span.end();
+        if value.parts.iter().any(reaches_beyond_span) {
+            self.postpone(table, peer);
         }
-        if !value
-            .parts
-            .iter()
-            .any(|part| end(part) > *range.start() && part.first_slot <= *range.end())
-        {
+
+        // A peer gets a bitmap only once it has advertised a range that overlaps the span.
+        let overlaps_span = |part: &CompressedSlots| end_slot(part) > *span.start() && part.first_slot <= *span.end();
+        if !value.parts.iter().any(overlaps_span) {
             return Vec::new();
         }
-        if !self.origins.contains_key(&origin) && !self.make_room(table) {
+        if !self.reported.contains_key(&peer) && !self.make_room(table) {
+            self.ignored += 1;
             return Vec::new();
         }
-        let marks = self.origins.entry(origin).or_insert_with(|| Marks::new(root));
-        marks.set_root(root);
-        let (mut room, mut new) = (INFLATED_MAX, Vec::new());
+        let reported = self.reported.entry(peer).or_insert_with(|| ReportedSlots::new(root));
+        reported.set_root(root);
+
+        let mut budget_bytes = DECOMPRESSED_BYTES_MAX;
+        let mut new_slots = Vec::new();
         for part in &value.parts {
-            match part.slots_within(&range, &mut room) {
-                Some(slots) => new.extend(slots.into_iter().filter(|slot| marks.add(*slot)).map(Slot::new)),
-                None => self.unread += 1,
-            }
-        }
-        new.compact_sort();
-        new
-    }
-
-    /// Notes that a node's values in the table are to be read later.
-    fn postpone(&mut self, table: &Table, origin: Pubkey) {
-        if self.postponed.len() >= self.capacity {
-            self.postponed.retain(|node| table.seen(node).is_some());
-        }
-        if self.postponed.len() < self.capacity {
-            self.postponed.insert(origin);
-        }
-    }
-
-    fn make_room(&mut self, table: &Table) -> bool {
-        if self.origins.len() >= self.capacity {
-            self.origins.retain(|node, _| table.seen(node).is_some());
-        }
-        let room = self.origins.len() < self.capacity;
-        self.ignored += u64::from(!room);
-        room
-    }
-
-    /// Reads some of the values that were left in the table. Returns the new slots by node.
-    pub(crate) fn reread(&mut self, table: &Table) -> Vec<(Pubkey, Vec<Slot>)> {
-        let mut found = Vec::new();
-        let (mut values, mut places) = (VALUES_PER_ROUND, PLACES_PER_ROUND);
-        while let Some(origin) = self.rereading.first().copied().filter(|_| values > 0 && places > 0) {
-            places -= 1;
-            let label = Label {
-                origin,
-                kind: Kind::EpochSlots,
-                index: u16::from(self.place),
+            let Some(slots) = part.slots_within(&span, &mut budget_bytes) else {
+                self.unread += 1;
+                continue;
             };
-            if let Some(CrdsData::EpochSlots(_, value)) = table.get(&label).map(|stored| stored.value.data()) {
-                values -= 1;
-                let new = self.read(table, value);
-                if !new.is_empty() {
-                    found.push((origin, new));
+            for slot in slots {
+                if reported.insert(slot) {
+                    new_slots.push(Slot::new(slot));
                 }
             }
-            self.place = (self.place + 1) % crate::ingress::sanitize::EPOCH_SLOTS_INDEXES;
-            if self.place == 0 {
+        }
+
+        // A value's bitmaps can be in any order.
+        new_slots.compact_sort();
+        new_slots
+    }
+
+    /// Returns whether `reported` has room for another peer. If it is full, forgets the peers that have left the table.
+    fn make_room(&mut self, table: &Table) -> bool {
+        if self.reported.len() >= self.capacity {
+            self.reported.retain(|peer, _| table.seen(peer).is_some());
+        }
+        self.reported.len() < self.capacity
+    }
+
+    /// Remembers to read a peer's values again once the root has advanced.
+    fn postpone(&mut self, table: &Table, peer: Pubkey) {
+        if self.postponed.len() >= self.capacity {
+            self.postponed.retain(|peer| table.seen(peer).is_some());
+        }
+        if self.postponed.len() < self.capacity {
+            self.postponed.insert(peer);
+        }
+    }
+
+    fn start_rereading(&mut self) {
+        while self.rereading.len() < self.capacity
+            && let Some(peer) = self.postponed.pop_first()
+        {
+            self.rereading.insert(peer);
+        }
+
+        // Another peer may sort first now, and none of its indexes may be skipped.
+        self.next_index = 0;
+    }
+
+    /// Reads one round's batch of the values of the peers in `rereading`. Returns the new slots in each value, with
+    /// its origin. A peer with slots that are still beyond the span is postponed again.
+    fn reread(&mut self, table: &Table) -> Vec<(Pubkey, Vec<Slot>)> {
+        let mut found = Vec::new();
+        let mut values_read = 0;
+
+        for _ in 0..LOOKUPS_PER_ROUND {
+            if values_read == VALUES_PER_ROUND {
+                break;
+            }
+            let Some(&peer) = self.rereading.first() else { break };
+
+            if let Some(value) = epoch_slots_at(table, peer, self.next_index) {
+                values_read += 1;
+                let new_slots = self.read(table, value);
+                if !new_slots.is_empty() {
+                    found.push((peer, new_slots));
+                }
+            }
+
+            self.next_index = (self.next_index + 1) % EPOCH_SLOTS_INDEXES;
+            if self.next_index == 0 {
                 self.rereading.pop_first();
             }
         }
         found
     }
+
+    /// An upper bound on the memory in use, in bytes.
+    #[must_use]
+    pub fn held_bytes(&self) -> usize {
+        held_bytes_at(self.reported.len(), self.postponed.len() + self.rereading.len())
+    }
 }
 
-const fn held_bytes_at(origins: usize, left: usize) -> usize {
-    held_by::<Pubkey, Marks>(origins) + origins * WORDS * size_of::<u64>() + 2 * held_by::<Pubkey, ()>(left)
+/// The slots that we have reported for one peer: a ring of [`SPAN`] bits, in which slot `s` has bit `s % SPAN`.
+struct ReportedSlots {
+    /// The root when we last read a value of this peer. The ring covers the slots above it.
+    root: u64,
+    words: Box<[u64; BITMAP_WORDS]>,
 }
 
-/// What [`PeerSlots::held_bytes`] never exceeds with this capacity.
+impl ReportedSlots {
+    fn new(root: u64) -> Self {
+        Self {
+            root,
+            words: Box::new([0; BITMAP_WORDS]),
+        }
+    }
+
+    /// Clears the bits of the slots up to `root`, because the slots that enter the span reuse them.
+    fn set_root(&mut self, root: u64) {
+        if root.saturating_sub(self.root) >= SPAN {
+            self.words.fill(0);
+        } else {
+            for slot in self.root + 1..=root {
+                let (word, mask) = self.word_and_mask(slot);
+                *word &= !mask;
+            }
+        }
+        self.root = root.max(self.root);
+    }
+
+    /// Adds a slot within the span. Returns whether it is new.
+    fn insert(&mut self, slot: u64) -> bool {
+        let (word, mask) = self.word_and_mask(slot);
+        let is_new = *word & mask == 0;
+        *word |= mask;
+        is_new
+    }
+
+    fn word_and_mask(&mut self, slot: u64) -> (&mut u64, u64) {
+        let bit = slot % SPAN;
+        (&mut self.words[(bit / 64) as usize], 1 << (bit % 64))
+    }
+}
+
+fn report(cx: &mut Context, from: Pubkey, slots: Vec<Slot>) {
+    cx.metrics.slots_reported += slots.len() as u64;
+    cx.effects.push(Effect::Slots { from, slots });
+}
+
+/// The first slot after the range that a bitmap covers.
+fn end_slot(part: &CompressedSlots) -> u64 {
+    part.first_slot.saturating_add(part.count)
+}
+
+fn epoch_slots_at(table: &Table, origin: Pubkey, index: u8) -> Option<&EpochSlots> {
+    let label = Label {
+        origin,
+        kind: Kind::EpochSlots,
+        index: u16::from(index),
+    };
+    match table.get(&label)?.value.data() {
+        CrdsData::EpochSlots(_, value) => Some(value),
+        _ => None,
+    }
+}
+
+const fn held_bytes_at(tracked_peers: usize, waiting_peers: usize) -> usize {
+    let bitmap_bytes = tracked_peers * BITMAP_WORDS * size_of::<u64>();
+    held_by::<Pubkey, ReportedSlots>(tracked_peers) + bitmap_bytes + 2 * held_by::<Pubkey, ()>(waiting_peers)
+}
+
+/// The maximum of [`PeerSlots::held_bytes`] at this capacity.
 #[must_use]
 pub(crate) const fn peer_slots_bytes_max(capacity: usize) -> usize {
     held_bytes_at(capacity, 2 * capacity)
@@ -306,13 +363,13 @@ mod tests {
         }
     }
 
-    fn says(number: u64, slots: impl IntoIterator<Item = u64>) -> EpochSlots {
+    fn epoch_slots(number: u64, slots: impl IntoIterator<Item = u64>) -> EpochSlots {
         let slots: Vec<u64> = slots.into_iter().collect();
         value(number, vec![CompressedSlots::pack(&slots).unwrap()], 0)
     }
 
-    fn file(table: &mut Table, place: u8, value: EpochSlots, number: u64) {
-        table.offer(NOW, CrdsValue::sign(CrdsData::EpochSlots(place, value), &node(number)));
+    fn insert(table: &mut Table, index: u8, value: EpochSlots, number: u64) {
+        table.offer(NOW, CrdsValue::sign(CrdsData::EpochSlots(index, value), &node(number)));
     }
 
     fn numbers(slots: &[Slot]) -> Vec<u64> {
@@ -320,59 +377,66 @@ mod tests {
     }
 
     #[test]
-    fn each_slot_is_told_once_for_each_node_and_only_above_the_root() {
-        let (mut tracker, table) = (tracker(100), table());
-        assert_eq!(numbers(&tracker.read(&table, &says(1, 95..=103))), [101, 102, 103]);
-        assert_eq!(numbers(&tracker.read(&table, &says(1, 95..=105))), [104, 105]);
-        assert_eq!(numbers(&tracker.read(&table, &says(2, [101, 105]))), [101, 105]);
+    fn slots_above_the_root_are_reported_once_per_peer() {
+        let mut tracker = tracker(100);
+        let table = table();
+        assert_eq!(
+            numbers(&tracker.read(&table, &epoch_slots(1, 95..=103))),
+            [101, 102, 103]
+        );
+        assert_eq!(numbers(&tracker.read(&table, &epoch_slots(1, 95..=105))), [104, 105]);
+        assert_eq!(numbers(&tracker.read(&table, &epoch_slots(2, [101, 105]))), [101, 105]);
         tracker.set_root(Slot::new(104), WINDOW);
-        assert_eq!(numbers(&tracker.read(&table, &says(2, 95..=106))), [106]);
-        assert!(tracker.read(&table, &says(1, 1..=104)).is_empty());
+        assert_eq!(numbers(&tracker.read(&table, &epoch_slots(2, 95..=106))), [106]);
+        assert!(tracker.read(&table, &epoch_slots(1, 1..=104)).is_empty());
         tracker.set_root(Slot::new(104), 2);
         assert_eq!(
-            numbers(&tracker.read(&table, &says(1, 90..=200))),
+            numbers(&tracker.read(&table, &epoch_slots(1, 90..=200))),
             [106],
             "the window is small"
         );
     }
 
     #[test]
-    fn nothing_is_told_before_there_is_a_root_or_of_nodes_without_stake() {
+    fn nothing_is_reported_before_the_first_root_or_for_unstaked_peers() {
         let mut table = table();
         let mut tracker = PeerSlots::new(100);
-        let value = says(1, [5]);
-        file(&mut table, 0, value.clone(), 1);
+        let value = epoch_slots(1, [5]);
+        insert(&mut table, 0, value.clone(), 1);
         assert!(tracker.read(&table, &value).is_empty());
         tracker.set_root(Slot::ZERO, WINDOW);
         let found = tracker.reread(&table);
         assert_eq!(
             found,
             [(node(1).identity(), vec![Slot::new(5)])],
-            "what came too early is not lost"
+            "a value that arrived before the root is not lost"
         );
         assert!(tracker.reread(&table).is_empty());
         table.set_stakes(Arc::new(BTreeMap::from([(node(2).identity(), 1)])));
         tracker.forget_unstaked(&table);
-        assert!(tracker.read(&table, &says(1, [6])).is_empty() && tracker.origins.is_empty());
-        assert_eq!(tracker.read(&table, &says(2, [6])), [Slot::new(6)]);
+        assert!(tracker.read(&table, &epoch_slots(1, [6])).is_empty() && tracker.reported.is_empty());
+        assert_eq!(tracker.read(&table, &epoch_slots(2, [6])), [Slot::new(6)]);
     }
 
     #[test]
-    fn what_lies_far_above_the_root_is_told_when_the_root_comes_near() {
-        let (mut tracker, mut table) = (tracker(0), table());
-        let (mut found, mut root) = (BTreeSet::new(), 0);
-        for place in 0..30u64 {
-            let slots = (place * 1_000 + 1..=place * 1_000 + 1_000).filter(|slot| slot % 7 != 3);
-            let value = says(1, slots);
-            file(&mut table, place as u8, value.clone(), 1);
+    fn slots_beyond_the_span_are_reported_once_the_root_advances() {
+        let mut tracker = tracker(0);
+        let mut table = table();
+        let mut found = BTreeSet::new();
+        for index in 0..30u64 {
+            let slots = (index * 1_000 + 1..=index * 1_000 + 1_000).filter(|slot| slot % 7 != 3);
+            let value = epoch_slots(1, slots);
+            insert(&mut table, index as u8, value.clone(), 1);
             found.extend(tracker.read(&table, &value));
         }
         assert_eq!(found.last(), Some(&Slot::new(SPAN)), "no farther than the span");
+
+        let mut root = 0;
         while root < 30_000 {
             root += 100;
             tracker.set_root(Slot::new(root), WINDOW);
-            for (_, news) in tracker.reread(&table) {
-                for slot in news {
+            for (_, new_slots) in tracker.reread(&table) {
+                for slot in new_slots {
                     assert!(slot.get() > root && found.insert(slot), "{slot} once");
                 }
             }
@@ -382,21 +446,26 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_comes_between_is_looked_at_from_its_first_place_on() {
-        let (mut tracker, mut table) = (tracker(0), table());
+    fn a_peer_that_joins_a_reread_in_progress_is_read_from_index_zero() {
+        let mut tracker = tracker(0);
+        let mut table = table();
         let mut numbers = [1, 2];
         numbers.sort_by_key(|number| node(*number).identity());
         let [first, second] = numbers;
         let slot = SPAN + 5;
-        file(&mut table, 0, says(second, [slot]), second);
-        file(&mut table, 200, says(second, [slot + 1]), second);
-        file(&mut table, 0, says(first, [slot]), first);
-        assert!(tracker.read(&table, &says(second, [slot])).is_empty());
-        tracker.set_root(Slot::new(REREAD_AFTER), WINDOW);
+        insert(&mut table, 0, epoch_slots(second, [slot]), second);
+        insert(&mut table, 200, epoch_slots(second, [slot + 1]), second);
+        insert(&mut table, 0, epoch_slots(first, [slot]), first);
+        assert!(tracker.read(&table, &epoch_slots(second, [slot])).is_empty());
+        tracker.set_root(Slot::new(REREAD_AFTER_SLOTS), WINDOW);
         // As if the round had ended here.
-        tracker.place = 100;
-        assert!(tracker.read(&table, &says(first, [REREAD_AFTER + SPAN + 1])).is_empty());
-        tracker.set_root(Slot::new(2 * REREAD_AFTER), WINDOW);
+        tracker.next_index = 100;
+        assert!(
+            tracker
+                .read(&table, &epoch_slots(first, [REREAD_AFTER_SLOTS + SPAN + 1]))
+                .is_empty()
+        );
+        tracker.set_root(Slot::new(2 * REREAD_AFTER_SLOTS), WINDOW);
         let found: BTreeSet<(Pubkey, Slot)> = tracker
             .reread(&table)
             .into_iter()
@@ -412,8 +481,9 @@ mod tests {
     }
 
     #[test]
-    fn overlapping_parts_in_any_order_tell_each_slot_once() {
-        let (mut tracker, table) = (tracker(10), table());
+    fn overlapping_bitmaps_in_any_order_report_each_slot_once() {
+        let mut tracker = tracker(10);
+        let table = table();
         let part = |slots: &[u64]| CompressedSlots::pack(slots).unwrap();
         let parts = vec![part(&[40, 50]), part(&[11, 40, 60]), part(&[5, 11, 12]), part(&[1, 2])];
         assert_eq!(
@@ -423,9 +493,10 @@ mod tests {
     }
 
     #[test]
-    fn of_one_value_no_more_is_inflated_than_the_limit_and_nothing_that_is_not_needed() {
-        let (mut tracker, table) = (tracker(1_000), table());
-        let all = |first_slot| {
+    fn decompression_is_limited_per_value_and_to_the_span() {
+        let mut tracker = tracker(1_000);
+        let table = table();
+        let oversized = |first_slot| {
             let mut encoder = DeflateEncoder::new(Vec::new(), Compression::best());
             encoder.write_all(&vec![0xff; 10_000_000]).unwrap();
             let bitmap = Bitmap::Deflated(encoder.finish().unwrap());
@@ -435,30 +506,40 @@ mod tests {
                 bitmap,
             }
         };
-        let below = value(1, vec![all(0); 30], 0);
+        let below = value(1, vec![oversized(0); 30], 0);
         let slots = tracker.read(&table, &below);
         assert_eq!(slots.len() as u64, SPAN);
-        let reach = (1_000 + SPAN as usize).div_ceil(8) + 1;
+        let bytes_per_bitmap = (1_000 + SPAN as usize).div_ceil(8) + 1;
         assert_eq!(
             tracker.unread as usize,
-            30 - INFLATED_MAX / reach,
-            "repeated parts are left"
+            30 - DECOMPRESSED_BYTES_MAX / bytes_per_bitmap,
+            "repeated bitmaps are skipped"
         );
-        let mut room = INFLATED_MAX;
-        assert_eq!(all(0).slots_within(&(20_000..=30_000), &mut room), Some(Vec::new()));
+        let mut budget_bytes = DECOMPRESSED_BYTES_MAX;
         assert_eq!(
-            all(50_000).slots_within(&(20_000..=30_000), &mut room),
+            oversized(0).slots_within(&(20_000..=30_000), &mut budget_bytes),
             Some(Vec::new())
         );
-        assert_eq!(room, INFLATED_MAX, "parts elsewhere cost nothing");
-        assert_eq!(all(0).slots_within(&(1..=3), &mut room), Some(vec![1, 2, 3]));
-        assert_eq!(room, INFLATED_MAX - 1);
-        assert_eq!(all(0).slots_within(&(1..=16_000), &mut 1_999), None);
+        assert_eq!(
+            oversized(50_000).slots_within(&(20_000..=30_000), &mut budget_bytes),
+            Some(Vec::new())
+        );
+        assert_eq!(
+            budget_bytes, DECOMPRESSED_BYTES_MAX,
+            "bitmaps outside the range cost nothing"
+        );
+        assert_eq!(
+            oversized(0).slots_within(&(1..=3), &mut budget_bytes),
+            Some(vec![1, 2, 3])
+        );
+        assert_eq!(budget_bytes, DECOMPRESSED_BYTES_MAX - 1);
+        assert_eq!(oversized(0).slots_within(&(1..=16_000), &mut 1_999), None);
     }
 
     #[test]
-    fn bits_beyond_the_count_and_garbage_are_no_slots() {
-        let (mut tracker, table) = (tracker(0), table());
+    fn bits_beyond_the_count_and_corrupt_bitmaps_yield_no_slots() {
+        let mut tracker = tracker(0);
+        let table = table();
         let plain = CompressedSlots::of_bitmap(8, 3, vec![0xff]);
         assert_eq!(numbers(&tracker.read(&table, &value(1, vec![plain], 0))), [8, 9, 10]);
         for bitmap in [Bitmap::Deflated(vec![0xff; 40]), Bitmap::Deflated(Vec::new())] {
@@ -478,32 +559,36 @@ mod tests {
     }
 
     #[test]
-    fn when_as_many_nodes_are_remembered_as_may_be_those_gone_from_the_table_make_room() {
+    fn at_capacity_only_peers_that_left_the_table_are_evicted() {
         let mut table = table();
         let mut tracker = PeerSlots::new(3);
         tracker.set_root(Slot::ZERO, WINDOW);
         for number in 0..3 {
-            file(&mut table, 0, says(number, [1]), number);
-            assert_eq!(tracker.read(&table, &says(number, [1])).len(), 1);
+            insert(&mut table, 0, epoch_slots(number, [1]), number);
+            assert_eq!(tracker.read(&table, &epoch_slots(number, [1])).len(), 1);
         }
         assert!(
-            tracker.read(&table, &says(3, [1])).is_empty(),
+            tracker.read(&table, &epoch_slots(3, [1])).is_empty(),
             "all are known to the table"
         );
-        assert_eq!((tracker.origins.len(), tracker.ignored), (3, 1));
-        assert_eq!(tracker.read(&table, &says(1, [2])).len(), 1, "a known node is read");
+        assert_eq!((tracker.reported.len(), tracker.ignored), (3, 1));
+        assert_eq!(
+            tracker.read(&table, &epoch_slots(1, [2])).len(),
+            1,
+            "a known node is read"
+        );
         let mut smaller = Table::new(Pubkey::default(), Limits::default());
-        file(&mut smaller, 0, says(2, [1]), 2);
-        assert_eq!(tracker.read(&smaller, &says(3, [1])).len(), 1);
-        assert_eq!(tracker.origins.len(), 2);
+        insert(&mut smaller, 0, epoch_slots(2, [1]), 2);
+        assert_eq!(tracker.read(&smaller, &epoch_slots(3, [1])).len(), 1);
+        assert_eq!(tracker.reported.len(), 2);
         for number in 0..20 {
-            tracker.read(&table, &says(number, [100_000]));
+            tracker.read(&table, &epoch_slots(number, [100_000]));
         }
         assert!(tracker.postponed.len() <= 3);
         for root in 1..20 {
-            tracker.set_root(Slot::new(root * REREAD_AFTER), WINDOW);
+            tracker.set_root(Slot::new(root * REREAD_AFTER_SLOTS), WINDOW);
             for number in 0..20 {
-                tracker.read(&table, &says(20 * root + number, [1_000_000]));
+                tracker.read(&table, &epoch_slots(20 * root + number, [1_000_000]));
             }
         }
         assert!(tracker.postponed.len() <= 3 && tracker.rereading.len() == 3);
@@ -511,17 +596,17 @@ mod tests {
     }
 
     #[test]
-    fn a_root_that_leaps_clears_the_marks() {
-        let mut marks = Marks::new(0);
+    fn advancing_the_root_clears_the_bits_of_rooted_slots() {
+        let mut reported = ReportedSlots::new(0);
         for slot in 1..=SPAN {
-            assert!(marks.add(slot));
+            assert!(reported.insert(slot));
         }
-        marks.set_root(5);
+        reported.set_root(5);
         assert!(
-            marks.add(SPAN + 5) && !marks.add(SPAN),
-            "the places of what is below are free again"
+            reported.insert(SPAN + 5) && !reported.insert(SPAN),
+            "the bits of rooted slots are free again"
         );
-        marks.set_root(1_000_000);
-        assert!(marks.words.iter().all(|word| *word == 0) && marks.add(1_000_001));
+        reported.set_root(1_000_000);
+        assert!(reported.words.iter().all(|word| *word == 0) && reported.insert(1_000_001));
     }
 }

@@ -20,11 +20,11 @@ pub enum Input {
         transaction: VersionedTransaction,
         slot: Slot,
     },
-    /// The leader of a slot made two versions of it: the two shreds that prove it are published in chunks.
+    /// Publishes a duplicate block proof, in chunks: two conflicting shreds that the slot's leader signed.
     PublishDuplicate { slot: Slot, proof: Box<DuplicateProof> },
     /// Any other value to publish. Its origin and wallclock are filled in.
     Publish(Box<CrdsData>),
-    /// Slots whose blocks are now complete here, ascending: published in our epoch slots
+    /// Slots whose blocks we have just completed, in ascending order. They are published in our `EpochSlots`
     /// (protocol/gossip.md#epoch-slots).
     Completed(Vec<Slot>),
     /// The lowest slot of which this node has shreds: published when it changes.
@@ -54,12 +54,11 @@ pub enum Effect {
         from: Pubkey,
         transaction: VersionedTransaction,
     },
-    /// A node with stake reports that it has these slots complete. They are within the window of [`Input::Root`], but
-    /// no farther above the root than [`SPAN`](crate::peer_slots::SPAN), and ascending. Each slot is reported once for
-    /// each node.
+    /// A staked peer has these slots complete. They are in ascending order, within the window of [`Input::Root`], and
+    /// at most [`SPAN`](crate::peer_slots::SPAN) above the root. Each slot is reported once per peer.
     Slots { from: Pubkey, slots: Vec<Slot> },
-    /// A node reports that a leader made two versions of a slot, and all chunks of its proof have arrived. Nothing in
-    /// it is verified, not even that the shreds are shreds.
+    /// All chunks of a peer's duplicate block proof have arrived. Nothing in it is verified, not even that the shreds
+    /// are well formed.
     Duplicate {
         from: Pubkey,
         slot: Slot,
@@ -72,7 +71,7 @@ pub enum Effect {
         /// Where it listens.
         gossip: Option<SocketAddr>,
     },
-    /// Something that an operator should know; each kind at most once a minute.
+    /// A warning for the operator. Each kind is emitted at most once a minute.
     Trouble(Trouble),
 }
 

@@ -204,7 +204,7 @@ impl ClusterInfo {
         if route == GossipRoute::PushMessage && !is_fresh(value.wallclock(), now.unix_ms) {
             return Err(DropReason::Wallclock);
         }
-        if !self.gate.may_enter(value.data()) {
+        if !self.gate.may_insert(value.data()) {
             return Err(DropReason::Unstaked);
         }
 
@@ -396,11 +396,12 @@ impl ClusterInfo {
 
         // Peers may hold a value from our previous run with a later wallclock, and reject ours until we overtake it.
         for (kind, index) in self.publisher.republish_due(cx.now) {
-            if let Some(entry) = self.table.get(&Label {
+            let label = Label {
                 origin: self.id,
                 kind,
                 index,
-            }) {
+            };
+            if let Some(entry) = self.table.get(&label) {
                 cx.metrics.republished += 1;
                 self.publish(cx, entry.value.data().clone());
             }

@@ -153,8 +153,8 @@ mod tests {
         (Pubkey::new_from_array([number; 32]), ([127, 0, 0, number], 1).into())
     }
 
-    /// Expects this result when nodes' clocks are `behind` ours by so many seconds: by how much, how many show it, of
-    /// how many.
+    /// Takes how many seconds each peer's clock is behind ours. `expect` is the skew in seconds, the number of agreeing
+    /// peers and the number of sampled peers.
     fn check(behind: &[i64], expect: Option<(i64, usize, usize)>) {
         let mut clocks = Clocks::default();
         for (number, seconds) in (0..).zip(behind) {
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn most_must_say_that_the_clock_is_off_and_agree_which_way() {
+    fn our_clock_is_wrong_only_if_a_majority_agrees_on_the_direction() {
         check(&[], None);
         check(&[0, 1, 2], None);
         check(&[21, 22, 20, 0], Some((21, 3, 4)));
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn one_liar_is_not_believed_against_another_or_alone() {
+    fn a_single_skewed_peer_is_ignored_unless_it_is_trusted() {
         check(&[100], None);
         check(&[100, 0], None);
         check(&[i64::MAX / 2_000, 0, 0], None);
@@ -190,30 +190,30 @@ mod tests {
         assert_eq!(
             clocks.off(|alone| *alone == node(1).0).map(|off| off.by_ms),
             Some(-100_000),
-            "but an entrypoint is"
+            "a lone entrypoint is trusted"
         );
     }
 
     #[test]
-    fn the_freshest_word_of_a_node_counts_and_old_ones_are_forgotten() {
+    fn the_smallest_recent_sample_counts_and_old_samples_expire() {
         let mut clocks = Clocks::default();
         let at = |seconds: u64| START.after(Duration::from_secs(seconds));
-        let say = |clocks: &mut Clocks, now: Now, age: u64| clocks.note(now, node(1), now.unix_ms - age * 1_000);
+        let sample = |clocks: &mut Clocks, now: Now, age: u64| clocks.note(now, node(1), now.unix_ms - age * 1_000);
         let by = |clocks: &Clocks| clocks.off(|_| true).map(|off| off.by_ms / 1_000);
-        say(&mut clocks, at(0), 22);
-        say(&mut clocks, at(1), 16);
-        say(&mut clocks, at(2), 23);
+        sample(&mut clocks, at(0), 22);
+        sample(&mut clocks, at(1), 16);
+        sample(&mut clocks, at(2), 23);
         assert_eq!(by(&clocks), Some(16));
-        say(&mut clocks, at(16), 40);
-        assert_eq!(by(&clocks), Some(16), "the stretch before counts");
-        say(&mut clocks, at(32), 41);
+        sample(&mut clocks, at(16), 40);
+        assert_eq!(by(&clocks), Some(16), "the previous window counts");
+        sample(&mut clocks, at(32), 41);
         assert_eq!(by(&clocks), Some(40));
         clocks.forget_old(at(92));
         assert_eq!(by(&clocks), None);
     }
 
     #[test]
-    fn a_crowd_of_newcomers_does_not_outvote_those_that_were_there() {
+    fn a_flood_of_new_peers_cannot_outvote_established_ones() {
         let mut clocks = Clocks::default();
         for number in 0..CLOCKS_MAX {
             clocks.note(START, node(u8::try_from(number).expect("few")), START.unix_ms);

@@ -63,7 +63,7 @@ impl HealthMonitor {
 
     pub(crate) fn record_pong(&mut self, now: Now, node: &(Pubkey, SocketAddr)) {
         // Samples from before the first fast round trip may have sat in our queues.
-        if self.promptness.note_answer(now, node) {
+        if self.promptness.note_pong(now, node) {
             self.clocks.forget();
         }
     }
@@ -134,7 +134,10 @@ pub(crate) fn shred_version_mismatch(
     let address = peer.gossip()?;
     let is_entrypoint = address == from && entrypoints.has_address(address);
     let is_staked = cluster.table().stake(&peer.from) > 0;
-    (is_entrypoint || is_staked).then_some(Trouble::OtherShredVersion { address, theirs, ours })
+    if !is_entrypoint && !is_staked {
+        return None;
+    }
+    Some(Trouble::OtherShredVersion { address, theirs, ours })
 }
 
 fn is_skewed(now: Now, peer: &ContactInfo) -> bool {
@@ -150,7 +153,7 @@ mod tests {
     };
 
     #[test]
-    fn an_unverified_peer_with_a_skewed_clock_awaits_pong_but_not_believed() {
+    fn an_unverified_peer_with_a_skewed_clock_is_pinged_but_not_sampled() {
         let (mut cx, cluster) = node(1);
         let mut health = HealthMonitor::default();
         let mut pings = Pings::new(signer(1), [0; 32]).with_config(&config(1));

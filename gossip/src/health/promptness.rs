@@ -83,10 +83,11 @@ impl Promptness {
     }
 
     /// Records a peer's pong. Returns whether it changed the verdict from unknown to prompt.
-    pub(crate) fn note_answer(&mut self, now: Now, peer: &Place) -> bool {
-        let Some(probed_at) = self.probed_at.filter(|_| self.probed.contains(peer)) else {
+    pub(crate) fn note_pong(&mut self, now: Now, peer: &Place) -> bool {
+        let Some(probed_at) = self.probed_at else { return false };
+        if !self.probed.contains(peer) {
             return false;
-        };
+        }
         self.probed.clear();
 
         self.note(now, now.since(probed_at));
@@ -101,7 +102,7 @@ impl Promptness {
 
     fn recent_delay(&self, now: Now) -> Option<Duration> {
         let (at, delay) = self.last_delay?;
-        (now.since(at) < LATE_TTL).then_some(delay)
+        if now.since(at) < LATE_TTL { Some(delay) } else { None }
     }
 }
 
@@ -126,26 +127,26 @@ mod tests {
     }
 
     #[test]
-    fn a_quick_answer_shows_promptness_for_a_while_and_a_slow_one_lateness() {
+    fn a_quick_pong_shows_promptness_and_a_slow_one_lateness_for_a_while() {
         let mut prompt = Promptness::default();
         assert!(prompt.is_ping_due(at(0)) && prompt.reception(at(0)) == Reception::Unknown);
         prompt.note_pings(at(0), vec![peer(1), peer(2)]);
         assert!(
-            !prompt.is_ping_due(at(100)) && !prompt.note_answer(at(100), &peer(3)),
+            !prompt.is_ping_due(at(100)) && !prompt.note_pong(at(100), &peer(3)),
             "it was not pinged"
         );
-        assert!(prompt.note_answer(at(200), &peer(2)));
+        assert!(prompt.note_pong(at(200), &peer(2)));
         assert_eq!(
             (prompt.reception(at(20_199)), prompt.reception(at(20_200))),
             (Reception::Prompt, Reception::Unknown)
         );
         assert!(
-            !prompt.note_answer(at(25_000), &peer(1)),
+            !prompt.note_pong(at(25_000), &peer(1)),
             "one answer is enough: the others are not waited for"
         );
         assert!(prompt.is_ping_due(at(30_000)));
         prompt.note_pings(at(30_000), vec![peer(1)]);
-        assert!(!prompt.note_answer(at(37_000), &peer(1)));
+        assert!(!prompt.note_pong(at(37_000), &peer(1)));
         let late = Reception::Late(Duration::from_secs(7));
         assert_eq!(
             (prompt.reception(at(66_999)), prompt.reception(at(67_000))),
@@ -154,16 +155,16 @@ mod tests {
     }
 
     #[test]
-    fn a_process_that_was_halted_is_late_though_it_is_answered_at_once_afterwards() {
+    fn a_suspended_process_stays_late_despite_a_quick_pong() {
         let mut prompt = Promptness::default();
         prompt.note_pings(at(0), vec![peer(1)]);
-        assert!(prompt.note_answer(at(10), &peer(1)));
+        assert!(prompt.note_pong(at(10), &peer(1)));
         prompt.note(at(1_000), at(1_000).since(at(900)));
         assert_eq!(prompt.reception(at(1_000)), Reception::Prompt);
         prompt.note(at(131_000), at(131_000).since(at(1_000)));
         prompt.note(at(135_000), at(135_000).since(at(132_000)));
         prompt.note_pings(at(135_000), vec![peer(1)]);
-        assert!(!prompt.note_answer(at(135_010), &peer(1)));
+        assert!(!prompt.note_pong(at(135_010), &peer(1)));
         assert_eq!(prompt.reception(at(135_010)), Reception::Late(Duration::from_secs(130)));
         assert_eq!(prompt.reception(at(165_000)), Reception::Unknown);
     }

@@ -146,7 +146,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_trouble_is_told_once_a_minute_each_kind_for_itself() {
+    fn each_kind_of_warning_is_reported_once_a_minute() {
         let mut reports = Reports::default();
         let at = |seconds: u64| Now {
             mono_us: seconds * 1_000_000,

@@ -10,16 +10,16 @@ use sundog_types::lock;
 /// The votes that 2,000 validators cast in 200 ms. The values are shared with the table, or else take up to 3 MB.
 const VALUES_MAX: usize = 1_024;
 
-/// Recently verified values. Each has one place, chosen by its signature, and a new value replaces the one there.
+/// A direct-mapped cache of verified values. A value's signature selects its entry, and it evicts the value there.
 #[derive(Debug)]
 pub struct ValueCache {
-    places: Mutex<Vec<Option<CrdsValue>>>,
+    entries: Mutex<Vec<Option<CrdsValue>>>,
 }
 
 impl Default for ValueCache {
     fn default() -> Self {
         Self {
-            places: Mutex::new(vec![None; VALUES_MAX]),
+            entries: Mutex::new(vec![None; VALUES_MAX]),
         }
     }
 }
@@ -29,33 +29,41 @@ impl ValueCache {
     #[must_use]
     pub fn disabled() -> &'static Self {
         static DISABLED: ValueCache = ValueCache {
-            places: Mutex::new(Vec::new()),
+            entries: Mutex::new(Vec::new()),
         };
         &DISABLED
     }
 
     /// The verified value that `bytes` start with.
     pub(super) fn find(&self, bytes: &[u8]) -> Option<CrdsValue> {
-        let places = self.places();
-        let value = places.get(place(bytes)?)?.as_ref()?;
-        bytes.starts_with(value.bytes()).then(|| value.clone())
-    }
-
-    pub(super) fn insert(&self, verified: CrdsValue) {
-        let mut places = self.places();
-        if let Some(slot) = place(verified.bytes()).and_then(|place| places.get_mut(place)) {
-            *slot = Some(verified);
+        let entries = self.entries();
+        let value = entries.get(entry_index(bytes)?)?.as_ref()?;
+        if bytes.starts_with(value.bytes()) {
+            Some(value.clone())
+        } else {
+            None
         }
     }
 
-    /// Poisoning can be ignored, because each place changes in one step.
-    fn places(&self) -> MutexGuard<'_, Vec<Option<CrdsValue>>> {
-        lock(&self.places)
+    pub(super) fn insert(&self, verified: CrdsValue) {
+        let mut entries = self.entries();
+        if let Some(index) = entry_index(verified.bytes())
+            && let Some(entry) = entries.get_mut(index)
+        {
+            *entry = Some(verified);
+        }
+    }
+
+    /// Poisoning can be ignored, because each entry changes in one step.
+    fn entries(&self) -> MutexGuard<'_, Vec<Option<CrdsValue>>> {
+        lock(&self.entries)
     }
 }
 
-fn place(bytes: &[u8]) -> Option<usize> {
-    Some(usize::from(u16::from_le_bytes(*bytes.first_chunk()?)) % VALUES_MAX)
+/// An encoded value starts with its signature, so its first two bytes serve as a hash.
+fn entry_index(bytes: &[u8]) -> Option<usize> {
+    let prefix = u16::from_le_bytes(*bytes.first_chunk()?);
+    Some(usize::from(prefix) % VALUES_MAX)
 }
 
 #[cfg(test)]
@@ -96,7 +104,8 @@ mod tests {
 
     #[test]
     fn a_value_is_verified_once_whichever_datagrams_carry_it() {
-        let (cache, verifier) = (ValueCache::default(), Counting::default());
+        let cache = ValueCache::default();
+        let verifier = Counting::default();
         for (datagrams, verified) in [([push(&[1, 2]), push(&[2, 1])], 2), ([push(&[2]), push(&[3, 1])], 3)] {
             let results = check_all(&datagrams, &verifier, &cache);
             let encoded = results
@@ -120,7 +129,7 @@ mod tests {
                 &Counting::default(),
                 &cache,
             );
-            let errors = Vec::from_iter(results.into_iter().map(Result::err));
+            let errors: Vec<_> = results.into_iter().map(Result::err).collect();
             assert_eq!(
                 errors,
                 [
@@ -134,10 +143,12 @@ mod tests {
     }
 
     #[test]
-    fn a_new_value_takes_the_place_of_an_old_one() {
+    fn a_new_value_evicts_the_one_in_its_entry() {
         let cache = ValueCache::default();
-        let values = Vec::from_iter((0..2 * VALUES_MAX as u64).map(value));
-        values.iter().for_each(|value| cache.insert(value.clone()));
+        let values: Vec<_> = (0..2 * VALUES_MAX as u64).map(value).collect();
+        for value in &values {
+            cache.insert(value.clone());
+        }
 
         let kept = values
             .iter()

@@ -14,7 +14,7 @@ use sundog_types::sign::{Check, Verify};
 
 pub use cache::ValueCache;
 
-/// The most datagrams in a batch, which searches its values one by one.
+/// The most datagrams in a batch. A batch finds repeated values by linear search, so it must stay small.
 const BATCH_DATAGRAMS: usize = 32;
 
 /// A sanitized message with valid signatures. Only [`check`] and its variants can create one.
@@ -42,8 +42,8 @@ pub fn check(bytes: &[u8], verifier: &impl Verify) -> Result<Checked, DropReason
         .expect("every datagram has a result")
 }
 
-/// Like [`check`] for each datagram, but verifies their values in one batch. It skips the values in `cache`, and adds the
-/// new ones to it.
+/// Like [`check`] for each datagram, but verifies their values in one batch. It skips the values in `cache`, and adds
+/// the new ones to it.
 #[must_use]
 pub fn check_all<B: AsRef<[u8]>>(
     datagrams: &[B],
@@ -94,13 +94,13 @@ impl Batch<'_> {
 
     /// The decoded value that `bytes` start with.
     fn find(&self, bytes: &[u8]) -> Option<CrdsValue> {
-        let in_batch = || {
-            self.unverified
-                .iter()
-                .find(|value| bytes.starts_with(value.bytes()))
-                .cloned()
-        };
-        self.cache.find(bytes).or_else(in_batch)
+        if let Some(cached) = self.cache.find(bytes) {
+            return Some(cached);
+        }
+        self.unverified
+            .iter()
+            .find(|value| bytes.starts_with(value.bytes()))
+            .cloned()
     }
 
     /// Adds the values with valid signatures to the cache, and returns the others.
@@ -125,9 +125,9 @@ impl Batch<'_> {
         let mut forged = Vec::new();
         for (value, is_valid) in self.unverified.into_iter().zip(verdicts) {
             if is_valid {
-                self.cache.insert(value)
+                self.cache.insert(value);
             } else {
-                forged.push(value)
+                forged.push(value);
             }
         }
         forged

@@ -251,7 +251,7 @@ impl RateLimiter {
     }
 
     /// Records that we sent a pull request, so that the response is treated as a peer's.
-    pub(crate) fn note_asked(&mut self, now: Now, address: SocketAddr) {
+    pub(crate) fn note_requested(&mut self, now: Now, address: SocketAddr) {
         self.requested.note(now, address, ());
     }
 
@@ -334,11 +334,11 @@ mod tests {
     }
 
     #[test]
-    fn no_number_of_forged_addresses_takes_the_place_of_a_known_peer() {
+    fn spoofed_addresses_cannot_crowd_out_verified_or_pinged_hosts() {
         let mut limiter = limiter();
-        let forged = |number| sender(number, Trust::Stranger);
+        let spoofed = |number| sender(number, Trust::Stranger);
         let taken = (0..100_000)
-            .filter(|number| limiter.accept(START, forged(*number), 100).is_ok())
+            .filter(|number| limiter.accept(START, spoofed(*number), 100).is_ok())
             .count();
         assert_eq!(
             (taken, limiter.datagrams[Trust::Stranger as usize].len()),
@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn full_datagrams_of_strangers_count_as_the_signatures_that_they_may_bring() {
+    fn an_unverified_datagram_costs_as_many_signatures_as_it_can_hold() {
         let stranger = |number| sender(number, Trust::Stranger);
         for (bytes, checks) in [(0, 1), (132, 1), (133, 2), (PACKET_BYTES, 10)] {
             assert_eq!(estimate_signatures(bytes), checks, "{bytes} bytes");
@@ -374,11 +374,11 @@ mod tests {
     }
 
     #[test]
-    fn no_number_of_forged_addresses_that_were_pinged_takes_the_place_of_a_known_peer() {
+    fn spoofed_addresses_that_were_pinged_cannot_crowd_out_other_hosts() {
         let mut limiter = limiter();
-        let forged = |number| sender(number, Trust::Pinged);
+        let spoofed = |number| sender(number, Trust::Pinged);
         let taken = (0..100_000)
-            .filter(|number| limiter.accept(START, forged(*number), 100).is_ok())
+            .filter(|number| limiter.accept(START, spoofed(*number), 100).is_ok())
             .count();
         assert_eq!(taken, 2_048);
         for trust in [Trust::Peer, Trust::Stranger] {
@@ -400,13 +400,13 @@ mod tests {
     }
 
     #[test]
-    fn what_is_longer_than_a_datagram_is_not_looked_at() {
+    fn an_oversized_datagram_is_rejected() {
         let result = limiter().accept(START, sender(1, Trust::Peer), PACKET_BYTES + 1);
         assert_eq!(result, Err(DropReason::Undecodable));
     }
 
     #[test]
-    fn everything_full_is_within_the_stated_bytes() {
+    fn memory_at_capacity_is_within_the_stated_bound() {
         let mut limiter = limiter();
         for number in 0..200_000_u32 {
             let mut bytes = [0; 32];

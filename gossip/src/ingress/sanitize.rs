@@ -45,11 +45,8 @@ pub(crate) fn is_sane(data: &CrdsData) -> bool {
         CrdsData::SnapshotHashes(hashes) => {
             // An incremental snapshot builds on the full one, so it must be for a later slot.
             let (full_slot, _) = hashes.full;
-            full_slot < BOUND
-                && hashes
-                    .incremental
-                    .iter()
-                    .all(|(slot, _)| full_slot < *slot && *slot < BOUND)
+            let is_sane_incremental = |slot: u64| full_slot < slot && slot < BOUND;
+            full_slot < BOUND && hashes.incremental.iter().all(|(slot, _)| is_sane_incremental(*slot))
         }
         CrdsData::Retired(value) => value.highest_slot < BOUND,
         CrdsData::ContactInfo(_) | CrdsData::RestartLastVotedForkSlots(_) | CrdsData::RestartHeaviestFork(_) => true,

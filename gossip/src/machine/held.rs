@@ -1,4 +1,4 @@
-//! How much memory a gossip machine takes at most, whatever others send.
+//! The upper bound on gossip's memory, whatever peers send.
 
 use crate::{duplicates::DUPLICATES_BYTES_MAX, peer_slots::peer_slots_bytes_max, table::Limits};
 use crate::{health::clocks::CLOCKS_BYTES_MAX, ingress::rate_limiter::RATE_LIMITER_BYTES_MAX};
@@ -14,7 +14,7 @@ const FIXED_BYTES_MAX: usize = PINGS_BYTES_MAX
     + CLOCKS_BYTES_MAX
     + PUBLISHER_BYTES_MAX;
 
-/// What [`crate::Gossip::held_bytes`] never exceeds with these limits of the table.
+/// The maximum of [`crate::Gossip::held_bytes`] with these table limits.
 #[must_use]
 pub const fn held_bytes_max(limits: &Limits) -> usize {
     // The list of peers grows by doubling.

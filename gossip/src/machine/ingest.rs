@@ -29,7 +29,7 @@ impl Gossip {
                 pings.handle_ping(cx, from, &ping)?;
 
                 // An entrypoint answers our first request with a ping. Now that it has our pong, it will serve us.
-                if self.entrypoints.ask_after_ping(cx.now, from) {
+                if self.entrypoints.should_retry_after_ping(cx.now, from) {
                     self.pull.pull_from_entrypoint(cx, from, cluster);
                 }
             }
@@ -50,12 +50,11 @@ impl Gossip {
         } = self;
         let is_request = matches!(message, Protocol::PullRequest(..));
 
-        for peer in message
-            .values()
-            .iter()
-            .filter_map(CrdsValue::contact)
-            .filter(|peer| peer.from != cluster.id())
-        {
+        for peer in message.values().iter().filter_map(CrdsValue::contact) {
+            if peer.from == cluster.id() {
+                continue;
+            }
+
             // A relayed contact info may be old, so it says nothing about its origin's clock.
             let is_skewed = peer.gossip() == Some(from) && health.sample_clock(cx, peer, pings, cluster.table());
 
@@ -73,7 +72,7 @@ impl Gossip {
 
     fn handle_push_message(&mut self, from: SocketAddr, relayer: Pubkey, values: &[CrdsValue]) {
         // The relayer field is not signed. If we trusted it, anyone could get an honest relayer pruned.
-        let relayer = self.verified(relayer, from);
+        let relayer = self.verified_sender(relayer, from);
 
         let sender = self.pings.sender(&self.cx, &from);
         for value in values {
@@ -81,6 +80,7 @@ impl Gossip {
             self.cx.count_drop(outcome);
             self.recorder.record_value(value, outcome);
 
+            // A verified peer knows an origin that we do not, so a pull has something to fetch.
             if outcome == Err(DropReason::UnknownOrigin) && relayer.is_some() {
                 self.pull.pace.note_useful(self.cx.now);
             }
@@ -158,16 +158,16 @@ impl Gossip {
             self.recorder.record_value(value, outcome);
         }
 
-        let responder = self.verified(responder, from);
+        let responder = self.verified_sender(responder, from);
         self.recorder.record(self.cx.now.unix_ms, from, responder, |values| {
             Body::PullResponse(values.into())
         });
     }
 
     /// The identity that a message claims, if it came from that node's verified address.
-    fn verified(&self, claimed: Pubkey, from: SocketAddr) -> Option<Pubkey> {
+    fn verified_sender(&self, claimed: Pubkey, from: SocketAddr) -> Option<Pubkey> {
         let address = View::new(self.cx.now, &self.cluster, &self.pings).verified_address(&claimed);
-        (address == Some(from)).then_some(claimed)
+        if address == Some(from) { Some(claimed) } else { None }
     }
 
     fn handle_pong(&mut self, from: SocketAddr, pong: &Pong) -> Result<(), DropReason> {

@@ -117,20 +117,21 @@ impl Recorder {
 
     /// Adds a value to the message that the next [`Self::record`] logs.
     pub(super) fn record_value(&mut self, value: &CrdsValue, outcome: Result<(), DropReason>) {
-        if self.is_enabled {
-            let label = value.label();
-            let slot = if let CrdsData::Vote(_, vote) = value.data() {
-                vote.slot()
-            } else {
-                None
-            };
-            self.values.push(LoggedValue {
-                origin: label.origin,
-                kind: label.kind,
-                slot,
-                outcome,
-            });
+        if !self.is_enabled {
+            return;
         }
+
+        let label = value.label();
+        let slot = match value.data() {
+            CrdsData::Vote(_, vote) => vote.slot(),
+            _ => None,
+        };
+        self.values.push(LoggedValue {
+            origin: label.origin,
+            kind: label.kind,
+            slot,
+            outcome,
+        });
     }
 
     /// Logs a message. `body` builds its contents from the recorded values, and runs only if the log is enabled.
@@ -167,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_flood_evicts_only_the_oldest_of_its_own_kind_and_leaves_copies_alone() {
+    fn a_flood_evicts_only_its_own_kind_and_does_not_change_clones() {
         let address = SocketAddr::from(([127, 0, 0, 1], 8_000));
         let mut recorder = Recorder {
             is_enabled: true,

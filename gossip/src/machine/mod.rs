@@ -46,8 +46,7 @@ pub struct Gossip {
 }
 
 impl Gossip {
-    /// A machine that knows nobody. It sends its first messages at the first [`Machine::handle_timeout`], which is due
-    /// at once.
+    /// Starts with no peers. The first [`Machine::handle_timeout`] is due at once, and sends the first messages.
     ///
     /// # Errors
     /// [`ConfigError`] when settings contradict each other.
@@ -109,9 +108,8 @@ impl Gossip {
     /// Where a node takes Alpenglow's messages.
     #[must_use]
     pub fn alpenglow_socket(&self, node: &Pubkey) -> Option<SocketAddr> {
-        self.cluster
-            .table()
-            .contact(node)?
+        let contact = self.cluster.table().contact(node)?;
+        contact
             .socket(ALPENGLOW_KEY)
             .filter(|socket| self.pings.space().allows(socket))
     }
@@ -156,8 +154,8 @@ impl Gossip {
         self.push.active()
     }
 
-    /// Bytes held at most by everything that grows with what others send. Not included are what the settings give
-    /// (entrypoints, known peers), the message log, and the stakes, which the node shares with its other parts.
+    /// An upper bound on the memory that grows with what peers send, in bytes. It excludes the configured entrypoints
+    /// and known peers, the message log, and the stakes, which the node shares with its other parts.
     #[must_use]
     pub fn held_bytes(&self) -> usize {
         self.cluster.held_bytes()
@@ -176,7 +174,10 @@ impl Gossip {
     /// # Errors
     /// The same as `RateLimiter::accept`.
     pub fn accept(&mut self, now: Now, from: SocketAddr, bytes: usize) -> Result<(), DropReason> {
-        let sender = self.cx.rate_limiter.sender(now, &from, self.pings.has_proven(&from));
+        let sender = self
+            .cx
+            .rate_limiter
+            .sender(now, &from, self.pings.is_verified_address(&from));
         self.cx
             .rate_limiter
             .accept(now, sender, bytes)
@@ -222,7 +223,9 @@ impl Gossip {
             entrypoints.forget_silent(now, cluster.table());
 
             health.check_clock(cx, entrypoints, pings);
-            if let Some(warning) = entrypoints.trouble(now).filter(|_| cluster.is_alone()) {
+            if let Some(warning) = entrypoints.trouble(now)
+                && cluster.is_alone()
+            {
                 health.warn(cx, warning);
             }
         }
@@ -238,7 +241,7 @@ impl Gossip {
         pull.pull_from_peers(cx, cluster, pings);
 
         cluster.publish_due(cx);
-        self.peer_slots.report_deferred(cx, cluster.table());
+        self.peer_slots.report_postponed(cx, cluster.table());
         push.flush(cx, cluster, pings);
         push.send_prunes(cx, &View::new(now, cluster, pings), &*self.signer);
 
@@ -279,8 +282,8 @@ impl Machine for Gossip {
                 self.duplicates.set_root(slot, window);
             }
             Input::Stakes(stakes) => {
-                self.pull
-                    .set_staked(stakes.values().filter(|stake| **stake > 0).count());
+                let staked_nodes = stakes.values().filter(|stake| **stake > 0).count();
+                self.pull.set_staked(staked_nodes);
                 cluster.set_stakes(stakes);
                 self.push.set_own_stake(cluster.own_stake());
                 self.peer_slots.forget_unstaked(cluster.table());
@@ -294,10 +297,8 @@ impl Machine for Gossip {
         self.cx.begin(now, out);
         if now.reached(self.rounds.next_round()) {
             self.run_round();
-        } else if self
-            .cluster
-            .push_deadline()
-            .is_some_and(|deadline| now.reached(deadline))
+        } else if let Some(deadline) = self.cluster.push_deadline()
+            && now.reached(deadline)
         {
             self.push.flush(&mut self.cx, &mut self.cluster, &self.pings);
         }

@@ -66,11 +66,12 @@ impl Rounds {
         if self.is_starting_fast {
             self.is_starting_fast = now.since(self.started) < FAST_START_MAX && is_missing_staked_nodes();
         }
-        self.next_round = now.after(if self.is_starting_fast {
+        let interval = if self.is_starting_fast {
             FAST_ROUND_INTERVAL
         } else {
             self.round_interval
-        });
+        };
+        self.next_round = now.after(interval);
 
         let should_refresh = now.reached(self.next_refresh);
         if should_refresh {

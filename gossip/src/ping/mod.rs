@@ -116,7 +116,7 @@ impl Pings {
 
     /// Whether any identity is verified at this address.
     #[must_use]
-    pub(crate) fn has_proven(&self, address: &SocketAddr) -> bool {
+    pub(crate) fn is_verified_address(&self, address: &SocketAddr) -> bool {
         self.trusts_everyone || self.proofs.has_proven(address)
     }
 
@@ -126,7 +126,7 @@ impl Pings {
 
     /// Classifies a source address for the rate limiter.
     pub(crate) fn sender(&self, cx: &Context, from: &SocketAddr) -> Sender {
-        cx.rate_limiter.sender(cx.now, from, self.has_proven(from))
+        cx.rate_limiter.sender(cx.now, from, self.is_verified_address(from))
     }
 
     /// Whether a node is verified at an address that it called from, or that we chose. Pings it if a ping is due.
@@ -151,7 +151,7 @@ impl Pings {
             return Err(DropReason::Introductions);
         }
 
-        if let Some(ping) = self.ping_if_named(cx.now, node, table.stake(&identity) > 0) {
+        if let Some(ping) = self.ping_advertised(cx.now, node, table.stake(&identity) > 0) {
             send_ping(cx, address, ping);
         }
         if is_verified || self.awaits_pong(&node) {
@@ -190,14 +190,22 @@ impl Pings {
 
     /// Like [`Self::ping`], unless the node's last pong or our last ping is still fresh.
     pub(crate) fn ping_if_due(&mut self, now: Now, node: Place) -> Option<Ping> {
-        self.is_ping_due(now, &node).then(|| self.ping(now, node))
+        if !self.is_ping_due(now, &node) {
+            return None;
+        }
+        Some(self.ping(now, node))
     }
 
-    /// Like [`Self::ping_if_due`], within the rate limits for an address that a contact info names.
-    pub(crate) fn ping_if_named(&mut self, now: Now, node @ (_, address): Place, is_staked: bool) -> Option<Ping> {
+    /// Like [`Self::ping_if_due`], within the rate limits for an address that a contact info advertises.
+    pub(crate) fn ping_advertised(&mut self, now: Now, node @ (_, address): Place, is_staked: bool) -> Option<Ping> {
         let is_exempt = is_staked || self.is_verified(now, &node);
-        let may_ping = self.is_ping_due(now, &node) && (is_exempt || self.take_advertised_token(now, address));
-        may_ping.then(|| self.ping(now, node))
+        if !self.is_ping_due(now, &node) {
+            return None;
+        }
+        if !is_exempt && !self.take_advertised_token(now, address) {
+            return None;
+        }
+        Some(self.ping(now, node))
     }
 
     fn is_ping_due(&self, now: Now, node: &Place) -> bool {

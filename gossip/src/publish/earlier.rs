@@ -1,8 +1,8 @@
-//! Values of an earlier run of this node that others still hold.
+//! Tracks the values from an earlier run of this node that peers still hold.
 //!
-//! After a restart under the same identity, others hold the values of the earlier instance for days. None of them
-//! enters our table. But they may win over our new values if the clock was set back meanwhile. Then we publish with a
-//! later wallclock, and republish what we have already published.
+//! After a restart with the same identity, peers keep the earlier instance's values for days. They never enter our
+//! table, but if our clock was set back in between, they outrank our new values. We then sign with a later wallclock,
+//! and republish the values that were outranked.
 
 use crate::{
     table::{FRESH_FOR, VALUES_PER_ORIGIN, is_from_the_future},
@@ -14,68 +14,81 @@ use std::{
 };
 use sundog_types::{Now, bounded::held_by};
 
-/// How often, at most, values that lose against earlier ones are republished: two instances with one identity must not
-/// outbid each other at the speed of the network.
-pub(crate) const DEFEND_EVERY: Duration = Duration::from_secs(1);
+/// The shortest time between two republications. Two instances with one identity would otherwise outbid each other at
+/// the speed of the network.
+const REPUBLISH_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What was received under our own identity. Bounded by the number of labels that a node can have,
-/// [`VALUES_PER_ORIGIN`].
+/// What peers have sent us under our own identity, by kind and index. A node has at most [`VALUES_PER_ORIGIN`] labels,
+/// which bounds the size.
 #[derive(Debug, Default)]
 pub(crate) struct Earlier {
-    floors: BTreeMap<(Kind, u16), u64>,
-    losing: BTreeSet<(Kind, u16)>,
-    defended: Option<Now>,
+    /// The latest wallclock under each label, which our next value must exceed.
+    wallclocks: BTreeMap<(Kind, u16), u64>,
+    /// The labels under which peers reject our current value.
+    outranked: BTreeSet<(Kind, u16)>,
+    last_republished: Option<Now>,
 }
 
 impl Earlier {
-    /// Handles a value under our identity. `present`: what we have published in its place. Returns whether the value is
-    /// from an earlier run, and this one has published nothing in its place.
-    pub(crate) fn note(&mut self, now: Now, value: &CrdsValue, present: Option<&CrdsValue>) -> bool {
-        let (key, wallclock) = (key(&value.label()), value.wallclock());
-        let known = |present: &CrdsValue| present.hash() == value.hash() || present.wallclock() > wallclock;
-        // Nobody would pass on a value that is newer than one from the future. Such a one stays until time catches up.
-        let future = u128::from(wallclock.saturating_sub(now.unix_ms)) > FRESH_FOR.as_millis();
-        if key.0 == Kind::ContactInfo || present.is_some_and(known) || future {
+    /// Records a value with our identity. `current` is what this run has published under the same label. Returns
+    /// whether the value is from an earlier run, and this run has not used its label yet.
+    pub(crate) fn note(&mut self, now: Now, value: &CrdsValue, current: Option<&CrdsValue>) -> bool {
+        let label = value.label();
+        let wallclock = value.wallclock();
+
+        // A newer instance's contact info wins regardless of wallclock.
+        if label.kind == Kind::ContactInfo {
             return false;
         }
-        let floor = self.floors.entry(key).or_default();
-        *floor = wallclock.max(*floor);
-        if present.is_some() {
-            // Others will not accept what we published in its place.
-            self.losing.insert(key);
+        // An echo of our current value, or an older value, does no harm.
+        if current.is_some_and(|current| current.hash() == value.hash() || current.wallclock() > wallclock) {
+            return false;
         }
-        present.is_none()
+        // No peer would relay a value with an even later wallclock, so this one stays until time catches up.
+        if u128::from(wallclock.saturating_sub(now.unix_ms)) > FRESH_FOR.as_millis() {
+            return false;
+        }
+
+        let latest = self.wallclocks.entry(key(&label)).or_default();
+        *latest = wallclock.max(*latest);
+        if current.is_some() {
+            self.outranked.insert(key(&label));
+        }
+        current.is_none()
     }
 
-    /// Our clock was corrected: forgets wallclocks that are too far ahead for us to publish anything later.
+    /// Forgets the wallclocks that are too far ahead for us to exceed, after our clock was corrected.
     pub(crate) fn forget_future(&mut self, now: Now) {
-        self.floors.retain(|_, wallclock| !is_from_the_future(now, *wallclock));
+        self.wallclocks
+            .retain(|_, wallclock| !is_from_the_future(now, *wallclock));
     }
 
-    /// Bytes held, at most.
+    /// An upper bound on the memory in use, in bytes.
     #[must_use]
     pub(crate) fn held_bytes(&self) -> usize {
-        held_by::<(Kind, u16), u64>(self.floors.len()) + held_by::<(Kind, u16), ()>(self.losing.len())
+        held_by::<(Kind, u16), u64>(self.wallclocks.len()) + held_by::<(Kind, u16), ()>(self.outranked.len())
     }
 
-    /// The latest wallclock received under a label.
+    /// The latest wallclock that we have received under a label.
     #[must_use]
-    pub(crate) fn floor(&self, label: &Label) -> Option<u64> {
-        self.floors.get(&key(label)).copied()
+    pub(crate) fn wallclock(&self, label: &Label) -> Option<u64> {
+        self.wallclocks.get(&key(label)).copied()
     }
 
-    /// The labels whose values we must republish now.
-    pub(crate) fn losing(&mut self, now: Now) -> BTreeSet<(Kind, u16)> {
-        let soon = self.defended.is_some_and(|defended| now.since(defended) < DEFEND_EVERY);
-        if soon || self.losing.is_empty() {
+    /// Removes and returns the labels whose values we must republish now.
+    pub(crate) fn take_outranked(&mut self, now: Now) -> BTreeSet<(Kind, u16)> {
+        let is_too_soon = self
+            .last_republished
+            .is_some_and(|at| now.since(at) < REPUBLISH_INTERVAL);
+        if is_too_soon || self.outranked.is_empty() {
             return BTreeSet::new();
         }
-        self.defended = Some(now);
-        std::mem::take(&mut self.losing)
+        self.last_republished = Some(now);
+        std::mem::take(&mut self.outranked)
     }
 }
 
-/// What [`Earlier::held_bytes`] never exceeds: [`crate::check()`] lets no more labels through.
+/// The maximum of [`Earlier::held_bytes`], because [`crate::check()`] rejects any other label.
 pub(crate) const EARLIER_BYTES_MAX: usize =
     held_by::<(Kind, u16), u64>(VALUES_PER_ORIGIN) + held_by::<(Kind, u16), ()>(VALUES_PER_ORIGIN);
 

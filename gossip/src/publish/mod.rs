@@ -1,4 +1,8 @@
-//! Publishes our own values.
+//! Builds and signs our own values.
+//!
+//! An origin has a fixed number of indexes for its votes, `EpochSlots` and duplicate proof chunks, and a new value
+//! replaces the old one at its index. So this part also chooses each value's index. Values are built with a wallclock
+//! of zero, which [`Publisher::sign`] fills in.
 
 mod earlier;
 mod slots;
@@ -34,7 +38,7 @@ struct OwnLowest {
     by_this_run: bool,
 }
 
-/// Signs our values and remembers which places the next ones take.
+/// Signs our values, and remembers which indexes the next ones get.
 pub(crate) struct Publisher {
     signer: Arc<dyn Sign>,
     me: Pubkey,
@@ -44,10 +48,11 @@ pub(crate) struct Publisher {
     votes: OwnVotes,
     slots: OwnSlots,
     lowest: OwnLowest,
-    /// For each place, the slot of the proof whose chunk is there. Full: a newer proof takes the places of the oldest.
+    /// For each `DuplicateShred` index, the slot of the proof whose chunk is there. This is a ring, so a new proof
+    /// overwrites the oldest.
     duplicates: Vec<Option<Slot>>,
     next_duplicate: u16,
-    /// The wallclock and place of the newest chunk received from an earlier run.
+    /// The wallclock and index of the newest chunk from an earlier run.
     earlier_duplicate: Option<(u64, u16)>,
     earlier: Earlier,
     /// Whether our vote port is also advertised for votes that validators send straight to each other.
@@ -74,7 +79,7 @@ impl Publisher {
         }
     }
 
-    /// Bytes held, at most.
+    /// An upper bound on the memory in use, in bytes.
     #[must_use]
     pub(crate) fn held_bytes(&self) -> usize {
         let duplicates = self.duplicates.capacity() * size_of::<Option<Slot>>();
@@ -92,13 +97,17 @@ impl Publisher {
     pub(crate) fn restart(&mut self, now: Now) {
         self.contact.outset_us = self.contact.outset_us.saturating_add(1);
         self.votes.restart();
-        self.slots.turn_page();
+        self.slots.advance_index();
         self.earlier.forget_future(now);
     }
 
-    /// Sets the stakes. Only nodes with stake publish which slots they have.
+    /// Sets the stakes. Only staked nodes publish `EpochSlots`.
     pub(crate) fn set_stakes(&mut self, stakes: &Stakes) {
-        self.stake = (!stakes.is_empty()).then(|| stakes.get(&self.me).copied().unwrap_or(0));
+        self.stake = if stakes.is_empty() {
+            None
+        } else {
+            Some(stakes.get(&self.me).copied().unwrap_or(0))
+        };
     }
 
     pub(crate) const fn advertise_direct_votes(&mut self, is_enabled: bool) {
@@ -128,16 +137,17 @@ impl Publisher {
         CrdsData::ContactInfo(Box::new(info))
     }
 
-    /// Our vote in its place. `None` if the transaction is not a legacy vote transaction.
+    /// Assigns an index to our vote. Returns `None` if the transaction is not a legacy vote transaction.
     #[must_use]
     pub(crate) fn vote(&mut self, now: Now, transaction: VersionedTransaction, slot: Slot) -> Option<CrdsData> {
         let vote = Vote::new(self.me, transaction.into_legacy_transaction()?, 0)?;
-        self.slots.voted(now, slot);
-        Some(CrdsData::Vote(self.votes.place(slot, now.unix_ms), vote))
+        self.slots.note_vote(now, slot);
+        let index = self.votes.assign_index(slot, now.unix_ms);
+        Some(CrdsData::Vote(index, vote))
     }
 
-    /// The chunks of a proof that the leader of `slot` made two versions of it, in their places. Empty if a proof for
-    /// this slot was already published and its places have not been reused: one for each slot is enough.
+    /// Splits a duplicate block proof into chunks, and assigns their indexes. One proof per slot is enough, so this
+    /// returns nothing while any chunk of an earlier proof for `slot` is still published.
     #[must_use]
     pub(crate) fn duplicate(&mut self, slot: Slot, proof: &DuplicateProof) -> Vec<CrdsData> {
         if self.duplicates.contains(&Some(slot)) {
@@ -145,39 +155,37 @@ impl Publisher {
         }
         let mut chunks = Vec::new();
         for chunk in proof.chunks(self.me, slot.get(), 0) {
-            let place = self.next_duplicate;
-            self.next_duplicate = (place + 1) % DUPLICATE_INDEXES;
-            self.duplicates[usize::from(place)] = Some(slot);
-            chunks.push(CrdsData::DuplicateShred(place, chunk));
+            let index = self.next_duplicate;
+            self.next_duplicate = (index + 1) % DUPLICATE_INDEXES;
+            self.duplicates[usize::from(index)] = Some(slot);
+            chunks.push(CrdsData::DuplicateShred(index, chunk));
         }
         chunks
     }
 
     /// Queues completed slots for [`Self::slots_due`]. Returns how many slots a full queue has dropped so far.
     pub(crate) fn queue_slots(&mut self, now: Now, slots: &[Slot]) -> u64 {
-        self.slots.complete(now, slots);
-        self.slots.forgotten
+        self.slots.queue(now, slots);
+        self.slots.dropped
     }
 
     pub(crate) fn set_lowest_slot(&mut self, slot: Slot) {
         self.lowest.slot = slot;
     }
 
-    /// The values about our slots that are due.
+    /// The `EpochSlots` values that are due.
     pub(crate) fn slots_due(&mut self, now: Now) -> Vec<CrdsData> {
-        if self.stake == Some(0) {
-            // Nobody wants them.
+        // Keep the slots queued until we know whether we are staked.
+        let Some(stake) = self.stake else { return Vec::new() };
+        if stake == 0 {
+            // Peers ignore an unstaked node's slots.
             self.slots.pending.clear();
         }
-        let pages = if self.stake.is_some() {
-            self.slots.due(now)
-        } else {
-            Vec::new()
-        };
+
         let from = self.me;
-        let epoch_slots = |(place, parts)| {
+        let to_value = |(index, parts)| {
             CrdsData::EpochSlots(
-                place,
+                index,
                 EpochSlots {
                     from,
                     parts,
@@ -185,7 +193,7 @@ impl Publisher {
                 },
             )
         };
-        pages.into_iter().map(epoch_slots).collect()
+        self.slots.due(now).into_iter().map(to_value).collect()
     }
 
     /// The value about our lowest slot, if it changed.
@@ -202,31 +210,31 @@ impl Publisher {
         Some(CrdsData::LowestSlot(0, LowestSlot::new(self.me, slot.get(), 0)))
     }
 
-    /// Handles a value under our identity that is not from this run, and continues after it. `present`: what we have
-    /// published in its place.
-    pub(crate) fn note_earlier(&mut self, now: Now, value: &CrdsValue, present: Option<&CrdsValue>) {
-        if !self.earlier.note(now, value, present) {
+    /// Handles a value with our identity. If it is from an earlier run, we continue after it instead of overwriting it.
+    /// `current` is what this run has published under the same label.
+    pub(crate) fn note_earlier(&mut self, now: Now, value: &CrdsValue, current: Option<&CrdsValue>) {
+        if !self.earlier.note(now, value, current) {
             return;
         }
+
         let wallclock = value.wallclock();
         match value.data() {
-            CrdsData::Vote(place, vote) => {
-                self.votes
-                    .note_earlier(*place, Slot::new(vote.slot().unwrap_or(0)), wallclock);
+            CrdsData::Vote(index, vote) => {
+                let slot = Slot::new(vote.slot().unwrap_or(0));
+                self.votes.note_earlier(*index, slot, wallclock);
             }
-            CrdsData::EpochSlots(place, _) => self.slots.note_earlier(*place, wallclock),
+            CrdsData::EpochSlots(index, _) => self.slots.note_earlier(*index, wallclock),
             CrdsData::LowestSlot(_, value) if !self.lowest.by_this_run => {
                 self.lowest.published = Slot::new(value.lowest);
             }
-            CrdsData::DuplicateShred(place, _) => {
-                let silent = self.duplicates.iter().all(Option::is_none);
-                if silent
-                    && self
-                        .earlier_duplicate
-                        .is_none_or(|earlier| earlier < (wallclock, *place))
-                {
-                    self.earlier_duplicate = Some((wallclock, *place));
-                    self.next_duplicate = (*place + 1) % DUPLICATE_INDEXES;
+            CrdsData::DuplicateShred(index, _) => {
+                let has_published = self.duplicates.iter().any(Option::is_some);
+                let is_newest = self
+                    .earlier_duplicate
+                    .is_none_or(|earlier| earlier < (wallclock, *index));
+                if is_newest && !has_published {
+                    self.earlier_duplicate = Some((wallclock, *index));
+                    self.next_duplicate = (*index + 1) % DUPLICATE_INDEXES;
                 }
             }
             _ => {}
@@ -235,12 +243,12 @@ impl Publisher {
 
     /// The latest wallclock that an earlier run used for a label.
     pub(crate) fn earlier_wallclock(&self, label: &Label) -> Option<u64> {
-        self.earlier.floor(label)
+        self.earlier.wallclock(label)
     }
 
     /// The kind and index of each value that we must sign again, because one from an earlier run outranks it.
     pub(crate) fn republish_due(&mut self, now: Now) -> BTreeSet<(Kind, u16)> {
-        self.earlier.losing(now)
+        self.earlier.take_outranked(now)
     }
 
     /// The label under which `data` will be stored.
@@ -252,16 +260,22 @@ impl Publisher {
         }
     }
 
-    /// Signs `data` as ours, with the current wallclock or a later one: it must be later than `before`, the last one
-    /// under this label. `None` if others would not accept it, or if it does not fit a datagram.
+    /// Signs `data` as ours. Its wallclock is the current time, but always later than `previous_wallclock`, the last
+    /// one under its label. Returns `None` if peers would reject the value, or if it does not fit into a datagram.
     #[must_use]
-    pub(crate) fn sign(&self, now: Now, mut data: CrdsData, before: Option<u64>) -> Option<CrdsValue> {
-        let wallclock = before.map_or(now.unix_ms, |before| now.unix_ms.max(before + 1));
+    pub(crate) fn sign(&self, now: Now, mut data: CrdsData, previous_wallclock: Option<u64>) -> Option<CrdsValue> {
+        let wallclock = match previous_wallclock {
+            Some(previous) => now.unix_ms.max(previous + 1),
+            None => now.unix_ms,
+        };
         data.restamp(self.me, wallclock);
-        let mut content = Vec::new();
-        data.write(&mut content);
-        let fits = size_of::<Signature>() + content.len() <= VALUE_BYTES_MAX;
-        (fits && is_sane(&data)).then(|| CrdsValue::sign(data, &*self.signer))
+
+        let mut encoded = Vec::new();
+        data.write(&mut encoded);
+        if size_of::<Signature>() + encoded.len() > VALUE_BYTES_MAX || !is_sane(&data) {
+            return None;
+        }
+        Some(CrdsValue::sign(data, &*self.signer))
     }
 }
 
@@ -297,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn the_chunks_of_a_proof_make_it_whole_again_and_a_slot_needs_one_proof() {
+    fn a_proof_is_published_once_per_slot_in_chunks_that_reassemble() {
         let mut publisher = publisher();
         let chunks = publisher.duplicate(Slot::new(9), &proof());
         let chunks: Vec<_> = chunks
@@ -313,14 +327,14 @@ mod tests {
     }
 
     #[test]
-    fn a_full_ring_gives_the_places_of_the_oldest_proof_to_the_newest() {
+    fn a_new_proof_overwrites_the_oldest_when_all_indexes_are_used() {
         let mut publisher = publisher();
         let proofs = u64::from(DUPLICATE_INDEXES) / 3 + 1;
         for slot in 0..proofs {
             for data in publisher.duplicate(Slot::new(slot), &proof()) {
                 let label = publisher.label(&data);
                 assert!(
-                    matches!(data, CrdsData::DuplicateShred(place, _) if place < DUPLICATE_INDEXES),
+                    matches!(data, CrdsData::DuplicateShred(index, _) if index < DUPLICATE_INDEXES),
                     "{label:?}"
                 );
             }

@@ -1,4 +1,7 @@
-//! Publishes the slots that we have complete, in a ring of places (protocol/gossip.md#epoch-slots).
+//! Packs our completed slots into `EpochSlots` values (protocol/gossip.md#epoch-slots).
+//!
+//! A value holds several bitmaps, its *parts*. New slots go into the last part, and we republish the value at the same
+//! index until it is full. Then we move on to the next index, and eventually wrap around to overwrite the oldest value.
 
 use crate::{
     ingress::sanitize::EPOCH_SLOTS_INDEXES,
@@ -13,68 +16,72 @@ use sundog_types::{
     bounded::{BoundedMap, Evict, held_by},
 };
 
-/// Bytes of the epoch slots in one value (Agave's `MAX_CRDS_OBJECT_SIZE`).
+/// The largest encoded `EpochSlots`, in bytes: Agave's `MAX_CRDS_OBJECT_SIZE`.
 pub(crate) const OBJECT_BYTES_MAX: usize = 928;
 
-/// Bytes of epoch slots around their parts: origin, number of parts, wallclock.
+/// The bytes of an `EpochSlots` besides its parts: the origin, the number of parts and the wallclock.
 const FRAME_BYTES: usize = 32 + 8 + 8;
 
-/// Slots that wait to be published: as many as one part holds, far more than complete within [`EVERY`]. Full: the
-/// lowest is dropped, since higher ones matter more.
+/// How many slots may wait to be published: as many as one part holds, and far more than complete within
+/// [`PUBLISH_INTERVAL`]. At capacity, the lowest is dropped, because higher slots matter more.
 pub(crate) const PENDING_MAX: usize = SLOTS_PER_PART as usize;
 
-/// Slots that complete within this time are published together: each value must be signed and travels to everybody.
-pub(crate) const EVERY: Duration = Duration::from_millis(200);
+/// Slots that complete within this time are published together, because each value is signed and sent to every node.
+const PUBLISH_INTERVAL: Duration = Duration::from_millis(200);
 
-/// How long a voting node expects to vote for a slot that it has completed, and so does not announce it.
+/// How long a voting node holds back a completed slot, because it expects to vote for it.
 const VOTE_WAIT: Duration = Duration::from_millis(300);
 
 /// How long a slot waits once we have voted for it. The vote tells leaders and repair that we have the block, so the
 /// announcement matters only to nodes that are far behind.
 const VOTED_WAIT: Duration = Duration::from_secs(5);
 
-/// How long a new instance listens before it publishes slots. Others may hold epoch slots of an earlier run, after
-/// which it continues. They come with the first pulls.
-pub(crate) const LISTEN_FIRST: Duration = Duration::from_secs(2);
+/// How long a new instance waits before it publishes slots. Its first pulls bring any `EpochSlots` from an earlier run,
+/// and so tell it at which index to continue.
+const STARTUP_DELAY: Duration = Duration::from_secs(2);
 
-/// A bitmap under construction. Its first slot is a multiple of eight.
+/// An uncompressed bitmap under construction.
 #[derive(Clone, Debug, Default)]
 struct Part {
-    first: u64,
+    /// A multiple of eight, so that the bitmap can grow downward by whole bytes.
+    first_slot: u64,
     bits: Vec<u8>,
 }
 
 impl Part {
-    /// How many of these ascending slots the bitmap can cover together with its own.
-    fn reaches(&self, slots: &[u64]) -> usize {
-        let Some(least) = slots.first() else { return 0 };
-        let (first, end) = match self.bits.len() {
-            0 => (least / 8 * 8, 0),
-            bytes => (self.first.min(least / 8 * 8), self.first + bytes as u64 * 8),
-        };
-        // Slots are counted in whole bytes, and a part must cover fewer than the maximum.
-        let limit = first + SLOTS_PER_PART - 8;
-        if end > limit {
-            0
-        } else {
-            slots.partition_point(|slot| *slot < limit)
+    /// How many of these ascending slots the bitmap can cover, together with the slots that it has.
+    fn count_in_range(&self, slots: &[u64]) -> usize {
+        let Some(lowest) = slots.first() else { return 0 };
+        let mut first_slot = lowest / 8 * 8;
+        let mut end_slot = 0;
+        if !self.bits.is_empty() {
+            first_slot = first_slot.min(self.first_slot);
+            end_slot = self.first_slot + self.bits.len() as u64 * 8;
         }
+
+        // Slots are counted in whole bytes, and a part must cover fewer than the maximum.
+        let limit = first_slot + SLOTS_PER_PART - 8;
+        if end_slot > limit {
+            return 0;
+        }
+        slots.partition_point(|slot| *slot < limit)
     }
 
-    /// A copy with these slots added, all of which must be within reach.
+    /// A copy with these slots added. All of them must be [in range](Self::count_in_range).
     fn with(&self, slots: &[u64]) -> Self {
         let mut part = self.clone();
         for slot in slots {
-            let floor = slot / 8 * 8;
+            let aligned_slot = slot / 8 * 8;
             if part.bits.is_empty() {
-                part.first = floor;
+                part.first_slot = aligned_slot;
             }
-            if floor < part.first {
-                let more = usize::try_from((part.first - floor) / 8).expect("within a part");
-                part.bits.splice(0..0, std::iter::repeat_n(0, more));
-                part.first = floor;
+            if aligned_slot < part.first_slot {
+                let new_bytes = usize::try_from((part.first_slot - aligned_slot) / 8).expect("within a part");
+                part.bits.splice(0..0, std::iter::repeat_n(0, new_bytes));
+                part.first_slot = aligned_slot;
             }
-            let byte = usize::try_from((slot - part.first) / 8).expect("within a part");
+
+            let byte = usize::try_from((slot - part.first_slot) / 8).expect("within a part");
             if part.bits.len() <= byte {
                 part.bits.resize(byte + 1, 0);
             }
@@ -83,33 +90,38 @@ impl Part {
         part
     }
 
+    /// The wire form, which ends at the highest slot. Returns `None` if the bitmap is empty.
     fn pack(&self) -> Option<CompressedSlots> {
-        let last = *self.bits.last()?;
-        let count = self.bits.len() as u64 * 8 - u64::from(last.leading_zeros());
-        Some(CompressedSlots::of_bitmap(self.first, count, self.bits.clone()))
+        let last_byte = *self.bits.last()?;
+        let count = self.bits.len() as u64 * 8 - u64::from(last_byte.leading_zeros());
+        Some(CompressedSlots::of_bitmap(self.first_slot, count, self.bits.clone()))
     }
 }
 
-/// A place, and what is published in it.
-pub(crate) type Page = (u8, Vec<CompressedSlots>);
+/// The index of an `EpochSlots` value, and its parts.
+pub(crate) type IndexedParts = (u8, Vec<CompressedSlots>);
 
-/// Our slots that wait to be published, and the place where the newest ones go.
+/// Our slots that wait to be published, and the `EpochSlots` value that they go into.
 #[derive(Debug)]
 pub(crate) struct OwnSlots {
     /// Each slot with the time by which it must be published.
     pub pending: BoundedMap<u64, Now>,
-    due: Now,
+    /// The earliest time at which we may publish again.
+    next_publish: Now,
     last_vote: Option<Now>,
-    place: u8,
-    /// Full parts of the current place, and their bytes.
+    /// The index of the current value.
+    index: u8,
+    /// The current value's finished parts.
     closed: Vec<CompressedSlots>,
+    /// The encoded size of `closed`.
     closed_bytes: usize,
+    /// The current value's last part, which takes new slots.
     open: Part,
-    /// The wallclock and place of the newest value received from an earlier run.
+    /// The wallclock and index of the newest value from an earlier run.
     earlier: Option<(u64, u8)>,
-    published: bool,
-    /// Slots that were not published because too many were waiting.
-    pub forgotten: u64,
+    has_published: bool,
+    /// How many slots were never published, because too many were waiting.
+    pub dropped: u64,
 }
 
 impl OwnSlots {
@@ -118,19 +130,19 @@ impl OwnSlots {
     pub(crate) fn new(now: Now) -> Self {
         Self {
             pending: BoundedMap::new(PENDING_MAX, Evict::Lowest),
-            due: now.after(LISTEN_FIRST),
+            next_publish: now.after(STARTUP_DELAY),
             last_vote: None,
-            place: 0,
+            index: 0,
             closed: Vec::new(),
             closed_bytes: 0,
             open: Part::default(),
             earlier: None,
-            published: false,
-            forgotten: 0,
+            has_published: false,
+            dropped: 0,
         }
     }
 
-    /// Bytes held, at most.
+    /// An upper bound on the memory in use, in bytes.
     #[must_use]
     pub(crate) fn held_bytes(&self) -> usize {
         let closed = self.closed.capacity() * size_of::<CompressedSlots>() + 2 * self.closed_bytes;
@@ -138,72 +150,79 @@ impl OwnSlots {
     }
 
     /// Queues these slots to be published.
-    pub(crate) fn complete(&mut self, now: Now, slots: &[Slot]) {
+    pub(crate) fn queue(&mut self, now: Now, slots: &[Slot]) {
         let is_voting = self.last_vote.is_some_and(|at| now.since(at) < VOTED_WAIT);
         let deadline = if is_voting { now.after(VOTE_WAIT) } else { now };
         for slot in slots {
-            let dropped = self.pending.insert(slot.get(), deadline);
-            self.forgotten += u64::from(dropped.is_some());
+            let evicted = self.pending.insert(slot.get(), deadline);
+            self.dropped += u64::from(evicted.is_some());
         }
     }
 
     /// Notes that we have published a vote for this slot.
-    pub(crate) fn voted(&mut self, now: Now, slot: Slot) {
+    pub(crate) fn note_vote(&mut self, now: Now, slot: Slot) {
         self.last_vote = Some(now);
         if let Some(deadline) = self.pending.get_mut(&slot.get()) {
             *deadline = now.after(VOTED_WAIT);
         }
     }
 
-    /// Notes that others hold epoch slots of an earlier run in this place. We start after the newest of them, so that
-    /// they stay available until the ring comes round.
-    pub(crate) fn note_earlier(&mut self, place: u8, wallclock: u64) {
-        if !self.published && self.earlier.is_none_or(|earlier| earlier < (wallclock, place)) {
-            self.earlier = Some((wallclock, place));
-            self.place = next(place);
+    /// Records that peers hold an `EpochSlots` from an earlier run at this index. We start after the newest of those,
+    /// so that they stay available until the index wraps around.
+    pub(crate) fn note_earlier(&mut self, index: u8, wallclock: u64) {
+        let is_newest = self.earlier.is_none_or(|earlier| earlier < (wallclock, index));
+        if is_newest && !self.has_published {
+            self.earlier = Some((wallclock, index));
+            self.index = next_index(index);
         }
     }
 
-    /// The values to publish now; none if it is too soon.
-    pub(crate) fn due(&mut self, now: Now) -> Vec<Page> {
-        if !now.reached(self.due) || !self.pending.values().any(|deadline| now.reached(*deadline)) {
+    /// The values to publish now. Once any slot is due, all pending slots go out with it.
+    pub(crate) fn due(&mut self, now: Now) -> Vec<IndexedParts> {
+        if !now.reached(self.next_publish) || !self.pending.values().any(|deadline| now.reached(*deadline)) {
             return Vec::new();
         }
-        self.due = now.after(EVERY);
-        self.published = true;
+        self.next_publish = now.after(PUBLISH_INTERVAL);
+        self.has_published = true;
+
         let slots: Vec<u64> = self.pending.keys().copied().collect();
         self.pending.clear();
         self.add(&slots)
     }
 
-    fn add(&mut self, mut slots: &[u64]) -> Vec<Page> {
-        let mut pages = Vec::new();
-        let mut changed = false;
+    /// Adds ascending slots, and returns every value that changed.
+    fn add(&mut self, mut slots: &[u64]) -> Vec<IndexedParts> {
+        let mut values = Vec::new();
+        let mut has_changed = false;
         while !slots.is_empty() {
-            let reached = self.open.reaches(slots);
-            let fit = self.fit(&slots[..reached]);
-            if fit > 0 {
-                self.open = self.open.with(&slots[..fit]);
-                slots = &slots[fit..];
-                changed = true;
-            } else if reached == 0 {
+            let in_range = self.open.count_in_range(slots);
+            let fitting = self.count_fitting(&slots[..in_range]);
+            if fitting > 0 {
+                self.open = self.open.with(&slots[..fitting]);
+                slots = &slots[fitting..];
+                has_changed = true;
+            } else if in_range == 0 {
+                // The next slot is too far from the open part, so it needs a new one.
                 self.close_part();
             } else {
-                if changed {
-                    pages.push(self.page());
+                // The value is full.
+                if has_changed {
+                    values.push(self.current_value());
                 }
-                changed = false;
-                self.turn_page();
+                has_changed = false;
+                self.advance_index();
             }
         }
-        if changed {
-            pages.push(self.page());
+
+        if has_changed {
+            values.push(self.current_value());
         }
-        pages
+        values
     }
 
-    /// How many of the slots fit in the current place. If not all fit, this is close to the largest possible number.
-    fn fit(&self, slots: &[u64]) -> usize {
+    /// How many of the slots fit into the current value. A compressed bitmap can shrink as it gains slots, so this may
+    /// be slightly less than the most that would fit.
+    fn count_fitting(&self, slots: &[u64]) -> usize {
         let fits = |count: usize| {
             let part = self.open.with(&slots[..count]).pack();
             let bytes = FRAME_BYTES + self.closed_bytes + part.map_or(0, |part| encoded_len(&part));
@@ -212,16 +231,18 @@ impl OwnSlots {
         if slots.is_empty() || fits(slots.len()) {
             return slots.len();
         }
-        let (mut good, mut bad) = (0, slots.len());
-        while bad - good > 1 {
-            let middle = usize::midpoint(good, bad);
+
+        let mut fitting = 0;
+        let mut too_many = slots.len();
+        while too_many - fitting > 1 {
+            let middle = usize::midpoint(fitting, too_many);
             if fits(middle) {
-                good = middle;
+                fitting = middle;
             } else {
-                bad = middle;
+                too_many = middle;
             }
         }
-        good
+        fitting
     }
 
     fn close_part(&mut self) {
@@ -231,19 +252,17 @@ impl OwnSlots {
         }
     }
 
-    /// Moves on to the next place.
-    pub(crate) fn turn_page(&mut self) {
+    /// Starts an empty value at the next index.
+    pub(crate) fn advance_index(&mut self) {
         self.closed.clear();
         self.closed_bytes = 0;
         self.open = Part::default();
-        self.place = next(self.place);
+        self.index = next_index(self.index);
     }
 
-    fn page(&self) -> Page {
-        (
-            self.place,
-            self.closed.iter().cloned().chain(self.open.pack()).collect(),
-        )
+    fn current_value(&self) -> IndexedParts {
+        let parts = self.closed.iter().cloned().chain(self.open.pack()).collect();
+        (self.index, parts)
     }
 }
 
@@ -253,17 +272,17 @@ fn encoded_len(part: &CompressedSlots) -> usize {
     bytes.len()
 }
 
-/// Bytes of the shortest part: its form, first slot, count, length and one byte of bitmap.
+/// The size of the shortest part: its tag, first slot, count, length and one byte of bitmap.
 const PART_BYTES_MIN: usize = 4 + 8 + 8 + 8 + 1;
 
-/// What [`OwnSlots::held_bytes`] never exceeds. A growing list may have room for twice its content.
+/// The maximum of [`OwnSlots::held_bytes`]. A `Vec` may have twice the capacity that it needs.
 pub(crate) const OWN_SLOTS_BYTES_MAX: usize = held_by::<u64, Now>(PENDING_MAX)
     + 2 * (OBJECT_BYTES_MAX / PART_BYTES_MIN + 1) * size_of::<CompressedSlots>()
     + 2 * OBJECT_BYTES_MAX
     + SLOTS_PER_PART as usize / 8 * 2;
 
-const fn next(place: u8) -> u8 {
-    (place + 1) % EPOCH_SLOTS_INDEXES
+const fn next_index(index: u8) -> u8 {
+    (index + 1) % EPOCH_SLOTS_INDEXES
 }
 
 #[cfg(test)]
@@ -277,8 +296,8 @@ mod tests {
 
     const START: Now = Now { mono_us: 1, unix_ms: 1 };
 
-    fn listening_over() -> Now {
-        START.after(LISTEN_FIRST)
+    fn after_startup() -> Now {
+        START.after(STARTUP_DELAY)
     }
 
     fn slots(numbers: impl IntoIterator<Item = u64>) -> Vec<Slot> {
@@ -300,26 +319,31 @@ mod tests {
     }
 
     #[test]
-    fn slots_are_said_together_at_most_once_in_so_long() {
+    fn epoch_slots_are_batched_and_rate_limited() {
         let mut own = OwnSlots::new(START);
-        own.complete(START, &slots([5, 3]));
-        assert!(own.due(START).is_empty(), "it listens first");
-        let said = own.due(listening_over());
-        assert_eq!(said.len(), 1);
-        assert_eq!((said[0].0, value(&said[0].1).slots()), (0, vec![3, 5]));
-        own.complete(START, &slots([6]));
-        assert!(own.due(listening_over().after(EVERY / 2)).is_empty());
-        let said = own.due(listening_over().after(EVERY));
-        assert_eq!((said[0].0, value(&said[0].1).slots()), (0, vec![3, 5, 6]));
-        assert!(own.due(listening_over().after(EVERY * 2)).is_empty(), "nothing new");
+        own.queue(START, &slots([5, 3]));
+        assert!(own.due(START).is_empty(), "a new instance waits first");
+        let published = own.due(after_startup());
+        assert_eq!(published.len(), 1);
+        assert_eq!((published[0].0, value(&published[0].1).slots()), (0, vec![3, 5]));
+        own.queue(START, &slots([6]));
+        assert!(own.due(after_startup().after(PUBLISH_INTERVAL / 2)).is_empty());
+        let published = own.due(after_startup().after(PUBLISH_INTERVAL));
+        assert_eq!((published[0].0, value(&published[0].1).slots()), (0, vec![3, 5, 6]));
+        assert!(
+            own.due(after_startup().after(PUBLISH_INTERVAL * 2)).is_empty(),
+            "nothing new"
+        );
     }
 
     #[test]
-    fn whatever_the_slots_each_value_fits_and_together_they_say_all() {
+    fn values_fit_the_size_limit_and_cover_every_completed_slot() {
         for seed in 0..12 {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let mut own = OwnSlots::new(START);
-            let (mut now, mut slot, mut told) = (listening_over(), 1_000u64, BTreeSet::new());
+            let mut now = after_startup();
+            let mut slot = 1_000u64;
+            let mut completed = BTreeSet::new();
             let mut held = BTreeMap::new();
             for _ in 0..300 {
                 let batch: Vec<u64> = (0..rng.gen_range(1..60))
@@ -332,97 +356,105 @@ mod tests {
                         }
                     })
                     .collect();
-                told.extend(batch.iter().copied());
-                own.complete(START, &slots(batch));
+                completed.extend(batch.iter().copied());
+                own.queue(START, &slots(batch));
                 assert!(own.held_bytes() <= OWN_SLOTS_BYTES_MAX);
-                now = now.after(EVERY);
-                for (place, parts) in own.due(now) {
+                now = now.after(PUBLISH_INTERVAL);
+                for (index, parts) in own.due(now) {
                     assert!(length(&parts) <= OBJECT_BYTES_MAX);
-                    held.insert(place, parts);
+                    held.insert(index, parts);
                 }
             }
             assert!(
                 held.len() < usize::from(EPOCH_SLOTS_INDEXES),
-                "the ring did not come round"
+                "the index did not wrap around"
             );
-            let heard: BTreeSet<u64> = held.values().flat_map(|parts| value(parts).slots()).collect();
-            assert_eq!(heard, told, "seed {seed}");
+            let advertised: BTreeSet<u64> = held.values().flat_map(|parts| value(parts).slots()).collect();
+            assert_eq!(advertised, completed, "seed {seed}");
         }
     }
 
     #[test]
-    fn a_run_of_slots_is_deflated_and_a_whole_epoch_fits_few_places() {
+    fn a_whole_epoch_compresses_into_a_few_values() {
         let mut own = OwnSlots::new(START);
-        let mut places = BTreeSet::new();
-        let mut now = listening_over();
+        let mut indexes = BTreeSet::new();
+        let mut now = after_startup();
         for first in (0..432_000).step_by(8_000) {
-            own.complete(START, &slots((first..first + 8_000).filter(|slot| slot % 32 != 7)));
-            for (place, parts) in own.due(now) {
+            own.queue(START, &slots((first..first + 8_000).filter(|slot| slot % 32 != 7)));
+            for (index, parts) in own.due(now) {
                 assert!(parts.iter().all(|part| matches!(part.bitmap, Bitmap::Deflated(_))));
-                places.insert(place);
+                indexes.insert(index);
             }
-            now = now.after(EVERY);
+            now = now.after(PUBLISH_INTERVAL);
         }
-        assert!(places.len() <= 8, "{places:?}");
+        assert!(indexes.len() <= 8, "{indexes:?}");
     }
 
     #[test]
-    fn when_the_ring_is_full_the_newest_slots_take_the_place_of_the_oldest() {
+    fn new_slots_overwrite_the_oldest_value_when_all_indexes_are_used() {
         let mut own = OwnSlots::new(START);
         let mut rng = ChaCha8Rng::seed_from_u64(1);
-        let (mut now, mut slot, mut held, mut turns) = (listening_over(), 0, BTreeMap::new(), 0);
-        while turns < 2 {
+        let mut now = after_startup();
+        let mut slot = 0;
+        let mut held = BTreeMap::new();
+        let mut wraps = 0;
+        while wraps < 2 {
             // Random bits, half of them set: the worst case for compression.
             let batch: Vec<u64> = (slot..slot + 5_000).filter(|_| rng.r#gen()).collect();
             slot += 5_000;
-            own.complete(START, &slots(batch));
-            for (place, parts) in own.due(now) {
-                turns += usize::from(place == 0 && held.len() == usize::from(EPOCH_SLOTS_INDEXES));
-                held.insert(place, parts);
+            own.queue(START, &slots(batch));
+            for (index, parts) in own.due(now) {
+                wraps += usize::from(index == 0 && held.len() == usize::from(EPOCH_SLOTS_INDEXES));
+                held.insert(index, parts);
             }
-            now = now.after(EVERY);
+            now = now.after(PUBLISH_INTERVAL);
         }
         assert_eq!(held.len(), usize::from(EPOCH_SLOTS_INDEXES));
         assert!(
             held.values()
                 .flat_map(|parts| value(parts).slots())
-                .any(|said| said > slot - 5_000)
+                .any(|published_slot| published_slot > slot - 5_000)
         );
     }
 
     #[test]
-    fn more_slots_than_may_wait_lose_the_lowest() {
+    fn a_full_queue_drops_the_lowest_slots() {
         let mut own = OwnSlots::new(START);
-        own.complete(START, &slots((0..PENDING_MAX as u64 + 10).rev()));
-        assert_eq!((own.pending.len(), own.forgotten), (PENDING_MAX, 10));
+        own.queue(START, &slots((0..PENDING_MAX as u64 + 10).rev()));
+        assert_eq!((own.pending.len(), own.dropped), (PENDING_MAX, 10));
         assert_eq!(own.pending.first_key_value(), Some((&10, &START)));
         assert!(own.held_bytes() <= OWN_SLOTS_BYTES_MAX && own.held_bytes() > OWN_SLOTS_BYTES_MAX / 2);
         own.pending.clear();
-        assert!(own.due(listening_over()).is_empty());
+        assert!(own.due(after_startup()).is_empty());
     }
 
     #[test]
-    fn a_new_life_goes_on_behind_the_newest_place_of_the_earlier_one() {
+    fn a_restarted_node_continues_after_the_newest_index_of_its_earlier_run() {
         let mut own = OwnSlots::new(START);
-        for (place, wallclock) in [(3, 30), (254, 90), (253, 80)] {
-            own.note_earlier(place, wallclock);
+        for (index, wallclock) in [(3, 30), (254, 90), (253, 80)] {
+            own.note_earlier(index, wallclock);
         }
-        own.complete(START, &slots([1]));
-        assert_eq!(own.due(listening_over())[0].0, 0, "behind 254 the ring begins anew");
+        own.queue(START, &slots([1]));
+        assert_eq!(own.due(after_startup())[0].0, 0, "the index wraps around after 254");
         own.note_earlier(9, 100);
-        own.complete(START, &slots([2]));
-        assert_eq!(own.due(listening_over().after(EVERY))[0].0, 0, "it has begun");
+        own.queue(START, &slots([2]));
+        assert_eq!(
+            own.due(after_startup().after(PUBLISH_INTERVAL))[0].0,
+            0,
+            "this run has already published"
+        );
     }
 
-    /// Completes a slot every 400 ms for 20 s, and returns the milliseconds until each was published.
+    /// Completes a slot every 400 ms for 20 s. Returns how many values were published, and each slot's delay.
     fn delays_ms(is_voted: impl Fn(u64) -> bool) -> (usize, Vec<u64>) {
         let mut own = OwnSlots::new(START);
-        let (mut values, mut delays) = (0, Vec::new());
+        let mut values = 0;
+        let mut delays = Vec::new();
         for round in 0..200 {
-            let now = listening_over().after(Duration::from_millis(100 * round));
+            let now = after_startup().after(Duration::from_millis(100 * round));
             let slot = round / 4;
             if round % 4 == 0 {
-                own.complete(now, &slots([slot]));
+                own.queue(now, &slots([slot]));
             }
             for (_, parts) in own.due(now) {
                 values += 1;
@@ -430,7 +462,7 @@ mod tests {
                 delays.extend(new.into_iter().map(|slot| 100 * round - 400 * slot));
             }
             if round % 4 == 0 && is_voted(slot) {
-                own.voted(now, Slot::new(slot));
+                own.note_vote(now, Slot::new(slot));
             }
         }
         (values, delays)

@@ -1,73 +1,83 @@
-//! Chooses the place for our next vote (protocol/gossip.md#kinds).
+//! Chooses the index for our next vote (protocol/gossip.md#kinds).
 
 use crate::ingress::sanitize::VOTE_INDEXES;
 use sundog_types::Slot;
 
-/// Places for votes that a publisher uses (protocol/gossip.md#kinds).
-pub(crate) const VOTES: u8 = 12;
+/// How many of the [`VOTE_INDEXES`] we use at a time (protocol/gossip.md#kinds).
+const VOTES_MAX: u8 = 12;
 
 #[derive(Clone, Copy, Debug)]
-struct Cast {
+struct PublishedVote {
     wallclock: u64,
     slot: Slot,
-    /// Cast by an earlier run, and received from others.
-    earlier: bool,
+    is_from_earlier_run: bool,
 }
 
-/// The votes in our places. Full: a newer vote takes the place of the oldest.
+/// The votes that peers hold for us, in a range of consecutive indexes that may wrap around.
 #[derive(Debug, Default)]
 pub(crate) struct OwnVotes {
-    /// The first of our places. Others accept votes in more places than a publisher uses.
-    first: u8,
-    places: [Option<Cast>; VOTES as usize],
+    first_index: u8,
+    /// The vote at each offset from `first_index`.
+    votes: [Option<PublishedVote>; VOTES_MAX as usize],
 }
 
 impl OwnVotes {
-    /// The place for a vote for `slot` that is published at `wallclock`. If a vote for this slot is sent again, it
-    /// keeps its place. Else it is a free place; else that of the oldest vote, by wallclock, for a smaller slot. If
-    /// there is none, which can only happen when an earlier run voted further, it is simply that of the oldest.
-    pub(crate) fn place(&mut self, slot: Slot, wallclock: u64) -> u8 {
-        let cast = |place: u8| self.places[usize::from(place)];
-        let oldest = |smaller: bool| {
-            let casts = (0..VOTES).filter_map(|place| Some((place, cast(place)?)));
-            let casts = casts.filter(|(_, cast)| !smaller || cast.slot < slot);
-            casts
-                .min_by_key(|(_, cast)| (cast.wallclock, cast.slot))
-                .map(|(place, _)| place)
-        };
-        let same = (0..VOTES).find(|place| cast(*place).is_some_and(|cast| cast.slot == slot));
-        let free = || (0..VOTES).find(|place| cast(*place).is_none());
-        let place = same
-            .or_else(free)
-            .or_else(|| oldest(true))
-            .or_else(|| oldest(false))
-            .unwrap_or(0);
-        self.places[usize::from(place)] = Some(Cast {
+    /// Records a vote for `slot` that is published at `wallclock`, and returns its index.
+    pub(crate) fn assign_index(&mut self, slot: Slot, wallclock: u64) -> u8 {
+        let offset = self.choose_offset(slot);
+        self.votes[usize::from(offset)] = Some(PublishedVote {
             wallclock,
             slot,
-            earlier: false,
+            is_from_earlier_run: false,
         });
-        (self.first + place) % VOTE_INDEXES
+        (self.first_index + offset) % VOTE_INDEXES
     }
 
-    /// Moves on to other places, since others may refuse votes in the current ones.
+    fn choose_offset(&self, slot: Slot) -> u8 {
+        let vote_at = |offset: u8| self.votes[usize::from(offset)];
+
+        // A refreshed vote keeps its index.
+        if let Some(offset) = (0..VOTES_MAX).find(|offset| vote_at(*offset).is_some_and(|vote| vote.slot == slot)) {
+            return offset;
+        }
+        if let Some(offset) = (0..VOTES_MAX).find(|offset| vote_at(*offset).is_none()) {
+            return offset;
+        }
+        if let Some(offset) = self.oldest(|vote| vote.slot < slot) {
+            return offset;
+        }
+
+        // Every vote is for a later slot, which happens only if an earlier run voted further ahead.
+        self.oldest(|_| true).unwrap_or(0)
+    }
+
+    /// The offset of the oldest vote that is a candidate, by wallclock and then by slot.
+    fn oldest(&self, is_candidate: impl Fn(&PublishedVote) -> bool) -> Option<u8> {
+        let votes = (0..VOTES_MAX).filter_map(|offset| Some((offset, self.votes[usize::from(offset)]?)));
+        let candidates = votes.filter(|(_, vote)| is_candidate(vote));
+        let (offset, _) = candidates.min_by_key(|(_, vote)| (vote.wallclock, vote.slot))?;
+        Some(offset)
+    }
+
+    /// Moves to the next range of indexes. After our clock was set back, peers may hold votes with later wallclocks at
+    /// the current ones.
     pub(crate) fn restart(&mut self) {
         *self = Self {
-            first: (self.first + VOTES) % VOTE_INDEXES,
+            first_index: (self.first_index + VOTES_MAX) % VOTE_INDEXES,
             ..Self::default()
         };
     }
 
-    /// Notes that others hold a vote of an earlier run in this place. Votes of this run stay.
-    pub(crate) fn note_earlier(&mut self, place: u8, slot: Slot, wallclock: u64) {
-        let place = (place + VOTE_INDEXES - self.first) % VOTE_INDEXES;
-        if let Some(known) = self.places.get_mut(usize::from(place))
-            && known.is_none_or(|cast| cast.earlier && cast.wallclock < wallclock)
+    /// Records that peers hold a vote from an earlier run at this index. It never replaces a vote of this run.
+    pub(crate) fn note_earlier(&mut self, index: u8, slot: Slot, wallclock: u64) {
+        let offset = (index + VOTE_INDEXES - self.first_index) % VOTE_INDEXES;
+        if let Some(known) = self.votes.get_mut(usize::from(offset))
+            && known.is_none_or(|vote| vote.is_from_earlier_run && vote.wallclock < wallclock)
         {
-            *known = Some(Cast {
+            *known = Some(PublishedVote {
                 wallclock,
                 slot,
-                earlier: true,
+                is_from_earlier_run: true,
             });
         }
     }
@@ -77,54 +87,58 @@ impl OwnVotes {
 mod tests {
     use super::*;
 
-    fn place(votes: &mut OwnVotes, slot: u64, wallclock: u64) -> u8 {
-        votes.place(Slot::new(slot), wallclock)
+    fn assign(votes: &mut OwnVotes, slot: u64, wallclock: u64) -> u8 {
+        votes.assign_index(Slot::new(slot), wallclock)
     }
 
     #[test]
-    fn free_places_are_taken_first_then_that_of_the_oldest_and_a_vote_sent_anew_keeps_its_own() {
+    fn a_vote_takes_its_previous_index_or_a_free_one_or_the_oldest() {
         let mut votes = OwnVotes::default();
         for slot in 0..12 {
-            assert_eq!(place(&mut votes, slot, 100 + slot), slot as u8);
+            assert_eq!(assign(&mut votes, slot, 100 + slot), slot as u8);
         }
-        assert_eq!(place(&mut votes, 0, 500), 0, "sent anew: now the newest by wallclock");
-        assert_eq!(place(&mut votes, 20, 501), 1);
-        assert_eq!(place(&mut votes, 21, 502), 2);
+        assert_eq!(
+            assign(&mut votes, 0, 500),
+            0,
+            "refreshed, so now the newest by wallclock"
+        );
+        assert_eq!(assign(&mut votes, 20, 501), 1);
+        assert_eq!(assign(&mut votes, 21, 502), 2);
     }
 
     #[test]
-    fn a_vote_does_not_push_out_one_for_a_larger_slot_while_there_is_another() {
+    fn a_vote_for_a_later_slot_is_overwritten_only_as_a_last_resort() {
         let mut votes = OwnVotes::default();
         for (at, slot) in [90, 80, 70, 60, 50, 40, 30, 20, 10, 9, 8, 7].into_iter().enumerate() {
-            place(&mut votes, slot, at as u64);
+            assign(&mut votes, slot, at as u64);
         }
-        assert_eq!(place(&mut votes, 55, 100), 4, "50 is the oldest below 55");
-        assert_eq!(place(&mut votes, 5, 101), 0, "none is below 5: the oldest");
+        assert_eq!(assign(&mut votes, 55, 100), 4, "50 is the oldest below 55");
+        assert_eq!(assign(&mut votes, 5, 101), 0, "none is below 5: the oldest");
     }
 
     #[test]
-    fn places_in_which_others_may_take_nothing_are_left_for_others() {
+    fn a_restart_moves_to_the_next_range_of_indexes() {
         let mut votes = OwnVotes::default();
-        let mut anew = || {
-            let taken: Vec<u8> = (0..12).map(|slot| place(&mut votes, slot, slot)).collect();
+        let mut fill_and_restart = || {
+            let taken: Vec<u8> = (0..12).map(|slot| assign(&mut votes, slot, slot)).collect();
             votes.restart();
             taken
         };
-        assert_eq!(anew(), (0..12).collect::<Vec<_>>());
-        assert_eq!(anew(), (12..24).collect::<Vec<_>>());
-        assert_eq!(anew(), (24..32).chain(0..4).collect::<Vec<_>>());
+        assert_eq!(fill_and_restart(), (0..12).collect::<Vec<_>>());
+        assert_eq!(fill_and_restart(), (12..24).collect::<Vec<_>>());
+        assert_eq!(fill_and_restart(), (24..32).chain(0..4).collect::<Vec<_>>());
     }
 
     #[test]
-    fn votes_of_an_earlier_life_fill_places_but_not_those_of_this_one() {
+    fn votes_from_an_earlier_run_occupy_only_indexes_that_this_run_has_not_used() {
         let mut votes = OwnVotes::default();
-        assert_eq!(place(&mut votes, 100, 1_000), 0);
+        assert_eq!(assign(&mut votes, 100, 1_000), 0);
         for index in 0..20 {
             votes.note_earlier(index, Slot::new(50 + u64::from(index)), 500 - u64::from(index));
         }
         votes.note_earlier(5, Slot::new(1), 1);
-        assert_eq!(place(&mut votes, 101, 1_001), 11, "the oldest of the earlier run");
-        assert_eq!(place(&mut votes, 100, 1_002), 0, "its own place is untouched");
-        assert_eq!(place(&mut votes, 55, 1_003), 5, "the same slot");
+        assert_eq!(assign(&mut votes, 101, 1_001), 11, "the oldest of the earlier run");
+        assert_eq!(assign(&mut votes, 100, 1_002), 0, "a vote of this run keeps its index");
+        assert_eq!(assign(&mut votes, 55, 1_003), 5, "the same slot");
     }
 }

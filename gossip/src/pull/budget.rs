@@ -72,11 +72,8 @@ impl Budget {
         if !is_within_share || !self.total.has(now, self.rate, tokens) {
             return false;
         }
-        if !self
-            .by_host
-            .bucket(now, Host::of(&caller.address))
-            .take_many(now, host_share(self.rate), tokens)
-        {
+        let host_bucket = self.by_host.bucket(now, Host::of(&caller.address));
+        if !host_bucket.take_many(now, host_share(self.rate), tokens) {
             return false;
         }
 

@@ -21,7 +21,8 @@ const RETRY_MIN: Duration = Duration::from_millis(200);
 const RETRY_MAX: Duration = Duration::from_millis(7_500);
 /// How many requests an entrypoint gets before the interval starts to double.
 const ATTEMPTS_BEFORE_BACKOFF: u32 = 25;
-/// The wait after [`Entrypoints::retry_soon`]. While a test cluster starts, its entrypoint is just about to bind its port.
+/// The wait after [`Entrypoints::retry_soon`]. While a test cluster starts, its entrypoint is just about to bind its
+/// port.
 const FAST_START_RETRY: Duration = Duration::from_millis(15);
 /// How often we probe a missing peer under Alpenglow. Votes go directly to each validator, so that peer misses ours.
 const EAGER_PROBE_INTERVAL: Duration = Duration::from_secs(1);
@@ -104,13 +105,8 @@ impl Entrypoints {
                 next_pull: now,
                 last_ping: None,
             };
-            self.entrypoints.push(
-                previous
-                    .iter()
-                    .copied()
-                    .find(|kept| kept.address == address)
-                    .unwrap_or(new),
-            );
+            let kept = previous.iter().copied().find(|kept| kept.address == address);
+            self.entrypoints.push(kept.unwrap_or(new));
         }
     }
 
@@ -154,10 +150,14 @@ impl Entrypoints {
     fn probe_missing_peer(&mut self, now: Now, table: &Table) -> Option<SocketAddr> {
         self.next_known_pull = now.after(self.probe_interval);
 
-        let mut peers = (0..self.known.len()).map(|_| round_robin(&self.known, &mut self.probe_cursor));
-        self.probed = peers
-            .find(|peer| table.contact(&peer.identity).is_none())
-            .map(|peer| peer.gossip);
+        self.probed = None;
+        for _ in 0..self.known.len() {
+            let peer = round_robin(&self.known, &mut self.probe_cursor);
+            if table.contact(&peer.identity).is_none() {
+                self.probed = Some(peer.gossip);
+                break;
+            }
+        }
         self.probed
     }
 
@@ -174,7 +174,7 @@ impl Entrypoints {
 
     /// Whether to repeat our request to a node that has just pinged us. It dropped the first one, because it had not
     /// verified our address yet.
-    pub(crate) fn ask_after_ping(&mut self, now: Now, from: SocketAddr) -> bool {
+    pub(crate) fn should_retry_after_ping(&mut self, now: Now, from: SocketAddr) -> bool {
         if self.probed.take_if(|probed| *probed == from).is_some() {
             return true;
         }
@@ -225,15 +225,19 @@ impl Entrypoints {
 
     /// How long all entrypoints have been silent. Returns `None` if one is responding, or if there are none.
     pub(crate) fn silent_for(&self, now: Now) -> Option<Duration> {
-        self.silent_since
-            .filter(|_| !self.is_empty())
-            .map(|since| now.since(since))
+        if self.is_empty() {
+            return None;
+        }
+        self.silent_since.map(|since| now.since(since))
     }
 
     /// The warning for the operator, if no entrypoint has responded for a while.
     #[must_use]
     pub fn trouble(&self, now: Now) -> Option<Trouble> {
-        let silent = self.silent_for(now).filter(|silent| *silent >= WARN_AFTER)?;
+        let silent = self.silent_for(now)?;
+        if silent < WARN_AFTER {
+            return None;
+        }
         Some(Trouble::EntrypointsSilent {
             entrypoints: self.len(),
             silent,
@@ -316,18 +320,17 @@ mod tests {
         Entrypoints::new(&config, &ME, START)
     }
 
-    /// The addresses asked in `seconds` seconds, with the tenths of seconds since the start.
-    fn asked(entrypoints: &mut Entrypoints, seconds: u64, alone: bool) -> Vec<(u64, u16)> {
-        let tick = |tenth: u64| START.after(Duration::from_millis(100 * tenth));
+    /// The ports that are pulled from in `seconds` seconds, each with its time in tenths of a second.
+    fn asked(entrypoints: &mut Entrypoints, seconds: u64, is_alone: bool) -> Vec<(u64, u16)> {
         let table = Table::new(ME, Limits::default());
-        (0..seconds * 10)
-            .flat_map(|tenth| {
-                entrypoints
-                    .due(tick(tenth), alone, &table)
-                    .into_iter()
-                    .map(move |a| (tenth, a.port()))
-            })
-            .collect()
+        let mut pulls = Vec::new();
+        for tenth in 0..seconds * 10 {
+            let now = START.after(Duration::from_millis(100 * tenth));
+            for address in entrypoints.due(now, is_alone, &table) {
+                pulls.push((tenth, address.port()));
+            }
+        }
+        pulls
     }
 
     fn contact(secret: u8, port: u16) -> (ContactInfo, CrdsValue) {
@@ -343,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_entrypoint_is_asked_often_at_first_and_each_seven_and_a_half_seconds_at_last() {
+    fn pulls_from_a_silent_entrypoint_back_off() {
         let mut one = entrypoints(&[1], &[]);
         let times: Vec<u64> = asked(&mut one, 60, true).into_iter().map(|(tenth, _)| tenth).collect();
         assert_eq!(times[..4], [0, 2, 4, 6]);
@@ -351,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn known_peers_are_asked_at_once_without_entrypoints_and_after_two_seconds_of_their_silence() {
+    fn known_peers_are_the_fallback_for_missing_or_silent_entrypoints() {
         let first = |mut entrypoints: Entrypoints| {
             asked(&mut entrypoints, 5, true)
                 .into_iter()
@@ -366,7 +369,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_alone_goes_through_all_known_peers_and_one_in_company_asks_one_now_and_then() {
+    fn known_peers_are_tried_quickly_only_while_we_are_isolated() {
         let ports: Vec<u16> = (10..110).collect();
         let mut alone = entrypoints(&[], &ports);
         let met: Vec<u16> = asked(&mut alone, 5, true)
@@ -379,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn although_an_entrypoint_answers_known_peers_that_are_not_in_the_table_are_asked_in_turn() {
+    fn missing_known_peers_are_probed_in_turn_even_if_an_entrypoint_responds() {
         let mut table = Table::new(ME, Limits::default());
         let mut node = entrypoints(&[1], &[10, 11, 12]);
         let (met, value) = contact(5, 1);
@@ -389,13 +392,13 @@ mod tests {
         let asked = [0, 1, 2].map(|turn| node.due(START.after(RETRY_MAX * turn), false, &table));
         assert_eq!(asked, [[at(10)], [at(12)], [at(10)]]);
         assert_eq!(
-            [12, 10, 10].map(|port| node.ask_after_ping(START, at(port))),
+            [12, 10, 10].map(|port| node.should_retry_after_ping(START, at(port))),
             [false, true, false]
         );
     }
 
     #[test]
-    fn more_known_peers_than_the_capacity_are_left_out() {
+    fn known_peers_are_bounded() {
         let ports: Vec<u16> = (10..2_000).collect();
         assert_eq!(entrypoints(&[], &ports).known.len(), KNOWN_MAX);
     }
@@ -411,7 +414,7 @@ mod tests {
         assert!(one.due(START, false, &table).is_empty(), "it answered");
         let later = START.after(SILENT_AFTER);
         one.forget_silent(later, &table);
-        assert_eq!(one.due(later, false, &table), [at(1)], "not heard of for long");
+        assert_eq!(one.due(later, false, &table), [at(1)], "it has gone silent");
 
         one.note_contact(&info);
         table.offer(later, contact(5, 2).1);
@@ -419,7 +422,7 @@ mod tests {
         assert_eq!(
             one.due(later.after(RETRY_MAX), false, &table),
             [at(1)],
-            "it listens elsewhere, so who listens there?"
+            "it has moved, so another node may have its old address"
         );
         one.note_contact(&contact(6, 1).0);
         assert!(

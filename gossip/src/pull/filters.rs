@@ -73,7 +73,7 @@ pub fn build(table: &Table, size: FilterSize, rng: &mut ChaCha8Rng) -> Vec<CrdsF
     }
 
     // Add the values that we recently purged or rejected, or peers would keep sending them back.
-    for hash in table.gone() {
+    for hash in table.purged_and_refused() {
         let partition = hash_prefix(hash).checked_shr(u64::BITS - mask_bits).unwrap_or(0) as usize;
         if let Some(index) = filter_index_by_partition[partition] {
             filters[index].bloom.add(hash);
@@ -117,8 +117,9 @@ mod tests {
     }
 
     #[test]
-    fn one_partition_in_eight_is_asked_for_and_in_time_all_are() {
-        let (table, mut rng) = (table(10_000), ChaCha8Rng::from_seed([3; 32]));
+    fn a_round_samples_an_eighth_of_the_partitions_and_all_get_their_turn() {
+        let table = table(10_000);
+        let mut rng = ChaCha8Rng::from_seed([3; 32]);
         let size = FilterSize {
             items_min: 65_536,
             caller_bytes: 180,
@@ -141,30 +142,26 @@ mod tests {
     }
 
     #[test]
-    fn a_request_fills_a_datagram_whatever_the_callers_size_and_a_small_table_needs_few_bytes() {
-        let (table, mut rng) = (table(5_000), ChaCha8Rng::from_seed([3; 32]));
+    fn a_request_fills_a_datagram_unless_the_table_is_small() {
+        let table = table(5_000);
+        let mut rng = ChaCha8Rng::from_seed([3; 32]);
         let caller = value(1, (Kind::ContactInfo, 0), 1);
         let caller_bytes = caller.bytes().len();
         let request = |filter| Protocol::PullRequest(filter, Box::new(caller.clone())).encode().len();
-        for filter in build(
-            &table,
-            FilterSize {
-                items_min: 512,
-                caller_bytes,
-            },
-            &mut rng,
-        ) {
+        let size = FilterSize {
+            items_min: 512,
+            caller_bytes,
+        };
+        for filter in build(&table, size, &mut rng) {
             assert!((PACKET_BYTES - 8..=PACKET_BYTES).contains(&request(filter)));
         }
+
         let empty = Table::new(Pubkey::default(), Limits::default());
-        for filter in build(
-            &empty,
-            FilterSize {
-                items_min: 1,
-                caller_bytes,
-            },
-            &mut rng,
-        ) {
+        let size = FilterSize {
+            items_min: 1,
+            caller_bytes,
+        };
+        for filter in build(&empty, size, &mut rng) {
             assert!(filter.mask_bits == 0 && request(filter) < 400);
         }
     }

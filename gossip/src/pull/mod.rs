@@ -16,7 +16,7 @@ use crate::config::GossipConfig;
 use crate::{cluster_info::ClusterInfo, context::Context, ping::Pings, push::active::stake_bucket, wire::Protocol};
 use budget::{Budget, SCAN_RATE, response_rate};
 use filters::{AGAVE_ITEMS_MIN, FilterSize};
-use pace::{Pace, are_pushes_arriving};
+use pace::{PullPace, are_pushes_arriving};
 use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
 use std::{net::SocketAddr, time::Duration};
@@ -36,7 +36,7 @@ pub struct Pull {
     our_version: Version,
     /// Filters are sized for at least this many hashes.
     filter_items_min: usize,
-    pub(crate) pace: Pace,
+    pub(crate) pace: PullPace,
     /// Limits the bytes that we send in responses.
     response_budget: Budget,
     /// Limits the values that we test against callers' filters.
@@ -50,7 +50,7 @@ impl Pull {
         Self {
             our_version: config.contact.version,
             filter_items_min: config.pull_items_min,
-            pace: Pace::new(config, now),
+            pace: PullPace::new(config, now),
             response_budget: Budget::new(response_rate(0)),
             scan_budget: Budget::new(SCAN_RATE),
         }
@@ -58,10 +58,8 @@ impl Pull {
 
     /// If a pull is due, sends each filter to a peer that is sampled by stake.
     pub(crate) fn pull_from_peers(&mut self, cx: &mut Context, cluster: &ClusterInfo, pings: &mut Pings) {
-        if !self
-            .pace
-            .take(cx.now, || are_pushes_arriving(cluster.staked_silences(cx.now)))
-        {
+        let is_push_healthy = || are_pushes_arriving(cluster.staked_silences(cx.now));
+        if !self.pace.start_pull_if_due(cx.now, is_push_healthy) {
             return;
         }
 
@@ -88,11 +86,15 @@ impl Pull {
     /// We do not know an entrypoint's client yet, so it may get both filter sizes. Sundog responds to the small one
     /// with its whole table, while Agave responds only to the large one.
     pub(crate) fn pull_from_entrypoint(&self, cx: &mut Context, address: SocketAddr, cluster: &ClusterInfo) {
-        let large_size = self.is_filter_too_small_for_agave().then_some(AGAVE_ITEMS_MIN);
-        for items_min in [self.filter_items_min].into_iter().chain(large_size) {
-            if let Some(request) = self.new_requests(cx, cluster, items_min).first() {
-                send_request(cx, address, request);
-            }
+        self.send_one_request(cx, address, cluster, self.filter_items_min);
+        if self.is_filter_too_small_for_agave() {
+            self.send_one_request(cx, address, cluster, AGAVE_ITEMS_MIN);
+        }
+    }
+
+    fn send_one_request(&self, cx: &mut Context, to: SocketAddr, cluster: &ClusterInfo, items_min: usize) {
+        if let Some(request) = self.new_requests(cx, cluster, items_min).first() {
+            send_request(cx, to, request);
         }
     }
 
@@ -132,7 +134,7 @@ impl Pull {
 pub(crate) const PULL_BYTES_MAX: usize = 2 * budget::BUDGET_BYTES_MAX;
 
 fn send_request(cx: &mut Context, to: SocketAddr, request: &Protocol) {
-    cx.rate_limiter.note_asked(cx.now, to);
+    cx.rate_limiter.note_requested(cx.now, to);
     cx.metrics.pull_requests_out += 1;
     cx.send_message(to, request);
 }
@@ -156,8 +158,11 @@ pub(crate) fn choose_peer<'a>(now: Now, our_id: &Pubkey, peers: &'a [Peer], rng:
 /// Picks an index with a probability that is proportional to its weight. Returns `None` if no weight is positive.
 fn sample_index(mut weights: impl Iterator<Item = u64> + Clone, rng: &mut ChaCha8Rng) -> Option<usize> {
     let total: u64 = weights.clone().sum();
-    let target = (total > 0).then(|| rng.gen_range(0..total))?;
+    if total == 0 {
+        return None;
+    }
 
+    let target = rng.gen_range(0..total);
     let mut cumulative = 0;
     weights.position(|weight| {
         cumulative += weight;

@@ -70,12 +70,9 @@ impl EntrypointNames {
     /// The current addresses of all entrypoints, each once.
     #[must_use]
     pub fn addresses(&self) -> Vec<SocketAddr> {
+        let resolved = self.names.iter().flat_map(|name| &name.addresses);
         let mut addresses = Vec::new();
-        for address in self
-            .fixed
-            .iter()
-            .chain(self.names.iter().flat_map(|name| &name.addresses))
-        {
+        for address in self.fixed.iter().chain(resolved) {
             if !addresses.contains(address) {
                 addresses.push(*address);
             }
@@ -148,7 +145,11 @@ fn responds(now: Now, address: SocketAddr, peers: &[Peer]) -> bool {
 /// A node's sockets have one address family, so IPv6 is used only if the name has no IPv4 address.
 fn usable(found: &[SocketAddr]) -> Vec<SocketAddr> {
     let has_ipv4 = found.iter().any(SocketAddr::is_ipv4);
-    let mut addresses = Vec::from_iter(found.iter().copied().filter(|address| address.is_ipv4() == has_ipv4));
+    let mut addresses: Vec<_> = found
+        .iter()
+        .copied()
+        .filter(|address| address.is_ipv4() == has_ipv4)
+        .collect();
     addresses.compact_sort();
     addresses.dedup();
     addresses.truncate(ADDRESSES_MAX);
@@ -244,8 +245,9 @@ mod tests {
     #[test]
     fn a_name_keeps_its_lowest_addresses_and_prefers_ipv4() {
         let ipv6: SocketAddr = "[::1]:8000".parse().unwrap();
-        let many = Vec::from_iter((1..=200).rev().map(at).chain([ipv6]));
-        assert_eq!(usable(&many), Vec::from_iter((1..=ADDRESSES_MAX as u8).map(at)));
+        let many: Vec<_> = (1..=200).rev().map(at).chain([ipv6]).collect();
+        let lowest: Vec<_> = (1..=ADDRESSES_MAX as u8).map(at).collect();
+        assert_eq!(usable(&many), lowest);
         assert_eq!(usable(&[ipv6]), [ipv6]);
     }
 }

@@ -3,19 +3,21 @@
 //! Both sides of a pull go through their whole tables, and on a healthy network they find nothing. So a node pulls
 //! rarely while pushes keep arriving and pulls bring nothing new, and at the full rate as soon as either changes.
 
-use crate::config::{GossipConfig, YOUNG_FOR};
+use crate::config::{GossipConfig, JOINING_PERIOD};
 use std::time::Duration;
 use sundog_types::{Now, StakeThreshold};
 
 /// The interval while pulls do not help.
-const RESTING_INTERVAL: Duration = Duration::from_secs(4);
+const IDLE_INTERVAL: Duration = Duration::from_secs(4);
 /// How long pulls must have brought nothing before they become rare.
 const USELESS_FOR: Duration = Duration::from_secs(8);
-/// A voter that has been silent for this long may have lost its relayers. One that stays so despite pulls is offline.
+/// A validator that has been silent for this long may have lost its relayers.
 const SILENT_AFTER: Duration = Duration::from_secs(1);
+/// A validator that stays silent for this long despite our pulls is offline.
 const OFFLINE_AFTER: Duration = Duration::from_secs(10);
 
-pub(crate) struct Pace {
+/// Sets the rate of pulls from peers.
+pub(crate) struct PullPace {
     interval: Duration,
     /// The shorter interval of our first few seconds, when nearly every value is missing.
     joining_interval: Duration,
@@ -26,7 +28,7 @@ pub(crate) struct Pace {
     last_useful: Now,
 }
 
-impl Pace {
+impl PullPace {
     pub(super) const fn new(config: &GossipConfig, now: Now) -> Self {
         Self {
             interval: config.pull_every,
@@ -39,27 +41,28 @@ impl Pace {
     }
 
     pub(super) fn is_joining(&self, now: Now) -> bool {
-        now.since(self.started) < YOUNG_FOR
+        now.since(self.started) < JOINING_PERIOD
     }
 
-    /// Notes that a pull has brought a new value, or would have one to bring.
+    /// Records a sign that pushes miss values, such as a pull that fetched a new one.
     pub(crate) const fn note_useful(&mut self, now: Now) {
         self.last_useful = now;
     }
 
     /// Whether to pull now. If so, the pull counts as sent.
-    pub(super) fn take(&mut self, now: Now, are_pushes_arriving: impl FnOnce() -> bool) -> bool {
+    pub(super) fn start_pull_if_due(&mut self, now: Now, are_pushes_arriving: impl FnOnce() -> bool) -> bool {
         if !now.reached(self.next_check) {
             return false;
         }
-        self.next_check = now.after(if self.is_joining(now) {
+        let interval = if self.is_joining(now) {
             self.joining_interval
         } else {
             self.interval
-        });
+        };
+        self.next_check = now.after(interval);
 
         let is_useless = now.since(self.last_useful) >= USELESS_FOR;
-        if is_useless && now.since(self.last_pull) < RESTING_INTERVAL && are_pushes_arriving() {
+        if is_useless && now.since(self.last_pull) < IDLE_INTERVAL && are_pushes_arriving() {
             return false;
         }
         self.last_pull = now;
@@ -67,10 +70,11 @@ impl Pace {
     }
 }
 
-/// Whether a supermajority's values keep arriving, and nobody's have just stopped. Takes each staked node's silence and
-/// stake.
+/// Whether a supermajority's values keep arriving, and no validator has just gone silent. Each item is how long a
+/// staked node has been silent, and its stake.
 pub(super) fn are_pushes_arriving(staked: impl Iterator<Item = (Duration, u64)>) -> bool {
-    let (mut heard, mut total) = (0, 0);
+    let mut heard = 0;
+    let mut total = 0;
     for (silence, stake) in staked {
         total += u128::from(stake);
         if silence < SILENT_AFTER {
@@ -92,15 +96,17 @@ mod tests {
         START.after(Duration::from_secs(second))
     }
 
-    fn pulls(pace: &mut Pace, seconds: Range<u64>, are_pushes_arriving: bool) -> usize {
+    fn pulls(pace: &mut PullPace, seconds: Range<u64>, are_pushes_arriving: bool) -> usize {
         let rounds =
             (seconds.start * 10..seconds.end * 10).map(|round| START.after(Duration::from_millis(100 * round)));
-        rounds.filter(|now| pace.take(*now, || are_pushes_arriving)).count()
+        rounds
+            .filter(|now| pace.start_pull_if_due(*now, || are_pushes_arriving))
+            .count()
     }
 
     #[test]
     fn pulls_are_rare_only_while_they_bring_nothing_and_pushes_arrive() {
-        let mut pace = Pace::new(&config(1), START);
+        let mut pace = PullPace::new(&config(1), START);
         assert_eq!(pulls(&mut pace, 0..5, true), 25);
         assert_eq!(pulls(&mut pace, 5..8, true), 6);
         assert_eq!(pulls(&mut pace, 8..28, true), 5);

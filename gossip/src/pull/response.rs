@@ -113,10 +113,8 @@ impl Pull {
             };
             let (_, datagram) = candidates.swap_remove(index);
             let payload_bytes: usize = missing[datagram.clone()].iter().map(|value| value.bytes().len()).sum();
-            if !self
-                .response_budget
-                .try_spend(now, request.caller, (ENVELOPE_BYTES + payload_bytes) as u64)
-            {
+            let datagram_bytes = (ENVELOPE_BYTES + payload_bytes) as u64;
+            if !self.response_budget.try_spend(now, request.caller, datagram_bytes) {
                 break;
             }
             selected.push(datagram);
@@ -156,7 +154,11 @@ impl Pull {
 
         // Start at a random hash and wrap around, or a partial scan would always skip the same values.
         let start = rng.gen_range(low..=high);
-        let before_start = (start > low).then(|| table.by_prefix(low..=start - 1));
+        let before_start = if start > low {
+            Some(table.by_prefix(low..=start - 1))
+        } else {
+            None
+        };
         let mut values = table.by_prefix(start..=high).chain(before_start.into_iter().flatten());
 
         let cost_per_value = request.filter.bloom.keys().len().div_ceil(KEYS_PER_TOKEN).max(1) as u64;

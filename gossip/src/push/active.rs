@@ -1,12 +1,12 @@
-//! Chooses the peers to push to: a few for each stake bucket, replaced gradually (protocol/gossip.md#push).
+//! Chooses the peers that we push to: Agave's `PushActiveSet` (protocol/gossip.md#push).
 //!
-//! Values of nodes with much stake are pushed to peers with much stake rather than to others, because those peers need
-//! them most and can be trusted to pass them on. So there is a set of peers for each bucket of min(own stake, origin's
-//! stake). Buckets above our own stake's never occur and are not kept.
+//! High-stake nodes need each other's values most, and can be trusted to relay them. So each stake bucket has its own
+//! peers, and a value uses the bucket of the smaller of our stake and its origin's. Buckets above our own are never
+//! used, so we do not keep them. Each rotation replaces only a few of a bucket's peers.
 //!
-//! If peers were drawn by stake alone, hardly one in a hundred would be without stake. Values of staked nodes would
-//! then reach the others through so few links that some would get them late. So a quarter of the places goes to peers
-//! drawn uniformly, which Agave does not do. Other nodes do not notice the difference, and none is sent more.
+//! If peers were drawn by stake alone, hardly one in a hundred would be unstaked. Values would then reach unstaked
+//! nodes over so few links that some would arrive late. So, unlike Agave, we draw a quarter of the peers uniformly.
+//! This needs no support from peers, and adds no traffic.
 
 use crate::table::ORIGINS_MAX;
 use rand::Rng as _;
@@ -20,38 +20,39 @@ pub(crate) const BUCKETS: usize = 25;
 /// Peers of one bucket: a few more than [`crate::config::FANOUT`], because peers may have pruned some origins.
 pub const ACTIVE_MAX: usize = 12;
 
-/// How many of these are drawn uniformly rather than by stake.
-pub(crate) const EVEN: usize = ACTIVE_MAX / 4;
+/// How many of a bucket's peers are drawn uniformly rather than by stake.
+const UNIFORM_PEERS: usize = ACTIVE_MAX / 4;
 
-/// Peers replaced in one rotation while some are active only because they became known first. All nodes meet the same
-/// peers first: if they kept them for long, few others would be pushed to.
-pub(crate) const FIRST_MET_LEAVE: usize = 4;
+/// The most peers that one rotation replaces, while some are active only because we discovered them first. All nodes
+/// discover the same peers first, so if they kept them for long, few others would get pushes.
+const DISCOVERED_REPLACED_MAX: usize = 4;
 
-/// Origins that the peers of one bucket may have pruned: twice the nodes of a full table, because only known origins
-/// can be pruned and they stay noted while the table changes. Full: further ones are not noted, and their values are
-/// still pushed.
+/// How many pruned origins a bucket remembers. Only known origins can be pruned, but they stay here while the table
+/// changes, so this is twice its capacity. Further prunes are ignored, and those values are still pushed.
 ///
-/// Agave keeps a Bloom filter of up to 4 KB for each of the 300 peers. A set holds exactly what was pruned: no
-/// origin is withheld by mistake, it costs nothing before the first prune, and one look-up finds all peers of a bucket
-/// that pruned an origin.
+/// Agave keeps a Bloom filter of up to 4 KB for each of the 300 peers. An exact map withholds no origin by mistake,
+/// costs nothing before the first prune, and finds all peers that pruned an origin in one lookup.
 pub(crate) const PRUNED_MAX: usize = 2 * ORIGINS_MAX;
 
-/// A peer not seen for this long is chosen rarely, or never if it has no stake.
+/// A peer that has been silent for this long is drawn rarely, or never if it is unstaked.
 const SILENT_AFTER: Duration = Duration::from_secs(60);
 
-/// How often addresses of active peers are looked up; also when one is known to have changed.
-const PLACES_LAST: Duration = Duration::from_secs(1);
+/// How many times likelier a live peer is to be drawn than a silent one with the same stake.
+const LIVE_WEIGHT: u64 = 16;
 
-/// Random draws before all candidates are weighed one by one.
-const TRIES: usize = 64;
+/// How long we use the active peers' addresses before we look them up again, unless we know that one has changed.
+const ADDRESS_TTL: Duration = Duration::from_secs(1);
 
-/// Candidates examined for one bucket in one rotation; unproven ones are pinged and skipped.
-const LOOKS: usize = 4 * ACTIVE_MAX;
+/// How often rejection sampling may fail before we weigh every candidate.
+const SAMPLING_ATTEMPTS: usize = 64;
+
+/// The most candidates that one rotation draws for a bucket. Unverified ones are pinged and skipped.
+const DRAWS_MAX: usize = 4 * ACTIVE_MAX;
 
 #[derive(Clone, Debug)]
 struct Active {
     peer: Pubkey,
-    /// Its gossip address; `None` while it is unknown or unproven.
+    /// Its gossip address, or `None` while that is unknown or unverified.
     address: Option<SocketAddr>,
     /// Values pushed to it since it became active.
     pushed: u64,
@@ -61,10 +62,10 @@ struct Active {
 /// Why a peer is active.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Chosen {
-    /// There was room when it became known.
-    First,
+    /// The bucket had room when we discovered the peer.
+    OnDiscovery,
     /// Drawn uniformly.
-    Evenly,
+    Uniformly,
     /// Drawn by stake.
     ByStake,
 }
@@ -73,8 +74,9 @@ enum Chosen {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Entry {
     peers: Vec<Active>,
-    /// The peers that pruned an origin: a bit for each place in `peers`.
+    /// For each origin, the peers that pruned it. Bit `i` stands for `peers[i]`.
     pub(super) pruned: BTreeMap<Pubkey, u16>,
+    /// When we last looked up the peers' addresses. `None` forces a lookup.
     looked_up: Option<Now>,
 }
 
@@ -89,40 +91,44 @@ pub struct Candidates<'a> {
     pub now: Now,
     /// Our own identity, never chosen.
     pub me: Pubkey,
-    /// The peers, by identity.
+    /// The peers, sorted by identity.
     pub peers: &'a [Peer],
-    /// The bucket of the largest stake there is.
+    /// The stake bucket of the highest-staked node.
     pub top: u32,
 }
 
 impl Candidates<'_> {
-    /// 16 * (min(bucket, k) + 1)^2, or a sixteenth of that for a silent peer.
-    fn weight(&self, peer: &Peer, k: u32, taken: &[Active]) -> u64 {
+    /// A peer's weight in a draw for `bucket`. It is zero if the peer must not be drawn.
+    fn weight(&self, peer: &Peer, bucket: u32, taken: &[Active]) -> u64 {
         let Some(address) = peer.addresses.gossip else { return 0 };
-        let is = |active: &Active| active.peer == peer.identity || active.address == Some(address);
-        let silent = self.now.since(peer.last_seen) > SILENT_AFTER;
-        if peer.identity == self.me || (silent && peer.stake == 0) || taken.iter().any(is) {
+        let is_same_node = |active: &Active| active.peer == peer.identity || active.address == Some(address);
+        let is_silent = self.now.since(peer.last_seen) > SILENT_AFTER;
+        if peer.identity == self.me || (is_silent && peer.stake == 0) || taken.iter().any(is_same_node) {
             return 0;
         }
-        let rank = u64::from(stake_bucket(peer.stake).min(k)) + 1;
-        rank * rank * if silent { 1 } else { 16 }
+
+        let weight = stake_weight(stake_bucket(peer.stake), bucket);
+        if is_silent { weight } else { LIVE_WEIGHT * weight }
     }
 
-    /// Draws a peer that is not taken yet, by weight. In a large cluster, drawing a few peers uniformly and accepting
-    /// them by weight is usually enough; the distribution is the same as when all are weighed.
-    fn draw(&self, k: u32, taken: &[Active], rng: &mut ChaCha8Rng) -> Option<&Peer> {
-        let most = 16 * (u64::from(self.top.min(k)) + 1).pow(2);
-        let tries = if self.peers.len() > TRIES { TRIES } else { 0 };
-        for _ in 0..tries {
-            let peer = &self.peers[rng.gen_range(0..self.peers.len())];
-            if rng.gen_range(0..most) < self.weight(peer, k, taken) {
-                return Some(peer);
+    /// Draws a peer that is not in `taken`, by weight. Both methods below give the same distribution.
+    fn draw(&self, bucket: u32, taken: &[Active], rng: &mut ChaCha8Rng) -> Option<&Peer> {
+        // In a large cluster, rejection sampling usually finds a peer without weighing all of them.
+        if self.peers.len() > SAMPLING_ATTEMPTS {
+            let weight_max = LIVE_WEIGHT * stake_weight(self.top, bucket);
+            for _ in 0..SAMPLING_ATTEMPTS {
+                let peer = &self.peers[rng.gen_range(0..self.peers.len())];
+                if rng.gen_range(0..weight_max) < self.weight(peer, bucket, taken) {
+                    return Some(peer);
+                }
             }
         }
+
+        // Fall back on weighted reservoir sampling.
         let mut total = 0;
         let mut chosen = None;
         for peer in self.peers {
-            let weight = self.weight(peer, k, taken);
+            let weight = self.weight(peer, bucket, taken);
             total += weight;
             if weight > 0 && rng.gen_range(0..total) < weight {
                 chosen = Some(peer);
@@ -131,83 +137,109 @@ impl Candidates<'_> {
         chosen
     }
 
-    fn knows(&self, peer: &Pubkey) -> bool {
+    fn contains(&self, peer: &Pubkey) -> bool {
         self.peers.binary_search_by_key(peer, |known| known.identity).is_ok()
     }
 }
 
+/// Stake above the bucket that we are filling adds no weight, so in bucket 0 all stakes weigh the same.
+fn stake_weight(peer_bucket: u32, bucket: u32) -> u64 {
+    (u64::from(peer_bucket.min(bucket)) + 1).pow(2)
+}
+
 impl Entry {
-    /// Removes the peer at a place, along with its prunes.
-    fn remove(&mut self, place: usize) -> Active {
-        let below = (1u16 << place) - 1;
+    /// Removes a peer, along with its prunes.
+    fn remove(&mut self, index: usize) -> Active {
+        // The later peers move down by one, so their bits must too.
+        let earlier_peers = (1u16 << index) - 1;
         self.pruned.retain(|_, bits| {
-            *bits = (*bits & below) | ((*bits >> 1) & !below);
+            *bits = (*bits & earlier_peers) | ((*bits >> 1) & !earlier_peers);
             *bits != 0
         });
-        self.peers.remove(place)
+        self.peers.remove(index)
     }
 
-    /// The place of the oldest peer that was met first, or else of the oldest of all.
-    fn next_to_leave(&self) -> usize {
-        self.peers
-            .iter()
-            .position(|active| active.chosen == Chosen::First)
-            .unwrap_or(0)
-    }
-
-    /// Fills up with candidates that `fit` accepts. If full, replaces the oldest peer, or several of those that were
-    /// met first.
-    fn rotate(
-        &mut self,
-        k: u32,
-        candidates: &Candidates<'_>,
-        fit: &mut dyn FnMut(&Peer) -> bool,
-        rng: &mut ChaCha8Rng,
-    ) {
-        for place in (0..self.peers.len()).rev() {
-            if !candidates.knows(&self.peers[place].peer) {
-                self.remove(place);
-            }
+    /// The index of the peer that a new one would replace, or `None` if the bucket has room. Peers that were added on
+    /// discovery go first, and otherwise the oldest does.
+    fn next_to_replace(&self) -> Option<usize> {
+        if self.peers.len() != ACTIVE_MAX {
+            return None;
         }
-        let first_met = self
+        let discovered = self
             .peers
             .iter()
-            .filter(|active| active.chosen == Chosen::First)
-            .count();
-        let mut left = first_met.clamp(1, FIRST_MET_LEAVE);
-        let mut changed = false;
-        for _ in 0..LOOKS {
-            if left == 0 {
-                break;
-            }
-            let leaves = (self.peers.len() == ACTIVE_MAX).then(|| self.next_to_leave());
-            let stays = |(place, active): &(usize, &Active)| Some(*place) != leaves && active.chosen == Chosen::Evenly;
-            let even = self.peers.iter().enumerate().filter(stays).count() < EVEN;
-            let (k, chosen) = if even {
-                (0, Chosen::Evenly)
-            } else {
-                (k, Chosen::ByStake)
-            };
-            let Some(peer) = candidates.draw(k, &self.peers, rng) else {
-                break;
-            };
-            if fit(peer) {
-                self.peers.push(Active {
-                    peer: peer.identity,
-                    address: peer.addresses.gossip,
-                    pushed: 0,
-                    chosen,
-                });
-                changed = true;
-                if let Some(place) = leaves {
-                    self.remove(place);
-                    left -= 1;
-                }
+            .position(|active| active.chosen == Chosen::OnDiscovery);
+        Some(discovered.unwrap_or(0))
+    }
+
+    /// Whether too few uniformly drawn peers are left once the peer at index `replaced` is gone.
+    fn needs_uniform_peer(&self, replaced: Option<usize>) -> bool {
+        let mut uniform_peers = 0;
+        for (index, active) in self.peers.iter().enumerate() {
+            if active.chosen == Chosen::Uniformly && Some(index) != replaced {
+                uniform_peers += 1;
             }
         }
-        if !changed && !self.peers.is_empty() {
-            // There is nobody else. The oldest peer starts again without its prunes: otherwise a small cluster would
-            // never recover from prunes made in favour of a relayer that has left.
+        uniform_peers < UNIFORM_PEERS
+    }
+
+    /// Fills the bucket with eligible candidates. Then replaces the oldest peer, or several that were added on
+    /// discovery.
+    fn rotate(
+        &mut self,
+        bucket: u32,
+        candidates: &Candidates<'_>,
+        is_eligible: &mut dyn FnMut(&Peer) -> bool,
+        rng: &mut ChaCha8Rng,
+    ) {
+        for index in (0..self.peers.len()).rev() {
+            if !candidates.contains(&self.peers[index].peer) {
+                self.remove(index);
+            }
+        }
+
+        let discovered = self
+            .peers
+            .iter()
+            .filter(|active| active.chosen == Chosen::OnDiscovery)
+            .count();
+        let mut replacements_left = discovered.clamp(1, DISCOVERED_REPLACED_MAX);
+        let mut has_new_peer = false;
+        for _ in 0..DRAWS_MAX {
+            if replacements_left == 0 {
+                break;
+            }
+
+            let replaced = self.next_to_replace();
+            let chosen = if self.needs_uniform_peer(replaced) {
+                Chosen::Uniformly
+            } else {
+                Chosen::ByStake
+            };
+            let weight_bucket = if chosen == Chosen::Uniformly { 0 } else { bucket };
+            let Some(peer) = candidates.draw(weight_bucket, &self.peers, rng) else {
+                break;
+            };
+            if !is_eligible(peer) {
+                continue;
+            }
+
+            self.peers.push(Active {
+                peer: peer.identity,
+                address: peer.addresses.gossip,
+                pushed: 0,
+                chosen,
+            });
+            has_new_peer = true;
+            if let Some(index) = replaced {
+                self.remove(index);
+                replacements_left -= 1;
+            }
+        }
+
+        if !has_new_peer && !self.peers.is_empty() {
+            // With no other peer to rotate in, the oldest starts over without its prunes. Otherwise, a small cluster
+            // would never recover from prunes that were made in favor of a relayer that has left.
             let oldest = self.remove(0);
             self.peers.push(oldest);
         }
@@ -239,86 +271,100 @@ impl ActiveSet {
     /// The bucket for values of an origin with this stake.
     #[must_use]
     pub const fn bucket(&self, origin_stake: u64) -> usize {
-        stake_bucket(if origin_stake < self.own_stake {
+        let smaller_stake = if origin_stake < self.own_stake {
             origin_stake
         } else {
             self.own_stake
-        }) as usize
+        };
+        stake_bucket(smaller_stake) as usize
     }
 
-    /// Adds a peer that became known or moved, wherever there is room. Returns whether it is active anywhere.
-    pub(crate) fn welcome(&mut self, peer: Pubkey, address: SocketAddr) -> bool {
-        let mut active = false;
+    /// Adds a new or moved peer to each bucket that has room. Returns whether it is now active in any bucket.
+    pub(crate) fn add_peer(&mut self, peer: Pubkey, address: SocketAddr) -> bool {
+        let mut is_active = false;
         for entry in &mut self.entries {
             if let Some(known) = entry.peers.iter_mut().find(|active| active.peer == peer) {
+                // Its address may have changed, so look it up again before the next push.
                 known.address = None;
                 entry.looked_up = None;
-                active = true;
+                is_active = true;
             } else if entry.peers.len() < ACTIVE_MAX {
                 entry.peers.push(Active {
                     peer,
                     address: Some(address),
                     pushed: 0,
-                    chosen: Chosen::First,
+                    chosen: Chosen::OnDiscovery,
                 });
                 entry.looked_up = None;
-                active = true;
+                is_active = true;
             }
         }
-        active
+        is_active
     }
 
-    /// In each bucket, replaces the peer that was active longest if others are available, and fills up by weight with
-    /// peers that `fit` accepts.
-    pub fn rotate(&mut self, candidates: &Candidates<'_>, fit: &mut dyn FnMut(&Peer) -> bool, rng: &mut ChaCha8Rng) {
-        for (k, entry) in (0..).zip(&mut self.entries) {
-            entry.rotate(k, candidates, fit, rng);
+    /// Fills each bucket with peers that are drawn by weight and pass `is_eligible`, and replaces its oldest peer if
+    /// another is available.
+    pub fn rotate(
+        &mut self,
+        candidates: &Candidates<'_>,
+        is_eligible: &mut dyn FnMut(&Peer) -> bool,
+        rng: &mut ChaCha8Rng,
+    ) {
+        for (bucket, entry) in (0..).zip(&mut self.entries) {
+            entry.rotate(bucket, candidates, is_eligible, rng);
         }
     }
 
-    /// Notes that a peer does not want values of `origin`. Returns whether there was room to note that.
+    /// Stops pushing the values of `origin` to a peer. Returns `false` if the peer is not active, has already pruned
+    /// the origin, or the bucket can remember no more origins.
     pub fn prune(&mut self, peer: &Pubkey, origin: &Pubkey, origin_stake: u64) -> bool {
         let bucket = self.bucket(origin_stake);
         let entry = &mut self.entries[bucket];
-        let Some(place) = entry.peers.iter().position(|active| active.peer == *peer) else {
+        let Some(index) = entry.peers.iter().position(|active| active.peer == *peer) else {
             return false;
         };
         if entry.pruned.len() >= PRUNED_MAX && !entry.pruned.contains_key(origin) {
             return false;
         }
+
         let bits = entry.pruned.entry(*origin).or_default();
-        let new = *bits & (1 << place) == 0;
-        *bits |= 1 << place;
-        new
+        let is_new = *bits & (1 << index) == 0;
+        *bits |= 1 << index;
+        is_new
     }
 
-    /// Calls `push` with the address of each peer that a value of `origin` goes to, at most `fanout`.
+    /// Calls `push` with the address of each peer that a value of `origin` goes to, at most `fanout` times.
     pub fn receivers(&mut self, bucket: usize, origin: &Pubkey, fanout: usize, mut push: impl FnMut(SocketAddr)) {
         let entry = &mut self.entries[bucket];
-        let pruned = entry.pruned.get(origin).copied().unwrap_or(0);
-        let mut left = fanout;
-        for (place, active) in entry.peers.iter_mut().enumerate() {
-            let willing = pruned & (1 << place) == 0 && active.peer != *origin;
-            if let Some(address) = active.address.filter(|_| willing) {
-                if left == 0 {
-                    return;
-                }
-                left -= 1;
-                active.pushed += 1;
-                push(address);
+        let pruned_by = entry.pruned.get(origin).copied().unwrap_or(0);
+
+        let mut receivers = 0;
+        for (index, active) in entry.peers.iter_mut().enumerate() {
+            if receivers == fanout {
+                return;
             }
+            let has_pruned = pruned_by & (1 << index) != 0;
+            if has_pruned || active.peer == *origin {
+                continue;
+            }
+            let Some(address) = active.address else { continue };
+
+            receivers += 1;
+            active.pushed += 1;
+            push(address);
         }
     }
 
     /// Looks up the addresses of a bucket's peers, unless that was done recently.
-    pub fn look_up(&mut self, now: Now, bucket: usize, place: impl Fn(&Pubkey) -> Option<SocketAddr>) {
+    pub fn look_up(&mut self, now: Now, bucket: usize, address_of: impl Fn(&Pubkey) -> Option<SocketAddr>) {
         let entry = &mut self.entries[bucket];
-        if entry.looked_up.is_some_and(|at| now.since(at) < PLACES_LAST) {
+        if entry.looked_up.is_some_and(|at| now.since(at) < ADDRESS_TTL) {
             return;
         }
+
         entry.looked_up = Some(now);
         for active in &mut entry.peers {
-            active.address = place(&active.peer);
+            active.address = address_of(&active.peer);
         }
     }
 
@@ -333,20 +379,22 @@ impl ActiveSet {
         })
     }
 
-    /// Bytes held, at most.
+    /// An upper bound on the memory in use, in bytes.
     #[must_use]
     pub fn held_bytes(&self) -> usize {
-        let of =
-            |entry: &Entry| entry.peers.capacity() * size_of::<Active>() + held_by::<Pubkey, u16>(entry.pruned.len());
-        self.entries.capacity() * size_of::<Entry>() + self.entries.iter().map(of).sum::<usize>()
+        let mut bytes = self.entries.capacity() * size_of::<Entry>();
+        for entry in &self.entries {
+            bytes += entry.peers.capacity() * size_of::<Active>() + held_by::<Pubkey, u16>(entry.pruned.len());
+        }
+        bytes
     }
 }
 
-/// What [`ActiveSet::held_bytes`] never exceeds. A growing list may have room for twice its content.
+/// The maximum of [`ActiveSet::held_bytes`]. A `Vec` may have twice the capacity that it needs.
 pub(crate) const ACTIVE_BYTES_MAX: usize = BUCKETS
     * (2 * size_of::<Entry>() + 2 * (ACTIVE_MAX + 1) * size_of::<Active>() + held_by::<Pubkey, u16>(PRUNED_MAX));
 
-/// The number of bits in a stake counted in SOL, at most 24.
+/// The bit length of a stake in SOL, at most 24.
 #[must_use]
 pub(crate) const fn stake_bucket(lamports: u64) -> u32 {
     let sol = lamports / LAMPORTS_PER_SOL;
@@ -429,10 +477,11 @@ mod tests {
             let mut drawn = [0u64; 4];
             for _ in 0..20_000 {
                 let peer = candidates.draw(k, &[], &mut rng).expect("there are some");
-                drawn[stakes
+                let group = stakes
                     .iter()
                     .position(|stake| *stake == peer.stake)
-                    .expect("one of them")] += 1;
+                    .expect("one of them");
+                drawn[group] += 1;
             }
             let weights = [0, 3, 7, 20].map(|bucket: u32| u64::from(bucket.min(k) + 1).pow(2));
             for (drawn, weight) in drawn.into_iter().zip(weights) {
@@ -446,13 +495,13 @@ mod tests {
     }
 
     #[test]
-    fn peers_are_drawn_by_the_square_of_their_bucket_capped_at_the_set_s() {
+    fn a_peer_weighs_the_square_of_its_capped_stake_bucket() {
         assert_drawn_by_weight(5);
         assert_drawn_by_weight(100);
     }
 
     #[test]
-    fn we_ourselves_the_silent_and_second_nodes_of_an_address_are_not_drawn() {
+    fn we_never_draw_ourselves_a_silent_unstaked_peer_or_an_active_address() {
         let silent = Now { mono_us: 0, ..NOW };
         let mut rng = ChaCha8Rng::from_seed([3; 32]);
         let peers = [
@@ -467,7 +516,7 @@ mod tests {
             peer: key(9),
             address: Some(address(2)),
             pushed: 0,
-            chosen: Chosen::First,
+            chosen: Chosen::OnDiscovery,
         }];
         assert!(candidates(&peers).draw(3, &taken, &mut rng).is_none());
         taken[0].address = None;
@@ -486,7 +535,7 @@ mod tests {
         }];
         assert!(
             candidates(&staked).draw(3, &[], &mut rng).is_some(),
-            "who has stake may come back"
+            "a staked peer may come back"
         );
     }
 
@@ -497,12 +546,12 @@ mod tests {
     }
 
     #[test]
-    fn a_full_set_takes_no_more_and_one_value_goes_to_the_fanout() {
+    fn a_full_set_rejects_new_peers_and_pushes_to_the_fanout() {
         let mut set = ActiveSet::default();
         for number in 1..=ACTIVE_MAX {
-            assert!(set.welcome(key(number), address(number)));
+            assert!(set.add_peer(key(number), address(number)));
         }
-        assert!(!set.welcome(key(99), address(99)), "full");
+        assert!(!set.add_peer(key(99), address(99)), "full");
         assert_eq!(set.peers().count(), ACTIVE_MAX);
         assert_eq!(receivers(&mut set, 50), (1..=9).map(address).collect::<Vec<_>>());
         assert_eq!(
@@ -510,8 +559,8 @@ mod tests {
             [1, 2, 4, 5, 6, 7, 8, 9, 10].map(address),
             "never the origin itself"
         );
-        set.look_up(NOW, 0, |peer| (*peer != key(1)).then(|| address(1)));
-        assert_eq!(receivers(&mut set, 50).len(), 9, "who is not proven is passed over");
+        set.look_up(NOW, 0, |peer| if *peer == key(1) { None } else { Some(address(1)) });
+        assert_eq!(receivers(&mut set, 50).len(), 9, "an unverified peer is skipped");
         assert_eq!(set.peers().map(|(_, _, pushed)| pushed).sum::<u64>(), 27);
     }
 
@@ -519,7 +568,7 @@ mod tests {
     fn prunes_stay_with_the_peer_that_sent_them_when_others_leave() {
         let mut set = ActiveSet::default();
         for number in 1..=4 {
-            set.welcome(key(number), address(number));
+            set.add_peer(key(number), address(number));
         }
         assert!(set.prune(&key(1), &key(50), 0) && set.prune(&key(3), &key(50), 0));
         assert!(!set.prune(&key(3), &key(50), 0), "known");
@@ -530,27 +579,27 @@ mod tests {
         set.entries[0].remove(0);
         assert_eq!(receivers(&mut set, 50), [4].map(address));
         set.entries[0].remove(0);
-        assert_eq!(pruned_len(&set), 0, "nothing is kept for who left");
+        assert_eq!(pruned_len(&set), 0, "a removed peer leaves no prunes behind");
     }
 
     #[test]
-    fn so_many_origins_can_be_pruned_and_no_more() {
+    fn pruned_origins_are_bounded() {
         let mut set = ActiveSet::default();
-        set.welcome(key(1), address(1));
-        set.welcome(key(2), address(2));
+        set.add_peer(key(1), address(1));
+        set.add_peer(key(2), address(2));
         for origin in 0..PRUNED_MAX + 10 {
             assert_eq!(set.prune(&key(1), &key(100 + origin), 0), origin < PRUNED_MAX);
         }
-        assert!(set.prune(&key(2), &key(100), 0), "the origin has its place already");
+        assert!(set.prune(&key(2), &key(100), 0), "the origin already has an entry");
         assert_eq!(pruned_len(&set), PRUNED_MAX);
     }
 
     #[test]
-    fn everything_full_is_within_the_stated_bytes() {
+    fn memory_at_capacity_is_within_the_stated_bound() {
         let mut set = ActiveSet::default();
         set.set_own_stake(u64::MAX);
         for number in 1..=ACTIVE_MAX + 1 {
-            set.welcome(key(number), address(number));
+            set.add_peer(key(number), address(number));
         }
         for bucket in 0..BUCKETS {
             let stake = (1 << bucket >> 1) * SOL;
@@ -567,11 +616,11 @@ mod tests {
     }
 
     #[test]
-    fn a_rotation_replaces_one_fills_up_and_forgets_who_is_gone() {
+    fn a_rotation_drops_unknown_peers_fills_the_bucket_and_replaces_the_oldest() {
         let mut rng = ChaCha8Rng::from_seed([3; 32]);
         let peers: Vec<Peer> = (1..=40).map(|number| peer(number, SOL)).collect();
         let mut set = ActiveSet::default();
-        set.welcome(key(77), address(77));
+        set.add_peer(key(77), address(77));
         let odd = |peer: &Peer| peer.identity.as_array()[7] % 2 == 1;
         set.rotate(&candidates(&peers), &mut { odd }, &mut rng);
         let first: Vec<Pubkey> = set.peers().map(|(_, peer, _)| peer).collect();
@@ -589,12 +638,12 @@ mod tests {
         assert_eq!(
             (third.last(), pruned_len(&set)),
             (second.first(), 0),
-            "nobody else: the oldest starts anew"
+            "with no other candidate, the oldest starts over"
         );
     }
 
     #[test]
-    fn a_quarter_of_the_places_is_for_peers_drawn_evenly_whatever_the_stakes() {
+    fn a_quarter_of_the_peers_are_drawn_uniformly() {
         let mut rng = ChaCha8Rng::from_seed([4; 32]);
         let stake = |number| if number <= 50 { 1_000_000 * SOL } else { 0 };
         let peers: Vec<Peer> = (1..=200).map(|number| peer(number, stake(number))).collect();
@@ -605,16 +654,16 @@ mod tests {
             set.rotate(&candidates(&peers), &mut |_| true, &mut rng);
             let entry = &set.entries[BUCKETS - 1];
             assert_eq!(entry.peers.len(), ACTIVE_MAX);
-            let even = entry
+            let uniform = entry
                 .peers
                 .iter()
-                .filter(|active| active.chosen == Chosen::Evenly)
+                .filter(|active| active.chosen == Chosen::Uniformly)
                 .count();
-            assert_eq!(even, EVEN, "rotation {rotation}");
+            assert_eq!(uniform, UNIFORM_PEERS, "rotation {rotation}");
             let without = |active: &&Active| peers.iter().any(|peer| peer.identity == active.peer && peer.stake == 0);
             unstaked += entry.peers.iter().filter(without).count();
         }
-        let expected = 120 * EVEN * 3 / 4;
+        let expected = 120 * UNIFORM_PEERS * 3 / 4;
         assert!(
             unstaked.abs_diff(expected) < expected / 4,
             "{unstaked} of {expected}: by stake it would be one in 100"
@@ -622,16 +671,18 @@ mod tests {
     }
 
     #[test]
-    fn who_was_only_met_first_leaves_sooner() {
+    fn peers_added_on_discovery_are_replaced_sooner() {
         let mut rng = ChaCha8Rng::from_seed([3; 32]);
         let peers: Vec<Peer> = (1..=60).map(|number| peer(number, SOL)).collect();
         let mut set = ActiveSet::default();
-        (1..=ACTIVE_MAX).for_each(|number| assert!(set.welcome(key(number), address(number))));
+        for number in 1..=ACTIVE_MAX {
+            assert!(set.add_peer(key(number), address(number)));
+        }
         let first = |set: &ActiveSet| {
             set.entries[0]
                 .peers
                 .iter()
-                .filter(|peer| peer.chosen == Chosen::First)
+                .filter(|peer| peer.chosen == Chosen::OnDiscovery)
                 .count()
         };
         for left in [8, 4, 0] {
@@ -643,7 +694,7 @@ mod tests {
     #[test]
     fn buckets_follow_our_own_stake_and_new_ones_have_peers_at_once() {
         let mut set = ActiveSet::default();
-        set.welcome(key(1), address(1));
+        set.add_peer(key(1), address(1));
         assert_eq!(set.bucket(u64::MAX), 0);
         set.set_own_stake(u64::MAX);
         assert_eq!(set.entries.len(), BUCKETS);

@@ -1,30 +1,34 @@
-//! In a large cluster, nodes without stake may publish less (protocol/gossip.md#table).
+//! Restricts what unstaked nodes may publish in a large cluster (protocol/gossip.md#table).
 
 use crate::{table::Stakes, wire::value::CrdsData};
 use sundog_types::{LAMPORTS_PER_SOL, Pubkey};
 
-/// Decides which values are accepted from nodes without stake (protocol/gossip.md#table).
+/// Decides which values of unstaked origins we insert, push and serve (protocol/gossip.md#table).
 #[derive(Clone)]
 pub struct StakeGate {
     stakes: Stakes,
-    closed: bool,
+    /// A small cluster has no restrictions.
+    is_large_cluster: bool,
 }
 
-/// A cluster is large from this many staked nodes on.
+/// A cluster is large if it has at least this many staked nodes.
 const LARGE_CLUSTER: usize = 500;
 
-/// The least stake for which a node is counted: 1 SOL in lamports.
+/// The least stake that counts here, in lamports.
 const STAKE_MIN: u64 = LAMPORTS_PER_SOL;
 
 impl StakeGate {
     /// The gate for these stakes.
     #[must_use]
     pub fn new(stakes: Stakes) -> Self {
-        let closed = stakes.values().filter(|stake| **stake >= STAKE_MIN).count() >= LARGE_CLUSTER;
-        Self { stakes, closed }
+        let staked_nodes = stakes.values().filter(|stake| **stake >= STAKE_MIN).count();
+        Self {
+            stakes,
+            is_large_cluster: staked_nodes >= LARGE_CLUSTER,
+        }
     }
 
-    /// The nodes that have stake.
+    /// The nodes with any stake, even below [`STAKE_MIN`].
     pub(crate) fn staked(&self) -> impl Iterator<Item = &Pubkey> {
         self.stakes
             .iter()
@@ -32,24 +36,26 @@ impl StakeGate {
             .map(|(node, _)| node)
     }
 
-    /// Whether such a value is accepted.
+    /// Whether we insert this value into the table.
     #[must_use]
-    pub(crate) fn may_enter(&self, data: &CrdsData) -> bool {
+    pub(crate) fn may_insert(&self, data: &CrdsData) -> bool {
         matches!(data, CrdsData::EpochSlots(..) | CrdsData::Vote(..)) || self.may_be_pulled(data)
     }
 
-    /// Whether such a value is passed on.
+    /// Whether we push this value to our peers.
     #[must_use]
     pub(crate) fn may_push(&self, data: &CrdsData) -> bool {
         matches!(data, CrdsData::Vote(..)) || self.may_be_pulled(data)
     }
 
-    /// Whether such a value is sent in answer to pulls.
+    /// Whether we include this value in pull responses.
     #[must_use]
     pub(crate) fn may_be_pulled(&self, data: &CrdsData) -> bool {
-        let free = matches!(data, CrdsData::ContactInfo(_) | CrdsData::SnapshotHashes(_));
-        let staked = || self.stakes.get(&data.origin()).is_some_and(|stake| *stake >= STAKE_MIN);
-        !self.closed || free || staked()
+        let is_unrestricted_kind = matches!(data, CrdsData::ContactInfo(_) | CrdsData::SnapshotHashes(_));
+        if !self.is_large_cluster || is_unrestricted_kind {
+            return true;
+        }
+        self.stakes.get(&data.origin()).is_some_and(|stake| *stake >= STAKE_MIN)
     }
 }
 
@@ -98,13 +104,13 @@ mod tests {
         CrdsData::Vote(0, Vote::new(from, transaction, 1).expect("a vote"))
     }
 
-    /// Which of the three a node's value may do: be accepted, be passed on, be sent in answer to pulls.
-    fn says(gate: &StakeGate, data: &CrdsData) -> [bool; 3] {
-        [gate.may_enter(data), gate.may_push(data), gate.may_be_pulled(data)]
+    /// Whether a value may be inserted, pushed and pulled.
+    fn permissions(gate: &StakeGate, data: &CrdsData) -> [bool; 3] {
+        [gate.may_insert(data), gate.may_push(data), gate.may_be_pulled(data)]
     }
 
     #[test]
-    fn in_a_large_cluster_nodes_without_stake_say_where_they_are_and_little_more() {
+    fn only_a_large_cluster_restricts_the_values_of_unstaked_nodes() {
         let kinds = |from: Pubkey| {
             let hashes = SnapshotHashes {
                 from,
@@ -128,18 +134,19 @@ mod tests {
             ]
         };
         let large = gate(LARGE_CLUSTER, STAKE_MIN);
-        let unstaked = kinds(key(0)).map(|data| says(&large, &data));
-        let (all, none) = ([true; 3], [false; 3]);
+        let unstaked = kinds(key(0)).map(|data| permissions(&large, &data));
+        let all = [true; 3];
+        let none = [false; 3];
         assert_eq!(unstaked, [all, all, [true, true, false], [true, false, false], none]);
-        assert_eq!(kinds(key(1)).map(|data| says(&large, &data)), [all; 5]);
+        assert_eq!(kinds(key(1)).map(|data| permissions(&large, &data)), [all; 5]);
         for small in [
             gate(LARGE_CLUSTER - 1, STAKE_MIN),
             gate(2 * LARGE_CLUSTER, STAKE_MIN - 1),
         ] {
             assert_eq!(
-                kinds(key(0)).map(|data| says(&small, &data)),
+                kinds(key(0)).map(|data| permissions(&small, &data)),
                 [all; 5],
-                "all may speak in a small cluster"
+                "a small cluster has no restrictions"
             );
         }
     }

@@ -1,13 +1,13 @@
 //! Tells a lossy network from an occasional lost push.
 
-/// The average covers about this many values.
-const VALUES: u32 = 32;
-/// The fixed-point unit of a share.
-const WHOLE: u32 = 1 << 16;
-/// At 10 % loss, most origins' relayers have a gap in their record. Without loss, hardly any have.
-const LOSSY_FROM: u32 = WHOLE / 8;
+/// The moving average covers about this many values.
+const WINDOW_VALUES: u32 = 32;
+/// A share of 100%, in fixed point.
+const ONE: u32 = 1 << 16;
+/// At 10% loss, most origins have a relayer that missed a value. Without loss, hardly any do.
+const LOSSY_SHARE_MIN: u32 = ONE / 8;
 
-/// The share of recent values whose origin has a relayer that left out a value.
+/// An exponential moving average: the share of recent values whose origin has a relayer that missed a value.
 #[derive(Default)]
 pub(super) struct LossEstimate {
     share: u32,
@@ -15,14 +15,14 @@ pub(super) struct LossEstimate {
 
 impl LossEstimate {
     pub(super) const fn note(&mut self, has_gap: bool) {
-        self.share -= self.share / VALUES;
+        self.share -= self.share / WINDOW_VALUES;
         if has_gap {
-            self.share += WHOLE / VALUES;
+            self.share += ONE / WINDOW_VALUES;
         }
     }
 
     pub(super) const fn is_lossy(&self) -> bool {
-        self.share >= LOSSY_FROM
+        self.share >= LOSSY_SHARE_MIN
     }
 }
 
@@ -31,11 +31,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_origin_in_sixteen_with_a_gap_is_no_loss_but_half_of_them_are_until_they_stop() {
+    fn the_network_counts_as_lossy_only_while_gaps_are_frequent() {
         let mut estimate = LossEstimate::default();
         for (values, gap_every, is_lossy) in [(1_000, 16, false), (16, 2, true), (1_000, 1, true), (100, 1_000, false)]
         {
-            (1..=values).for_each(|number| estimate.note(number % gap_every == 0));
+            for number in 1..=values {
+                estimate.note(number % gap_every == 0);
+            }
             assert_eq!(estimate.is_lossy(), is_lossy, "a gap in every {gap_every}");
         }
     }

@@ -6,7 +6,7 @@
 //!
 //! ```text
 //!  sending     new values in the table --> StakeGate --> ActiveSet, less the peers that pruned the origin --> push
-//!  receiving   push --> Received scores the relayer --> within 20 values, Due queues the slow ones --> prune
+//!  receiving   push --> Received scores the relayer --> within 20 values, PruneQueue gets the slow ones --> prune
 //! ```
 
 pub mod active;
@@ -27,7 +27,7 @@ use crate::{
 use active::{ActiveSet, Candidates, stake_bucket};
 use bytes::Bytes;
 use loss::LossEstimate;
-use received::{Due, Received};
+use received::{PruneQueue, Received};
 use std::net::SocketAddr;
 use sundog_types::{Now, Pubkey, peer::Peer};
 
@@ -44,7 +44,7 @@ pub struct Push {
     active_set: ActiveSet,
     /// The scores of the peers that push to us.
     received: Received,
-    due_prunes: Due,
+    prune_queue: PruneQueue,
     loss: LossEstimate,
     /// The table numbers its inserts. This is the first one that we have not pushed.
     cursor: u64,
@@ -93,7 +93,11 @@ impl<'a> View<'a> {
             Some(roster) => roster.gossip_of(peer)?,
             None => self.table.contact(peer)?.gossip()?,
         };
-        self.pings.is_verified(self.now, &(*peer, address)).then_some(address)
+        if self.pings.is_verified(self.now, &(*peer, address)) {
+            Some(address)
+        } else {
+            None
+        }
     }
 }
 
@@ -104,7 +108,7 @@ impl Push {
         Self {
             active_set: ActiveSet::default(),
             received: Received::default(),
-            due_prunes: Due::default(),
+            prune_queue: PruneQueue::default(),
             loss: LossEstimate::default(),
             cursor: 0,
             fanout,
@@ -160,9 +164,10 @@ impl Push {
             values.push(value.bytes());
         }
 
-        self.cursor = new_values
-            .next()
-            .map_or(view.table.next_order(), |(first_unsent, _)| first_unsent);
+        self.cursor = match new_values.next() {
+            Some((first_unsent, _)) => first_unsent,
+            None => view.table.next_order(),
+        };
         group_into_parcels(routes, &values)
     }
 
@@ -170,20 +175,17 @@ impl Push {
     /// `has_moved` says that its address is new to us.
     pub(crate) fn add_peer(&mut self, cx: &mut Context, peer: &ContactInfo, has_moved: bool, cluster: &ClusterInfo) {
         let Some(address) = peer.gossip() else { return };
-        if peer.shred_version != cluster.shred_version() || !self.active_set.welcome(peer.from, address) {
+        if peer.shred_version != cluster.shred_version() || !self.active_set.add_peer(peer.from, address) {
             return;
         }
 
         // The peer drops our other values until it has our contact info.
         if has_moved && let Some(ours) = cluster.my_contact_info() {
-            send_parcel(
-                cx,
-                &cluster.id(),
-                &Parcel {
-                    to: vec![address],
-                    values: vec![ours.bytes().clone()],
-                },
-            );
+            let parcel = Parcel {
+                to: vec![address],
+                values: vec![ours.bytes().clone()],
+            };
+            send_parcel(cx, &cluster.id(), &parcel);
         }
     }
 
@@ -195,7 +197,9 @@ impl Push {
                 return false;
             };
             let node = (peer.identity, address);
-            due_pings.extend(pings.ping_if_due(cx.now, node).map(|ping| (address, ping)));
+            if let Some(ping) = pings.ping_if_due(cx.now, node) {
+                due_pings.push((address, ping));
+            }
             pings.is_verified(cx.now, &node)
         };
 
@@ -225,7 +229,7 @@ impl Push {
     /// An upper bound on the memory in use, in bytes.
     #[must_use]
     pub fn held_bytes(&self) -> usize {
-        self.active_set.held_bytes() + self.received.held_bytes() + self.due_prunes.held_bytes()
+        self.active_set.held_bytes() + self.received.held_bytes() + self.prune_queue.held_bytes()
     }
 
     pub(crate) fn check_invariants(&self, table: &Table) {
@@ -238,7 +242,7 @@ impl Push {
 
 /// The maximum of [`Push::held_bytes`].
 pub(crate) const PUSH_BYTES_MAX: usize =
-    active::ACTIVE_BYTES_MAX + received::RECEIVED_BYTES_MAX + received::DUE_BYTES_MAX;
+    active::ACTIVE_BYTES_MAX + received::RECEIVED_BYTES_MAX + received::PRUNE_QUEUE_BYTES_MAX;
 
 /// Groups the receivers that get the same values, so that their datagrams are packed only once.
 fn group_into_parcels(mut routes: Vec<Route>, values: &[&Bytes]) -> Vec<Parcel> {
@@ -298,14 +302,14 @@ mod tests {
         Identity::new(Keypair::new_from_array([number; 32]))
     }
 
-    fn listens(number: u8) -> SocketAddr {
+    fn address(number: u8) -> SocketAddr {
         SocketAddr::new([10, 0, 0, number].into(), 8_000)
     }
 
     fn contact(number: u8) -> CrdsValue {
         let signer = signer(number);
         let addresses = Addresses {
-            gossip: Some(listens(number)),
+            gossip: Some(address(number)),
             ..Addresses::default()
         };
         let mut info = ContactInfo::new(signer.identity(), 1, 7, &addresses, None);
@@ -323,18 +327,16 @@ mod tests {
         CrdsValue::sign(CrdsData::EpochSlots(index, data), &signer)
     }
 
-    fn prove(pings: &mut Pings, number: u8) {
-        let place = (signer(number).identity(), listens(number));
-        let Ping { token, .. } = pings.ping_if_due(NOW, place).expect("first meeting");
-        assert!(
-            pings
-                .pong(NOW, place.1, &Pong::answer(&token, &signer(number)), false)
-                .is_ok()
-        );
+    fn verify(pings: &mut Pings, number: u8) {
+        let address = address(number);
+        let node = (signer(number).identity(), address);
+        let Ping { token, .. } = pings.ping_if_due(NOW, node).expect("the first ping is due");
+        let pong = Pong::answer(&token, &signer(number));
+        assert!(pings.pong(NOW, address, &pong, false).is_ok());
     }
 
     #[test]
-    fn stale_values_stay_and_a_round_pushes_so_many_values_and_the_next_the_rest() {
+    fn pushes_skip_stale_values_and_are_limited_per_round() {
         let me = Arc::new(signer(0));
         let mut pings = Pings::new(me.clone(), [1; 32]);
         let mut table = Table::new(me.identity(), Limits::default());
@@ -342,10 +344,10 @@ mod tests {
         let mut push = Push::new(FANOUT);
         for number in 1..=40 {
             table.offer(NOW, contact(number));
-            push.active_set.welcome(signer(number).identity(), listens(number));
+            push.active_set.add_peer(signer(number).identity(), address(number));
         }
         for number in 1..=5 {
-            prove(&mut pings, number);
+            verify(&mut pings, number);
         }
         let mut left = 5_000;
         'fill: for number in 1..=40 {
@@ -378,8 +380,8 @@ mod tests {
                     parcel
                         .to
                         .iter()
-                        .all(|to| (1..=5).map(listens).any(|proven| proven == *to)),
-                    "only proven ones"
+                        .all(|to| (1..=5).map(address).any(|verified| verified == *to)),
+                    "only verified peers get pushes"
                 );
             }
         }

@@ -3,7 +3,7 @@
 //! A prune tells a relayer to stop pushing the values that certain origins signed, because other relayers deliver them
 //! sooner. [`Received::select_prunes`](super::received::Received::select_prunes) decides which relayers we keep.
 
-use super::received::{PRUNES_PER_ROUND, Record};
+use super::received::{PRUNES_PER_ROUND, Reliability};
 use super::{Push, View};
 use crate::wire::{Protocol, Prune, value::Label};
 use crate::{cluster_info::ClusterInfo, context::Context, drops::DropReason, table::Table};
@@ -44,30 +44,33 @@ impl Push {
         };
 
         let has_enough_samples = self.received.note(cx.now, &label.origin, &relayer, earlier_copies);
+
+        // Judge the relayers only when a new value arrives. By then, the copies of the previous one are in.
         if earlier_copies > 0 {
             return;
         }
+        let reliability = self.received.reliability(&label.origin);
+        self.loss.note(reliability == Reliability::Gap);
 
-        let record = self.received.record(&label.origin);
-        self.loss.note(record == Record::Gap);
-        if has_enough_samples || record == Record::Prunable && !self.loss.is_lossy() {
+        // On a lossy network, a short run without gaps is just luck.
+        let may_prune_early = reliability == Reliability::Prunable && !self.loss.is_lossy();
+        if has_enough_samples || may_prune_early {
             self.queue_prunes(&label.origin, cluster.table());
         }
     }
 
     pub(super) fn queue_prunes(&mut self, origin: &Pubkey, table: &Table) {
-        for relayer in self
-            .received
-            .select_prunes(origin, self.active_set.own_stake, |node| table.stake(node))
-        {
-            self.due_prunes.note(relayer, *origin);
+        let own_stake = self.active_set.own_stake;
+        let relayers = self.received.select_prunes(origin, own_stake, |node| table.stake(node));
+        for relayer in relayers {
+            self.prune_queue.push(relayer, *origin);
         }
     }
 
     /// Sends queued prunes. Each costs a signature, so a round sends a limited number.
     pub(crate) fn send_prunes(&mut self, cx: &mut Context, view: &View<'_>, signer: &dyn Sign) {
         for _ in 0..PRUNES_PER_ROUND {
-            let Some((relayer, origins)) = self.due_prunes.take() else {
+            let Some((relayer, origins)) = self.prune_queue.pop() else {
                 return;
             };
             let Some(address) = view.verified_address(&relayer) else {

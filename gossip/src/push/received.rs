@@ -1,16 +1,15 @@
-//! Tracks who relays which origins to us, and who need not (protocol/gossip.md#push).
+//! Scores the relayers of each origin, and decides which to prune: Agave's `ReceivedCache` (protocol/gossip.md#push).
 //!
-//! Every relayer of an origin's values has a score: how often it was the first or second to bring one. After twenty
-//! values that arrived first by push, the best relayers stay and the others are asked to stop.
+//! A relayer's score is how often it was the first or second to deliver one of the origin's values. After twenty new
+//! values, we keep the best relayers and prune the rest.
 //!
-//! How many stay: Agave keeps two, or more until they have enough stake. Where datagrams are lost, two are too
-//! few: at 30 % loss both miss one value in eleven, which then comes by pull, seconds later. So we also count how many
-//! of the values a relayer brought at all, late or not, and keep further ones until hardly any value is missed by all
-//! of them: two without loss, three at 10 %, four at 30 %. Each node decides for itself whom it prunes, and a relayer
-//! that is not pruned just continues, so this needs no support from others.
+//! Agave keeps two, or more until they have enough stake. Under packet loss, two are too few: at 30% loss, both miss
+//! one value in eleven, which then arrives seconds later by pull. So we also count how many values each relayer
+//! delivered at all, and keep relayers until hardly any value is missed by all of them: two without loss, three at 10%,
+//! and four at 30%. A relayer that we do not prune simply continues, so this needs no support from peers.
 //!
-//! Where nothing is lost, twenty values are more than it takes to see that. We rank the relayers as soon as they have
-//! brought enough values between them, and none has left one out.
+//! Without loss, we do not need twenty values. We prune as soon as the relayers have delivered enough copies between
+//! them without missing one.
 
 use crate::table::ORIGINS_MAX;
 use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
@@ -19,127 +18,133 @@ use sundog_types::{
     bounded::{Recent, held_by},
 };
 
-/// Origins whose relayers are watched: twice the nodes of a full table, as in Agave. Full: the origin that has
-/// been silent longest is forgotten.
-pub(crate) const WATCHED_MAX: usize = 2 * ORIGINS_MAX;
+/// How many origins we track: twice the table's capacity, as in Agave. The one that has been silent longest is evicted.
+pub(crate) const TRACKED_ORIGINS_MAX: usize = 2 * ORIGINS_MAX;
 
-/// Relayers watched for one origin. Full: a relayer that brings a value in time replaces one that never did; others are
-/// not noted and continue.
+/// How many relayers we track for one origin. At capacity, a timely relayer replaces one with no score. Any other is
+/// not tracked, and so not pruned.
 pub(crate) const RELAYERS_MAX: usize = 50;
 
-/// Origins that wait to be named in prunes, for all relayers together. Full: a relayer is not asked to stop this time,
-/// but after twenty more values.
-pub(crate) const DUE_MAX: usize = 8_192;
+/// How many prunes may be queued, for all relayers together. Further ones are dropped, so those relayers continue until
+/// they are ranked again.
+pub(crate) const QUEUED_PRUNES_MAX: usize = 8_192;
 
-/// Origins named in one prune message: Agave's figure, and as many as fit in a datagram.
+/// How many origins one prune message lists: Agave's figure, and as many as fit into a datagram.
 pub(crate) const PRUNES_PER_MESSAGE: usize = 32;
 
-/// Prune messages signed in one round. The rest is sent in the next.
+/// How many prune messages one round signs. The rest wait for the next round.
 pub(crate) const PRUNES_PER_ROUND: usize = 64;
 
-/// The relayers of an origin are ranked after this many first copies.
-const FIRST_COPIES: u32 = 20;
+/// An origin's relayers are ranked after this many new values.
+const VALUES_PER_RANKING: u32 = 20;
 
-/// The relayers are ranked sooner once they have brought this many consecutive values between them without a gap, which
-/// happens one time in twelve at 10 % loss. They must also have raced for [`RACES_MIN`] values.
+/// They are ranked early once they have delivered this many copies between them without a gap, which happens one time
+/// in twelve at 10% loss. They must also have raced for [`RACES_MIN`] values.
 const GAPLESS_COPIES: u32 = 24;
 const RACES_MIN: u32 = 4;
 
-/// A copy counts for its relayer's score if fewer copies than this came before.
-const TIMELY: u8 = 2;
+/// The first this many copies of a value score for their relayers.
+const TIMELY_COPIES: u8 = 2;
 
-/// This many of the best relayers always stay.
-const KEPT: usize = 2;
+/// We always keep this many of the best relayers.
+const KEPT_MIN: usize = 2;
 
-/// Further relayers stay until the better ones have this share of min(own stake, origin's stake), in percent.
+/// We keep more relayers until they have this percentage of the smaller of our stake and the origin's.
 const KEPT_STAKE_PERCENT: u128 = 15;
 
-/// Further relayers stay until the share of values that all better ones miss is no more than this, assuming that they
-/// miss values independently.
-const MISSED_BY_ALL: f64 = 0.01;
+/// We also keep more until at most this share of values is missed by all of them, assuming independent losses.
+const MISS_RATE_MAX: f64 = 0.01;
 
-/// No more relayers than this stay because of missed values: if that is not enough, more pushes do not help.
-const KEPT_FOR_MISSED: usize = 6;
+/// The most relayers that we keep because of packet loss. If that is not enough, more pushes would not help.
+const KEPT_FOR_LOSS_MAX: usize = 6;
 
-/// How precisely the time of an origin's last value is noted: contact infos come every 7.5 s.
-const SPAN: Duration = Duration::from_secs(16);
+/// How often we update an origin's position in the eviction order. Its contact info alone arrives every 7.5 s.
+const TOUCH_INTERVAL: Duration = Duration::from_secs(16);
 
-/// Tracks who relays which origins' values.
+/// The scores of each origin's relayers.
 #[doc(alias = "ReceivedCache")]
 pub(crate) struct Received {
-    pub(super) origins: Recent<Pubkey, Watched>,
+    pub(super) origins: Recent<Pubkey, OriginScores>,
 }
 
 impl Default for Received {
     fn default() -> Self {
         Self {
-            origins: Recent::new(WATCHED_MAX),
+            origins: Recent::new(TRACKED_ORIGINS_MAX),
         }
     }
 }
 
-/// What an origin's relayers have shown since they were last ranked.
+/// How reliable an origin's relayers have been since they were last ranked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Record {
-    /// One of them has left out a value.
+pub(super) enum Reliability {
+    /// One of them has missed a value.
     Gap,
+    /// None has missed a value, but it is too early to prune, or all of them are needed.
     Gapless,
     /// They have been gapless for long enough to be ranked, and some of them are not needed.
     Prunable,
 }
 
+/// One origin's relayers since they were last ranked.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Watched {
-    first_copies: u32,
+pub(super) struct OriginScores {
+    /// How many new values they have delivered. This count also numbers the values.
+    values: u32,
     pub(super) relayers: Vec<Relayer>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Relayer {
     node: Pubkey,
-    /// Values that it was the first or second to bring.
+    /// How many values it was the first or second to deliver.
     score: u32,
-    /// Values that it brought at all.
-    brought: u32,
-    /// The origin's count of first copies when it brought its first value, and its last.
-    first_at: u32,
-    last_at: u32,
+    /// How many values it delivered, timely or not.
+    delivered: u32,
+    /// The number of the origin's newest value at this relayer's first delivery.
+    first_value: u32,
+    /// The number of the origin's newest value at this relayer's latest delivery.
+    last_value: u32,
 }
 
-impl Watched {
+impl OriginScores {
     fn note(&mut self, relayer: &Pubkey, copies_before: u8) {
         if copies_before == 0 {
-            self.first_copies = self.first_copies.saturating_add(1);
+            self.values = self.values.saturating_add(1);
         }
-        let timely = copies_before < TIMELY;
-        let (score, brought) = (u32::from(timely), u32::from(copies_before < u8::MAX));
+
+        let is_timely = copies_before < TIMELY_COPIES;
+        let score = u32::from(is_timely);
+        // `u8::MAX` marks a stale or repeated copy, which is no delivery.
+        let delivered = u32::from(copies_before < u8::MAX);
         if let Some(known) = self.relayers.iter_mut().find(|known| known.node == *relayer) {
             known.score = known.score.saturating_add(score);
-            known.brought = known.brought.saturating_add(brought);
-            known.last_at = self.first_copies;
+            known.delivered = known.delivered.saturating_add(delivered);
+            known.last_value = self.values;
             return;
         }
 
         let new = Relayer {
             node: *relayer,
             score,
-            brought,
-            first_at: self.first_copies,
-            last_at: self.first_copies,
+            delivered,
+            first_value: self.values,
+            last_value: self.values,
         };
         if self.relayers.len() < RELAYERS_MAX {
             self.relayers.push(new);
-        } else if timely && let Some(useless) = self.relayers.iter_mut().find(|known| known.score == 0) {
-            *useless = new;
+        } else if is_timely && let Some(unscored) = self.relayers.iter_mut().find(|known| known.score == 0) {
+            *unscored = new;
         }
     }
 
-    fn record(&self) -> Record {
+    fn reliability(&self) -> Reliability {
         let mut gapless_copies = 0_u32;
         for relayer in &self.relayers {
-            let later_values = relayer.last_at - relayer.first_at;
-            if relayer.brought <= later_values {
-                return Record::Gap;
+            // A relayer without a gap has delivered its first value and every later one, up to its last.
+            let later_values = relayer.last_value - relayer.first_value;
+            if relayer.delivered <= later_values {
+                return Reliability::Gap;
             }
             gapless_copies = gapless_copies.saturating_add(later_values);
         }
@@ -147,68 +152,80 @@ impl Watched {
         let active = self
             .relayers
             .iter()
-            .filter(|relayer| relayer.is_active(self.first_copies))
+            .filter(|relayer| relayer.is_active(self.values))
             .count();
-        let is_conclusive = self.first_copies > RACES_MIN && gapless_copies >= GAPLESS_COPIES;
-        if is_conclusive && active > KEPT {
-            Record::Prunable
+        let is_conclusive = self.values > RACES_MIN && gapless_copies >= GAPLESS_COPIES;
+        if is_conclusive && active > KEPT_MIN {
+            Reliability::Prunable
         } else {
-            Record::Gapless
+            Reliability::Gapless
         }
     }
 }
 
 impl Relayer {
-    /// Whether it brought the last of `values` values, or the one before: its copy of the last may be on its way.
+    /// Whether it delivered one of the last two of `values` values. Its copy of the last may still be on its way.
     const fn is_active(&self, values: u32) -> bool {
-        self.last_at.saturating_add(1) >= values
+        self.last_value.saturating_add(1) >= values
     }
 }
 
-/// How many relayers stay by Agave's rule, the best first: two, and more until those before them have enough
-/// stake.
-fn kept_for_stake(ranked: &[Relayer], enough: u128, stake: impl Fn(&Pubkey) -> u64) -> usize {
-    let mut before = 0;
-    let stays = |(place, relayer): &(usize, &Relayer)| {
-        let needed = *place < KEPT || before < enough;
-        before += u128::from(stake(&relayer.node));
-        needed
-    };
-    ranked.iter().enumerate().take_while(stays).count()
+/// How many of the best relayers Agave would keep: two, and more until they have `stake_min` together.
+fn kept_for_stake(ranked: &[Relayer], stake_min: u128, stake: impl Fn(&Pubkey) -> u64) -> usize {
+    let mut kept_stake = 0;
+    for (kept, relayer) in ranked.iter().enumerate() {
+        if kept >= KEPT_MIN && kept_stake >= stake_min {
+            return kept;
+        }
+        kept_stake += u128::from(stake(&relayer.node));
+    }
+    ranked.len()
 }
 
-/// How many relayers must stay, the best first, so that hardly any of `values` values is missed by all of them.
-fn kept_for_missed(ranked: &[Relayer], values: u32) -> usize {
-    let mut missed_by_all = 1.0;
-    let stays = |relayer: &&Relayer| {
-        let needed = missed_by_all > MISSED_BY_ALL;
-        // After so few values no relayer is assumed to be perfect.
-        let missed = values.saturating_sub(relayer.brought);
-        missed_by_all *= (f64::from(missed) + 0.5) / (f64::from(values) + 1.0);
-        needed
-    };
-    ranked.iter().take(KEPT_FOR_MISSED).take_while(stays).count()
+/// How many of the best relayers we must keep, so that hardly any value is missed by all of them. `values` is how many
+/// each could have delivered.
+fn kept_for_loss(ranked: &[Relayer], values: u32) -> usize {
+    let mut kept = 0;
+    let mut miss_rate = 1.0;
+    for relayer in ranked.iter().take(KEPT_FOR_LOSS_MAX) {
+        if miss_rate <= MISS_RATE_MAX {
+            break;
+        }
+
+        // Add half a miss, because so few values cannot show that a relayer is perfect.
+        let missed = values.saturating_sub(relayer.delivered);
+        miss_rate *= (f64::from(missed) + 0.5) / (f64::from(values) + 1.0);
+        kept += 1;
+    }
+    kept
 }
 
 impl Received {
-    /// Notes that `relayer` brought a value of `origin` after `copies_before` other pushed copies. Returns whether it
-    /// is time to prune the origin's relayers.
+    /// Records that `relayer` delivered a value of `origin` after `copies_before` other pushed copies. Returns whether
+    /// it is time to prune the origin's relayers.
     pub(crate) fn note(&mut self, now: Now, origin: &Pubkey, relayer: &Pubkey, copies_before: u8) -> bool {
-        if self.origins.get(origin).is_none_or(|(at, _)| now.since(at) >= SPAN) {
-            let watched = self.origins.remove(origin).unwrap_or_default();
-            self.origins.note(now, *origin, watched);
+        // Reinserting the origin moves it to the end of the eviction order.
+        if self
+            .origins
+            .get(origin)
+            .is_none_or(|(at, _)| now.since(at) >= TOUCH_INTERVAL)
+        {
+            let scores = self.origins.remove(origin).unwrap_or_default();
+            self.origins.note(now, *origin, scores);
         }
-        let (_, watched) = self.origins.get_mut(origin).expect("just noted");
-        watched.note(relayer, copies_before);
-        copies_before == 0 && watched.first_copies >= FIRST_COPIES
+
+        let (_, scores) = self.origins.get_mut(origin).expect("just noted");
+        scores.note(relayer, copies_before);
+        copies_before == 0 && scores.values >= VALUES_PER_RANKING
     }
 
-    /// How the relayers of `origin` have done. Ask right after a first copy, when the copies of the value before it have
-    /// arrived.
-    pub(super) fn record(&self, origin: &Pubkey) -> Record {
-        self.origins
-            .get(origin)
-            .map_or(Record::Gapless, |(_, watched)| watched.record())
+    /// How reliable the relayers of `origin` have been. Call this right after a new value, when the copies of the
+    /// previous one have arrived.
+    pub(super) fn reliability(&self, origin: &Pubkey) -> Reliability {
+        match self.origins.get(origin) {
+            Some((_, scores)) => scores.reliability(),
+            None => Reliability::Gapless,
+        }
     }
 
     /// Selects the relayers of `origin` to prune, and resets their scores. Agave: `ReceivedCache::prune`.
@@ -222,13 +239,17 @@ impl Received {
         own_stake: u64,
         stake: impl Fn(&Pubkey) -> u64,
     ) -> Vec<Pubkey> {
-        let Some((_, watched)) = self.origins.get_mut(origin) else {
+        let Some((_, scores)) = self.origins.get_mut(origin) else {
             return Vec::new();
         };
-        let is_early = watched.first_copies < FIRST_COPIES && watched.record() == Record::Prunable;
-        let values = std::mem::take(&mut watched.first_copies);
-        let mut ranked = std::mem::take(&mut watched.relayers);
-        ranked.retain(|relayer| !is_early || relayer.is_active(values));
+        let is_early = scores.values < VALUES_PER_RANKING && scores.reliability() == Reliability::Prunable;
+        let values = std::mem::take(&mut scores.values);
+        let mut ranked = std::mem::take(&mut scores.relayers);
+
+        // A relayer that has stopped shows no gap, but must not be one of the few that we keep.
+        if is_early {
+            ranked.retain(|relayer| relayer.is_active(values));
+        }
         ranked.sort_by_cached_key(|relayer| Reverse((relayer.score, stake(&relayer.node))));
 
         // Speed alone would let a few fast, unstaked nodes become our only path to the origin, and then censor it.
@@ -236,7 +257,7 @@ impl Received {
         let needed_for_stake = kept_for_stake(&ranked, min_ingress_stake, stake);
 
         // On a lossy network, two relayers often miss the same value, and a pull takes seconds to fetch it.
-        let needed_for_loss = if is_early { 0 } else { kept_for_missed(&ranked, values) };
+        let needed_for_loss = if is_early { 0 } else { kept_for_loss(&ranked, values) };
         ranked.drain(..needed_for_stake.max(needed_for_loss));
 
         // The origin ignores prunes of its own values.
@@ -247,59 +268,64 @@ impl Received {
             .collect()
     }
 
-    /// Bytes held, at most.
+    /// An upper bound on the memory in use, in bytes.
     #[must_use]
     pub(crate) fn held_bytes(&self) -> usize {
         let relayers = self
             .origins
             .values()
-            .map(|watched| watched.relayers.capacity() * RELAYER_BYTES);
+            .map(|scores| scores.relayers.capacity() * RELAYER_BYTES);
         self.origins.held_bytes() + relayers.sum::<usize>()
     }
 }
 
 const RELAYER_BYTES: usize = size_of::<Relayer>();
 
-/// What [`Received::held_bytes`] never exceeds. A growing list may have room for twice its content.
-pub(crate) const RECEIVED_BYTES_MAX: usize =
-    Recent::<Pubkey, Watched>::held_bytes_at(WATCHED_MAX) + WATCHED_MAX * 2 * RELAYERS_MAX * RELAYER_BYTES;
+/// The maximum of [`Received::held_bytes`]. A `Vec` may have twice the capacity that it needs.
+pub(crate) const RECEIVED_BYTES_MAX: usize = Recent::<Pubkey, OriginScores>::held_bytes_at(TRACKED_ORIGINS_MAX)
+    + TRACKED_ORIGINS_MAX * 2 * RELAYERS_MAX * RELAYER_BYTES;
 
-/// What [`Due::held_bytes`] never exceeds.
-pub(crate) const DUE_BYTES_MAX: usize = held_by::<Pubkey, Vec<Pubkey>>(DUE_MAX) + 4 * DUE_MAX * size_of::<Pubkey>();
+/// The maximum of [`PruneQueue::held_bytes`].
+pub(crate) const PRUNE_QUEUE_BYTES_MAX: usize =
+    held_by::<Pubkey, Vec<Pubkey>>(QUEUED_PRUNES_MAX) + 4 * QUEUED_PRUNES_MAX * size_of::<Pubkey>();
 
 /// Prunes that wait to be sent.
 #[derive(Default)]
-pub(crate) struct Due {
+pub(crate) struct PruneQueue {
     by_relayer: BTreeMap<Pubkey, Vec<Pubkey>>,
+    /// How many origins are queued, for all relayers together.
     pub(super) origins: usize,
 }
 
-impl Due {
-    /// Notes that the relayer should be asked to stop relaying the origin. Returns whether there was room for that.
-    pub(crate) fn note(&mut self, relayer: Pubkey, origin: Pubkey) -> bool {
-        let room = self.origins < DUE_MAX;
-        if room {
-            self.by_relayer.entry(relayer).or_default().push(origin);
-            self.origins += 1;
+impl PruneQueue {
+    /// Queues a prune of `origin` for `relayer`. Returns `false` if the queue is full.
+    pub(crate) fn push(&mut self, relayer: Pubkey, origin: Pubkey) -> bool {
+        if self.origins >= QUEUED_PRUNES_MAX {
+            return false;
         }
-        room
+        self.by_relayer.entry(relayer).or_default().push(origin);
+        self.origins += 1;
+        true
     }
 
-    /// The next relayer, and the origins for one message to it.
-    pub(crate) fn take(&mut self) -> Option<(Pubkey, Vec<Pubkey>)> {
-        let mut first = self.by_relayer.first_entry()?;
-        let relayer = *first.key();
-        let rest = first.get().len().saturating_sub(PRUNES_PER_MESSAGE);
-        let origins = first.get_mut().split_off(rest);
-        first.get_mut().shrink_to(2 * rest);
-        if rest == 0 {
-            first.remove();
+    /// Removes the origins for one prune message, and returns them with the relayer that it goes to.
+    pub(crate) fn pop(&mut self) -> Option<(Pubkey, Vec<Pubkey>)> {
+        let mut entry = self.by_relayer.first_entry()?;
+        let relayer = *entry.key();
+        let queued = entry.get_mut();
+        let remaining = queued.len().saturating_sub(PRUNES_PER_MESSAGE);
+        let origins = queued.split_off(remaining);
+
+        // The memory bound counts capacity, so it has to shrink with the queue.
+        queued.shrink_to(2 * remaining);
+        if remaining == 0 {
+            entry.remove();
         }
         self.origins -= origins.len();
         Some((relayer, origins))
     }
 
-    /// Bytes held, at most.
+    /// An upper bound on the memory in use, in bytes.
     #[must_use]
     pub(crate) fn held_bytes(&self) -> usize {
         let origins: usize = self.by_relayer.values().map(Vec::capacity).sum();
@@ -324,16 +350,16 @@ mod tests {
         Pubkey::new_from_array(bytes)
     }
 
-    /// How many relayers of an origin are watched.
+    /// How many relayers of an origin are tracked.
     fn relayers_len(received: &Received, origin: &Pubkey) -> usize {
         received
             .origins
             .get(origin)
-            .map_or(0, |(_, watched)| watched.relayers.len())
+            .map_or(0, |(_, scores)| scores.relayers.len())
     }
 
-    /// Twenty values of origin 100, each brought by the relayers in this order.
-    fn twenty(received: &mut Received, relayers: &[usize]) {
+    /// Twenty values of origin 100, each delivered by the relayers in this order.
+    fn deliver_twenty(received: &mut Received, relayers: &[usize]) {
         for number in 1..=20 {
             for (before, relayer) in (0..).zip(relayers) {
                 let is_due = received.note(NOW, &key(100), &key(*relayer), before);
@@ -343,17 +369,17 @@ mod tests {
     }
 
     #[test]
-    fn the_two_best_stay_without_stakes_and_losses_and_the_origin_always() {
+    fn without_stake_or_loss_we_keep_the_two_best_relayers_and_the_origin() {
         let mut received = Received::default();
-        twenty(&mut received, &[1, 2, 3, 100, 4]);
+        deliver_twenty(&mut received, &[1, 2, 3, 100, 4]);
         assert_eq!(relayers_len(&received, &key(100)), 5);
         assert_eq!(received.select_prunes(&key(100), 0, |_| 0), [key(3), key(4)]);
-        assert_eq!(relayers_len(&received, &key(100)), 0, "begun anew");
+        assert_eq!(relayers_len(&received, &key(100)), 0, "the scores are reset");
         assert!(received.select_prunes(&key(55), 0, |_| 0).is_empty(), "never heard of");
     }
 
     #[test]
-    fn more_stay_until_they_have_fifteen_percent_of_the_smaller_stake() {
+    fn relayers_are_kept_until_they_have_fifteen_percent_of_the_smaller_stake() {
         // Relayers 1 to 6 have a stake of ten times their number.
         let stake = |node: &Pubkey| match u64::from_be_bytes(*node.as_array().first_chunk().expect("32 bytes")) {
             100 => 1_000,
@@ -363,7 +389,7 @@ mod tests {
         // stake.
         for (own, pruned) in [(u64::MAX, &[3][..]), (500, &[5, 4, 3]), (0, &[6, 5, 4, 3])] {
             let mut received = Received::default();
-            twenty(&mut received, &[1, 2, 3, 4, 5, 6]);
+            deliver_twenty(&mut received, &[1, 2, 3, 4, 5, 6]);
             let pruned: Vec<Pubkey> = pruned.iter().copied().map(key).collect();
             assert_eq!(received.select_prunes(&key(100), own, stake), pruned, "own stake {own}");
         }
@@ -371,7 +397,7 @@ mod tests {
 
     /// Sends a thousand values of origin 100 through ten relayers that each lose `percent` percent. Returns how many
     /// relayers stay each time they are ranked.
-    fn kept_where_lost(percent: u32) -> Vec<usize> {
+    fn kept_under_loss(percent: u32) -> Vec<usize> {
         let mut rng = ChaCha8Rng::from_seed([5; 32]);
         let mut received = Received::default();
         let mut kept = Vec::new();
@@ -393,21 +419,21 @@ mod tests {
     }
 
     #[test]
-    fn as_many_relayers_stay_as_it_takes_to_miss_one_value_in_a_hundred() {
+    fn relayers_are_kept_until_the_miss_rate_is_one_percent() {
         for (percent, stay) in [(0, 2..=2), (10, 2..=4), (30, 2..=6), (60, 6..=6)] {
-            let kept = kept_where_lost(percent);
+            let kept = kept_under_loss(percent);
             assert!(
                 kept.len() > 45 && kept.iter().all(|kept| stay.contains(kept)),
                 "{percent} %: {kept:?}"
             );
         }
         let mean = |kept: Vec<usize>| kept.iter().sum::<usize>() as f64 / kept.len() as f64;
-        assert!((2.0..3.5).contains(&mean(kept_where_lost(10))));
-        assert!((3.5..4.6).contains(&mean(kept_where_lost(30))));
+        assert!((2.0..3.5).contains(&mean(kept_under_loss(10))));
+        assert!((3.5..4.6).contains(&mean(kept_under_loss(30))));
     }
 
     #[test]
-    fn who_is_first_or_second_scores_and_later_copies_only_show_that_a_relayer_is_there() {
+    fn only_the_first_two_copies_of_a_value_score() {
         let mut received = Received::default();
         for number in 0..20 {
             let [first, second] = if number % 2 == 0 { [1, 2] } else { [2, 3] };
@@ -422,7 +448,7 @@ mod tests {
     }
 
     #[test]
-    fn fifty_relayers_are_watched_and_who_is_in_time_displaces_who_never_was() {
+    fn at_capacity_a_timely_relayer_replaces_one_with_no_score() {
         let mut received = Received::default();
         for relayer in 0..RELAYERS_MAX + 10 {
             received.note(NOW, &key(100), &key(relayer), 9);
@@ -439,32 +465,33 @@ mod tests {
     }
 
     #[test]
-    fn the_origin_silent_for_longest_is_forgotten_when_too_many_are_watched() {
+    fn at_capacity_the_longest_silent_origin_is_evicted() {
         let mut received = Received::default();
         let at = |span: usize| Now {
-            mono_us: SPAN.as_micros() as u64 * span as u64,
+            mono_us: TOUCH_INTERVAL.as_micros() as u64 * span as u64,
             ..NOW
         };
-        for origin in 0..WATCHED_MAX {
+        for origin in 0..TRACKED_ORIGINS_MAX {
             received.note(at(origin), &key(origin), &key(1), 0);
         }
-        received.note(at(WATCHED_MAX), &key(0), &key(1), 0);
-        received.note(at(WATCHED_MAX), &key(WATCHED_MAX), &key(1), 0);
-        assert_eq!(received.origins.len(), WATCHED_MAX);
+        received.note(at(TRACKED_ORIGINS_MAX), &key(0), &key(1), 0);
+        received.note(at(TRACKED_ORIGINS_MAX), &key(TRACKED_ORIGINS_MAX), &key(1), 0);
+        assert_eq!(received.origins.len(), TRACKED_ORIGINS_MAX);
         assert_eq!(relayers_len(&received, &key(0)), 1, "heard of again");
         assert_eq!(relayers_len(&received, &key(1)), 0, "forgotten");
     }
 
     #[test]
-    fn everything_full_is_within_the_stated_bytes() {
-        let (mut received, mut due) = (Received::default(), Due::default());
-        for origin in 0..WATCHED_MAX + 10 {
+    fn memory_at_capacity_is_within_the_stated_bound() {
+        let mut received = Received::default();
+        let mut due = PruneQueue::default();
+        for origin in 0..TRACKED_ORIGINS_MAX + 10 {
             for relayer in 0..RELAYERS_MAX + 5 {
                 received.note(NOW, &key(origin), &key(relayer), 9);
             }
         }
-        for number in 0..DUE_MAX + 10 {
-            due.note(key(number), key(number));
+        for number in 0..QUEUED_PRUNES_MAX + 10 {
+            due.push(key(number), key(number));
         }
         let held = received.held_bytes();
         assert!(
@@ -473,20 +500,20 @@ mod tests {
         );
         let held = due.held_bytes();
         assert!(
-            held <= DUE_BYTES_MAX && held > DUE_BYTES_MAX / 3,
-            "{held} of {DUE_BYTES_MAX}"
+            held <= PRUNE_QUEUE_BYTES_MAX && held > PRUNE_QUEUE_BYTES_MAX / 3,
+            "{held} of {PRUNE_QUEUE_BYTES_MAX}"
         );
     }
 
     #[test]
-    fn due_prunes_are_bounded_and_leave_in_messages_of_thirty_two() {
-        let mut due = Due::default();
-        for number in 0..DUE_MAX + 10 {
-            assert_eq!(due.note(key(number % 100), key(number)), number < DUE_MAX);
+    fn the_prune_queue_is_bounded_and_yields_32_origins_per_message() {
+        let mut due = PruneQueue::default();
+        for number in 0..QUEUED_PRUNES_MAX + 10 {
+            assert_eq!(due.push(key(number % 100), key(number)), number < QUEUED_PRUNES_MAX);
         }
         let mut origins = 0;
         let mut messages = 0;
-        while let Some((relayer, some)) = due.take() {
+        while let Some((relayer, some)) = due.pop() {
             assert!(!some.is_empty() && some.len() <= PRUNES_PER_MESSAGE);
             assert!(some.iter().all(|origin| {
                 let number = u64::from_be_bytes(*origin.as_array().first_chunk().expect("32 bytes"));
@@ -497,19 +524,19 @@ mod tests {
         }
         assert_eq!(
             (origins, messages),
-            (DUE_MAX, 300),
+            (QUEUED_PRUNES_MAX, 300),
             "82 or 81 origins of each of a hundred"
         );
         assert!(due.origins == 0);
     }
 
     /// How many values of origin 100 it takes until its relayers are found lossless, and whom it then prunes.
-    fn early_prunes(relayers: usize, is_brought: impl Fn(usize, u32) -> bool) -> Option<(u32, Vec<Pubkey>)> {
+    fn early_prunes(relayers: usize, is_delivered: impl Fn(usize, u32) -> bool) -> Option<(u32, Vec<Pubkey>)> {
         let mut received = Received::default();
-        for value in 1..FIRST_COPIES {
-            for (before, relayer) in (0..).zip((1..=relayers).filter(|relayer| is_brought(*relayer, value))) {
+        for value in 1..VALUES_PER_RANKING {
+            for (before, relayer) in (0..).zip((1..=relayers).filter(|relayer| is_delivered(*relayer, value))) {
                 received.note(NOW, &key(100), &key(relayer), before);
-                if before == 0 && received.record(&key(100)) == Record::Prunable {
+                if before == 0 && received.reliability(&key(100)) == Reliability::Prunable {
                     return Some((value, received.select_prunes(&key(100), 0, |_| 0)));
                 }
             }

@@ -1,6 +1,6 @@
 //! How much the table holds, and how much memory that takes.
 
-use super::{Filed, History, Origin, Place};
+use super::{Filed, History, KindAndIndex, Origin};
 use crate::wire::value::CrdsValue;
 use std::time::Duration;
 use sundog_types::{
@@ -8,64 +8,62 @@ use sundog_types::{
     bounded::{Recent, held_by},
 };
 
-/// Nodes whose values are kept: Agave's figure, several times the largest known cluster.
+/// How many origins the table holds: Agave's figure, several times the largest known cluster.
 pub const ORIGINS_MAX: usize = 8_192;
 
-/// Values kept of all nodes together. One node may have [`VALUES_PER_ORIGIN`]; this limit leaves 32 for each of
-/// [`ORIGINS_MAX`].
+/// How many values the table holds: 32 for each of [`ORIGINS_MAX`], though one origin may have [`VALUES_PER_ORIGIN`].
 pub(crate) const VALUES_MAX: usize = 262_144;
 
-/// Memory of the values themselves, in bytes. Typical values take about 1.2 kB decoded, so that `VALUES_MAX` is
-/// reached first. Values crafted to be large take many times that when decoded, and then this limit is reached first.
+/// The memory for the values themselves, in bytes. A typical decoded value takes about 1.2 kB, so `VALUES_MAX` is
+/// reached first. This limit is for crafted values, which can take many times as much.
 pub const BYTES_MAX: usize = 400_000_000;
 
-/// Labels that one node can have: 32 votes, 255 epoch slots, 512 chunks of duplicate proofs and one each of contact
-/// info, lowest slot, snapshot hashes and the two kinds of a restart. [`crate::check()`] lets no others through.
+/// How many labels one origin can have: 32 votes, 255 `EpochSlots`, 512 duplicate proof chunks, and one each of contact
+/// info, lowest slot, snapshot hashes and the two restart kinds. [`crate::check()`] rejects any other label.
 pub const VALUES_PER_ORIGIN: usize = 32 + 255 + 512 + 5;
 
-/// Values of a node without stake, once stakes are known: enough for its votes and whatever else such a node publishes.
-/// More are refused. Otherwise a few hundred nodes, which one machine can run, could fill the table with
-/// [`VALUES_PER_ORIGIN`] each, and keep out others without stake.
+/// How many values an unstaked origin may have once the stakes are known, which is enough for its votes and the rest.
+/// Without this limit, one machine could run a few hundred nodes with [`VALUES_PER_ORIGIN`] each, fill the table, and
+/// keep out other unstaked nodes.
 pub const UNSTAKED_VALUES_MAX: usize = 64;
 
-/// Hashes of values that left the table; they stay in pull filters so that the values do not come back at once. Full:
-/// the oldest is forgotten and its value may come back.
+/// How many hashes of purged values we keep in our pull filters, so that peers do not send those values back. The
+/// oldest is evicted, and its value may then return.
 pub(crate) const PURGED_MAX: usize = 65_536;
 
-/// Hashes of pulled values that were refused. Full: the oldest is forgotten and its value may be sent again.
+/// How many hashes of refused pulled values we keep. The oldest is evicted, and its value may then be sent again.
 pub(crate) const REFUSED_MAX: usize = 16_384;
 
 /// Bytes of memory that a table with the default limits takes at most.
 #[cfg(test)]
-pub(crate) const HELD_BYTES_MAX: usize = Limits::USUAL.held_bytes_max();
+pub(crate) const HELD_BYTES_MAX: usize = Limits::DEFAULT.held_bytes_max();
 
-/// Bytes of memory that one of our own values takes at most; they are not subject to the limits.
+/// The most memory that one of our own values takes, in bytes. They are exempt from the limits.
 const OWN_VALUE_BYTES: usize = 4_096;
 
 /// How much the table holds, and for how long.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Nodes, at most.
+    /// The most origins.
     pub origins: usize,
-    /// Values, at most.
+    /// The most values.
     pub values: usize,
-    /// Memory of the values themselves in bytes, at most.
+    /// The most memory for the values themselves, in bytes.
     pub bytes: usize,
-    /// How long the values of a silent node with stake are kept: about an epoch, at least
-    /// `UNSTAKED_LASTS`.
+    /// How long the values of a silent staked node are kept: about an epoch, and never less than an unstaked node's.
     pub staked_lasts: Duration,
 }
 
 impl Limits {
-    const USUAL: Self = Self {
+    const DEFAULT: Self = Self {
         origins: ORIGINS_MAX,
         values: VALUES_MAX,
         bytes: BYTES_MAX,
         staked_lasts: Duration::from_millis(432_000 * 400),
     };
 
-    /// Bytes of memory that a table with these limits takes at most: the values, our own values on top, the maps
-    /// through which they are found, and the hashes of others.
+    /// The most memory that a table with these limits takes, in bytes: peers' values, our own, the indexes, and the
+    /// hashes of purged and refused values.
     #[must_use]
     pub const fn held_bytes_max(&self) -> usize {
         self.bytes
@@ -76,20 +74,20 @@ impl Limits {
     }
 }
 
-/// Bytes that the table's maps take at most for so many nodes and values. Each node has a map of its own, which costs
-/// as much as five more values.
+/// The most memory that the table's indexes take for this many origins and values, in bytes. Each origin has its own
+/// map, which costs as much as five more values.
 pub(super) const fn maps_bytes(origins: usize, values: usize) -> usize {
-    // A hash map has a hash and a place for each entry, and up to as much room again.
+    // An `IndexMap` stores a hash and an index with each entry, and may have twice the capacity that it needs.
     2 * origins * size_of::<(Pubkey, Origin, [usize; 3])>()
         + held_by::<Pubkey, ()>(origins)
         + held_by::<(u64, Pubkey), ()>(origins)
-        + held_by::<Place, Filed>(values + 5 * origins)
+        + held_by::<KindAndIndex, Filed>(values + 5 * origins)
         + History::held_bytes_at(values)
         + held_by::<(u64, u64), CrdsValue>(values)
 }
 
 impl Default for Limits {
     fn default() -> Self {
-        Self::USUAL
+        Self::DEFAULT
     }
 }

@@ -1,12 +1,12 @@
-//! The table of all published values: the newest one for each label (protocol/gossip.md#table).
+//! The CRDS table, which holds the newest value for each label: Agave's `Crds` (protocol/gossip.md#table).
 //!
-//! ```text
-//!   origins   node -> last seen, kind and index -> value, when received, number
-//!   history   number -> value: what to push next
-//!   prefixes  the hash's first eight bytes, number -> value: pull filters and answers
-//! ```
+//! It has three indexes, which share one copy of each value:
 //!
-//! The three share one copy of each value.
+//! | index | key | used for |
+//! |---|---|---|
+//! | `origins` | origin, then kind and index | lookups and expiry |
+//! | `history` | insertion order | finding the values to push |
+//! | `prefixes` | the first eight bytes of the hash | building pull filters and responses |
 
 mod history;
 mod limits;
@@ -40,13 +40,13 @@ use sundog_types::{
 };
 
 /// How long hashes of values that left the table are kept.
-const PURGED_LASTS: Duration = Duration::from_secs(75);
+const PURGED_TIMEOUT: Duration = Duration::from_secs(75);
 
 /// How long hashes of refused values are kept.
-const REFUSED_LASTS: Duration = Duration::from_secs(20);
+const REFUSED_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// How long the values of a silent node without stake are kept, once stakes are known.
-pub(crate) const UNSTAKED_LASTS: Duration = Duration::from_secs(15);
+/// How long the values of a silent unstaked node are kept, once the stakes are known.
+pub(crate) const UNSTAKED_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Stakes by node, in lamports.
 pub type Stakes = Arc<BTreeMap<Pubkey, u64>>;
@@ -56,22 +56,31 @@ pub type Stakes = Arc<BTreeMap<Pubkey, u64>>;
 #[doc(alias = "VersionedCrdsValue")]
 pub struct Filed {
     pub value: CrdsValue,
-    /// When it was taken in.
+    /// When it was inserted.
     pub received: Now,
+    /// Its number in the insertion order.
     order: u64,
-    /// What the value holds in memory, which takes a while to add up.
+    /// The value's [`CrdsValue::held_bytes`], which is slow to compute.
     bytes: usize,
-    /// The first four bytes of the relayer that pushed it first, and how many copies were pushed.
-    pushed: (u32, u8),
+    pushed: PushedCopies,
 }
 
-/// Where a node's value is: its kind and index.
-type Place = (Kind, u16);
+/// The copies of one value that peers have pushed to us.
+#[derive(Clone, Copy, Debug, Default)]
+struct PushedCopies {
+    /// The first four bytes of the first relayer's identity.
+    first_relayer: u32,
+    count: u8,
+}
+
+/// A label without its origin.
+type KindAndIndex = (Kind, u16);
 
 /// A node that has values in the table.
 #[derive(Clone, Debug)]
 struct Origin {
-    values: BTreeMap<Place, Filed>,
+    values: BTreeMap<KindAndIndex, Filed>,
+    /// When we last had evidence that the node is alive.
     seen: Now,
 }
 
@@ -90,14 +99,16 @@ pub struct Table {
     limits: Limits,
     stakes: Stakes,
     origins: IndexMap<Pubkey, Origin>,
-    /// The same nodes, sorted.
+    /// The keys of `origins`, sorted.
     ascending: BTreeSet<Pubkey>,
-    /// All nodes but ourselves, in the order of eviction.
+    /// Every origin but us, with its stake, in the order of eviction.
     by_stake: BTreeSet<(u64, Pubkey)>,
     history: History,
+    /// Keyed by hash prefix, and by insertion order in case two prefixes collide.
     prefixes: BTreeMap<(u64, u64), CrdsValue>,
-    /// Oldest first.
+    /// The hashes of values that were replaced, evicted or expired, oldest first.
     purged: VecDeque<(Now, Hash)>,
+    /// The hashes of pulled values that we did not insert. Agave: `failed_inserts`.
     refused: Recent<Hash, ()>,
     /// Memory of the values themselves.
     bytes: usize,
@@ -125,15 +136,15 @@ impl Table {
         }
     }
 
-    /// What would happen to a value if it were offered, judged by the present one with its label. Never
-    /// [`Offered::Full`].
+    /// Compares a value with the current one under its label, without inserting it. This ignores the limits, so it
+    /// never returns [`Offered::Full`].
     #[must_use]
     pub fn compare(&self, now: Now, value: &CrdsValue) -> Offered {
         Offered::compare(now, value, self.get(&value.label()).map(|stored| &stored.value))
     }
 
-    /// Takes a value in if it is newer than the one that is kept. A value of a node with less stake never displaces one
-    /// of a node with as much or more.
+    /// Inserts a value if it is newer than the current one under its label. To make room, it evicts only origins with
+    /// less stake than the value's.
     pub fn offer(&mut self, now: Now, value: CrdsValue) -> Offered {
         let Label {
             origin: node,
@@ -146,36 +157,47 @@ impl Table {
         if !outcome.is_taken() {
             return outcome;
         }
+
+        let is_new_origin = known.is_none();
+        let is_new_label = old.is_none();
         let bytes = value.held_bytes();
         let need = Need {
-            origins: usize::from(known.is_none()),
-            values: usize::from(old.is_none()),
+            origins: usize::from(is_new_origin),
+            values: usize::from(is_new_label),
             bytes: bytes.saturating_sub(old.map_or(0, |stored| stored.bytes)),
         };
-        if (old.is_none() && self.has_enough_values(&node)) || !self.make_room(now, &node, need) {
+        if is_new_label && self.is_at_unstaked_limit(&node) {
             return Offered::Full;
         }
+        if !self.make_room(now, &node, need) {
+            return Offered::Full;
+        }
+
         let order = self.history.push(value.clone());
         self.bytes += bytes;
         self.prefixes.insert((hash_prefix(value.hash()), order), value.clone());
-        if need.origins > 0 {
+        if is_new_origin {
             self.ascending.insert(node);
-            self.by_stake
-                .extend((node != self.me).then_some((self.stake(&node), node)));
+            if node != self.me {
+                self.by_stake.insert((self.stake(&node), node));
+            }
         }
+
         let origin = self.origins.entry(node).or_insert_with(|| Origin {
             values: BTreeMap::new(),
             seen: now,
         });
+        // The contact info is a node's heartbeat, so it keeps the node's other values from expiring.
         if kind == Kind::ContactInfo {
             origin.seen = now;
         }
+
         let stored = Filed {
             value,
             received: now,
             order,
             bytes,
-            pushed: (0, 0),
+            pushed: PushedCopies::default(),
         };
         if let Some(old) = origin.values.insert((kind, index), stored) {
             self.forget_value(now, &old);
@@ -183,17 +205,17 @@ impl Table {
         outcome
     }
 
-    /// Whether a node without stake has as many values as it may have.
-    fn has_enough_values(&self, node: &Pubkey) -> bool {
-        let limited = *node != self.me && self.is_unstaked(node);
-        limited
-            && self
-                .origins
-                .get(node)
-                .is_some_and(|origin| origin.values.len() >= UNSTAKED_VALUES_MAX)
+    /// Whether another node is unstaked, and has as many values as it may have.
+    fn is_at_unstaked_limit(&self, node: &Pubkey) -> bool {
+        if *node == self.me || !self.is_unstaked(node) {
+            return false;
+        }
+        self.origins
+            .get(node)
+            .is_some_and(|origin| origin.values.len() >= UNSTAKED_VALUES_MAX)
     }
 
-    /// Forgets a value that its node does not have any more, except for its hash.
+    /// Removes a value from the other indexes after it has left `origins`, and remembers its hash as purged.
     fn forget_value(&mut self, now: Now, stored: &Filed) {
         let hash = stored.value.hash();
         self.history.remove(stored.order);
@@ -205,11 +227,11 @@ impl Table {
         self.purged.push_back((now, *hash));
     }
 
-    fn remove(&mut self, now: Now, node: &Pubkey, place: &Place) {
+    fn remove(&mut self, now: Now, node: &Pubkey, key: &KindAndIndex) {
         let Some(origin) = self.origins.get_mut(node) else {
             return;
         };
-        let removed = origin.values.remove(place);
+        let removed = origin.values.remove(key);
         if origin.values.is_empty() {
             self.origins.swap_remove(node);
             self.ascending.remove(node);
@@ -242,11 +264,13 @@ impl Table {
     }
 
     fn evict(&mut self, now: Now, node: &Pubkey) {
-        let places: Vec<Place> = self
+        let keys: Vec<KindAndIndex> = self
             .values_of(node)
             .map(|(label, _)| (label.kind, label.index))
             .collect();
-        places.iter().for_each(|place| self.remove(now, node, place));
+        for key in &keys {
+            self.remove(now, node, key);
+        }
         self.evicted += 1;
     }
 
@@ -272,40 +296,45 @@ impl Table {
         }
     }
 
-    /// How long the values of a silent node are kept: our own for ever. While no stakes are known, those of all nodes
-    /// are kept for the long time.
+    /// How long the values of a silent node are kept. Ours never expire, and until the stakes are known, every node
+    /// counts as staked.
     #[must_use]
     pub fn lasts(&self, node: &Pubkey) -> Duration {
         if *node == self.me {
             Duration::MAX
         } else if self.is_unstaked(node) {
-            UNSTAKED_LASTS
+            UNSTAKED_TIMEOUT
         } else {
-            self.limits.staked_lasts.max(UNSTAKED_LASTS)
+            self.limits.staked_lasts.max(UNSTAKED_TIMEOUT)
         }
     }
 
-    /// Drops the values of nodes that fell silent, and forgets old hashes. Returns how many values were dropped.
+    /// Removes the values of nodes that have gone silent, and forgets old hashes. Returns how many values it removed.
     pub fn expire(&mut self, now: Now) -> usize {
-        let mut old = Vec::new();
+        let mut expired = Vec::new();
         for (node, origin) in &self.origins {
-            let lasts = self.lasts(node);
-            if now.since(origin.seen) >= lasts {
-                let silent = origin
-                    .values
-                    .iter()
-                    .filter(|(_, stored)| now.since(stored.received) >= lasts);
-                old.extend(silent.map(|(place, _)| (*node, *place)));
+            let timeout = self.lasts(node);
+            if now.since(origin.seen) < timeout {
+                continue;
+            }
+            for (key, stored) in &origin.values {
+                if now.since(stored.received) >= timeout {
+                    expired.push((*node, *key));
+                }
             }
         }
-        old.iter().for_each(|(node, place)| self.remove(now, node, place));
-        while self
-            .purged
-            .pop_front_if(|(left, _)| !left.reached(before(now, PURGED_LASTS)))
-            .is_some()
-        {}
-        self.refused.forget_before(before(now, REFUSED_LASTS));
-        old.len()
+        for (node, key) in &expired {
+            self.remove(now, node, key);
+        }
+
+        let cutoff = before(now, PURGED_TIMEOUT);
+        while let Some((purged_at, _)) = self.purged.front()
+            && !purged_at.reached(cutoff)
+        {
+            self.purged.pop_front();
+        }
+        self.refused.forget_before(before(now, REFUSED_TIMEOUT));
+        expired.len()
     }
 
     /// Sets the stakes of the epoch.
@@ -321,7 +350,7 @@ impl Table {
         self.stakes.get(node).copied().unwrap_or(0)
     }
 
-    /// Whether a node has no stake. While no stakes are known, nobody counts as such.
+    /// Whether a node is known to have no stake. This is `false` for every node until the stakes are known.
     #[must_use]
     pub(crate) fn is_unstaked(&self, node: &Pubkey) -> bool {
         !self.stakes.is_empty() && self.stake(node) == 0
@@ -336,29 +365,24 @@ impl Table {
     /// The contact info of a node.
     #[must_use]
     pub fn contact(&self, node: &Pubkey) -> Option<&ContactInfo> {
-        self.get(&Label {
-            origin: *node,
-            kind: Kind::ContactInfo,
-            index: 0,
-        })?
-        .value
-        .contact()
+        self.contact_entry(node)?.value.contact()
     }
 
     /// When the newest contact info of a node arrived.
     #[must_use]
     pub fn contact_received(&self, node: &Pubkey) -> Option<Now> {
-        Some(
-            self.get(&Label {
-                origin: *node,
-                kind: Kind::ContactInfo,
-                index: 0,
-            })?
-            .received,
-        )
+        Some(self.contact_entry(node)?.received)
     }
 
-    /// The lowest slot of which a node has shreds, by its own account; 0 if it has published none.
+    fn contact_entry(&self, node: &Pubkey) -> Option<&Filed> {
+        self.get(&Label {
+            origin: *node,
+            kind: Kind::ContactInfo,
+            index: 0,
+        })
+    }
+
+    /// The lowest slot that a node claims to have shreds for, or 0 if it has published none.
     #[must_use]
     pub fn lowest_slot(&self, node: &Pubkey) -> Slot {
         let stored = self.get(&Label {
@@ -372,8 +396,8 @@ impl Table {
         }
     }
 
-    /// Counts a pushed copy of the value with this label. Returns how many came before. A repeated copy from the first
-    /// relayer is not counted and gets the largest number, so that nobody gains by sending a value twice.
+    /// Counts a pushed copy of the value with this label, and returns how many came before it. A repeated copy from the
+    /// first relayer is not counted and gets `u8::MAX`, so that it cannot also score as the second.
     pub(crate) fn count_copy(&mut self, label: &Label, relayer: &Pubkey) -> u8 {
         let origin = self.origins.get_mut(&label.origin);
         let Some(stored) = origin.and_then(|origin| origin.values.get_mut(&(label.kind, label.index))) else {
@@ -381,15 +405,18 @@ impl Table {
         };
         let (head, _) = relayer.as_array().split_first_chunk::<4>().expect("a key has 32 bytes");
         let relayer = u32::from_le_bytes(*head);
-        let (first, copies) = stored.pushed;
-        if copies > 0 && first == relayer {
+
+        let earlier_copies = stored.pushed.count;
+        if earlier_copies == 0 {
+            stored.pushed.first_relayer = relayer;
+        } else if stored.pushed.first_relayer == relayer {
             return u8::MAX;
         }
-        stored.pushed = (if copies == 0 { relayer } else { first }, copies.saturating_add(1));
-        copies
+        stored.pushed.count = earlier_copies.saturating_add(1);
+        earlier_copies
     }
 
-    /// When a node last gave a sign of life.
+    /// When we last had evidence that a node is alive. Returns `None` if it has no values in the table.
     #[must_use]
     pub fn seen(&self, node: &Pubkey) -> Option<Now> {
         self.origins.get(node).map(|origin| origin.seen)
@@ -406,12 +433,12 @@ impl Table {
         self.ascending.iter()
     }
 
-    /// Values taken in since position `order` of the history, oldest first.
+    /// The values from number `order` on in the insertion order, each with its number.
     pub fn since(&self, order: u64) -> impl Iterator<Item = (u64, &CrdsValue)> {
         self.history.since(order)
     }
 
-    /// The position in the history that the next value will have.
+    /// The number that the next value will have in the insertion order.
     #[must_use]
     pub const fn next_order(&self) -> u64 {
         self.history.next()
@@ -423,13 +450,15 @@ impl Table {
         self.prefixes.range((low, 0)..=(high, u64::MAX)).map(|(_, value)| value)
     }
 
-    /// Hashes of all values that are kept, that left recently, or that were refused recently.
+    /// The hashes that our pull filters cover: of all values in the table, and of recently purged or refused ones.
     pub fn hashes(&self) -> impl Iterator<Item = &Hash> {
-        self.since(0).map(|(_, value)| value.hash()).chain(self.gone())
+        self.since(0)
+            .map(|(_, value)| value.hash())
+            .chain(self.purged_and_refused())
     }
 
-    /// Hashes of values that left recently or were refused recently.
-    pub(crate) fn gone(&self) -> impl Iterator<Item = &Hash> {
+    /// The hashes of recently purged or refused values.
+    pub(crate) fn purged_and_refused(&self) -> impl Iterator<Item = &Hash> {
         self.purged.iter().map(|(_, hash)| hash).chain(self.refused.keys())
     }
 
@@ -451,8 +480,8 @@ impl Table {
         self.len() == 0
     }
 
-    /// Checks that the indexes agree and that the limits hold. Each change updates every index, so comparing their sizes
-    /// finds a missed update at once.
+    /// Checks that the indexes agree and that the limits hold. Each change updates every index, so comparing their
+    /// sizes finds a missed update at once.
     pub(crate) fn check_invariants(&self) {
         let origins = self.origins.len();
         assert_eq!(

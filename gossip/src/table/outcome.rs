@@ -7,11 +7,11 @@ use crate::{
 use std::time::Duration;
 use sundog_types::Now;
 
-/// Values whose wallclock is further from ours than this are neither accepted from pushes nor passed on.
+/// A value whose wallclock is further than this from ours is neither accepted from a push nor relayed.
 pub(crate) const FRESH_FOR: Duration = Duration::from_secs(15);
 
-/// One second more than the limit for passing values on, since a node may publish that far ahead of its clock to
-/// supersede values of an earlier run.
+/// One second more than [`FRESH_FOR`], because a node may sign that far ahead of its clock to supersede the values of
+/// an earlier run.
 const FUTURE_MS: u64 = FRESH_FOR.saturating_add(Duration::from_secs(1)).as_millis() as u64;
 
 /// Whether two wallclocks in milliseconds are no more than [`FRESH_FOR`] apart.
@@ -20,8 +20,8 @@ pub(crate) fn is_fresh(wallclock: u64, unix_ms: u64) -> bool {
     u128::from(wallclock.abs_diff(unix_ms)) <= FRESH_FOR.as_millis()
 }
 
-/// Whether a wallclock is so far ahead that nobody would pass the value on: either its origin's clock was wrong then,
-/// or ours is now.
+/// Whether a wallclock is so far ahead that no node would relay the value. Either its origin's clock was wrong, or ours
+/// is.
 #[must_use]
 pub(crate) const fn is_from_the_future(now: Now, wallclock: u64) -> bool {
     wallclock > now.unix_ms.saturating_add(FUTURE_MS)
@@ -30,21 +30,22 @@ pub(crate) const fn is_from_the_future(now: Now, wallclock: u64) -> bool {
 /// What happened to an offered value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Offered {
-    /// Taken: the first value with its label.
+    /// Inserted as the first value with its label.
     New,
-    /// Taken: it replaced an older one with its label, whose hash stays in the pull filters for a while.
+    /// Inserted over an older value, whose hash stays in our pull filters for a while.
     Newer,
-    /// Not taken: it is the same value as the one that is kept.
+    /// Rejected, because the table has this very value.
     Duplicate,
-    /// Not taken: the value kept under its label is newer. A contact info is newer than one of an earlier start of its
-    /// node. Among those of the same start, and among other values, the later wallclock is newer; if the wallclocks are
-    /// equal, the greater hash is, so that all nodes keep the same value. Whatever `is_from_the_future` counts as
-    /// older than anything that is not: its origin's clock has been corrected since.
+    /// Rejected, because the table has a newer value with its label.
+    ///
+    /// A contact info from a later instance is always newer. Otherwise, the later wallclock wins, and then the greater
+    /// hash, so that all nodes keep the same value. A wallclock that is far in the future loses to any that is not,
+    /// because the origin's clock has been corrected since.
     Stale,
-    /// Not taken: the table is full, and no node in it has less stake than this value's origin; or the origin has no
-    /// stake and already has as many values as such a node may have.
+    /// Rejected, because the table is full and has no origin with less stake, or because an unstaked origin has too
+    /// many values.
     Full,
-    /// Not taken: its kind is retired. [`crate::check()`] drops such values earlier.
+    /// Rejected, because its kind is retired. [`crate::check()`] drops these values earlier.
     Retired,
 }
 
@@ -84,7 +85,7 @@ impl Offered {
     }
 }
 
-/// The rank of a value: of two values with one label the one with the greater rank is newer.
+/// Of two values with the same label, the one with the greater rank is newer. [`Offered::Stale`] gives the rules.
 fn rank(now: Now, value: &CrdsValue) -> (u64, bool, u64, &[u8]) {
     let outset = value.contact().map_or(0, |contact| contact.outset);
     let wallclock = value.wallclock();

@@ -121,14 +121,16 @@ const CONTACT: (Kind, u32) = (Kind::ContactInfo, 0);
 proptest! {
     /// Compares the table with the simplest model of it: a map of values by label.
     #[test]
-    fn it_finds_in_every_order_what_a_plain_map_would_hold(
+    fn every_index_agrees_with_a_plain_map(
         steps in prop::collection::vec((0..6u32, 0..5u32, 0..6u64, 0..20u64), 1..300),
     ) {
         let kinds = [CONTACT, (Kind::Vote, 0), (Kind::Vote, 31), (Kind::LowestSlot, 0), (Kind::EpochSlots, 9)];
         let mut table = Table::new(node(0), Limits::default());
         table.set_stakes(stakes(&[(1, 5)]));
         let mut model: BTreeMap<Label, (CrdsValue, Now)> = BTreeMap::new();
-        let (mut seen, mut now, mut history) = (BTreeMap::new(), START, Vec::new());
+        let mut seen = BTreeMap::new();
+        let mut now = START;
+        let mut history = Vec::new();
         for (number, kind, wallclock, wait) in steps {
             now = now.after(Duration::from_millis(wait * 100));
             let value = value(number, kinds[kind as usize], wallclock);
@@ -148,7 +150,7 @@ proptest! {
             }
             let silent = |label: &Label, at: Now| {
                 let unstaked = label.origin != node(0) && label.origin != node(1);
-                unstaked && now.since(seen[&label.origin]).min(now.since(at)) >= UNSTAKED_LASTS
+                unstaked && now.since(seen[&label.origin]).min(now.since(at)) >= UNSTAKED_TIMEOUT
             };
             model.retain(|label, (_, at)| !silent(label, *at));
             table.expire(now);
@@ -177,7 +179,7 @@ proptest! {
     }
 
     #[test]
-    fn nobody_with_less_stake_displaces_anybody_with_as_much(
+    fn an_origin_is_evicted_only_for_one_with_more_stake(
         steps in prop::collection::vec((0..12u32, 0..4u32), 1..200),
         stake in prop::collection::vec(0..4u64, 12),
         bytes in 1_500..20_000usize,
@@ -205,7 +207,7 @@ proptest! {
 }
 
 #[test]
-fn a_full_table_takes_no_more_memory_than_it_says() {
+fn a_full_table_is_within_the_stated_memory_bound() {
     let mut table = Table::new(node(0), Limits::default());
     let number_of = |count: usize| u32::try_from(count).expect("small");
     let per_node = number_of(VALUES_MAX / ORIGINS_MAX);
@@ -230,7 +232,7 @@ fn a_full_table_takes_no_more_memory_than_it_says() {
         (table.len(), table.origins().count()),
         (VALUES_MAX + 255, ORIGINS_MAX + 1)
     );
-    // Replaced values fill the memory of hashes, and the history is swept.
+    // Replacing values fills the list of purged hashes, and compacts the history.
     for number in 1..=number_of(ORIGINS_MAX) / 2 {
         for index in 0..per_node {
             assert_eq!(
@@ -251,12 +253,12 @@ fn a_full_table_takes_no_more_memory_than_it_says() {
     const { assert!(HELD_BYTES_MAX < 600_000_000) };
     let after = START.after(Limits::default().staked_lasts);
     assert_eq!(table.expire(after), VALUES_MAX);
-    table.expire(after.after(PURGED_LASTS + Duration::from_secs(1)));
+    table.expire(after.after(PURGED_TIMEOUT + Duration::from_secs(1)));
     assert_eq!((table.len(), table.hashes_len()), (255, 255));
 }
 
 #[test]
-fn values_made_to_be_large_in_memory_meet_the_limit_of_bytes() {
+fn values_crafted_to_be_large_in_memory_hit_the_byte_limit() {
     let large = |number: u32, index| {
         let mut data = CrdsData::Vote(index, vote(220));
         data.restamp(node(number), 1);
@@ -302,9 +304,9 @@ fn values_made_to_be_large_in_memory_meet_the_limit_of_bytes() {
     assert_eq!(
         table.offer(START, large(1, 0)),
         Offered::Full,
-        "what has as much stake leaves too little room"
+        "an origin with equal stake is not evicted"
     );
-    assert_eq!(table.origins().count(), 2, "those without stake made room all the same");
+    assert_eq!(table.origins().count(), 2, "the unstaked origins were evicted anyway");
     assert_eq!(
         table.offer(START, self::value(1, (Kind::Vote, 0), 0)),
         Offered::Duplicate
@@ -312,7 +314,7 @@ fn values_made_to_be_large_in_memory_meet_the_limit_of_bytes() {
 }
 
 #[test]
-fn who_is_silent_is_forgotten_by_stake_and_never_we_ourselves() {
+fn silent_origins_expire_by_stake_and_our_values_never_do() {
     let seconds = |count| START.after(Duration::from_secs(count));
     let filled = |stake: &[(u32, u64)]| {
         let limits = Limits {
@@ -337,7 +339,7 @@ fn who_is_silent_is_forgotten_by_stake_and_never_we_ourselves() {
     assert_eq!(
         (table.expire(seconds(99)), table.expire(seconds(100))),
         (0, 4),
-        "nobody can be told apart"
+        "without stakes, every node counts as staked"
     );
     let limits = Limits {
         staked_lasts: Duration::from_secs(1),
@@ -345,13 +347,13 @@ fn who_is_silent_is_forgotten_by_stake_and_never_we_ourselves() {
     };
     assert_eq!(
         Table::new(node(0), limits).lasts(&node(1)),
-        UNSTAKED_LASTS,
-        "an epoch shorter than that"
+        UNSTAKED_TIMEOUT,
+        "a short epoch does not shorten the timeout"
     );
 }
 
 #[test]
-fn a_renewed_contact_info_keeps_all_that_its_node_said_and_a_vote_only_itself() {
+fn a_new_contact_info_keeps_its_origins_other_values_alive_but_a_vote_does_not() {
     let seconds = |count| START.after(Duration::from_secs(count));
     let mut table = Table::new(node(0), Limits::default());
     table.set_stakes(stakes(&[(9, 1)]));
@@ -368,7 +370,7 @@ fn a_renewed_contact_info_keeps_all_that_its_node_said_and_a_vote_only_itself() 
 }
 
 #[test]
-fn hashes_of_what_left_are_kept_longer_than_those_of_what_was_refused() {
+fn purged_hashes_are_kept_longer_than_refused_ones() {
     let seconds = |count| START.after(Duration::from_secs(count));
     let mut table = Table::new(node(0), Limits::default());
     table.offer(START, value(1, CONTACT, 1));
@@ -405,7 +407,9 @@ fn retired_kinds_are_not_kept_and_each_refusal_has_its_reason() {
 #[test]
 fn a_missed_index_update_violates_an_invariant() {
     let corruptions: [fn(&mut Table); 4] = [
-        |table| drop(table.prefixes.pop_first()),
+        |table| {
+            table.prefixes.pop_first();
+        },
         |table| table.ascending.clear(),
         |table| table.by_stake.clear(),
         |table| table.bytes = 0,

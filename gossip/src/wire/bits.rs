@@ -40,27 +40,27 @@ impl<const BLOCK: usize> BitVec<BLOCK> {
         self.bits == 0
     }
 
-    /// Whether bit `place` is set; bits beyond the end count as clear.
+    /// Whether bit `index` is set; bits beyond the end count as clear.
     #[must_use]
-    pub fn get(&self, place: u64) -> bool {
-        let byte = usize::try_from(place / 8).ok().and_then(|at| self.bytes.get(at));
-        place < self.bits && byte.is_some_and(|byte| byte >> (place % 8) & 1 == 1)
+    pub fn get(&self, index: u64) -> bool {
+        let byte = usize::try_from(index / 8).ok().and_then(|at| self.bytes.get(at));
+        index < self.bits && byte.is_some_and(|byte| (byte >> (index % 8)) & 1 == 1)
     }
 
-    /// Sets bit `place`. Returns whether it was clear before.
+    /// Sets bit `index`. Returns whether it was clear before.
     ///
     /// # Panics
-    /// If there is no such bit: callers must reduce the place modulo the length first.
-    pub fn set(&mut self, place: u64) -> bool {
-        assert!(place < self.bits, "bit {place} of {}", self.bits);
-        let clear = !self.get(place);
-        self.bytes[usize::try_from(place / 8).expect("bytes are in memory")] |= 1 << (place % 8);
-        clear
+    /// If there is no such bit: callers must reduce the index modulo the length first.
+    pub fn set(&mut self, index: u64) -> bool {
+        assert!(index < self.bits, "bit {index} of {}", self.bits);
+        let was_clear = !self.get(index);
+        self.bytes[usize::try_from(index / 8).expect("bytes are in memory")] |= 1 << (index % 8);
+        was_clear
     }
 
-    /// The places of the set bits, ascending.
+    /// The indexes of the set bits, ascending.
     pub fn ones(&self) -> impl Iterator<Item = u64> + '_ {
-        (0..self.bits).filter(|&place| self.get(place))
+        (0..self.bits).filter(|&index| self.get(index))
     }
 
     /// The bytes of the blocks.
@@ -70,25 +70,24 @@ impl<const BLOCK: usize> BitVec<BLOCK> {
     }
 }
 
-/// It is refused if blocks are announced but missing, or if there are more bits than the blocks hold.
+/// Decoding fails if blocks are announced but missing, or if there are more bits than the blocks hold.
 impl<const BLOCK: usize> Wire for BitVec<BLOCK> {
     fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let mut bytes = Vec::new();
         if reader.flag()? {
-            let blocks = usize::try_from(reader.u64()?)
-                .ok()
-                .and_then(|blocks| blocks.checked_mul(BLOCK));
-            bytes = reader.bytes(blocks.ok_or(ReadError::Truncated)?)?.to_vec();
+            let blocks = usize::try_from(reader.u64()?).map_err(|_| ReadError::Truncated)?;
+            let length = blocks.checked_mul(BLOCK).ok_or(ReadError::Truncated)?;
+            bytes = reader.bytes(length)?.to_vec();
             if bytes.is_empty() {
                 return Err(DecodeError::Bits);
             }
         }
+
         let bits = reader.u64()?;
-        if bits <= bytes.len() as u64 * 8 {
-            Ok(Self { bytes, bits })
-        } else {
-            Err(DecodeError::Bits)
+        if bits > bytes.len() as u64 * 8 {
+            return Err(DecodeError::Bits);
         }
+        Ok(Self { bytes, bits })
     }
 
     fn write(&self, out: &mut Vec<u8>) {

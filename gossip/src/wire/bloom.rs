@@ -4,9 +4,9 @@ use super::{bits::BitVec, codec::layout};
 use rand::RngCore;
 use sundog_types::Hash;
 
-/// Keys of a new filter. Agave chooses the length that `FALSE_POSITIVES` asks for, and then the number of
-/// keys nearest to the best for that length, which is 3.3 for any number of items. (The 8 in its sources only decides
-/// how many items it puts in a datagram.)
+/// How many keys a new filter has. Agave sizes a filter for its false positive rate, and then rounds the optimal number
+/// of keys for that size, which is 3.3 for any number of items. The 8 in its sources only decides how many items it
+/// puts into a datagram.
 pub const KEYS: usize = 3;
 
 /// The rate of false positives that a filter may have.
@@ -31,7 +31,7 @@ pub fn fnv(key: u64, hash: &Hash) -> u64 {
     state
 }
 
-/// The same for several keys. Each step waits for the one before, so that a processor does several at once.
+/// [`fnv`] for several keys. Each step depends on the previous one, so interleaving the keys lets the CPU overlap them.
 fn fnv_of<const N: usize>(mut states: [u64; N], hash: &Hash) -> [u64; N] {
     for byte in hash.as_bytes() {
         for state in &mut states {
@@ -83,19 +83,25 @@ impl Bloom {
     /// Adds a hash.
     pub fn add(&mut self, hash: &Hash) {
         let Self { keys, bits, ones } = self;
-        let mut set = |state: u64| *ones += u64::from(bits.set(state % bits.len()));
-        let (several, rest) = keys.as_chunks::<KEYS>();
-        several.iter().flat_map(|keys| fnv_of(*keys, hash)).for_each(&mut set);
-        rest.iter().for_each(|key| set(fnv(*key, hash)));
+        let mut set_bit = |state: u64| *ones += u64::from(bits.set(state % bits.len()));
+        let (key_groups, other_keys) = keys.as_chunks::<KEYS>();
+        for group in key_groups {
+            for state in fnv_of(*group, hash) {
+                set_bit(state);
+            }
+        }
+        for key in other_keys {
+            set_bit(fnv(*key, hash));
+        }
     }
 
     /// Whether the filter contains the hash, or seems to. Without keys it contains every hash.
     #[must_use]
     pub fn contains(&self, hash: &Hash) -> bool {
-        let holds = |state: &u64| self.bits.get(state % self.bits.len());
-        let (several, rest) = self.keys.as_chunks::<KEYS>();
-        several.iter().all(|keys| fnv_of(*keys, hash).iter().all(holds))
-            && rest.iter().all(|key| holds(&fnv(*key, hash)))
+        let is_set = |state: &u64| self.bits.get(state % self.bits.len());
+        let (key_groups, other_keys) = self.keys.as_chunks::<KEYS>();
+        key_groups.iter().all(|group| fnv_of(*group, hash).iter().all(is_set))
+            && other_keys.iter().all(|key| is_set(&fnv(*key, hash)))
     }
 
     /// The keys.
@@ -113,7 +119,12 @@ impl Bloom {
     /// Bytes that a fresh filter takes on the wire.
     #[must_use]
     pub(crate) fn wire_len(bits: u32) -> usize {
-        8 + KEYS * 8 + 1 + 8 + 8 * usize::try_from(bits.div_ceil(64)).expect("small") + 8 + 8
+        let words = usize::try_from(bits.div_ceil(64)).expect("small");
+        let keys_bytes = 8 + KEYS * 8;
+        // A flag, the number of words, the words and the number of bits.
+        let bit_vector_bytes = 1 + 8 + 8 * words + 8;
+        let ones_bytes = 8;
+        keys_bytes + bit_vector_bytes + ones_bytes
     }
 }
 
@@ -124,7 +135,7 @@ mod tests {
     use rand_chacha::ChaCha8Rng;
 
     #[test]
-    fn a_full_filter_lies_about_one_hash_in_ten_and_denies_none_that_it_holds() {
+    fn a_full_filter_has_ten_percent_false_positives_and_no_false_negatives() {
         let mut rng = ChaCha8Rng::from_seed([7; 32]);
         let hash = |number: u64| {
             let mut bytes = [0; 32];
@@ -134,11 +145,13 @@ mod tests {
         let items = Bloom::capacity(7_000);
         let mut bloom = Bloom::random(items, &mut rng);
         assert!(bloom.bits().len() <= 7_000 && bloom.bits().len() > 6_990);
-        (0..items as u64).for_each(|number| bloom.add(&hash(number)));
+        for number in 0..items as u64 {
+            bloom.add(&hash(number));
+        }
         assert!((0..items as u64).all(|number| bloom.contains(&hash(number))));
-        let lies = (1 << 40..(1 << 40) + 10_000)
+        let false_positives = (1 << 40..(1 << 40) + 10_000)
             .filter(|number| bloom.contains(&hash(*number)))
             .count();
-        assert!((800..1_200).contains(&lies), "{lies} of 10000");
+        assert!((800..1_200).contains(&false_positives), "{false_positives} of 10000");
     }
 }

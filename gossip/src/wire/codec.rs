@@ -27,15 +27,15 @@ pub enum DecodeError {
     NotAVote,
 }
 
-/// What a gossip message consists of.
+/// A type with a gossip wire encoding.
 pub trait Wire: Sized {
-    /// Reads one.
+    /// Decodes a value from the next bytes.
     ///
     /// # Errors
-    /// [`DecodeError`] when the next bytes are not one.
+    /// [`DecodeError`] if they are not a valid encoding.
     fn read(reader: &mut read::Reader<'_>) -> Result<Self, DecodeError>;
 
-    /// Appends it to a message.
+    /// Appends the encoding to `out`.
     fn write(&self, out: &mut Vec<u8>);
 }
 
@@ -82,7 +82,7 @@ layout!(enum IpAddr { 0 = V4(ip), 1 = V6(ip) });
 layout!(struct Ping { from, token, signature });
 layout!(struct Pong { from, hash, signature });
 
-/// Implements [`Wire`] for what always takes the same number of bytes.
+/// Implements [`Wire`] for types of a fixed size.
 macro_rules! fixed {
     ($($type:ty: $from:ident, $to:ident;)*) => {$(
         impl Wire for $type {
@@ -110,7 +110,7 @@ fixed! {
     Ipv6Addr: from, octets;
 }
 
-/// Its count as a `u64`, then the items.
+/// A vector is encoded as its length in a `u64`, followed by the items.
 impl<T: Wire> Wire for Vec<T> {
     fn read(reader: &mut read::Reader<'_>) -> Result<Self, DecodeError> {
         let count = reader.u64()?;
@@ -119,7 +119,9 @@ impl<T: Wire> Wire for Vec<T> {
 
     fn write(&self, out: &mut Vec<u8>) {
         (self.len() as u64).write(out);
-        self.iter().for_each(|item| item.write(out));
+        for item in self {
+            item.write(out);
+        }
     }
 }
 

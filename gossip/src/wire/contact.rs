@@ -50,27 +50,37 @@ impl ContactInfo {
         sockets: &Addresses,
         mut alpenglow: Option<SocketAddr>,
     ) -> Self {
+        // `by_key` lends the fields mutably, so it needs a copy.
         let mut given = *sockets;
         let keyed = (0u8..).zip(by_key(&mut given)).chain([(ALPENGLOW_KEY, &mut alpenglow)]);
-        let mut listed: Vec<(u16, u8, IpAddr)> = keyed
-            .filter_map(|(key, socket)| socket.filter(usable).map(|socket| (socket.port(), key, socket.ip())))
-            .collect();
-        listed.compact_sort();
-        let (mut addresses, mut sockets, mut last) = (Vec::new(), Vec::new(), 0);
-        for (port, key, ip) in listed {
-            let known = addresses.iter().position(|known| *known == ip);
-            let address = known.unwrap_or_else(|| {
-                addresses.push(ip);
-                addresses.len() - 1
-            });
-            let address = u8::try_from(address).expect("at most fourteen sockets");
+        let mut by_port: Vec<(u16, u8, IpAddr)> = Vec::new();
+        for (key, socket) in keyed {
+            if let Some(socket) = socket.filter(usable) {
+                by_port.push((socket.port(), key, socket.ip()));
+            }
+        }
+        by_port.compact_sort();
+
+        // The wire form lists each IP address once, and each port as an offset from the previous one.
+        let mut addresses = Vec::new();
+        let mut sockets = Vec::new();
+        let mut previous_port = 0;
+        for (port, key, ip) in by_port {
+            let index = match addresses.iter().position(|known| *known == ip) {
+                Some(index) => index,
+                None => {
+                    addresses.push(ip);
+                    addresses.len() - 1
+                }
+            };
             sockets.push(SocketEntry {
                 key,
-                address,
-                offset: port - last,
+                address: u8::try_from(index).expect("at most fourteen sockets"),
+                offset: port - previous_port,
             });
-            last = port;
+            previous_port = port;
         }
+
         Self {
             from,
             wallclock: 0,
@@ -85,11 +95,11 @@ impl ContactInfo {
     /// Whether the other contact info differs at most in its wallclock.
     #[must_use]
     pub(crate) fn differs_only_in_wallclock(&self, other: &Self) -> bool {
-        *self
-            == Self {
-                wallclock: self.wallclock,
-                ..other.clone()
-            }
+        let restamped = Self {
+            wallclock: self.wallclock,
+            ..other.clone()
+        };
+        *self == restamped
     }
 
     /// The sockets in wire order: key and address, usable or not.
@@ -133,15 +143,19 @@ impl ContactInfo {
         found
     }
 
+    /// Whether keys and addresses are unique, the sockets use exactly the listed addresses, and no port overflows.
     fn is_consistent(&self) -> bool {
-        let distinct = self.addresses.iter().collect_set();
-        let keys = self.sockets.iter().map(|entry| entry.key).collect_set();
-        let used = self.sockets.iter().map(|entry| entry.address).collect_set();
+        let distinct_addresses = self.addresses.iter().collect_set();
+        let distinct_keys = self.sockets.iter().map(|entry| entry.key).collect_set();
+        let used_indexes = self.sockets.iter().map(|entry| entry.address).collect_set();
         let last_port: u64 = self.sockets.iter().map(|entry| u64::from(entry.offset)).sum();
-        distinct.len() == self.addresses.len()
-            && keys.len() == self.sockets.len()
-            && used.len() == self.addresses.len()
-            && used.iter().all(|index| usize::from(*index) < self.addresses.len())
+
+        distinct_addresses.len() == self.addresses.len()
+            && distinct_keys.len() == self.sockets.len()
+            && used_indexes.len() == self.addresses.len()
+            && used_indexes
+                .iter()
+                .all(|index| usize::from(*index) < self.addresses.len())
             && last_port <= u64::from(u16::MAX)
     }
 }
@@ -221,9 +235,9 @@ impl Wire for Version {
     }
 
     fn write(&self, out: &mut Vec<u8>) {
-        self.number
-            .iter()
-            .for_each(|number| write_varint(u64::from(*number), out));
+        for number in self.number {
+            write_varint(u64::from(number), out);
+        }
         self.commit.write(out);
         self.feature_set.write(out);
         write_varint(u64::from(self.client), out);
@@ -253,5 +267,7 @@ fn read_short_list<T: Wire>(reader: &mut Reader<'_>) -> Result<Vec<T>, DecodeErr
 
 fn write_short_list<T: Wire>(items: &[T], out: &mut Vec<u8>) {
     write_varint(items.len() as u64, out);
-    items.iter().for_each(|item| item.write(out));
+    for item in items {
+        item.write(out);
+    }
 }

@@ -1,4 +1,4 @@
-//! Chunks of proofs that a leader made two versions of a slot (protocol/gossip.md#duplicate-proofs).
+//! Duplicate block proofs, and the chunks in which they are published (protocol/gossip.md#duplicate-proofs).
 
 use super::codec::{Wire as _, layout};
 use sundog_types::{Pubkey, read::Reader};
@@ -16,7 +16,7 @@ pub struct DuplicateShred {
     pub from: Pubkey,
     /// When it was published, in milliseconds since the Unix epoch.
     pub wallclock: u64,
-    /// The slot of which there are two versions.
+    /// The slot of the duplicate block.
     pub slot: u64,
     /// Retired: was a shred index.
     pub unused_index: u32,
@@ -69,15 +69,15 @@ impl DuplicateProof {
     /// other.
     #[must_use]
     pub fn join(chunks: &[&DuplicateShred]) -> Option<Self> {
-        let one = *chunks.first()?;
-        let count = usize::from(one.num_chunks);
+        let first = *chunks.first()?;
+        let count = usize::from(first.num_chunks);
         if count > CHUNKS_MAX || chunks.len() != count {
             return None;
         }
         let mut bytes = Vec::new();
-        for index in 0..one.num_chunks {
+        for index in 0..first.num_chunks {
             let chunk = chunks.iter().find(|chunk| chunk.chunk_index == index)?;
-            if (chunk.from, chunk.slot, chunk.num_chunks) != (one.from, one.slot, one.num_chunks) {
+            if (chunk.from, chunk.slot, chunk.num_chunks) != (first.from, first.slot, first.num_chunks) {
                 return None;
             }
             bytes.extend_from_slice(&chunk.chunk);
@@ -88,6 +88,6 @@ impl DuplicateProof {
 }
 
 impl DuplicateShred {
-    /// What Agave writes into the retired type field: the code of a code shred.
+    /// What Agave writes into the retired type field: the type of a coding shred.
     pub const UNUSED_TYPE: u8 = 90;
 }

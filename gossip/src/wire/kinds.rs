@@ -51,11 +51,11 @@ impl Wire for Vote {
         // The SDK's own decoder reserves memory according to counts that the sender claims.
         let decoded = decode_transaction(reader.rest()).map_err(|_| ReadError::Truncated)?;
         reader.bytes(decoded.length)?;
-        let transaction = decoded.transaction.into_legacy_transaction().filter(is_sound);
+        let transaction = decoded.transaction.into_legacy_transaction().filter(is_well_formed);
         let wallclock = reader.u64()?;
-        transaction
-            .and_then(|sound| Self::new(from, sound, wallclock))
-            .ok_or(DecodeError::NotAVote)
+
+        let transaction = transaction.ok_or(DecodeError::NotAVote)?;
+        Self::new(from, transaction, wallclock).ok_or(DecodeError::NotAVote)
     }
 
     fn write(&self, out: &mut Vec<u8>) {
@@ -67,23 +67,29 @@ impl Wire for Vote {
 
 /// Whether the counts and indexes of a transaction are consistent (protocol/transactions.md#sanity). Signatures beyond
 /// the required ones do no harm here.
-fn is_sound(transaction: &Transaction) -> bool {
+fn is_well_formed(transaction: &Transaction) -> bool {
     let message = &transaction.message;
-    let (header, keys, signatures) = (
-        &message.header,
-        message.account_keys.len(),
-        transaction.signatures.len(),
-    );
+    let header = &message.header;
+    let keys = message.account_keys.len();
+    let signatures = transaction.signatures.len();
     let required = usize::from(header.num_required_signatures);
-    let mut instructions = message.instructions.iter();
-    required <= signatures
-        && signatures <= keys
-        && header.num_readonly_signed_accounts < header.num_required_signatures
-        && required + usize::from(header.num_readonly_unsigned_accounts) <= keys
-        && instructions.all(|instruction| {
-            (1..keys).contains(&usize::from(instruction.program_id_index))
-                && instruction.accounts.iter().all(|account| usize::from(*account) < keys)
-        })
+
+    if signatures < required || signatures > keys {
+        return false;
+    }
+    // The fee payer must be a writable signer.
+    if header.num_readonly_signed_accounts >= header.num_required_signatures {
+        return false;
+    }
+    if required + usize::from(header.num_readonly_unsigned_accounts) > keys {
+        return false;
+    }
+
+    // Key 0 is the fee payer, which cannot be a program.
+    message.instructions.iter().all(|instruction| {
+        (1..keys).contains(&usize::from(instruction.program_id_index))
+            && instruction.accounts.iter().all(|account| usize::from(*account) < keys)
+    })
 }
 
 /// The newest slot that the first instruction votes for. The outer option is `None` if it is not a vote.
@@ -94,6 +100,7 @@ fn voted_slot(transaction: &Transaction) -> Option<Option<u64>> {
     if *program != solana_vote_interface::program::ID {
         return None;
     }
+    // The instruction's first account is the vote account, which must exist.
     message.account_keys.get(usize::from(*instruction.accounts.first()?))?;
     let vote = VoteInstruction::decode(&instruction.data).ok()?;
     Some(vote.slots.last().map(|(slot, _)| *slot))
@@ -132,7 +139,7 @@ impl LowestSlot {
 
 layout!(struct LowestSlot { from, root, lowest, slots, stash, wallclock });
 
-/// Slots that a lowest slot once carried, in one of three forms.
+/// A retired field of [`LowestSlot`]: a bitmap of slots, in one of three encodings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Stash {
     /// The bytes of a bitmap.
@@ -188,7 +195,9 @@ impl Wire for SlotOffsets {
             Self::Runs(runs) => {
                 0u32.write(out);
                 (runs.len() as u64).write(out);
-                runs.iter().for_each(|run| write_varint(u64::from(*run), out));
+                for run in runs {
+                    write_varint(u64::from(*run), out);
+                }
             }
             Self::Raw(bits) => {
                 1u32.write(out);
@@ -218,26 +227,33 @@ impl RestartLastVotedForkSlots {
     /// because a few bytes of runs can claim millions.
     #[must_use]
     pub fn slots(&self, lowest: u64) -> Vec<u64> {
-        let limit = self
-            .last_voted_slot
-            .checked_sub(lowest)
-            .map_or(0, |span| span.saturating_add(1));
+        // Offsets count backward from the last voted slot, so those from `limit` on are below `lowest`.
+        let limit = match self.last_voted_slot.checked_sub(lowest) {
+            Some(distance) => distance.saturating_add(1),
+            None => 0,
+        };
+
         let mut offsets = Vec::new();
         match &self.offsets {
-            SlotOffsets::Raw(bits) => offsets.extend(bits.ones().take_while(|at| *at < limit)),
+            SlotOffsets::Raw(bits) => offsets.extend(bits.ones().take_while(|offset| *offset < limit)),
             SlotOffsets::Runs(runs) => {
-                let mut at = 0u64;
+                let mut start = 0u64;
                 for (index, run) in runs.iter().enumerate() {
-                    let end = at.saturating_add(u64::from(*run)).min(limit);
-                    if index % 2 == 0 {
-                        let room = RESTART_SLOTS_MAX - offsets.len();
-                        offsets.extend((at..end).take(room));
+                    let end = start.saturating_add(u64::from(*run)).min(limit);
+                    let is_present = index % 2 == 0;
+                    if is_present {
+                        let remaining = RESTART_SLOTS_MAX - offsets.len();
+                        offsets.extend((start..end).take(remaining));
                     }
-                    at = end;
+                    start = end;
                 }
             }
         }
-        offsets.iter().rev().map(|at| self.last_voted_slot - at).collect()
+        offsets
+            .iter()
+            .rev()
+            .map(|offset| self.last_voted_slot - offset)
+            .collect()
     }
 }
 

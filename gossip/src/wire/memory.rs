@@ -8,16 +8,17 @@ use super::{
 };
 use solana_transaction::Transaction;
 use std::net::IpAddr;
+use sundog_types::Hash;
 
 /// Bytes that an allocator uses for each block of memory in addition to what was asked for.
-const BLOCK: usize = 16;
+const ALLOCATION_OVERHEAD: usize = 16;
 
 /// Bytes of memory that a vector has allocated.
-const fn of_vec<T>(vec: &Vec<T>) -> usize {
+const fn vec_bytes<T>(vec: &Vec<T>) -> usize {
     if vec.capacity() == 0 {
         0
     } else {
-        vec.capacity() * size_of::<T>() + BLOCK
+        vec.capacity() * size_of::<T>() + ALLOCATION_OVERHEAD
     }
 }
 
@@ -27,51 +28,55 @@ impl CrdsValue {
     #[must_use]
     pub fn held_bytes(&self) -> usize {
         // There are two shared allocations: the value, shared by its clones, and its bytes, shared by datagrams.
-        let shared = 2 * (2 * size_of::<usize>() + BLOCK);
-        let itself = size_of::<CrdsData>() + size_of::<bytes::Bytes>() + 32;
-        itself + shared + self.bytes().len() + BLOCK + of_data(self.data())
+        let shared = 2 * (2 * size_of::<usize>() + ALLOCATION_OVERHEAD);
+        let content = size_of::<CrdsData>() + size_of::<bytes::Bytes>() + size_of::<Hash>();
+        content + shared + self.bytes().len() + ALLOCATION_OVERHEAD + data_bytes(self.data())
     }
 }
 
-fn of_data(data: &CrdsData) -> usize {
+fn data_bytes(data: &CrdsData) -> usize {
     match data {
-        CrdsData::Vote(_, vote) => of_transaction(vote),
-        CrdsData::LowestSlot(_, value) => of_lowest(value),
-        CrdsData::EpochSlots(_, value) => of_vec(&value.parts) + value.parts.iter().map(of_part).sum::<usize>(),
-        CrdsData::DuplicateShred(_, value) => of_vec(&value.chunk),
-        CrdsData::SnapshotHashes(value) => of_vec(&value.incremental),
-        CrdsData::ContactInfo(info) => of_contact(info),
+        CrdsData::Vote(_, vote) => vote_bytes(vote),
+        CrdsData::LowestSlot(_, value) => lowest_slot_bytes(value),
+        CrdsData::EpochSlots(_, value) => vec_bytes(&value.parts) + value.parts.iter().map(bitmap_bytes).sum::<usize>(),
+        CrdsData::DuplicateShred(_, value) => vec_bytes(&value.chunk),
+        CrdsData::SnapshotHashes(value) => vec_bytes(&value.incremental),
+        CrdsData::ContactInfo(info) => contact_bytes(info),
         CrdsData::RestartLastVotedForkSlots(value) => match &value.offsets {
-            SlotOffsets::Runs(runs) => of_vec(runs),
-            SlotOffsets::Raw(bits) => bits.bytes().len() + BLOCK,
+            SlotOffsets::Runs(runs) => vec_bytes(runs),
+            SlotOffsets::Raw(bits) => bits.bytes().len() + ALLOCATION_OVERHEAD,
         },
         CrdsData::RestartHeaviestFork(_) => 0,
-        CrdsData::Retired(value) => of_vec(&value.bytes),
+        CrdsData::Retired(value) => vec_bytes(&value.bytes),
     }
 }
 
-fn of_transaction(vote: &Vote) -> usize {
+fn vote_bytes(vote: &Vote) -> usize {
     let Transaction { signatures, message } = &vote.transaction;
     let instructions = message
         .instructions
         .iter()
-        .map(|one| of_vec(&one.accounts) + of_vec(&one.data));
-    of_vec(signatures) + of_vec(&message.account_keys) + of_vec(&message.instructions) + instructions.sum::<usize>()
+        .map(|instruction| vec_bytes(&instruction.accounts) + vec_bytes(&instruction.data));
+    vec_bytes(signatures)
+        + vec_bytes(&message.account_keys)
+        + vec_bytes(&message.instructions)
+        + instructions.sum::<usize>()
 }
 
-fn of_lowest(value: &LowestSlot) -> usize {
-    let of_stash = |(_, Stash::Plain(bytes) | Stash::Gzip(bytes) | Stash::Bzip2(bytes)): &(u64, Stash)| of_vec(bytes);
-    of_vec(&value.slots) + of_vec(&value.stash) + value.stash.iter().map(of_stash).sum::<usize>()
+fn lowest_slot_bytes(value: &LowestSlot) -> usize {
+    let stash_bytes =
+        |(_, Stash::Plain(bytes) | Stash::Gzip(bytes) | Stash::Bzip2(bytes)): &(u64, Stash)| vec_bytes(bytes);
+    vec_bytes(&value.slots) + vec_bytes(&value.stash) + value.stash.iter().map(stash_bytes).sum::<usize>()
 }
 
-fn of_part(part: &CompressedSlots) -> usize {
+fn bitmap_bytes(part: &CompressedSlots) -> usize {
     match &part.bitmap {
-        Bitmap::Deflated(bytes) => of_vec(bytes),
-        Bitmap::Plain(bits) => bits.bytes().len() + BLOCK,
+        Bitmap::Deflated(bytes) => vec_bytes(bytes),
+        Bitmap::Plain(bits) => bits.bytes().len() + ALLOCATION_OVERHEAD,
     }
 }
 
-fn of_contact(info: &ContactInfo) -> usize {
+fn contact_bytes(info: &ContactInfo) -> usize {
     let sockets = info.sockets().count() * size_of::<SocketEntry>();
-    size_of::<ContactInfo>() + size_of_val::<[IpAddr]>(info.ips()) + sockets + 3 * BLOCK
+    size_of::<ContactInfo>() + size_of_val::<[IpAddr]>(info.ips()) + sockets + 3 * ALLOCATION_OVERHEAD
 }

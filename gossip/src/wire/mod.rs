@@ -66,26 +66,27 @@ impl CrdsFilter {
     #[must_use]
     pub fn mask_of(number: u64, mask_bits: u32) -> u64 {
         let top = number.checked_shl(64u32.saturating_sub(mask_bits)).unwrap_or(0);
-        top | below(mask_bits)
+        top | low_bits(mask_bits)
     }
 
     /// Whether the filter covers this hash. Only the bits of the mask that hold the partition's number matter, as in
     /// Agave.
     #[must_use]
     pub fn covers(&self, hash: &Hash) -> bool {
-        let below = below(self.mask_bits);
-        hash_prefix(hash) | below == self.mask | below
+        let ignored = low_bits(self.mask_bits);
+        (hash_prefix(hash) | ignored) == (self.mask | ignored)
     }
 
     /// The lowest and highest [`hash_prefix`] for which [`Self::covers`] can be true.
     #[must_use]
     pub fn range(&self) -> (u64, u64) {
-        let below = below(self.mask_bits);
-        (self.mask & !below, self.mask | below)
+        let ignored = low_bits(self.mask_bits);
+        (self.mask & !ignored, self.mask | ignored)
     }
 }
 
-fn below(mask_bits: u32) -> u64 {
+/// Ones in all bits below the partition's number.
+fn low_bits(mask_bits: u32) -> u64 {
     u64::MAX.checked_shr(mask_bits).unwrap_or(0)
 }
 
@@ -113,7 +114,7 @@ pub struct Prune {
 layout!(struct Prune { pubkey, prunes, signature, destination, wallclock });
 
 impl Prune {
-    /// Makes a prune for `destination`, signed the way senders of version 3.1 do.
+    /// Signs a prune for `destination` without the prefix, as Agave 3.1 does.
     #[must_use]
     pub fn sign(destination: Pubkey, prunes: Vec<Pubkey>, wallclock: u64, signer: &dyn Sign) -> Self {
         let mut prune = Self {
@@ -189,7 +190,8 @@ impl Protocol {
             _ => return Self::decode(bytes),
         };
 
-        let (from, count) = (reader.pubkey()?, reader.u64()?);
+        let from = reader.pubkey()?;
+        let count = reader.u64()?;
         let values = reader.items(count, |reader| {
             let Some(value) = known(reader.rest()) else {
                 return CrdsValue::read(reader);
@@ -210,7 +212,7 @@ impl Protocol {
     }
 }
 
-/// The kind of message that carries values: a push, or an answer to a pull.
+/// The kind of message that carries values. The discriminant is its tag on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Carrier {
     /// A [`Protocol::PullResponse`].
@@ -228,24 +230,29 @@ pub fn pack(carrier: Carrier, from: &Pubkey, values: &[Bytes]) -> Vec<Bytes> {
         (carrier as u32).write(&mut datagram);
         from.write(&mut datagram);
         (range.len() as u64).write(&mut datagram);
-        values[range].iter().for_each(|value| datagram.extend_from_slice(value));
+        for value in &values[range] {
+            datagram.extend_from_slice(value);
+        }
         Bytes::from(datagram)
     };
     split(values.iter().map(Bytes::len)).map(datagram).collect()
 }
 
-/// Splits values of these lengths into messages, in order.
+/// Splits values of these lengths into datagrams, in order. Each item is the range of values in one datagram.
 pub(crate) fn split(lengths: impl Iterator<Item = usize>) -> impl Iterator<Item = Range<usize>> {
     let mut lengths = lengths.peekable();
     let mut start = 0;
     std::iter::from_fn(move || {
-        let (mut end, mut bytes) = (start, ENVELOPE_BYTES);
-        while let Some(length) = lengths.next_if(|length| end == start || bytes + length <= PACKET_BYTES) {
+        // Every datagram takes its first value, however long, so that the iterator always advances.
+        let mut bytes = ENVELOPE_BYTES + lengths.next()?;
+        let mut end = start + 1;
+        while let Some(length) = lengths.next_if(|length| bytes + length <= PACKET_BYTES) {
             bytes += length;
             end += 1;
         }
+
         let range = start..end;
         start = end;
-        (!range.is_empty()).then_some(range)
+        Some(range)
     })
 }

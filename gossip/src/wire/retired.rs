@@ -7,6 +7,13 @@ use sundog_types::{Hash, Pubkey, read::Reader};
 /// The tag of the retired kind of contact info, which old callers put into pull requests.
 pub(crate) const LEGACY_CONTACT_INFO: u32 = 0;
 
+// The other retired tags, under Agave's names.
+const LEGACY_SNAPSHOT_HASHES: u32 = 3;
+const ACCOUNTS_HASHES: u32 = 4;
+const LEGACY_VERSION: u32 = 6;
+const VERSION: u32 = 7;
+const NODE_INSTANCE: u32 = 8;
+
 /// A value of a retired kind: enough of it to check its bounds and, in a pull request, its signature.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Retired {
@@ -30,36 +37,37 @@ impl Retired {
         let wallclock;
         match tag {
             LEGACY_CONTACT_INFO => {
+                // Ten sockets come before the wallclock, and the shred version after it.
                 for _ in 0..10 {
                     <(IpAddr, u16)>::read(reader)?;
                 }
                 wallclock = reader.u64()?;
                 reader.u16()?;
             }
-            // Snapshot hashes, accounts hashes.
-            3 | 4 => {
+            LEGACY_SNAPSHOT_HASHES | ACCOUNTS_HASHES => {
                 let hashes = Vec::<(u64, Hash)>::read(reader)?;
                 highest_slot = hashes.into_iter().map(|(slot, _)| slot).max().unwrap_or(0);
                 wallclock = reader.u64()?;
             }
-            // Versions without and with a feature set.
-            6 | 7 => {
+            LEGACY_VERSION | VERSION => {
                 wallclock = reader.u64()?;
+                // Skip major, minor and patch, the optional commit, and the newer kind's feature set.
                 reader.bytes(6)?;
                 if reader.flag()? {
                     reader.u32()?;
                 }
-                if tag == 7 {
+                if tag == VERSION {
                     reader.u32()?;
                 }
             }
-            // Node instance.
-            8 => {
+            NODE_INSTANCE => {
                 wallclock = reader.u64()?;
+                // Skip the timestamp and the token.
                 reader.bytes(16)?;
             }
             _ => return Err(DecodeError::Tag(tag)),
         }
+
         let bytes = start[..start.len() - reader.rest().len()].to_vec();
         Ok(Self {
             tag,

@@ -8,7 +8,7 @@ use flate2::{Compression, Decompress, FlushDecompress, write::DeflateEncoder};
 use std::{io::Write as _, ops::RangeInclusive};
 use sundog_types::{Pubkey, read::Reader};
 
-/// Limit of slots for one bitmap, 2,048 bytes of bits: a part must cover fewer.
+/// One bitmap must cover fewer slots than this, which is 2,048 bytes of bits.
 pub(crate) const SLOTS_PER_PART: u64 = 2_048 * 8;
 
 /// Bytes that a bitmap may decompress to beyond those that its count needs; they are ignored.
@@ -38,15 +38,16 @@ impl CompressedSlots {
     /// shorter. `None` if there are no slots, or they do not fit.
     #[must_use]
     pub fn pack(slots: &[u64]) -> Option<Self> {
-        let (first_slot, last) = (*slots.first()?, *slots.last()?);
+        let first_slot = *slots.first()?;
+        let last = *slots.last()?;
         let count = last.checked_sub(first_slot)?.checked_add(1)?;
         if count >= SLOTS_PER_PART {
             return None;
         }
         let mut bytes = vec![0u8; usize::try_from(count.div_ceil(8)).ok()?];
         for slot in slots {
-            let place = usize::try_from(slot.checked_sub(first_slot)?).ok()?;
-            *bytes.get_mut(place / 8)? |= 1 << (place % 8);
+            let offset = usize::try_from(slot.checked_sub(first_slot)?).ok()?;
+            *bytes.get_mut(offset / 8)? |= 1 << (offset % 8);
         }
         Some(Self::of_bitmap(first_slot, count, bytes))
     }
@@ -69,48 +70,56 @@ impl CompressedSlots {
         }
     }
 
-    /// The slots within a range, ascending. A bitmap outside the range is not decompressed, and any other only up to
-    /// the end of the range; those bytes are taken from `room`. `None` if `room` is too small for that. If the
-    /// compressed data ends early, the slots up to there are returned; if it is broken, none are.
+    /// The slots within a range, in ascending order.
+    ///
+    /// The bitmap is decompressed only if it overlaps the range, and only up to the range's end. Those bytes are
+    /// charged to `budget_bytes`, and the result is `None` if they exceed it. Truncated data yields the slots up to its
+    /// end, and corrupt data yields none.
     #[must_use]
-    pub(crate) fn slots_within(&self, range: &RangeInclusive<u64>, room: &mut usize) -> Option<Vec<u64>> {
+    pub(crate) fn slots_within(&self, range: &RangeInclusive<u64>, budget_bytes: &mut usize) -> Option<Vec<u64>> {
         let count = self.count.min(SLOTS_PER_PART);
         let end = self.first_slot.saturating_add(count).min(range.end().saturating_add(1));
         let start = self.first_slot.max(*range.start());
         if start >= end {
             return Some(Vec::new());
         }
+        let offsets = start - self.first_slot..end - self.first_slot;
+
         let inflated;
-        let (bytes, bits) = match &self.bitmap {
+        let (bytes, bit_count) = match &self.bitmap {
             Bitmap::Plain(bits) => (bits.bytes(), bits.len()),
             Bitmap::Deflated(bytes) => {
-                let reach = end - self.first_slot;
-                *room = room.checked_sub(usize::try_from(reach.div_ceil(8)).ok()?)?;
-                inflated = inflate(bytes, reach).unwrap_or_default();
+                let needed_bytes = usize::try_from(offsets.end.div_ceil(8)).ok()?;
+                *budget_bytes = budget_bytes.checked_sub(needed_bytes)?;
+                inflated = inflate(bytes, offsets.end).unwrap_or_default();
+                // Compressed data has no bit count, so only its length limits it.
                 (inflated.as_slice(), u64::MAX)
             }
         };
-        let set = |place: &u64| {
-            let byte = usize::try_from(place / 8).ok().and_then(|at| bytes.get(at));
-            *place < bits && byte.is_some_and(|byte| byte >> (place % 8) & 1 == 1)
+
+        let is_set = |offset: &u64| {
+            let byte = usize::try_from(offset / 8).ok().and_then(|at| bytes.get(at));
+            *offset < bit_count && byte.is_some_and(|byte| (byte >> (offset % 8)) & 1 == 1)
         };
-        let places = start - self.first_slot..end - self.first_slot;
-        Some(places.filter(set).map(|place| self.first_slot + place).collect())
+        Some(offsets.filter(is_set).map(|offset| self.first_slot + offset).collect())
     }
 
     /// All slots in the bitmap, ascending. Bits beyond `count` are ignored. If the compressed data ends early, the
     /// slots up to there are returned; if it is broken, none are.
     #[must_use]
     pub fn slots(&self) -> Vec<u64> {
-        let mut room = usize::MAX;
-        self.slots_within(&(0..=u64::MAX), &mut room).unwrap_or_default()
+        let mut budget_bytes = usize::MAX;
+        self.slots_within(&(0..=u64::MAX), &mut budget_bytes)
+            .unwrap_or_default()
     }
 }
 
 /// The tag of the bitmap comes first.
 impl Wire for CompressedSlots {
     fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (tag, first_slot, count) = (reader.u32()?, reader.u64()?, reader.u64()?);
+        let tag = reader.u32()?;
+        let first_slot = reader.u64()?;
+        let count = reader.u64()?;
         let bitmap = match tag {
             0 => Bitmap::Deflated(Wire::read(reader)?),
             1 => Bitmap::Plain(Wire::read(reader)?),
@@ -136,8 +145,8 @@ impl Wire for CompressedSlots {
 /// Decompresses a bitmap of `count` bits, as far as the data goes. `None` if it is not DEFLATE.
 fn inflate(deflated: &[u8], count: u64) -> Option<Vec<u8>> {
     // Output beyond this size is dropped, as in Agave.
-    let room = usize::try_from(count.div_ceil(8)).ok()? + INFLATE_SPARE;
-    let mut plain = Vec::with_capacity(room);
+    let capacity = usize::try_from(count.div_ceil(8)).ok()? + INFLATE_SPARE;
+    let mut plain = Vec::with_capacity(capacity);
     Decompress::new(false)
         .decompress_vec(deflated, &mut plain, FlushDecompress::Finish)
         .ok()?;

@@ -21,14 +21,14 @@ use sundog_types::{
 /// Largest value that still fits a push or pull response message: 1,232 bytes minus the envelope of 44.
 pub(crate) const VALUE_BYTES_MAX: usize = 1_188;
 
-/// Defines the kinds of values that are kept: `Kind[place: type](value) = tag, name`. Of a kind with places an origin
-/// has one value in each. The tag is that on the wire, the name that in metrics.
+/// Defines the kinds of values that we store, one per line: `Kind[index: type](value) = tag, name`. An origin has one
+/// value per index, or just one if the kind has no index. The tag is used on the wire, and the name in metrics.
 macro_rules! kinds {
-    ($($(#[$about:meta])* $kind:ident $([$place:ident: $places:ty])? ($value:ty) = $tag:literal, $name:literal;)*) => {
+    ($($(#[$about:meta])* $kind:ident $([$index:ident: $index_ty:ty])? ($value:ty) = $tag:literal, $name:literal;)*) => {
         /// The content of a value.
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub enum CrdsData {
-            $($(#[$about])* $kind($($places,)? $value),)*
+            $($(#[$about])* $kind($($index_ty,)? $value),)*
             /// A kind that is no longer in use.
             Retired(Retired),
         }
@@ -75,8 +75,14 @@ macro_rules! kinds {
             /// Changes the origin and the wallclock, so that the content can be published again.
             pub fn restamp(&mut self, origin: Pubkey, wallclock: u64) {
                 match self {
-                    $(Self::$kind(.., value) => (value.from, value.wallclock) = (origin, wallclock),)*
-                    Self::Retired(value) => (value.from, value.wallclock) = (origin, wallclock),
+                    $(Self::$kind(.., value) => {
+                        value.from = origin;
+                        value.wallclock = wallclock;
+                    })*
+                    Self::Retired(value) => {
+                        value.from = origin;
+                        value.wallclock = wallclock;
+                    }
                 }
             }
 
@@ -84,7 +90,7 @@ macro_rules! kinds {
             #[must_use]
             pub fn label(&self) -> Label {
                 let (kind, index) = match self {
-                    $(Self::$kind($($place,)? ..) => (Kind::$kind, 0 $(+ u16::from(*$place))?),)*
+                    $(Self::$kind($($index,)? ..) => (Kind::$kind, 0 $(+ u16::from(*$index))?),)*
                     Self::Retired(_) => (Kind::Retired, 0),
                 };
                 Label { origin: self.origin(), kind, index }
@@ -94,16 +100,16 @@ macro_rules! kinds {
         impl Wire for CrdsData {
             fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
                 Ok(match reader.u32()? {
-                    $($tag => Self::$kind($(<$places>::read(reader)?,)? Wire::read(reader)?),)*
+                    $($tag => Self::$kind($(<$index_ty>::read(reader)?,)? Wire::read(reader)?),)*
                     tag => Self::Retired(Retired::read(tag, reader)?),
                 })
             }
 
             fn write(&self, out: &mut Vec<u8>) {
                 match self {
-                    $(Self::$kind($($place,)? value) => {
+                    $(Self::$kind($($index,)? value) => {
                         u32::write(&$tag, out);
-                        $($place.write(out);)?
+                        $($index.write(out);)?
                         value.write(out);
                     })*
                     Self::Retired(value) => {
@@ -119,14 +125,14 @@ macro_rules! kinds {
 kinds! {
     /// The origin's identity and addresses.
     ContactInfo(Box<ContactInfo>) = 11, "contact_info";
-    /// A vote, in one of the origin's places for votes.
-    Vote[place: u8](Vote) = 1, "vote";
+    /// A vote, with its index.
+    Vote[index: u8](Vote) = 1, "vote";
     /// The lowest slot the origin still has; the index is 0.
-    LowestSlot[place: u8](LowestSlot) = 2, "lowest_slot";
-    /// Slots the origin has, in one of its places for them.
-    EpochSlots[place: u8](EpochSlots) = 5, "epoch_slots";
-    /// A chunk of a proof of a duplicate slot, in one of the origin's places for them.
-    DuplicateShred[place: u16](DuplicateShred) = 9, "duplicate_shred";
+    LowestSlot[index: u8](LowestSlot) = 2, "lowest_slot";
+    /// Slots that the origin has, with the value's index.
+    EpochSlots[index: u8](EpochSlots) = 5, "epoch_slots";
+    /// A chunk of a duplicate block proof, with the value's index.
+    DuplicateShred[index: u16](DuplicateShred) = 9, "duplicate_shred";
     /// The snapshots the origin serves.
     SnapshotHashes(SnapshotHashes) = 10, "snapshot_hashes";
     /// What the origin voted for before a coordinated restart.
@@ -140,7 +146,7 @@ kinds! {
 pub struct Label {
     pub origin: Pubkey,
     pub kind: Kind,
-    /// Which of the origin's places for this kind it takes.
+    /// Distinguishes an origin's values of one kind. It is 0 for a kind without an index.
     pub index: u16,
 }
 

@@ -1,10 +1,10 @@
-//! The shreds that wait for a full link to one peer (protocol/transport.md#congestion).
+//! Queues the shreds for one peer while its link is congested (protocol/transport.md#congestion).
 //!
-//! Data shreds leave first, because a block is complete without its coding shreds, which are half of the traffic. The
-//! copies for the next leader leave last, because the tree brings it the same shreds. A shred that has waited too long
-//! is dropped: its receiver has asked for it by then, and it would delay newer ones.
+//! Data shreds go first, because a block is complete without its coding shreds, which are half of the traffic. The
+//! copies for the next leader go last, because the tree brings it the same shreds. A shred that has waited too long is
+//! dropped: its receiver has requested it through repair by then, and it would delay newer ones.
 //!
-//! The QUIC transport and the simulator share this queue. It takes anything that is not a coding shred for data.
+//! The QUIC transport and the simulator share this queue. Anything that is not a coding shred is queued as data.
 
 use bytes::Bytes;
 use std::{collections::VecDeque, time::Duration};
@@ -15,14 +15,15 @@ use sundog_types::{
 
 /// How long a shred may wait by default: one slot.
 pub const STALE_AFTER: Duration = Duration::from_millis(400);
-/// The most waiting shreds: 5 MB, which the links of a node share. When full, the oldest of the least urgent is dropped.
+/// The most waiting shreds: 5 MB, which the links of a node share. When full, the oldest of the least urgent is
+/// dropped.
 const SHREDS_MAX: usize = 4_096;
 
 /// Whether a receiver depends on a shred.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Priority {
     Normal,
-    /// It also arrives by another way.
+    /// The receiver also gets the shred through the tree.
     Spare,
 }
 
@@ -112,32 +113,32 @@ mod tests {
 
     #[test]
     fn data_leaves_before_coding_shreds_and_spares_and_stale_ones_are_dropped() {
-        let ([data, coding], mut backlog) = (shreds(), Backlog::new(STALE_AFTER));
-        let (vote, spare) = (Bytes::from_static(b"a vote"), Bytes::from_static(b"a spare"));
+        let [data, coding] = shreds();
+        let vote = Bytes::from_static(b"a vote");
+        let spare = Bytes::from_static(b"a spare");
+        let mut backlog = Backlog::new(STALE_AFTER);
         backlog.push(at(50), spare.clone(), Priority::Spare);
         for (ms, bytes) in [(0, &data), (0, &coding), (100, &coding), (200, &vote), (300, &data)] {
             assert_eq!(backlog.push(at(ms), bytes.clone(), Priority::Normal), 0);
         }
 
         assert_eq!([400, 401].map(|ms| backlog.drop_stale(at(ms))), [0, 2]);
-        assert_eq!(
-            Vec::from_iter(std::iter::from_fn(|| backlog.pop())),
-            [vote, data, coding, spare]
-        );
+        let sent: Vec<_> = std::iter::from_fn(|| backlog.pop()).collect();
+        assert_eq!(sent, [vote, data, coding, spare]);
         assert!(backlog.is_empty());
     }
 
     #[test]
     fn a_full_backlog_drops_its_coding_shreds_first() {
-        let ([data, coding], mut backlog) = (shreds(), Backlog::new(STALE_AFTER));
+        let [data, coding] = shreds();
+        let mut backlog = Backlog::new(STALE_AFTER);
         backlog.push(at(0), coding, Priority::Normal);
         let dropped: usize = (0..SHREDS_MAX + 1)
             .map(|_| backlog.push(at(0), data.clone(), Priority::Normal))
             .sum();
         assert_eq!(dropped, 2);
-        assert_eq!(
-            Vec::from_iter(std::iter::from_fn(|| backlog.pop())),
-            vec![data; SHREDS_MAX]
-        );
+
+        let sent: Vec<_> = std::iter::from_fn(|| backlog.pop()).collect();
+        assert_eq!(sent, vec![data; SHREDS_MAX]);
     }
 }

@@ -4,24 +4,25 @@ use std::time::Duration;
 use sundog_types::Slot;
 use thiserror::Error;
 
-/// Slots held above the root: nearly two hours without a new root. Each costs up to three shreds in addition to its
-/// sets. Full: the slot farthest from the root is evicted.
+/// The most slots held above the root: nearly two hours without a new root. Each costs up to three shreds in addition
+/// to its FEC sets. When full, the slot farthest from the root is evicted.
 pub const SLOTS_MAX: usize = 16_384;
 
-/// FEC sets whose bytes are held: at most 170 MB. A set is held until its batch is finished. Full: the set farthest
-/// from replay is evicted, counted in slots from the root and in sets from the first of its slot.
+/// The most buffered FEC sets: up to 170 MB. A set is buffered until its batch goes to replay. When full, the set
+/// farthest from replay is evicted, judged by its slot and by its position in that slot.
 pub const SETS_MAX: usize = 2_048;
 
-/// Marks: FEC sets whose bytes were released, of which one shred and the places that were seen are kept. Some 55 MB,
-/// enough for 32 full slots, or for all slots that may be held if they are small. Full: the mark farthest from the root
-/// is forgotten. Nothing more of its set is taken then, and a second version of it is not noticed.
+/// The most released FEC sets, or *marks*. A mark keeps one shred, and a bitmap of the shreds that were seen.
+///
+/// This is about 55 MB: enough for 32 full slots, or for [`SLOTS_MAX`] small ones. When full, the mark farthest from
+/// the root is evicted. Later shreds of its set are then dropped, so equivocation in that set goes unnoticed.
 pub const MARKS_MAX: usize = 32_768;
 
 /// The most shreds that wait for a check of their leader's signature: about 12 MB, or a second of a busy cluster.
 pub const WAITING_MAX: usize = 8_192;
 
-/// Default number of requests made in one tick: 6,400 in a second cost an eighth of a core here and a third of one at
-/// the servers.
+/// The default number of repair requests per 10 ms. At 6,400 per second, they cost us an eighth of a core, and the
+/// servers a third of one.
 pub const REPAIR_BUDGET: usize = 64;
 
 /// The configuration of Turbine.
@@ -31,8 +32,8 @@ pub struct TurbineConfig {
     pub shred_version: u16,
     /// Children of a node in a tree, instead of the protocol's 200. All nodes of a cluster must agree on it.
     pub fanout: Option<usize>,
-    /// The rule of public clusters (all but development ones): of several nodes at one IP address, only one is sent
-    /// shreds. All nodes of a cluster must agree on it.
+    /// Whether only one of several nodes at an IP address is sent shreds, as on Agave's public clusters. All nodes of a
+    /// cluster must agree on it.
     pub one_node_per_address: bool,
     /// Time between ticks.
     pub tick: Duration,
@@ -43,9 +44,9 @@ pub struct TurbineConfig {
     pub repair_budget: usize,
     /// The most slots held above the root.
     pub slots_max: usize,
-    /// The most FEC sets whose bytes are held.
+    /// The most buffered FEC sets.
     pub sets_max: usize,
-    /// The most FEC sets of which only a mark is held: what was seen of them, without their bytes.
+    /// The most released FEC sets. See [`MARKS_MAX`].
     pub marks_max: usize,
     /// The most shreds that may wait for verification.
     pub waiting_max: usize,
@@ -54,19 +55,19 @@ pub struct TurbineConfig {
 /// The shred version of each slot: blocks made before a coordinated restart of the cluster keep their version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Versions {
-    now: u16,
+    current: u16,
     earlier: Vec<(Slot, u16)>,
 }
 
 impl Versions {
-    /// `now` is the current version. `earlier` holds those before it, each with the last slot that has it, ascending.
+    /// `now` is the current version. `earlier` lists the previous ones in ascending order, each with its last slot.
     #[must_use]
     pub fn new(now: u16, earlier: Vec<(Slot, u16)>) -> Self {
         assert!(
             earlier.is_sorted_by_key(|(last, _)| *last),
             "versions follow each other"
         );
-        Self { now, earlier }
+        Self { current: now, earlier }
     }
 
     /// The version of the shreds of a slot.
@@ -75,7 +76,7 @@ impl Versions {
         self.earlier
             .iter()
             .find(|(last, _)| slot <= *last)
-            .map_or(self.now, |(_, version)| *version)
+            .map_or(self.current, |(_, version)| *version)
     }
 }
 

@@ -54,10 +54,11 @@ mod sender;
 mod set_id;
 mod small_map;
 
-/// The most memory that a [`Turbine`] holds with the default capacities, in bytes, whatever arrives: some 440 MB if
-/// nothing is rooted for hours and all FEC sets are full, some 20 MB while blocks are rooted as they come. The part for
-/// trees assumes a cluster of 5,000 nodes. Repair and its server need some 20 MB on top, and repair by id up to
-/// `BLOCKS_MAX` blocks.
+/// The most memory that a [`Turbine`] holds with the default capacities, in bytes, whatever arrives. That is about
+/// 440 MB, if nothing is rooted for hours and all FEC sets are full. While the root keeps up, it holds about 20 MB.
+///
+/// The estimate for trees assumes a cluster of 5,000 nodes. Repair and its server need about 20 MB more, and repair by
+/// block id up to `BLOCKS_MAX` blocks.
 pub const HELD_BYTES_MAX: usize =
     window::BYTES_MAX + sigverify::BYTES_MAX + retransmit::BYTES_MAX + cluster_nodes::BYTES_MAX;
 

@@ -10,15 +10,15 @@ sundog_types::reasons! {
         Broadcast = "broadcast",
         /// From the leader straight to the next leader.
         NextLeader = "next_leader",
-        /// Received, and passed on.
+        /// Received, and retransmitted.
         Retransmit = "retransmit",
-        /// Recovered by erasure decoding, and passed on.
+        /// Recovered by erasure decoding, and retransmitted.
         RetransmitRecovered = "retransmit_recovered",
     }
 }
 
 sundog_types::reasons! {
-    /// Why something that arrived was dropped, other than for what a shred's own bytes show.
+    /// Why a shred or repair message was dropped, unless the shred's own bytes are the reason.
     pub enum DropReason {
         /// A shred of an epoch whose leaders are not known.
         UnknownEpoch = "unknown_epoch",
@@ -28,17 +28,17 @@ sundog_types::reasons! {
         OwnSlot = "own_slot",
         /// A shred that is already held, or a second copy of one.
         Seen = "seen",
-        /// Too many shreds wait for verification, or too many checks are under way, for this sender's share.
+        /// The sender has used up its share of the verification queue.
         WaitingFull = "waiting_full",
         /// The shred is not signed by this node's parent in its tree as its retransmitter.
         BadRetransmitter = "bad_retransmitter",
-        /// Of a second version of an FEC set: passed on, but not kept.
+        /// A shred from a conflicting version of an FEC set. It is retransmitted, but not kept.
         OtherVersion = "other_version",
         /// A third version of an FEC set: two are enough to prove that the leader equivocates.
         TooManyVersions = "too_many_versions",
-        /// Of a version of its slot that lost: another one was chosen.
+        /// A shred from a block of a duplicate slot that the cluster did not choose.
         NotChosen = "not_chosen",
-        /// Not in an aligned FEC set of 32 data and 32 code shreds, in an epoch that does not yet require this.
+        /// Not in an aligned FEC set of 32 data and 32 coding shreds, in an epoch that does not yet require this.
         OddSet = "odd_set",
         /// It names a different parent than the first shred of its slot.
         ParentConflict = "parent_conflict",
@@ -121,7 +121,7 @@ impl From<DropReason> for Refusal {
 }
 
 sundog_types::reasons! {
-    /// A node's place in the tree that a shred takes, as far as places are counted separately.
+    /// A node's layer in a shred's tree, as a metric label.
     pub enum TreePlace {
         /// It gets the shred from the leader.
         Root = "root",
@@ -129,7 +129,7 @@ sundog_types::reasons! {
         Layer1 = "layer_1",
         /// It gets the shred from a node of the first layer.
         Layer2 = "layer_2",
-        /// Below.
+        /// Any deeper layer.
         Deeper = "deeper",
     }
 }

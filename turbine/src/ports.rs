@@ -16,7 +16,7 @@ use thiserror::Error;
 
 pub use crate::sender::Sender;
 
-/// Who leads and who is staked in an epoch.
+/// An epoch's leader schedule, stakes and feature gates.
 #[derive(Clone, Debug)]
 pub struct EpochInfo {
     pub epoch: Epoch,
@@ -47,11 +47,11 @@ impl EpochInfo {
 /// An input to Turbine.
 #[derive(Debug)]
 pub enum Input {
-    /// A datagram that arrived through Turbine, over QUIC or UDP. Shreds are judged by their leader's signature; the
-    /// sender matters only when so many wait for verification that each sender is limited to its share.
+    /// A datagram that arrived through Turbine, over QUIC or UDP. A shred is authenticated by its leader's signature.
+    /// The sender selects a share of the verification queue, and shows whether the shred bypassed the tree.
     Shred { bytes: Bytes, from: Sender },
-    /// The data shreds of a block that bulk sync fetched from a peer and checked. They are assembled and stored, never
-    /// passed on.
+    /// The data shreds of a block that bulk sync fetched from a peer and verified. They are assembled and stored, but
+    /// never retransmitted.
     Synced { from: Pubkey, shreds: Vec<Shred<Signed>> },
     /// Bulk sync fetches the slots below this one, so repair leaves them alone. With [`Slot::ZERO`], repair handles
     /// all.
@@ -60,25 +60,24 @@ pub enum Input {
     RepairResponse { from: SocketAddr, bytes: Bytes },
     /// A datagram on the `serve_repair` socket.
     RepairRequest { from: SocketAddr, bytes: Bytes },
-    /// The answer to [`Effect::Verify`], with its id: for each item, whether the signature is valid.
+    /// The result of [`Effect::Verify`], with its id: for each item, whether the signature is valid.
     Verified { id: u64, valid: Vec<bool> },
-    /// The answer to [`Effect::Recover`]: what [`RecoverJob::run`] returned.
+    /// The result of [`Effect::Recover`]: what [`RecoverJob::run`] returned.
     Recovered {
         id: u64,
         outcome: Result<Vec<Shred<Signed>>, RecoverError>,
     },
-    /// A whole set of this node's own shreds as leader: assembled and stored like others, and sent to the roots of
+    /// An FEC set of our own block. Its shreds are assembled and stored like any others, and broadcast to the roots of
     /// their trees.
     Own { set: FecSet },
-    /// Shreds of this node's own block, read from the ledger, that too few nodes have. They are sent to the roots of
-    /// their trees once more.
+    /// Shreds from the ledger, of a block of ours that did not propagate. They are broadcast again.
     OwnAgain { shreds: Vec<Bytes> },
     /// Shreds read from the ledger after a restart. They were verified before they were stored; they are assembled, but
     /// neither retransmitted nor stored again.
     Stored { shreds: Vec<Bytes> },
     /// An epoch became known, or changed.
     Epoch(EpochInfo),
-    /// The registry of peers changed.
+    /// The list of gossip peers changed.
     Peers(Arc<Vec<Peer>>),
     /// The root moved. The slot and all below it are dropped from memory.
     Root(Slot),
@@ -86,37 +85,36 @@ pub enum Input {
     Tip(Slot),
     /// A feature gate has changed how long a slot lasts, and so when its shreds are overdue.
     SlotTime(Duration),
-    /// A peer says that it has these slots in full, so it is asked for them first. Only slots within
-    /// `SLOTS_MAX` above the root are noted.
+    /// A peer has announced these slots as complete, so repair asks it first. Slots too far above the
+    /// root are ignored.
     Announced { from: Pubkey, slots: Vec<Slot> },
     /// Slots to repair first, most important first: parents that replay lacks, slots that were voted for.
     Wanted(Vec<Slot>),
-    /// Forget what was assembled of a slot and fetch it again, in whatever version arrives, except one known to have
-    /// lost.
+    /// Purge a slot and repair it again. Whichever block arrives is accepted, unless it is known to have lost.
     Forget(Slot),
     /// Ask a sample of peers for the bank hashes of a slot and its ancestors. If over half of them agree, the result
     /// comes as [`Effect::Ancestors`]; otherwise nothing comes.
     AskAncestors(Slot),
-    /// The cluster confirmed another version of a slot than the one held here. Forget the one held, and gather only the
+    /// The cluster has duplicate-confirmed a different block from the one that we hold. Purge ours, and accept only the
     /// confirmed one for as long as the slot is above the root.
     Choose {
         slot: Slot,
-        /// The Merkle root of the last FEC set of the confirmed version. `None`: unknown, so any version that did not
-        /// lose is taken; if `lost` is `None` too, any version at all.
+        /// The Merkle root of the confirmed block's last FEC set. If `None`, any block that has not lost is accepted.
+        /// If `lost` is `None` too, any block at all is.
         block_id: Option<Hash>,
-        /// The same root of the version that lost, if it was complete.
+        /// The id of the block that lost, if it was complete.
         lost: Option<Hash>,
         /// Whether to repair the slot. Otherwise it is assembled only if it arrives.
         fetch: bool,
     },
-    /// Fetch the block with this id, whatever version of its slot is assembled. It comes as [`Effect::Fetched`].
+    /// Fetch the block with this id, whichever block the window holds for its slot. It comes as [`Effect::Fetched`].
     Fetch(BlockRef),
 }
 
 /// A leader's signature to check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VerifyItem {
-    /// Who should have signed.
+    /// The expected signer: the slot's leader, or our tree parent for a retransmitter signature.
     pub leader: Pubkey,
     /// The message that should be signed: the Merkle root of an FEC set.
     pub root: Hash,
@@ -124,41 +122,49 @@ pub struct VerifyItem {
 }
 
 impl VerifyItem {
-    /// Whether the leader signed the root. Strict Ed25519; takes some 40 microseconds.
+    /// Whether the leader signed the root. This is strict Ed25519 verification, and takes about 40 microseconds.
     #[must_use]
     pub fn check(&self, verifier: &Verifier) -> bool {
         verifier.holds_once(&self.leader, self.root.as_ref(), &self.signature)
     }
 }
 
-/// The addresses at which a node takes shreds.
+/// A node's TVU addresses, at which it receives shreds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Route {
-    /// For QUIC datagrams. Preferred if the peer takes them.
+    /// For QUIC datagrams, which are preferred.
     pub tvu_quic: Option<SocketAddr>,
     /// For UDP.
     pub tvu: Option<SocketAddr>,
 }
 
 impl Route {
-    /// The route to a peer. `None`: it takes no shreds.
+    /// The route to a peer, or `None` if it has no TVU address.
     #[must_use]
     pub fn of(addresses: &Addresses) -> Option<Self> {
-        Self {
-            tvu_quic: addresses.tvu_quic,
-            tvu: addresses.tvu,
-        }
-        .only(|_| true, |_| true)
+        Self::new(addresses.tvu_quic, addresses.tvu)
     }
 
-    /// The route with only those addresses that pass the tests. `None`: there are none.
-    pub(crate) fn only(
+    /// Returns `None` if there is neither address.
+    fn new(tvu_quic: Option<SocketAddr>, tvu: Option<SocketAddr>) -> Option<Self> {
+        if tvu_quic.is_none() && tvu.is_none() {
+            return None;
+        }
+        Some(Self { tvu_quic, tvu })
+    }
+
+    /// Keeps the addresses that pass their test. Returns `None` if none is left.
+    pub(crate) fn filter(
         self,
         quic: impl FnOnce(&SocketAddr) -> bool,
         udp: impl FnOnce(&SocketAddr) -> bool,
     ) -> Option<Self> {
-        let (tvu_quic, tvu) = (self.tvu_quic.filter(quic), self.tvu.filter(udp));
-        tvu_quic.or(tvu).is_some().then_some(Self { tvu_quic, tvu })
+        Self::new(self.tvu_quic.filter(quic), self.tvu.filter(udp))
+    }
+
+    /// Keeps the addresses that our IPv4 sockets can reach.
+    pub(crate) fn ipv4_only(self) -> Option<Self> {
+        self.filter(SocketAddr::is_ipv4, SocketAddr::is_ipv4)
     }
 }
 
@@ -179,7 +185,7 @@ pub enum RepairKind {
     ById,
 }
 
-/// Why a slot is given up.
+/// Why a slot is marked dead.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 pub enum DeadReason {
     /// Its leader signed two versions of an FEC set.
@@ -214,7 +220,7 @@ pub enum DuplicateReason {
     /// They name different parents for the slot.
     #[error("conflicting parents")]
     Parent,
-    /// Two neighbouring FEC sets of which the second does not chain to the root of the first.
+    /// Two adjacent FEC sets of which the second does not chain to the root of the first.
     #[error("an FEC set that does not chain to the previous one")]
     ChainedRoot,
 }
@@ -222,17 +228,17 @@ pub enum DuplicateReason {
 /// An output of Turbine.
 #[derive(Debug)]
 pub enum Effect {
-    /// Check signatures and answer with [`Input::Verified`] and the same id.
+    /// Verify signatures, and respond with [`Input::Verified`] and the same id.
     Verify { id: u64, items: Vec<VerifyItem> },
-    /// Decode an FEC set on the pool and answer with [`Input::Recovered`].
+    /// Recover an FEC set on the thread pool, and respond with [`Input::Recovered`].
     Recover(RecoverJob),
-    /// Send a shred to a peer's TVU: by QUIC if the peer takes that, else by UDP.
+    /// Send a shred to a peer's TVU: over QUIC if the peer supports it, or else over UDP.
     Send {
         to: Pubkey,
         addresses: Route,
         shred: Bytes,
         kind: SendKind,
-        /// The receiver's place in the tree: 0 for the root.
+        /// The receiver's layer in the tree: 0 for the root.
         layer: u8,
     },
     /// Send a datagram from the repair socket.
@@ -247,7 +253,7 @@ pub enum Effect {
         bytes: Bytes,
         kind: ServedKind,
     },
-    /// Store these shreds: data shreds received, recovered or made, and code shreds received or made.
+    /// Store these shreds: data shreds received, recovered or made, and coding shreds received or made.
     Store { shreds: Vec<Shred<Signed>> },
     /// The first data shred of a slot arrived.
     SlotStarted { slot: Slot, parent: Slot },
@@ -278,8 +284,8 @@ pub enum Effect {
     },
     /// A slot cannot become a valid block. No more effects follow for it.
     Dead { slot: Slot, why: DeadReason },
-    /// A slot's leader contradicted itself: the shred that was here first, and the one that contradicts it. Reported
-    /// once for each slot and [`DuplicateReason`].
+    /// A slot's leader equivocated. `first` is the shred that we had, and `second` conflicts with it. Reported once for
+    /// each slot and [`DuplicateReason`].
     Duplicate {
         slot: Slot,
         first: Bytes,

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use sundog_types::Pubkey;
 
-/// Who handed a shred to this node.
+/// The node that sent us a shred.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Sender {
     /// A peer, authenticated by its connection.

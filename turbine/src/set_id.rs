@@ -3,7 +3,7 @@
 use std::ops::Range;
 use sundog_types::{FecSetIndex, Slot, shred::View};
 
-/// An FEC set: its slot, and its place in the slot.
+/// An FEC set, identified by its slot and the index of its first data shred.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SetId {
     pub(crate) slot: Slot,

@@ -1,7 +1,7 @@
 //! A sorted map for at most a few hundred entries.
 
-/// Iterates in key order like a `BTreeMap`, but is one sorted vector. Each use of a `BTreeMap` compiles to some 12 kB of
-/// code, and at these sizes it is no faster. Inserting and removing take linear time, so the owner must bound it.
+/// Iterates in key order like a `BTreeMap`, but is one sorted vector. Each use of a `BTreeMap` compiles to some 12 kB
+/// of code, and at these sizes it is no faster. Inserting and removing take linear time, so the owner must bound it.
 #[derive(Debug)]
 pub(crate) struct SmallMap<K, V> {
     entries: Vec<(K, V)>,

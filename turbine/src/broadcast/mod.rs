@@ -27,10 +27,12 @@ impl BroadcastStage {
         }
 
         let root = nodes.broadcast_peer(cx.now, shred.id());
-        let next_leader = nodes
-            .next_leader(shred.slot())
-            .filter(|next| Some(next.to) != root.map(|root| root.to));
-        cx.send(shred, SendKind::NextLeader, next_leader);
+        if let Some(next_leader) = nodes.next_leader(shred.slot()) {
+            let is_root = root.is_some_and(|root| root.to == next_leader.to);
+            if !is_root {
+                cx.send(shred, SendKind::NextLeader, [next_leader]);
+            }
+        }
         cx.send(shred, SendKind::Broadcast, root);
     }
 

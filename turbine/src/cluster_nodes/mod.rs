@@ -11,12 +11,7 @@ pub mod tree;
 pub(crate) mod tree_cache;
 
 use crate::{ArrivalPath, EpochInfo, Route, TurbineConfig, sigverify::shares::Share};
-use std::{
-    collections::BTreeSet,
-    net::{IpAddr, SocketAddr},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, net::IpAddr, sync::Arc, time::Duration};
 use sundog_types::{
     Now, Pubkey, Slot,
     bounded::{BoundedMap, Evict},
@@ -41,8 +36,23 @@ const SMALL_CLUSTER: usize = 8;
 struct CachedEpoch {
     info: EpochInfo,
     stakes: Arc<Stakes>,
-    /// The list of nodes, with when and from which contacts it was built.
-    nodes: Option<(Now, Arc<Contacts>, Arc<ClusterNodes>)>,
+    nodes: Option<CachedNodes>,
+}
+
+/// An epoch's list of nodes.
+#[derive(Debug)]
+struct CachedNodes {
+    built_at: Now,
+    /// The contacts that the list was built from. It does not expire while they are current.
+    contacts: Arc<Contacts>,
+    list: Arc<ClusterNodes>,
+}
+
+/// What it takes to build a shred's tree.
+struct Tree {
+    nodes: Arc<ClusterNodes>,
+    key: TreeKey,
+    fanout: usize,
 }
 
 /// A receiver of a shred.
@@ -85,14 +95,12 @@ impl ClusterNodesCache {
 
     pub(crate) fn set_epoch(&mut self, info: EpochInfo) {
         let stakes = self.trees.stakes(&info.stakes);
-        self.epochs.insert(
-            info.first_slot,
-            CachedEpoch {
-                info,
-                stakes,
-                nodes: None,
-            },
-        );
+        let epoch = CachedEpoch {
+            info,
+            stakes,
+            nodes: None,
+        };
+        self.epochs.insert(epoch.info.first_slot, epoch);
     }
 
     pub(crate) fn set_peers(&mut self, peers: &Arc<Vec<Peer>>) {
@@ -114,7 +122,10 @@ impl ClusterNodesCache {
 
     fn epoch_of(&self, slot: Slot) -> Option<&CachedEpoch> {
         let (_, epoch) = self.epochs.iter().rfind(|(first, _)| **first <= slot)?;
-        (slot < epoch.info.end()).then_some(epoch)
+        if slot >= epoch.info.end() {
+            return None;
+        }
+        Some(epoch)
     }
 
     /// The slot's leader; `None` if its epoch is not known.
@@ -150,7 +161,7 @@ impl ClusterNodesCache {
         for (&to, route) in self.contacts.iter().filter(|(node, _)| **node != self.me) {
             receivers.push(Receiver {
                 to,
-                addresses: route.only(SocketAddr::is_ipv4, SocketAddr::is_ipv4),
+                addresses: route.ipv4_only(),
                 layer: 0,
             });
         }
@@ -159,18 +170,21 @@ impl ClusterNodesCache {
 
     /// The root of the tree for one of our own shreds, or `None` if we are alone.
     pub(crate) fn broadcast_peer(&mut self, now: Now, shred: ShredId) -> Option<Receiver> {
-        let (nodes, tree, _) = self.tree_of(now, shred, self.me)?;
-        let staked_root = nodes.staked_root(&tree.leader, &shred, tree.rng);
-        let to = staked_root.or_else(|| self.trees.with_order(&nodes, &tree, |order| nodes.root(order)))?;
-        Some(self.receiver(&nodes, to, 0))
+        let Tree { nodes, key, .. } = self.tree_of(now, shred, self.me)?;
+        let root = match nodes.staked_root(&key.leader, &shred, key.rng) {
+            Some(root) => root,
+            None => self.trees.with_order(&nodes, &key, |order| nodes.root(order))?,
+        };
+        Some(self.receiver(&nodes, root, 0))
     }
 
     /// The leader of the window after a slot's, unless that is us or gossip does not know it.
     pub(crate) fn next_leader(&self, slot: Slot) -> Option<Receiver> {
-        let to = self
-            .leader(slot.saturating_add(LEADER_WINDOW_SLOTS))
-            .filter(|leader| *leader != self.me)?;
-        let addresses = self.contacts.get(&to)?.only(SocketAddr::is_ipv4, SocketAddr::is_ipv4);
+        let to = self.leader(slot.saturating_add(LEADER_WINDOW_SLOTS))?;
+        if to == self.me {
+            return None;
+        }
+        let addresses = self.contacts.get(&to)?.ipv4_only();
         Some(Receiver {
             to,
             addresses,
@@ -180,52 +194,45 @@ impl ClusterNodesCache {
 
     /// Our distance from the root of a shred's tree, and our children in it.
     pub(crate) fn retransmit_peers(&mut self, now: Now, shred: ShredId) -> Option<(u8, Vec<Receiver>)> {
-        let (nodes, tree, fanout) = self.tree_of(now, shred, self.leader(shred.slot)?)?;
+        let leader = self.leader(shred.slot)?;
+        let Tree { nodes, key, fanout } = self.tree_of(now, shred, leader)?;
 
         // If the root reaches everybody, any other node is a leaf of the first layer, wherever the shuffle puts it.
-        let is_single_layer = nodes.nodes().len() <= fanout && tree.leader != self.me && nodes.get(&self.me).is_some();
+        let is_single_layer = nodes.nodes().len() <= fanout && leader != self.me && nodes.get(&self.me).is_some();
         if is_single_layer
-            && nodes
-                .staked_root(&tree.leader, &shred, tree.rng)
-                .is_some_and(|root| root != self.me)
+            && let Some(root) = nodes.staked_root(&leader, &shred, key.rng)
+            && root != self.me
         {
             return Some((1, Vec::new()));
         }
 
         let hop = self
             .trees
-            .with_order(&nodes, &tree, |order| nodes.retransmit_peers(order, &self.me, fanout))?;
+            .with_order(&nodes, &key, |order| nodes.retransmit_peers(order, &self.me, fanout))?;
 
         let layer = hop.depth.saturating_add(1);
-        Some((
-            hop.depth,
-            hop.children
-                .into_iter()
-                .map(|child| self.receiver(&nodes, child, layer))
-                .collect(),
-        ))
+        let to_receiver = |child| self.receiver(&nodes, child, layer);
+        Some((hop.depth, hop.children.into_iter().map(to_receiver).collect()))
     }
 
     /// Our parent in a shred's tree, or `None` if we are its root.
     pub(crate) fn retransmit_parent(&mut self, now: Now, shred: ShredId) -> Option<Pubkey> {
-        let (nodes, tree, fanout) = self.tree_of(now, shred, self.leader(shred.slot)?)?;
+        let leader = self.leader(shred.slot)?;
+        let Tree { nodes, key, fanout } = self.tree_of(now, shred, leader)?;
         self.trees
-            .with_order(&nodes, &tree, |order| nodes.parent(order, &self.me, fanout))
+            .with_order(&nodes, &key, |order| nodes.parent(order, &self.me, fanout))
     }
 
-    /// What it takes to build a shred's tree: the nodes, the inputs of the shuffle, and the fanout.
-    fn tree_of(&mut self, now: Now, shred: ShredId, leader: Pubkey) -> Option<(Arc<ClusterNodes>, TreeKey, usize)> {
+    fn tree_of(&mut self, now: Now, shred: ShredId, leader: Pubkey) -> Option<Tree> {
         let gates = self.gates(shred.slot)?;
         let fanout = self.config.fanout.unwrap_or_else(|| fanout(shred.slot, gates));
-        Some((
-            self.nodes(now, shred.slot)?,
-            TreeKey {
-                leader,
-                shred,
-                rng: TreeRng::of(gates),
-            },
-            fanout,
-        ))
+        let nodes = self.nodes(now, shred.slot)?;
+        let key = TreeKey {
+            leader,
+            shred,
+            rng: TreeRng::of(gates),
+        };
+        Some(Tree { nodes, key, fanout })
     }
 
     /// Approximate bytes of memory held, without those of a shared cache.
@@ -244,7 +251,7 @@ impl ClusterNodesCache {
         } else {
             self.contacts.get(&to).copied()
         };
-        let addresses = route.and_then(|route| route.only(SocketAddr::is_ipv4, SocketAddr::is_ipv4));
+        let addresses = route.and_then(Route::ipv4_only);
         Receiver { to, addresses, layer }
     }
 
@@ -252,24 +259,25 @@ impl ClusterNodesCache {
     /// little.
     fn nodes(&mut self, now: Now, slot: Slot) -> Option<Arc<ClusterNodes>> {
         let epoch = self.epoch_of(slot)?;
-        if let Some((built_at, contacts, nodes)) = &epoch.nodes
-            && (now.since(*built_at) < NODES_TTL || Arc::ptr_eq(contacts, &self.contacts))
+        if let Some(cached) = &epoch.nodes
+            && (now.since(cached.built_at) < NODES_TTL || Arc::ptr_eq(&cached.contacts, &self.contacts))
         {
-            return Some(Arc::clone(nodes));
+            return Some(Arc::clone(&cached.list));
         }
 
-        let stakes = Arc::clone(&epoch.stakes);
-        let contacts = Arc::clone(&self.contacts);
-        let one_per_address = self.config.one_node_per_address;
         let nodes = self.trees.nodes(NodesKey {
-            stakes,
-            contacts,
+            stakes: Arc::clone(&epoch.stakes),
+            contacts: Arc::clone(&self.contacts),
             me: self.me,
-            one_per_address,
+            one_per_address: self.config.one_node_per_address,
         });
 
         let first_slot = epoch.info.first_slot;
-        self.epochs.get_mut(&first_slot)?.nodes = Some((now, Arc::clone(&self.contacts), Arc::clone(&nodes)));
+        self.epochs.get_mut(&first_slot)?.nodes = Some(CachedNodes {
+            built_at: now,
+            contacts: Arc::clone(&self.contacts),
+            list: Arc::clone(&nodes),
+        });
         Some(nodes)
     }
 }
@@ -305,14 +313,14 @@ pub(crate) mod tests {
     }
 
     pub(crate) fn epoch(number: u64, stakes: Arc<EpochStakes>) -> EpochInfo {
-        let number_of = Epoch::new(number);
+        let epoch = Epoch::new(number);
         EpochInfo {
-            epoch: number_of,
+            epoch,
             first_slot: Slot::new(number * 32),
             slots: 32,
-            leaders: Arc::new(LeaderSchedule::new(number_of, 32, &stakes)),
+            leaders: Arc::new(LeaderSchedule::new(epoch, 32, &stakes)),
             stakes,
-            gates: Gates::since_genesis(number_of),
+            gates: Gates::since_genesis(epoch),
         }
     }
 
@@ -353,22 +361,16 @@ pub(crate) mod tests {
     pub(crate) fn cluster(me: u8) -> (Context, ClusterNodesCache, FecSet) {
         let mut nodes = ClusterNodesCache::new(key(me), TurbineConfig::new(7), Arc::default());
         nodes.set_epoch(epoch(1, stakes()));
-        nodes.set_peers(&Arc::new(
-            [1, 2, 3]
-                .map(|number| peer(number, &format!("192.0.2.{number}:1")))
-                .to_vec(),
-        ));
+        let peers = [1, 2, 3].map(|number| peer(number, &format!("192.0.2.{number}:1")));
+        nodes.set_peers(&Arc::new(peers.to_vec()));
 
         let mut shredder = Shredder::new(Slot::new(33), Slot::new(32), 7, Default::default()).unwrap();
         let set = shredder.shred(b"entries", 0, true, &*signer()).unwrap().remove(0);
-        (
-            Context {
-                tip: Slot::new(32),
-                ..Context::default()
-            },
-            nodes,
-            set,
-        )
+        let cx = Context {
+            tip: Slot::new(32),
+            ..Context::default()
+        };
+        (cx, nodes, set)
     }
 
     fn shred(index: u32) -> ShredId {
@@ -380,7 +382,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_oldest_epoch_makes_room_and_gaps_are_unknown() {
+    fn oldest_epoch_is_evicted_and_gaps_are_unknown() {
         let mut cache = ClusterNodesCache::new(Pubkey::default(), CONFIG, Arc::default());
         for number in 0..EPOCHS_MAX as u64 {
             cache.set_epoch(epoch(number, Arc::default()));
@@ -395,7 +397,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_list_is_renewed_after_its_time_and_addresses_are_new_at_once() {
+    fn node_list_expires_after_its_ttl_but_addresses_update_at_once() {
         let mut cache = ClusterNodesCache::new(key(2), CONFIG, Arc::default());
         cache.set_epoch(epoch(1, stakes()));
         cache.set_peers(&Arc::new(vec![peer(2, "1.0.0.2:1"), peer(3, "1.0.0.3:1")]));
@@ -414,44 +416,40 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn parents_and_children_of_all_nodes_agree_also_for_one_that_nobody_lists() {
+    fn all_nodes_agree_on_the_tree_and_an_unlisted_node_adds_itself() {
         let trees = Arc::new(TreeCache::default());
         let peers = Arc::new((1..=9).map(|n| peer(n, &format!("1.0.0.{n}:1"))).collect::<Vec<_>>());
-        let caches = (2..=9).map(|number| {
+        let mut hops = BTreeMap::new();
+        let mut parents = BTreeMap::new();
+        for number in 2..=9 {
             let mut cache = ClusterNodesCache::new(key(number), CONFIG, Arc::clone(&trees));
             cache.set_epoch(epoch(1, stakes()));
             cache.set_peers(&peers);
-            (key(number), cache)
-        });
-        let mut caches = caches.collect::<BTreeMap<_, _>>();
-        let parts = caches
-            .iter_mut()
-            .map(|(key, cache)| (*key, cache.retransmit_peers(at(0), shred(3)).unwrap()));
-        let parts = parts.collect::<BTreeMap<_, _>>();
-        let parents = caches
-            .iter_mut()
-            .map(|(key, cache)| (*key, cache.retransmit_parent(at(0), shred(3))));
-        let parents = parents.collect::<BTreeMap<_, _>>();
+            hops.insert(key(number), cache.retransmit_peers(at(0), shred(3)).unwrap());
+            parents.insert(key(number), cache.retransmit_parent(at(0), shred(3)));
+        }
+
         assert_eq!(
             parents.values().filter(|parent| parent.is_none()).count(),
             1,
             "one root"
         );
-        for (key, (depth, children)) in &parts {
+        for (key, (depth, children)) in &hops {
             for child in children {
                 assert_eq!(parents[&child.to], Some(*key));
-                assert_eq!(parts[&child.to].0, child.layer);
+                assert_eq!(hops[&child.to].0, child.layer);
                 assert_eq!(depth + 1, child.layer);
             }
         }
-        let mut stranger = ClusterNodesCache::new(key(77), CONFIG, trees);
-        assert!(stranger.retransmit_peers(at(0), shred(3)).is_none(), "no epoch");
-        stranger.set_epoch(epoch(1, stakes()));
+
+        let mut unlisted = ClusterNodesCache::new(key(77), CONFIG, trees);
+        assert!(unlisted.retransmit_peers(at(0), shred(3)).is_none(), "no epoch");
+        unlisted.set_epoch(epoch(1, stakes()));
         assert!(
-            stranger.retransmit_peers(at(0), shred(3)).is_some(),
+            unlisted.retransmit_peers(at(0), shred(3)).is_some(),
             "it counts itself in"
         );
-        assert!(!stranger.is_staked(Slot::new(33), &key(77)) && stranger.is_staked(Slot::new(33), &key(2)));
+        assert!(!unlisted.is_staked(Slot::new(33), &key(77)) && unlisted.is_staked(Slot::new(33), &key(2)));
     }
 
     #[test]
@@ -481,7 +479,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn on_a_public_cluster_one_node_is_sent_to_at_an_address() {
+    fn public_cluster_sends_to_one_node_per_address() {
         let mut cache = ClusterNodesCache::new(
             key(2),
             TurbineConfig {

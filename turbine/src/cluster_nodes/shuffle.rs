@@ -31,7 +31,7 @@ impl WeightedShuffle {
     /// If there are more weights than 32 bits can count.
     #[must_use]
     pub fn new(weights: impl IntoIterator<Item = u64>) -> Self {
-        let mut weights = Vec::from_iter(weights);
+        let mut weights: Vec<u64> = weights.into_iter().collect();
         let mut total = 0_u64;
         let mut zeros = Vec::new();
         for (index, weight) in weights.iter_mut().enumerate() {
@@ -64,14 +64,11 @@ impl WeightedShuffle {
 
     /// Removes an index before anything is drawn. Does nothing if it is already removed.
     pub fn remove(&mut self, index: usize) {
-        let Some(weight) = self
-            .weights
-            .get(index)
-            .copied()
-            .filter(|_| !self.removed.contains(&index))
-        else {
+        let Some(&weight) = self.weights.get(index) else { return };
+        if self.removed.contains(&index) {
             return;
-        };
+        }
+
         self.removed.push(index);
         if weight > 0 {
             self.subtract(index, weight);
@@ -97,21 +94,24 @@ impl WeightedShuffle {
         })
     }
 
-    /// What [`Self::shuffle`] would draw first after [`Self::remove`] of `without`, but with no copy of the tree. `None`
-    /// if no other index has weight.
+    /// What [`Self::shuffle`] would draw first after [`Self::remove`] of `without`, but with no copy of the tree.
+    /// `None` if no other index has weight.
     pub(crate) fn first<R: RngCore>(&self, without: Option<usize>, mut rng: R) -> Option<usize> {
         assert!(self.removed.is_empty(), "the first draw is from a whole shuffle");
         let removed_weight = without.map_or(0, |index| self.weights[index]);
-        let total = Some(self.total - removed_weight).filter(|total| *total > 0)?;
+        let total = self.total - removed_weight;
+        if total == 0 {
+            return None;
+        }
 
-        // From the removed index on, the running total is too high by its weight.
         let sum = sample_below(&mut rng, total);
         let index = self.find(sum);
-        Some(if without.is_some_and(|without| index >= without) {
-            self.find(sum + removed_weight)
-        } else {
-            index
-        })
+
+        // From the removed index on, the running total is too high by its weight.
+        if without.is_some_and(|without| index >= without) {
+            return Some(self.find(sum + removed_weight));
+        }
+        Some(index)
     }
 
     /// The first index at which the running total of the remaining weights exceeds `sum`.
@@ -155,7 +155,7 @@ mod tests {
     use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng as _};
 
     #[test]
-    fn weights_beyond_64_bits_count_as_none() {
+    fn weights_that_overflow_the_sum_count_as_zero() {
         let shuffle = WeightedShuffle::new([u64::MAX, 1, 0, 5]);
         let order = shuffle.shuffle(ChaCha8Rng::from_seed([1; 32])).collect::<Vec<_>>();
         assert_eq!(order.first(), Some(&0));
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn each_is_drawn_once_and_by_the_weights_that_are_left() {
+    fn shuffle_matches_a_linear_scan_of_the_remaining_weights() {
         let weights: Vec<u64> = (0..77).map(|index| (index * 7_919) % 31).collect();
         for (seed, without) in [
             (1, None),
@@ -175,11 +175,13 @@ mod tests {
         ] {
             let mut rng = ChaCha8Rng::from_seed([seed; 32]);
             let mut shuffle = WeightedShuffle::new(weights.clone());
-            without
-                .into_iter()
-                .chain(without)
-                .for_each(|index| shuffle.remove(index));
+            if let Some(index) = without {
+                // The second removal must change nothing.
+                shuffle.remove(index);
+                shuffle.remove(index);
+            }
             let drawn: Vec<usize> = shuffle.shuffle(rng.clone()).collect();
+
             let mut left: Vec<(usize, u64)> = weights.iter().copied().enumerate().collect();
             left.retain(|(index, _)| Some(*index) != without);
             for index in &drawn {
@@ -202,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_drawn_from_nothing() {
+    fn empty_shuffle_yields_nothing() {
         let shuffle = WeightedShuffle::new([]);
         assert_eq!(shuffle.shuffle(ChaCha8Rng::from_seed([1; 32])).count(), 0);
     }
@@ -214,7 +216,9 @@ mod tests {
         {
             let rng = ChaCha8Rng::from_seed([seed; 32]);
             let mut shuffle = whole.clone();
-            without.into_iter().for_each(|index| shuffle.remove(index));
+            if let Some(index) = without {
+                shuffle.remove(index);
+            }
             assert_eq!(
                 whole.first(without, rng.clone()),
                 shuffle.shuffle(rng).next(),

@@ -221,7 +221,8 @@ impl ClusterNodes {
 
     /// The same root as [`Self::root`], without the cost of an [`Order`]. `None` if only the leader has stake.
     pub(super) fn staked_root(&self, leader: &Pubkey, shred: &ShredId, rng: TreeRng) -> Option<Pubkey> {
-        let (leader_index, seed) = (self.indexes.get(leader).copied(), seed(leader, shred));
+        let leader_index = self.indexes.get(leader).copied();
+        let seed = seed(leader, shred);
         let index = match rng {
             TreeRng::ChaCha8 => self.shuffle.first(leader_index, ChaCha8Rng::from_seed(seed)),
             TreeRng::ChaCha20 => self.shuffle.first(leader_index, ChaCha20Rng::from_seed(seed)),
@@ -240,7 +241,10 @@ impl ClusterNodes {
     /// ```
     #[must_use]
     pub fn retransmit_peers(&self, order: &mut Order, node: &Pubkey, fanout: usize) -> Option<Hop> {
-        let index = *self.indexes.get(node).filter(|index| Some(**index) != order.leader)?;
+        let index = *self.indexes.get(node)?;
+        if order.leader == Some(index) {
+            return None;
+        }
 
         // The shuffle is drawn lazily, and most nodes are leaves. If two layers hold the whole cluster, a node that is
         // not in the first has no children, so we can stop drawing there.
@@ -282,7 +286,7 @@ fn keep_one_per_address(nodes: &mut Vec<Node>) {
     let mut quic = BTreeSet::new();
     nodes.retain_mut(|node| {
         let Some(route) = node.route else { return true };
-        node.route = route.only(|address| quic.insert(address.ip()), |address| udp.insert(address.ip()));
+        node.route = route.filter(|address| quic.insert(address.ip()), |address| udp.insert(address.ip()));
         node.stake > 0 || node.route.is_some()
     });
 }
@@ -332,7 +336,12 @@ impl Order {
         while self.positions[index] == UNDRAWN && self.drawn.len() <= last {
             self.draw_next()?;
         }
-        Some(self.positions[index] as usize).filter(|position| *position <= last)
+
+        let position = self.positions[index] as usize;
+        if position > last {
+            return None;
+        }
+        Some(position)
     }
 
     pub(crate) fn held_bytes(&self) -> usize {
@@ -355,7 +364,7 @@ impl Order {
     }
 }
 
-/// A node's part in the tree of one shred.
+/// A node's role in the tree of one shred.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hop {
     /// Hops from the root, at most 255.
@@ -378,10 +387,15 @@ fn child_positions(position: usize, fanout: usize) -> impl Iterator<Item = usize
 
 /// The inverse of [`child_positions`]. The root has no parent.
 fn parent_position(position: usize, fanout: usize) -> Option<usize> {
-    let before = position.checked_sub(1)?;
-    let above = before / fanout;
-    let anchor = above - above.saturating_sub(1) % fanout;
-    Some(if anchor == 0 { 0 } else { anchor + before % fanout })
+    let neighborhood = position.checked_sub(1)? / fanout;
+    let offset = (position - 1) % fanout;
+    if neighborhood == 0 {
+        return Some(0);
+    }
+
+    // The nodes of the neighborhood with anchor `a` send to the neighborhoods numbered `a` to `a + fanout - 1`.
+    let parent_anchor = neighborhood - (neighborhood - 1) % fanout;
+    Some(parent_anchor + offset)
 }
 
 /// The number of hops from the root to a position.
@@ -419,7 +433,7 @@ mod tests {
     }
 
     #[test]
-    fn real_depths_go_on_where_the_reference_stops_counting() {
+    fn depth_is_exact_in_every_layer() {
         let deepest = (0..10_000).map(|position| depth(position, 2)).max();
         assert_eq!(deepest, Some(13));
         for position in 0..60_000 {
@@ -432,7 +446,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_without_stake_are_kept_up_to_their_capacity() {
+    fn unstaked_nodes_are_capped() {
         let stakes = BTreeMap::from([(key(0), 5)]);
         let contacts = (1..=MAX_UNSTAKED_NODES + 1).map(|i| (key(i), None));
         let nodes = ClusterNodes::new(&stakes, contacts, false);
@@ -442,7 +456,7 @@ mod tests {
     }
 
     #[test]
-    fn of_the_nodes_at_one_address_the_first_is_sent_to() {
+    fn only_the_first_node_at_an_ip_address_keeps_it() {
         let route = |ip: u8, udp: u16, quic: Option<u16>| {
             let at = |port| SocketAddr::from(([10, 0, 0, ip], port));
             Some(Route {
@@ -483,7 +497,7 @@ mod tests {
     }
 
     #[test]
-    fn an_order_that_is_asked_piecemeal_is_the_whole_order() {
+    fn lazily_drawn_order_matches_the_full_order() {
         let stakes = (0..50).map(|i| (key(i), (i as u64 % 5) * 10)).collect();
         let nodes = ClusterNodes::new(&stakes, (0..60).map(|i| (key(i), None)), false);
         let id = ShredId {
@@ -501,19 +515,17 @@ mod tests {
         }
         for (position, index) in indexes.iter().enumerate() {
             let mut order = nodes.draw(&key(7), &id, TreeRng::ChaCha8);
-            let (node, far) = (
-                nodes.nodes()[*index].key,
-                nodes.retransmit_peers(&mut whole, &nodes.nodes()[*index].key, 8),
-            );
+            let node = nodes.nodes()[*index].key;
+            let expected = nodes.retransmit_peers(&mut whole, &node, 8);
             assert_eq!(
                 nodes.retransmit_peers(&mut order, &node, 8),
-                far,
-                "drawn far before, or not"
+                expected,
+                "a fresh order and a fully drawn one agree"
             );
-            assert_eq!(far.expect("it is listed").depth, depth(position, 8));
+            assert_eq!(expected.expect("it is listed").depth, depth(position, 8));
             assert!(
                 position <= 8 || order.drawn.len() == 9,
-                "whoever is not among the first has no children"
+                "drawing stops after the first layer"
             );
             assert_eq!(
                 nodes.parent(&mut order, &node, 8),
@@ -521,7 +533,10 @@ mod tests {
             );
         }
         assert!(nodes.retransmit_peers(&mut whole, &key(7), 3).is_none(), "the leader");
-        assert!(nodes.retransmit_peers(&mut whole, &key(70), 3).is_none(), "a stranger");
+        assert!(
+            nodes.retransmit_peers(&mut whole, &key(70), 3).is_none(),
+            "an unlisted node"
+        );
     }
 
     #[test]

@@ -158,7 +158,7 @@ impl TreeCache {
     pub(super) fn nodes(&self, key: NodesKey) -> Arc<ClusterNodes> {
         // A node always counts itself in. If nobody else does, it needs a list of its own.
         let is_listed = key.contacts.contains_key(&key.me) || key.stakes.get(&key.me).is_some_and(|stake| *stake > 0);
-        let unlisted = (!is_listed).then_some(key.me);
+        let unlisted = if is_listed { None } else { Some(key.me) };
 
         let cached = &mut self.lock().lists;
         for ((other, other_unlisted), nodes) in cached.iter() {
@@ -190,12 +190,9 @@ impl TreeCache {
         {
             tables.orders.remove(&oldest);
         }
-        query(
-            tables
-                .orders
-                .entry(key)
-                .or_insert_with(|| nodes.draw(&tree.leader, &tree.shred, tree.rng)),
-        )
+
+        let draw = || nodes.draw(&tree.leader, &tree.shred, tree.rng);
+        query(tables.orders.entry(key).or_insert_with(draw))
     }
 }
 
@@ -268,26 +265,27 @@ mod tests {
     }
 
     #[test]
-    fn nodes_of_one_list_share_it_and_a_stranger_has_its_own() {
-        let (cache, source) = (TreeCache::default(), source());
-        let (one, other, stranger) = (
-            list(&cache, &source, 3),
-            list(&cache, &source, 25),
-            list(&cache, &source, 99),
-        );
+    fn listed_nodes_share_a_list_and_an_unlisted_node_has_its_own() {
+        let cache = TreeCache::default();
+        let source = source();
+        let one = list(&cache, &source, 3);
+        let other = list(&cache, &source, 25);
+        let unlisted = list(&cache, &source, 99);
+
         assert!(Arc::ptr_eq(&one, &other));
-        assert!(!Arc::ptr_eq(&one, &stranger));
-        assert_ne!(one.digest(), stranger.digest());
+        assert!(!Arc::ptr_eq(&one, &unlisted));
+        assert_ne!(one.digest(), unlisted.digest());
         assert!(
-            hop(&cache, &stranger, 0, 99, 3).is_some(),
+            hop(&cache, &unlisted, 0, 99, 3).is_some(),
             "it has a place in its own list"
         );
         assert!(hop(&cache, &one, 0, 99, 3).is_none());
     }
 
     #[test]
-    fn a_shared_cache_answers_as_one_of_ones_own() {
-        let (shared, source) = (TreeCache::new(4), source());
+    fn shared_cache_gives_the_same_trees_as_a_private_one() {
+        let shared = TreeCache::new(4);
+        let source = source();
         for index in 0..8 {
             for me in 0..30 {
                 let alone = TreeCache::default();
@@ -299,13 +297,14 @@ mod tests {
 
     #[test]
     fn a_full_cache_forgets_the_oldest() {
-        let (cache, source) = (TreeCache::default(), source());
+        let cache = TreeCache::default();
+        let source = source();
         for index in 0..3 * ORDERS_MAX as u32 {
             hop(&cache, &list(&cache, &source, 3), index, 3, 2);
         }
         assert_eq!(cache.lock().orders.len(), ORDERS_MAX);
-        for stranger in 0..2 * LISTS_MAX as u8 {
-            list(&cache, &source, 100 + stranger);
+        for unlisted in 0..2 * LISTS_MAX as u8 {
+            list(&cache, &source, 100 + unlisted);
         }
         for _ in 0..2 * SOURCES_MAX {
             cache.stakes(&Arc::default());
@@ -320,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn a_common_registry_holds_whatever_a_machine_is_told() {
+    fn fixed_registry_overrides_the_peers_that_are_passed_in() {
         let cache = TreeCache::with_registry(4, Arc::new(Vec::new()));
         assert!(Arc::ptr_eq(
             &cache.contacts(&Arc::default(), 1),
@@ -329,9 +328,10 @@ mod tests {
     }
 
     #[test]
-    fn what_is_made_of_one_registry_is_made_once() {
+    fn contacts_and_stakes_are_cached_by_their_source() {
         let cache = TreeCache::default();
-        let (peers, stakes) = (Arc::new(Vec::new()), Arc::new(EpochStakes::default()));
+        let peers = Arc::new(Vec::new());
+        let stakes = Arc::new(EpochStakes::default());
         assert!(Arc::ptr_eq(&cache.contacts(&peers, 1), &cache.contacts(&peers, 1)));
         assert!(!Arc::ptr_eq(&cache.contacts(&peers, 1), &cache.contacts(&peers, 2)));
         assert!(Arc::ptr_eq(&cache.stakes(&stakes), &cache.stakes(&stakes)));

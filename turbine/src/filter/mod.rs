@@ -38,20 +38,17 @@ impl ShredFilter {
 
     /// Parses a datagram, unless the network thread has done so.
     pub(crate) fn parse(&mut self, datagram: Bytes) -> Result<Shred<Parsed>, ShredDrop> {
-        let Some(position) = self
+        let position = self
             .prehashed
             .iter()
-            .position(|shred| prehashed::is_parsed_from(shred, &datagram))
-        else {
+            .position(|shred| prehashed::is_parsed_from(shred, &datagram));
+        let Some(position) = position else {
             return Shred::raw(datagram).parse();
         };
 
         // The shreds ahead of this one were discarded before they got here.
-        Ok(self
-            .prehashed
-            .drain(..=position)
-            .next_back()
-            .expect("it was just found"))
+        let shred = self.prehashed.drain(..=position).next_back();
+        Ok(shred.expect("it was just found"))
     }
 
     /// Checks a shred's headers, and returns the leader that must have signed it.

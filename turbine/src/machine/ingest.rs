@@ -68,17 +68,20 @@ impl Turbine {
     }
 
     fn verify_retransmitter(&mut self, shred: Shred<Signed>, source: ArrivalPath) {
+        // A shred that did not come through the tree has no parent's signature to check.
         if self.broadcast.is_direct(&self.nodes) || self.is_from_leader(&shred, source) {
-            self.insert(shred, source);
-        } else if let Some(shred) = self
+            return self.insert(shred, source);
+        }
+
+        let verified = self
             .sigverify
-            .verify_retransmitter(&mut self.cx, shred, source, &mut self.nodes)
-        {
+            .verify_retransmitter(&mut self.cx, shred, source, &mut self.nodes);
+        if let Some(shred) = verified {
             self.insert(shred, source);
         }
     }
 
-    /// Whether the shred's leader has sent it, by a connection that proves this. Such a copy has bypassed the tree.
+    /// Whether the shred came from its leader, over an authenticated connection. Such a copy has bypassed the tree.
     fn is_from_leader(&self, shred: &Shred<Signed>, source: ArrivalPath) -> bool {
         let ArrivalPath::Turbine {
             from: Sender::Peer(peer),
@@ -151,12 +154,10 @@ impl Turbine {
         }
         repair.on_shred_inserted(cx.now, set.slot, window);
         let layer = if is_from_leader { 0 } else { layer };
-        window.record_arrival(
-            cx,
-            &shred,
-            source.in_layer(layer),
-            nodes.leader(set.slot).unwrap_or_default(),
-        );
+        let leader = nodes.leader(set.slot).unwrap_or_default();
+        window.record_arrival(cx, &shred, source.in_layer(layer), leader);
+
+        // Recovered shreds are inserted in a batch, after which `insert_recovered` makes this call.
         if source != ArrivalPath::Recovered {
             window.try_recover(cx, set);
         }

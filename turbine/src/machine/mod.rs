@@ -34,7 +34,7 @@ pub struct Turbine {
 }
 
 impl Turbine {
-    /// A node without known peers or epochs, at root 0. `seed` feeds nonces, the choice of peers, and ping tokens.
+    /// A node without known peers or epochs, at root 0. `seed` determines nonces, the choice of peers, and ping tokens.
     #[must_use]
     pub fn new(config: TurbineConfig, signer: Arc<dyn Sign>, source: Arc<dyn ShredSource>, seed: [u8; 32]) -> Self {
         let mut rng = ChaCha8Rng::from_seed(seed);
@@ -63,7 +63,7 @@ impl Turbine {
         self.window.set_restores_padding(is_allowed);
     }
 
-    /// Shares the trees of a node that is about to start with others that see the same cluster.
+    /// Shares a tree cache with other nodes that see the same cluster. Call it before the first input.
     pub fn share_trees(&mut self, trees: Arc<TreeCache>) {
         self.nodes = ClusterNodesCache::new(self.nodes.identity(), self.config, trees);
         self.retransmit.reset();
@@ -74,7 +74,7 @@ impl Turbine {
         self.filter.set_versions(versions);
     }
 
-    /// Takes what [`crate::filter::prehashed::prehash`] made of the next [`Input::Shred`]s. It changes no effect.
+    /// Takes the result of [`crate::filter::prehashed::prehash`] for the next [`Input::Shred`]s. This only saves work.
     pub fn expect(&mut self, shreds: Vec<Shred<Parsed>>) {
         self.filter.expect(shreds);
     }
@@ -86,7 +86,7 @@ impl Turbine {
         self.repair.next_useful_tick(&self.cx, &self.window)
     }
 
-    /// The counters since the start, and what is held and under way now.
+    /// The counters since the start, and the current gauges.
     #[must_use]
     pub fn metrics(&self) -> Metrics {
         let metrics = self.sigverify.add_metrics(self.cx.metrics.clone());
@@ -103,22 +103,21 @@ impl Turbine {
         }
     }
 
-    /// Whether one version of a slot was chosen, or one is known to have lost.
+    /// Whether [`Input::Choose`] has restricted which block a slot accepts.
     #[must_use]
     pub fn is_chosen(&self, slot: Slot) -> bool {
         self.window.is_chosen(slot)
     }
 
-    /// Incomplete slots from this one on whose shreds contradict each other, the lowest first. What is here may belong
-    /// to a version of which nobody has the rest, and what others have may not fit it. Slots of which a version was
-    /// chosen are left out.
+    /// The incomplete slots from `slot` on that have conflicting shreds and no chosen block, in ascending order. Our
+    /// shreds may be from a block that no peer has the rest of, so repair alone may never complete such a slot.
     pub fn mixed_from(&self, slot: Slot) -> impl Iterator<Item = Slot> + '_ {
         self.window
             .incomplete_from(slot)
             .filter(|slot| self.window.is_mixed(*slot))
     }
 
-    /// Whether a slot is incomplete and its shreds contradict each other, as in [`Self::mixed_from`].
+    /// Whether a slot is one of those that [`Self::mixed_from`] lists.
     #[must_use]
     pub fn is_mixed(&self, slot: Slot) -> bool {
         self.window.is_mixed(slot)
@@ -142,7 +141,7 @@ impl Turbine {
         Some(self.window.block(slot)?.fec_set(FecSetIndex::ZERO)?.chained_root())
     }
 
-    /// The Merkle roots of a complete block's FEC sets. `None` if some were forgotten for lack of room.
+    /// The Merkle roots of a complete block's FEC sets. `None` if any of them was evicted.
     #[must_use]
     pub fn set_roots(&self, slot: Slot) -> Option<Vec<Hash>> {
         let block = self.window.block(slot)?;
@@ -152,15 +151,14 @@ impl Turbine {
             .collect()
     }
 
-    /// The state of a slot. `None` if nothing of it is here, or it is not above the root.
+    /// The state of a slot. `None` if we have none of its shreds, or it is not above the root.
     #[must_use]
     pub fn slot_status(&self, slot: Slot) -> Option<Status> {
         self.window.block(slot).map(|block| block.status())
     }
 
-    /// Approximate bytes of memory that the machine holds: shreds and what is remembered of them. Never more than
-    /// [`HELD_BYTES_MAX`](crate::HELD_BYTES_MAX), whatever arrives. Each call counts everything, so do not call it
-    /// often.
+    /// Estimates the memory in use, which never exceeds [`HELD_BYTES_MAX`](crate::HELD_BYTES_MAX). Each call walks all
+    /// of the state, so do not call it often.
     #[must_use]
     pub fn held_bytes(&self) -> usize {
         self.sigverify.held_bytes() + self.window.held_bytes() + self.retransmit.held_bytes() + self.nodes.held_bytes()
@@ -363,6 +361,7 @@ pub(crate) mod tests {
         );
         turbine.check_invariants();
         corrupt(&mut turbine.window);
+
         let panic = catch_unwind(AssertUnwindSafe(|| turbine.check_invariants())).expect_err(invariant);
         let message = panic
             .downcast_ref::<String>()

@@ -1,16 +1,16 @@
-//! Asks several nodes for the bank hashes of a slot and its ancestors, and accepts what over half of them say
-//! (protocol/repair.md#requests).
+//! Asks several peers for the bank hashes of a slot and its ancestors, and accepts what a majority reports
+//! (protocol/repair.md#requests). Agave: `AncestorHashesService`.
 //!
 //! ```text
-//!   a block that is dead here --ask--> up to 21 peers, drawn by stake
-//!                                        |  A: 9 = x, 8 = y, 7 = z     B: 9 = x, 8 = y     C: nothing     D: 9 = q
-//!                                        v
-//!                   over half of those asked, and of their stake, say 9 = x: agreed, with all that has such a majority
+//!   our dead block --request--> up to 21 peers, sampled by stake
+//!                                 |  A: 9 = x, 8 = y, 7 = z     B: 9 = x, 8 = y     C: nothing     D: 9 = q
+//!                                 v
+//!             once a majority reports one hash for slot 9, emit it with every ancestor that also has a majority
 //! ```
 //!
-//! An answer is only as credible as the node that gives it: no leader signs the list. So over half of the peers must
-//! agree, as in Agave, and they must also have over half of the stake in the sample, which keeps many nodes
-//! with little stake from deciding in a small cluster.
+//! No leader signs the list, so a response is only as credible as its sender. As in Agave, over half of the sampled
+//! peers must agree. They must also have over half of the sample's stake, so that many nodes with little stake cannot
+//! decide in a small cluster.
 
 use crate::{
     metrics::{DropReason, Metrics},
@@ -24,15 +24,14 @@ use rand_chacha::ChaCha8Rng;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 use sundog_types::{Hash, Now, Pubkey, Slot, sign::Sign};
 
-/// Peers asked about one slot, as in Agave.
+/// The most peers that are asked about one slot, as in Agave.
 pub const SAMPLE: usize = 21;
-/// Slots that may be asked about at a time: two start in a second, and each ends after five. Full: new ones are
-/// refused.
+/// The most queries in flight: two start per second, and each lasts up to five. When full, new ones are refused.
 pub(crate) const QUERIES_MAX: usize = 16;
-/// How long answers are accepted.
+/// How long a query accepts responses.
 pub const ANSWERED_WITHIN: Duration = Duration::from_secs(5);
-/// How long after its pong a server is asked again: the pong must arrive first.
-const AFTER_PONG: Duration = Duration::from_millis(50);
+/// How long after our pong we repeat a request, so that the pong arrives first.
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// A peer that was asked.
 #[derive(Clone, Copy, Debug)]
@@ -43,15 +42,15 @@ struct Recipient {
     retry: Retry,
 }
 
-/// Whether a server is asked again. One that sends a ping answers nothing before it has the pong.
+/// A server that has not verified our address drops the request and sends a ping. We then repeat the request once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Retry {
-    Unpinged,
+    NotNeeded,
     At(Now),
     Done,
 }
 
-/// Peers that agree, and their weight.
+/// A number of peers, and their total weight.
 #[derive(Clone, Copy, Debug, Default)]
 struct Support {
     peers: usize,
@@ -69,36 +68,39 @@ impl Support {
     }
 }
 
-/// The state of the question about one slot.
+/// The requests about one slot, and the tally of their responses.
 #[derive(Debug, Default)]
 struct Query {
-    until: Now,
-    /// The peers that have not answered yet, by nonce.
-    open: SmallMap<u32, Recipient>,
+    deadline: Now,
+    /// The peers that have not responded yet, by nonce.
+    outstanding: SmallMap<u32, Recipient>,
+    /// All peers that were asked.
     sample: Support,
-    answers: SmallMap<(Slot, Hash), Support>,
+    /// The peers that reported each bank hash.
+    tally: SmallMap<(Slot, Hash), Support>,
 }
 
 impl Query {
-    /// What over half of the peers and of their stake agree on, the highest slot first.
-    fn agreed(&self) -> Vec<(Slot, Hash)> {
-        let agreed = self
-            .answers
+    /// The bank hashes that have a majority by both count and stake, the highest slot first.
+    fn majority_hashes(&self) -> Vec<(Slot, Hash)> {
+        self.tally
             .iter()
             .rev()
-            .filter(|(_, support)| support.is_majority_of(&self.sample));
-        agreed.map(|(block, _)| *block).collect()
+            .filter(|(_, support)| support.is_majority_of(&self.sample))
+            .map(|(block, _)| *block)
+            .collect()
     }
 }
 
-pub(crate) struct Ancestry {
+/// The ancestor hashes queries in flight.
+pub(crate) struct AncestorQueries {
     signer: Arc<dyn Sign>,
     rng: ChaCha8Rng,
     queries: SmallMap<Slot, Query>,
     pub(crate) metrics: Metrics,
 }
 
-impl Ancestry {
+impl AncestorQueries {
     pub(crate) fn new(signer: Arc<dyn Sign>, seed: [u8; 32]) -> Self {
         Self {
             signer,
@@ -108,79 +110,78 @@ impl Ancestry {
         }
     }
 
-    /// Whether no answer is awaited.
     pub(crate) fn is_idle(&self) -> bool {
         self.queries.is_empty()
     }
 
     /// Asks a sample of the peers about a slot. Returns those that were asked.
     pub(crate) fn ask(&mut self, now: Now, slot: Slot, peers: Vec<RepairPeer>, out: &mut Vec<Effect>) -> Vec<Pubkey> {
-        let sample = self.sample(peers.into_iter().filter(|peer| peer.lowest_slot <= slot).collect());
+        let candidates = peers.into_iter().filter(|peer| peer.lowest_slot <= slot).collect();
+        let sample = self.sample(candidates);
         if self.queries.contains_key(&slot) || self.queries.len() >= QUERIES_MAX || sample.is_empty() {
             self.metrics.ancestors_refused += 1;
             return Vec::new();
         }
+
         let mut query = Query {
-            until: now.after(ANSWERED_WITHIN),
+            deadline: now.after(ANSWERED_WITHIN),
             ..Query::default()
         };
         let mut asked = Vec::new();
         for (peer, weight) in sample {
-            let free = |nonce: &u32| {
-                self.queries
-                    .values()
-                    .chain([&query])
-                    .all(|query| !query.open.contains_key(nonce))
-            };
-            let nonce = std::iter::repeat_with(|| self.rng.r#gen())
-                .find(free)
-                .expect("there are always more");
-            query.sample.add(weight);
-            let to = Recipient {
+            // A response is matched by its nonce alone, so the nonce must be unique across all queries.
+            let mut nonce = self.rng.r#gen();
+            while self.expects(nonce) || query.outstanding.contains_key(&nonce) {
+                nonce = self.rng.r#gen();
+            }
+
+            let recipient = Recipient {
                 peer: peer.identity,
                 address: peer.address,
                 weight,
-                retry: Retry::Unpinged,
+                retry: Retry::NotNeeded,
             };
-            query.open.insert(nonce, to);
+            query.sample.add(weight);
+            query.outstanding.insert(nonce, recipient);
             asked.push(peer.identity);
-            out.push(self.request(now, slot, nonce, to));
+            out.push(self.request(now, slot, nonce, recipient));
         }
+
         self.queries.insert(slot, query);
         asked
     }
 
-    /// Draws peers by stake, each at most once. Peers without stake are asked only if none has any.
+    /// Samples peers by stake without replacement, and returns them with their weights. Unstaked peers are sampled only
+    /// if no peer is staked.
     fn sample(&mut self, mut peers: Vec<RepairPeer>) -> Vec<(RepairPeer, u64)> {
-        let staked = peers.iter().any(|peer| peer.stake > 0);
-        let weigh = |peer: &RepairPeer| if staked { peer.stake } else { 1 };
-        peers.retain(|peer| weigh(peer) > 0);
-        let mut total: u128 = peers.iter().map(|peer| u128::from(weigh(peer))).sum();
+        let any_staked = peers.iter().any(|peer| peer.stake > 0);
+        let weight_of = |peer: &RepairPeer| if any_staked { peer.stake } else { 1 };
+        peers.retain(|peer| weight_of(peer) > 0);
+
+        let mut total: u128 = peers.iter().map(|peer| u128::from(weight_of(peer))).sum();
         let mut sample = Vec::new();
         while sample.len() < SAMPLE && !peers.is_empty() {
-            let mut ticket = self.rng.gen_range(0..total.max(1));
-            let hit = peers.iter().position(|peer| {
-                let weight = u128::from(weigh(peer));
-                let hit = ticket < weight;
-                ticket = ticket.saturating_sub(weight);
-                hit
+            let target = self.rng.gen_range(0..total.max(1));
+            let mut cumulative = 0;
+            let index = peers.iter().position(|peer| {
+                cumulative += u128::from(weight_of(peer));
+                target < cumulative
             });
-            let peer = peers.swap_remove(hit.unwrap_or_default());
-            total -= u128::from(weigh(&peer));
-            sample.push((peer, weigh(&peer)));
+
+            let peer = peers.swap_remove(index.unwrap_or_default());
+            total -= u128::from(weight_of(&peer));
+            sample.push((peer, weight_of(&peer)));
         }
         sample
     }
 
     fn request(&self, now: Now, slot: Slot, nonce: u32, to: Recipient) -> Effect {
-        let ask = Ask::AncestorHashes { slot };
-        let sender = self.signer.identity();
         let request = Request {
-            sender,
+            sender: self.signer.identity(),
             recipient: to.peer,
             timestamp_ms: now.unix_ms,
             nonce,
-            ask,
+            ask: Ask::AncestorHashes { slot },
         };
         Effect::SendRepair {
             to: to.address,
@@ -189,110 +190,132 @@ impl Ancestry {
         }
     }
 
-    /// Whether a request with this nonce is open.
-    pub(crate) fn is_awaited(&self, nonce: u32) -> bool {
-        self.queries.values().any(|query| query.open.contains_key(&nonce))
+    /// Whether a request with this nonce is outstanding.
+    pub(crate) fn expects(&self, nonce: u32) -> bool {
+        self.queries
+            .values()
+            .any(|query| query.outstanding.contains_key(&nonce))
     }
 
-    /// Notes that a server sent a ping and gets its pong. It will soon be asked once more.
-    pub(crate) fn ponged(&mut self, now: Now, server: &Pubkey) {
-        let open = self.queries.values_mut().flat_map(|query| query.open.values_mut());
-        for recipient in open.filter(|open| open.peer == *server && open.retry == Retry::Unpinged) {
-            recipient.retry = Retry::At(now.after(AFTER_PONG));
+    /// Schedules a retry of our requests to a server whose ping we have just answered.
+    pub(crate) fn on_pong_sent(&mut self, now: Now, server: &Pubkey) {
+        for query in self.queries.values_mut() {
+            for recipient in query.outstanding.values_mut() {
+                if recipient.peer == *server && recipient.retry == Retry::NotNeeded {
+                    recipient.retry = Retry::At(now.after(RETRY_DELAY));
+                }
+            }
         }
     }
 
-    /// Asks those servers once more that should have their pong by now.
-    pub(crate) fn ask_again(&mut self, now: Now, out: &mut Vec<Effect>) {
+    /// Repeats the requests to the servers that should have our pong by now.
+    pub(crate) fn send_retries(&mut self, now: Now, out: &mut Vec<Effect>) {
         let mut due = Vec::new();
         for (slot, query) in self.queries.iter_mut() {
-            for (nonce, recipient) in query.open.iter_mut() {
+            for (nonce, recipient) in query.outstanding.iter_mut() {
                 if matches!(recipient.retry, Retry::At(at) if now.reached(at)) {
                     recipient.retry = Retry::Done;
                     due.push((*slot, *nonce, *recipient));
                 }
             }
         }
-        out.extend(
-            due.into_iter()
-                .map(|(slot, nonce, to)| self.request(now, slot, nonce, to)),
-        );
+
+        for (slot, nonce, recipient) in due {
+            out.push(self.request(now, slot, nonce, recipient));
+        }
     }
 
-    /// Takes an answer. `bytes` ends with a nonce for which [`Self::is_awaited`] holds. Returns the result once a
-    /// majority agrees.
+    /// Tallies a response, which ends with a nonce that we [expect](Self::expects). Returns the result once a majority
+    /// agrees.
     ///
     /// # Errors
-    /// Why the answer is not counted.
-    pub(crate) fn answered(&mut self, from: SocketAddr, bytes: &[u8]) -> Result<Option<Effect>, DropReason> {
-        let nonce = bytes
-            .last_chunk()
-            .map(|nonce| u32::from_le_bytes(*nonce))
-            .ok_or(DropReason::ResponseTooShort)?;
-        let asked = |(slot, query): (&Slot, &Query)| Some((*slot, *query.open.get(&nonce)?));
-        let (slot, recipient) = self.queries.iter().find_map(asked).ok_or(DropReason::UnknownNonce)?;
+    /// Why the response is not counted.
+    pub(crate) fn handle_response(&mut self, from: SocketAddr, bytes: &[u8]) -> Result<Option<Effect>, DropReason> {
+        let nonce = u32::from_le_bytes(*bytes.last_chunk().ok_or(DropReason::ResponseTooShort)?);
+        let (slot, recipient) = self
+            .queries
+            .iter()
+            .find_map(|(slot, query)| Some((*slot, *query.outstanding.get(&nonce)?)))
+            .ok_or(DropReason::UnknownNonce)?;
         if !same_host(recipient.address, from) {
             return Err(DropReason::OtherAddress);
         }
-        let answer = AncestorHashes::decode(bytes).ok_or(DropReason::AncestorsMalformed);
-        let fits = |AncestorHashes { hashes, .. }: &AncestorHashes| {
-            let descends = hashes.windows(2).all(|pair| pair[1].0 < pair[0].0);
-            descends && hashes.first().is_none_or(|(first, _)| *first == slot)
-        };
-        let outcome = answer.and_then(|answer| {
-            if fits(&answer) {
-                Ok(answer)
-            } else {
-                Err(DropReason::AncestorsWrong)
-            }
-        });
+
+        // An invalid response also uses up the peer's one response, so it can end the query.
+        let hashes = decode_hashes(slot, bytes);
         if let Some(query) = self.queries.get_mut(&slot) {
-            // Each peer has one answer, and a bad one counts as such.
-            query.open.remove(&nonce);
-            for block in outcome.iter().flat_map(|answer| &answer.hashes) {
-                query
-                    .answers
-                    .get_or_insert_with(*block, Support::default)
-                    .add(recipient.weight);
+            query.outstanding.remove(&nonce);
+            if let Ok(hashes) = &hashes {
+                for block in hashes {
+                    query
+                        .tally
+                        .get_or_insert_with(*block, Support::default)
+                        .add(recipient.weight);
+                }
             }
         }
-        let agreed = self.find_agreement(slot);
-        outcome.map(|_| agreed)
+        let agreement = self.try_finish(slot);
+
+        hashes?;
+        Ok(agreement)
     }
 
-    /// Ends a query if over half agree about its slot, or nobody is left to answer.
-    fn find_agreement(&mut self, slot: Slot) -> Option<Effect> {
+    /// Ends a query if a majority agrees on its slot's hash, or if every peer has responded.
+    fn try_finish(&mut self, slot: Slot) -> Option<Effect> {
         let query = self.queries.get(&slot)?;
-        let hashes = query.agreed();
-        let agreed = hashes.first().is_some_and(|(first, _)| *first == slot);
-        if agreed || query.open.is_empty() {
-            let query = self.queries.remove(&slot)?;
-            self.count(&query, agreed);
+        let hashes = query.majority_hashes();
+        let has_majority = hashes.first().is_some_and(|(first, _)| *first == slot);
+        if !has_majority && !query.outstanding.is_empty() {
+            return None;
         }
-        agreed.then_some(Effect::Ancestors { slot, hashes })
+
+        let query = self.queries.remove(&slot)?;
+        if !has_majority {
+            self.count_failure(&query);
+            return None;
+        }
+        self.metrics.ancestors_agreed += 1;
+        Some(Effect::Ancestors { slot, hashes })
     }
 
-    fn count(&mut self, ended: &Query, agreed: bool) {
-        let known = !ended.answers.is_empty();
-        self.metrics.ancestors_agreed += u64::from(agreed);
-        self.metrics.ancestors_split += u64::from(!agreed && known);
-        self.metrics.ancestors_unknown += u64::from(!agreed && !known);
+    /// Counts a query that ended without a majority.
+    fn count_failure(&mut self, query: &Query) {
+        if query.tally.is_empty() {
+            self.metrics.ancestors_unknown += 1;
+        } else {
+            self.metrics.ancestors_split += 1;
+        }
     }
 
-    /// Ends the queries that have timed out. Returns the peers that did not answer.
+    /// Ends the queries that have timed out. Returns the peers that did not respond.
     pub(crate) fn expire(&mut self, now: Now) -> Vec<Pubkey> {
-        let mut silent = Vec::new();
-        for (_, query) in self.queries.remove_if(|_, query| now.reached(query.until)) {
-            self.count(&query, false);
-            silent.extend(query.open.values().map(|recipient| recipient.peer));
+        let mut unresponsive = Vec::new();
+        for (_, query) in self.queries.remove_if(|_, query| now.reached(query.deadline)) {
+            self.count_failure(&query);
+            unresponsive.extend(query.outstanding.values().map(|recipient| recipient.peer));
         }
-        silent
+        unresponsive
     }
 
     /// Drops queries about slots at or below the root.
     pub(crate) fn set_root(&mut self, root: Slot) {
         self.queries.remove_if(|slot, _| *slot <= root);
     }
+}
+
+/// Decodes a response about `slot`. Its list must be empty, or start at that slot and strictly descend, so that a peer
+/// cannot count twice for one hash.
+fn decode_hashes(slot: Slot, bytes: &[u8]) -> Result<Vec<(Slot, Hash)>, DropReason> {
+    let hashes = AncestorHashes::decode(bytes)
+        .ok_or(DropReason::AncestorsMalformed)?
+        .hashes;
+
+    let descends = hashes.windows(2).all(|pair| pair[1].0 < pair[0].0);
+    let starts_at_slot = hashes.first().is_none_or(|(first, _)| *first == slot);
+    if !descends || !starts_at_slot {
+        return Err(DropReason::AncestorsWrong);
+    }
+    Ok(hashes)
 }
 
 #[cfg(test)]
@@ -311,15 +334,15 @@ mod tests {
 
     fn peer(number: u8, stake: u64) -> RepairPeer {
         let address = SocketAddr::from(([10, 0, 0, number], 7));
-        RepairPeer::unasked(Pubkey::from([number; 32]), address, stake, Slot::ZERO)
+        RepairPeer::new(Pubkey::from([number; 32]), address, stake, Slot::ZERO)
     }
 
-    fn ancestry() -> Ancestry {
-        Ancestry::new(Arc::new(Identity::new(Keypair::new_from_array([1; 32]))), [7; 32])
+    fn ancestry() -> AncestorQueries {
+        AncestorQueries::new(Arc::new(Identity::new(Keypair::new_from_array([1; 32]))), [7; 32])
     }
 
     /// Asks these peers. Returns the nonce that each got, by the last byte of its address.
-    fn asked(ancestry: &mut Ancestry, peers: &[RepairPeer]) -> BTreeMap<u8, u32> {
+    fn asked(ancestry: &mut AncestorQueries, peers: &[RepairPeer]) -> BTreeMap<u8, u32> {
         let mut out = Vec::new();
         ancestry.ask(NOW, SLOT, peers.to_vec(), &mut out);
         let nonce = |effect: &Effect| {
@@ -346,24 +369,24 @@ mod tests {
             .collect()
     }
 
-    fn answer(
-        ancestry: &mut Ancestry,
+    fn respond(
+        ancestry: &mut AncestorQueries,
         from: u8,
         nonce: u32,
         hashes: Vec<(Slot, Hash)>,
     ) -> Result<Option<Effect>, DropReason> {
         let bytes = AncestorHashes { hashes, nonce }.encode();
-        ancestry.answered(SocketAddr::from(([10, 0, 0, from], 99)), &bytes)
+        ancestry.handle_response(SocketAddr::from(([10, 0, 0, from], 99)), &bytes)
     }
 
-    /// The outcome if these peers give these answers in this order, until the query ends.
-    fn outcome(peers: &[RepairPeer], answers: &[(u8, Vec<(Slot, Hash)>)]) -> (Option<Vec<(Slot, Hash)>>, Metrics) {
+    /// The outcome if these peers give these responses in this order, until the query ends.
+    fn outcome(peers: &[RepairPeer], responses: &[(u8, Vec<(Slot, Hash)>)]) -> (Option<Vec<(Slot, Hash)>>, Metrics) {
         let mut ancestry = ancestry();
         let nonces = asked(&mut ancestry, peers);
         let mut agreed = None;
-        for (from, hashes) in answers {
+        for (from, hashes) in responses {
             if let Ok(Some(Effect::Ancestors { hashes, .. })) =
-                answer(&mut ancestry, *from, nonces[from], hashes.clone())
+                respond(&mut ancestry, *from, nonces[from], hashes.clone())
             {
                 agreed = Some(hashes);
             }
@@ -374,19 +397,19 @@ mod tests {
     }
 
     #[test]
-    fn what_over_half_say_is_believed_as_soon_as_they_do() {
+    fn query_ends_as_soon_as_a_majority_agrees() {
         let peers = [1, 2, 3, 4, 5].map(|number| peer(number, 100));
-        let answers = [(1, chain(7, 4)), (2, chain(7, 2)), (3, chain(7, 3)), (4, chain(8, 4))];
-        let (agreed, metrics) = outcome(&peers, &answers);
-        assert_eq!(agreed, Some(chain(7, 2)), "only so far back as over half go");
+        let responses = [(1, chain(7, 4)), (2, chain(7, 2)), (3, chain(7, 3)), (4, chain(8, 4))];
+        let (agreed, metrics) = outcome(&peers, &responses);
+        assert_eq!(agreed, Some(chain(7, 2)), "only two slots have a majority");
         assert_eq!((metrics.ancestors_agreed, metrics.ancestors_split), (1, 0));
     }
 
     #[test]
-    fn liars_below_half_decide_nothing_and_neither_do_the_silent() {
+    fn split_or_empty_responses_give_no_result() {
         let peers = [1, 2, 3, 4, 5].map(|number| peer(number, 100));
-        let lies = [(1, chain(8, 4)), (2, chain(8, 4)), (3, chain(7, 4)), (4, chain(7, 4))];
-        let (agreed, metrics) = outcome(&peers, &lies);
+        let responses = [(1, chain(8, 4)), (2, chain(8, 4)), (3, chain(7, 4)), (4, chain(7, 4))];
+        let (agreed, metrics) = outcome(&peers, &responses);
         assert_eq!(
             (agreed, metrics.ancestors_split),
             (None, 1),
@@ -397,7 +420,7 @@ mod tests {
     }
 
     #[test]
-    fn many_with_little_stake_do_not_outvote_few_with_much() {
+    fn majority_is_required_by_both_count_and_stake() {
         let peers = [(1, 1), (2, 1), (3, 1), (4, 1_000), (5, 1_000)].map(|(number, stake)| peer(number, stake));
         let small = [
             (1, chain(8, 4)),
@@ -424,32 +447,32 @@ mod tests {
             "{nonces:?}"
         );
         assert!(!nonces.contains_key(&221), "it has no stake");
-        let strangers = asked(&mut self::ancestry(), &[peer(1, 0), peer(2, 0)]);
-        assert_eq!(strangers.len(), 2, "where nobody has stake, all are asked");
+        let unstaked = asked(&mut self::ancestry(), &[peer(1, 0), peer(2, 0)]);
+        assert_eq!(unstaked.len(), 2, "where nobody has stake, all are asked");
     }
 
     #[test]
-    fn each_peer_answers_once_from_where_it_was_asked_and_what_is_wrong_is_named() {
+    fn invalid_responses_are_dropped_with_their_reason() {
         let mut ancestry = ancestry();
         let nonces = asked(&mut ancestry, &[1, 2, 3, 4].map(|number| peer(number, 100)));
         assert_eq!(
-            answer(&mut ancestry, 2, nonces[&1], chain(7, 2)).unwrap_err(),
+            respond(&mut ancestry, 2, nonces[&1], chain(7, 2)).unwrap_err(),
             DropReason::OtherAddress
         );
-        assert!(answer(&mut ancestry, 1, nonces[&1], chain(7, 2)).is_ok());
+        assert!(respond(&mut ancestry, 1, nonces[&1], chain(7, 2)).is_ok());
         assert_eq!(
-            answer(&mut ancestry, 1, nonces[&1], chain(7, 2)).unwrap_err(),
+            respond(&mut ancestry, 1, nonces[&1], chain(7, 2)).unwrap_err(),
             DropReason::UnknownNonce
         );
         let mut rising = chain(7, 3);
         rising.swap(1, 2);
         assert_eq!(
-            answer(&mut ancestry, 2, nonces[&2], rising).unwrap_err(),
+            respond(&mut ancestry, 2, nonces[&2], rising).unwrap_err(),
             DropReason::AncestorsWrong
         );
         let other = chain(7, 3)[1..].to_vec();
         assert_eq!(
-            answer(&mut ancestry, 3, nonces[&3], other).unwrap_err(),
+            respond(&mut ancestry, 3, nonces[&3], other).unwrap_err(),
             DropReason::AncestorsWrong
         );
         let mut long = AncestorHashes {
@@ -461,24 +484,24 @@ mod tests {
         long.splice(4..4, [0]);
         let from = SocketAddr::from(([10, 0, 0, 4], 7));
         assert_eq!(
-            ancestry.answered(from, &long).unwrap_err(),
+            ancestry.handle_response(from, &long).unwrap_err(),
             DropReason::AncestorsMalformed
         );
-        assert!(ancestry.is_idle(), "nobody is left to answer");
+        assert!(ancestry.is_idle(), "nobody is left to respond");
     }
 
     #[test]
-    fn a_server_that_pings_is_asked_once_more_and_no_more() {
+    fn request_is_retried_once_after_a_ping() {
         let mut ancestry = ancestry();
         let first = asked(&mut ancestry, &[peer(1, 5)]);
         let mut out = Vec::new();
-        ancestry.ponged(NOW, &Pubkey::from([1; 32]));
-        ancestry.ponged(NOW, &Pubkey::from([2; 32]));
-        ancestry.ask_again(NOW, &mut out);
+        ancestry.on_pong_sent(NOW, &Pubkey::from([1; 32]));
+        ancestry.on_pong_sent(NOW, &Pubkey::from([2; 32]));
+        ancestry.send_retries(NOW, &mut out);
         assert!(out.is_empty(), "not before its pong can be there");
-        ancestry.ask_again(NOW.after(AFTER_PONG), &mut out);
-        ancestry.ponged(NOW.after(AFTER_PONG), &Pubkey::from([1; 32]));
-        ancestry.ask_again(NOW.after(AFTER_PONG * 3), &mut out);
+        ancestry.send_retries(NOW.after(RETRY_DELAY), &mut out);
+        ancestry.on_pong_sent(NOW.after(RETRY_DELAY), &Pubkey::from([1; 32]));
+        ancestry.send_retries(NOW.after(RETRY_DELAY * 3), &mut out);
         let [Effect::SendRepair { bytes, .. }] = &out[..] else {
             panic!("one request, not {out:?}")
         };
@@ -489,7 +512,7 @@ mod tests {
     }
 
     #[test]
-    fn no_more_is_asked_than_may_be_under_way() {
+    fn queries_in_flight_are_bounded() {
         let mut ancestry = ancestry();
         let mut out = Vec::new();
         for slot in 1..=QUERIES_MAX as u64 + 3 {

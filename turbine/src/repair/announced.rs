@@ -1,14 +1,14 @@
-//! Which peers say that they have a slot in full. Repair asks them first (protocol/repair.md#when).
+//! The peers that have announced a slot as complete. Repair asks them first (protocol/repair.md#when).
 
 use std::collections::BTreeMap;
 use sundog_types::{Pubkey, Slot};
 
-/// Slots above the root that are remembered: as many as gossip announces. Slots farther ahead are ignored.
+/// How many slots above the root we track: as many as gossip announces. Slots farther ahead are ignored.
 pub(crate) const SLOTS_MAX: u64 = 8_192;
 
-/// Peers remembered for one slot: enough to divide the requests between, few enough to draw from for each request.
-/// Full: the peer with the least stake is left out, be it the newcomer or one already there, so that nodes without
-/// stake cannot crowd out honest peers.
+/// The most peers for one slot: enough to spread the load, and few enough to sample for each request. When full, the
+/// peer with the least stake is evicted, even if it is the new one, so that unstaked nodes cannot crowd out honest
+/// peers.
 pub(crate) const PEERS_PER_SLOT: usize = 32;
 
 /// Peers by the slots that they announced, above the root.
@@ -20,13 +20,20 @@ pub(crate) struct Announced {
 }
 
 impl Announced {
-    /// Notes that a peer with this stake says it has these slots.
-    pub(crate) fn note(&mut self, peer: Pubkey, stake: u64, slots: &[Slot]) {
+    /// Records that a peer has announced these slots.
+    pub(crate) fn insert(&mut self, peer: Pubkey, stake: u64, slots: &[Slot]) {
         let last = self.root.saturating_add(SLOTS_MAX);
-        for slot in slots.iter().filter(|slot| **slot > self.root && **slot <= last) {
-            let peers = self.slots.entry(*slot).or_default();
+        for &slot in slots {
+            if slot <= self.root || slot > last {
+                continue;
+            }
+
+            // The peer's stake, and so its position, may have changed since it last announced this slot.
+            let peers = self.slots.entry(slot).or_default();
             peers.retain(|(_, other)| *other != peer);
-            peers.insert(peers.partition_point(|other| *other < (stake, peer)), (stake, peer));
+            let index = peers.partition_point(|other| *other < (stake, peer));
+            peers.insert(index, (stake, peer));
+
             if peers.len() > PEERS_PER_SLOT {
                 peers.remove(0);
             }
@@ -39,7 +46,7 @@ impl Announced {
     }
 
     /// The peers that announced a slot, the least stake first.
-    pub(crate) fn of(&self, slot: Slot) -> impl Iterator<Item = &Pubkey> {
+    pub(crate) fn peers(&self, slot: Slot) -> impl Iterator<Item = &Pubkey> {
         self.slots.get(&slot).into_iter().flatten().map(|(_, peer)| peer)
     }
 }
@@ -53,18 +60,18 @@ mod tests {
     }
 
     #[test]
-    fn only_slots_between_the_root_and_so_many_above_it_are_noted_and_the_root_forgets_them() {
+    fn only_a_window_of_slots_above_the_root_is_tracked() {
         let mut announced = Announced::default();
         announced.set_root(Slot::new(10));
         let slots: Vec<Slot> = (0..SLOTS_MAX + 100).map(Slot::new).collect();
-        announced.note(node(1), 5, &slots);
-        announced.note(node(1), 5, &[Slot::new(11)]);
+        announced.insert(node(1), 5, &slots);
+        announced.insert(node(1), 5, &[Slot::new(11)]);
         assert_eq!(announced.slots.len() as u64, SLOTS_MAX);
-        assert_eq!(announced.of(Slot::new(11)).collect::<Vec<_>>(), [&node(1)], "once");
+        assert_eq!(announced.peers(Slot::new(11)).collect::<Vec<_>>(), [&node(1)], "once");
         assert!(
             [10, 11 + SLOTS_MAX]
                 .iter()
-                .all(|slot| announced.of(Slot::new(*slot)).next().is_none())
+                .all(|slot| announced.peers(Slot::new(*slot)).next().is_none())
         );
         announced.set_root(Slot::new(8_000));
         announced.set_root(Slot::new(7));
@@ -75,13 +82,13 @@ mod tests {
     }
 
     #[test]
-    fn of_too_many_peers_of_a_slot_those_with_the_least_stake_are_left_out() {
+    fn full_slot_evicts_the_peer_with_the_least_stake() {
         let mut announced = Announced::default();
         let slot = Slot::new(3);
         for number in 0..200 {
-            announced.note(node(number), u64::from(number % 100), &[slot]);
+            announced.insert(node(number), u64::from(number % 100), &[slot]);
         }
-        let peers: Vec<&Pubkey> = announced.of(slot).collect();
+        let peers: Vec<&Pubkey> = announced.peers(slot).collect();
         assert_eq!(peers.len(), PEERS_PER_SLOT);
         assert!(peers.contains(&&node(99)) && peers.contains(&&node(199)) && !peers.contains(&&node(50)));
     }

@@ -4,13 +4,14 @@
 //!   id --> parent and number of FEC sets --> the root of each set --> its 32 data shreds
 //! ```
 //!
-//! Each answer is proven by the one before, so any peer may be asked and none is trusted.
+//! Each response is proven by the one before, so we can ask any peer and need to trust none.
 
 use crate::{
     metrics::DropReason,
     ports::{Effect, RepairKind},
     repair::peers::{RepairPeers, same_host},
     repair::wire::{Ask, Proven, Request},
+    shredder::SET_LEN,
     small_map::SmallMap,
 };
 use bytes::Bytes;
@@ -24,112 +25,154 @@ use std::{
 use sundog_types::{
     Hash, Now, Pubkey, Signature, Slot,
     alpenglow::{BlockRef, Outline, RootPrefix, prefix, proves_parent, proves_set},
-    shred::{Kind, MAX_SHREDS_PER_SLOT, SHREDS_PER_KIND, Shred},
+    shred::{Kind, MAX_SHREDS_PER_SLOT, Shred},
     sign::{Sign, verify},
 };
 
-/// Blocks that are fetched at a time, up to 40 MB each. When full, the one that has waited longest for an answer is
-/// dropped, and the node asks for it again if it still needs it.
+/// The most blocks that we fetch at a time, up to 40 MB each. When full, the one that has waited longest for a response
+/// is dropped, and the node asks for it again if it still needs it.
 pub(crate) const BLOCKS_MAX: usize = 8;
-/// Requests that may be open for one block. The others wait.
-const OPEN_MAX: usize = 64;
-const SET: u32 = SHREDS_PER_KIND as u32;
+/// The most outstanding requests for one block. The others stay queued.
+const OUTSTANDING_MAX: usize = 64;
 
-struct Open {
+/// A request that we have yet to send.
+#[derive(Clone, Copy)]
+struct Queued {
+    ask: Ask,
+    /// The peer that timed out on this request last, which the retry avoids.
+    failed_server: Option<Pubkey>,
+}
+
+impl Queued {
+    const fn new(ask: Ask) -> Self {
+        Self {
+            ask,
+            failed_server: None,
+        }
+    }
+}
+
+/// A request that has no valid response yet.
+#[derive(Clone, Copy)]
+struct Outstanding {
     ask: Ask,
     server: Pubkey,
     address: SocketAddr,
-    sent: Now,
+    sent_at: Now,
     deadline: Now,
 }
 
-struct Set {
-    prefix: RootPrefix,
-    /// Its whole root and its leader's signature, once one of its shreds is verified.
-    signed: Option<(Hash, Signature)>,
+/// What the response to [`Ask::Parent`] has proven about a block.
+#[derive(Clone, Copy)]
+struct ProvenHeader {
+    parent: BlockRef,
+    num_sets: u32,
 }
 
+/// An FEC set that is proven to be part of the block.
+struct ProvenSet {
+    /// The proof covers only this prefix of the set's Merkle root.
+    prefix: RootPrefix,
+    /// The full root and the leader's signature, once one of the set's shreds is verified.
+    signed_root: Option<(Hash, Signature)>,
+}
+
+/// The download of one block.
 struct Fetch {
     leader: Pubkey,
-    answered_at: Now,
-    /// Its parent and its number of sets.
-    head: Option<(BlockRef, u32)>,
-    sets: BTreeMap<u32, Set>,
+    last_response_at: Now,
+    header: Option<ProvenHeader>,
+    /// Keyed by the set's number in the block: 0, 1, 2 and so on.
+    sets: BTreeMap<u32, ProvenSet>,
+    /// Keyed by shred index.
     shreds: BTreeMap<u32, Bytes>,
-    /// Requests to make, each with the peer that failed to answer it last.
-    waiting: VecDeque<(Ask, Option<Pubkey>)>,
-    open: SmallMap<u32, Open>,
+    queued: VecDeque<Queued>,
+    /// Keyed by nonce.
+    outstanding: SmallMap<u32, Outstanding>,
 }
 
-pub(crate) struct ById {
+/// The blocks that we are fetching by id.
+pub(crate) struct BlockFetcher {
     signer: Arc<dyn Sign>,
     rng: ChaCha8Rng,
     fetches: SmallMap<BlockRef, Fetch>,
 }
 
 impl Fetch {
-    /// Checks an answer, and queues the requests that it makes possible. `None`: it is wrong.
-    fn take(&mut self, ask: Ask, answer: Bytes) -> Option<()> {
-        match (ask, Proven::decode(&answer)) {
-            (Ask::WindowById { index, .. }, _) if ask.answered_by(&answer) => self.take_shred(index, answer),
+    /// Verifies a response, and queues the requests that it makes possible. Returns whether it was valid.
+    fn accept(&mut self, ask: Ask, response: Bytes) -> bool {
+        match (ask, Proven::decode(&response)) {
+            (Ask::WindowById { index, .. }, _) if ask.answered_by(&response) => self.accept_shred(index, response),
             (Ask::Parent { block }, Some(Proven::Parent { sets, parent, proof })) => {
-                let is_possible = (1..=MAX_SHREDS_PER_SLOT / SET).contains(&sets);
-                (is_possible && proves_parent(block.id, parent, sets, &proof)).then(|| {
-                    self.head = Some((parent, sets));
-                    self.waiting.extend((0..sets).map(|set| {
-                        (
-                            Ask::SetRoot {
-                                block,
-                                index: set * SET,
-                            },
-                            None,
-                        )
-                    }));
-                })
+                let fits_in_slot = (1..=MAX_SHREDS_PER_SLOT / SET_LEN).contains(&sets);
+                if !fits_in_slot || !proves_parent(block.id, parent, sets, &proof) {
+                    return false;
+                }
+
+                self.header = Some(ProvenHeader { parent, num_sets: sets });
+                let asks = (0..sets).map(|set| Ask::SetRoot {
+                    block,
+                    index: set * SET_LEN,
+                });
+                self.queued.extend(asks.map(Queued::new));
+                true
             }
             (Ask::SetRoot { block, index }, Some(Proven::SetRoot { root, proof })) => {
-                proves_set(block.id, (index / SET, self.head?.1), root, &proof).then(|| {
-                    self.sets.insert(
-                        index / SET,
-                        Set {
-                            prefix: root,
-                            signed: None,
-                        },
-                    );
-                    self.waiting
-                        .extend((index..index + SET).map(|index| (Ask::WindowById { block, index }, None)));
-                })
+                let Some(header) = self.header else { return false };
+                let set_number = index / SET_LEN;
+                if !proves_set(block.id, (set_number, header.num_sets), root, &proof) {
+                    return false;
+                }
+
+                let set = ProvenSet {
+                    prefix: root,
+                    signed_root: None,
+                };
+                self.sets.insert(set_number, set);
+                let asks = (index..index + SET_LEN).map(|index| Ask::WindowById { block, index });
+                self.queued.extend(asks.map(Queued::new));
+                true
             }
-            _ => None,
+            _ => false,
         }
     }
 
-    /// The id does not cover the leader's signature, so that is checked too: the shred will be served to others.
-    fn take_shred(&mut self, index: u32, bytes: Bytes) -> Option<()> {
-        let shred = Shred::raw(bytes)
-            .parse()
-            .ok()
-            .filter(|shred| shred.kind() == Kind::Data)?;
-        let root = shred.merkle_root().ok()?;
-        let set = self
-            .sets
-            .get_mut(&(index / SET))
-            .filter(|set| set.prefix == prefix(&root))?;
-        let signed = Some((root, shred.signature()));
-        (set.signed == signed || verify(&self.leader, root.as_ref(), &shred.signature())).then(|| {
-            set.signed = signed;
-            self.shreds.insert(index, shred.into_payload());
-        })
+    fn accept_shred(&mut self, index: u32, bytes: Bytes) -> bool {
+        let Ok(shred) = Shred::raw(bytes).parse() else {
+            return false;
+        };
+        if shred.kind() != Kind::Data {
+            return false;
+        }
+
+        let Ok(root) = shred.merkle_root() else { return false };
+        let Some(set) = self.sets.get_mut(&(index / SET_LEN)) else {
+            return false;
+        };
+        if set.prefix != prefix(&root) {
+            return false;
+        }
+
+        // The block id does not cover the leader's signature, and we will serve this shred to others. A set's shreds
+        // normally share one signature, so we verify only one that differs from the last.
+        let signed_root = Some((root, shred.signature()));
+        if set.signed_root != signed_root && !verify(&self.leader, root.as_ref(), &shred.signature()) {
+            return false;
+        }
+
+        set.signed_root = signed_root;
+        self.shreds.insert(index, shred.into_payload());
+        true
+    }
+
+    fn is_finished(&self) -> bool {
+        self.queued.is_empty() && self.outstanding.is_empty()
     }
 
     fn into_effect(self, block: BlockRef) -> Effect {
-        let (parent, _) = self.head.expect("every request was answered");
-        let roots = self
-            .sets
-            .values()
-            .filter_map(|set| set.signed)
-            .map(|(root, _)| root)
-            .collect();
+        let parent = self.header.expect("every request was answered").parent;
+        let signed_roots = self.sets.values().filter_map(|set| set.signed_root);
+        let roots = signed_roots.map(|(root, _)| root).collect();
         Effect::Fetched {
             block,
             outline: Outline { parent, roots },
@@ -138,7 +181,7 @@ impl Fetch {
     }
 }
 
-impl ById {
+impl BlockFetcher {
     pub(crate) fn new(signer: Arc<dyn Sign>, seed: [u8; 32]) -> Self {
         Self {
             signer,
@@ -155,103 +198,108 @@ impl ById {
         self.fetches.remove_if(|block, _| block.slot <= root);
     }
 
+    /// Queues the first request for a block, unless we are already fetching it.
     pub(crate) fn want(&mut self, now: Now, block: BlockRef, leader: Pubkey) {
         if self.fetches.contains_key(&block) {
             return;
         }
-        let stalest = self
-            .fetches
-            .iter()
-            .min_by_key(|(_, fetch)| fetch.answered_at)
-            .map(|(block, _)| *block);
-        if let Some(stalest) = stalest.filter(|_| self.fetches.len() >= BLOCKS_MAX) {
+
+        if self.fetches.len() >= BLOCKS_MAX
+            && let Some((&stalest, _)) = self.fetches.iter().min_by_key(|(_, fetch)| fetch.last_response_at)
+        {
             self.fetches.remove(&stalest);
         }
+
         let fetch = Fetch {
             leader,
-            answered_at: now,
-            head: None,
+            last_response_at: now,
+            header: None,
             sets: BTreeMap::new(),
             shreds: BTreeMap::new(),
-            waiting: VecDeque::from([(Ask::Parent { block }, None)]),
-            open: SmallMap::default(),
+            queued: VecDeque::from([Queued::new(Ask::Parent { block })]),
+            outstanding: SmallMap::default(),
         };
         self.fetches.insert(block, fetch);
     }
 
-    pub(crate) fn is_awaited(&self, nonce: u32) -> bool {
-        self.fetches.values().any(|fetch| fetch.open.contains_key(&nonce))
+    /// Whether a request with this nonce is outstanding.
+    pub(crate) fn expects(&self, nonce: u32) -> bool {
+        self.fetches
+            .values()
+            .any(|fetch| fetch.outstanding.contains_key(&nonce))
     }
 
-    /// Takes the answer to an open request.
+    /// Handles the response to an outstanding request.
     ///
     /// # Errors
-    /// Why it is refused. A wrong answer is requested again from another peer.
-    pub(crate) fn answered(
+    /// Why the response is dropped. If it is invalid, another peer is asked once the request times out.
+    pub(crate) fn handle_response(
         &mut self,
         now: Now,
         from: SocketAddr,
-        response: (Bytes, u32),
+        (response, nonce): (Bytes, u32),
         peers: &mut RepairPeers,
     ) -> Result<(), DropReason> {
-        let (answer, nonce) = response;
-        let fetch = self.fetches.values_mut().find(|fetch| fetch.open.contains_key(&nonce));
-        let fetch = fetch.ok_or(DropReason::UnknownNonce)?;
-        let Open {
-            ask,
-            server,
-            address,
-            sent,
-            ..
-        } = *fetch.open.get(&nonce).expect("the fetch was found by it");
-        if !same_host(address, from) {
+        let fetch = self
+            .fetches
+            .values_mut()
+            .find(|fetch| fetch.outstanding.contains_key(&nonce))
+            .ok_or(DropReason::UnknownNonce)?;
+        let request = *fetch.outstanding.get(&nonce).expect("the fetch was found by it");
+        if !same_host(request.address, from) {
             return Err(DropReason::OtherAddress);
         }
-        if fetch.take(ask, answer).is_none() {
-            // The request stays open until its deadline, so that a liar cannot make this node spin.
-            peers.answered_wrongly(&server);
+
+        if !fetch.accept(request.ask, response) {
+            // The request stays outstanding until its deadline, so that a malicious peer cannot make us spin.
+            peers.record_wrong_response(&request.server);
             return Err(DropReason::WrongAnswer);
         }
-        fetch.open.remove(&nonce);
-        fetch.answered_at = now;
-        peers.answered(&server, now.since(sent));
+
+        fetch.outstanding.remove(&nonce);
+        fetch.last_response_at = now;
+        peers.record_response(&request.server, now.since(request.sent_at));
         Ok(())
     }
 
-    /// Hands out finished blocks, and makes the requests that are due.
+    /// Emits the finished blocks, and sends the requests that are due.
     pub(crate) fn advance(&mut self, now: Now, peers: &mut RepairPeers, out: &mut Vec<Effect>) {
-        let finished = self
-            .fetches
-            .remove_if(|_, fetch| fetch.waiting.is_empty() && fetch.open.is_empty());
-        out.extend(finished.into_iter().map(|(block, fetch)| fetch.into_effect(block)));
+        for (block, fetch) in self.fetches.remove_if(|_, fetch| fetch.is_finished()) {
+            out.push(fetch.into_effect(block));
+        }
+
         for (block, fetch) in self.fetches.iter_mut() {
-            for (_, late) in fetch.open.remove_if(|_, open| now.reached(open.deadline)) {
-                peers.unanswered(&late.server);
-                fetch.waiting.push_front((late.ask, Some(late.server)));
+            for (_, expired) in fetch.outstanding.remove_if(|_, request| now.reached(request.deadline)) {
+                peers.record_timeout(&expired.server);
+                fetch.queued.push_front(Queued {
+                    ask: expired.ask,
+                    failed_server: Some(expired.server),
+                });
             }
-            while let Some(&(ask, last)) = fetch.waiting.front().filter(|_| fetch.open.len() < OPEN_MAX) {
-                let Some(peer) = peers.pick(now, &mut self.rng, block.slot, last) else {
+
+            while fetch.outstanding.len() < OUTSTANDING_MAX
+                && let Some(&Queued { ask, failed_server }) = fetch.queued.front()
+            {
+                let Some(peer) = peers.pick(now, &mut self.rng, block.slot, failed_server) else {
                     break;
                 };
                 let nonce = self.rng.r#gen();
-                if fetch.open.contains_key(&nonce) {
+                if fetch.outstanding.contains_key(&nonce) {
                     continue;
                 }
-                fetch.waiting.pop_front();
-                let deadline = now.after(peers.timeout(&peer.identity));
-                fetch.open.insert(
-                    nonce,
-                    Open {
-                        ask,
-                        server: peer.identity,
-                        address: peer.address,
-                        sent: now,
-                        deadline,
-                    },
-                );
-                let sender = self.signer.identity();
+
+                fetch.queued.pop_front();
+                let outstanding = Outstanding {
+                    ask,
+                    server: peer.identity,
+                    address: peer.address,
+                    sent_at: now,
+                    deadline: now.after(peers.timeout(&peer.identity)),
+                };
+                fetch.outstanding.insert(nonce, outstanding);
+
                 let request = Request {
-                    sender,
+                    sender: self.signer.identity(),
                     recipient: peer.identity,
                     timestamp_ms: now.unix_ms,
                     nonce,
@@ -270,7 +318,8 @@ impl ById {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Shredder, repair::wire::Packet, serve_repair::merkle_proof};
+    use crate::repair::wire::{Packet, split_shred_response};
+    use crate::{Shredder, serve_repair::merkle_proof};
     use sundog_types::{
         peer::{Addresses, Peer},
         sign::Identity,
@@ -294,26 +343,22 @@ mod tests {
             parent,
             roots: sets.iter().map(|set| set.root).collect(),
         };
-        (
-            outline,
-            sets.iter()
-                .flat_map(|set| &set.data)
-                .map(|shred| shred.payload().clone())
-                .collect(),
-        )
+        let data_shreds = sets.iter().flat_map(|set| &set.data);
+        (outline, data_shreds.map(|shred| shred.payload().clone()).collect())
     }
 
     #[test]
-    fn a_block_is_fetched_whole_although_peers_serve_another_version_or_forge_its_signature() {
+    fn fetch_completes_despite_duplicate_blocks_and_forged_signatures() {
+        // Peer 0 is honest, peer 1 has the leader's other block, and peer 2 has signed the right block itself.
         let served = [version(1, 1), version(2, 1), version(1, 9)];
         let block = BlockRef {
             slot: Slot::new(5),
             id: served[0].0.id(),
         };
-        let peer = |place: u8| Peer {
-            identity: Pubkey::from([place; 32]),
+        let peer = |number: u8| Peer {
+            identity: Pubkey::from([number; 32]),
             addresses: Addresses {
-                serve_repair: Some(([10, 0, 0, place], 1).into()),
+                serve_repair: Some(([10, 0, 0, number], 1).into()),
                 ..Addresses::default()
             },
             stake: 1,
@@ -325,8 +370,9 @@ mod tests {
         };
         let mut peers = RepairPeers::new();
         peers.set(&[0, 1, 2].map(peer), Pubkey::from([7; 32]), 1);
-        let mut client = ById::new(identity(7), [0; 32]);
+        let mut client = BlockFetcher::new(identity(7), [0; 32]);
         client.want(Now::default(), block, identity(1).identity());
+
         let mut refused = 0;
         for second in 0..100 {
             let now = Now {
@@ -335,58 +381,55 @@ mod tests {
             };
             let mut out = Vec::new();
             client.advance(now, &mut peers, &mut out);
-            assert!(out.len() <= OPEN_MAX);
+            assert!(out.len() <= OUTSTANDING_MAX);
             for effect in out {
                 let Effect::SendRepair { to, bytes, .. } = effect else {
-                    assert!(
-                        matches!(effect, Effect::Fetched { outline, shreds, .. } if (outline.clone(), shreds.clone()) == served[0])
-                    );
-                    return assert!(refused > 0 && client.is_idle());
+                    let Effect::Fetched { outline, shreds, .. } = effect else {
+                        panic!("unexpected {effect:?}")
+                    };
+                    assert!((outline, shreds) == served[0]);
+                    assert!(refused > 0 && client.is_idle());
+                    return;
                 };
-                let Ok(Packet::Request(
-                    Request {
-                        recipient, nonce, ask, ..
-                    },
-                    _,
-                )) = Packet::decode(&bytes)
-                else {
-                    panic!()
+                let Ok(Packet::Request(request, _)) = Packet::decode(&bytes) else {
+                    panic!("not a request")
                 };
-                let (outline, shreds) = &served[usize::from(recipient.to_bytes()[0])];
-                let answer = match ask {
+
+                let (outline, shreds) = &served[usize::from(request.recipient.to_bytes()[0])];
+                let response = match request.ask {
                     Ask::WindowById { index, .. } => shreds[index as usize].clone(),
-                    _ => {
-                        crate::repair::wire::split_shred_response(&merkle_proof(outline, ask).unwrap().encode(nonce))
-                            .unwrap()
-                            .0
+                    ask => {
+                        let datagram = merkle_proof(outline, ask).unwrap().encode(request.nonce);
+                        split_shred_response(&datagram).unwrap().0
                     }
                 };
-                refused += usize::from(client.answered(now, to, (answer, nonce), &mut peers).is_err());
+                if client
+                    .handle_response(now, to, (response, request.nonce), &mut peers)
+                    .is_err()
+                {
+                    refused += 1;
+                }
             }
         }
         panic!("the block never arrived");
     }
 
     #[test]
-    fn the_fetch_that_has_waited_longest_makes_room() {
-        let mut client = ById::new(identity(7), [0; 32]);
+    fn stalest_fetch_is_evicted_at_capacity() {
+        let mut client = BlockFetcher::new(identity(7), [0; 32]);
         for slot in 1..=BLOCKS_MAX as u64 + 1 {
             let block = BlockRef {
                 slot: Slot::new(slot),
                 id: Hash::default(),
             };
-            client.want(
-                Now {
-                    mono_us: slot,
-                    unix_ms: 0,
-                },
-                block,
-                Pubkey::default(),
-            );
+            let now = Now {
+                mono_us: slot,
+                unix_ms: 0,
+            };
+            client.want(now, block, Pubkey::default());
         }
-        assert_eq!(
-            (client.fetches.len(), client.fetches.iter().next().unwrap().0.slot),
-            (BLOCKS_MAX, Slot::new(2))
-        );
+
+        assert_eq!(client.fetches.len(), BLOCKS_MAX);
+        assert_eq!(client.fetches.iter().next().unwrap().0.slot, Slot::new(2));
     }
 }

@@ -3,7 +3,7 @@
 //! Orphans come first, because nothing above them can be replayed. Then come the slots that the node has asked for, and
 //! then all other incomplete slots, from the root upward.
 
-use super::pace::{Due, pause};
+use super::pace::{Due, slot_retry_delay};
 use super::{RepairService, wire::Ask};
 use crate::window::{WindowService, block::Block};
 use crate::{context::Context, shredder::SET_LEN};
@@ -19,7 +19,7 @@ const ORPHAN_REQUESTS_MAX: usize = 8;
 /// How soon we look again at a slot that is still arriving.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// When to repair a slot next. The pause grows while our requests bring nothing.
+/// When to repair a slot next. The delay grows while our requests bring no shreds.
 #[derive(Clone, Copy)]
 pub(super) struct Backoff {
     retry_at: Now,
@@ -49,11 +49,13 @@ impl RepairService {
         slots.extend(window.incomplete_from(self.first_slot).take(SLOTS_SCANNED_MAX));
 
         // The first pass caps each slot, so that one huge block cannot starve the rest. The second spends what is left.
-        for per_slot in [self.config.share(), self.config.repair_budget] {
+        for per_slot in [self.config.budget_per_slot(), self.config.repair_budget] {
             let mut slots_repaired = 0;
             for &slot in &slots {
                 let asks = self.slot_requests(cx, slot, window, budget.min(per_slot));
-                slots_repaired += usize::from(!asks.is_empty());
+                if !asks.is_empty() {
+                    slots_repaired += 1;
+                }
                 budget -= asks.len();
                 for ask in asks {
                     self.send(cx.now, ask, &mut cx.effects);
@@ -64,7 +66,10 @@ impl RepairService {
                 }
             }
         }
-        self.metrics.repair_over_budget += u64::from(budget == 0);
+
+        if budget == 0 {
+            self.metrics.repair_over_budget += 1;
+        }
     }
 
     /// The requests for slots that we have no shred of.
@@ -100,9 +105,12 @@ impl RepairService {
 
     /// Returns up to `limit` requests for an incomplete slot, and schedules its next round.
     fn slot_requests(&mut self, cx: &Context, slot: Slot, window: &WindowService, limit: usize) -> Vec<Ask> {
-        let Some(block) = window.block(slot).filter(|block| block.is_incomplete()) else {
+        let Some(block) = window.block(slot) else {
             return Vec::new();
         };
+        if !block.is_incomplete() {
+            return Vec::new();
+        }
         let mut backoff = self.backoff(slot, block);
 
         // Turbine will bring no more of a late slot, so we keep asking for as long as shreds come back.
@@ -117,20 +125,27 @@ impl RepairService {
         } else {
             self.config.due(cx.now.since(block.first_shred_at()))
         };
-        let overdue = due.map_or_else(Vec::new, |due| overdue_requests(slot, block, due, backoff.rounds));
+        let overdue = match due {
+            Some(due) => overdue_requests(slot, block, due, backoff.rounds),
+            None => Vec::new(),
+        };
         let mut allowed = overdue.into_iter().filter(|ask| self.may_ask(cx.now, ask));
         let asks: Vec<Ask> = allowed.by_ref().take(limit).collect();
         let has_more = allowed.next().is_some();
 
         if has_more {
+            // The budget cut this round short, so the rest is due at once.
             backoff.retry_at = cx.now;
         } else if asks.is_empty() || due != Some(Due::All) {
             backoff.retry_at = cx.now.after(POLL_INTERVAL);
         } else {
-            backoff.retry_at = cx.now.after(pause(backoff.fruitless_rounds));
+            // We have requested all that is missing. The round counts as fruitless until a shred arrives.
+            backoff.retry_at = cx.now.after(slot_retry_delay(backoff.fruitless_rounds));
             backoff.fruitless_rounds += 1;
         }
-        backoff.rounds = backoff.rounds.wrapping_add(u32::from(!asks.is_empty()));
+        if !asks.is_empty() {
+            backoff.rounds = backoff.rounds.wrapping_add(1);
+        }
         self.backoffs.insert(slot, backoff);
         asks
     }
@@ -150,7 +165,7 @@ impl RepairService {
         self.backoffs.remove(&slot);
     }
 
-    /// A new shred shows that somebody has the slot, so we cut its pause short.
+    /// A new shred shows that some peer has the slot, so we cut its backoff short.
     pub(crate) fn on_shred_inserted(&mut self, now: Now, slot: Slot, window: &WindowService) {
         let Some(backoff) = self.backoffs.get_mut(&slot) else {
             return;
@@ -198,7 +213,7 @@ fn overdue_requests(slot: Slot, block: &Block, due: Due, round: u32) -> Vec<Ask>
 
         let set = block.fec_set(index);
         let needed = set.map_or(SET_LEN, |set| set.num_needed()) as usize;
-        let mut gaps = Vec::from_iter(first..end.min(first + SET_LEN));
+        let mut gaps: Vec<u32> = (first..end.min(first + SET_LEN)).collect();
         gaps.retain(|index| set.is_none_or(|set| !set.has_leaf(index - first)));
 
         // Some shreds may have reached no peer at all, so each round asks for different ones.
@@ -213,13 +228,8 @@ fn overdue_requests(slot: Slot, block: &Block, due: Due, round: u32) -> Vec<Ask>
 
     // Without the last shred we do not know how much is missing, so that request goes first.
     if due == Due::All && block.bounds().num_data_shreds().is_none() {
-        asks.insert(
-            0,
-            Ask::Highest {
-                slot,
-                index: block.bounds().received().into(),
-            },
-        );
+        let index = block.bounds().received().into();
+        asks.insert(0, Ask::Highest { slot, index });
     }
     asks
 }
@@ -231,7 +241,7 @@ mod tests {
     use crate::{ArrivalPath, TurbineConfig};
 
     #[test]
-    fn a_backoff_is_reset_by_a_new_shred_and_leaves_with_its_block() {
+    fn backoff_is_reset_by_a_new_shred_and_removed_with_its_block() {
         let (mut cx, _, set) = cluster(2);
         let slot = set.data[0].slot();
         let mut window = WindowService::new(TurbineConfig::new(7));
@@ -240,7 +250,7 @@ mod tests {
 
         cx.now = cx.now.after(Duration::from_secs(1));
         repair.request_missing(&mut cx, &window);
-        assert_eq!(repair.backoffs[&slot].retry_at, cx.now.after(pause(0)));
+        assert_eq!(repair.backoffs[&slot].retry_at, cx.now.after(slot_retry_delay(0)));
 
         repair.on_shred_inserted(cx.now, slot, &window);
         assert_eq!(repair.backoffs[&slot].retry_at, cx.now.after(POLL_INTERVAL));

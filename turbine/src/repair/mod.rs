@@ -14,8 +14,8 @@ mod requests;
 pub mod wire;
 
 use crate::{DropReason, Effect, Metrics, Refusal, RepairKind, TurbineConfig, context::Context, window::WindowService};
-use ancestry::Ancestry;
-use by_id::ById;
+use ancestry::AncestorQueries;
+use by_id::BlockFetcher;
 use bytes::Bytes;
 use missing::Backoff;
 use peers::RepairPeers;
@@ -56,16 +56,17 @@ pub(crate) struct RepairService {
     attempts: Recent<Ask, Attempt>,
     ping_checks: Bucket,
 
-    ancestor_hashes: Ancestry,
-    blocks: ById,
+    ancestor_hashes: AncestorQueries,
+    blocks: BlockFetcher,
     signer: Arc<dyn Sign>,
 }
 
 impl RepairService {
     pub(crate) fn new(signer: Arc<dyn Sign>, config: TurbineConfig, seeds: [[u8; 32]; 3]) -> Self {
+        let [shreds_seed, ancestors_seed, blocks_seed] = seeds;
         Self {
             config,
-            rng: ChaCha8Rng::from_seed(seeds[0]),
+            rng: ChaCha8Rng::from_seed(shreds_seed),
             peers: RepairPeers::new(),
             next_tick: None,
             metrics: Metrics::default(),
@@ -76,8 +77,8 @@ impl RepairService {
             deadlines: BoundedMap::new(OPEN_MAX, Evict::Lowest),
             attempts: Recent::new(RECENT_MAX),
             ping_checks: Bucket::new(),
-            ancestor_hashes: Ancestry::new(Arc::clone(&signer), seeds[1]),
-            blocks: ById::new(Arc::clone(&signer), seeds[2]),
+            ancestor_hashes: AncestorQueries::new(Arc::clone(&signer), ancestors_seed),
+            blocks: BlockFetcher::new(Arc::clone(&signer), blocks_seed),
             signer,
         }
     }
@@ -115,8 +116,8 @@ impl RepairService {
     ) -> Result<Option<(Bytes, Pubkey)>, Refusal> {
         // A ping is recognized by its length alone. A Merkle proof can have the same length, so try its nonce first.
         let mut response = split_shred_response(bytes);
-        if let Some(response) = response.take_if(|(_, nonce)| self.blocks.is_awaited(*nonce)) {
-            self.blocks.answered(cx.now, from, response, &mut self.peers)?;
+        if let Some(response) = response.take_if(|(_, nonce)| self.blocks.expects(*nonce)) {
+            self.blocks.handle_response(cx.now, from, response, &mut self.peers)?;
             self.blocks.advance(cx.now, &mut self.peers, &mut cx.effects);
             return Ok(None);
         }
@@ -130,13 +131,13 @@ impl RepairService {
                 bytes: pong,
                 kind: RepairKind::Pong,
             });
-            self.ancestor_hashes.ponged(cx.now, &ping.from);
+            self.ancestor_hashes.on_pong_sent(cx.now, &ping.from);
             return Ok(None);
         }
 
         let (shred, nonce) = response.ok_or(DropReason::ResponseTooShort)?;
-        if self.ancestor_hashes.is_awaited(nonce) {
-            cx.effects.extend(self.ancestor_hashes.answered(from, bytes)?);
+        if self.ancestor_hashes.expects(nonce) {
+            cx.effects.extend(self.ancestor_hashes.handle_response(from, bytes)?);
             return Ok(None);
         }
 
@@ -147,7 +148,7 @@ impl RepairService {
     pub(crate) fn request_ancestor_hashes(&mut self, cx: &mut Context, slot: Slot) {
         let peers = self.peers.iter().copied().collect();
         for peer in self.ancestor_hashes.ask(cx.now, slot, peers, &mut cx.effects) {
-            self.peers.note_asked(cx.now, &peer);
+            self.peers.record_request(cx.now, &peer);
         }
     }
 
@@ -160,7 +161,7 @@ impl RepairService {
     pub(crate) fn tick(&mut self, cx: &mut Context, window: &WindowService) {
         self.expire(cx.now);
         self.request_missing(cx, window);
-        self.ancestor_hashes.ask_again(cx.now, &mut cx.effects);
+        self.ancestor_hashes.send_retries(cx.now, &mut cx.effects);
         self.blocks.advance(cx.now, &mut self.peers, &mut cx.effects);
 
         for peer in self.ancestor_hashes.expire(cx.now) {
@@ -230,7 +231,8 @@ mod tests {
     #[test]
     fn the_timer_runs_only_while_there_is_work_and_is_never_postponed() {
         let config = TurbineConfig::new(7);
-        let (mut cx, window) = (Context::default(), WindowService::new(config));
+        let mut cx = Context::default();
+        let window = WindowService::new(config);
         let mut repair = RepairService::new(signer(), config, [[0; 32]; 3]);
 
         repair.request_block(

@@ -5,7 +5,7 @@
 //! it.
 
 use super::wire::{Ask, Request, encode_pong};
-use super::{RepairService, pace::rest, peers::same_host};
+use super::{RepairService, pace::request_retry_delay, peers::same_host};
 use crate::{DropReason, Effect, RepairKind};
 use bytes::Bytes;
 use rand::Rng as _;
@@ -43,7 +43,7 @@ pub(super) struct Attempt {
 }
 
 impl RepairService {
-    /// Whether our previous request for the same thing, if any, has had its time.
+    /// Whether the retry delay of our last identical request, if any, has passed.
     pub(super) fn may_ask(&self, now: Now, ask: &Ask) -> bool {
         self.attempts
             .get(ask)
@@ -72,19 +72,19 @@ impl RepairService {
             address,
         };
         let evicted = self.outstanding.note(now, nonce, outstanding);
-        self.metrics.repair_given_up += u64::from(evicted.is_some());
+        if evicted.is_some() {
+            self.metrics.repair_given_up += 1;
+        }
 
         let timeout = self.peers.timeout(&server);
         self.deadlines.insert((now.after(timeout), nonce), ());
-        self.attempts.note(
-            now,
-            ask,
-            Attempt {
-                retry_at: now.after(rest(retries, timeout)),
-                retries,
-                server,
-            },
-        );
+        let retry_at = now.after(request_retry_delay(retries, timeout));
+        let attempt = Attempt {
+            retry_at,
+            retries,
+            server,
+        };
+        self.attempts.note(now, ask, attempt);
 
         let sender = self.signer.identity();
         let request = Request {
@@ -123,11 +123,11 @@ impl RepairService {
 
         let server = request.server;
         if !request.ask.answered_by(shred) {
-            self.peers.answered_wrongly(&server);
+            self.peers.record_wrong_response(&server);
             return Err(DropReason::WrongAnswer);
         }
         if request.is_unanswered() {
-            self.peers.answered(&server, now.since(sent_at));
+            self.peers.record_response(&server, now.since(sent_at));
         }
 
         request.responses_left -= 1;
@@ -140,24 +140,17 @@ impl RepairService {
     /// A server has the wrong block of a duplicate slot. We avoid it for that slot, and may ask others at once.
     pub(crate) fn on_wrong_block(&mut self, now: Now, server: Pubkey, shred: ShredId) {
         let slot = shred.slot;
-        self.peers.has_other_version(now, server, slot);
+        self.peers.record_wrong_block(now, server, slot);
 
         // Any of these requests could have brought the shred.
         let highest = Ask::Highest { slot, index: 0 }..=Ask::Highest { slot, index: u64::MAX };
         let mut asks: Vec<Ask> = self.attempts.range(highest).map(|(ask, _)| *ask).collect();
-        asks.extend([
-            Ask::Window {
-                slot,
-                index: shred.index.get().into(),
-            },
-            Ask::Orphan { slot },
-        ]);
+        let index = shred.index.get().into();
+        asks.extend([Ask::Window { slot, index }, Ask::Orphan { slot }]);
 
         for ask in asks {
-            if let Some((_, attempt)) = self
-                .attempts
-                .get_mut(&ask)
-                .filter(|(_, attempt)| attempt.server == server)
+            if let Some((_, attempt)) = self.attempts.get_mut(&ask)
+                && attempt.server == server
             {
                 attempt.retry_at = now;
             }
@@ -166,7 +159,7 @@ impl RepairService {
 
     /// Verifies a server's ping, and returns our pong.
     pub(super) fn pong(&mut self, now: Now, from: SocketAddr, ping: &Ping) -> Result<Bytes, DropReason> {
-        if !self.peers.may_ping(now, &ping.from, from) {
+        if !self.peers.accepts_ping(now, &ping.from, from) {
             return Err(DropReason::UnaskedPing);
         }
         if !self.ping_checks.take(now, PING_CHECKS) {
@@ -175,16 +168,14 @@ impl RepairService {
         if !self.signer.signed(&ping.from, &ping.token, &ping.signature) {
             return Err(DropReason::BadPing);
         }
-        self.peers.ponged(now, &ping.from);
+        self.peers.record_pong(now, &ping.from);
 
         // The server dropped our requests while our address was unverified, so there is no point in waiting for them.
         self.outstanding.retain(|_, request| {
             let was_dropped = request.server == ping.from && request.is_unanswered();
             if was_dropped
-                && self
-                    .attempts
-                    .get(&request.ask)
-                    .is_some_and(|(_, attempt)| attempt.server == ping.from)
+                && let Some((_, attempt)) = self.attempts.get(&request.ask)
+                && attempt.server == ping.from
             {
                 self.attempts.remove(&request.ask);
             }
@@ -199,10 +190,8 @@ impl RepairService {
             && now.reached(deadline)
         {
             self.deadlines.pop_first();
-            if let Some((_, request)) = self
-                .outstanding
-                .get(&nonce)
-                .filter(|(_, request)| request.is_unanswered())
+            if let Some((_, request)) = self.outstanding.get(&nonce)
+                && request.is_unanswered()
             {
                 self.on_timeout(request.server);
             }
@@ -213,7 +202,7 @@ impl RepairService {
     }
 
     pub(super) fn on_timeout(&mut self, server: Pubkey) {
-        self.peers.unanswered(&server);
+        self.peers.record_timeout(&server);
         self.metrics.repair_unanswered += 1;
     }
 }
@@ -276,7 +265,7 @@ mod tests {
         Duration::from_millis(ms)
     }
 
-    fn send_all(repair: &mut RepairService, now: Now, ask: Ask) -> Option<(SocketAddr, u32)> {
+    fn send_with_nonce(repair: &mut RepairService, now: Now, ask: Ask) -> Option<(SocketAddr, u32)> {
         let mut out = Vec::new();
         repair.send(now, ask, &mut out);
         match out.pop() {
@@ -288,10 +277,10 @@ mod tests {
     }
 
     fn send(repair: &mut RepairService, now: Now, ask: Ask) -> Option<SocketAddr> {
-        send_all(repair, now, ask).map(|(to, _)| to)
+        send_with_nonce(repair, now, ask).map(|(to, _)| to)
     }
 
-    /// The part of a shred by which an answer is recognised: slot 1 and this index.
+    /// The headers by which a response is matched to its request: slot 1 and this index.
     fn shred(index: u32) -> [u8; 88] {
         let mut bytes = [0; 88];
         bytes[65] = 1;
@@ -300,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn full_tables_give_up_their_oldest_requests() {
+    fn full_tables_evict_their_oldest_requests() {
         let mut repair = repair(&[peer(1, 1)]);
         for index in 0..(RECENT_MAX + 100) as u64 {
             assert!(send(&mut repair, NOW, window(index)).is_some());
@@ -319,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_is_repeated_after_a_while_and_elsewhere() {
+    fn retry_waits_for_the_timeout_and_goes_to_another_peer() {
         let mut repair = repair(&[peer(1, 1_000), peer(2, 1)]);
         let first = send(&mut repair, NOW, window(1));
         assert!(
@@ -333,10 +322,10 @@ mod tests {
     }
 
     #[test]
-    fn the_pause_is_150_ms_at_a_fast_peer_and_longer_at_a_slow_one() {
+    fn retry_delay_is_150_ms_for_a_fast_peer_and_longer_for_a_slow_one() {
         let mut repair = repair(&[peer(1, 1)]);
         let answer_after = |repair: &mut RepairService, index: u32, took| {
-            let (to, nonce) = send_all(repair, NOW, window(index.into())).unwrap();
+            let (to, nonce) = send_with_nonce(repair, NOW, window(index.into())).unwrap();
             assert!(
                 repair
                     .register_response(NOW.after(took), to, nonce, &shred(index))
@@ -354,9 +343,9 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_is_believed_for_its_nonce_and_host_before_it_is_read() {
+    fn response_nonce_and_host_are_checked_before_its_shred() {
         let mut repair = repair(&[peer(1, 1)]);
-        let (to, nonce) = send_all(&mut repair, NOW, window(3)).unwrap();
+        let (to, nonce) = send_with_nonce(&mut repair, NOW, window(3)).unwrap();
         let now = NOW.after(ms(30));
         for garbage in [&[][..], &[1], &shred(3)] {
             assert_eq!(
@@ -385,13 +374,13 @@ mod tests {
         );
         let seen = *repair.peers.iter().next().unwrap();
         assert_eq!((seen.asked, seen.answered, seen.wrong), (1, 1, 1));
-        assert_eq!(seen.answer_time, Some(ms(30)));
+        assert_eq!(seen.response_time, Some(ms(30)));
     }
 
     #[test]
-    fn an_orphan_request_takes_eleven_answers() {
+    fn orphan_request_accepts_eleven_responses() {
         let mut repair = repair(&[peer(1, 1)]);
-        let (to, nonce) = send_all(&mut repair, NOW, Ask::Orphan { slot: Slot::new(5) }).unwrap();
+        let (to, nonce) = send_with_nonce(&mut repair, NOW, Ask::Orphan { slot: Slot::new(5) }).unwrap();
         for index in 0..11 {
             assert!(
                 repair
@@ -405,7 +394,7 @@ mod tests {
         );
         let seen = *repair.peers.iter().next().unwrap();
         assert_eq!(
-            (seen.answered, seen.answer_time),
+            (seen.answered, seen.response_time),
             (1, Some(ms(10))),
             "the first answer is the measure"
         );
@@ -418,10 +407,10 @@ mod tests {
         let mut asked = [0; 3];
         for index in 0..400 {
             repair.expire(now);
-            let (to, nonce) = send_all(&mut repair, now, window(index)).unwrap();
-            let host = to.ip().to_string().ends_with('2');
-            asked[1 + usize::from(host)] += 1;
-            if host {
+            let (to, nonce) = send_with_nonce(&mut repair, now, window(index)).unwrap();
+            let is_responsive = to.ip().to_string().ends_with('2');
+            asked[1 + usize::from(is_responsive)] += 1;
+            if is_responsive {
                 repair
                     .register_response(now.after(ms(5)), to, nonce, &shred(index as u32))
                     .unwrap();
@@ -433,7 +422,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ping_is_answered_only_for_a_peer_and_makes_its_requests_askable() {
+    fn only_expected_pings_get_a_pong_which_allows_an_immediate_retry() {
         let server = Identity::new(Keypair::new_from_array([9; 32]));
         let known = Peer {
             identity: server.identity(),

@@ -16,12 +16,14 @@ pub(crate) const PING_RESPONSE_BYTES: usize = 132;
 pub(crate) const REQUEST_BYTES_MIN: usize = 128;
 /// How far a request's timestamp may be from the server's clock, in milliseconds.
 pub(crate) const TIMESTAMP_SLACK_MS: u64 = 10 * 60 * 1_000;
-/// The most slots in the answer to one orphan request.
-pub(crate) const ORPHAN_ANSWERS: u8 = 11;
-/// The most slots in one answer about ancestor hashes.
+/// The most responses to one orphan request, one for each slot.
+pub(crate) const ORPHAN_RESPONSES_MAX: u8 = 11;
+/// The most slots in one ancestor hashes response.
 pub const ANCESTORS_MAX: usize = 30;
 
 const SIGNATURE_BYTES: usize = 64;
+/// Where a shred's slot begins, after its signature and variant byte. Its index follows.
+const SHRED_SLOT_OFFSET: usize = SIGNATURE_BYTES + 1;
 const PONG_TAG: u32 = 7;
 const BY_ID_PING_TAG: u32 = 2;
 const NONCE_BYTES: usize = 4;
@@ -33,7 +35,7 @@ pub enum Ask {
     Window { slot: Slot, index: u64 },
     /// The data shred with the highest index held, if that is at least `index`.
     Highest { slot: Slot, index: u64 },
-    /// The highest data shreds of the slot and of its ancestors, up to `ORPHAN_ANSWERS`.
+    /// The highest data shreds of the slot and of its ancestors, up to `ORPHAN_RESPONSES_MAX`.
     Orphan { slot: Slot },
     /// Bank hashes of the slot and its ancestors.
     AncestorHashes { slot: Slot },
@@ -62,7 +64,7 @@ impl Ask {
     #[must_use]
     pub const fn answers(&self) -> u8 {
         match self {
-            Self::Orphan { .. } => ORPHAN_ANSWERS,
+            Self::Orphan { .. } => ORPHAN_RESPONSES_MAX,
             _ => 1,
         }
     }
@@ -71,8 +73,10 @@ impl Ask {
     /// offsets, as in Agave.
     #[must_use]
     pub fn answered_by(&self, shred: &[u8]) -> bool {
-        let mut fields = Reader::new(shred.get(65..).unwrap_or_default());
-        let (slot, index) = (fields.u64().ok().map(Slot::new), fields.u32().ok().map(u64::from));
+        let mut fields = Reader::new(shred.get(SHRED_SLOT_OFFSET..).unwrap_or_default());
+        let slot = fields.u64().ok().map(Slot::new);
+        let index = fields.u32().ok().map(u64::from);
+
         match *self {
             Self::Window {
                 slot: asked,
@@ -110,7 +114,7 @@ pub struct Request {
     pub recipient: Pubkey,
     /// When it was made, in milliseconds since the Unix epoch.
     pub timestamp_ms: u64,
-    /// Returned with the answer.
+    /// Returned with the response.
     pub nonce: u32,
     pub ask: Ask,
 }
@@ -135,13 +139,15 @@ impl Request {
             Ask::SetRoot { block, index } => bytes.extend([block.id.as_ref(), &index.to_le_bytes()].concat()),
             Ask::WindowById { block, index } => bytes.extend([&index.to_le_bytes(), block.id.as_ref()].concat()),
         }
+
+        // On the wire, the signature sits between the tag and the other fields.
         let signature = signer.sign(SignRole::Repair, &bytes);
         bytes.splice(4..4, signature.as_ref().iter().copied());
         bytes.into()
     }
 }
 
-/// Encodes a ping that is sent in place of the answer to a request.
+/// Encodes a ping that is sent in place of the response to a request.
 #[must_use]
 pub fn encode_ping(ping: &Ping, ask: Ask) -> Bytes {
     let tag = match ask {
@@ -149,20 +155,23 @@ pub fn encode_ping(ping: &Ping, ask: Ask) -> Bytes {
         Ask::Parent { .. } | Ask::SetRoot { .. } => BY_ID_PING_TAG,
         _ => 0,
     };
-    signed_triple(tag, &ping.from, &ping.token, &ping.signature)
+    encode_ping_pong(tag, &ping.from, &ping.token, &ping.signature)
 }
 
-/// Reads a ping that was sent in place of an answer. Its signature is not checked.
+/// Reads a ping that was sent in place of a response. Its signature is not checked.
 #[must_use]
 pub fn decode_ping(bytes: &[u8]) -> Option<Ping> {
-    let (tag, from, token, signature) = read_triple(bytes).ok()?;
-    (tag <= BY_ID_PING_TAG).then_some(Ping { from, token, signature })
+    let (tag, from, token, signature) = read_ping_pong(bytes).ok()?;
+    if tag > BY_ID_PING_TAG {
+        return None;
+    }
+    Some(Ping { from, token, signature })
 }
 
-/// Encodes the answer to a ping, as it is sent to the server's socket.
+/// Encodes the response to a ping, as it is sent to the server's socket.
 #[must_use]
 pub fn encode_pong(pong: &Pong) -> Bytes {
-    signed_triple(PONG_TAG, &pong.from, &pong.hash.to_bytes(), &pong.signature)
+    encode_ping_pong(PONG_TAG, &pong.from, &pong.hash.to_bytes(), &pong.signature)
 }
 
 impl From<ReadError> for DropReason {
@@ -176,7 +185,7 @@ impl From<ReadError> for DropReason {
 pub enum Packet {
     /// A request and its signature.
     Request(Request, Signature),
-    /// The answer to a ping.
+    /// The response to a ping.
     Pong(Pong),
 }
 
@@ -189,19 +198,24 @@ impl Packet {
         if bytes.len() < REQUEST_BYTES_MIN {
             return Err(DropReason::RequestTooShort);
         }
+
         let mut reader = Reader::new(bytes);
         let tag = reader.u32()?;
         if tag == PONG_TAG {
-            let (_, from, hash, signature) = read_triple(bytes)?;
+            let (_, from, hash, signature) = read_ping_pong(bytes)?;
             return Ok(Self::Pong(Pong {
                 from,
                 hash: Hash::new_from_array(hash),
                 signature,
             }));
         }
+
         let signature = reader.signature()?;
-        let (sender, recipient) = (reader.pubkey()?, reader.pubkey()?);
-        let (timestamp_ms, nonce, slot) = (reader.u64()?, reader.u32()?, Slot::new(reader.u64()?));
+        let sender = reader.pubkey()?;
+        let recipient = reader.pubkey()?;
+        let timestamp_ms = reader.u64()?;
+        let nonce = reader.u32()?;
+        let slot = Slot::new(reader.u64()?);
         let ask = match tag {
             8 => Ask::Window {
                 slot,
@@ -236,16 +250,15 @@ impl Packet {
             _ => return Err(DropReason::RequestMalformed),
         };
         reader.finish()?;
-        Ok(Self::Request(
-            Request {
-                sender,
-                recipient,
-                timestamp_ms,
-                nonce,
-                ask,
-            },
-            signature,
-        ))
+
+        let request = Request {
+            sender,
+            recipient,
+            timestamp_ms,
+            nonce,
+            ask,
+        };
+        Ok(Self::Request(request, signature))
     }
 
     /// The node that claims to have sent it.
@@ -257,7 +270,7 @@ impl Packet {
         }
     }
 
-    /// Only the cheap checks: recipient, sender, time.
+    /// Checks the recipient, sender and timestamp, which costs far less than the signature.
     ///
     /// # Errors
     /// The first check that fails.
@@ -306,7 +319,7 @@ pub fn split_shred_response(bytes: &Bytes) -> Option<(Bytes, u32)> {
     Some((bytes.slice_ref(shred), u32::from_le_bytes(*nonce)))
 }
 
-/// Bank hashes from a slot downwards: a server's answer.
+/// The response to [`Ask::AncestorHashes`]: bank hashes from a slot downward.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AncestorHashes {
     /// Slots with their bank hashes, at most [`ANCESTORS_MAX`].
@@ -328,27 +341,30 @@ impl AncestorHashes {
     #[must_use]
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let mut reader = Reader::new(bytes);
-        let (tag, count) = (reader.u32().ok()?, reader.u64().ok()?);
+        let tag = reader.u32().ok()?;
+        let count = reader.u64().ok()?;
         if tag != 0 || count > ANCESTORS_MAX as u64 {
             return None;
         }
+
         let block = |reader: &mut Reader<'_>| Ok::<_, ReadError>((Slot::new(reader.u64()?), reader.hash()?));
-        let (hashes, nonce) = (reader.items(count, block).ok()?, reader.u32().ok()?);
+        let hashes = reader.items(count, block).ok()?;
+        let nonce = reader.u32().ok()?;
         reader.finish().ok()?;
         Some(Self { hashes, nonce })
     }
 }
 
-/// A server's answer about a block id, with the Merkle proof that ties it to that id.
+/// A server's response about a block id, with the Merkle proof that ties it to that id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Proven {
-    /// The answer to [`Ask::Parent`].
+    /// The response to [`Ask::Parent`].
     Parent {
         sets: u32,
         parent: BlockRef,
         proof: Vec<u8>,
     },
-    /// The answer to [`Ask::SetRoot`].
+    /// The response to [`Ask::SetRoot`].
     SetRoot { root: RootPrefix, proof: Vec<u8> },
 }
 
@@ -367,10 +383,6 @@ impl Proven {
     #[must_use]
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let mut reader = Reader::new(bytes);
-        let proof = |reader: &mut Reader<'_>| {
-            let length = reader.u64().ok()?;
-            (length == reader.rest().len() as u64).then(|| reader.rest().to_vec())
-        };
         match reader.u32().ok()? {
             0 => Some(Self::Parent {
                 sets: reader.u32().ok()?,
@@ -378,28 +390,38 @@ impl Proven {
                     slot: Slot::new(reader.u64().ok()?),
                     id: reader.hash().ok()?,
                 },
-                proof: proof(&mut reader)?,
+                proof: read_proof(&mut reader)?,
             }),
             1 => Some(Self::SetRoot {
                 root: reader.array().ok()?,
-                proof: proof(&mut reader)?,
+                proof: read_proof(&mut reader)?,
             }),
             _ => None,
         }
     }
 }
 
-fn signed_triple(tag: u32, from: &Pubkey, body: &[u8; 32], signature: &Signature) -> Bytes {
+/// Reads a Merkle proof after its length. It must fill the rest of the datagram.
+fn read_proof(reader: &mut Reader<'_>) -> Option<Vec<u8>> {
+    let length = reader.u64().ok()?;
+    if length != reader.rest().len() as u64 {
+        return None;
+    }
+    Some(reader.rest().to_vec())
+}
+
+/// Pings and pongs have one layout. `body` is a ping's token or a pong's hash.
+fn encode_ping_pong(tag: u32, from: &Pubkey, body: &[u8; 32], signature: &Signature) -> Bytes {
     [&tag.to_le_bytes(), from.as_ref(), body, signature.as_ref()]
         .concat()
         .into()
 }
 
-fn read_triple(bytes: &[u8]) -> Result<(u32, Pubkey, [u8; 32], Signature), ReadError> {
+fn read_ping_pong(bytes: &[u8]) -> Result<(u32, Pubkey, [u8; 32], Signature), ReadError> {
     let mut reader = Reader::new(bytes);
-    let triple = (reader.u32()?, reader.pubkey()?, reader.array()?, reader.signature()?);
+    let fields = (reader.u32()?, reader.pubkey()?, reader.array()?, reader.signature()?);
     reader.finish()?;
-    Ok(triple)
+    Ok(fields)
 }
 
 #[cfg(test)]
@@ -434,7 +456,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_request_reads_back_and_no_cut_or_flip_of_it_passes(
+        fn request_round_trips_and_fails_if_truncated_or_corrupted(
             ask in asks(), cut in 0_usize..160, flip in 0_usize..152 * 8,
         ) {
             let sender = Identity::new(Keypair::new_from_array([3; 32]));
@@ -457,7 +479,7 @@ mod tests {
         }
 
         #[test]
-        fn no_bytes_make_a_decoder_panic(bytes in proptest::collection::vec(any::<u8>(), 0..400), tag in 0_u8..14) {
+        fn decoders_never_panic(bytes in proptest::collection::vec(any::<u8>(), 0..400), tag in 0_u8..14) {
             let mut tagged = bytes.clone();
             if let Some(first) = tagged.get_mut(..4) {
                 first.copy_from_slice(&[tag, 0, 0, 0]);
@@ -473,7 +495,7 @@ mod tests {
         }
 
         #[test]
-        fn ancestor_hashes_read_back(slots in proptest::collection::vec(any::<u64>(), 0..=30), nonce: u32) {
+        fn ancestor_hashes_round_trip(slots in proptest::collection::vec(any::<u64>(), 0..=30), nonce: u32) {
             let hashes = slots.into_iter().map(|s| (Slot::new(s), Hash::new_from_array([s as u8; 32]))).collect();
             let answer = AncestorHashes { hashes, nonce };
             prop_assert_eq!(AncestorHashes::decode(&answer.encode()), Some(answer));

@@ -60,7 +60,9 @@ impl ShredDeduper {
         let bit = 1_u64.checked_shl(leaf as u32).ok_or(DropReason::OddSet)?;
 
         let versions = sets.entry(set.index).or_default();
-        self.num_sets += usize::from(versions.is_empty());
+        if versions.is_empty() {
+            self.num_sets += 1;
+        }
 
         let is_full = versions.len() >= VERSIONS_MAX;
         match versions.iter_mut().find(|(root, _)| *root == merkle_root) {
@@ -135,7 +137,7 @@ mod tests {
     const TIP: Slot = Slot::new(100);
 
     #[test]
-    fn a_shred_is_passed_on_once_and_in_two_versions_at_most() {
+    fn shred_is_retransmitted_once_and_in_at_most_two_versions() {
         let mut deduper = ShredDeduper::new(SETS_MAX, SLOTS_MAX);
         assert!(!deduper.contains(set(5, 0), 63));
         assert_eq!(deduper.insert(TIP, set(5, 0), root(1), 63), Ok(()));
@@ -155,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_record_closes_the_slot_farthest_from_the_clock() {
+    fn full_deduper_closes_the_slot_farthest_from_the_tip() {
         let mut deduper = ShredDeduper::new(8, 100);
         for index in 0..8 {
             assert_eq!(
@@ -182,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn slots_are_bounded_and_leave_with_the_root() {
+    fn deduper_slots_are_bounded_and_pruned_at_the_root() {
         let mut deduper = ShredDeduper::new(1_000, 4);
         for slot in 100..110 {
             deduper.insert(Slot::new(slot), set(slot, 0), root(1), 0).unwrap();

@@ -65,9 +65,10 @@ impl RetransmitStage {
             cx.metrics.received_by_place[TreePlace::ALL[layer]] += 1;
         }
 
+        let set = SetId::of(shred.view());
         match self
             .deduper
-            .insert(cx.tip, SetId::of(shred.view()), shred.merkle_root(), shred.leaf_index())
+            .insert(cx.tip, set, shred.merkle_root(), shred.leaf_index())
         {
             Ok(()) => cx.send(shred, kind, children),
             Err(_) => cx.metrics.unsent_again += 1,

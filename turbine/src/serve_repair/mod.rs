@@ -10,7 +10,8 @@ mod quota;
 
 use crate::metrics::DropReason;
 use crate::repair::wire::{
-    ANCESTORS_MAX, AncestorHashes, Ask, ORPHAN_ANSWERS, Packet, Proven, Request, encode_ping, encode_shred_response,
+    ANCESTORS_MAX, AncestorHashes, Ask, ORPHAN_RESPONSES_MAX, Packet, Proven, Request, encode_ping,
+    encode_shred_response,
 };
 use bytes::Bytes;
 use quota::Quota;
@@ -34,17 +35,17 @@ pub const SERVED_BYTES_EACH: u32 = SERVED_BYTES_PER_SECOND / 4;
 /// dropped unread.
 pub(crate) const CHECKS_PER_SECOND: u32 = 4_000;
 /// Signature checks in a second for requests of one verified peer.
-pub(crate) const CHECKS_EACH: u32 = CHECKS_PER_SECOND / 2;
+pub(crate) const CHECKS_PER_PEER: u32 = CHECKS_PER_SECOND / 2;
 /// Signature checks in a second for requests from unverified addresses. These get at most a ping.
-pub(crate) const STRANGERS_PER_SECOND: u32 = 500;
+pub(crate) const UNVERIFIED_CHECKS_PER_SECOND: u32 = 500;
 /// Signature checks in a second for one unverified address.
-pub(crate) const STRANGERS_EACH: u32 = 20;
+pub(crate) const UNVERIFIED_CHECKS_PER_ADDRESS: u32 = 20;
 /// The most peers that count as staked. When full, those with the least stake are treated as unstaked.
 pub(crate) const STAKED_MAX: usize = crate::repair::peers::PEERS_MAX;
 /// The most ledger reads for one request: each ancestor's metadata, and whether it is rooted.
 pub(crate) const READS_MAX: usize = 2 * (ANCESTORS_MAX + 2);
 const _: () = assert!(
-    READS_MAX >= 2 * ORPHAN_ANSWERS as usize,
+    READS_MAX >= 2 * ORPHAN_RESPONSES_MAX as usize,
     "a shred and a parent for each slot of an ancestry"
 );
 
@@ -129,8 +130,15 @@ impl Serve {
             staked: BTreeSet::new(),
             // Each quota has three rates: in total, for all unstaked peers, and for one peer.
             byte_quota: Quota::new([SERVED_BYTES_PER_SECOND, SERVED_BYTES_PER_SECOND / 2, SERVED_BYTES_EACH].map(rate)),
-            verified_quota: Quota::new([CHECKS_PER_SECOND, CHECKS_PER_SECOND / 2, CHECKS_EACH].map(rate)),
-            unverified_quota: Quota::new([STRANGERS_PER_SECOND, STRANGERS_PER_SECOND, STRANGERS_EACH].map(rate)),
+            verified_quota: Quota::new([CHECKS_PER_SECOND, CHECKS_PER_SECOND / 2, CHECKS_PER_PEER].map(rate)),
+            unverified_quota: Quota::new(
+                [
+                    UNVERIFIED_CHECKS_PER_SECOND,
+                    UNVERIFIED_CHECKS_PER_SECOND,
+                    UNVERIFIED_CHECKS_PER_ADDRESS,
+                ]
+                .map(rate),
+            ),
         }
     }
 
@@ -164,7 +172,7 @@ impl Serve {
         };
 
         // Anyone can get a ping under a staked identity, so a pong has no stake before its signature is checked.
-        let staked = matches!(packet, Packet::Request(..)) && self.staked.contains(&peer.0);
+        let staked = matches!(packet, Packet::Request(..)) && self.staked.contains(&packet.sender());
         let may_check = if is_verified {
             self.verified_quota.take(now, peer, staked, 1)
         } else {
@@ -230,48 +238,55 @@ impl Serve {
         let used = (size as u32).max(SHRED_RESPONSE_BYTES);
         self.byte_quota
             .give_back(now, peer, staked, charged.saturating_sub(used));
+
         if responses.is_empty() {
-            Err(DropReason::NotHeld)
-        } else {
-            Ok(responses)
+            return Err(DropReason::NotHeld);
         }
+        Ok(responses)
     }
 
+    /// Reads the responses to a request from the ledger. The list is empty if we do not have what it asks for.
     fn read_responses(&self, request: &Request) -> Responses {
         let shreds: Vec<Bytes> = match request.ask {
             Ask::Window { slot, index } => {
-                let index = u32::try_from(index).ok().map(ShredIndex::new);
-                index
-                    .and_then(|index| self.source.data_shred(slot, index))
+                let Ok(index) = u32::try_from(index) else {
+                    return Vec::new();
+                };
+                self.source
+                    .data_shred(slot, ShredIndex::new(index))
                     .into_iter()
                     .collect()
             }
-            Ask::Highest { slot, .. } => {
-                let highest = self.source.highest_data_shred(slot);
-                highest
-                    .filter(|shred| request.ask.answered_by(shred))
-                    .into_iter()
-                    .collect()
-            }
-            Ask::Orphan { slot } => self.ancestry(slot),
-            Ask::WindowById { block, index } => Vec::from_iter(self.source.shred_by_id(block, ShredIndex::new(index))),
+            Ask::Highest { slot, .. } => match self.source.highest_data_shred(slot) {
+                Some(shred) if request.ask.answered_by(&shred) => vec![shred],
+                _ => Vec::new(),
+            },
+            Ask::Orphan { slot } => self.orphan_shreds(slot),
+            Ask::WindowById { block, index } => self
+                .source
+                .shred_by_id(block, ShredIndex::new(index))
+                .into_iter()
+                .collect(),
             Ask::Parent { block } | Ask::SetRoot { block, .. } => {
-                let proof = self
-                    .source
-                    .outline(block)
-                    .and_then(|outline| merkle_proof(&outline, request.ask));
-                return Vec::from_iter(proof.map(|proof| (proof.encode(request.nonce), ServedKind::Proof)));
+                let Some(outline) = self.source.outline(block) else {
+                    return Vec::new();
+                };
+                let Some(proof) = merkle_proof(&outline, request.ask) else {
+                    return Vec::new();
+                };
+                return vec![(proof.encode(request.nonce), ServedKind::Proof)];
             }
             Ask::AncestorHashes { slot } => {
                 let mut hashes = self.source.ancestor_hashes(slot).unwrap_or_default();
                 hashes.truncate(ANCESTORS_MAX);
-                let answer = AncestorHashes {
+                let response = AncestorHashes {
                     hashes,
                     nonce: request.nonce,
                 };
-                return vec![(answer.encode(), ServedKind::Ancestors)];
+                return vec![(response.encode(), ServedKind::Ancestors)];
             }
         };
+
         shreds
             .iter()
             .map(|shred| (encode_shred_response(shred, request.nonce), ServedKind::Shred))
@@ -279,11 +294,11 @@ impl Serve {
     }
 
     /// The response to an orphan request: the highest shred of a slot and of each ancestor, until one is missing.
-    fn ancestry(&self, slot: Slot) -> Vec<Bytes> {
+    fn orphan_shreds(&self, slot: Slot) -> Vec<Bytes> {
         let mut shreds = Vec::new();
         let mut next = Some(slot);
         while let Some(slot) = next
-            && shreds.len() < usize::from(ORPHAN_ANSWERS)
+            && shreds.len() < usize::from(ORPHAN_RESPONSES_MAX)
             && let Some(shred) = self.source.highest_data_shred(slot)
         {
             shreds.push(shred);
@@ -303,11 +318,12 @@ pub(crate) fn merkle_proof(outline: &Outline, ask: Ask) -> Option<Proven> {
             proof: outline.proof(sets),
         });
     };
+
+    if !(index as usize).is_multiple_of(SHREDS_PER_KIND) {
+        return None;
+    }
     let set = index as usize / SHREDS_PER_KIND;
-    let root = outline
-        .roots
-        .get(set)
-        .filter(|_| (index as usize).is_multiple_of(SHREDS_PER_KIND))?;
+    let root = outline.roots.get(set)?;
     Some(Proven::SetRoot {
         root: prefix(root),
         proof: outline.proof(set),
@@ -322,7 +338,7 @@ mod tests {
     use sundog_types::{ping::Pong, sign::Identity};
 
     /// Slots 1 to 20, each the parent of the next, with shreds 0 to 9. A shred holds only its slot and index.
-    struct Shelf;
+    struct MockLedger;
 
     fn shred(slot: Slot, index: u32) -> Bytes {
         let mut bytes = vec![0; 1_203];
@@ -331,25 +347,34 @@ mod tests {
         bytes.into()
     }
 
-    impl ShredSource for Shelf {
+    impl ShredSource for MockLedger {
         fn data_shred(&self, slot: Slot, index: ShredIndex) -> Option<Bytes> {
-            (slot.get() <= 20 && index.get() < 10).then(|| shred(slot, index.get()))
+            if slot.get() > 20 || index.get() >= 10 {
+                return None;
+            }
+            Some(shred(slot, index.get()))
         }
         fn highest_data_shred(&self, slot: Slot) -> Option<Bytes> {
-            (1..=20).contains(&slot.get()).then(|| shred(slot, 9))
+            if !(1..=20).contains(&slot.get()) {
+                return None;
+            }
+            Some(shred(slot, 9))
         }
         fn parent(&self, slot: Slot) -> Option<Slot> {
             slot.previous()
         }
         fn ancestor_hashes(&self, slot: Slot) -> Option<Vec<(Slot, Hash)>> {
-            (slot.get() == 3).then(|| vec![(slot, Hash::default()); 40])
+            if slot.get() != 3 {
+                return None;
+            }
+            Some(vec![(slot, Hash::default()); 40])
         }
     }
 
     struct Pair {
         server: Serve,
         me: Arc<Identity>,
-        asker: Identity,
+        client: Identity,
         from: SocketAddr,
         now: Now,
     }
@@ -358,9 +383,9 @@ mod tests {
         fn new() -> Self {
             let me = Arc::new(Identity::new(Keypair::new_from_array([1; 32])));
             Self {
-                server: Serve::new(Arc::clone(&me) as Arc<dyn Sign>, Arc::new(Shelf), [3; 32]),
+                server: Serve::new(Arc::clone(&me) as Arc<dyn Sign>, Arc::new(MockLedger), [3; 32]),
                 me,
-                asker: Identity::new(Keypair::new_from_array([2; 32])),
+                client: Identity::new(Keypair::new_from_array([2; 32])),
                 from: SocketAddr::from(([127, 0, 0, 1], 7)),
                 now: Now {
                     mono_us: 5_000_000,
@@ -370,15 +395,14 @@ mod tests {
         }
 
         fn request(&self, ask: Ask) -> Bytes {
-            let (sender, recipient) = (self.asker.identity(), self.me.identity());
             Request {
-                sender,
-                recipient,
+                sender: self.client.identity(),
+                recipient: self.me.identity(),
                 timestamp_ms: self.now.unix_ms,
                 nonce: 77,
                 ask,
             }
-            .sign(&self.asker)
+            .sign(&self.client)
         }
 
         fn ask(&mut self, ask: Ask) -> Result<Vec<(Bytes, ServedKind)>, DropReason> {
@@ -386,26 +410,26 @@ mod tests {
             self.server.answer(self.now, self.from, &bytes)
         }
 
-        fn prove(&mut self) {
+        fn complete_ping_check(&mut self) {
             let answer = self.ask(Ask::Orphan { slot: Slot::new(1) }).unwrap();
             let ping = decode_ping(&answer[0].0).unwrap();
-            let pong = encode_pong(&Pong::answer(&ping.token, &self.asker));
+            let pong = encode_pong(&Pong::answer(&ping.token, &self.client));
             assert_eq!(self.server.answer(self.now, self.from, &pong), Ok(Vec::new()));
         }
 
         fn indexes(&mut self, ask: Ask) -> Vec<(u64, u32)> {
-            let answers = self.ask(ask).unwrap_or_default();
-            let place = |(bytes, _): &(Bytes, ServedKind)| {
+            let responses = self.ask(ask).unwrap_or_default();
+            let slot_and_index = |(bytes, _): &(Bytes, ServedKind)| {
                 assert_eq!(bytes[bytes.len() - 4..], 77_u32.to_le_bytes());
                 let slot = u64::from_le_bytes(bytes[65..73].try_into().unwrap());
                 (slot, u32::from_le_bytes(bytes[73..77].try_into().unwrap()))
             };
-            answers.iter().map(place).collect()
+            responses.iter().map(slot_and_index).collect()
         }
     }
 
     #[test]
-    fn a_stranger_gets_a_ping_shorter_than_its_request_and_nothing_else() {
+    fn unverified_peer_gets_only_a_ping_shorter_than_its_request() {
         let slot = Slot::new(5);
         for ask in [
             Ask::Window { slot, index: 1 },
@@ -424,17 +448,16 @@ mod tests {
     }
 
     #[test]
-    fn a_pong_that_claims_a_staked_identity_cannot_use_the_share_of_stake() {
+    fn pong_that_claims_a_staked_identity_uses_the_unstaked_quota() {
         let mut pair = Pair::new();
-        pair.server.staked.insert(pair.asker.identity());
+        pair.server.staked.insert(pair.client.identity());
         let ping = decode_ping(&pair.ask(Ask::Orphan { slot: Slot::new(1) }).unwrap()[0].0).unwrap();
-        while pair
-            .server
-            .verified_quota
-            .take(pair.now, (pair.me.identity(), pair.from), false, 1)
-        {}
 
-        let mut forged = encode_pong(&Pong::answer(&ping.token, &pair.asker)).to_vec();
+        // Use up the quota for unstaked peers.
+        let other = (pair.me.identity(), pair.from);
+        while pair.server.verified_quota.take(pair.now, other, false, 1) {}
+
+        let mut forged = encode_pong(&Pong::answer(&ping.token, &pair.client)).to_vec();
         *forged.last_mut().unwrap() ^= 1;
         assert_eq!(
             pair.server.answer(pair.now, pair.from, &forged),
@@ -443,9 +466,9 @@ mod tests {
     }
 
     #[test]
-    fn whoever_ponged_is_served() {
+    fn verified_peer_is_served() {
         let mut pair = Pair::new();
-        pair.prove();
+        pair.complete_ping_check();
         let slot = Slot::new(5);
         assert_eq!(pair.indexes(Ask::Window { slot, index: 3 }), [(5, 3)]);
         assert_eq!(pair.ask(Ask::Window { slot, index: 10 }), Err(DropReason::NotHeld));
@@ -458,9 +481,9 @@ mod tests {
         assert_eq!(pair.indexes(Ask::Orphan { slot: Slot::new(2) }), [(2, 9), (1, 9)]);
         assert_eq!(pair.indexes(Ask::Orphan { slot: Slot::new(20) }).len(), 11);
         for (slot, count) in [(5, 0), (3, ANCESTORS_MAX)] {
-            let answers = pair.ask(Ask::AncestorHashes { slot: Slot::new(slot) }).unwrap();
-            let [(bytes, ServedKind::Ancestors)] = &answers[..] else {
-                panic!("one list, not {answers:?}")
+            let responses = pair.ask(Ask::AncestorHashes { slot: Slot::new(slot) }).unwrap();
+            let [(bytes, ServedKind::Ancestors)] = &responses[..] else {
+                panic!("one list, not {responses:?}")
             };
             let list = AncestorHashes::decode(bytes).unwrap();
             assert_eq!((list.hashes.len(), list.nonce), (count, 77));
@@ -468,24 +491,24 @@ mod tests {
     }
 
     #[test]
-    fn pings_are_two_seconds_apart_and_old_proofs_are_renewed_and_expire() {
+    fn pings_are_rate_limited_and_verification_is_renewed_or_expires() {
         let mut pair = Pair::new();
         let start = pair.now;
         let kinds_at = |pair: &mut Pair, ms| {
             pair.now = start.after(Duration::from_millis(ms));
-            let answers = pair
+            let responses = pair
                 .ask(Ask::Window {
                     slot: Slot::new(5),
                     index: 3,
                 })
                 .unwrap_or_default();
-            answers.into_iter().map(|(_, kind)| kind).collect::<Vec<_>>()
+            responses.into_iter().map(|(_, kind)| kind).collect::<Vec<_>>()
         };
         assert_eq!(kinds_at(&mut pair, 0), [ServedKind::Ping]);
         assert_eq!(kinds_at(&mut pair, 1_999), []);
         assert_eq!(kinds_at(&mut pair, 2_000), [ServedKind::Ping]);
         pair.now = start.after(Duration::from_secs(5));
-        pair.prove();
+        pair.complete_ping_check();
         assert_eq!(kinds_at(&mut pair, 165_000), [ServedKind::Shred]);
         assert_eq!(kinds_at(&mut pair, 166_000), [ServedKind::Shred, ServedKind::Ping]);
         assert_eq!(kinds_at(&mut pair, 1_285_000), [ServedKind::Ping]);
@@ -499,7 +522,7 @@ mod tests {
             index: 0,
         };
         let answer = pair.ask(ask).unwrap();
-        let pong = encode_pong(&Pong::answer(&decode_ping(&answer[0].0).unwrap().token, &pair.asker));
+        let pong = encode_pong(&Pong::answer(&decode_ping(&answer[0].0).unwrap().token, &pair.client));
         let elsewhere = SocketAddr::from(([127, 0, 0, 1], 8));
         assert_eq!(
             pair.server.answer(pair.now, elsewhere, &pong),
@@ -510,13 +533,13 @@ mod tests {
 
     /// Lets another node ask the same server until it is refused. Returns how many bytes it got, and the reason.
     fn drain(pair: &mut Pair, number: u8) -> (u32, DropReason) {
-        pair.asker = Identity::new(Keypair::new_from_array([number; 32]));
+        pair.client = Identity::new(Keypair::new_from_array([number; 32]));
         pair.from = SocketAddr::from(([10, 0, 0, number], 7));
-        pair.prove();
+        pair.complete_ping_check();
         let mut served = 0;
         loop {
             match pair.ask(Ask::Orphan { slot: Slot::new(20) }) {
-                Ok(answers) => served += answers.iter().map(|(bytes, _)| bytes.len() as u32).sum::<u32>(),
+                Ok(responses) => served += responses.iter().map(|(bytes, _)| bytes.len() as u32).sum::<u32>(),
                 Err(why) => return (served, why),
             }
         }
@@ -524,22 +547,20 @@ mod tests {
 
     fn stake(number: u8) -> Peer {
         let identity = Identity::new(Keypair::new_from_array([number; 32])).identity();
-        let (addresses, version) = Default::default();
-        let last_seen = Now { mono_us: 0, unix_ms: 0 };
         Peer {
             identity,
-            addresses,
+            addresses: Default::default(),
             stake: 1,
-            last_seen,
+            last_seen: Now { mono_us: 0, unix_ms: 0 },
             shred_version: 7,
-            version,
+            version: Default::default(),
             outset_us: 0,
             lowest_slot: Slot::ZERO,
         }
     }
 
     #[test]
-    fn output_stops_at_the_budget_and_goes_on_later() {
+    fn responses_stop_at_the_byte_quota_until_it_refills() {
         let mut pair = Pair::new();
         pair.server.set_peers(&(10..20).map(stake).collect::<Vec<_>>());
         let drained: Vec<_> = (10..16).map(|number| drain(&mut pair, number)).collect();
@@ -558,7 +579,7 @@ mod tests {
     }
 
     #[test]
-    fn a_greedy_peer_and_any_number_without_stake_leave_enough_for_others() {
+    fn unstaked_peers_cannot_starve_a_staked_one() {
         let mut pair = Pair::new();
         pair.server.set_peers(&[stake(40)]);
         let greedy: u32 = (10..30).map(|number| drain(&mut pair, number).0).sum();
@@ -571,20 +592,20 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_held_costs_the_asker_a_shred() {
+    fn ledger_miss_is_charged_as_one_shred() {
         let mut pair = Pair::new();
-        pair.prove();
+        pair.complete_ping_check();
         let mut asked = 0;
-        while pair.ask(Ask::Window {
+        let missing = Ask::Window {
             slot: Slot::new(90),
             index: 0,
-        }) == Err(DropReason::NotHeld)
-        {
+        };
+        while pair.ask(missing) == Err(DropReason::NotHeld) {
             asked += 1;
         }
-        assert_eq!(asked, CHECKS_EACH / 10 - 1, "the signature checks run out first");
+        assert_eq!(asked, CHECKS_PER_PEER / 10 - 1, "the signature checks run out first");
 
-        let peer = (pair.asker.identity(), pair.from);
+        let peer = (pair.client.identity(), pair.from);
         let bytes_left = SERVED_BYTES_EACH / 10 - asked * SHRED_RESPONSE_BYTES;
         assert!(!pair.server.byte_quota.take(pair.now, peer, false, bytes_left + 1));
         assert!(pair.server.byte_quota.take(pair.now, peer, false, bytes_left));
@@ -594,9 +615,9 @@ mod tests {
     }
 
     #[test]
-    fn a_flood_of_strangers_is_not_read_and_keeps_nobody_out_who_has_ponged() {
+    fn flood_from_unverified_addresses_does_not_block_verified_peers() {
         let mut pair = Pair::new();
-        pair.prove();
+        pair.complete_ping_check();
         let request = pair.request(Ask::Orphan { slot: Slot::new(2) });
         let mut checked = 0;
         let mut refused = 0;
@@ -609,13 +630,16 @@ mod tests {
         }
         assert_eq!(
             (checked, refused),
-            (STRANGERS_PER_SECOND / 10 - 1, 5_001 - STRANGERS_PER_SECOND / 10)
+            (
+                UNVERIFIED_CHECKS_PER_SECOND / 10 - 1,
+                5_001 - UNVERIFIED_CHECKS_PER_SECOND / 10
+            )
         );
         assert_eq!(pair.indexes(Ask::Orphan { slot: Slot::new(2) }), [(2, 9), (1, 9)]);
     }
 
     #[test]
-    fn one_stranger_has_few_signatures_checked() {
+    fn signature_checks_are_limited_per_unverified_address() {
         let mut pair = Pair::new();
         let ask = Ask::Orphan { slot: Slot::new(2) };
         assert!(pair.ask(ask).is_ok());
@@ -626,19 +650,19 @@ mod tests {
     }
 
     #[test]
-    fn proof_holds_for_one_identity_at_one_address() {
+    fn verification_covers_one_identity_at_one_address() {
         let mut pair = Pair::new();
-        pair.prove();
+        pair.complete_ping_check();
         let ask = Ask::Orphan { slot: Slot::new(2) };
         let answer = |pair: &mut Pair| {
             pair.ask(ask)
-                .map(|answers| answers.iter().map(|(_, kind)| *kind).collect())
+                .map(|responses| responses.iter().map(|(_, kind)| *kind).collect())
         };
         let ping: Result<Vec<_>, _> = Ok(vec![ServedKind::Ping]);
         pair.from = SocketAddr::from(([127, 0, 0, 1], 8));
         assert_eq!(answer(&mut pair), ping, "the same identity elsewhere");
         pair.from = SocketAddr::from(([127, 0, 0, 1], 7));
-        pair.asker = Identity::new(Keypair::new_from_array([3; 32]));
+        pair.client = Identity::new(Keypair::new_from_array([3; 32]));
         assert_eq!(answer(&mut pair), ping, "another identity there");
     }
 }

@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_gets_more_than_a_share_and_those_without_stake_not_all() {
+    fn per_peer_unstaked_and_total_limits_all_apply() {
         let mut quota = Quota::new(RATES);
         assert_eq!(taken(&mut quota, at(0), 1, false), 25);
         assert_eq!(taken(&mut quota, at(0), 2, false), 25);

@@ -12,8 +12,8 @@ use sundog_types::shred::{SHREDS_PER_KIND, seal::SHREDS_PER_SET};
 pub(super) type Shard<'a> = (usize, &'a [u8]);
 pub(super) type OwnedShard = (usize, Vec<u8>);
 
-/// The bytes that the library's SIMD code handles at once. It multiplies the rest of a shard byte by byte, which is slow,
-/// so we pad shards with zeros.
+/// The bytes that the library's SIMD code handles at once. It multiplies the rest of a shard byte by byte, which is
+/// slow, so we pad shards with zeros.
 const VECTOR_BYTES: usize = 32;
 /// A chained shred's shard has 987 bytes, or 923 if the shred is resigned.
 const SHARD_BYTES_MAX: usize = 1_024;
@@ -27,7 +27,8 @@ impl Buffer {
     const ZERO: Self = Self([0; SHARD_BYTES_MAX]);
 }
 
-// All threads share a codec, because building one inverts a matrix, and it caches the inverses for recent loss patterns.
+// All threads share a codec, because building one inverts a matrix, and it caches the inverses for recent loss
+// patterns.
 static SIMD: LazyLock<ReedSolomon<galois_8::Field>> = LazyLock::new(new_codec);
 static SCALAR: LazyLock<ReedSolomon<ScalarField>> = LazyLock::new(new_codec);
 
@@ -191,12 +192,10 @@ mod tests {
 
             let mut fastest = vec![vec![0xff; length]; SHREDS_PER_KIND];
             let mut scalar = fastest.clone();
-            encode(&data, &mut Vec::from_iter(fastest.iter_mut().map(Vec::as_mut_slice)));
-            encode_in(
-                &SCALAR,
-                &data,
-                &mut Vec::from_iter(scalar.iter_mut().map(Vec::as_mut_slice)),
-            );
+            let mut fastest_shards: Vec<_> = fastest.iter_mut().map(Vec::as_mut_slice).collect();
+            let mut scalar_shards: Vec<_> = scalar.iter_mut().map(Vec::as_mut_slice).collect();
+            encode(&data, &mut fastest_shards);
+            encode_in(&SCALAR, &data, &mut scalar_shards);
 
             assert_eq!(fastest, set[SHREDS_PER_KIND..], "{length} bytes");
             assert_eq!(scalar, fastest, "{length} bytes");

@@ -48,7 +48,7 @@ pub enum ShredderError {
     Parent { slot: Slot, parent: Slot },
 }
 
-/// The leader's side of one slot: keeps the next shred indexes and the root that the next set chains to.
+/// Shreds a leader's block for one slot. It tracks the next shred indexes, and the root that the next set chains to.
 #[derive(Clone, Debug)]
 pub struct Shredder {
     slot: Slot,
@@ -66,13 +66,12 @@ impl Shredder {
     /// # Errors
     /// [`ShredderError::Parent`].
     pub fn new(slot: Slot, parent: Slot, version: u16, first_chained_root: Hash) -> Result<Self, ShredderError> {
-        let offset = slot
-            .get()
-            .checked_sub(parent.get())
-            .and_then(|by| u16::try_from(by).ok());
-        let parent_offset = offset
-            .filter(|by| *by > 0 || slot == Slot::ZERO)
-            .ok_or(ShredderError::Parent { slot, parent })?;
+        // Only slot 0 may name itself as its parent.
+        let parent_offset = match slot.get().checked_sub(parent.get()).map(u16::try_from) {
+            Some(Ok(offset)) if offset > 0 || slot == Slot::ZERO => offset,
+            _ => return Err(ShredderError::Parent { slot, parent }),
+        };
+
         Ok(Self {
             slot,
             parent_offset,
@@ -181,10 +180,12 @@ impl Shredder {
         // All 64 shreds share one allocation.
         let mut payloads = BytesMut::zeroed(SHREDS_PER_KIND * (DATA_SHRED_SIZE + CODE_SHRED_SIZE));
         let (data, code) = payloads.split_at_mut(SHREDS_PER_KIND * DATA_SHRED_SIZE);
+        let (data_payloads, _) = data.as_chunks_mut::<DATA_SHRED_SIZE>();
+        let (code_payloads, _) = code.as_chunks_mut::<CODE_SHRED_SIZE>();
 
         let mut chunks = body.chunks(data_variant.capacity());
         let mut data_shards = Vec::with_capacity(SHREDS_PER_KIND);
-        for (position, payload) in (0..SET_LEN).zip(data.chunks_exact_mut(DATA_SHRED_SIZE)) {
+        for (position, payload) in (0..SET_LEN).zip(data_payloads) {
             let chunk = chunks.next().unwrap_or_default();
             let end = DATA_HEADERS + chunk.len();
             let flags = if position == SET_LEN - 1 {
@@ -193,26 +194,26 @@ impl Shredder {
                 tick
             };
             self.write_common(payload, data_variant, self.next_data + position);
-            DataHeader {
+            let header = DataHeader {
                 parent_offset: self.parent_offset,
                 flags,
                 end: end as u16,
-            }
-            .write(payload);
+            };
+            header.write(payload);
             payload[DATA_HEADERS..end].copy_from_slice(chunk);
             data_shards.push(&payload[data_variant.shard_range()]);
         }
 
         let count = SHREDS_PER_KIND as u16;
         let mut code_shards = Vec::with_capacity(SHREDS_PER_KIND);
-        for (position, payload) in (0..count).zip(code.chunks_exact_mut(CODE_SHRED_SIZE)) {
+        for (position, payload) in (0..count).zip(code_payloads) {
             self.write_common(payload, code_variant, self.next_code + u32::from(position));
-            CodeHeader {
+            let header = CodeHeader {
                 num_data: count,
                 num_code: count,
                 position,
-            }
-            .write(payload);
+            };
+            header.write(payload);
             code_shards.push(&mut payload[code_variant.shard_range()]);
         }
         erasure::encode(&data_shards, &mut code_shards);
@@ -304,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn sets_chain_and_the_data_comes_out_as_it_went_in() {
+    fn sets_are_chained_and_the_data_round_trips() {
         let signer = Identity::new(Keypair::new_from_array([1; 32]));
         let mut shredder = shredder(5, 4).expect("parent");
         let batch = (0..90_000_u32).map(|i| (i % 251) as u8).collect::<Vec<_>>();

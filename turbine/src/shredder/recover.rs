@@ -31,8 +31,7 @@ pub enum RecoverError {
     /// Not a set of 32 data and 32 coding shreds.
     #[error("the FEC set does not have 32 data and 32 coding shreds; repair the missing ones")]
     Config,
-    /// The parity does not match the shreds under the signed root: whatever honest nodes recover, it is not what the
-    /// leader signed.
+    /// The recovered shreds do not reproduce the signed Merkle root, so the leader signed invalid coding shreds.
     #[error("the parity does not match the signed Merkle tree; the leader is at fault, mark its slot")]
     NotOfTree(#[source] SealError),
 }
@@ -180,19 +179,20 @@ impl SetHeader {
         // A data shard includes its shred's headers, but a coding shard does not.
         if let Some(position) = leaf.checked_sub(SHREDS_PER_KIND) {
             let index = ShredIndex::new(self.first_code + position as u32);
-            CommonHeader {
+            let common_header = CommonHeader {
                 variant,
                 index,
                 ..self.header
-            }
-            .write(&mut payload);
+            };
+            common_header.write(&mut payload);
+
             let count = SHREDS_PER_KIND as u16;
-            CodeHeader {
+            let code_header = CodeHeader {
                 num_data: count,
                 num_code: count,
                 position: position as u16,
-            }
-            .write(&mut payload);
+            };
+            code_header.write(&mut payload);
         }
 
         payload[variant.shard_range()].copy_from_slice(shard);
@@ -224,42 +224,42 @@ mod tests {
     }
 
     #[test]
-    fn any_32_of_64_bring_back_the_others() {
+    fn any_32_of_64_shreds_recover_the_others() {
         let set = set(9);
         let mut rng = ChaCha8Rng::seed_from_u64(1);
-        let mut places = (0..SHREDS_PER_SET).collect::<Vec<_>>();
+        let mut leaves = (0..SHREDS_PER_SET).collect::<Vec<_>>();
         for round in 0..500 {
-            places.shuffle(&mut rng);
-            let given = places[..32].iter().map(|leaf| set[*leaf].clone()).collect::<Vec<_>>();
+            leaves.shuffle(&mut rng);
+            let given = leaves[..32].iter().map(|leaf| set[*leaf].clone()).collect::<Vec<_>>();
             let recovered = recover(&given).unwrap_or_else(|e| panic!("round {round}: {e}"));
             assert_eq!(recovered.len(), 32);
             for shred in recovered {
-                assert!(!places[..32].contains(&shred.leaf_index()));
+                assert!(!leaves[..32].contains(&shred.leaf_index()));
                 assert_eq!(shred.payload(), set[shred.leaf_index()].payload());
             }
         }
     }
 
     #[test]
-    fn fewer_than_32_different_shreds_bring_back_nothing() {
+    fn recovery_fails_with_fewer_than_32_distinct_shreds() {
         let set = set(9);
         let mut rng = ChaCha8Rng::seed_from_u64(2);
-        let mut places = (0..SHREDS_PER_SET).collect::<Vec<_>>();
+        let mut leaves = (0..SHREDS_PER_SET).collect::<Vec<_>>();
         for count in 0..32 {
-            places.shuffle(&mut rng);
-            let mut given = places[..count].iter().map(|p| set[*p].clone()).collect::<Vec<_>>();
+            leaves.shuffle(&mut rng);
+            let mut given = leaves[..count].iter().map(|p| set[*p].clone()).collect::<Vec<_>>();
             given.extend(given.clone());
             assert_eq!(recover(&given).err(), Some(RecoverError::TooFew(count)));
         }
     }
 
     #[test]
-    fn a_whole_set_needs_nothing_back() {
+    fn complete_set_has_nothing_to_recover() {
         assert_eq!(recover(&set(9)).map(|shreds| shreds.len()), Ok(0));
     }
 
     #[test]
-    fn data_alone_does_not_tell_the_code_indexes() {
+    fn recovery_needs_a_coding_shred() {
         assert_eq!(recover(&set(9)[..32]).err(), Some(RecoverError::NoCode));
     }
 
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn parity_that_does_not_belong_to_the_signed_tree_is_refused_by_name() {
+    fn corrupt_parity_fails_the_merkle_check() {
         // The leader signs a tree over data, with noise in place of the parity: every shred verifies.
         let noise = |(leaf, shred): (usize, Shred<Signed>)| {
             let mut payload = BytesMut::from(&shred.payload()[..]);
@@ -285,8 +285,8 @@ mod tests {
             payload
         };
         let payloads = set(9).into_iter().enumerate().map(noise).collect();
-        let lie = seal::sign(payloads, &leader()).expect("a whole set");
-        let refused = recover(&lie[1..40]).err();
+        let corrupt = seal::sign(payloads, &leader()).expect("a whole set");
+        let refused = recover(&corrupt[1..40]).err();
         assert!(matches!(refused, Some(RecoverError::NotOfTree(_))), "{refused:?}");
     }
 

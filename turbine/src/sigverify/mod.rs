@@ -13,7 +13,7 @@ mod tests;
 use crate::config::WAITING_MAX;
 use crate::{ArrivalPath, DropReason, Effect, Metrics, Refusal, VerifyItem};
 use crate::{cluster_nodes::ClusterNodesCache, context::Context, set_id::SetId};
-use queue::{Admission, Unverified, VerifyQueue};
+use queue::{Admission, CheckKey, Unverified, VerifyQueue};
 use sundog_types::{
     Hash, Pubkey, Signature, Slot,
     bounded::{BoundedMap, Evict},
@@ -26,9 +26,9 @@ pub(crate) const CHECKS_MAX: usize = 1_024;
 /// The most FEC sets with cached Merkle roots: about 20 MB. When full, the set in the highest slot is evicted.
 pub(crate) const VERIFIED_MAX: usize = 65_536;
 /// The most shreds that wait for a check of their retransmitter's signature. Only a block's last FEC set needs one.
-pub(crate) const RELAY_WAITING_MAX: usize = 1_024;
+pub(crate) const RETRANSMITTER_WAITING_MAX: usize = 1_024;
 /// The most cached retransmitter signatures: about 3 MB, at up to 64 per block. When full, the highest slot is evicted.
-pub(crate) const RELAYS_MAX: usize = 16_384;
+pub(crate) const VERIFIED_RETRANSMITTERS_MAX: usize = 16_384;
 
 /// The most signatures that we accept for one FEC set: two roots prove equivocation, and one may be signed twice.
 const SIGNATURES_PER_SET_MAX: usize = 3;
@@ -39,8 +39,8 @@ const FIRST_RETRANSMITTER_CHECK: u64 = 1 << 63;
 const ROOTS_BYTES: usize = 64 + SIGNATURES_PER_SET_MAX * size_of::<VerifiedRoot>();
 const RETRANSMITTER_BYTES: usize = 64 + size_of::<(SetId, Pubkey, Hash, Signature)>();
 const LEADER_BYTES_MAX: usize = VERIFIED_MAX * ROOTS_BYTES + queue::bytes_for(WAITING_MAX, CHECKS_MAX);
-const RETRANSMITTER_BYTES_MAX: usize =
-    RELAYS_MAX * RETRANSMITTER_BYTES + queue::bytes_for(RELAY_WAITING_MAX, RELAY_WAITING_MAX);
+const RETRANSMITTER_BYTES_MAX: usize = VERIFIED_RETRANSMITTERS_MAX * RETRANSMITTER_BYTES
+    + queue::bytes_for(RETRANSMITTER_WAITING_MAX, RETRANSMITTER_WAITING_MAX);
 pub(crate) const BYTES_MAX: usize = LEADER_BYTES_MAX + RETRANSMITTER_BYTES_MAX;
 
 pub(crate) struct ShredSigVerifier {
@@ -66,8 +66,12 @@ impl ShredSigVerifier {
         Self {
             leader_queue: VerifyQueue::new(0, waiting_max, waiting_max.min(CHECKS_MAX)),
             verified_roots: BoundedMap::new(VERIFIED_MAX, Evict::Highest),
-            retransmitter_queue: VerifyQueue::new(FIRST_RETRANSMITTER_CHECK, RELAY_WAITING_MAX, RELAY_WAITING_MAX),
-            verified_retransmitters: BoundedMap::new(RELAYS_MAX, Evict::Highest),
+            retransmitter_queue: VerifyQueue::new(
+                FIRST_RETRANSMITTER_CHECK,
+                RETRANSMITTER_WAITING_MAX,
+                RETRANSMITTER_WAITING_MAX,
+            ),
+            verified_retransmitters: BoundedMap::new(VERIFIED_RETRANSMITTERS_MAX, Evict::Highest),
         }
     }
 
@@ -103,14 +107,12 @@ impl ShredSigVerifier {
         }
 
         let root = unverified.shred.merkle_root().map_err(|_| ShredDrop::BadProof)?;
-        self.leader_queue.push(
-            unverified,
-            VerifyItem {
-                leader,
-                root,
-                signature,
-            },
-        )
+        let item = VerifyItem {
+            leader,
+            root,
+            signature,
+        };
+        self.leader_queue.push(unverified, item)
     }
 
     /// Like [`Self::verify_leader`], for the signature of our parent in the shred's tree.
@@ -159,14 +161,12 @@ impl ShredSigVerifier {
             return Ok(Admission::Verified(unverified.shred));
         }
 
-        self.retransmitter_queue.push(
-            unverified,
-            VerifyItem {
-                leader: parent,
-                root,
-                signature,
-            },
-        )
+        let item = VerifyItem {
+            leader: parent,
+            root,
+            signature,
+        };
+        self.retransmitter_queue.push(unverified, item)
     }
 
     /// Releases the shreds that were waiting for a check.
@@ -179,7 +179,7 @@ impl ShredSigVerifier {
     }
 
     fn finish_leader(&mut self, id: u64, is_valid: bool) -> Released {
-        let Some(((.., leader), shreds)) = self.leader_queue.finish(id) else {
+        let Some((CheckKey { signer: leader, .. }, shreds)) = self.leader_queue.finish(id) else {
             return Vec::new();
         };
 
@@ -219,8 +219,8 @@ impl ShredSigVerifier {
             return vec![Err(DropReason::BadRetransmitter.into()); shreds.len()];
         }
 
-        let (set, signature, root, parent) = key;
-        self.verified_retransmitters.insert((set, parent), (root, signature));
+        self.verified_retransmitters
+            .insert((key.set, key.signer), (key.root, key.signature));
         shreds
             .into_iter()
             .map(|waiting| Ok((waiting.shred, waiting.source)))

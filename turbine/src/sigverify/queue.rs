@@ -21,8 +21,15 @@ pub(super) struct VerifyQueue<S> {
     check_shares: Shares,
 }
 
-/// The FEC set, signature, Merkle root and expected signer. Shreds that agree on all four share one check.
-type CheckKey = (SetId, Signature, Hash, Pubkey);
+/// Shreds that agree on all of these share one check. The field order lets [`VerifyQueue::has_room`] search by set and
+/// signature alone.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct CheckKey {
+    pub(super) set: SetId,
+    pub(super) signature: Signature,
+    pub(super) root: Hash,
+    pub(super) signer: Pubkey,
+}
 
 struct Check<S> {
     key: CheckKey,
@@ -66,13 +73,11 @@ impl<S> VerifyQueue<S> {
     /// Whether [`Self::push`] might succeed. This does not need the shred's Merkle root, which is costly to compute.
     pub(super) fn has_room(&self, share: Share, set: SetId, signature: Signature) -> bool {
         // A shred that joins a check needs no room for a new one. The range covers every root and signer.
-        let bound = |byte| {
-            (
-                set,
-                signature,
-                Hash::new_from_array([byte; 32]),
-                Pubkey::new_from_array([byte; 32]),
-            )
+        let bound = |byte| CheckKey {
+            set,
+            signature,
+            root: Hash::new_from_array([byte; 32]),
+            signer: Pubkey::new_from_array([byte; 32]),
         };
         let may_join = || self.ids.range(bound(0)..=bound(0xff)).next().is_some();
 
@@ -86,7 +91,12 @@ impl<S> VerifyQueue<S> {
             return Err(DropReason::WaitingFull.into());
         }
 
-        let key = (shred.set, item.signature, item.root, item.leader);
+        let key = CheckKey {
+            set: shred.set,
+            signature: item.signature,
+            root: item.root,
+            signer: item.leader,
+        };
         if let Some(check) = self.ids.get(&key).and_then(|id| self.checks.get_mut(id)) {
             if check.shreds.iter().any(|other| other.id == shred.id) {
                 return Err(DropReason::Seen.into());
@@ -105,14 +115,12 @@ impl<S> VerifyQueue<S> {
         let id = self.next_id;
         self.next_id += 1;
         self.ids.insert(key, id);
-        self.checks.insert(
-            id,
-            Check {
-                key,
-                share,
-                shreds: vec![shred],
-            },
-        );
+        let check = Check {
+            key,
+            share,
+            shreds: vec![shred],
+        };
+        self.checks.insert(id, check);
         Ok(Admission::Started(id, item))
     }
 

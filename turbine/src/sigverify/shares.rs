@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn one_sender_alone_gets_nearly_a_third_and_the_next_of_the_rest() {
+    fn each_sender_gets_nearly_a_third_of_the_free_capacity() {
         let mut shares = Shares::new(800);
         assert_eq!(fill(&mut shares, Share::Udp), 234);
         assert_eq!(fill(&mut shares, Share::Unstaked), 156);

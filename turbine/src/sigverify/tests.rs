@@ -16,8 +16,7 @@ fn leader() -> Identity {
 }
 
 fn set(slot: u64, fill: u8) -> Vec<Shred<Parsed>> {
-    let (slot, parent) = (Slot::new(slot), Slot::new(slot - 1));
-    let mut shredder = Shredder::new(slot, parent, 7, Hash::default()).unwrap();
+    let mut shredder = Shredder::new(Slot::new(slot), Slot::new(slot - 1), 7, Hash::default()).unwrap();
     let sets = shredder.shred(&[fill; 2_000], 0, true, &leader()).unwrap();
     sets[0]
         .data
@@ -46,17 +45,14 @@ fn offer(verifier: &mut ShredSigVerifier, shred: &Shred<Parsed>, share: Share) -
         layer: 0,
         from: Sender::Peer(Pubkey::default()),
     };
-    let (set, id) = (SetId::of(shred.view()), shred.id());
-    verifier.admit_leader(
-        Unverified {
-            set,
-            id,
-            shred: shred.clone(),
-            source,
-            share,
-        },
-        leader().identity(),
-    )
+    let unverified = Unverified {
+        set: SetId::of(shred.view()),
+        id: shred.id(),
+        shred: shred.clone(),
+        source,
+        share,
+    };
+    verifier.admit_leader(unverified, leader().identity())
 }
 
 #[test]
@@ -90,7 +86,7 @@ fn verified_roots_are_bounded_and_the_farthest_is_forgotten() {
 }
 
 #[test]
-fn a_check_that_fails_releases_nothing_and_one_that_is_unknown_changes_nothing() {
+fn failed_check_drops_its_shreds_and_unknown_check_is_ignored() {
     let mut verifier = ShredSigVerifier::new(8);
     let shred = set(5, 1).swap_remove(0);
     let Ok(Admission::Started(id, item)) = offer(&mut verifier, &shred, peer(1)) else {
@@ -101,7 +97,7 @@ fn a_check_that_fails_releases_nothing_and_one_that_is_unknown_changes_nothing()
     let refused = verifier
         .finish_leader(id, false)
         .into_iter()
-        .map(|settled| settled.map(|_| ()));
+        .map(|outcome| outcome.map(|_| ()));
     assert_eq!(refused.collect::<Vec<_>>(), [Err(ShredDrop::BadSignature.into())]);
     assert_eq!(
         (verifier.leader_queue.len(), verifier.finish_leader(id, true).len()),
@@ -114,12 +110,12 @@ fn a_check_that_fails_releases_nothing_and_one_that_is_unknown_changes_nothing()
 }
 
 #[test]
-fn a_flood_of_forged_signatures_leaves_honest_sets_their_place() {
+fn flood_of_forged_signatures_does_not_block_honest_sets() {
     let mut verifier = ShredSigVerifier::new(WAITING_MAX);
     let near = set(5, 1);
     let honest = set(9, 2);
     let Ok(Admission::Started(id, _)) = offer(&mut verifier, &honest[0], peer(1)) else {
-        panic!("room")
+        panic!("the first shred of a set starts a check")
     };
     let mut in_flight = 1;
     for number in 0..3_000 {
@@ -133,7 +129,7 @@ fn a_flood_of_forged_signatures_leaves_honest_sets_their_place() {
     for shred in &honest[1..] {
         assert!(
             matches!(offer(&mut verifier, shred, peer(1)), Ok(Admission::Joined)),
-            "the set waits on"
+            "the shred joins its set's check"
         );
     }
     for slot in 100..110 {
@@ -148,11 +144,11 @@ fn a_flood_of_forged_signatures_leaves_honest_sets_their_place() {
 }
 
 #[test]
-fn a_known_signature_under_another_body_costs_no_check() {
+fn altered_shred_with_a_cached_signature_is_dropped_without_a_check() {
     let mut verifier = ShredSigVerifier::new(8);
     let shreds = set(5, 1);
     let Ok(Admission::Started(id, _)) = offer(&mut verifier, &shreds[0], peer(1)) else {
-        panic!("room")
+        panic!("the first shred of a set starts a check")
     };
     verifier.finish_leader(id, true);
     assert!(matches!(
@@ -171,8 +167,7 @@ fn node(number: u8) -> Identity {
 }
 
 fn last_set(slot: u64) -> Vec<Shred<Signed>> {
-    let (slot, parent) = (Slot::new(slot), Slot::new(slot - 1));
-    let mut shredder = Shredder::new(slot, parent, 7, Hash::default()).unwrap();
+    let mut shredder = Shredder::new(Slot::new(slot), Slot::new(slot - 1), 7, Hash::default()).unwrap();
     shredder.shred(&[1], 0, true, &node(1)).unwrap().swap_remove(0).data
 }
 
@@ -181,25 +176,23 @@ fn offer_resigned(verifier: &mut ShredSigVerifier, shred: Shred<Signed>, parent:
         layer: 0,
         from: Sender::Peer(Pubkey::new_from_array([2; 32])),
     };
-    let (set, id) = (SetId::of(shred.view()), shred.id());
-    verifier.admit_retransmitter(
-        Unverified {
-            set,
-            id,
-            shred,
-            source,
-            share: Share::Unstaked,
-        },
-        parent,
-    )
+    let unverified = Unverified {
+        set: SetId::of(shred.view()),
+        id: shred.id(),
+        shred,
+        source,
+        share: Share::Unstaked,
+    };
+    verifier.admit_retransmitter(unverified, parent)
 }
 
 #[test]
 fn a_parents_signature_is_checked_once_for_a_set() {
-    let (mut verifier, parent) = (ShredSigVerifier::new(8), node(2).identity());
+    let mut verifier = ShredSigVerifier::new(8);
+    let parent = node(2).identity();
     let shreds: Vec<_> = last_set(5).into_iter().map(|shred| shred.resign(&node(2))).collect();
     let Ok(Admission::Started(id, item)) = offer_resigned(&mut verifier, shreds[0].clone(), parent) else {
-        panic!("unknown yet")
+        panic!("an uncached signature starts a check")
     };
     assert!(id >= FIRST_RETRANSMITTER_CHECK && item.check(&Verifier::without_memory()));
     assert!(matches!(
@@ -225,13 +218,14 @@ fn a_parents_signature_is_checked_once_for_a_set() {
 }
 
 #[test]
-fn what_is_remembered_and_what_waits_is_bounded() {
-    let (mut verifier, parent) = (ShredSigVerifier::new(8), node(2).identity());
+fn retransmitter_cache_and_queue_are_bounded() {
+    let mut verifier = ShredSigVerifier::new(8);
+    let parent = node(2).identity();
     verifier.verified_retransmitters = BoundedMap::new(2, Evict::Highest);
     for slot in 5..9 {
         let shred = last_set(slot).swap_remove(0).resign(&node(2));
         let Ok(Admission::Started(id, _)) = offer_resigned(&mut verifier, shred, parent) else {
-            panic!("unknown")
+            panic!("an uncached signature starts a check")
         };
         verifier.finish_retransmitter(id, true);
     }
@@ -243,6 +237,7 @@ fn what_is_remembered_and_what_waits_is_bounded() {
             .collect::<Vec<_>>(),
         [5, 6]
     );
+
     verifier.retransmitter_queue = VerifyQueue::new(FIRST_RETRANSMITTER_CHECK, 9, 9);
     let shred = last_set(50).swap_remove(0);
     let asked =
@@ -255,7 +250,8 @@ fn what_is_remembered_and_what_waits_is_bounded() {
 #[test]
 fn one_signature_check_covers_a_set_until_its_slot_is_purged() {
     let (mut cx, nodes, set) = cluster(2);
-    let (slot, source) = (Slot::new(33), ArrivalPath::Repair { from: key(3) });
+    let slot = Slot::new(33);
+    let source = ArrivalPath::Repair { from: key(3) };
     let candidate = |index: usize| {
         let shred = Shred::raw(set.data[index].payload().clone()).parse().unwrap();
         Unverified {

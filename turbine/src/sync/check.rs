@@ -1,4 +1,4 @@
-//! Checks an answer: pure computation for the pool, some 25 ms for 100 empty blocks.
+//! Verifies downloaded blocks. This is pure computation for the thread pool: about 25 ms for 100 empty blocks.
 
 use super::wire::StoredBlock;
 use crate::{config::Versions, ports::EpochInfo};
@@ -23,13 +23,13 @@ pub struct RangeCheck {
     pub(crate) blocks: Vec<StoredBlock>,
 }
 
-/// What was requested: the finalised blocks of the slots `from..end`.
+/// What was requested: the finalized blocks of the slots `from..end`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Expect {
     pub(crate) from: Slot,
     pub(crate) end: Slot,
     /// A slot in which there must be a block.
-    pub(crate) holds: Option<Slot>,
+    pub(crate) required_slot: Option<Slot>,
     /// The id of the block, if a single one was requested.
     pub(crate) block_id: Option<Hash>,
 }
@@ -39,7 +39,7 @@ impl Expect {
         Self {
             from: slot,
             end: slot.saturating_add(1),
-            holds: Some(slot),
+            required_slot: Some(slot),
             block_id: Some(id),
         }
     }
@@ -116,18 +116,19 @@ impl RangeCheck {
 
     fn check(mut self) -> Result<Vec<CheckedBlock>, Fault> {
         let blocks = std::mem::take(&mut self.blocks);
-        self.check_places(&blocks)?;
+        self.check_slots(&blocks)?;
+
         let mut checked: Vec<CheckedBlock> = Vec::new();
         for block in blocks {
             let slot = block.slot;
-            let leader = self
-                .epochs
-                .iter()
-                .find_map(|epoch| epoch.leader(slot))
-                .ok_or(Fault::Leader(slot))?;
+            let Some(leader) = self.epochs.iter().find_map(|epoch| epoch.leader(slot)) else {
+                return Err(Fault::Leader(slot));
+            };
             let block = check_block(block, self.versions.of(slot), &leader)?;
-            let follows = |last: &CheckedBlock| last.slot == block.parent && last.id == block.parent_id;
-            if !checked.last().is_none_or(follows) {
+
+            if let Some(previous) = checked.last()
+                && (previous.slot != block.parent || previous.id != block.parent_id)
+            {
                 return Err(Fault::Link(slot));
             }
             if self.expect.block_id.is_some_and(|id| id != block.id) {
@@ -138,47 +139,48 @@ impl RangeCheck {
         Ok(checked)
     }
 
-    /// The check that costs nothing: whether the slots are those that were requested, in order.
-    fn check_places(&self, blocks: &[StoredBlock]) -> Result<(), Fault> {
-        let Expect {
-            from: mut next,
-            end,
-            holds,
-            ..
-        } = self.expect;
+    /// Checks that the blocks are in the requested slots, and in order. This costs nothing, so it comes first.
+    fn check_slots(&self, blocks: &[StoredBlock]) -> Result<(), Fault> {
+        let mut next = self.expect.from;
         for block in blocks {
-            if block.slot < next || block.slot >= end {
+            if block.slot < next || block.slot >= self.expect.end {
                 return Err(Fault::Place(block.slot));
             }
             next = block.slot.saturating_add(1);
         }
-        match holds {
-            Some(slot) if !blocks.iter().any(|block| block.slot == slot) => Err(Fault::NoRoot(slot)),
-            _ => Ok(()),
+
+        if let Some(slot) = self.expect.required_slot
+            && !blocks.iter().any(|block| block.slot == slot)
+        {
+            return Err(Fault::NoRoot(slot));
         }
+        Ok(())
     }
 }
 
 fn check_block(block: StoredBlock, version: u16, leader: &Pubkey) -> Result<CheckedBlock, Fault> {
     let slot = block.slot;
-    let parsed = parse_whole(block.shreds, slot)?;
-    let parent = parsed
-        .first()
-        .and_then(|shred| shred.parent())
-        .ok_or(Fault::NotWhole(slot))?;
-    if parsed
-        .iter()
-        .any(|shred| shred.slot() != slot || shred.version() != version || shred.parent() != Some(parent))
-    {
-        return Err(Fault::Stray(slot));
+    let parsed = parse_complete_block(block.shreds, slot)?;
+    let Some(parent) = parsed.first().and_then(|shred| shred.parent()) else {
+        return Err(Fault::NotWhole(slot));
+    };
+    for shred in &parsed {
+        if shred.slot() != slot || shred.version() != version || shred.parent() != Some(parent) {
+            return Err(Fault::Stray(slot));
+        }
     }
+
     let parent_id = parsed[0].chained_merkle_root();
     let id = check_chain(&parsed, parent_id)?;
-    let signed = first_signed(&parsed, leader);
-    let (mut shreds, mut rest) = (Vec::with_capacity(parsed.len()), parsed.into_iter());
-    for signed in signed {
-        check_set(rest.by_ref().take(SHREDS_PER_KIND), leader, signed, &mut shreds)?;
+
+    let verdicts = verify_first_shreds(&parsed, leader);
+    let mut shreds = Vec::with_capacity(parsed.len());
+    let mut remaining = parsed.into_iter();
+    for is_first_signed in verdicts {
+        let set = remaining.by_ref().take(SHREDS_PER_KIND);
+        check_set(set, leader, is_first_signed, &mut shreds)?;
     }
+
     Ok(CheckedBlock {
         slot,
         parent,
@@ -188,38 +190,36 @@ fn check_block(block: StoredBlock, version: u16, leader: &Pubkey) -> Result<Chec
     })
 }
 
-/// Checks that all shreds of each set name the root of the set before, and those of the first set `before`. Returns the
-/// last root. This needs only one root for each set, so it comes before what costs more: signatures, and the other
-/// roots.
-fn check_chain(shreds: &[Shred<Parsed>], mut before: Hash) -> Result<Hash, Fault> {
+/// Checks that each FEC set chains to the one before, and the first to `parent_id`. Returns the block id. This needs
+/// only one Merkle root per set, so it comes before the signatures and the other roots, which cost more.
+fn check_chain(shreds: &[Shred<Parsed>], parent_id: Hash) -> Result<Hash, Fault> {
+    let mut previous_root = parent_id;
     for set in shreds.chunks(SHREDS_PER_KIND) {
         let slot = set[0].slot();
-        if set.iter().any(|shred| shred.chained_merkle_root() != before) {
+        if set.iter().any(|shred| shred.chained_merkle_root() != previous_root) {
             return Err(Fault::Sets(slot));
         }
-        before = set[0].merkle_root().map_err(|error| Fault::Shred(slot, error))?;
+        previous_root = set[0].merkle_root().map_err(|error| Fault::Shred(slot, error))?;
     }
-    Ok(before)
+    Ok(previous_root)
 }
 
-/// Whether the first shred of each set is signed. For an honest leader's block no other signatures are needed, so all
-/// are checked in one batch.
-fn first_signed(shreds: &[Shred<Parsed>], leader: &Pubkey) -> Vec<bool> {
+/// Verifies the signature on the first shred of each FEC set, in one batch. An honest leader's block needs no others.
+fn verify_first_shreds(shreds: &[Shred<Parsed>], leader: &Pubkey) -> Vec<bool> {
     // The check of the chain has already computed the root of each set's first shred.
     hash_roots(shreds.chunks(SHREDS_PER_KIND).flat_map(|set| &set[1..]));
+
     let firsts: Vec<_> = shreds
         .iter()
         .step_by(SHREDS_PER_KIND)
         .map(|shred| (shred.merkle_root(), shred.signature()))
         .collect();
-    let rooted = firsts
+    let checks: Vec<_> = firsts
         .iter()
-        .map(|(root, signature)| (root.as_ref().map_or(&[][..], Hash::as_ref), signature));
-    // A shred without a root gives an empty message, which no leader ever signs. `verify` also refuses such a shred.
-    let checks: Vec<_> = rooted
-        .map(|(message, signature)| Check {
+        .map(|(root, signature)| Check {
             signer: leader,
-            message,
+            // A shred without a root gives an empty message, which no leader signs. `verify` also rejects such a shred.
+            message: root.as_ref().map_or(&[][..], Hash::as_ref),
             signature,
         })
         .collect();
@@ -228,7 +228,7 @@ fn first_signed(shreds: &[Shred<Parsed>], leader: &Pubkey) -> Vec<bool> {
 
 /// Parses the shreds of a block. They must be data shreds from index 0 to the last, without a gap, in aligned sets of
 /// 32.
-fn parse_whole(shreds: Vec<Bytes>, slot: Slot) -> Result<Vec<Shred<Parsed>>, Fault> {
+fn parse_complete_block(shreds: Vec<Bytes>, slot: Slot) -> Result<Vec<Shred<Parsed>>, Fault> {
     let count = shreds.len();
     if count == 0 {
         return Err(Fault::NotWhole(slot));
@@ -236,19 +236,22 @@ fn parse_whole(shreds: Vec<Bytes>, slot: Slot) -> Result<Vec<Shred<Parsed>>, Fau
     if !count.is_multiple_of(SHREDS_PER_KIND) {
         return Err(Fault::OddSet(slot));
     }
+
     let mut parsed = Vec::with_capacity(count);
-    for (place, bytes) in shreds.into_iter().enumerate() {
+    for (index, bytes) in shreds.into_iter().enumerate() {
         let shred = Shred::raw(bytes).parse().map_err(|error| Fault::Shred(slot, error))?;
         if shred.kind() != Kind::Data {
             return Err(Fault::Stray(slot));
         }
-        let is_last = place + 1 == count;
-        if shred.index().get() as usize != place || shred.last_in_slot() != is_last {
+
+        let is_last = index + 1 == count;
+        if shred.index().get() as usize != index || shred.last_in_slot() != is_last {
             return Err(Fault::NotWhole(slot));
         }
-        let first = place - place % SHREDS_PER_KIND;
-        let standard = shred.variant().proof_entries() == usize::from(PROOF_ENTRIES);
-        if shred.fec_set_index().get() as usize != first || !standard {
+
+        let set_start = index - index % SHREDS_PER_KIND;
+        let has_standard_proof = shred.variant().proof_entries() == usize::from(PROOF_ENTRIES);
+        if shred.fec_set_index().get() as usize != set_start || !has_standard_proof {
             return Err(Fault::OddSet(slot));
         }
         parsed.push(shred);
@@ -260,21 +263,24 @@ fn parse_whole(shreds: Vec<Bytes>, slot: Slot) -> Result<Vec<Shred<Parsed>>, Fau
 fn check_set(
     mut set: impl Iterator<Item = Shred<Parsed>>,
     leader: &Pubkey,
-    first_signed: bool,
+    is_first_signed: bool,
     out: &mut Vec<Shred<Signed>>,
 ) -> Result<(), Fault> {
     let Some(first) = set.next() else { return Ok(()) };
     let slot = first.slot();
-    let wrong = |error| Fault::Shred(slot, error);
-    let first = first.verify(leader, |_, _, _| first_signed).map_err(wrong)?;
+    let invalid = |error| Fault::Shred(slot, error);
+
+    // The batch has done the work. This call only records its verdict in the shred's type.
+    let first = first.verify(leader, |_, _, _| is_first_signed).map_err(invalid)?;
     let root = first.verified_root();
     out.push(first);
+
     for shred in set {
         // A leader can sign one root twice, so signatures within a set may differ.
         let signed = shred
             .trust(&root)
             .or_else(|shred| shred.verify(leader, signature_holds))
-            .map_err(wrong)?;
+            .map_err(invalid)?;
         if signed.merkle_root() != root.root() {
             return Err(Fault::Sets(slot));
         }
@@ -313,14 +319,13 @@ mod tests {
             by_vote_account: [(node, vote)].into(),
         });
         let leaders = Arc::new(LeaderSchedule::new(Epoch::ZERO, 100, &stakes));
-        let (epoch, first_slot, gates) = (Epoch::ZERO, Slot::ZERO, Gates::NONE);
         vec![EpochInfo {
-            epoch,
-            first_slot,
+            epoch: Epoch::ZERO,
+            first_slot: Slot::ZERO,
             slots: 100,
             leaders,
             stakes,
-            gates,
+            gates: Gates::NONE,
         }]
     }
 
@@ -337,7 +342,7 @@ mod tests {
     }
 
     /// Linked blocks in the slots 5, 6 and 9.
-    fn three() -> Vec<StoredBlock> {
+    fn three_blocks() -> Vec<StoredBlock> {
         let (first, id) = block(5, 4, Hash::default(), &leader(1));
         let (second, id) = block(6, 5, id, &leader(1));
         let (third, _) = block(9, 6, id, &leader(1));
@@ -361,7 +366,7 @@ mod tests {
             Expect {
                 from: Slot::new(5),
                 end: Slot::new(10),
-                holds: Some(Slot::new(9)),
+                required_slot: Some(Slot::new(9)),
                 block_id: None,
             },
             blocks,
@@ -370,44 +375,47 @@ mod tests {
     }
 
     #[track_caller]
-    fn refused(change: impl FnOnce(&mut Vec<StoredBlock>), fault: Fault) {
-        let mut blocks = three();
+    fn assert_fault(change: impl FnOnce(&mut Vec<StoredBlock>), fault: Fault) {
+        let mut blocks = three_blocks();
         change(&mut blocks);
         assert_eq!(range(blocks), Err(fault));
     }
 
     #[test]
-    fn blocks_that_are_signed_whole_and_chained_pass() {
+    fn signed_complete_and_chained_blocks_pass() {
         let expect = Expect {
             from: Slot::new(5),
             end: Slot::new(10),
-            holds: None,
+            required_slot: None,
             block_id: None,
         };
-        let checked = check(expect, three()).unwrap();
+        let checked = check(expect, three_blocks()).unwrap();
         assert_eq!(
             checked.iter().map(|block| block.slot.get()).collect::<Vec<_>>(),
             [5, 6, 9]
         );
         assert_eq!(checked[2].parent_id, checked[1].id);
         assert_eq!(checked[0].shreds.len(), 64);
-        assert_eq!(range(three()), Ok(()));
+        assert_eq!(range(three_blocks()), Ok(()));
     }
 
     #[test]
-    fn what_is_wrong_has_a_name() {
+    fn each_defect_is_reported_as_its_fault() {
         let slot = Slot::new;
-        refused(|blocks| drop(blocks.pop()), Fault::NoRoot(slot(9)));
-        refused(|blocks| blocks.swap(0, 1), Fault::Place(slot(5)));
-        refused(|blocks| blocks[0].slot = slot(4), Fault::Place(slot(4)));
-        refused(|blocks| blocks[2].slot = slot(10), Fault::Place(slot(10)));
-        refused(|blocks| blocks[1].slot = slot(7), Fault::Stray(slot(7)));
-        refused(|blocks| drop(blocks.remove(1)), Fault::Link(slot(9)));
-        refused(|blocks| blocks[1].shreds.clear(), Fault::NotWhole(slot(6)));
-        refused(|blocks| blocks[1].shreds.truncate(32), Fault::NotWhole(slot(6)));
-        refused(|blocks| blocks[1].shreds.truncate(63), Fault::OddSet(slot(6)));
-        refused(|blocks| blocks[1].shreds.swap(3, 4), Fault::NotWhole(slot(6)));
-        refused(
+        assert_fault(|blocks| blocks.truncate(2), Fault::NoRoot(slot(9)));
+        assert_fault(|blocks| blocks.swap(0, 1), Fault::Place(slot(5)));
+        assert_fault(|blocks| blocks[0].slot = slot(4), Fault::Place(slot(4)));
+        assert_fault(|blocks| blocks[2].slot = slot(10), Fault::Place(slot(10)));
+        assert_fault(|blocks| blocks[1].slot = slot(7), Fault::Stray(slot(7)));
+        assert_fault(
+            |blocks| blocks.retain(|block| block.slot != slot(6)),
+            Fault::Link(slot(9)),
+        );
+        assert_fault(|blocks| blocks[1].shreds.clear(), Fault::NotWhole(slot(6)));
+        assert_fault(|blocks| blocks[1].shreds.truncate(32), Fault::NotWhole(slot(6)));
+        assert_fault(|blocks| blocks[1].shreds.truncate(63), Fault::OddSet(slot(6)));
+        assert_fault(|blocks| blocks[1].shreds.swap(3, 4), Fault::NotWhole(slot(6)));
+        assert_fault(
             |blocks| blocks[1].shreds.extend(vec![Bytes::new(); 32]),
             Fault::NotWhole(slot(6)),
         );
@@ -419,7 +427,7 @@ mod tests {
         let expect = Expect {
             from: Slot::new(5),
             end: Slot::new(6),
-            holds: None,
+            required_slot: None,
             block_id: None,
         };
         assert!(matches!(
@@ -427,7 +435,7 @@ mod tests {
             Err(Fault::Shred(_, DropReason::BadSignature))
         ));
         for (byte, set) in [(200, 0), (200, 1), (1_150, 0), (10, 1)] {
-            let mut blocks = three();
+            let mut blocks = three_blocks();
             let shred = &mut blocks[0].shreds[set * 32 + 9];
             let mut bytes = BytesMut::from(&shred[..]);
             bytes[byte] ^= 1;
@@ -435,11 +443,11 @@ mod tests {
             assert!(range(blocks).is_err(), "byte {byte} of set {set}");
         }
         let (other, _) = block(5, 3, Hash::default(), &leader(1));
-        let mut mixed = three();
+        let mut mixed = three_blocks();
         mixed[0].shreds.splice(32.., other.shreds[32..].to_vec());
         assert!(matches!(range(mixed), Err(Fault::Stray(_) | Fault::Sets(_))));
         let (other, _) = block(5, 4, Hash::new_from_array([1; 32]), &leader(1));
-        let mut mixed = three();
+        let mut mixed = three_blocks();
         mixed[0].shreds.splice(32.., other.shreds[32..].to_vec());
         assert_eq!(range(mixed), Err(Fault::Sets(Slot::new(5))));
     }
@@ -449,7 +457,10 @@ mod tests {
         let (mut foreign, _) = block(5, 4, Hash::default(), &leader(2));
         let (other, _) = block(5, 4, Hash::new_from_array([1; 32]), &leader(2));
         foreign.shreds.splice(32.., other.shreds[32..].to_vec());
-        assert_eq!(range(vec![foreign, three().remove(2)]), Err(Fault::Sets(Slot::new(5))));
+        assert_eq!(
+            range(vec![foreign, three_blocks().remove(2)]),
+            Err(Fault::Sets(Slot::new(5)))
+        );
     }
 
     #[test]
@@ -460,16 +471,16 @@ mod tests {
         let other = Expect::block(slot, Hash::default());
         assert_eq!(check(other, vec![made]).map(|_| ()), Err(Fault::OtherBlock(slot)));
         assert_eq!(check(other, vec![]).map(|_| ()), Err(Fault::NoRoot(slot)));
-        let (unled, block_id) = block(500, 499, Hash::default(), &leader(1));
+        let (without_leader, block_id) = block(500, 499, Hash::default(), &leader(1));
         let slot = Slot::new(500);
         assert_eq!(
-            check(Expect::block(slot, block_id), vec![unled]).map(|_| ()),
+            check(Expect::block(slot, block_id), vec![without_leader]).map(|_| ()),
             Err(Fault::Leader(slot))
         );
     }
 
     #[test]
-    fn bytes_that_are_no_shreds_are_refused() {
+    fn malformed_shreds_are_rejected() {
         for bytes in [
             Bytes::new(),
             Bytes::from(vec![0; 1_203]),

@@ -21,14 +21,14 @@ use sundog_types::{Now, Slot};
 
 /// Unanswered dials before the startup probe gives up. Agave does not serve bulk sync, so there may be no server.
 const STARTUP_DIALS_MAX: u32 = 16;
-/// The pause between probes. The tip is hearsay, and a false one must not keep us dialing.
+/// The pause between probes. The tip is unverified, and a false one must not keep us dialing.
 const PROBE_INTERVAL: Duration = Duration::from_secs(10);
 /// The pause when every peer has purged the blocks that we need. Only a new peer can change that.
 const STRANDED_PROBE_INTERVAL: Duration = Duration::from_secs(60);
 /// The stall timeout when nothing is in flight. Replay should yield the next leader schedule at once.
 const DRAINED_TIMEOUT: Duration = Duration::from_secs(2);
-/// Repair takes over while replay has waited this long for a download. TCP crawls on a long link that loses packets, and
-/// repair does not.
+/// Repair takes over while replay has waited this long for a download. TCP crawls on a long link that loses packets,
+/// and repair does not.
 const STARVED_AFTER: Duration = Duration::from_secs(3);
 /// Probes after an interrupted sync. The peers that were ahead may be banned for a while.
 const RESUME_PROBES: u32 = 30;
@@ -120,21 +120,19 @@ impl Client {
 
     /// When [`Self::advance`] has work even if no input arrives.
     pub(super) fn deadline(&self, cx: &Context, net: &Connections, downloader: &Downloader) -> Option<Now> {
-        let next_unban = net.peers().next_free(cx.now);
+        let next_unban = net.peers().next_unban(cx.now);
         match self.phase {
             Phase::Idle if !self.should_probe(&cx.chain) => None,
-            Phase::Idle => self
-                .probes
-                .not_before
-                .filter(|time| !cx.now.reached(*time))
-                .or(next_unban),
+            Phase::Idle => match self.probes.not_before {
+                Some(time) if !cx.now.reached(time) => Some(time),
+                _ => next_unban,
+            },
             Phase::Probing => next_unban,
             Phase::Syncing => {
-                let (report, stall) = (self.catchup.meter.due(), self.stall_deadline(&cx.chain, downloader));
-                [Some(report), Some(stall), self.catchup.next_release, next_unban]
-                    .into_iter()
-                    .flatten()
-                    .min()
+                let report = self.catchup.meter.due();
+                let stall = self.stall_deadline(&cx.chain, downloader);
+                let deadlines = [Some(report), Some(stall), self.catchup.next_release, next_unban];
+                deadlines.into_iter().flatten().min()
             }
         }
     }
@@ -225,12 +223,16 @@ impl Client {
             if lowest > downloader.ranges().front() && !net.is_connecting() && !net.can_dial(cx.now) {
                 return self.stop_stranded(cx, lowest, downloader);
             }
-            downloader.cut_ranges(target);
+            downloader.truncate_ranges(target);
         }
 
         downloader.request_ranges(cx, net, target);
         let released = downloader.release(cx, net);
-        self.catchup.next_release = released.may_have_more.then(|| cx.now.after(RELEASE_INTERVAL));
+        self.catchup.next_release = if released.may_have_more {
+            Some(cx.now.after(RELEASE_INTERVAL))
+        } else {
+            None
+        };
         if released.made_progress {
             self.catchup.last_progress = cx.now;
             self.catchup.last_release = cx.now;
@@ -257,12 +259,10 @@ impl Client {
             self.catchup.repair_from = repair_from;
             cx.effects.push(Effect::RepairFrom(repair_from));
         }
-        cx.effects.extend(
-            self.catchup
-                .meter
-                .report(cx.now, cx.chain.applied, target)
-                .map(Effect::Progress),
-        );
+
+        if let Some(progress) = self.catchup.meter.report(cx.now, cx.chain.applied, target) {
+            cx.effects.push(Effect::Progress(progress));
+        }
     }
 
     /// The first slot that is left to repair. It stays below the tip, or a peer could switch off repair by claiming a

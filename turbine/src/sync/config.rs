@@ -8,7 +8,7 @@ use thiserror::Error;
 pub use super::wire::PEERS_MAX;
 pub(crate) use super::wire::RANGE_SLOTS_MAX;
 
-/// Bytes of blocks in one frame: the shred that reaches this is the frame's last.
+/// The target size of the blocks in one frame, in bytes. The shred that reaches it is the frame's last.
 pub const FRAME_BYTES_AIM: usize = 4_000_000;
 
 /// The configuration of bulk sync.
@@ -18,51 +18,51 @@ pub struct SyncConfig {
     pub genesis_hash: Hash,
     /// The shred version, which identifies the chain and its latest restart (protocol/shreds.md#version).
     pub shred_version: u16,
-    /// The role that this node tells others.
+    /// The role that we announce in the handshake.
     pub role: Role,
     /// The most bytes in a frame, without its length field. Default: 10 MB.
     pub frame_bytes_max: usize,
-    /// Messages that a link may bring in a second, all at once if need be. Default: 100.
+    /// The rate limit for messages received on one link, which is also its burst size. Default: 100.
     pub messages_per_second: u32,
-    /// Links that other nodes may open from one address. Default: 3.
+    /// The most inbound links from one IP address. Default: 3.
     pub connections_per_address: usize,
-    /// Links that other nodes may open. Default: 64. With [`Self::served_bytes_per_second`] each still gets 1 MB a
-    /// second.
+    /// The most inbound links. Default: 64, so that each still gets 1 MB of [`Self::served_bytes_per_second`].
     pub links_max: usize,
-    /// Links that this node keeps while it fetches. Default: 8. More add nothing, fewer give liars a larger part.
+    /// The outbound links that we keep while syncing. Default: 8. More add nothing, and fewer give a malicious peer a
+    /// larger share.
     pub peers_max: usize,
-    /// Peers whose roots this node asks for at the start. Default: 3.
+    /// The peers that a probe asks for their roots. Default: 3.
     pub probe_peers: usize,
-    /// Requests under way at one peer. Default: 2, so that the next one is already there when one is answered.
+    /// The most requests in flight to one peer. Default: 2, so that the peer has the next one when it finishes one.
     pub requests_per_peer: usize,
-    /// Ranges that are requested, checked or held at a time. Default: 8, which is seconds of work for execution, and 62
-    /// MB of empty blocks.
+    /// The most ranges that are requested, being verified or buffered. Default: 8, which is seconds of work for replay,
+    /// and 62 MB of empty blocks.
     pub ranges_max: usize,
-    /// Bytes of blocks that are on their way or held at a time. The range that is needed next is always fetched.
+    /// The most bytes of blocks that are in flight or buffered. The range that replay needs next is always fetched.
     /// Default: 64 MB.
     pub bytes_max: usize,
-    /// Bytes of blocks after which an answer ends, even if the range does not. Default: 16 MB.
+    /// The bytes of blocks after which a response ends, even if its range does not. Default: 16 MB.
     pub answer_bytes: usize,
-    /// Bytes of blocks sent to other nodes in a second. Default: 64 MB.
+    /// The bytes of blocks that we serve per second. Default: 64 MB.
     pub served_bytes_per_second: u64,
-    /// How many slots beyond the last executed one blocks are released. The next block always is. Default: 256.
+    /// Blocks are released at most this many slots ahead of replay, but the next one always is. Default: 256.
     pub window: u64,
     /// How many slots behind its peers' roots a node must be to start fetching blocks. Default: 64.
     pub behind_slots: u64,
     /// How many slots behind its peers' roots a node stops fetching. Default: 32.
     pub near_slots: u64,
-    /// Time allowed for the greeting, and for a dial. Default: 5 s.
+    /// The timeout for a dial, and for the handshake. Default: 5 s.
     pub handshake_timeout: Duration,
-    /// Time allowed for the next part of an answer. Default: 5 s.
+    /// The timeout for the next part of a response. Default: 5 s.
     pub answer_timeout: Duration,
-    /// How often the side that dialed sends a ping. Default: 5 s.
+    /// The keepalive interval of the side that dialed. Default: 5 s.
     pub ping_every: Duration,
-    /// A link on which nothing arrives for this long is closed. Default: 15 s.
+    /// The idle timeout: a link on which nothing arrives for this long is closed. Default: 15 s.
     pub silence: Duration,
-    /// How long a peer that failed is avoided. Doubles with each further failure, up to ten minutes. Default: 10 s.
+    /// How long a peer that failed is banned. Doubles with each further failure, up to ten minutes. Default: 10 s.
     pub ban: Duration,
-    /// If no block is executed or released for this long, the peers with the highest claims are dropped, and the fetch
-    /// starts again from the root. Default: 20 s.
+    /// If no block is replayed or released for this long, the peers with the highest roots are dropped, and the fetch
+    /// starts again from our root. Default: 20 s.
     pub stall: Duration,
 }
 
@@ -121,8 +121,8 @@ impl SyncConfig {
             self.ban,
             self.stall,
         ];
-        let more = [self.window, self.served_bytes_per_second];
-        if counts.contains(&0) || times.contains(&Duration::ZERO) || more.contains(&0) {
+        let limits = [self.window, self.served_bytes_per_second];
+        if counts.contains(&0) || times.contains(&Duration::ZERO) || limits.contains(&0) {
             return Err(SyncConfigError::Zero);
         }
         if self.frame_bytes_max < FRAME_BYTES_AIM + FRAME_BYTES_AIM / 4 {
@@ -170,12 +170,12 @@ mod tests {
     }
 
     #[test]
-    fn the_defaults_fit_together() {
+    fn defaults_are_valid() {
         assert_eq!(config().validate(), Ok(config()));
     }
 
     #[test]
-    fn limits_that_cannot_work_are_refused_by_name() {
+    fn invalid_limits_are_rejected_with_their_reason() {
         let zero = SyncConfig {
             peers_max: 0,
             ..config()

@@ -44,7 +44,7 @@ impl Connections {
     }
 
     pub(super) fn set_gossip_peers(&mut self, peers: Arc<Vec<Peer>>) {
-        self.peers.set_registry(peers);
+        self.peers.set_gossip_peers(peers);
     }
 
     /// Adds the peers that a server has recommended.
@@ -53,7 +53,7 @@ impl Connections {
     }
 
     pub(super) fn penalize(&mut self, now: Now, peer: Pubkey, offense: Offense) {
-        self.peers.mark(now, peer, offense);
+        self.peers.ban(now, peer, offense);
     }
 
     pub(super) fn forgive(&mut self, peer: &Pubkey) {
@@ -88,7 +88,7 @@ impl Connections {
     pub(super) fn dial_failed(&mut self, cx: &mut Context, peer: Pubkey) {
         if self.peers.dial_failed(&peer) {
             cx.metrics.dials_failed += 1;
-            self.peers.mark(cx.now, peer, Offense::Bad);
+            self.peers.ban(cx.now, peer, Offense::Bad);
         }
     }
 
@@ -123,10 +123,10 @@ impl Connections {
     /// Admits a new link, and starts the handshake if we dialed it.
     pub(super) fn open(&mut self, cx: &mut Context, id: LinkId, link: Link) {
         cx.metrics.links_opened += 1;
-        if link.dialed && !self.peers.arrived(cx.now, &link.peer, link.address) {
+        if link.dialed && !self.peers.complete_dial(cx.now, &link.peer, link.address) {
             return self.send_refusal(cx, id, &link, Refusal::NotIdentified);
         }
-        if let Err(why) = self.links.has_room(&link) {
+        if let Err(why) = self.links.check_room(&link) {
             return self.send_refusal(cx, id, &link, why);
         }
 
@@ -144,7 +144,7 @@ impl Connections {
         if frame.len() > self.config.frame_bytes_max {
             return Err(Refusal::FrameTooLarge);
         }
-        self.links.note_message(cx.now, id)?;
+        self.links.record_message(cx.now, id)?;
         Message::decode(frame).map_err(|_| Refusal::Malformed)
     }
 
@@ -175,14 +175,10 @@ impl Connections {
 
     /// A sample of servers to recommend to a client.
     pub(super) fn recommend_peers(&mut self) -> Vec<PeerEntry> {
-        let entries = self.peers.known().into_iter().map(|(identity, address)| {
-            let held = self
-                .links
-                .open
-                .values()
-                .find(|link| link.peer == identity)
-                .and_then(|link| link.held);
-            let Held { root, highest, .. } = held.unwrap_or_default();
+        let entries = self.peers.recommendations().into_iter().map(|(identity, address)| {
+            // We know a peer's slots only if we have a link to it.
+            let link = self.links.open.values().find(|link| link.peer == identity);
+            let Held { root, highest, .. } = link.and_then(|link| link.held).unwrap_or_default();
             PeerEntry {
                 identity,
                 address,
@@ -196,13 +192,8 @@ impl Connections {
     /// Tells the peer why its link is closing, and closes it.
     pub(super) fn send_refusal(&self, cx: &mut Context, id: LinkId, link: &Link, why: Refusal) {
         cx.metrics.refused[why] += 1;
-        cx.send(
-            id,
-            &Message::Refuse {
-                why,
-                detail: self.detail(why),
-            },
-        );
+        let detail = self.detail(why);
+        cx.send(id, &Message::Refuse { why, detail });
         cx.effects.push(Effect::Close { link: id });
         cx.effects.push(Effect::Refused {
             peer: link.peer,
@@ -213,13 +204,18 @@ impl Connections {
 
     /// Stops dialing a peer for a while after either side refused the link. Inbound links are only rate limited.
     pub(super) fn ban(&mut self, now: Now, link: &Link, why: Refusal) {
-        let offense = match why {
-            _ if !link.dialed => return,
-            why if why.is_final() => Offense::Foreign,
-            why if why.is_lack_of_room() => Offense::Unhelpful,
-            _ => Offense::Bad,
+        if !link.dialed {
+            return;
+        }
+
+        let offense = if why.is_final() {
+            Offense::Foreign
+        } else if why.is_lack_of_room() {
+            Offense::Unhelpful
+        } else {
+            Offense::Bad
         };
-        self.peers.mark(now, link.peer, offense);
+        self.peers.ban(now, link.peer, offense);
     }
 
     fn sample_peer(&mut self, now: Now) -> Option<(Pubkey, SocketAddr)> {

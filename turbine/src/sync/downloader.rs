@@ -87,14 +87,14 @@ impl Downloader {
         }
 
         // A rooted block is the only proof that its server was honest.
-        for peer in self.ranges.root(cx.chain.root) {
+        for peer in self.ranges.set_root(cx.chain.root) {
             net.forgive(&peer);
         }
     }
 
     /// Stops planning beyond a target that has fallen.
-    pub(super) fn cut_ranges(&mut self, target: Slot) {
-        self.ranges.cut(target);
+    pub(super) fn truncate_ranges(&mut self, target: Slot) {
+        self.ranges.truncate(target);
     }
 
     /// Discards every range, and continues after the last replayed block.
@@ -105,11 +105,8 @@ impl Downloader {
 
     /// Plans ranges up to `target`, and requests each from the least busy peer that has all of it.
     pub(super) fn request_ranges(&mut self, cx: &mut Context, net: &Connections, target: Slot) {
-        self.ranges.plan(
-            target,
-            self.verifier.first_unknown_slot(self.ranges.next),
-            self.config.ranges_max,
-        );
+        let first_unverifiable = self.verifier.first_unknown_slot(self.ranges.next);
+        self.ranges.plan(target, first_unverifiable, self.config.ranges_max);
 
         for (from, end) in self.ranges.wanted() {
             // The first range is exempt from the memory limit, because nothing can be released without it.
@@ -124,21 +121,23 @@ impl Downloader {
                 .links()
                 .sources()
                 .filter(|source| source.held.lowest <= from && source.held.root >= last);
-            let loads = holders.map(|source| (self.requests.on(source.link), source));
+            let loads = holders.map(|source| (self.requests.count_on(source.link), source));
             let available = loads.filter(|(load, _)| *load < self.config.requests_per_peer);
             let Some((_, source)) = available.min_by_key(|(load, source)| (*load, source.link)) else {
                 continue;
             };
 
             let id = self.requests.send(cx, source, Purpose::Range { from, end });
-            self.ranges.requested(from, id);
+            self.ranges.mark_requested(from, id);
             cx.metrics.ranges_asked += 1;
         }
     }
 
     pub(super) fn want(&mut self, cx: &mut Context, block: BlockKey) {
         let is_queued = self.verifier.knows_leader(block.slot) && self.wanted.insert(block);
-        cx.metrics.wanted_given_up += u64::from(!is_queued);
+        if !is_queued {
+            cx.metrics.wanted_given_up += 1;
+        }
     }
 
     /// Requests each wanted block from a peer that was not asked yet. Once all connected peers have failed,
@@ -155,7 +154,7 @@ impl Downloader {
                 .collect();
             let available = untried
                 .iter()
-                .find(|source| self.requests.on(source.link) < self.config.requests_per_peer);
+                .find(|source| self.requests.count_on(source.link) < self.config.requests_per_peer);
 
             if self.wanted.is_exhausted(&block) || (untried.is_empty() && !has_more_peers) {
                 self.wanted.remove(&block);
@@ -194,8 +193,8 @@ impl Downloader {
 
             // Ids are easy to guess, so a peer may answer only the requests that went to it.
             Message::Blocks { id, blocks, next, more } if self.requests.link(id) == Some(link) => {
-                self.requests.elsewhere = self.ranges.bytes();
-                if let Some(request) = self.requests.part(cx.now, id, blocks, more)? {
+                self.requests.buffered_bytes = self.ranges.bytes();
+                if let Some(request) = self.requests.add_part(cx.now, id, blocks, more)? {
                     self.verify(cx, id, request, next)?;
                 }
             }
@@ -212,19 +211,23 @@ impl Downloader {
         let expect = match request.purpose {
             Purpose::Range { from, end } => {
                 if next <= from || next > end {
-                    self.ranges.failed(from, id);
+                    self.ranges.mark_failed(from, id);
                     return Err(Refusal::Malformed);
                 }
-                if !self.ranges.checking(from, id, next, request.bytes) {
+                if !self.ranges.mark_checking(from, id, next, request.bytes) {
                     return Ok(());
                 }
 
                 // A peer must show the block at its claimed root, or it could pass off any range as skipped.
-                let holds = (from..next).contains(&request.root).then_some(request.root);
+                let required_slot = if (from..next).contains(&request.root) {
+                    Some(request.root)
+                } else {
+                    None
+                };
                 Expect {
                     from,
                     end: next,
-                    holds,
+                    required_slot,
                     block_id: None,
                 }
             }
@@ -272,10 +275,9 @@ impl Downloader {
             Err(fault) => {
                 self.requeue(cx, id, purpose);
                 // We may lack the leader schedule for a single block, and that is not the peer's fault.
-                if !matches!(
-                    (fault, purpose),
-                    (Fault::Leader(_), Purpose::Want(..) | Purpose::Dispute(..))
-                ) {
+                let is_single_block = matches!(purpose, Purpose::Want(..) | Purpose::Dispute(..));
+                let is_our_fault = is_single_block && matches!(fault, Fault::Leader(_));
+                if !is_our_fault {
                     self.drop_peer(cx, net, peer);
                 }
                 return self.resolve_if_unanswered(cx, net);
@@ -284,10 +286,12 @@ impl Downloader {
 
         cx.metrics.blocks_checked += blocks.len() as u64;
         match purpose {
-            Purpose::Range { from, .. } => self.ranges.ready(from, id, peer, blocks),
+            Purpose::Range { from, .. } => self.ranges.mark_ready(from, id, peer, blocks),
             Purpose::Want(block) => {
                 if self.wanted.remove(&block) {
-                    blocks.into_iter().for_each(|block| cx.release(peer, block));
+                    for block in blocks {
+                        cx.release(peer, block);
+                    }
                 }
             }
             Purpose::Dispute(block) => {
@@ -339,7 +343,7 @@ impl Downloader {
         match purpose {
             Purpose::Range { from, .. } => {
                 cx.metrics.ranges_failed += 1;
-                self.ranges.failed(from, id);
+                self.ranges.mark_failed(from, id);
             }
             Purpose::Want(block) => self.wanted.mark_failed(&block),
             Purpose::Dispute(..) => {}
@@ -380,7 +384,7 @@ impl Downloader {
         }
 
         // A peer that served both sides has contradicted itself.
-        if self.ranges.served_by(self.ranges.suspect(&parent)) == Some(peer) {
+        if self.ranges.served_by(self.ranges.first_conflicting_slot(&parent)) == Some(peer) {
             return self.reject_released_blocks(cx, net);
         }
 
@@ -393,13 +397,9 @@ impl Downloader {
     /// Rejects the disputed block once no peer is left that could show its parent.
     fn resolve_if_unanswered(&mut self, cx: &mut Context, net: &mut Connections) {
         let is_for_dispute = |request: &Request| matches!(request.purpose, Purpose::Dispute(..));
-        if !self
-            .requests
-            .open
-            .values()
-            .chain(self.verifier.pending().values())
-            .any(is_for_dispute)
-        {
+        let is_requested = self.requests.open.values().any(is_for_dispute);
+        let is_verifying = self.verifier.pending().values().any(is_for_dispute);
+        if !is_requested && !is_verifying {
             self.reject_disputed_block(cx, net);
         }
     }
@@ -408,7 +408,7 @@ impl Downloader {
         let Some(Mismatch { from, peer, .. }) = self.dispute.take() else {
             return;
         };
-        self.ranges.refuse(from);
+        self.ranges.discard(from);
         cx.metrics.ranges_failed += 1;
         self.drop_peer(cx, net, peer);
     }
@@ -417,7 +417,7 @@ impl Downloader {
         let Some(Mismatch { parent, .. }) = self.dispute else {
             return;
         };
-        self.rewind(cx, net, self.ranges.suspect(&parent));
+        self.rewind(cx, net, self.ranges.first_conflicting_slot(&parent));
     }
 
     /// Handles a block that failed replay, if it is one that we released.
@@ -446,13 +446,13 @@ impl Downloader {
         if cx.chain.applied < self.ranges.tip.slot {
             // Replay is stuck on blocks that it already has, so no peer is to blame.
             self.ranges.restart(cx.chain.root, cx.chain.root_id);
-        } else if let Some((from, peers)) = self.ranges.skippers() {
+        } else if let Some((from, peers)) = self.ranges.unconfirmed_skips() {
             // These peers reported skipped slots, and no later block has confirmed that.
             self.ranges.rewind(from);
             for peer in peers {
                 self.drop_peer(cx, net, peer);
             }
-        } else if let Some(link) = self.ranges.awaited().and_then(|id| self.requests.link(id)) {
+        } else if let Some(link) = self.ranges.blocking_request().and_then(|id| self.requests.link(id)) {
             self.refuse(cx, net, link, Refusal::Silent);
         } else {
             // The peers with the highest root cannot back it up. Without them, the target falls.
@@ -474,7 +474,7 @@ impl Downloader {
     /// Removes a link, and requeues the requests that were in flight on it.
     pub(super) fn disconnect(&mut self, cx: &mut Context, net: &mut Connections, id: LinkId) -> Option<Link> {
         let link = net.remove_link(id)?;
-        for (request_id, request) in self.requests.gone(id) {
+        for (request_id, request) in self.requests.remove_link(id) {
             self.requeue(cx, request_id, request.purpose);
         }
         self.resolve_if_unanswered(cx, net);
@@ -505,7 +505,7 @@ impl Downloader {
     }
 
     fn close_idle_link(&mut self, cx: &mut Context, net: &mut Connections) {
-        let idle = net.links().dialed().find(|(id, _)| self.requests.on(*id) == 0);
+        let idle = net.links().dialed().find(|(id, _)| self.requests.count_on(*id) == 0);
         let Some((id, peer)) = idle.map(|(id, link)| (id, link.peer)) else {
             return;
         };

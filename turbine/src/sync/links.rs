@@ -1,4 +1,4 @@
-//! The open links: who may open one, how much may arrive on it, and when it counts as dead.
+//! The open links, with their admission limits, rate limits and idle timeouts.
 
 use super::{config::SyncConfig, ports::LinkId, refusal::Refusal, wire::Held};
 use crate::small_map::SmallMap;
@@ -13,11 +13,11 @@ use sundog_types::{
 pub(crate) struct Link {
     pub(crate) peer: Pubkey,
     pub(crate) address: SocketAddr,
-    /// Whether this node opened it. The side that opened a link asks, and the other answers.
+    /// Whether we opened the link. The side that dialed sends requests, and the other side responds.
     pub(crate) dialed: bool,
-    /// What the other side holds. `None`: it has not sent its greeting yet.
+    /// The slots that the peer can serve. `None` until the handshake completes.
     pub(crate) held: Option<Held>,
-    /// Whether this node has asked it for peers and has no answer yet.
+    /// Whether our `GetPeers` request is outstanding.
     pub(crate) asked_peers: bool,
     received_at: Now,
     pinged_at: Now,
@@ -26,21 +26,20 @@ pub(crate) struct Link {
 
 impl Link {
     pub(crate) fn new(now: Now, peer: Pubkey, address: SocketAddr, dialed: bool) -> Self {
-        let (received_at, pinged_at, messages) = (now, now, Bucket::new());
         Self {
             peer,
             address,
             dialed,
             held: None,
             asked_peers: false,
-            received_at,
-            pinged_at,
-            messages,
+            received_at: now,
+            pinged_at: now,
+            messages: Bucket::new(),
         }
     }
 }
 
-/// A dialed peer that has told what it holds, so that blocks can be requested from it.
+/// A peer that we dialed and have completed the handshake with, so that we can request blocks from it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Source {
     pub(crate) link: LinkId,
@@ -48,10 +47,10 @@ pub(crate) struct Source {
     pub(crate) held: Held,
 }
 
-/// What must be done on a link.
+/// A link's timer that has expired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Due {
-    Silent,
+    IdleTimeout,
     Ping,
 }
 
@@ -70,21 +69,19 @@ impl Links {
         }
     }
 
-    /// Whether there is room for a link. Only those that other nodes open are limited here; this node's own are limited
-    /// by how many it dials.
-    pub(crate) fn has_room(&self, link: &Link) -> Result<(), Refusal> {
-        if !link.dialed {
-            let others = self.open.values().filter(|link| !link.dialed);
-            let here = others
-                .clone()
-                .filter(|other| other.address.ip() == link.address.ip())
-                .count();
-            if here >= self.config.connections_per_address {
-                return Err(Refusal::TooManyConnections);
-            }
-            if others.count() >= self.config.links_max {
-                return Err(Refusal::LinksFull);
-            }
+    /// Checks the limits on inbound links. Outbound links are limited by how many we dial.
+    pub(crate) fn check_room(&self, link: &Link) -> Result<(), Refusal> {
+        if link.dialed {
+            return Ok(());
+        }
+
+        let inbound = self.open.values().filter(|link| !link.dialed);
+        let from_same_ip = inbound.clone().filter(|other| other.address.ip() == link.address.ip());
+        if from_same_ip.count() >= self.config.connections_per_address {
+            return Err(Refusal::TooManyConnections);
+        }
+        if inbound.count() >= self.config.links_max {
+            return Err(Refusal::LinksFull);
         }
         Ok(())
     }
@@ -100,7 +97,7 @@ impl Links {
         })
     }
 
-    /// Links that this node dialed, whether greeted or not.
+    /// The outbound links, including those whose handshake is still in progress.
     pub(crate) fn dialed(&self) -> impl Iterator<Item = (LinkId, &Link)> {
         self.open
             .iter()
@@ -108,8 +105,8 @@ impl Links {
             .map(|(id, link)| (*id, link))
     }
 
-    /// Counts a message against the limit. As many as are allowed in a second may arrive at once.
-    pub(crate) fn note_message(&mut self, now: Now, id: LinkId) -> Result<(), Refusal> {
+    /// Resets a link's idle timer, and charges a message to its rate limit. The burst size is one second's worth.
+    pub(crate) fn record_message(&mut self, now: Now, id: LinkId) -> Result<(), Refusal> {
         let Some(link) = self.open.get_mut(&id) else {
             return Ok(());
         };
@@ -122,41 +119,44 @@ impl Links {
         }
     }
 
-    fn silent_at(&self, link: &Link) -> Now {
-        let SyncConfig {
-            silence,
-            handshake_timeout,
-            ..
-        } = self.config;
-        link.received_at.after(if link.held.is_some() {
-            silence
+    fn idle_deadline(&self, link: &Link) -> Now {
+        let timeout = if link.held.is_some() {
+            self.config.silence
         } else {
-            handshake_timeout
-        })
-    }
-
-    fn ping_at(&self, link: &Link) -> Option<Now> {
-        (link.dialed && link.held.is_some()).then(|| link.pinged_at.after(self.config.ping_every))
-    }
-
-    /// What is due on each link. A ping that is due counts as sent.
-    pub(crate) fn due(&mut self, now: Now) -> Vec<(LinkId, Due)> {
-        let due = |(id, link): (&LinkId, &Link)| match self.ping_at(link) {
-            _ if now.reached(self.silent_at(link)) => Some((*id, Due::Silent)),
-            Some(at) if now.reached(at) => Some((*id, Due::Ping)),
-            _ => None,
+            self.config.handshake_timeout
         };
-        let all: Vec<_> = self.open.iter().filter_map(due).collect();
-        for (id, _) in &all {
+        link.received_at.after(timeout)
+    }
+
+    /// Only the side that dialed sends keepalives, and only after the handshake.
+    fn ping_deadline(&self, link: &Link) -> Option<Now> {
+        if !link.dialed || link.held.is_none() {
+            return None;
+        }
+        Some(link.pinged_at.after(self.config.ping_every))
+    }
+
+    /// The links with an expired timer. The caller must send the pings, because they count as sent from now on.
+    pub(crate) fn due(&mut self, now: Now) -> Vec<(LinkId, Due)> {
+        let mut due = Vec::new();
+        for (id, link) in self.open.iter() {
+            if now.reached(self.idle_deadline(link)) {
+                due.push((*id, Due::IdleTimeout));
+            } else if self.ping_deadline(link).is_some_and(|deadline| now.reached(deadline)) {
+                due.push((*id, Due::Ping));
+            }
+        }
+
+        for (id, _) in &due {
             if let Some(link) = self.open.get_mut(id) {
                 link.pinged_at = now;
             }
         }
-        all
+        due
     }
 
     pub(crate) fn deadline(&self) -> Option<Now> {
-        let times = |link| [Some(self.silent_at(link)), self.ping_at(link)];
+        let times = |link| [Some(self.idle_deadline(link)), self.ping_deadline(link)];
         self.open.values().flat_map(times).flatten().min()
     }
 }

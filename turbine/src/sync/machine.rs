@@ -77,9 +77,11 @@ impl BulkSync {
                 dialed,
             } => net.open(cx, link, Link::new(cx.now, peer, address, dialed)),
             Input::DialFailed { peer, .. } => net.dial_failed(cx, peer),
-            Input::Frame { link, bytes } => self
-                .handle_frame(link, &bytes)
-                .unwrap_or_else(|why| self.refuse(link, why)),
+            Input::Frame { link, bytes } => {
+                if let Err(why) = self.handle_frame(link, &bytes) {
+                    self.refuse(link, why);
+                }
+            }
             Input::Oversized { link, .. } => self.refuse(link, Refusal::FrameTooLarge),
             Input::Closed { link } => {
                 let Some(link) = self.disconnect(link) else { return };
@@ -141,12 +143,12 @@ impl BulkSync {
     }
 
     fn disconnect(&mut self, link: LinkId) -> Option<Link> {
-        self.server.gone(link);
+        self.server.remove_link(link);
         self.downloader.disconnect(&mut self.cx, &mut self.net, link)
     }
 
     fn refuse(&mut self, link: LinkId, why: Refusal) {
-        self.server.gone(link);
+        self.server.remove_link(link);
         self.downloader.refuse(&mut self.cx, &mut self.net, link, why);
     }
 
@@ -154,7 +156,7 @@ impl BulkSync {
     fn run_timers(&mut self, now: Now) {
         for (link, due) in self.net.poll_links(now) {
             match due {
-                Due::Silent => self.refuse(link, Refusal::Silent),
+                Due::IdleTimeout => self.refuse(link, Refusal::Silent),
                 Due::Ping => self.cx.send(link, &Message::Ping(self.cx.held())),
             }
         }
@@ -162,10 +164,10 @@ impl BulkSync {
             self.net.dial_failed(&mut self.cx, peer);
         }
 
-        for link in self.downloader.requests().late(now) {
+        for link in self.downloader.requests().timed_out(now) {
             self.refuse(link, Refusal::Silent);
         }
-        for link in self.server.late(now) {
+        for link in self.server.timed_out(now) {
             self.refuse(link, Refusal::Busy);
         }
     }
@@ -189,11 +191,8 @@ impl BulkSync {
             self.server.deadline(now),
             self.client.deadline(&self.cx, &self.net, &self.downloader),
         ];
-        self.deadline = deadlines
-            .into_iter()
-            .flatten()
-            .min()
-            .map(|first| first.max(now.after(TIMEOUT_MIN)));
+        let earliest = deadlines.into_iter().flatten().min();
+        self.deadline = earliest.map(|deadline| deadline.max(now.after(TIMEOUT_MIN)));
         std::mem::swap(&mut self.cx.effects, out);
     }
 }
@@ -243,16 +242,14 @@ mod tests {
         let now = Now { mono_us: 0, unix_ms: 0 };
         let stakes = Arc::new(EpochStakes::default());
         for number in 0..SCHEDULES_MAX as u64 + 5 {
-            let (epoch, first_slot, gates) = (Epoch::new(number), Slot::new(number * 32), Gates::NONE);
-            let leaders = Arc::new(LeaderSchedule::new(epoch, 32, &stakes));
-            let stakes = Arc::clone(&stakes);
+            let epoch = Epoch::new(number);
             let epoch = EpochInfo {
                 epoch,
-                first_slot,
+                first_slot: Slot::new(number * 32),
                 slots: 32,
-                leaders,
-                stakes,
-                gates,
+                leaders: Arc::new(LeaderSchedule::new(epoch, 32, &stakes)),
+                stakes: Arc::clone(&stakes),
+                gates: Gates::NONE,
             };
             sync.handle(now, Input::Epoch(epoch), &mut Vec::new());
         }

@@ -23,12 +23,13 @@
 //! they hold and their role; then the side that dialed asks, and the other answers. A side that breaks a rule gets a
 //! last frame with the [`Refusal`]'s name, and the link closes. Every refusal is counted by reason.
 //!
-//! **Fetching.** The slots up to the highest root are cut into ranges. Eight are under way at a time, at most two at
-//! one peer. The pool checks each answer ([`RangeCheck`]): every shred is signed by the leader of its slot (one
-//! signature for each FEC set, Merkle proofs for the rest), blocks are whole, sets chain to sets, and blocks chain to
-//! blocks. Checked blocks are released in order, each on the one before it, at most [`SyncConfig::window`] slots ahead
-//! of the last executed one. The block right after the executed one is always released, however many slots between them
-//! are empty. Ranges of epochs whose leaders are not known yet wait: executing blocks makes the leaders known.
+//! **Fetching.** The slots up to the highest root are cut into ranges. Eight are in flight at a time, at most two at
+//! one peer. The pool checks each response ([`RangeCheck`]): every shred is signed by the leader of its slot (one
+//! signature for each FEC set, Merkle proofs for the rest), blocks are complete, sets chain to sets, and blocks chain
+//! to blocks. Checked blocks are released in order, each on the one before it, at most [`SyncConfig::window`] slots
+//! ahead of the last replayed one. The block right after the replayed one is always released, however many slots
+//! between them are empty. Ranges of epochs whose leaders are not known yet wait: replaying blocks makes the leaders
+//! known.
 //!
 //! **Malicious peers.** A signature shows who made a block, not that it was finalized. Therefore:
 //! - A peer must have a block in the slot that it claims as its root, or it is dropped. That alone exposes every false
@@ -37,8 +38,8 @@
 //!   id. If any of them can show it, the later block's chain is real: what was released before is dropped together with
 //!   the peer that served it, and fetched again from others. If none can, the later block and the peer that served it
 //!   are dropped.
-//! - A peer that serves a wrong or dead block, or is silent for five seconds, is dropped and avoided for a time that
-//!   doubles with each offense. One that only has no room for more links is avoided for a fixed time. Peers are
+//! - A peer that serves a wrong or dead block, or is silent for five seconds, is dropped and banned for a time that
+//!   doubles with each offense. One that only has no room for more links is banned for a fixed time. Peers are
 //!   forgiven once blocks that they served are below the root.
 //! - When nothing moves for 20 seconds, the peers with the highest claim are dropped, and the target falls to what the
 //!   others claim. So an attacker can delay a node but never stop it, as long as it can reach one honest peer.
@@ -47,7 +48,7 @@
 //! (protocol/shreds.md#fec-sets), or whatever its leader likes, so any chained root is accepted there. The same holds
 //! for the first block after the node's own last one, if the node does not know that block's id.
 //!
-//! **After a crash** the node continues from what it has executed: nothing is kept except the ledger.
+//! **After a crash** the node continues from what it has replayed: nothing is kept except the ledger.
 //!
 //! # Invariants
 //! - A block is released only if its leader signed all of it, and it builds on the block released before it.

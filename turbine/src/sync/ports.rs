@@ -15,7 +15,7 @@ use sundog_types::{
     shred::{Shred, Signed},
 };
 
-/// A link to another node. The shell numbers the links and never reuses a number.
+/// A link to another node. The transport numbers the links, and never reuses a number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LinkId(u64);
 
@@ -45,13 +45,13 @@ pub struct ChainState {
     pub root: Slot,
     /// The block id (the Merkle root of the last FEC set) of the root's block, if known.
     pub root_id: Option<Hash>,
-    /// The first slot from which on the ledger has all finalised blocks.
+    /// The ledger has every finalized block from this slot on.
     pub lowest: Slot,
     /// The highest slot with a complete block.
     pub highest: Slot,
-    /// The last slot that was executed.
+    /// The last slot that was replayed.
     pub applied: Slot,
-    /// The block id of the last executed block, if known.
+    /// The block id of the last replayed block, if known.
     pub applied_id: Option<Hash>,
     /// The highest slot that the cluster seems to work on, according to votes, gossip and shreds. It only makes the
     /// node check whether it is behind; nothing else depends on it.
@@ -61,15 +61,15 @@ pub struct ChainState {
 /// What to read from the ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LoadWhat {
-    /// The finalised blocks of the slots `from..from + count`, in order: at or below the root and on its chain. Reading
+    /// The finalized blocks of the slots `from..from + count`, in order: at or below the root and on its chain. Reading
     /// stops after the block that brings the shreds to `bytes_max` bytes.
     Range { from: Slot, count: u64, bytes_max: usize },
-    /// One complete block, finalised or not, by the Merkle root of its last FEC set. If the ledger has a different block
-    /// in the slot, the answer is empty.
+    /// One complete block, finalized or not, by the Merkle root of its last FEC set. If the ledger has a different
+    /// block in the slot, the response is empty.
     Block { slot: Slot, block_id: Hash },
 }
 
-/// A read from the ledger. Its id returns with the answer.
+/// A read from the ledger. Its id returns with the response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Load {
     pub id: u64,
@@ -85,7 +85,7 @@ pub struct Loaded {
     /// The first slot that was not looked at: `from + count`, or less if `bytes_max` was reached. Not used for a single
     /// block.
     pub next: Slot,
-    /// The first slot from which on the ledger has all finalised blocks.
+    /// The ledger has every finalized block from this slot on.
     pub lowest: Slot,
 }
 
@@ -115,11 +115,11 @@ pub enum Input {
     Epoch(EpochInfo),
     /// This node's chain moved.
     Chain(ChainState),
-    /// The answer to [`Effect::Load`]. Without blocks if there are none, or if the read failed.
+    /// The response to [`Effect::Load`]. Without blocks if there are none, or if the read failed.
     Loaded(Loaded),
-    /// The answer to [`Effect::Check`].
+    /// The response to [`Effect::Check`].
     Checked(Box<RangeChecked>),
-    /// A block from [`Effect::Block`] proved invalid when it was executed.
+    /// A block from [`Effect::Block`] proved invalid when it was replayed.
     Dead { slot: Slot },
     /// Fetch a block that the node lacks but knows by its id: the Merkle root of its last FEC set.
     Wanted { slot: Slot, block_id: Hash },
@@ -128,18 +128,19 @@ pub enum Input {
 /// An output of bulk sync.
 #[derive(Debug)]
 pub enum Effect {
-    /// Open a link to the node that should be at an address. Answer with [`Input::Opened`] or [`Input::DialFailed`].
+    /// Open a link to the node that should be at an address. Respond with [`Input::Opened`] or [`Input::DialFailed`].
     Dial { peer: Pubkey, address: SocketAddr },
     /// Send a frame. The length field is added when it is written.
     Send { link: LinkId, frame: Bytes },
     /// Close a link once everything sent on it is written. No more of its frames come in.
     Close { link: LinkId },
-    /// Read from the ledger and answer with [`Input::Loaded`].
+    /// Read from the ledger and respond with [`Input::Loaded`].
     Load(Load),
-    /// Run [`RangeCheck::run`] on the pool and answer with [`Input::Checked`].
+    /// Run [`RangeCheck::run`] on the pool and respond with [`Input::Checked`].
     Check(Box<RangeCheck>),
-    /// The data shreds of a complete block, by index, as a peer served them, signed by the block's leader. Blocks of the
-    /// chain come in order, each on the one before. After a rewind, slots come again, perhaps with a different block.
+    /// The data shreds of a complete block, by index, as a peer served them, signed by the block's leader. Blocks of
+    /// the chain come in order, each on the one before. After a rewind, slots come again, perhaps with a different
+    /// block.
     Block {
         from: Pubkey,
         slot: Slot,
@@ -149,9 +150,9 @@ pub enum Effect {
     RepairFrom(Slot),
     /// How far the node has come. Sent at most once a second.
     Progress(Progress),
-    /// The last executed slot is close to the peers' roots, so Turbine and repair take over.
+    /// The last replayed slot is close to the peers' roots, so Turbine and repair take over.
     CaughtUp { at: Slot },
-    /// No peer has the block after the last executed one any more; `lowest` is the lowest that any has. Reported once.
+    /// No peer has the block after the last replayed one any more; `lowest` is the lowest that any has. Reported once.
     /// The operator must start from a snapshot or a newer ledger.
     Stranded { lowest: Slot, applied: Slot },
     /// This node refused a peer. Only for the log; the peer is told with a frame.

@@ -1,20 +1,20 @@
-//! How far the node has come, how fast, and how long it will take.
+//! Measures the speed of a sync, and estimates the time that is left.
 
 use std::{fmt, time::Duration};
 use sundog_types::{Now, Slot};
 
 pub(crate) const REPORT_EVERY: Duration = Duration::from_secs(1);
-/// The weight of the newest second in the rate, in per mille. The rate follows changes within some five seconds.
-const NEWEST: u64 = 300;
+/// The weight of the newest sample in the rate's moving average, per mille. The rate adapts within about five seconds.
+const SAMPLE_WEIGHT: u64 = 300;
 
 /// A progress report for people.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Progress {
-    /// The last slot that was executed.
+    /// The last slot that was replayed.
     pub at: Slot,
     /// The slot to reach, which is the highest root among the peers.
     pub target: Slot,
-    /// Slots executed per second, times 1,000, smoothed.
+    /// Slots replayed per second, times 1,000, smoothed.
     pub milli_slots_per_second: u64,
     /// Time to the target at this rate. `None`: nothing has moved yet.
     pub left: Option<Duration>,
@@ -40,25 +40,28 @@ impl fmt::Display for Progress {
     }
 }
 
-/// Measures the rate.
+/// Measures how fast replay advances.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Meter {
-    last: Now,
-    at: Slot,
+    last_report: Now,
+    /// The highest replayed slot at any report so far.
+    last_slot: Slot,
+    /// The moving average, in thousandths of a slot per second.
     rate: Option<u64>,
 }
 
 impl Meter {
     pub(crate) fn new(now: Now, at: Slot) -> Self {
         Self {
-            last: now,
-            at,
+            last_report: now,
+            last_slot: at,
             rate: None,
         }
     }
 
+    /// When the next report is due.
     pub(crate) fn due(&self) -> Now {
-        self.last.after(REPORT_EVERY)
+        self.last_report.after(REPORT_EVERY)
     }
 
     /// A report, if a second has passed since the last one.
@@ -66,22 +69,27 @@ impl Meter {
         if !now.reached(self.due()) {
             return None;
         }
-        let micros = u64::try_from(now.since(self.last).as_micros())
-            .unwrap_or(u64::MAX)
-            .max(1);
-        let slots = at.get().saturating_sub(self.at.get());
-        let fresh = slots.saturating_mul(1_000_000_000) / micros;
-        let rate = self.rate.map_or(fresh, |old| {
-            (old * (1_000 - NEWEST) + fresh.saturating_mul(NEWEST)) / 1_000
-        });
-        (self.last, self.at, self.rate) = (now, at.max(self.at), Some(rate));
+
+        let elapsed_us = u64::try_from(now.since(self.last_report).as_micros()).unwrap_or(u64::MAX);
+        let slots = at.get().saturating_sub(self.last_slot.get());
+        let sample = slots.saturating_mul(1_000_000_000) / elapsed_us.max(1);
+        let rate = match self.rate {
+            Some(average) => (average * (1_000 - SAMPLE_WEIGHT) + sample.saturating_mul(SAMPLE_WEIGHT)) / 1_000,
+            None => sample,
+        };
+
+        self.last_report = now;
+        self.last_slot = at.max(self.last_slot);
+        self.rate = Some(rate);
+
+        // There is no estimate while the rate is zero.
         let slots_left = target.get().saturating_sub(at.get());
-        let left = (rate > 0).then(|| Duration::from_millis(slots_left.saturating_mul(1_000_000) / rate));
+        let ms_left = slots_left.saturating_mul(1_000_000).checked_div(rate);
         Some(Progress {
             at,
             target,
             milli_slots_per_second: rate,
-            left,
+            left: ms_left.map(Duration::from_millis),
         })
     }
 }
@@ -117,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rate_of_nothing_promises_no_end() {
+    fn zero_rate_gives_no_time_estimate() {
         let start = Now { mono_us: 0, unix_ms: 0 };
         let mut meter = Meter::new(start, Slot::ZERO);
         let report = meter
@@ -128,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_target_beyond_all_measure_overflows_nothing() {
+    fn huge_target_does_not_overflow() {
         let start = Now { mono_us: 0, unix_ms: 0 };
         let mut meter = Meter::new(start, Slot::ZERO);
         let report = meter.report(

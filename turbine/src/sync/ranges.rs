@@ -1,21 +1,24 @@
-//! The slots to fetch, cut into spans: which are requested, checked, ready or released, and who served them.
+//! Splits the slots that we download into ranges, and tracks each range until its blocks are rooted.
+//!
+//! A range is *pending* until its blocks have been released to replay. We then remember which peer served it, in case
+//! those blocks turn out to be wrong.
 //!
 //! ```text
 //!    base         tip                                      next             target
-//!     |  done      |  spans                                 |                 |
+//!     |  released  |  pending                               |                 |
 //!  ---#============#======|------|======|......|======|-----|-----------------|-->  slots
-//!        released   Ready Requested Ready Wanted Checking      not yet planned
+//!                   Ready Requested Ready Wanted Checking      not yet planned
 //! ```
 
 use super::{check::CheckedBlock, config::RANGE_SLOTS_MAX, requests::BlockKey};
 use std::collections::{BTreeMap, VecDeque};
 use sundog_types::{Hash, Pubkey, Slot};
 
-/// Released spans for which it is remembered who served them: 12,800 slots, far more than lie between the root and what
-/// is being executed. Full: the oldest span is accepted as correct.
-pub(crate) const DONE_MAX: usize = 128;
+/// The most released ranges that we remember: 12,800 slots, far more than lie between the root and replay. When full,
+/// the oldest is accepted as correct.
+pub(crate) const RELEASED_MAX: usize = 128;
 
-/// A block by slot and id. Without an id, any block in the slot matches.
+/// The last block of a chain. Without an id, any block in the slot matches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Tip {
     pub(crate) slot: Slot,
@@ -30,22 +33,22 @@ impl Tip {
         }
     }
 
-    /// Whether a block builds on this one. After genesis the id is not compared: genesis has no shreds, and leaders
-    /// chain to 32 zero bytes.
-    fn carries(&self, block: &CheckedBlock) -> bool {
-        let same = self.slot == Slot::ZERO || self.id.is_none_or(|id| id == block.parent_id);
-        block.parent == self.slot && same
+    fn is_parent_of(&self, block: &CheckedBlock) -> bool {
+        // Genesis has no shreds, so it has no id to compare.
+        let id_matches = self.slot == Slot::ZERO || self.id.is_none_or(|id| id == block.parent_id);
+        block.parent == self.slot && id_matches
     }
 }
 
 #[derive(Debug)]
 enum State {
+    /// No request is in flight.
     Wanted,
+    /// The request with this id is in flight.
     Requested(u64),
-    Checking {
-        id: u64,
-        bytes: usize,
-    },
+    /// The thread pool is verifying the response.
+    Checking { request_id: u64, bytes: usize },
+    /// The blocks are verified, and wait to be released.
     Ready {
         peer: Pubkey,
         bytes: usize,
@@ -54,23 +57,40 @@ enum State {
 }
 
 #[derive(Debug)]
-struct Span {
+struct PendingRange {
     end: Slot,
     state: State,
 }
 
+impl PendingRange {
+    const fn wanted(end: Slot) -> Self {
+        Self {
+            end,
+            state: State::Wanted,
+        }
+    }
+}
+
+/// A range that has started to release its blocks. It is also pending until the last one has gone.
 #[derive(Debug)]
-struct Done {
+struct ReleasedRange {
     from: Slot,
     end: Slot,
+    /// The peer that served it.
     peer: Pubkey,
     blocks: Vec<BlockKey>,
+}
+
+impl ReleasedRange {
+    fn contains(&self, slot: Slot) -> bool {
+        self.from <= slot && slot < self.end
+    }
 }
 
 /// A block that does not build on the one released before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Mismatch {
-    /// The first slot of the span that it opens.
+    /// The first slot of the block's range.
     pub(crate) from: Slot,
     /// The peer that served it.
     pub(crate) peer: Pubkey,
@@ -89,17 +109,20 @@ pub(crate) enum Release {
 /// The slots that are being fetched.
 #[derive(Debug, Default)]
 pub(crate) struct Ranges {
+    /// The block that the `released` ranges build on.
     base: Tip,
     /// The last block that was released.
     pub(crate) tip: Tip,
-    /// The first slot that is not in a span yet.
+    /// The first slot that is not in a range yet.
     pub(crate) next: Slot,
-    spans: BTreeMap<Slot, Span>,
-    done: VecDeque<Done>,
+    /// Keyed by first slot.
+    pending: BTreeMap<Slot, PendingRange>,
+    /// The oldest first.
+    released: VecDeque<ReleasedRange>,
 }
 
 impl Ranges {
-    /// Restarts after this block.
+    /// Discards every range, and continues after this block.
     pub(crate) fn restart(&mut self, slot: Slot, id: Option<Hash>) {
         let tip = Tip { slot, id };
         *self = Self {
@@ -112,114 +135,105 @@ impl Ranges {
 
     /// The first slot that is neither released nor known to be skipped.
     pub(crate) fn front(&self) -> Slot {
-        self.spans.first_key_value().map_or(self.next, |(from, _)| *from)
+        self.pending.first_key_value().map_or(self.next, |(from, _)| *from)
     }
 
     /// Bytes of blocks that are being checked, or wait to be released.
     pub(crate) fn bytes(&self) -> usize {
-        let bytes = |span: &Span| match span.state {
+        let bytes = |range: &PendingRange| match range.state {
             State::Checking { bytes, .. } | State::Ready { bytes, .. } => bytes,
             State::Wanted | State::Requested(_) => 0,
         };
-        self.spans.values().map(bytes).sum()
+        self.pending.values().map(bytes).sum()
     }
 
-    /// Plans spans up to `last` and before `known_end`, as far as there is room. A short span at the end waits until
-    /// nothing else is under way, since roots move.
-    pub(crate) fn plan(&mut self, last: Slot, known_end: Slot, room: usize) {
-        while self.spans.len() < room && self.next <= last && self.next < known_end {
-            let end = self
-                .next
-                .saturating_add(RANGE_SLOTS_MAX)
-                .min(last.saturating_add(1))
-                .min(known_end);
-            let short = end < self.next.saturating_add(RANGE_SLOTS_MAX) && end < known_end;
-            if short && !self.spans.is_empty() {
+    /// Adds ranges up to and including `target`, but below `first_unverifiable`, until `pending_max` are pending.
+    pub(crate) fn plan(&mut self, target: Slot, first_unverifiable: Slot, pending_max: usize) {
+        while self.pending.len() < pending_max && self.next <= target && self.next < first_unverifiable {
+            let full_end = self.next.saturating_add(RANGE_SLOTS_MAX);
+            let end = full_end.min(target.saturating_add(1)).min(first_unverifiable);
+
+            // The target moves with the peers' roots, so a range that it cuts short waits while there is other work.
+            let is_cut_by_target = end < full_end && end < first_unverifiable;
+            if is_cut_by_target && !self.pending.is_empty() {
                 return;
             }
-            self.spans.insert(
-                self.next,
-                Span {
-                    end,
-                    state: State::Wanted,
-                },
-            );
+
+            self.pending.insert(self.next, PendingRange::wanted(end));
             self.next = end;
         }
     }
 
-    /// Drops the spans beyond the target, because the peers that claimed to have them are gone.
-    pub(crate) fn cut(&mut self, last: Slot) {
-        while let Some(mut entry) = self.spans.last_entry() {
-            let (from, end) = (*entry.key(), last.saturating_add(1));
-            if from > last {
-                self.next = from;
-                entry.remove();
-            } else {
-                if entry.get().end > end && matches!(entry.get().state, State::Wanted) {
-                    entry.get_mut().end = end;
-                    self.next = end;
-                }
-                return;
-            }
+    /// Drops the ranges beyond `target`, because the peers that claimed to have them are gone.
+    pub(crate) fn truncate(&mut self, target: Slot) {
+        while let Some(entry) = self.pending.last_entry()
+            && *entry.key() > target
+        {
+            self.next = *entry.key();
+            entry.remove();
+        }
+
+        // The last range may straddle the target. We can shorten it only if it is not requested yet.
+        let end = target.saturating_add(1);
+        if let Some(last) = self.pending.values_mut().next_back()
+            && last.end > end
+            && matches!(last.state, State::Wanted)
+        {
+            last.end = end;
+            self.next = end;
         }
     }
 
-    /// The spans that are not requested from any peer, in order: first slot and end.
+    /// The first slot and the end of each range that needs a request, in order.
     pub(crate) fn wanted(&self) -> Vec<(Slot, Slot)> {
-        let wanted = self
-            .spans
+        self.pending
             .iter()
-            .filter(|(_, span)| matches!(span.state, State::Wanted));
-        wanted.map(|(from, span)| (*from, span.end)).collect()
+            .filter(|(_, range)| matches!(range.state, State::Wanted))
+            .map(|(from, range)| (*from, range.end))
+            .collect()
     }
 
-    fn set(&mut self, from: Slot, state: State) {
-        if let Some(span) = self.spans.get_mut(&from) {
-            span.state = state;
+    fn set_state(&mut self, from: Slot, state: State) {
+        if let Some(range) = self.pending.get_mut(&from) {
+            range.state = state;
         }
     }
 
-    pub(crate) fn requested(&mut self, from: Slot, id: u64) {
-        self.set(from, State::Requested(id));
+    pub(crate) fn mark_requested(&mut self, from: Slot, id: u64) {
+        self.set_state(from, State::Requested(id));
     }
 
-    /// Discards the blocks of a span.
-    pub(crate) fn refuse(&mut self, from: Slot) {
-        self.set(from, State::Wanted);
+    /// Discards the blocks of a range, so that it is requested again.
+    pub(crate) fn discard(&mut self, from: Slot) {
+        self.set_state(from, State::Wanted);
     }
 
-    /// Notes that the answer to request `id` is being checked. An answer may end early; the rest of the span is then
-    /// wanted again. False: the span is not needed any more.
-    pub(crate) fn checking(&mut self, from: Slot, id: u64, next: Slot, bytes: usize) -> bool {
-        let Some(span) = self
-            .spans
-            .get_mut(&from)
-            .filter(|span| matches!(span.state, State::Requested(of) if of == id))
-        else {
+    /// Records that the response to request `id`, which covers the slots `from..next`, is being verified. Returns
+    /// `false` if no range waits for that request any more.
+    pub(crate) fn mark_checking(&mut self, from: Slot, id: u64, next: Slot, bytes: usize) -> bool {
+        let Some(range) = self.pending.get_mut(&from) else {
             return false;
         };
-        let end = std::mem::replace(&mut span.end, next);
-        span.state = State::Checking { id, bytes };
+        if !matches!(range.state, State::Requested(request_id) if request_id == id) {
+            return false;
+        }
+        range.state = State::Checking { request_id: id, bytes };
+
+        // A server ends its response at a byte limit. The remaining slots become a range of their own.
+        let end = std::mem::replace(&mut range.end, next);
         if next < end {
-            self.spans.insert(
-                next,
-                Span {
-                    end,
-                    state: State::Wanted,
-                },
-            );
+            self.pending.insert(next, PendingRange::wanted(end));
         }
         true
     }
 
-    /// Notes that the blocks of a span passed their check.
-    pub(crate) fn ready(&mut self, from: Slot, id: u64, peer: Pubkey, blocks: Vec<CheckedBlock>) {
-        if let Some(span) = self.spans.get_mut(&from)
-            && let State::Checking { id: of, bytes } = span.state
-            && of == id
+    /// Records that the response to request `id` has passed verification.
+    pub(crate) fn mark_ready(&mut self, from: Slot, id: u64, peer: Pubkey, blocks: Vec<CheckedBlock>) {
+        if let Some(range) = self.pending.get_mut(&from)
+            && let State::Checking { request_id, bytes } = range.state
+            && request_id == id
         {
-            span.state = State::Ready {
+            range.state = State::Ready {
                 peer,
                 bytes,
                 blocks: blocks.into(),
@@ -227,25 +241,28 @@ impl Ranges {
         }
     }
 
-    /// Notes that the answer to request `id` did not come, or was wrong.
-    pub(crate) fn failed(&mut self, from: Slot, id: u64) {
-        if let Some(span) = self.spans.get_mut(&from)
-            && matches!(span.state, State::Requested(of) | State::Checking { id: of, .. } if of == id)
+    /// Records that request `id` got no response, or an invalid one.
+    pub(crate) fn mark_failed(&mut self, from: Slot, id: u64) {
+        if let Some(range) = self.pending.get_mut(&from)
+            && let State::Requested(request_id) | State::Checking { request_id, .. } = range.state
+            && request_id == id
         {
-            span.state = State::Wanted;
+            range.state = State::Wanted;
         }
     }
 
     /// Removes and returns the next block, if its slot is at most `last`.
     pub(crate) fn release(&mut self, last: Slot) -> Release {
-        while let Some(mut entry) = self.spans.first_entry() {
-            let (from, end) = (*entry.key(), entry.get().end);
+        while let Some(mut entry) = self.pending.first_entry() {
+            let from = *entry.key();
+            let end = entry.get().end;
             let State::Ready { peer, blocks, .. } = &mut entry.get_mut().state else {
                 return Release::Wait;
             };
             let peer = *peer;
+
             if let Some(block) = blocks.front() {
-                if !self.tip.carries(block) {
+                if !self.tip.is_parent_of(block) {
                     let parent = BlockKey {
                         slot: block.parent,
                         id: block.parent_id,
@@ -256,121 +273,113 @@ impl Ranges {
                     return Release::Wait;
                 }
             }
-            if self.done.back().is_none_or(|done| done.from != from) {
-                self.done.push_back(Done {
+
+            // A range without blocks is recorded too, because its peer may have lied that the slots were skipped.
+            if self.released.back().is_none_or(|range| range.from != from) {
+                self.released.push_back(ReleasedRange {
                     from,
                     end,
                     peer,
                     blocks: Vec::new(),
                 });
             }
-            match blocks.pop_front() {
-                None => {
-                    entry.remove();
-                    self.forget(self.done.len().saturating_sub(DONE_MAX));
-                }
-                Some(block) => {
-                    let key = BlockKey {
-                        slot: block.slot,
-                        id: block.id,
-                    };
-                    self.tip = Tip::at(&key);
-                    if let Some(done) = self.done.back_mut() {
-                        done.blocks.push(key);
-                    }
-                    return Release::Block(peer, block);
-                }
+
+            let Some(block) = blocks.pop_front() else {
+                entry.remove();
+                self.accept_oldest(self.released.len().saturating_sub(RELEASED_MAX));
+                continue;
+            };
+
+            let key = BlockKey {
+                slot: block.slot,
+                id: block.id,
+            };
+            self.tip = Tip::at(&key);
+            if let Some(range) = self.released.back_mut() {
+                range.blocks.push(key);
             }
+            return Release::Block(peer, block);
         }
         Release::Wait
     }
 
-    /// Forgets the oldest released spans. Returns the peers that served blocks in them.
-    fn forget(&mut self, count: usize) -> Vec<Pubkey> {
+    /// Accepts the oldest released ranges as correct, and forgets them. Returns the peers that served blocks in them.
+    fn accept_oldest(&mut self, count: usize) -> Vec<Pubkey> {
         let mut peers = Vec::new();
-        for done in self.done.drain(..count) {
-            if let Some(last) = done.blocks.last() {
+        for range in self.released.drain(..count) {
+            if let Some(last) = range.blocks.last() {
                 self.base = Tip::at(last);
-                peers.push(done.peer);
+                peers.push(range.peer);
             }
         }
         peers
     }
 
-    /// Accepts everything below the new root as correct. Returns the peers that served blocks there.
-    pub(crate) fn root(&mut self, root: Slot) -> Vec<Pubkey> {
-        let front = self.front();
-        let certain = self
-            .done
-            .iter()
-            .take_while(|done| done.end <= root.saturating_add(1).min(front))
-            .count();
-        self.forget(certain)
+    /// Accepts the ranges that are fully released and rooted. Returns the peers that served blocks in them.
+    pub(crate) fn set_root(&mut self, root: Slot) -> Vec<Pubkey> {
+        let end = root.saturating_add(1).min(self.front());
+        let count = self.released.iter().take_while(|range| range.end <= end).count();
+        self.accept_oldest(count)
     }
 
-    /// The first released slot that must be wrong if a block with this parent is right.
-    pub(crate) fn suspect(&self, parent: &BlockKey) -> Slot {
-        let blocks = || self.done.iter().flat_map(|done| &done.blocks);
-        let is_released = self.base == Tip::at(parent) || blocks().any(|block| block == parent);
-        let after = blocks().map(|block| block.slot).find(|slot| *slot > parent.slot);
-        after.filter(|_| is_released).unwrap_or(parent.slot)
+    /// The first slot of the released chain that must be wrong if a block with this parent is right.
+    pub(crate) fn first_conflicting_slot(&self, parent: &BlockKey) -> Slot {
+        let blocks = || self.released.iter().flat_map(|range| &range.blocks);
+
+        // If the parent is on our chain, the fork is at its child. Otherwise we got the parent's own slot wrong.
+        let is_on_our_chain = self.base == Tip::at(parent) || blocks().any(|block| block == parent);
+        if is_on_our_chain && let Some(child) = blocks().find(|block| block.slot > parent.slot) {
+            return child.slot;
+        }
+        parent.slot
     }
 
-    /// The peer that served the released span to which a slot belongs.
+    /// The peer that served the released range that contains `slot`.
     pub(crate) fn served_by(&self, slot: Slot) -> Option<Pubkey> {
-        self.done
-            .iter()
-            .find(|done| done.from <= slot && slot < done.end)
-            .map(|done| done.peer)
+        let range = self.released.iter().find(|range| range.contains(slot))?;
+        Some(range.peer)
     }
 
-    /// The peers that claimed that all slots since the last released block were skipped, and the first of these slots.
-    pub(crate) fn skippers(&self) -> Option<(Slot, Vec<Pubkey>)> {
-        let empty: Vec<&Done> = self
-            .done
-            .iter()
-            .rev()
-            .take_while(|done| done.blocks.is_empty())
-            .collect();
-        let first = empty.last()?;
-        Some((first.from, empty.iter().map(|done| done.peer).collect()))
+    /// The empty ranges since the last released block: their first slot, and the peers that reported them as skipped.
+    pub(crate) fn unconfirmed_skips(&self) -> Option<(Slot, Vec<Pubkey>)> {
+        let newest_first = self.released.iter().rev();
+        let empty: Vec<&ReleasedRange> = newest_first.take_while(|range| range.blocks.is_empty()).collect();
+        let oldest = empty.last()?;
+        Some((oldest.from, empty.iter().map(|range| range.peer).collect()))
     }
 
-    /// The request whose answer should contain the next block.
-    pub(crate) fn awaited(&self) -> Option<u64> {
-        match self.spans.first_key_value()?.1.state {
+    /// The id of the request in flight that should bring the next block.
+    pub(crate) fn blocking_request(&self) -> Option<u64> {
+        let (_, first) = self.pending.first_key_value()?;
+        match first.state {
             State::Requested(id) => Some(id),
             _ => None,
         }
     }
 
+    /// Whether no range is pending.
     pub(crate) fn is_empty(&self) -> bool {
-        self.spans.is_empty()
+        self.pending.is_empty()
     }
 
-    /// Goes back to before the released span to which a slot belongs. That span and those released after it are wanted
-    /// again, and so is everything else that the same peer served. Returns that peer. `None`: no released span contains
-    /// the slot.
+    /// Undoes the released range that contains `slot`, and all later ones, so that they are requested again. Returns
+    /// the peer that served that range, or `None` if there is no such range.
     pub(crate) fn rewind(&mut self, slot: Slot) -> Option<Pubkey> {
-        let place = self.done.iter().position(|done| done.from <= slot && slot < done.end)?;
-        let guilty = self.done.get(place)?.peer;
-        for done in self.done.drain(place..) {
-            self.spans.insert(
-                done.from,
-                Span {
-                    end: done.end,
-                    state: State::Wanted,
-                },
-            );
+        let index = self.released.iter().position(|range| range.contains(slot))?;
+        let faulty_peer = self.released[index].peer;
+        for range in self.released.drain(index..) {
+            self.pending.insert(range.from, PendingRange::wanted(range.end));
         }
-        let last = self.done.iter().rev().find_map(|done| done.blocks.last());
-        self.tip = last.map_or(self.base, Tip::at);
-        for span in self.spans.values_mut() {
-            if matches!(span.state, State::Ready { peer, .. } if peer == guilty) {
-                span.state = State::Wanted;
+        let last_block = self.released.iter().rev().find_map(|range| range.blocks.last());
+        self.tip = last_block.map_or(self.base, Tip::at);
+
+        // The other blocks from that peer are no more trustworthy.
+        for range in self.pending.values_mut() {
+            if matches!(range.state, State::Ready { peer, .. } if peer == faulty_peer) {
+                range.state = State::Wanted;
             }
         }
-        Some(guilty)
+        Some(faulty_peer)
     }
 }
 
@@ -389,15 +398,15 @@ mod tests {
     /// Lets these peers claim in turn that all wanted slots were skipped.
     fn skip_all(ranges: &mut Ranges, peers: &[u8]) {
         for ((from, end), peer) in ranges.wanted().into_iter().zip(peers.iter().cycle()) {
-            ranges.requested(from, from.get());
-            assert!(ranges.checking(from, from.get(), end, 10));
-            ranges.ready(from, from.get(), key(*peer), Vec::new());
+            ranges.mark_requested(from, from.get());
+            assert!(ranges.mark_checking(from, from.get(), end, 10));
+            ranges.mark_ready(from, from.get(), key(*peer), Vec::new());
         }
         assert!(matches!(ranges.release(slot(u64::MAX)), Release::Wait));
     }
 
     #[test]
-    fn spans_are_planned_up_to_target_room_and_known_epochs() {
+    fn planning_stops_at_the_target_the_limit_and_unknown_epochs() {
         let mut ranges = Ranges::default();
         ranges.restart(slot(10), None);
         ranges.plan(slot(1_000), slot(250), 32);
@@ -407,56 +416,60 @@ mod tests {
         );
         ranges.plan(slot(1_000), slot(u64::MAX), 5);
         assert_eq!((ranges.wanted().len(), ranges.next), (5, slot(450)));
-        ranges.cut(slot(300));
+        ranges.truncate(slot(300));
         assert_eq!(
             (ranges.wanted().last(), ranges.next),
             (Some(&(slot(250), slot(301))), slot(301))
         );
-        ranges.cut(slot(0));
+        ranges.truncate(slot(0));
         assert_eq!(
             (ranges.wanted().len(), ranges.next, ranges.front()),
             (0, slot(11), slot(11))
         );
         ranges.plan(slot(20), slot(u64::MAX), 5);
         ranges.plan(slot(40), slot(u64::MAX), 5);
-        assert_eq!(ranges.wanted(), [(slot(11), slot(21))], "what is short waits for more");
+        assert_eq!(
+            ranges.wanted(),
+            [(slot(11), slot(21))],
+            "a short range waits for the target to move"
+        );
     }
 
     #[test]
-    fn an_answer_that_ends_early_leaves_the_rest_wanted() {
+    fn short_response_leaves_the_remaining_slots_wanted() {
         let mut ranges = Ranges::default();
         ranges.restart(slot(0), None);
         ranges.plan(slot(100), slot(1_000), 8);
-        ranges.requested(slot(1), 5);
+        ranges.mark_requested(slot(1), 5);
         assert!(
-            !ranges.checking(slot(1), 4, slot(31), 7),
-            "that request is of no interest"
+            !ranges.mark_checking(slot(1), 4, slot(31), 7),
+            "no range waits for that request"
         );
-        assert_eq!(ranges.awaited(), Some(5));
-        assert!(ranges.checking(slot(1), 5, slot(31), 7));
+        assert_eq!(ranges.blocking_request(), Some(5));
+        assert!(ranges.mark_checking(slot(1), 5, slot(31), 7));
         assert_eq!((ranges.wanted(), ranges.bytes()), (vec![(slot(31), slot(101))], 7));
-        ranges.failed(slot(1), 5);
+        ranges.mark_failed(slot(1), 5);
         assert_eq!((ranges.wanted().len(), ranges.bytes()), (2, 0));
     }
 
     #[test]
-    fn who_served_what_is_remembered_within_bounds() {
+    fn released_ranges_are_bounded_and_can_be_rewound() {
         let mut ranges = Ranges::default();
         ranges.restart(slot(0), None);
         for _ in 0..5 {
-            ranges.plan(slot(1_000_000), slot(u64::MAX), DONE_MAX / 2);
+            ranges.plan(slot(1_000_000), slot(u64::MAX), RELEASED_MAX / 2);
             skip_all(&mut ranges, &[1, 2]);
         }
-        assert_eq!(ranges.done.len(), DONE_MAX);
-        let first = ranges.done[0].from;
+        assert_eq!(ranges.released.len(), RELEASED_MAX);
+        let first = ranges.released[0].from;
         assert_eq!(ranges.served_by(first.saturating_sub(1)), None);
         assert_eq!(ranges.served_by(first), Some(key(1)));
-        let (from, peers) = ranges.skippers().unwrap();
-        assert_eq!((from, peers.len()), (first, DONE_MAX));
+        let (from, peers) = ranges.unconfirmed_skips().unwrap();
+        assert_eq!((from, peers.len()), (first, RELEASED_MAX));
         assert_eq!(ranges.rewind(first.saturating_add(150)), Some(key(2)));
         assert_eq!(
             (ranges.front(), ranges.wanted().len()),
-            (first.saturating_add(100), DONE_MAX - 1)
+            (first.saturating_add(100), RELEASED_MAX - 1)
         );
         assert_eq!(ranges.rewind(slot(5)), None);
     }

@@ -13,7 +13,7 @@ sundog_types::reasons! {
         OtherGenesis = "other_genesis",
         /// The other side is on a chain with a different shred version (protocol/shreds.md#version).
         OtherShredVersion = "other_shred_version",
-        /// A frame, or an answer of several frames, is too long.
+        /// A frame, or a response of several frames, is too long.
         FrameTooLarge = "frame_too_large",
         /// Too many messages in a second.
         TooManyMessages = "too_many_messages",
@@ -23,9 +23,9 @@ sundog_types::reasons! {
         LinksFull = "links_full",
         /// Bytes that are not a message, or a message with impossible fields.
         Malformed = "malformed",
-        /// A message that is not allowed here: before the greeting, unsolicited, or for the other role.
+        /// A message that is not allowed here: before the handshake, unsolicited, or for the other role.
         Unexpected = "unexpected",
-        /// No greeting, no answer or no sign of life in time.
+        /// The handshake, a response or a keepalive timed out.
         Silent = "silent",
         /// A block that is not on the chain (forged, incomplete, unlinked or dead), or one that was claimed but not
         /// served.

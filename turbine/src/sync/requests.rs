@@ -1,4 +1,4 @@
-//! Requests to peers that are not fully answered yet.
+//! Tracks our outstanding requests, and reassembles responses that arrive in several parts.
 
 use super::{
     StoredBlock,
@@ -7,7 +7,7 @@ use super::{
     links::Source,
     ports::LinkId,
     refusal::Refusal,
-    wire::{Held, Message},
+    wire::Message,
 };
 use crate::small_map::SmallMap;
 use std::{collections::BTreeSet, time::Duration};
@@ -19,10 +19,9 @@ use sundog_types::{
 
 /// The most bytes that the shreds of one block can have.
 pub(crate) const BLOCK_BYTES_MAX: usize = MAX_SHREDS_PER_SLOT as usize * DATA_SHRED_SIZE;
-/// How long all parts of an answer may take together, in multiples of the time allowed for one part. Shorter than a
-/// stall.
-const PARTS_TIMES: u32 = 3;
-/// The fewest bytes of blocks in a part that is not the last, so that no peer can answer in a trickle.
+/// The timeout for a whole response, in multiples of the timeout for one part. It is shorter than the stall timeout.
+const RESPONSE_TIMEOUT_FACTOR: u32 = 3;
+/// The fewest bytes of blocks in any part but the last, so that a peer cannot trickle its response.
 const PART_BYTES_MIN: usize = FRAME_BYTES_AIM / 4;
 
 /// A block by its slot and id.
@@ -35,60 +34,54 @@ pub(crate) struct BlockKey {
 /// What a request is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// The span `from..end`.
+    /// The slots `from..end`.
     Range { from: Slot, end: Slot },
     /// A single block that the node wants.
     Want(BlockKey),
-    /// The parent that a block names which does not link to what was released.
+    /// The parent of a block that does not build on the released chain.
     Dispute(BlockKey),
 }
 
-/// A request under way, and the parts of its answer that have arrived.
+/// An outstanding request, and the parts of its response that have arrived.
 #[derive(Clone, Debug)]
 pub(crate) struct Request {
     pub(crate) link: LinkId,
     pub(crate) peer: Pubkey,
     pub(crate) purpose: Purpose,
-    /// The root that the peer claimed when it was asked.
+    /// The root that the peer claimed when we sent the request.
     pub(crate) root: Slot,
     pub(crate) blocks: Vec<StoredBlock>,
     pub(crate) bytes: usize,
-    next_part: Now,
-    last_part: Now,
+    part_deadline: Now,
+    response_deadline: Now,
 }
 
 impl Request {
     fn deadline(&self) -> Now {
-        self.next_part.min(self.last_part)
+        self.part_deadline.min(self.response_deadline)
     }
 }
 
-/// All requests under way, by id. Limited by the number of links and of requests per link.
+/// All outstanding requests, by id. The limits on links and on requests per link bound their number.
 #[derive(Debug)]
 pub(crate) struct Requests {
-    patience: Duration,
-    answer_bytes: usize,
+    part_timeout: Duration,
+    response_bytes: usize,
     bytes_max: usize,
     last_id: u64,
-    /// Bytes of blocks that arrived earlier and are still held.
-    pub(crate) elsewhere: usize,
+    /// Bytes of blocks from finished requests that are still in memory. They count against `bytes_max` too.
+    pub(crate) buffered_bytes: usize,
     pub(crate) open: SmallMap<u64, Request>,
 }
 
 impl Requests {
     pub(crate) fn new(config: &SyncConfig) -> Self {
-        let SyncConfig {
-            answer_timeout,
-            answer_bytes,
-            bytes_max,
-            ..
-        } = *config;
         Self {
-            patience: answer_timeout,
-            answer_bytes,
-            bytes_max,
+            part_timeout: config.answer_timeout,
+            response_bytes: config.answer_bytes,
+            bytes_max: config.bytes_max,
             last_id: 0,
-            elsewhere: 0,
+            buffered_bytes: 0,
             open: SmallMap::default(),
         }
     }
@@ -114,84 +107,86 @@ impl Requests {
     }
 
     fn start(&mut self, now: Now, id: u64, source: Source, purpose: Purpose) {
-        let Source {
-            link,
-            peer,
-            held: Held { root, .. },
-        } = source;
-        let (next_part, last_part) = (now.after(self.patience), now.after(self.patience * PARTS_TIMES));
-        let (blocks, bytes) = (Vec::new(), 0);
-        self.open.insert(
-            id,
-            Request {
-                link,
-                peer,
-                purpose,
-                root,
-                blocks,
-                bytes,
-                next_part,
-                last_part,
-            },
-        );
+        let request = Request {
+            link: source.link,
+            peer: source.peer,
+            purpose,
+            root: source.held.root,
+            blocks: Vec::new(),
+            bytes: 0,
+            part_deadline: now.after(self.part_timeout),
+            response_deadline: now.after(self.part_timeout * RESPONSE_TIMEOUT_FACTOR),
+        };
+        self.open.insert(id, request);
     }
 
-    pub(crate) fn on(&self, link: LinkId) -> usize {
+    /// The number of outstanding requests on a link.
+    pub(crate) fn count_on(&self, link: LinkId) -> usize {
         self.open.values().filter(|request| request.link == link).count()
     }
 
-    /// Bytes of blocks that have arrived or must be expected.
+    /// The memory to budget for the outstanding requests. A range counts as a full response even before it arrives.
     pub(crate) fn bytes(&self) -> usize {
         let expected = |request: &Request| match request.purpose {
-            Purpose::Range { .. } => request.bytes.max(self.answer_bytes),
+            Purpose::Range { .. } => request.bytes.max(self.response_bytes),
             Purpose::Want(..) | Purpose::Dispute(..) => request.bytes,
         };
         self.open.values().map(expected).sum()
     }
 
-    /// Takes a part of an answer. Returns the whole answer with the last part.
-    pub(crate) fn part(
+    /// Adds a part of a response. After the last part, it removes the request and returns it with all its blocks.
+    pub(crate) fn add_part(
         &mut self,
         now: Now,
         id: u64,
         blocks: Vec<StoredBlock>,
         more: bool,
     ) -> Result<Option<Request>, Refusal> {
-        let held = self.bytes() + self.elsewhere;
+        let total_bytes = self.bytes() + self.buffered_bytes;
         let request = self.open.get_mut(&id).ok_or(Refusal::Unexpected)?;
         let shreds: usize = blocks.iter().map(|block| block.shreds.len()).sum();
         if more && shreds * DATA_SHRED_SIZE < PART_BYTES_MIN {
             return Err(Refusal::Malformed);
         }
+
+        // A block that did not fit into the previous part continues under the same slot.
         for mut block in blocks {
             request.bytes += block.shreds.len() * DATA_SHRED_SIZE;
-            match request.blocks.last_mut().filter(|last| last.slot == block.slot) {
-                Some(last) => last.shreds.append(&mut block.shreds),
-                None => request.blocks.push(block),
+            match request.blocks.last_mut() {
+                Some(last) if last.slot == block.slot => last.shreds.append(&mut block.shreds),
+                _ => request.blocks.push(block),
             }
         }
+
         let largest = request.blocks.iter().map(|block| block.shreds.len()).max().unwrap_or(0);
         if request.blocks.len() as u64 > RANGE_SLOTS_MAX || largest > MAX_SHREDS_PER_SLOT as usize {
             return Err(Refusal::Malformed);
         }
-        if request.bytes > self.answer_bytes + BLOCK_BYTES_MAX || held > self.bytes_max + 2 * BLOCK_BYTES_MAX {
+
+        // A server stops after the block that reaches its limit, so an honest response can exceed it by one block.
+        let is_too_long = request.bytes > self.response_bytes + BLOCK_BYTES_MAX;
+        if is_too_long || total_bytes > self.bytes_max + 2 * BLOCK_BYTES_MAX {
             return Err(Refusal::FrameTooLarge);
         }
-        request.next_part = now.after(self.patience);
-        Ok(if more { None } else { self.open.remove(&id) })
+
+        if more {
+            request.part_deadline = now.after(self.part_timeout);
+            return Ok(None);
+        }
+        Ok(self.open.remove(&id))
     }
 
     pub(crate) fn link(&self, id: u64) -> Option<LinkId> {
         self.open.get(&id).map(|request| request.link)
     }
 
-    /// Removes all requests of a link that is gone.
-    pub(crate) fn gone(&mut self, link: LinkId) -> Vec<(u64, Request)> {
+    /// Removes and returns the requests on a link that has closed.
+    pub(crate) fn remove_link(&mut self, link: LinkId) -> Vec<(u64, Request)> {
         self.open.remove_if(|_, open| open.link == link)
     }
 
-    /// Links on which an answer is overdue.
-    pub(crate) fn late(&self, now: Now) -> BTreeSet<LinkId> {
+    /// The links on which a response has timed out.
+    pub(crate) fn timed_out(&self, now: Now) -> BTreeSet<LinkId> {
         self.open
             .values()
             .filter(|open| now.reached(open.deadline()))
@@ -207,7 +202,7 @@ impl Requests {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sync::Role;
+    use crate::sync::{Held, Role};
     use bytes::Bytes;
 
     fn requests(answer_bytes: usize) -> (Requests, Now) {
@@ -247,14 +242,14 @@ mod tests {
     }
 
     #[test]
-    fn parts_of_a_block_come_together() {
+    fn block_split_across_parts_is_reassembled() {
         let (mut requests, now) = requests(1_000_000);
         assert!(matches!(
-            requests.part(now, 7, vec![block(1, 32), block(4, 1_000)], true),
+            requests.add_part(now, 7, vec![block(1, 32), block(4, 1_000)], true),
             Ok(None)
         ));
         let whole = requests
-            .part(now, 7, vec![block(4, 24), block(5, 32)], false)
+            .add_part(now, 7, vec![block(4, 24), block(5, 32)], false)
             .unwrap()
             .unwrap();
         let sizes: Vec<_> = whole
@@ -264,44 +259,44 @@ mod tests {
             .collect();
         assert_eq!(sizes, [(1, 32), (4, 1_024), (5, 32)]);
         assert!(
-            matches!(requests.part(now, 7, vec![], false), Err(Refusal::Unexpected)),
+            matches!(requests.add_part(now, 7, vec![], false), Err(Refusal::Unexpected)),
             "it is answered"
         );
     }
 
     #[test]
-    fn an_answer_cannot_drip_grow_without_bound_or_come_from_elsewhere() {
+    fn trickled_oversized_and_unsolicited_responses_are_refused() {
         let (mut few, now) = requests(1_000_000);
         assert_eq!(
-            few.part(now, 7, vec![block(1, 32)], true).err(),
+            few.add_part(now, 7, vec![block(1, 32)], true).err(),
             Some(Refusal::Malformed)
         );
-        assert_eq!(few.part(now, 8, vec![], false).err(), Some(Refusal::Unexpected));
+        assert_eq!(few.add_part(now, 8, vec![], false).err(), Some(Refusal::Unexpected));
         let many = (0..101).map(|slot| block(slot, 32)).collect();
-        assert_eq!(few.part(now, 7, many, false).err(), Some(Refusal::Malformed));
+        assert_eq!(few.add_part(now, 7, many, false).err(), Some(Refusal::Malformed));
         let (mut long, _) = requests(1_000_000);
         let too_long = vec![block(1, MAX_SHREDS_PER_SLOT as usize + 1)];
-        assert_eq!(long.part(now, 7, too_long, false).err(), Some(Refusal::Malformed));
+        assert_eq!(long.add_part(now, 7, too_long, false).err(), Some(Refusal::Malformed));
         let (mut large, _) = requests(1_000_000);
         let two = vec![block(1, MAX_SHREDS_PER_SLOT as usize), block(2, 1_000)];
-        assert_eq!(large.part(now, 7, two, false).err(), Some(Refusal::FrameTooLarge));
+        assert_eq!(large.add_part(now, 7, two, false).err(), Some(Refusal::FrameTooLarge));
         let (mut full, _) = requests(1_000_000);
-        full.elsewhere = 1_000_000 + 2 * BLOCK_BYTES_MAX;
-        assert_eq!(full.part(now, 7, vec![], false).err(), Some(Refusal::FrameTooLarge));
+        full.buffered_bytes = 1_000_000 + 2 * BLOCK_BYTES_MAX;
+        assert_eq!(full.add_part(now, 7, vec![], false).err(), Some(Refusal::FrameTooLarge));
     }
 
     #[test]
-    fn an_answer_has_five_seconds_for_each_part_and_fifteen_in_all() {
+    fn response_times_out_after_five_seconds_per_part_or_fifteen_in_total() {
         let (mut requests, now) = requests(1_000_000_000);
         let at = |seconds| now.after(Duration::from_secs(seconds));
         assert_eq!(requests.deadline(), Some(at(5)));
         for seconds in [4, 8, 12] {
-            assert!(requests.late(at(seconds)).is_empty());
-            let part = requests.part(at(seconds), 7, vec![block(seconds, 1_024)], true);
+            assert!(requests.timed_out(at(seconds)).is_empty());
+            let part = requests.add_part(at(seconds), 7, vec![block(seconds, 1_024)], true);
             assert!(part.is_ok());
         }
-        assert_eq!(requests.late(at(15)), [LinkId::new(3)].into());
-        assert_eq!(requests.gone(LinkId::new(3)).len(), 1);
+        assert_eq!(requests.timed_out(at(15)), [LinkId::new(3)].into());
+        assert_eq!(requests.remove_link(LinkId::new(3)).len(), 1);
         assert_eq!((requests.deadline(), requests.bytes()), (None, 0));
     }
 }

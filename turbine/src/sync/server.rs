@@ -19,37 +19,38 @@ use std::{
 };
 use sundog_types::{Now, Slot, compact::CompactCollect};
 
-/// Requests that one link may have open here: two ranges, as many as this node itself requests, plus disputed blocks
-/// and some single wanted ones. Any more are refused with [`Refusal::TooManyMessages`].
+/// The most requests that we accept from one link at a time: the two ranges that our own client would request, plus
+/// some disputed and wanted blocks. Any more are refused with [`Refusal::TooManyMessages`].
 pub const OPEN_PER_LINK: usize = 8;
-/// Reads from the ledger at a time. Each may bring some 16 MB. Other requests wait.
+/// The most ledger reads in flight, each of about 16 MB. Other requests wait.
 pub const LOADS_MAX: usize = 8;
 /// How long a request waits for the budget before it is refused with [`Refusal::Busy`]. Shorter than the requester's
 /// timeout.
-const WAIT: Duration = Duration::from_secs(4);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(4);
 /// The shortest time between announcements. Skipping one is harmless, because keepalives carry the root too.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_millis(250);
 
-/// A request of another node.
+/// A client's request.
 #[derive(Clone, Copy, Debug)]
 struct Incoming {
     link: LinkId,
+    /// The client's id for the request.
     id: u64,
     what: LoadWhat,
-    at: Now,
+    received_at: Now,
 }
 
-/// Requests of other nodes: those that wait, and those that are being read.
 #[derive(Debug)]
 pub(crate) struct Server {
     bytes_per_second: u64,
     response_bytes_max: usize,
     last_announcement: Option<Now>,
     waiting: VecDeque<Incoming>,
+    /// The requests whose ledger read is in flight, by the id of that read.
     loading: SmallMap<u64, Incoming>,
     next_id: u64,
-    /// When the budget will have covered everything that was sent.
-    spent: Option<Now>,
+    /// When the bandwidth budget will have covered every response so far. No read starts before then.
+    throttled_until: Option<Now>,
 }
 
 impl Server {
@@ -61,7 +62,7 @@ impl Server {
             waiting: VecDeque::new(),
             loading: SmallMap::default(),
             next_id: 0,
-            spent: None,
+            throttled_until: None,
         }
     }
 
@@ -91,16 +92,8 @@ impl Server {
                     return Ok(());
                 }
                 let count = count.min((root.get() - from.get()).saturating_add(1));
-                self.enqueue(
-                    cx.now,
-                    link,
-                    id,
-                    LoadWhat::Range {
-                        from,
-                        count,
-                        bytes_max: self.response_bytes_max,
-                    },
-                )?;
+                let bytes_max = self.response_bytes_max;
+                self.enqueue(cx.now, link, id, LoadWhat::Range { from, count, bytes_max })?;
             }
             Message::GetBlock { id, slot, block_id } => {
                 self.enqueue(cx.now, link, id, LoadWhat::Block { slot, block_id })?
@@ -121,33 +114,30 @@ impl Server {
 
         if links.open.contains_key(&link) {
             cx.metrics.served_blocks += blocks;
-            messages.iter().for_each(|message| cx.send(link, message));
+            for message in &messages {
+                cx.send(link, message);
+            }
         }
         self.start_reads(cx);
     }
 
     /// Tells clients about a new root, so that their target moves with the cluster.
     pub(super) fn announce_root(&mut self, cx: &mut Context, links: &Links) {
-        if self
-            .last_announcement
-            .is_some_and(|last| !cx.now.reached(last.after(ANNOUNCE_INTERVAL)))
+        if let Some(last) = self.last_announcement
+            && !cx.now.reached(last.after(ANNOUNCE_INTERVAL))
         {
             return;
         }
         self.last_announcement = Some(cx.now);
 
-        for (id, _) in links
-            .open
-            .iter()
-            .filter(|(_, link)| !link.dialed && link.held.is_some())
-        {
-            cx.send(
-                *id,
-                &Message::Announce {
-                    slot: cx.chain.root,
-                    block_id: cx.chain.root_id,
-                },
-            );
+        let announcement = Message::Announce {
+            slot: cx.chain.root,
+            block_id: cx.chain.root_id,
+        };
+        for (id, link) in links.open.iter() {
+            if !link.dialed && link.held.is_some() {
+                cx.send(*id, &announcement);
+            }
         }
     }
 
@@ -165,7 +155,7 @@ impl Server {
             link,
             id,
             what,
-            at: now,
+            received_at: now,
         });
         Ok(())
     }
@@ -173,7 +163,7 @@ impl Server {
     /// Starts the reads for which there is room and budget.
     pub(super) fn start_reads(&mut self, cx: &mut Context) {
         while self.loading.len() < LOADS_MAX
-            && self.spent.is_none_or(|spent| cx.now.reached(spent))
+            && self.throttled_until.is_none_or(|until| cx.now.reached(until))
             && let Some(request) = self.waiting.pop_front()
         {
             let id = self.next_id;
@@ -183,7 +173,7 @@ impl Server {
         }
     }
 
-    /// Takes the blocks that were read and cuts them into messages for the link that asked.
+    /// Charges a finished read to the bandwidth budget, and returns the response with the link to send it on.
     fn finish_read(&mut self, now: Now, loaded: Loaded) -> Option<(LinkId, Vec<Message>)> {
         let Loaded {
             id,
@@ -192,73 +182,82 @@ impl Server {
             lowest,
         } = loaded;
         let Incoming { link, id, what, .. } = self.loading.remove(&id)?;
+
         let bytes: u64 = blocks
             .iter()
             .flat_map(|block| &block.shreds)
             .map(|shred| shred.len() as u64)
             .sum();
-        let micros = bytes.saturating_mul(1_000_000) / self.bytes_per_second;
-        self.spent = Some(
-            self.spent
-                .map_or(now, |spent| spent.max(now))
-                .after(Duration::from_micros(micros)),
-        );
+        let cost = Duration::from_micros(bytes.saturating_mul(1_000_000) / self.bytes_per_second);
+        let start = self.throttled_until.map_or(now, |until| until.max(now));
+        self.throttled_until = Some(start.after(cost));
+
         let end = match what {
             LoadWhat::Range { from, count, .. } if next > from => next.min(from.saturating_add(count)),
             LoadWhat::Block { slot, .. } if !blocks.is_empty() => slot.saturating_add(1),
             _ => return Some((link, vec![Message::NotHeld { id, lowest }])),
         };
-        Some((link, cut(id, blocks, end)))
+        Some((link, split_response(id, blocks, end)))
     }
 
-    /// Forgets the requests of a link that is gone. What is being read for it is discarded when it arrives.
-    pub(crate) fn gone(&mut self, link: LinkId) {
+    /// Drops the waiting requests of a link that has closed. Its reads in flight are discarded when they finish.
+    pub(crate) fn remove_link(&mut self, link: LinkId) {
         self.waiting.retain(|request| request.link != link);
     }
 
-    /// Links with a request that has waited for the budget too long.
-    pub(crate) fn late(&self, now: Now) -> BTreeSet<LinkId> {
-        let late = |request: &&Incoming| now.reached(request.at.after(WAIT));
+    /// The links with a request that has waited too long for its read to start.
+    pub(crate) fn timed_out(&self, now: Now) -> BTreeSet<LinkId> {
         self.waiting
             .iter()
-            .filter(late)
+            .filter(|request| now.reached(request.received_at.after(QUEUE_TIMEOUT)))
             .map(|request| request.link)
             .collect_set()
     }
 
+    /// When the oldest waiting request times out, or can start if that is earlier.
     pub(crate) fn deadline(&self, now: Now) -> Option<Now> {
-        let first = self.waiting.front()?;
-        let late = first.at.after(WAIT);
-        let budget = self
-            .spent
-            .filter(|spent| !now.reached(*spent) && self.loading.len() < LOADS_MAX);
-        Some(budget.map_or(late, |spent| spent.min(late)))
+        let timeout = self.waiting.front()?.received_at.after(QUEUE_TIMEOUT);
+
+        // At the limit of reads, the end of the throttle starts nothing. The next finished read wakes us instead.
+        if let Some(until) = self.throttled_until
+            && !now.reached(until)
+            && self.loading.len() < LOADS_MAX
+        {
+            return Some(until.min(timeout));
+        }
+        Some(timeout)
     }
 }
 
-/// Cuts an answer into messages of some 4 MB, in the middle of a block if necessary.
-fn cut(id: u64, blocks: Vec<StoredBlock>, next: Slot) -> Vec<Message> {
-    let (mut messages, mut part, mut bytes) = (Vec::new(), Vec::<StoredBlock>::new(), 0);
-    let shreds = |StoredBlock { slot, shreds }| shreds.into_iter().map(move |shred| (slot, shred));
-    for (slot, shred) in blocks.into_iter().flat_map(shreds) {
-        if bytes >= FRAME_BYTES_AIM {
-            messages.push(Message::Blocks {
-                id,
-                blocks: std::mem::take(&mut part),
-                next: slot,
-                more: true,
-            });
-            bytes = 0;
-        }
-        bytes += shred.len();
-        match part.last_mut().filter(|block| block.slot == slot) {
-            Some(block) => block.shreds.push(shred),
-            None => part.push(StoredBlock {
-                slot,
-                shreds: vec![shred],
-            }),
+/// Splits a response into messages of about 4 MB, in the middle of a block if necessary.
+fn split_response(id: u64, blocks: Vec<StoredBlock>, next: Slot) -> Vec<Message> {
+    let mut messages = Vec::new();
+    let mut part: Vec<StoredBlock> = Vec::new();
+    let mut part_bytes = 0;
+
+    for StoredBlock { slot, shreds } in blocks {
+        for shred in shreds {
+            if part_bytes >= FRAME_BYTES_AIM {
+                messages.push(Message::Blocks {
+                    id,
+                    blocks: std::mem::take(&mut part),
+                    next: slot,
+                    more: true,
+                });
+                part_bytes = 0;
+            }
+
+            part_bytes += shred.len();
+            match part.last_mut() {
+                Some(block) if block.slot == slot => block.shreds.push(shred),
+                _ => part.push(StoredBlock {
+                    slot,
+                    shreds: vec![shred],
+                }),
+            }
         }
     }
+
     messages.push(Message::Blocks {
         id,
         blocks: part,

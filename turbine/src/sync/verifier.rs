@@ -66,7 +66,8 @@ impl BlockVerifier {
     pub(super) fn start(&mut self, cx: &mut Context, id: u64, expect: Expect, mut request: Request) {
         let overlaps = |epoch: &&EpochInfo| epoch.first_slot < expect.end && expect.from < epoch.end();
         let epochs = self.epochs.values().filter(overlaps).cloned().collect();
-        let (versions, blocks) = (self.versions.clone(), std::mem::take(&mut request.blocks));
+        let versions = self.versions.clone();
+        let blocks = std::mem::take(&mut request.blocks);
 
         self.pending.insert(id, request);
         cx.effects.push(Effect::Check(Box::new(RangeCheck {

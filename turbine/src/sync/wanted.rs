@@ -7,9 +7,9 @@ use crate::small_map::SmallMap;
 use std::collections::BTreeSet;
 use sundog_types::Pubkey;
 
-/// Single blocks that may be wanted at a time. Full: new ones are given up, and must be asked for again.
+/// The most single blocks that we fetch at a time. When full, new ones are dropped, and the node must ask again.
 pub const WANTED_MAX: usize = 32;
-/// Peers that are asked for a single block before it is given up.
+/// How many peers we ask for a single block before giving up.
 const WANTED_TRIES: usize = 16;
 
 #[derive(Debug, Default)]

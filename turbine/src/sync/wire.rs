@@ -26,7 +26,7 @@ pub const PEERS_MAX: usize = 64;
 /// The most bytes of text that go with a refusal.
 pub(crate) const DETAIL_BYTES_MAX: usize = 256;
 
-/// A node's role in its cluster. Only for people: the node decides nothing by it.
+/// A node's role in its cluster. It is informational, and no decision depends on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Role {
     /// It votes.
@@ -74,38 +74,38 @@ pub struct PeerEntry {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct StoredBlock {
     pub slot: Slot,
-    #[serde(serialize_with = "put_shreds")]
+    #[serde(serialize_with = "serialize_shreds")]
     pub shreds: Vec<Bytes>,
 }
 
-/// A message. An answer has the id of its request. The variants are in the order of their tags.
+/// A message. A response has the id of its request. The variants are in the order of their tags.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum Message {
-    /// The greeting: the first message from each side.
+    /// The handshake: the first message from each side.
     Hello(Hello),
     /// The last message on a link, with an explanation for the log of at most `DETAIL_BYTES_MAX` bytes.
     Refuse {
         why: Refusal,
-        #[serde(serialize_with = "put_detail")]
+        #[serde(serialize_with = "serialize_detail")]
         detail: String,
     },
-    /// A sign of life from the side that dialed, with what it holds.
+    /// A keepalive from the side that dialed, with what it holds.
     Ping(Held),
-    /// The answer to [`Message::Ping`], with what the server holds.
+    /// The response to [`Message::Ping`], with what the server holds.
     Pong(Held),
     /// Asks for the peers that the server knows.
     GetPeers,
-    /// The answer to [`Message::GetPeers`].
+    /// The response to [`Message::GetPeers`].
     Peers(Vec<PeerEntry>),
-    /// Requests the finalised blocks of 1 to 100 slots.
+    /// Requests the finalized blocks of 1 to 100 slots.
     GetBlocks { id: u64, from: Slot, count: u64 },
-    /// A part of the answer to [`Message::GetBlocks`], or the answer to [`Message::GetBlock`]. A block that does not
-    /// fit continues in the next part, under the same slot.
+    /// A part of the response to [`Message::GetBlocks`], or the response to [`Message::GetBlock`]. A block that does
+    /// not fit continues in the next part, under the same slot.
     Blocks {
         id: u64,
         /// The blocks, in order.
         blocks: Vec<StoredBlock>,
-        /// In the last part: the first slot that the answer does not cover.
+        /// In the last part: the first slot that the response does not cover.
         next: Slot,
         /// Whether another part follows.
         more: bool,
@@ -121,7 +121,7 @@ pub enum Message {
 /// Why bytes are not a message.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 pub enum WireError {
-    /// The bytes end too early or too late, or a truth value is neither 0 nor 1.
+    /// The bytes end too early or too late, or a boolean is neither 0 nor 1.
     #[error("{0}; refuse the link")]
     Read(#[from] ReadError),
     /// A tag with no meaning.
@@ -200,7 +200,7 @@ impl Message {
 }
 
 /// Writes the explanation of a refusal, cut between characters.
-fn put_detail<S: Serializer>(detail: &str, to: S) -> Result<S::Ok, S::Error> {
+fn serialize_detail<S: Serializer>(detail: &str, to: S) -> Result<S::Ok, S::Error> {
     detail[..detail.floor_char_boundary(DETAIL_BYTES_MAX)].serialize(to)
 }
 
@@ -211,7 +211,7 @@ impl Serialize for Refusal {
 }
 
 /// Writes each shred after its length.
-pub(super) fn put_shreds<S: Serializer>(shreds: &[Bytes], to: S) -> Result<S::Ok, S::Error> {
+pub(super) fn serialize_shreds<S: Serializer>(shreds: &[Bytes], to: S) -> Result<S::Ok, S::Error> {
     struct Blob<'a>(&'a [u8]);
     impl Serialize for Blob<'_> {
         fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
@@ -225,14 +225,14 @@ fn read_slot(input: &mut Reader<'_>) -> Result<Slot, ReadError> {
     input.u64().map(Slot::new)
 }
 
-/// Reads a list of at most `most` items after its count.
+/// Reads a list of at most `count_max` items after its count.
 fn read_list<T>(
     input: &mut Reader<'_>,
-    most: u64,
+    count_max: u64,
     item: impl Fn(&mut Reader<'_>) -> Result<T, WireError>,
 ) -> Result<Vec<T>, WireError> {
     let count = input.u64()?;
-    if count > most {
+    if count > count_max {
         Err(WireError::Count(count))
     } else {
         input.items(count, item)
@@ -461,8 +461,8 @@ mod tests {
     }
 
     fn message() -> impl Strategy<Value = Message> {
-        let greeting = (any::<u16>(), hash(), any::<u16>(), held(), any::<bool>());
-        let greeting = greeting.prop_map(|(protocol, genesis_hash, shred_version, held, votes)| {
+        let hello = (any::<u16>(), hash(), any::<u16>(), held(), any::<bool>());
+        let hello = hello.prop_map(|(protocol, genesis_hash, shred_version, held, votes)| {
             let role = if votes { Role::Voting } else { Role::Following };
             Message::Hello(Hello {
                 protocol,
@@ -480,7 +480,7 @@ mod tests {
             any::<bool>(),
         );
         prop_oneof![
-            greeting,
+            hello,
             refuse.prop_map(|(why, detail)| Message::Refuse { why, detail }),
             held().prop_map(Message::Ping),
             held().prop_map(Message::Pong),
@@ -496,36 +496,36 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_message_comes_back_from_the_bytes_that_bincode_makes(message in message()) {
+        fn messages_round_trip_and_match_the_bincode_layout(message in message()) {
             let bytes = message.encode();
             prop_assert_eq!(&bytes[..], &bincode::serialize(&mirror(&message)).unwrap()[..]);
             prop_assert_eq!(Message::decode(&bytes), Ok(message));
         }
 
         #[test]
-        fn a_cut_message_is_refused(message in message(), keep in 0.0..1.0) {
+        fn truncated_message_is_rejected(message in message(), keep in 0.0..1.0) {
             let bytes = message.encode();
             let keep = (bytes.len() as f64 * keep) as usize;
             prop_assert_eq!(Message::decode(&bytes.slice(..keep)), Err(ReadError::Truncated.into()));
         }
 
         #[test]
-        fn bytes_after_a_message_are_refused(message in message(), tail in prop::collection::vec(any::<u8>(), 1..9)) {
+        fn trailing_bytes_are_rejected(message in message(), tail in prop::collection::vec(any::<u8>(), 1..9)) {
             let bytes = [&message.encode()[..], &tail].concat();
             prop_assert_eq!(Message::decode(&bytes.into()), Err(ReadError::Trailing(tail.len()).into()));
         }
 
         #[test]
-        fn a_changed_byte_gives_another_message_or_none(message in message(), place: usize, change in 1..=255_u8) {
+        fn changed_byte_never_decodes_to_the_same_message(message in message(), index: usize, change in 1..=255_u8) {
             let mut bytes = message.encode().to_vec();
-            let place = place % bytes.len();
-            bytes[place] ^= change;
+            let index = index % bytes.len();
+            bytes[index] ^= change;
             prop_assert_ne!(Message::decode(&bytes.into()), Ok(message));
         }
     }
 
     #[test]
-    fn mutated_messages_are_read_or_refused_and_never_cost_more_than_they_are_long() {
+    fn decoding_a_mutated_frame_allocates_no_more_than_its_length() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let shreds = vec![Bytes::from(vec![1; DATA_SHRED_SIZE]); 3];
         let block = StoredBlock {
@@ -579,7 +579,7 @@ mod tests {
     }
 
     #[test]
-    fn counts_beyond_what_a_message_may_have_are_refused_before_anything_is_read() {
+    fn oversized_counts_are_rejected_before_items_are_read() {
         let count = |tag: u32, before: &[u8], count: u64| {
             let bytes = [&tag.to_le_bytes(), before, &count.to_le_bytes()].concat();
             Message::decode(&bytes.into())
@@ -596,7 +596,7 @@ mod tests {
     }
 
     #[test]
-    fn the_words_of_a_refusal_are_cut_between_characters() {
+    fn refusal_detail_is_truncated_at_a_character_boundary() {
         let message = Message::Refuse {
             why: Refusal::Malformed,
             detail: "ä".repeat(200),
@@ -606,7 +606,7 @@ mod tests {
     }
 
     #[test]
-    fn refusals_have_distinct_names_and_tags_that_come_back() {
+    fn refusal_names_are_unique_and_tags_round_trip() {
         let names: std::collections::BTreeSet<_> = Refusal::ALL.iter().map(|why| why.name()).collect();
         assert_eq!(names.len(), Refusal::COUNT);
         assert!(

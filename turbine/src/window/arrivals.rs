@@ -87,7 +87,10 @@ impl Arrivals {
             return;
         };
         record.parent = record.parent.or(shred.parent());
-        record.has_unreported |= how != ArrivalPath::Stored;
+        if how != ArrivalPath::Stored {
+            record.has_unreported = true;
+        }
+
         if has_room {
             record.push(now, shred, how);
             self.bytes += cost;
@@ -99,23 +102,27 @@ impl Arrivals {
     /// Evicts the records of higher slots until `bytes` are free. Returns whether that succeeded.
     fn make_room(&mut self, slot: Slot, bytes: usize) -> bool {
         while self.bytes + bytes > self.bytes_max {
-            let farthest = self.slots.last_key_value().map(|(farthest, _)| *farthest);
-            let Some(later) = farthest.filter(|farthest| *farthest > slot) else {
-                return false;
-            };
-            self.remove(later);
+            match self.slots.last_key_value() {
+                Some((&highest, _)) if highest > slot => self.remove(highest),
+                _ => return false,
+            }
         }
         true
     }
 
     /// Marks a slot as complete, and returns its timeline the first time.
     pub(crate) fn complete(&mut self, now: Now, slot: Slot) -> Option<Timeline> {
-        let record = self
-            .slots
-            .get_mut(&slot)
-            .filter(|record| record.complete_ms.is_none())?;
+        let record = self.slots.get_mut(&slot)?;
+        if record.complete_ms.is_some() {
+            return None;
+        }
         record.complete_ms = Some(record.elapsed_ms(now));
-        std::mem::take(&mut record.has_unreported).then(|| record.timeline(slot))
+
+        if !record.has_unreported {
+            return None;
+        }
+        record.has_unreported = false;
+        Some(record.timeline(slot))
     }
 
     /// Drops the records of rooted slots, and returns the timelines that have unreported arrivals.
@@ -202,7 +209,7 @@ mod tests {
     const PEER: Pubkey = Pubkey::new_from_array([3; 32]);
 
     #[test]
-    fn a_timeline_leaves_when_the_block_is_complete_and_again_if_more_came() {
+    fn timeline_is_reported_on_completion_and_again_at_the_root_if_changed() {
         let mut arrivals = Arrivals::new(ARRIVALS_BYTES_MAX);
         let leader = Pubkey::new_from_array([9; 32]);
         let how = ArrivalPath::Turbine {
@@ -212,28 +219,33 @@ mod tests {
         arrivals.record(at(10), leader, &shred(5), how);
         arrivals.record(at(25), leader, &shred(5), ArrivalPath::Recovered);
         let timeline = arrivals.complete(at(30), Slot::new(5)).expect("complete");
-        let came = timeline
+        let seen = timeline
             .arrivals
             .iter()
             .map(|arrival| (arrival.at_ms, arrival.how))
             .collect::<Vec<_>>();
-        assert_eq!(came, [(0, how), (15, ArrivalPath::Recovered)]);
+        assert_eq!(seen, [(0, how), (15, ArrivalPath::Recovered)]);
         assert_eq!((timeline.parent, timeline.leader), (Some(Slot::new(4)), leader));
         assert_eq!(
             (timeline.first_unix_ms, timeline.complete_ms),
             (1_700_000_000_010, Some(20))
         );
         assert!(arrivals.complete(at(31), Slot::new(5)).is_none(), "once");
+
         arrivals.record(at(40), leader, &shred(5), ArrivalPath::Repair { from: PEER });
         arrivals.record(at(41), leader, &shred(6), ArrivalPath::Stored);
-        let fuller = arrivals.set_root(Slot::new(7));
-        assert_eq!(fuller.len(), 1, "what came out of the ledger has its timeline there");
-        assert_eq!(fuller[0].arrivals.len(), 3);
+        let rooted = arrivals.set_root(Slot::new(7));
+        assert_eq!(
+            rooted.len(),
+            1,
+            "a slot from the ledger already has its timeline stored"
+        );
+        assert_eq!(rooted[0].arrivals.len(), 3);
         assert_eq!(arrivals.held_bytes(), 0);
     }
 
     #[test]
-    fn a_full_record_gives_up_the_farthest_slot_and_counts_the_rest() {
+    fn at_capacity_the_highest_slot_is_evicted_and_extra_arrivals_are_counted() {
         let one = RECORD_BYTES + SENDER_BYTES + ENTRY_BYTES;
         let mut arrivals = Arrivals::new(2 * one);
         let how = ArrivalPath::Repair { from: PEER };
@@ -242,6 +254,7 @@ mod tests {
         }
         assert_eq!(arrivals.slots.keys().map(|slot| slot.get()).collect::<Vec<_>>(), [7, 8]);
         assert_eq!(arrivals.held_bytes(), 2 * one);
+
         arrivals.record(at(1), PEER, &shred(8), how);
         arrivals.record(at(1), PEER, &shred(9), how);
         let timelines = arrivals.set_root(Slot::new(9));
@@ -249,6 +262,7 @@ mod tests {
             timelines.iter().map(|timeline| timeline.left_out).collect::<Vec<_>>(),
             [0, 1]
         );
+
         let mut arrivals = Arrivals::new(ARRIVALS_BYTES_MAX);
         let own = shred(5);
         for _ in 0..ARRIVALS_MAX + 3 {

@@ -87,9 +87,10 @@ impl Block {
     /// Whether a shred would tell us nothing new. This reads only its headers.
     pub(crate) fn has_seen(&self, shred: View<'_>) -> bool {
         let index = shred.fec_set_index();
-        self.sets
-            .get(&index)
-            .map_or_else(|| self.is_done_with(index), |set| set.has_seen(shred))
+        match self.sets.get(&index) {
+            Some(set) => set.has_seen(shred),
+            None => self.is_done_with(index),
+        }
     }
 
     /// Whether a set that we have no record of was released and then evicted, as opposed to never seen.
@@ -117,10 +118,7 @@ impl Block {
             );
         }
 
-        let membership = self
-            .choice
-            .as_ref()
-            .map_or(Membership::Chosen, |choice| choice.classify(shred));
+        let membership = self.membership(shred);
         if membership == Membership::Other {
             return Verdict::reject(DropReason::NotChosen, None);
         }
@@ -151,6 +149,14 @@ impl Block {
         Verdict {
             replaces_set,
             ..verdict
+        }
+    }
+
+    /// Without a choice, every shred counts as part of the block that we want.
+    fn membership(&self, shred: &Shred<Signed>) -> Membership {
+        match &self.choice {
+            Some(choice) => choice.classify(shred),
+            None => Membership::Chosen,
         }
     }
 
@@ -198,6 +204,7 @@ impl Block {
             return false;
         }
 
+        let is_chosen = self.membership(shred) == Membership::Chosen;
         let set = self
             .sets
             .entry(index)
@@ -205,10 +212,6 @@ impl Block {
         set.insert(shred);
 
         // Coding shreds are stored only in case we restart before their set is recovered.
-        let is_chosen = self
-            .choice
-            .as_ref()
-            .is_none_or(|choice| choice.classify(shred) == Membership::Chosen);
         if shred.kind() == Kind::Code {
             return is_chosen && !set.has_all_data() && source != ArrivalPath::Recovered;
         }
@@ -216,26 +219,29 @@ impl Block {
         if is_chosen {
             self.bounds.record(shred);
         }
-        self.num_recovered += u32::from(source == ArrivalPath::Recovered);
-        self.num_repaired += u32::from(matches!(source, ArrivalPath::Repair { .. }));
+        match source {
+            ArrivalPath::Recovered => self.num_recovered += 1,
+            ArrivalPath::Repair { .. } => self.num_repaired += 1,
+            _ => {}
+        }
         is_chosen
     }
 
-    /// Sorts out the sets of a duplicate slot, as [`Choice::follow_chain`] does. Returns the strays, which it removes.
+    /// Runs [`Choice::follow_chain`] for a duplicate slot. Removes the sets of other blocks, and returns their indexes.
     pub(super) fn follow_chosen_chain(&mut self, to_store: &mut Vec<Shred<Signed>>) -> Vec<FecSetIndex> {
-        let (Some(choice), Status::Gathering) = (&mut self.choice, self.status) else {
+        if !self.is_incomplete() {
+            return Vec::new();
+        }
+        let Some(choice) = &mut self.choice else {
             return Vec::new();
         };
-        let mut strays = Vec::from_iter(choice.follow_chain(&self.sets, to_store));
+        let mut strays: Vec<_> = choice.follow_chain(&self.sets, to_store).into_iter().collect();
 
         // The other block may be longer than the chosen one.
         if let Some(last_set) = choice.last_set() {
             self.known_end = last_set.get() + SET_LEN;
-            strays.extend(
-                self.sets
-                    .range(FecSetIndex::new(self.known_end)..)
-                    .map(|(index, _)| *index),
-            );
+            let beyond_end = self.sets.range(FecSetIndex::new(self.known_end)..);
+            strays.extend(beyond_end.map(|(index, _)| *index));
         }
 
         for stray in &strays {
@@ -271,19 +277,17 @@ impl Block {
             }
             if last_in_slot {
                 // Only a block that ends with a full set has an id (protocol/shreds.md#last-set).
-                let block_id = self.consumed.is_multiple_of(SET_LEN).then_some(merkle_root);
-                let Self {
-                    consumed: shreds,
-                    num_recovered: recovered,
-                    num_repaired: repaired,
-                    ..
-                } = *self;
+                let block_id = if self.consumed.is_multiple_of(SET_LEN) {
+                    Some(merkle_root)
+                } else {
+                    None
+                };
                 out.push(Effect::Complete {
                     slot,
                     parent,
-                    shreds,
-                    recovered,
-                    repaired,
+                    shreds: self.consumed,
+                    recovered: self.num_recovered,
+                    repaired: self.num_repaired,
                     block_id,
                 });
                 return self.finish(Status::Complete(block_id));

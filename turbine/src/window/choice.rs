@@ -30,7 +30,7 @@ pub(super) const CHOICE_BYTES: usize =
 
 #[derive(Clone, Default)]
 pub(super) struct Choice {
-    /// If `None`, we settle on the first block whose last shred arrives, unless it has lost.
+    /// If `None`, we take the first block whose last shred arrives, unless it has lost.
     block_id: Option<Hash>,
     lost: Vec<Hash>,
     /// The Merkle roots of the chosen block's sets, from its last one back to as far as we know them.
@@ -51,7 +51,9 @@ impl Choice {
     pub(super) fn choose(&mut self, block_id: Option<Hash>, lost: Option<Hash>) {
         self.block_id = block_id;
         self.chain.clear();
-        if let Some(lost) = lost.filter(|lost| !self.lost.contains(lost)) {
+        if let Some(lost) = lost
+            && !self.lost.contains(&lost)
+        {
             self.lost.insert(0, lost);
             self.lost.truncate(LOST_MAX);
         }
@@ -61,9 +63,12 @@ impl Choice {
     }
 
     pub(super) fn classify(&self, shred: &Shred<Signed>) -> Membership {
+        if self.lost.contains(&shred.merkle_root()) {
+            return Membership::Other;
+        }
+
         let set = shred.fec_set_index();
         match self.chain.get(&set) {
-            _ if self.lost.contains(&shred.merkle_root()) => Membership::Other,
             Some(expected) if *expected == shred.merkle_root() => Membership::Chosen,
             Some(_) => Membership::Other,
             None if self.is_anchor(shred) => Membership::Chosen,
@@ -75,10 +80,13 @@ impl Choice {
 
     /// Whether this is the first shred to arrive from the chosen block's last set.
     fn is_anchor(&self, shred: &Shred<Signed>) -> bool {
-        self.chain.is_empty()
-            && self
-                .block_id
-                .map_or(ends_slot(shred), |block_id| block_id == shred.merkle_root())
+        if !self.chain.is_empty() {
+            return false;
+        }
+        match self.block_id {
+            Some(block_id) => block_id == shred.merkle_root(),
+            None => ends_slot(shred),
+        }
     }
 
     /// Starts the chain if it can start at this shred, which must not be from a block that has lost.
@@ -97,7 +105,10 @@ impl Choice {
     ) -> Option<FecSetIndex> {
         loop {
             let (index, merkle_root) = self.chain.first_key_value()?;
-            let earliest = sets.get(index).filter(|set| set.merkle_root() == *merkle_root)?;
+            let earliest = sets.get(index)?;
+            if earliest.merkle_root() != *merkle_root {
+                return None;
+            }
 
             let previous_index = FecSetIndex::new(index.get().checked_sub(SET_LEN)?);
             self.chain.insert(previous_index, earliest.chained_root());
@@ -153,7 +164,8 @@ mod tests {
     fn version(fill: u8, batches: u8, common: u8) -> Version {
         let leader = Identity::new(Keypair::new_from_array([1; 32]));
         let mut shredder = Shredder::new(SLOT, Slot::new(8), 7, Hash::default()).unwrap();
-        let (mut bytes, mut shreds) = (Vec::new(), Vec::new());
+        let mut bytes = Vec::new();
+        let mut shreds = Vec::new();
         for batch in 0..batches {
             let content = [if batch < common { batch } else { fill }; 900];
             bytes.extend_from_slice(&content);
@@ -209,19 +221,22 @@ mod tests {
     }
 
     /// Feeds the shreds of both versions in random order, and repeatedly, as repair may bring them.
-    fn mixed(seed: u64, chosen: &Version, other: &Version, tell_id: bool) {
+    fn assert_assembles_chosen(seed: u64, chosen: &Version, other: &Version, tell_id: bool) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut window = new_window();
         let before = &other.shreds[..rng.gen_range(0..other.shreds.len())];
         let mut first = Outcome::default();
         feed(&mut window, before, &mut first);
-        window.choose_block(SLOT, tell_id.then_some(chosen.id), Some(other.id));
+
+        let block_id = if tell_id { Some(chosen.id) } else { None };
+        window.choose_block(SLOT, block_id, Some(other.id));
         let mut outcome = Outcome::default();
         for _ in 0..8 {
             let mut all: Vec<_> = chosen.shreds.iter().chain(&other.shreds).collect();
             all.shuffle(&mut rng);
             feed(&mut window, all, &mut outcome);
         }
+
         assert_eq!(outcome.complete, Some(Some(chosen.id)), "seed {seed}");
         assert!(
             outcome.bytes == chosen.bytes && !outcome.dead,
@@ -241,39 +256,41 @@ mod tests {
     }
 
     #[test]
-    fn of_two_versions_that_come_mixed_the_chosen_one_is_gathered_and_nothing_else() {
+    fn only_the_chosen_block_is_assembled_from_interleaved_shreds() {
         let lengths = [(1, 1), (3, 3), (2, 5), (5, 2), (6, 6)];
         for seed in 0..60 {
             let (ours, theirs) = lengths[seed as usize % lengths.len()];
-            mixed(seed, &version(100, theirs, 0), &version(200, ours, 0), true);
+            assert_assembles_chosen(seed, &version(100, theirs, 0), &version(200, ours, 0), true);
         }
     }
 
     #[test]
-    fn versions_that_part_in_the_middle_are_told_apart_too() {
+    fn blocks_with_a_common_prefix_are_told_apart() {
         for seed in 0..30 {
-            mixed(seed, &version(100, 5, 3), &version(200, 5, 3), true);
-            mixed(seed, &version(100, 3, 2), &version(200, 6, 2), true);
-            mixed(seed, &version(100, 6, 2), &version(200, 3, 2), true);
+            assert_assembles_chosen(seed, &version(100, 5, 3), &version(200, 5, 3), true);
+            assert_assembles_chosen(seed, &version(100, 3, 2), &version(200, 6, 2), true);
+            assert_assembles_chosen(seed, &version(100, 6, 2), &version(200, 3, 2), true);
         }
     }
 
     #[test]
-    fn without_the_id_any_version_is_gathered_but_the_one_that_lost() {
+    fn without_a_block_id_any_block_but_the_loser_is_accepted() {
         for seed in 0..30 {
-            mixed(seed, &version(100, 4, 1), &version(200, 4, 1), false);
-            mixed(seed, &version(100, 2, 0), &version(200, 5, 0), false);
+            assert_assembles_chosen(seed, &version(100, 4, 1), &version(200, 4, 1), false);
+            assert_assembles_chosen(seed, &version(100, 2, 0), &version(200, 5, 0), false);
         }
     }
 
     #[test]
-    fn a_version_that_was_chosen_wrongly_is_given_up_for_another() {
-        let (right, wrong) = (version(100, 3, 1), version(200, 3, 1));
+    fn later_choice_replaces_an_earlier_one() {
+        let right = version(100, 3, 1);
+        let wrong = version(200, 3, 1);
         let mut window = new_window();
         window.choose_block(SLOT, None, Some(right.id));
         let mut outcome = Outcome::default();
         feed(&mut window, &wrong.shreds, &mut outcome);
         assert_eq!(outcome.complete, Some(Some(wrong.id)));
+
         window.choose_block(SLOT, Some(right.id), Some(wrong.id));
         let mut outcome = Outcome::default();
         feed(
@@ -283,6 +300,7 @@ mod tests {
         );
         feed(&mut window, &right.shreds, &mut outcome);
         assert_eq!(outcome.complete, Some(Some(right.id)), "what is chosen has not lost");
+
         window.choose_block(SLOT, None, None);
         let mut outcome = Outcome::default();
         feed(&mut window, &wrong.shreds, &mut outcome);
@@ -294,13 +312,13 @@ mod tests {
     }
 
     #[test]
-    fn choices_are_forgotten_with_the_root_and_of_too_many_the_farthest_first() {
+    fn choices_are_bounded_and_pruned_at_the_root() {
         let mut window = new_window();
         let chosen =
             |window: &mut WindowService, slot: u64| window.choose_block(Slot::new(slot), Some(Hash::default()), None);
-        (0..2 * CHOICES_MAX as u64)
-            .rev()
-            .for_each(|slot| chosen(&mut window, 10 + slot));
+        for slot in (0..2 * CHOICES_MAX as u64).rev() {
+            chosen(&mut window, 10 + slot);
+        }
         let held = window.held_bytes();
         chosen(&mut window, 1_000);
         assert_eq!((held / CHOICE_BYTES, window.held_bytes()), (CHOICES_MAX, held));

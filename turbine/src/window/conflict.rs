@@ -15,7 +15,7 @@ pub(super) struct Verdict {
     pub(super) rejection: Option<DropReason>,
     /// The evidence of equivocation. Even an accepted shred can have some.
     pub(super) conflicts: Vec<Conflict>,
-    /// Whether the FEC set at the shred's index is from the wrong block of a duplicate slot, and has to go.
+    /// Whether our FEC set at the shred's index is from the wrong block of a duplicate slot, and must be removed.
     pub(super) replaces_set: bool,
 }
 
@@ -23,7 +23,7 @@ impl Verdict {
     pub(super) fn reject(why: DropReason, conflict: Option<Conflict>) -> Self {
         Self {
             rejection: Some(why),
-            conflicts: Vec::from_iter(conflict),
+            conflicts: conflict.into_iter().collect(),
             replaces_set: false,
         }
     }
@@ -56,8 +56,10 @@ impl Conflict {
         }
 
         let are_coding_shreds = first.kind() == Kind::Code && second.kind() == Kind::Code;
-        let configs_differ = are_coding_shreds && erasure_config(first.view()) != erasure_config(second.view());
-        configs_differ.then(|| Self::between(first, second, DuplicateReason::ErasureLayout))
+        if are_coding_shreds && erasure_config(first.view()) != erasure_config(second.view()) {
+            return Some(Self::between(first, second, DuplicateReason::ErasureLayout));
+        }
+        None
     }
 
     /// The leader signed one Merkle root twice. A proof needs the same shred under both signatures, so we make the
@@ -107,43 +109,40 @@ impl SlotBounds {
     pub(super) fn check_conflicts(&self, shred: &Shred<Signed>) -> Verdict {
         // Coding shreds name no parent, and are numbered separately.
         if shred.kind() == Kind::Code {
-            let is_beyond_last = self
-                .num_data_shreds()
-                .is_some_and(|end| shred.fec_set_index().get() >= end);
-            return if is_beyond_last {
-                Verdict::reject(DropReason::BeyondLast, None)
-            } else {
-                Verdict::default()
-            };
+            if let Some(end) = self.num_data_shreds()
+                && shred.fec_set_index().get() >= end
+            {
+                return Verdict::reject(DropReason::BeyondLast, None);
+            }
+            return Verdict::default();
         }
 
         let Some(highest) = &self.highest else {
             return Verdict::default();
         };
-        let conflict_with = |witness, why| Some(Conflict::between(witness, shred, why));
         if highest.parent() != shred.parent() {
-            Verdict::reject(
-                DropReason::ParentConflict,
-                conflict_with(highest, DuplicateReason::Parent),
-            )
-        } else if let Some(last) = self.last.as_ref().filter(|last| shred.index() > last.index()) {
-            Verdict::reject(DropReason::BeyondLast, conflict_with(last, DuplicateReason::BeyondLast))
-        } else if shred.last_in_slot() && highest.index() > shred.index() {
-            Verdict::reject(
-                DropReason::LastTooEarly,
-                conflict_with(highest, DuplicateReason::BeyondLast),
-            )
-        } else {
-            Verdict::default()
+            let conflict = Conflict::between(highest, shred, DuplicateReason::Parent);
+            return Verdict::reject(DropReason::ParentConflict, Some(conflict));
         }
+        if let Some(last) = &self.last
+            && shred.index() > last.index()
+        {
+            let conflict = Conflict::between(last, shred, DuplicateReason::BeyondLast);
+            return Verdict::reject(DropReason::BeyondLast, Some(conflict));
+        }
+        if shred.last_in_slot() && highest.index() > shred.index() {
+            let conflict = Conflict::between(highest, shred, DuplicateReason::BeyondLast);
+            return Verdict::reject(DropReason::LastTooEarly, Some(conflict));
+        }
+        Verdict::default()
     }
 
     /// How a shred conflicts with the nonstandard one, if they claim the same FEC set.
     pub(super) fn layout_conflict(&self, shred: &Shred<Signed>) -> Option<Conflict> {
-        let witness = self
-            .nonstandard
-            .as_ref()
-            .filter(|witness| witness.fec_set_index() == shred.fec_set_index())?;
+        let witness = self.nonstandard.as_ref()?;
+        if witness.fec_set_index() != shred.fec_set_index() {
+            return None;
+        }
         Conflict::within_set(witness, shred)
     }
 

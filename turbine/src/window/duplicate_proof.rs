@@ -85,12 +85,8 @@ pub fn conflicts(
         return Err(NoProof::Unsigned);
     }
 
-    classify(
-        first.view(),
-        second.view(),
-        root == other_root,
-        first.differs_from(second),
-    )
+    let same_root = root == other_root;
+    classify(first.view(), second.view(), same_root, first.differs_from(second))
 }
 
 /// Whether two signed shreds of one slot and chain make a proof.
@@ -127,13 +123,20 @@ fn is_beyond_last(shred: View<'_>, last: View<'_>) -> bool {
     last.flags() & LAST_IN_SLOT == LAST_IN_SLOT && shred.index() > last.index()
 }
 
-/// A set's numbers of data and coding shreds, and the index of its first coding shred.
-pub(crate) fn erasure_config(code: View<'_>) -> (u16, u16, u32) {
-    (
-        code.num_data(),
-        code.num_code(),
-        code.index().get().wrapping_sub(code.position().into()),
-    )
+/// The shape of an FEC set, as one of its coding shreds states it.
+#[derive(PartialEq, Eq)]
+pub(crate) struct ErasureConfig {
+    num_data: u16,
+    num_code: u16,
+    first_code_index: u32,
+}
+
+pub(crate) fn erasure_config(code: View<'_>) -> ErasureConfig {
+    ErasureConfig {
+        num_data: code.num_data(),
+        num_code: code.num_code(),
+        first_code_index: code.index().get().wrapping_sub(code.position().into()),
+    }
 }
 
 /// Encodes two shreds as a proof: each after its length in 8 bytes.
@@ -154,11 +157,10 @@ pub fn decode(bytes: &Bytes) -> Result<[Bytes; 2], ProofError> {
 
     let (first, rest) = split_shred(bytes).ok_or(ProofError::Malformed)?;
     let (second, rest) = split_shred(rest).ok_or(ProofError::Malformed)?;
-    if rest.is_empty() {
-        Ok([bytes.slice_ref(first), bytes.slice_ref(second)])
-    } else {
-        Err(ProofError::Malformed)
+    if !rest.is_empty() {
+        return Err(ProofError::Malformed);
     }
+    Ok([bytes.slice_ref(first), bytes.slice_ref(second)])
 }
 
 /// Splits off a shred that is prefixed with its length.
@@ -185,7 +187,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn bytes_lead_back_to_both_shreds(
+        fn proof_round_trips_and_matches_the_bincode_layout(
             first in prop::collection::vec(any::<u8>(), 0..1_300),
             second in prop::collection::vec(any::<u8>(), 0..1_300),
         ) {
@@ -198,7 +200,7 @@ mod tests {
         }
 
         #[test]
-        fn no_bytes_make_the_decoder_panic(bytes in prop::collection::vec(any::<u8>(), 0..3_200)) {
+        fn decoder_never_panics(bytes in prop::collection::vec(any::<u8>(), 0..3_200)) {
             let _ = decode(&bytes.into());
         }
     }

@@ -16,12 +16,9 @@ pub(crate) struct EvictionOrder(BTreeSet<(u64, SetId)>);
 
 /// A set's distance from replay, and then its id to break ties.
 fn sort_key(set: SetId) -> (u64, SetId) {
-    (
-        set.slot
-            .get()
-            .saturating_add(u64::from(set.index.get() / SET_LEN) / SETS_PER_SLOT),
-        set,
-    )
+    let sets_before = u64::from(set.index.get() / SET_LEN);
+    let distance = set.slot.get().saturating_add(sets_before / SETS_PER_SLOT);
+    (distance, set)
 }
 
 impl EvictionOrder {
@@ -53,12 +50,10 @@ impl EvictionOrder {
     /// Removes the first of a slot's sets below `end`.
     pub(crate) fn pop_below(&mut self, slot: Slot, end: FecSetIndex) -> Option<SetId> {
         // Sets of other slots can have distances in the same range.
-        let mut candidates = self
-            .0
-            .range(sort_key(SetId::first_of(slot))..sort_key(SetId { slot, index: end }));
-        let first = *candidates.find(|(_, set)| set.slot == slot)?;
-        self.0.remove(&first);
-        Some(first.1)
+        let keys = sort_key(SetId::first_of(slot))..sort_key(SetId { slot, index: end });
+        let &(distance, set) = self.0.range(keys).find(|(_, set)| set.slot == slot)?;
+        self.0.remove(&(distance, set));
+        Some(set)
     }
 
     /// Keeps only the sets of this slot and later ones.
@@ -79,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn a_later_slot_and_eight_sets_more_are_as_far() {
+    fn eight_sets_add_as_much_distance_as_one_slot() {
         let mut sets = EvictionOrder::default();
         for entry in [set(5, 0), set(5, 7), set(5, 80), set(9, 0), set(9, 33)] {
             sets.insert(entry);
@@ -91,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slots_sets_leave_in_order_and_each_is_held_once() {
+    fn sets_are_deduplicated_and_removed_by_slot() {
         let mut sets = EvictionOrder::default();
         for entry in [set(5, 0), set(5, 9), set(6, 0), set(7, 1)] {
             sets.insert(entry);

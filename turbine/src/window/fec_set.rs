@@ -82,14 +82,13 @@ impl FecSetState {
         }
 
         // A second signature counts as equivocation, but the contents are the same, so the shred is still usable.
-        let mut verdict = Verdict {
-            rejection: (self.seen & bit != 0).then_some(DropReason::Seen),
-            ..Verdict::default()
-        };
+        let mut verdict = Verdict::default();
+        if self.seen & bit != 0 {
+            verdict.rejection = Some(DropReason::Seen);
+        }
         if shred.signature() != self.witness.signature() && self.second_signature.is_none() {
-            verdict
-                .conflicts
-                .push(Conflict::signed_twice(&self.witness.signature(), shred));
+            let conflict = Conflict::signed_twice(&self.witness.signature(), shred);
+            verdict.conflicts.push(conflict);
         }
         verdict
     }
@@ -114,23 +113,29 @@ impl FecSetState {
     /// How a shred with a nonstandard layout conflicts with this set.
     pub(super) fn layout_conflict(&self, shred: &Shred<Signed>) -> Option<Conflict> {
         // Only a coding shred states the erasure config, so that is what to compare if the roots agree.
-        let coding_shred = self.shreds().find(|ours| ours.kind() == Kind::Code);
-        let ours = coding_shred
-            .filter(|_| self.merkle_root() == shred.merkle_root())
-            .unwrap_or(&self.witness);
-        Conflict::within_set(ours, shred)
+        if self.merkle_root() == shred.merkle_root()
+            && let Some(coding_shred) = self.shreds().find(|ours| ours.kind() == Kind::Code)
+        {
+            return Conflict::within_set(coding_shred, shred);
+        }
+        Conflict::within_set(&self.witness, shred)
     }
 
     /// Whether we have seen this leaf of either version. It goes by the signature, because the root would cost hashing.
     pub(super) fn has_seen(&self, shred: View<'_>) -> bool {
-        let Some(leaf) = shred.leaf_index().filter(|leaf| *leaf < SHREDS_PER_SET) else {
+        let Some(leaf) = shred.leaf_index() else { return false };
+        if leaf >= SHREDS_PER_SET {
             return false;
-        };
-        let signature = shred.signature();
+        }
 
+        let signature = shred.signature();
         let is_ours = signature == self.witness.signature() || self.second_signature == Some(signature);
-        let rival = self.rival.as_ref().filter(|rival| rival.signature == signature);
-        (is_ours && self.has_leaf(leaf as u32)) || rival.is_some_and(|rival| rival.seen & (1 << leaf) != 0)
+        if is_ours && self.has_leaf(leaf as u32) {
+            return true;
+        }
+        self.rival
+            .as_ref()
+            .is_some_and(|rival| rival.signature == signature && rival.seen & (1 << leaf) != 0)
     }
 
     pub(super) fn mark_seen(&mut self, shred: &Shred<Signed>) {
@@ -217,18 +222,21 @@ impl FecSetState {
 /// Checks that a shred chains to the previous set, and that the next set chains to it (protocol/shreds.md#merkle-tree).
 pub(super) fn chain_conflict(sets: &BTreeMap<FecSetIndex, FecSetState>, shred: &Shred<Signed>) -> Option<Conflict> {
     let index = shred.fec_set_index().get();
-    let previous = index
-        .checked_sub(SET_LEN)
-        .and_then(|index| sets.get(&FecSetIndex::new(index)));
-    let next = index
-        .checked_add(SET_LEN)
-        .and_then(|index| sets.get(&FecSetIndex::new(index)));
+    let set_at = |index: Option<u32>| sets.get(&FecSetIndex::new(index?));
 
-    let bad_previous = previous.filter(|set| set.merkle_root() != shred.chained_merkle_root());
-    let bad_next = next.filter(|set| set.chained_root() != shred.merkle_root());
-    Some(Conflict::between(
-        &bad_previous.or(bad_next)?.witness,
-        shred,
-        DuplicateReason::ChainedRoot,
-    ))
+    if let Some(previous) = set_at(index.checked_sub(SET_LEN))
+        && previous.merkle_root() != shred.chained_merkle_root()
+    {
+        return Some(Conflict::between(
+            &previous.witness,
+            shred,
+            DuplicateReason::ChainedRoot,
+        ));
+    }
+    if let Some(next) = set_at(index.checked_add(SET_LEN))
+        && next.chained_root() != shred.merkle_root()
+    {
+        return Some(Conflict::between(&next.witness, shred, DuplicateReason::ChainedRoot));
+    }
+    None
 }

@@ -186,10 +186,8 @@ impl WindowService {
         }
 
         self.incomplete.insert(slot);
-        if let Some((evicted, _)) = self
-            .blocks
-            .insert(slot, Block::new(cx.now, self.choices.get(&slot).cloned()))
-        {
+        let block = Block::new(cx.now, self.choices.get(&slot).cloned());
+        if let Some((evicted, _)) = self.blocks.insert(slot, block) {
             self.remove_block(evicted);
             cx.metrics.slots_evicted += 1;
         }
@@ -202,7 +200,9 @@ impl WindowService {
         let verdict = block.check_conflicts(shred);
         block.apply_verdict(shred, &verdict);
 
-        cx.metrics.stray_sets += u64::from(verdict.replaces_set);
+        if verdict.replaces_set {
+            cx.metrics.stray_sets += 1;
+        }
         for conflict in verdict.conflicts {
             self.report_conflict(cx, slot, conflict);
         }
@@ -224,7 +224,9 @@ impl WindowService {
     /// Reports each kind of conflict once per slot. Gossip needs only one proof, so only the first is attached.
     fn report_conflict(&mut self, cx: &mut Context, slot: Slot, conflict: Conflict) {
         let mut reported = self.reported.remove(&slot).unwrap_or_default();
-        cx.metrics.duplicate_slots += u64::from(reported.is_empty());
+        if reported.is_empty() {
+            cx.metrics.duplicate_slots += 1;
+        }
 
         if !reported.contains_key(&conflict.why) {
             let sends_proof = conflict.is_provable && !reported.values().any(|had_proof| *had_proof);
@@ -233,7 +235,11 @@ impl WindowService {
             // Copy the shreds, or the report would keep their whole receive buffers alive.
             let first = Bytes::copy_from_slice(&conflict.first);
             let second = Bytes::copy_from_slice(&conflict.second);
-            let proof = sends_proof.then(|| duplicate_proof::encode(&first, &second));
+            let proof = if sends_proof {
+                Some(duplicate_proof::encode(&first, &second))
+            } else {
+                None
+            };
             cx.effects.push(Effect::Duplicate {
                 slot,
                 first,
@@ -326,9 +332,13 @@ impl WindowService {
 
     /// Abandons an incomplete slot. A complete one has already gone to replay, so it stays.
     fn mark_dead(&mut self, cx: &mut Context, slot: Slot, why: DeadReason) {
-        let Some(block) = self.blocks.get_mut(&slot).filter(|block| block.is_incomplete()) else {
+        let Some(block) = self.blocks.get_mut(&slot) else {
             return;
         };
+        if !block.is_incomplete() {
+            return;
+        }
+
         block.finish(Status::Dead(why));
         self.release_sets(cx, slot);
         cx.effects.push(Effect::Dead { slot, why });
@@ -366,12 +376,8 @@ impl WindowService {
     /// the ledger.
     pub(crate) fn flush(&mut self, cx: &mut Context, first_effect: usize) {
         if !self.unstored.is_empty() {
-            cx.effects.insert(
-                first_effect,
-                Effect::Store {
-                    shreds: std::mem::take(&mut self.unstored),
-                },
-            );
+            let shreds = std::mem::take(&mut self.unstored);
+            cx.effects.insert(first_effect, Effect::Store { shreds });
         }
     }
 
@@ -390,7 +396,10 @@ impl WindowService {
     }
 
     fn recoverable_set(&self, id: SetId) -> Option<&FecSetState> {
-        let block = self.block(id.slot).filter(|block| block.is_incomplete())?;
+        let block = self.block(id.slot)?;
+        if !block.is_incomplete() {
+            return None;
+        }
         block
             .fec_set(id.index)
             .filter(|set| set.is_recoverable(self.restores_padding))
@@ -408,9 +417,12 @@ impl WindowService {
         let is_still_needed = self
             .recoverable_set(id)
             .is_some_and(|set| set.merkle_root() == merkle_root);
+        if !is_still_needed {
+            cx.metrics.decoded_too_late += 1;
+            return Some((id, Vec::new()));
+        }
 
         match outcome {
-            _ if !is_still_needed => cx.metrics.decoded_too_late += 1,
             Ok(shreds) if are_valid(cx, &shreds) => {
                 cx.metrics.sets_recovered += 1;
                 return Some((id, shreds));

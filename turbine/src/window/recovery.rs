@@ -14,10 +14,10 @@ pub(crate) const DECODING_MAX: usize = 64;
 const JOB_BYTES: usize = 2 * SHREDS_PER_KIND * (CODE_SHRED_SIZE + size_of::<Shred<Signed>>());
 pub(crate) const BYTES_MAX: usize = DECODING_MAX * JOB_BYTES + SETS_MAX * 32;
 
-/// An FEC set to decode: a job for the pool that takes some 100 microseconds. Comes from [`crate::Effect::Recover`].
+/// A job that recovers an FEC set on the thread pool, in about 100 microseconds. See [`crate::Effect::Recover`].
 #[derive(Clone, Debug)]
 pub struct RecoverJob {
-    /// To be returned with the answer.
+    /// To be returned with the result.
     pub id: u64,
     /// At least 32 shreds of the set, or fewer if its padding makes up for the rest.
     pub shreds: Vec<Shred<Signed>>,
@@ -61,11 +61,10 @@ impl RecoveryQueue {
 
     /// The next set to recover, if the pool has room.
     pub(crate) fn pop(&mut self) -> Option<SetId> {
-        if self.jobs.len() < DECODING_MAX {
-            self.waiting.pop_first().map(|(set, ())| set)
-        } else {
-            None
+        if self.jobs.len() >= DECODING_MAX {
+            return None;
         }
+        self.waiting.pop_first().map(|(set, ())| set)
     }
 
     /// Creates the job that recovers a set from these shreds.
@@ -114,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_pool_is_not_flooded_and_the_nearest_set_goes_first() {
+    fn jobs_in_flight_are_bounded_and_the_lowest_set_goes_first() {
         let mut queue = RecoveryQueue::new();
         let set = |number| SetId::first_of(Slot::new(number));
         for number in (1..=DECODING_MAX as u64 + 2).rev() {
@@ -128,13 +127,14 @@ mod tests {
         }
         assert_eq!(started.len(), DECODING_MAX);
         assert_eq!((started[0], queue.in_flight()), (set(1), DECODING_MAX));
+
         queue.push(set(1));
         assert_eq!(queue.finish(0).map(|(key, _)| key), Some(set(1)));
         assert_eq!(queue.finish(0), None, "once");
         assert_eq!(
             queue.pop(),
             Some(set(DECODING_MAX as u64 + 1)),
-            "what is on the pool does not wait, too"
+            "a set that is being recovered is not queued again"
         );
         assert!(queue.held_bytes() <= BYTES_MAX);
         queue.set_root(Slot::new(1_000));

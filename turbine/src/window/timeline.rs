@@ -195,10 +195,8 @@ impl ArrivalPath {
 /// Writes an arrival. `index_of` finds its sender in the table. The lowest bit of the shred's index holds its kind.
 pub(crate) fn write_arrival(out: &mut Vec<u8>, arrival: &Arrival, index_of: impl FnOnce(Sender) -> usize) {
     write_varint(arrival.at_ms.into(), out);
-    write_varint(
-        u64::from(arrival.index) << 1 | u64::from(arrival.kind == Kind::Code),
-        out,
-    );
+    let index_and_kind = (u64::from(arrival.index) << 1) | u64::from(arrival.kind == Kind::Code);
+    write_varint(index_and_kind, out);
     out.push(arrival.how.tag());
     if let ArrivalPath::Turbine { layer, .. } = arrival.how {
         out.push(layer);
@@ -246,10 +244,9 @@ fn read_list<T>(
 ) -> Result<Vec<T>, TimelineError> {
     let count = input.varint(64)?;
     if count > ARRIVALS_MAX as u64 {
-        Err(TimelineError::Malformed)
-    } else {
-        input.items(count, item)
+        return Err(TimelineError::Malformed);
     }
+    input.items(count, item)
 }
 
 /// Reads what [`write_arrival`] wrote.
@@ -349,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_is_counted() {
+    fn arrivals_beyond_the_limit_are_only_counted() {
         let one = Arrival {
             at_ms: 5,
             kind: Kind::Data,
@@ -373,7 +370,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn bytes_lead_back_to_the_timeline(timeline in timeline()) {
+        fn timeline_round_trips(timeline in timeline()) {
             let bytes = timeline.encode();
             let mut longer = bytes.clone();
             longer.push(0);
@@ -382,13 +379,13 @@ mod tests {
         }
 
         #[test]
-        fn a_cut_timeline_is_refused(timeline in timeline(), keep in any::<prop::sample::Index>()) {
+        fn truncated_timeline_is_rejected(timeline in timeline(), keep in any::<prop::sample::Index>()) {
             let bytes = timeline.encode();
             prop_assert!(Timeline::decode(&bytes[..keep.index(bytes.len())]).is_err());
         }
 
         #[test]
-        fn no_bytes_make_the_decoder_panic(
+        fn decoder_never_panics(
             timeline in timeline(),
             position in any::<prop::sample::Index>(),
             byte: u8,

@@ -35,8 +35,8 @@ const CONNECTIONS_MAX: usize = 16;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a node may take to respond. It verifies its accounts as it does at startup.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(600);
-/// The pause after the system has refused a connection, so that a shortage of handles causes no busy loop.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// The pause after a failed `accept`, so that running out of file descriptors causes no busy loop.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// A secret key that `Debug` does not show.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,13 +74,13 @@ pub struct SetIdentity {
 pub enum Scope {
     /// Until the process ends. The node keeps its vote account and authorized voters.
     Process,
-    /// For good: the node stores the keypair for its supervisor, and takes this vote account with it.
+    /// Permanently: the node stores the keypair for its supervisor, and takes this vote account with it.
     Localnet { vote_account: Option<SecretKey> },
 }
 
 /// Takes the report of a change, or the reason for refusing it.
 pub type Responder = oneshot::Sender<Result<String, String>>;
-/// A request that the node has yet to take.
+/// A request that waits for the node.
 pub type Pending = (SetIdentity, Responder);
 
 #[derive(Serialize, Deserialize)]
@@ -120,8 +120,8 @@ fn canonical(ledger: &Path) -> io::Result<String> {
 pub struct AdminPort(PathBuf);
 
 impl AdminPort {
-    /// Passes requests on until the runtime ends. A request that finds `requests` full is refused. Clients are told
-    /// `service`.
+    /// Forwards requests to the node until the runtime ends, and refuses them while `requests` is full. Clients learn
+    /// `service` from the port's file.
     pub async fn open(ledger: &Path, service: RpcService, requests: flume::Sender<Pending>) -> anyhow::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
             .await
@@ -140,13 +140,15 @@ impl AdminPort {
         tokio::spawn(async move {
             loop {
                 let Ok((stream, _)) = listener.accept().await else {
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                    tokio::time::sleep(ACCEPT_BACKOFF).await;
                     continue;
                 };
                 let Ok(permit) = Arc::clone(&capacity).try_acquire_owned() else {
                     continue;
                 };
-                let (file, requests) = (Arc::clone(&file), requests.clone());
+
+                let file = Arc::clone(&file);
+                let requests = requests.clone();
                 tokio::spawn(async move {
                     // The error is not logged, because it could quote the request.
                     let _ = serve(stream, &file, &requests).await;
@@ -170,11 +172,13 @@ async fn serve(
     requests: &flume::Sender<Pending>,
 ) -> anyhow::Result<()> {
     let read = async {
-        let (mut token, mut request) = ([0; 32], Vec::new());
+        let mut token = [0; 32];
         stream.read_exact(&mut token).await?;
         // Comparing hashes reveals nothing about the token through timing.
         ensure!(Sha256::digest(token) == Sha256::digest(file.token), "wrong token");
         stream.write_all(&file.proof).await?;
+
+        let mut request = Vec::new();
         (&mut stream).take(BYTES_MAX).read_to_end(&mut request).await?;
         Ok(request)
     };
@@ -211,23 +215,25 @@ impl AdminClient {
         let file: AdminFile = serde_json::from_slice(&text).map_err(|_| absent())?;
         ensure!(file.ledger == canonical(ledger)?, absent());
 
-        let greet = || {
+        let handshake = || {
             let address = SocketAddr::from((Ipv4Addr::LOCALHOST, file.port));
-            let (mut stream, mut proof) = (TcpStream::connect_timeout(&address, REQUEST_TIMEOUT)?, [0; 32]);
+            let mut stream = TcpStream::connect_timeout(&address, REQUEST_TIMEOUT)?;
             stream.set_read_timeout(Some(REQUEST_TIMEOUT))?;
             stream.write_all(&file.token)?;
+
+            let mut proof = [0; 32];
             stream.read_exact(&mut proof)?;
             ensure!(proof == file.proof, "wrong proof");
             Ok(stream)
         };
         Ok(Self {
-            stream: greet().map_err(|_| absent())?,
+            stream: handshake().map_err(|_| absent())?,
             pid: file.pid,
             service: file.service,
         })
     }
 
-    /// Returns the node's report once the change is durable, or its refusal. The outer error leaves the outcome open.
+    /// Returns the node's report once the change is durable, or its refusal. An outer error means the outcome is unknown.
     pub fn set_identity(mut self, request: &SetIdentity) -> anyhow::Result<Result<String, String>> {
         let mut exchange = || -> io::Result<Result<String, String>> {
             self.stream.set_read_timeout(Some(RESPONSE_TIMEOUT))?;
@@ -255,7 +261,8 @@ mod tests {
     }
 
     fn node(queue: usize) -> Node {
-        let (ledger, runtime) = (tempfile::tempdir().unwrap(), Runtime::new().unwrap());
+        let ledger = tempfile::tempdir().unwrap();
+        let runtime = Runtime::new().unwrap();
         let (sender, requests) = flume::bounded(queue);
         let service = RpcService::new((Ipv4Addr::LOCALHOST, 8_899).into(), Duration::from_millis(400));
         let port = runtime
@@ -313,7 +320,7 @@ mod tests {
     fn connections_and_requests_beyond_their_limits_are_refused() {
         let node = node(0);
         let connect = || AdminClient::connect(node.ledger.path());
-        let mut clients = Vec::from_iter((0..CONNECTIONS_MAX).map(|_| connect().unwrap()));
+        let mut clients: Vec<_> = (0..CONNECTIONS_MAX).map(|_| connect().unwrap()).collect();
         assert!(connect().is_err());
         assert!(
             clients

@@ -31,11 +31,17 @@ impl Calls {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Option<T> {
         let (done, result) = oneshot::channel();
-        let job: Job = Box::new(move || drop(done.send(work())));
+        let job: Job = Box::new(move || {
+            // The caller may have disconnected.
+            let _ = done.send(work());
+        });
+
+        // A free turn starts a worker. Otherwise a running worker takes the job, unless this guard withdraws it first.
         let entered = lock(&self.0).enter(client, job);
         let _queued = match entered {
             Ok(job) => {
-                let (calls, client) = (Arc::clone(self), Arc::clone(client));
+                let calls = Arc::clone(self);
+                let client = Arc::clone(client);
                 tokio::task::spawn_blocking(move || calls.drain(client, job));
                 None
             }
@@ -53,6 +59,7 @@ impl Calls {
             // The caller learns of a panic from its closed channel, and the other calls must still run.
             let _ = catch_unwind(AssertUnwindSafe(job));
             let used = thread::cpu_time().saturating_sub(started);
+
             let mut queue = lock(&self.0);
             queue.charge(&client, used);
             next = queue.hand_over();
@@ -85,7 +92,8 @@ mod tests {
 
     #[tokio::test]
     async fn queued_calls_run_although_the_io_thread_gets_no_cpu() {
-        let (calls, client) = (Calls::new(1), client());
+        let calls = Calls::new(1);
+        let client = client();
         let (report, reports) = sync_channel(0);
         let mut pending = Vec::new();
         for number in 0..2_048 {
@@ -100,14 +108,17 @@ mod tests {
 
     #[tokio::test]
     async fn a_withdrawn_call_is_freed_at_once_and_a_panic_costs_no_thread() {
-        let (calls, client) = (Calls::new(1), client());
+        let calls = Calls::new(1);
+        let client = client();
         let (release, released) = sync_channel::<()>(0);
         let mut panics = Box::pin(calls.run(&client, move || released.recv().expect("the planted panic")));
         assert!(panics.as_mut().now_or_never().is_none());
+
         let body = Arc::new(());
         let held = Arc::clone(&body);
         assert!(calls.run(&client, move || drop(held)).now_or_never().is_none());
         assert_eq!(Arc::strong_count(&body), 1);
+
         drop(release);
         assert_eq!(panics.await, None);
         assert_eq!(calls.run(&client, || 7).await, Some(7));

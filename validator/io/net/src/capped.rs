@@ -1,7 +1,7 @@
 //! A TCP listener with a capacity. It limits how many connections there are at a time, and closes those that are silent
-//! for long or read their answers too slowly.
+//! for too long or read their responses too slowly.
 //!
-//! Every connection is a file handle, and a process that has none left cannot write its ledger. At capacity, a new
+//! Every connection is a file descriptor, and a process that has none left cannot write its ledger. At capacity, a new
 //! connection evicts the one that has been idle longest. If none is idle, the new client is told to try again.
 
 use crate::{
@@ -24,19 +24,21 @@ use tokio::{
     time::{Instant, Sleep, sleep, timeout},
 };
 
-/// How long accepting pauses after the system refused a connection, so that a shortage of handles causes no busy loop.
+/// The pause after a failed `accept`, so that running out of file descriptors causes no busy loop.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// How many connections may be closing at a time, beyond the capacity.
 const LINGERING_MAX: usize = 64;
-/// How long a closing connection is still read. A system that gets bytes on a closed connection answers with a reset,
-/// which may overtake the answer that was sent.
+/// How long a closing connection is still read. TCP resets a closed connection that receives more bytes, and the
+/// reset may overtake our last response.
 const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 /// A client whose socket buffer is full must read [`WRITE_BYTES_MIN`] within this time.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// What the slowest client must read in [`WRITE_TIMEOUT`]: 25 KB a second, as a phone with poor reception does.
 const WRITE_BYTES_MIN: usize = 256 << 10;
-/// After how long without a byte the system checks that the other end is still there, and how often it repeats that.
-const KEEP_ALIVE: [Duration; 2] = [Duration::from_secs(60), Duration::from_secs(15)];
+/// How long a connection may be silent before TCP sends the first keep-alive probe.
+const KEEP_ALIVE_TIME: Duration = Duration::from_secs(60);
+/// The time between further keep-alive probes.
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(15);
 /// The response to a new client when every connection is busy. Stock clients try again.
 const TRY_AGAIN: &[u8] = b"HTTP/1.1 429 Too Many Requests\r\nretry-after: 1\r\naccess-control-allow-origin: *\r\n\
     content-length: 0\r\nconnection: close\r\n\r\n";
@@ -69,7 +71,7 @@ impl Capped {
     /// The address on which it listens.
     ///
     /// # Errors
-    /// If the system does not tell.
+    /// If the OS cannot report it.
     pub fn address(&self) -> io::Result<SocketAddr> {
         self.listener.local_addr()
     }
@@ -88,6 +90,7 @@ impl Capped {
             };
             // Otherwise a notification that follows another waits up to 40 ms for the client's delayed ACK.
             let _ = stream.set_nodelay(true);
+
             let Some(permit) = self.limit.acquire_or_evict().await else {
                 self.traffic.refuse(Refused::Connection);
                 // While this waits, further clients stay in the listen backlog.
@@ -96,10 +99,13 @@ impl Capped {
                 }
                 continue;
             };
-            let [time, interval] = KEEP_ALIVE;
-            let keep_alive = TcpKeepalive::new().with_time(time).with_interval(interval);
-            // Without this, a connection whose other end vanished would keep its permit for longer.
+
+            // Without keep-alives, a connection whose client has vanished would keep its permit for longer.
+            let keep_alive = TcpKeepalive::new()
+                .with_time(KEEP_ALIVE_TIME)
+                .with_interval(KEEP_ALIVE_INTERVAL);
             let _ = SockRef::from(&stream).set_tcp_keepalive(&keep_alive);
+
             let connection = Connection {
                 stream,
                 permit: Arc::new(permit),
@@ -120,14 +126,15 @@ async fn refuse(mut stream: TcpStream, _permit: OwnedSemaphorePermit) {
     let _ = timeout(LINGER_TIMEOUT, stream.read(&mut request)).await;
     let _ = timeout(LINGER_TIMEOUT, stream.write_all(TRY_AGAIN)).await;
     let _ = stream.shutdown().await;
-    let _ = timeout(LINGER_TIMEOUT, async {
-        while stream.read(&mut request).await.is_ok_and(|read| read > 0) {}
-    })
-    .await;
+
+    // Closing with unread input would reset the connection, and the client could lose the response.
+    let drain = async { while stream.read(&mut request).await.is_ok_and(|read| read > 0) {} };
+    let _ = timeout(LINGER_TIMEOUT, drain).await;
 }
 
 /// Whether a connection is closing.
 enum Shutdown {
+    /// Holds the listener's permits for lingering connections.
     NotStarted(Arc<Semaphore>),
     /// Everything has been sent, and what still arrives is ignored.
     Lingering {
@@ -138,7 +145,9 @@ enum Shutdown {
 
 /// A client whose socket buffer is full.
 struct SlowReader {
+    /// When the connection ends, unless the client has caught up.
     until: Pin<Box<Sleep>>,
+    /// The bytes written since the buffer first filled up.
     written: usize,
 }
 
@@ -164,9 +173,8 @@ impl Connection {
         self.idle_deadline.as_mut().reset(next);
     }
 
-    /// Returns the result of writing `offered` bytes. Ends the connection if its client reads too little for too
-    /// long.
-    fn sent(
+    /// Passes on the result of writing `offered` bytes, or a timeout if the client has read too little for too long.
+    fn track_write(
         &mut self,
         context: &mut Context<'_>,
         offered: usize,
@@ -175,11 +183,12 @@ impl Connection {
         match progress {
             Poll::Ready(Ok(written)) => {
                 self.reset_idle_deadline();
-                let enough = |slow: &mut SlowReader| {
+                if let Some(slow) = &mut self.slow {
                     slow.written += written;
-                    written >= offered || slow.written >= WRITE_BYTES_MIN
-                };
-                self.slow.take_if(enough);
+                    if written >= offered || slow.written >= WRITE_BYTES_MIN {
+                        self.slow = None;
+                    }
+                }
                 progress
             }
             Poll::Ready(Err(_)) => progress,
@@ -189,10 +198,8 @@ impl Connection {
                     until: Box::pin(sleep(wait)),
                     written: 0,
                 });
-                slow.until
-                    .as_mut()
-                    .poll(context)
-                    .map(|()| Err(io::ErrorKind::TimedOut.into()))
+                ready!(slow.until.as_mut().poll(context));
+                Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
             }
         }
     }
@@ -209,21 +216,20 @@ impl AsyncRead for Connection {
             self.reset_idle_deadline();
             return progress;
         }
-        // A client that waits for an answer or a notification is silent for a reason.
+
+        // A client that waits for a response or a notification is silent, but not idle.
         if self.permit.is_busy() {
             return Poll::Pending;
         }
-        self.idle_deadline
-            .as_mut()
-            .poll(context)
-            .map(|()| Err(io::ErrorKind::TimedOut.into()))
+        ready!(self.idle_deadline.as_mut().poll(context));
+        Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
     }
 }
 
 impl AsyncWrite for Connection {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let progress = Pin::new(&mut self.stream).poll_write(context, bytes);
-        self.sent(context, bytes.len(), progress)
+        self.track_write(context, bytes.len(), progress)
     }
 
     fn poll_write_vectored(
@@ -232,7 +238,7 @@ impl AsyncWrite for Connection {
         pieces: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let progress = Pin::new(&mut self.stream).poll_write_vectored(context, pieces);
-        self.sent(context, pieces.iter().map(|piece| piece.len()).sum(), progress)
+        self.track_write(context, pieces.iter().map(|piece| piece.len()).sum(), progress)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -248,6 +254,8 @@ impl AsyncWrite for Connection {
         let this = &mut *self;
         if let Shutdown::NotStarted(lingering) = &this.shutdown {
             ready!(Pin::new(&mut this.stream).poll_shutdown(context))?;
+
+            // A lingering connection frees its permit for a new client, unless too many linger already.
             let linger_permit = Arc::clone(lingering).try_acquire_owned().ok();
             if linger_permit.is_some() {
                 this.permit.release();
@@ -257,6 +265,7 @@ impl AsyncWrite for Connection {
                 _permit: linger_permit,
             };
         }
+
         let Shutdown::Lingering { until, .. } = &mut this.shutdown else {
             return Poll::Ready(Ok(()));
         };
@@ -311,7 +320,7 @@ pub(crate) mod tests {
     #[tokio::test]
     async fn a_write_times_out_only_if_the_client_stops_reading() {
         let (mut served, mut client) = capped(WRITE_TIMEOUT, WRITE_TIMEOUT).await;
-        let much = vec![7; 32 << 20];
+        let large_response = vec![7; 32 << 20];
         let reads = tokio::spawn(async move {
             let mut buffer = vec![0; 1 << 20];
             let mut left = 32 << 20;
@@ -320,13 +329,13 @@ pub(crate) mod tests {
             }
             client
         });
-        served.write_all(&much).await.expect("it is read");
+        served.write_all(&large_response).await.expect("it is read");
         let _client = reads.await.expect("all came");
         // Shortened only now, because a busy machine can stall a client that does read for longer than this.
         served.write_timeout = Duration::from_millis(50);
-        // The system's buffers may have grown to hold a whole answer.
+        // The system's buffers may have grown to hold a whole response.
         let error = loop {
-            if let Err(error) = served.write_all(&much).await {
+            if let Err(error) = served.write_all(&large_response).await {
                 break error;
             }
         };

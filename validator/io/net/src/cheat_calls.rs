@@ -22,7 +22,10 @@ pub(crate) fn origin(headers: &HeaderMap) -> Origin {
     let Some(value) = values.next() else {
         return Origin::Local;
     };
-    let (Ok(uri), None) = (Uri::try_from(value.as_bytes()), values.next()) else {
+    if values.next().is_some() {
+        return Origin::Website;
+    }
+    let Ok(uri) = Uri::try_from(value.as_bytes()) else {
         return Origin::Website;
     };
 
@@ -34,8 +37,8 @@ pub(crate) fn origin(headers: &HeaderMap) -> Origin {
     }
 }
 
-/// Runs work that waits on a thread of its own, so that it holds no other client's turn. `None` if the system has no
-/// thread for it.
+/// Runs blocking work on a dedicated thread, so that it does not occupy a turn that other clients need. `None` if no
+/// thread can be started, or the work panics.
 pub(crate) async fn on_own_thread<T: Send + 'static>(
     threads: &Arc<Semaphore>,
     run: impl FnOnce() -> T + Send + 'static,

@@ -43,6 +43,7 @@ struct State {
 struct Entry {
     /// The number of live [`BusyGuard`]s.
     busy_guards: usize,
+    /// Its key in [`State::idle`]. `None` while it is busy, or has been told to close.
     idle_since: Option<u64>,
     evict: Arc<Notify>,
 }
@@ -87,7 +88,9 @@ impl ConnectionLimit {
         if state.permits.len() >= self.capacity {
             return None;
         }
-        let (id, evict) = (state.next_sequence(), Arc::<Notify>::default());
+
+        let id = state.next_sequence();
+        let evict = Arc::<Notify>::default();
         state.permits.insert(
             id,
             Entry {
@@ -108,6 +111,7 @@ impl ConnectionLimit {
     /// Gets a permit, evicting idle connections if necessary. `None` if no connection is idle, or none closes in time.
     pub(crate) async fn acquire_or_evict(self: &Arc<Self>) -> Option<ConnectionPermit> {
         for _ in 0..EVICTIONS_MAX {
+            // Subscribe before trying, or a release in between would be missed.
             let released = self.released.notified();
             if let Some(permit) = self.try_acquire() {
                 return Some(permit);

@@ -1,4 +1,4 @@
-//! How the nodes of a localnet get a fork's accounts: from the localnet, which alone knows the source's URL and cache.
+//! Serves a fork's accounts to the nodes of a localnet. Only the localnet knows the source's URL, and holds the cache.
 
 use crate::{
     capped::Capped,
@@ -46,7 +46,9 @@ impl Forked {
     /// Its owner and data, unless their text is damaged.
     #[must_use]
     pub fn decode(&self) -> Option<(Pubkey, Vec<u8>)> {
-        self.owner.parse().ok().zip(BASE64_STANDARD.decode(&self.data).ok())
+        let owner = self.owner.parse().ok()?;
+        let data = BASE64_STANDARD.decode(&self.data).ok()?;
+        Some((owner, data))
     }
 }
 
@@ -83,7 +85,7 @@ pub trait Upstream: Send + Sync {
     /// If the source or the cache fails.
     fn accounts(&self, addresses: &[Pubkey]) -> Result<Vec<Lookup>, String>;
 
-    /// The same, past the cache. Without a reachable source, no account is fetched.
+    /// Like [`Self::accounts`], but bypasses the cache. Without a reachable source, no account is fetched.
     ///
     /// # Errors
     /// If the source fails.
@@ -152,7 +154,7 @@ fn reply<T: Serialize>(result: Result<T, String>) -> String {
 /// up the source's quota.
 ///
 /// # Errors
-/// If the system refuses.
+/// If the listener cannot be used, or the runtime or thread cannot be started.
 pub fn serve_upstream(listener: TcpListener, token: &str, upstream: impl Upstream + 'static) -> io::Result<()> {
     let upstream = Arc::new(upstream);
     let route = post(move |body: Bytes| async move {
@@ -161,20 +163,20 @@ pub fn serve_upstream(listener: TcpListener, token: &str, upstream: impl Upstrea
             .unwrap_or_default()
     });
     let router = Router::new().route(&format!("/{token}"), route);
+
     let runtime = tokio::runtime::Builder::new_current_thread()
         .max_blocking_threads(CONNECTIONS_MAX)
         .enable_all()
         .build()?;
     listener.set_nonblocking(true)?;
     let listener = runtime.block_on(async { tokio::net::TcpListener::from_std(listener) })?;
-    let serving = http_server::serve(
-        Capped::new(listener, CONNECTIONS_MAX, 2 * TIMEOUT, Arc::default()),
-        move |_, _| router.clone(),
-    );
+    let listener = Capped::new(listener, CONNECTIONS_MAX, 2 * TIMEOUT, Arc::default());
+    let serving = http_server::serve(listener, move |_, _| router.clone());
+
     std::thread::Builder::new()
         .name("fork".into())
-        .spawn(move || runtime.block_on(serving))
-        .map(drop)
+        .spawn(move || runtime.block_on(serving))?;
+    Ok(())
 }
 
 /// A node's connection to the localnet's [`Upstream`].

@@ -11,6 +11,7 @@ use sundog_geyser::{Guard, Peer, Server};
 use sundog_platform::cores::Cores;
 use sundog_rpc::{Budget, Purse};
 
+/// One gRPC connection, with its shares of the server's limits.
 struct Caller {
     client: Arc<Client>,
     permit: Arc<ConnectionPermit>,

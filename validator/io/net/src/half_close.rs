@@ -55,11 +55,14 @@ impl<S: AsyncRead + Unpin> AsyncRead for HalfClosable<S> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let room = buffer.remaining();
+        let capacity = buffer.remaining();
         ready!(Pin::new(&mut self.stream).poll_read(context, buffer))?;
-        if room == 0 || buffer.remaining() < room {
+        let is_end_of_input = capacity > 0 && buffer.remaining() == capacity;
+        if !is_end_of_input {
             return Poll::Ready(Ok(()));
         }
+
+        // The input has ended. Hide that while a response is being written, and `poll_flush` wakes this read again.
         self.is_input_closed = true;
         if !self.is_flushed {
             return Poll::Pending;
@@ -67,6 +70,8 @@ impl<S: AsyncRead + Unpin> AsyncRead for HalfClosable<S> {
         if !self.is_responding() {
             return Poll::Ready(Ok(()));
         }
+
+        // The client may have disconnected, so its request gets only the grace period to start or continue a response.
         let grace = self.grace;
         self.deadline
             .get_or_insert_with(|| Box::pin(sleep(grace)))

@@ -22,16 +22,16 @@ use std::{
     time::Duration,
 };
 
-/// The longest head of a request in bytes, and how much a connection buffers.
+/// The size of a connection's buffer, which also limits a request's headers.
 const BUFFER_BYTES_MAX: usize = 64 << 10;
-/// How long a request may take from the system to this process, so that one that has already arrived is still answered.
+/// How long an evicted connection is still polled, so that a request that the kernel has already received is served.
 const IN_FLIGHT_GRACE: Duration = Duration::from_millis(5);
 /// How long an evicted connection may take to finish sending a request.
-const LAST_REQUEST_WAIT: Duration = Duration::from_secs(5);
+const LAST_REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a request may go without a response after its client has stopped sending, before it is canceled.
 const HALF_CLOSE_GRACE: Duration = Duration::from_secs(2);
 
-/// Answers requests until the runtime ends. `router` makes each connection's router from its remote address and its
+/// Serves requests until the runtime ends. `router` makes each connection's router from its remote address and its
 /// permit.
 pub async fn serve(
     mut listener: Capped,
@@ -44,21 +44,30 @@ pub async fn serve(
     }
 }
 
-/// Answers the requests of one connection, which is not idle from the arrival of a request until its answer is written.
+/// Serves one connection. It counts as busy from the arrival of a request until its response is written.
 async fn serve_connection(connection: Connection, router: Router, half_close_grace: Duration) {
     let permit = connection.permit();
     let router = TowerToHyperService::new(router);
     let requests = Arc::new(());
     let connection = HalfClosable::new(connection, Arc::downgrade(&requests), half_close_grace);
+
     let service = service_fn(|request: Request<Incoming>| {
-        let busy = (permit.mark_busy(), Arc::clone(&requests));
-        let answer = router.call(request);
+        let in_flight = InFlight {
+            _busy: permit.mark_busy(),
+            _request: Arc::clone(&requests),
+        };
+        let response = router.call(request);
         async move {
-            answer
-                .await
-                .map(|response: Response| response.map(|body| GuardedBody { body, _busy: busy }))
+            response.await.map(|response: Response| {
+                response.map(|body| GuardedBody {
+                    body,
+                    _in_flight: in_flight,
+                })
+            })
         }
     });
+
+    // `Connection` enforces the timeouts.
     let mut http = http1::Builder::new();
     http.header_read_timeout(None).max_buf_size(BUFFER_BYTES_MAX);
     let mut serving = pin!(http.serve_connection(TokioIo::new(connection), service).with_upgrades());
@@ -66,17 +75,35 @@ async fn serve_connection(connection: Connection, router: Router, half_close_gra
         _ = serving.as_mut() => return,
         () = permit.evicted() => {}
     }
+
     if tokio::time::timeout(IN_FLIGHT_GRACE, serving.as_mut()).await.is_ok() {
         return;
     }
     serving.as_mut().graceful_shutdown();
-    while tokio::time::timeout(LAST_REQUEST_WAIT, serving.as_mut()).await.is_err() && permit.is_busy() {}
+
+    // Wait as long as a request is being served, but not for a client that is slow to send one.
+    loop {
+        let is_closed = tokio::time::timeout(LAST_REQUEST_TIMEOUT, serving.as_mut())
+            .await
+            .is_ok();
+        if is_closed || !permit.is_busy() {
+            return;
+        }
+    }
 }
 
-/// The body of an answer, which keeps its connection from counting as idle.
+/// Marks a request as in flight until it is dropped.
+struct InFlight {
+    /// Protects the connection from eviction.
+    _busy: BusyGuard,
+    /// Tells [`HalfClosable`] that a response is outstanding.
+    _request: Arc<()>,
+}
+
+/// A response body that keeps its request in flight until it has been sent.
 struct GuardedBody<B> {
     body: B,
-    _busy: (BusyGuard, Arc<()>),
+    _in_flight: InFlight,
 }
 
 impl<B: Body<Data = Bytes> + Unpin> Body for GuardedBody<B> {
@@ -110,7 +137,7 @@ mod tests {
         sync::{Semaphore, mpsc, oneshot},
     };
 
-    /// A server with this capacity: `/` answers at once, `/slow` once there is a permit.
+    /// A server with this capacity: `/` responds at once, `/slow` once there is a permit.
     struct Server {
         address: SocketAddr,
         permits: Arc<Semaphore>,
@@ -121,7 +148,8 @@ mod tests {
         async fn start(capacity: usize) -> Self {
             let listener = TcpListener::bind(("127.0.0.1", 0)).await.expect("a free port");
             let address = listener.local_addr().expect("bound");
-            let (traffic, permits) = (Arc::<Traffic>::default(), Arc::new(Semaphore::new(0)));
+            let traffic = Arc::<Traffic>::default();
+            let permits = Arc::new(Semaphore::new(0));
             let capped = Capped::new(listener, capacity, Duration::from_secs(60), Arc::clone(&traffic));
             let waits = Arc::clone(&permits);
             let slow = move || async move {
@@ -144,13 +172,13 @@ mod tests {
         }
     }
 
-    async fn ask(stream: &mut TcpStream, path: &str) {
+    async fn send_get(stream: &mut TcpStream, path: &str) {
         let request = format!("GET {path} HTTP/1.1\r\nhost: localhost\r\n\r\n");
         stream.write_all(request.as_bytes()).await.expect("asked");
     }
 
-    /// The status and the last word of an answer.
-    async fn answer(stream: &mut TcpStream) -> (u16, String) {
+    /// The status and the last word of a response.
+    async fn read_response(stream: &mut TcpStream) -> (u16, String) {
         let mut text = String::new();
         while !text.ends_with("hello") && !text.ends_with("done") && !text.ends_with("close\r\n\r\n") {
             let mut buffer = [0; 1_024];
@@ -179,24 +207,24 @@ mod tests {
         let mut clients = Vec::new();
         for idle_client in &mut idle_clients[..2] {
             let mut client = server.connect().await;
-            ask(&mut client, "/").await;
-            assert_eq!(answer(&mut client).await, (200, "hello".into()));
+            send_get(&mut client, "/").await;
+            assert_eq!(read_response(&mut client).await, (200, "hello".into()));
             assert_eq!(
                 idle_client.read(&mut [0; 1]).await.expect("no reset"),
                 0,
                 "the oldest one has gone"
             );
-            ask(&mut client, "/").await;
+            send_get(&mut client, "/").await;
             assert_eq!(
-                answer(&mut client).await,
+                read_response(&mut client).await,
                 (200, "hello".into()),
                 "the connection is kept"
             );
             clients.push(client);
         }
-        ask(&mut idle_clients[2], "/").await;
+        send_get(&mut idle_clients[2], "/").await;
         assert_eq!(
-            answer(&mut idle_clients[2]).await,
+            read_response(&mut idle_clients[2]).await,
             (200, "hello".into()),
             "the youngest is still there"
         );
@@ -208,13 +236,13 @@ mod tests {
         let server = Server::start(2).await;
         let mut busy = [server.connect().await, server.connect().await];
         for client in &mut busy {
-            ask(client, "/slow").await;
+            send_get(client, "/slow").await;
         }
         // Once both are being served, a third gets no permit.
         let mut refused = loop {
             let mut third = server.connect().await;
-            ask(&mut third, "/").await;
-            match answer(&mut third).await {
+            send_get(&mut third, "/").await;
+            match read_response(&mut third).await {
                 (429, _) => break third,
                 (status, _) => assert_eq!(status, 200),
             }
@@ -223,7 +251,7 @@ mod tests {
         assert!(server.traffic.refused(Refused::Connection) > 0);
         server.permits.add_permits(2);
         for client in &mut busy {
-            assert_eq!(answer(client).await, (200, "done".into()));
+            assert_eq!(read_response(client).await, (200, "done".into()));
         }
     }
 
@@ -242,7 +270,7 @@ mod tests {
             Router::new().route("/", get(handler)),
             grace,
         ));
-        ask(&mut client, "/").await;
+        send_get(&mut client, "/").await;
         (client, handlers.recv().await.expect("the handler starts"), listener)
     }
 

@@ -1,4 +1,4 @@
-//! What connections need of a node: somewhere to put what they receive, and the stake of their peers.
+//! The node as its connections see it: a destination for what they receive, and a lookup of their peers' stake.
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -13,7 +13,9 @@ pub trait Inbox: Send + Sync {
 
     /// Takes shreds of a staked peer that arrived together. It may hash them on the calling thread.
     fn shreds(&self, from: Pubkey, shreds: Vec<Bytes>) {
-        shreds.into_iter().for_each(|bytes| self.shred(from, bytes));
+        for bytes in shreds {
+            self.shred(from, bytes);
+        }
     }
 
     /// An Alpenglow vote or certificate from an authenticated peer. By default it is dropped.
@@ -22,7 +24,7 @@ pub trait Inbox: Send + Sync {
     /// Takes transactions, or drops them if too many wait.
     fn transactions(&self, source: Source, packets: Vec<Bytes>);
 
-    /// The time from one transaction that clients may send to the next, all clients together.
+    /// The minimum time per transaction, for all clients together. Its inverse is the rate at which the TPU reads them.
     fn client_interval(&self) -> std::time::Duration;
 
     /// Takes what bulk sync received, in the order of the calls, once there is room. False if the node has ended.

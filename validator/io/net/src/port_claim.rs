@@ -1,12 +1,11 @@
 //! Ports that stay reserved for a node while it is down.
 //!
-//! For a socket bound to port 0, the system chooses a port from the range that outgoing sockets get theirs from. A node
-//! that gives such a port up for a moment, as it does when it restarts, may find it taken. Ports below that range are
-//! used only by programs that ask for them by number. So they are chosen there, and a claim keeps other claims away
-//! from them:
+//! A socket bound to port 0 gets an ephemeral port, as outgoing sockets do. A node that releases such a port while it
+//! restarts may find it taken. Ports below the ephemeral range go only to programs that ask for them by number, so a
+//! claim takes a block of those, and keeps other claims out of it:
 //!
 //! ```text
-//!   10000                                              32768: the system gives away what is above
+//!   10000                                              32768: the ephemeral range starts
 //!     | 12 ports | 12 ports | 12 ports | …               |
 //!                 ^         ^ the last is bound for as long as the claim is held
 //!                 +-- a node's
@@ -23,19 +22,19 @@ use std::{
 pub const PORTS: u16 = 12;
 /// Each claim has a block of this many ports, of which the last stays bound.
 const BLOCK_PORTS: u16 = PORTS + 1;
-/// Lower ports are left to programs that use theirs by convention, this one among them.
-const LOWEST: u16 = 10_000;
-/// Where the range of outgoing sockets begins on Linux, unless the machine is configured otherwise.
-const OUTGOING: u16 = 32_768;
+/// Lower ports are left to programs that have well-known ports, including Sundog's own defaults.
+const LOWEST_PORT: u16 = 10_000;
+/// Where the ephemeral range starts on Linux, unless the machine is configured otherwise.
+const EPHEMERAL_START: u16 = 32_768;
 /// The range that the machine is configured with: two numbers, first and last.
-const OUTGOING_FILE: &str = "/proc/sys/net/ipv4/ip_local_port_range";
+const EPHEMERAL_RANGE_FILE: &str = "/proc/sys/net/ipv4/ip_local_port_range";
 
 /// Ports on loopback that no outgoing socket gets, and that no other claim contains while this one is held.
 #[derive(Debug)]
 pub struct PortClaim {
     first: u16,
     /// Stays bound, so that another claim of this block fails, in whichever process.
-    _held: UdpSocket,
+    _guard_socket: UdpSocket,
 }
 
 impl PortClaim {
@@ -52,8 +51,8 @@ impl PortClaim {
     /// # Errors
     /// If there are not so many.
     pub fn take_row(start: u16, claims: usize) -> anyhow::Result<Vec<Self>> {
-        let file = std::fs::read_to_string(OUTGOING_FILE).unwrap_or_default();
-        Self::within(LOWEST..outgoing(&file), start, claims)
+        let file = std::fs::read_to_string(EPHEMERAL_RANGE_FILE).unwrap_or_default();
+        Self::within(LOWEST_PORT..ephemeral_start(&file), start, claims)
     }
 
     /// The port at an index in the claim.
@@ -89,20 +88,24 @@ impl PortClaim {
 
     fn claim_block(first: u16) -> std::io::Result<Self> {
         // The port that stays bound comes first: from then on, no other claim tries the rest of the block.
-        let held = UdpSocket::bind((Ipv4Addr::LOCALHOST, first + PORTS))?;
+        let guard_socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, first + PORTS))?;
         for port in first..first + PORTS {
             UdpSocket::bind((Ipv4Addr::LOCALHOST, port))?;
             bind_exclusively((Ipv4Addr::LOCALHOST, port).into())?;
         }
-        Ok(Self { first, _held: held })
+        Ok(Self {
+            first,
+            _guard_socket: guard_socket,
+        })
     }
 }
 
-/// Where the range of outgoing sockets begins. On a machine where that range covers nearly every port, no port is safe,
-/// and the usual ones are as good as any.
-fn outgoing(file: &str) -> u16 {
+/// Parses the start of the ephemeral range. If that range covers nearly every port, no port is safe, and the default is
+/// as good as any.
+fn ephemeral_start(file: &str) -> u16 {
     let low = file.split_whitespace().next().and_then(|low| low.parse().ok());
-    low.filter(|low| *low >= LOWEST + 100 * BLOCK_PORTS).unwrap_or(OUTGOING)
+    low.filter(|low| *low >= LOWEST_PORT + 100 * BLOCK_PORTS)
+        .unwrap_or(EPHEMERAL_START)
 }
 
 #[cfg(test)]
@@ -115,23 +118,23 @@ mod tests {
     }
 
     /// One claim within a range.
-    fn within(range: Range<u16>, chance: u16) -> anyhow::Result<PortClaim> {
-        PortClaim::within(range, chance, 1).map(|mut row| row.remove(0))
+    fn within(range: Range<u16>, start: u16) -> anyhow::Result<PortClaim> {
+        PortClaim::within(range, start, 1).map(|mut row| row.remove(0))
     }
 
-    /// A free block, which only the test of this number claims.
+    /// A free block in a range of this test's own, so that parallel tests do not collide.
     fn free_block(test: u16) -> Range<u16> {
-        let from = LOWEST - 1_500 * (test + 1);
+        let from = LOWEST_PORT - 1_500 * (test + 1);
         let first = within(from..from + 1_000, rand::random()).expect("free ports").port(0);
         first..first + BLOCK_PORTS
     }
 
     #[test]
     fn claims_are_below_the_ports_of_outgoing_sockets_and_share_none() {
-        let below = outgoing(&std::fs::read_to_string(OUTGOING_FILE).unwrap_or_default());
+        let below = ephemeral_start(&std::fs::read_to_string(EPHEMERAL_RANGE_FILE).unwrap_or_default());
         let claims: Vec<PortClaim> = (0..20).map(|_| PortClaim::take(7).expect("free ports")).collect();
         let all: Vec<u16> = claims.iter().flat_map(ports).collect();
-        assert!(all.iter().all(|port| (LOWEST..below).contains(port)), "{all:?}");
+        assert!(all.iter().all(|port| (LOWEST_PORT..below).contains(port)), "{all:?}");
         assert_eq!(all.iter().collect::<BTreeSet<_>>().len(), 20 * usize::from(PORTS));
         for port in all {
             UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).expect("its owner may bind it");
@@ -186,8 +189,8 @@ mod tests {
     fn a_failed_claim_names_the_port_range() {
         let range = free_block(3);
         let _taken = UdpSocket::bind((Ipv4Addr::LOCALHOST, range.start + 3)).expect("a free port");
-        for chance in [0, 1, u16::MAX] {
-            let error = within(range.clone(), chance).expect_err("one is taken").to_string();
+        for start in [0, 1, u16::MAX] {
+            let error = within(range.clone(), start).expect_err("one is taken").to_string();
             let named = [range.start, range.end]
                 .iter()
                 .all(|port| error.contains(&port.to_string()));
@@ -198,10 +201,10 @@ mod tests {
 
     #[test]
     fn the_ephemeral_port_range_comes_from_the_os_or_a_default() {
-        assert_eq!(outgoing("40000\t60999\n"), 40_000);
-        assert_eq!(outgoing("15000 60999"), 15_000);
+        assert_eq!(ephemeral_start("40000\t60999\n"), 40_000);
+        assert_eq!(ephemeral_start("15000 60999"), 15_000);
         for unusable in ["", "x y", "1024 65535", "70000 80000"] {
-            assert_eq!(outgoing(unusable), OUTGOING, "{unusable:?}");
+            assert_eq!(ephemeral_start(unusable), EPHEMERAL_START, "{unusable:?}");
         }
     }
 }

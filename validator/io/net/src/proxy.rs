@@ -24,7 +24,7 @@ pub(crate) fn for_url(url: &str) -> Option<Proxy> {
     let proxy = Proxy::try_from_env()?;
     let uri: Uri = url.parse().ok()?;
     let is_direct = proxy.is_no_proxy(&uri) || uri.host().is_some_and(is_this_machine);
-    (!is_direct).then_some(proxy)
+    if is_direct { None } else { Some(proxy) }
 }
 
 fn is_this_machine(host: &str) -> bool {

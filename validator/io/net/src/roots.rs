@@ -1,4 +1,4 @@
-//! Fetches the roots that a node serves. Each answer has a limit in time and in bytes.
+//! Downloads the rooted snapshots that a node serves. Each response has a timeout and a size limit.
 
 use crate::client::Client;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
@@ -21,10 +21,10 @@ pub struct Roots {
 }
 
 impl Roots {
-    /// That of the node that serves JSON-RPC at a URL.
+    /// A client of the node that serves JSON-RPC at a URL.
     #[must_use]
     pub fn new(url: &str) -> Self {
-        // A peer must not be able to send this node elsewhere.
+        // An untrusted peer must not be able to redirect our requests to another server.
         let config = crate::proxy::agent_config(url)
             .max_redirects(0)
             .timeout_connect(Some(CONNECT_TIMEOUT))
@@ -35,17 +35,17 @@ impl Roots {
         }
     }
 
-    /// Their slots.
+    /// The slots of the roots that the node serves.
     pub fn slots(&self) -> Result<Vec<Slot>, ureq::Error> {
         Ok(serde_json::from_slice(&self.get("", LIST_BYTES_MAX)?)?)
     }
 
-    /// The offer for one, of at most so many bytes.
+    /// The offer for a root, of at most `limit` bytes.
     pub fn offer(&self, slot: Slot, limit: u64) -> Result<Vec<u8>, ureq::Error> {
         self.get(&format!("/{slot}"), limit)
     }
 
-    /// One of its parts, compressed.
+    /// One part of a root's snapshot, compressed.
     pub fn part(&self, slot: Slot, index: usize) -> Result<Vec<u8>, ureq::Error> {
         self.get(&format!("/{slot}/{index}"), PART_BYTES_MAX as u64)
     }

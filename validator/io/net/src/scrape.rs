@@ -1,4 +1,4 @@
-//! Reads a node's metrics page.
+//! Parses the text of a node's metrics endpoint.
 
 use sundog_types::stages::{Counts, Stage};
 
@@ -16,29 +16,34 @@ pub fn value(page: &str, name: &str) -> Option<u64> {
 #[must_use]
 pub fn number<T: std::str::FromStr>(page: &str, name: &str) -> Option<T> {
     page.lines().find_map(|line| {
-        let (written, value) = line.strip_prefix(PREFIX)?.strip_prefix('_')?.split_once(' ')?;
-        let written = written.strip_suffix("{}").unwrap_or(written);
-        (written.strip_suffix("_total").unwrap_or(written) == name).then(|| value.parse().ok())?
+        let (series, value) = line.strip_prefix(PREFIX)?.strip_prefix('_')?.split_once(' ')?;
+        let series = series.strip_suffix("{}").unwrap_or(series);
+        let series = series.strip_suffix("_total").unwrap_or(series);
+        if series != name {
+            return None;
+        }
+        value.parse().ok()
     })
 }
 
 /// Adds up a counter's values on a node's page: all, or those with this value of any label. `None` if it is not there.
 #[must_use]
 pub fn count(page: &str, name: &str, label: Option<&str>) -> Option<u64> {
-    let (start, label) = (
-        format!("{PREFIX}_{name}_total"),
-        label.map(|label| format!("=\"{label}\"")).unwrap_or_default(),
-    );
-    let values = page
-        .lines()
-        .filter_map(|line| line.strip_prefix(&start))
-        .filter(|rest| rest.contains(&label));
+    let series = format!("{PREFIX}_{name}_total");
+
     // OpenMetrics declares a counter without its suffix, and the Prometheus text format with it.
-    (page.contains(&format!("# TYPE {PREFIX}_{name} ")) || page.contains(&format!("# TYPE {start} "))).then(|| {
-        values
-            .filter_map(|rest| rest.rsplit_once(' ')?.1.parse::<u64>().ok())
-            .sum()
-    })
+    let is_declared = page.contains(&format!("# TYPE {PREFIX}_{name} ")) || page.contains(&format!("# TYPE {series} "));
+    if !is_declared {
+        return None;
+    }
+
+    // Without a label, the pattern is empty and matches every line.
+    let label_pattern = label.map(|label| format!("=\"{label}\"")).unwrap_or_default();
+    let samples = page
+        .lines()
+        .filter_map(|line| line.strip_prefix(&series))
+        .filter(|rest| rest.contains(&label_pattern));
+    Some(samples.filter_map(sample_value).sum())
 }
 
 /// A gauge's values on a node's page, each with the value of its only label.
@@ -60,18 +65,25 @@ pub const STAGES: &str = "transaction_stage_seconds";
 /// Finds the histogram of a stage on a node's page. All zero if it is not there.
 #[must_use]
 pub fn stage_counts(page: &str, stage: Stage) -> Counts {
-    let (name, label) = (
-        format!("{PREFIX}_{STAGES}_bucket"),
-        format!("stage=\"{}\"", stage.name()),
-    );
+    let series = format!("{PREFIX}_{STAGES}_bucket");
+    let label = format!("stage=\"{}\"", stage.name());
     let lines = page
         .lines()
-        .filter(|line| line.starts_with(&name) && line.contains(&label));
-    // On the page, each bucket includes those before it.
-    let mut sums = lines.filter_map(|line| line.rsplit_once(' ')?.1.parse::<u64>().ok());
-    let mut below = 0;
+        .filter(|line| line.starts_with(&series) && line.contains(&label));
+
+    // Prometheus buckets are cumulative, so each count is the difference from the previous bucket.
+    let mut totals = lines.filter_map(sample_value);
+    let mut previous_total = 0;
     std::array::from_fn(|_| {
-        sums.next()
-            .map_or(0, |sum| sum.saturating_sub(std::mem::replace(&mut below, sum)))
+        let Some(total) = totals.next() else { return 0 };
+        let count = total.saturating_sub(previous_total);
+        previous_total = total;
+        count
     })
+}
+
+/// The integer at the end of a sample's line.
+fn sample_value(line: &str) -> Option<u64> {
+    let (_, value) = line.rsplit_once(' ')?;
+    value.parse().ok()
 }

@@ -17,7 +17,7 @@ const BUFFER_SYSCTL: &str = if cfg!(target_os = "macos") {
 } else {
     "net.core.rmem_max"
 };
-/// How many UDP ports offered by the system are tried for TCP, too.
+/// How many ephemeral UDP ports are tried, in search of one whose number is also free for TCP.
 const PORT_ATTEMPTS_MAX: usize = 64;
 /// How long a local server may take to accept a connection, when a port is checked.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(200);
@@ -100,37 +100,48 @@ impl Sockets {
         // Fixed ports come first, so that no other socket takes one of them.
         let mut errors = Vec::new();
         for service in &mut services {
-            if let Some(port) = service.port.filter(|port| *port != 0) {
-                errors.extend(service.bind(ip, port).err());
+            if let Some(port) = service.port
+                && port != 0
+                && let Err(error) = service.bind(ip, port)
+            {
+                errors.push(error);
             }
         }
         report_together(errors)?;
 
-        for (service, usual) in services.iter_mut().zip(Service::all(preferred)) {
-            if let (None, Some(port), None) = (service.port, usual.port, &placement.port_range) {
-                service.busy = service.bind(ip, port).is_err().then_some(port);
+        // Preferred ports come next, unless a port range overrides them. A busy one is not an error.
+        if placement.port_range.is_none() {
+            for (service, preferred) in services.iter_mut().zip(Service::all(preferred)) {
+                if service.port.is_none()
+                    && let Some(port) = preferred.port
+                    && service.bind(ip, port).is_err()
+                {
+                    service.busy_port = Some(port);
+                }
             }
         }
 
+        // The remaining services take any free port. Only gRPC is optional: it stays off without a port setting.
         let [required @ .., grpc] = &mut services;
-        let grpc = grpc.port.is_some().then_some(grpc);
-        for service in required
-            .iter_mut()
-            .chain(grpc)
-            .filter(|service| service.udp.is_none() && service.tcp.is_none())
-        {
+        let grpc = if grpc.port.is_some() { Some(grpc) } else { None };
+        for service in required.iter_mut().chain(grpc) {
+            if service.is_bound() {
+                continue;
+            }
+
             let port = match placement.port_range.as_ref().or(placement.fallback_range.as_ref()) {
                 Some(range) if service.port.is_none() => service.bind_within(ip, range)?,
                 _ => service.bind(ip, 0)?,
             };
-            if let Some(busy) = service.busy {
+            if let Some(busy) = service.busy_port {
                 tracing::warn!("port {busy} is taken, so --{} is {port}", service.key);
             }
         }
-        Ok(Self::of(services).expect("every required service is bound"))
+
+        Ok(Self::from_services(services).expect("every required service is bound"))
     }
 
-    fn of(services: [Service; 12]) -> Option<Self> {
+    fn from_services(services: [Service; 12]) -> Option<Self> {
         let [
             gossip,
             serve_repair,
@@ -166,7 +177,7 @@ impl Sockets {
     /// The addresses that they are bound to.
     ///
     /// # Errors
-    /// If the system does not say.
+    /// If the OS cannot report a socket's address.
     pub fn bound(&self) -> std::io::Result<Bound> {
         Ok(Bound {
             gossip: self.gossip.local_addr()?,
@@ -194,13 +205,15 @@ enum Transport {
 
 /// One port setting, with its sockets once they are bound.
 struct Service {
+    /// The name of its command-line flag.
     key: &'static str,
     transport: Transport,
+    /// The configured port. 0 asks the OS for any free one.
     port: Option<u16>,
     /// Its address, if that is not the node's.
     own_address: Option<IpAddr>,
     /// The preferred port, if it was taken.
-    busy: Option<u16>,
+    busy_port: Option<u16>,
     udp: Option<UdpSocket>,
     tcp: Option<TcpListener>,
 }
@@ -226,10 +239,14 @@ impl Service {
             transport,
             port,
             own_address: None,
-            busy: None,
+            busy_port: None,
             udp: None,
             tcp: None,
         })
+    }
+
+    const fn is_bound(&self) -> bool {
+        self.udp.is_some() || self.tcp.is_some()
     }
 
     /// Binding is the only test for a free port that cannot race with another node in the same range.
@@ -252,10 +269,10 @@ impl Service {
     fn bind(&mut self, ip: IpAddr, port: u16) -> anyhow::Result<u16> {
         let at = SocketAddr::new(self.own_address.unwrap_or(ip), port);
         let bound = match self.transport {
-            Transport::Udp => self.udp.insert(udp(at, self.key)?).local_addr(),
-            Transport::Tcp => self.tcp.insert(tcp(at, self.key)?).local_addr(),
+            Transport::Udp => self.udp.insert(bind_udp(at, self.key)?).local_addr(),
+            Transport::Tcp => self.tcp.insert(bind_tcp(at, self.key)?).local_addr(),
             Transport::Both => {
-                let (socket, listener) = udp_and_tcp(at, self.key)?;
+                let (socket, listener) = bind_udp_and_tcp(at, self.key)?;
                 self.tcp = Some(listener);
                 self.udp.insert(socket).local_addr()
             }
@@ -264,14 +281,16 @@ impl Service {
     }
 }
 
-/// A failure to bind that another port may cure.
+/// A failure to bind that would not happen on another port.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct PortTaken(String);
 
+/// Combines the errors into one, so that the user can fix all ports at once.
 fn report_together(mut errors: Vec<anyhow::Error>) -> anyhow::Result<()> {
     // A wrong address gives every port the same error.
     errors.dedup_by_key(|error| error.to_string());
+
     if errors.len() > 1 {
         let lines: Vec<String> = errors.iter().map(|error| format!("{error:#}")).collect();
         if errors.iter().any(anyhow::Error::is::<PortTaken>) {
@@ -279,12 +298,17 @@ fn report_together(mut errors: Vec<anyhow::Error>) -> anyhow::Result<()> {
         }
         bail!(lines.join("\n"));
     }
-    errors.pop().map_or(Ok(()), Err)
+
+    match errors.pop() {
+        Some(error) => Err(error),
+        None => Ok(()),
+    }
 }
 
-/// What the system's refusal to bind means, and what to do.
-fn refused(error: std::io::Error, at: SocketAddr, key: &str) -> anyhow::Error {
-    let (ip, port) = (at.ip(), at.port());
+/// Adds the likely cause and the remedy to the OS's error.
+fn explain_bind_error(error: std::io::Error, at: SocketAddr, key: &str) -> anyhow::Error {
+    let ip = at.ip();
+    let port = at.port();
     if error.kind() == std::io::ErrorKind::AddrNotAvailable {
         let message = format!("{ip} is not an address of this machine; set --bind-address to a local address");
         return anyhow::Error::new(error).context(message);
@@ -307,8 +331,8 @@ pub fn enlarge_buffers(socket: &UdpSocket) -> std::io::Result<usize> {
     socket.recv_buffer_size()
 }
 
-fn udp(at: SocketAddr, key: &str) -> anyhow::Result<UdpSocket> {
-    let socket = UdpSocket::bind(at).map_err(|error| refused(error, at, key))?;
+fn bind_udp(at: SocketAddr, key: &str) -> anyhow::Result<UdpSocket> {
+    let socket = UdpSocket::bind(at).map_err(|error| explain_bind_error(error, at, key))?;
     let bytes = enlarge_buffers(&socket)?;
     if bytes < BUFFER_BYTES {
         static LOGGED: Once = Once::new();
@@ -324,8 +348,8 @@ fn udp(at: SocketAddr, key: &str) -> anyhow::Result<UdpSocket> {
     Ok(socket)
 }
 
-fn tcp(at: SocketAddr, key: &str) -> anyhow::Result<TcpListener> {
-    let listener = bind_exclusively(at).map_err(|error| refused(error, at, key))?;
+fn bind_tcp(at: SocketAddr, key: &str) -> anyhow::Result<TcpListener> {
+    let listener = bind_exclusively(at).map_err(|error| explain_bind_error(error, at, key))?;
     listener.set_nonblocking(true)?;
     Ok(listener)
 }
@@ -354,13 +378,15 @@ fn is_served(mut at: SocketAddr) -> bool {
 }
 
 /// A UDP socket and a TCP listener with the same port number.
-fn udp_and_tcp(at: SocketAddr, key: &str) -> anyhow::Result<(UdpSocket, TcpListener)> {
+fn bind_udp_and_tcp(at: SocketAddr, key: &str) -> anyhow::Result<(UdpSocket, TcpListener)> {
     if at.port() != 0 {
-        return Ok((udp(at, key)?, tcp(at, key)?));
+        return Ok((bind_udp(at, key)?, bind_tcp(at, key)?));
     }
+
+    // The OS picks a free port for one protocol at a time, so the TCP port of that number may be taken.
     for _ in 0..PORT_ATTEMPTS_MAX {
-        let chosen = udp(at, key)?;
-        if let Ok(listener) = tcp(chosen.local_addr()?, key) {
+        let chosen = bind_udp(at, key)?;
+        if let Ok(listener) = bind_tcp(chosen.local_addr()?, key) {
             return Ok((chosen, listener));
         }
     }
@@ -412,7 +438,7 @@ mod tests {
 
     #[test]
     fn a_tcp_port_that_is_taken_is_named() {
-        let (udp, tcp) = udp_and_tcp((IP, 0).into(), "serve-repair-port").expect("a free port");
+        let (udp, tcp) = bind_udp_and_tcp((IP, 0).into(), "serve-repair-port").expect("a free port");
         let port = tcp.local_addr().expect("bound").port();
         drop(udp);
         let ports = Ports {

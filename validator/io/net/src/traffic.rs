@@ -1,4 +1,4 @@
-//! What the sockets count: messages and bytes by protocol, transport and direction.
+//! The sockets' counters: messages and bytes by protocol, transport and direction.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use sundog_faults::Flow;
@@ -18,13 +18,13 @@ sundog_types::reasons! {
         TurbineUdpIn = "turbine udp in",
         /// Shreds sent over UDP.
         TurbineUdpOut = "turbine udp out",
-        /// Repair datagrams received, answers to this node's requests.
+        /// Repair datagrams received, in response to this node's requests.
         RepairUdpIn = "repair udp in",
         /// Repair requests sent.
         RepairUdpOut = "repair udp out",
         /// Repair requests received.
         ServeRepairUdpIn = "serve_repair udp in",
-        /// Answers to repair requests sent.
+        /// Repair responses sent.
         ServeRepairUdpOut = "serve_repair udp out",
         /// Transactions received over UDP.
         TpuUdpIn = "tpu udp in",
@@ -81,7 +81,7 @@ impl TrafficKind {
 }
 
 sundog_types::reasons! {
-    /// Why something from outside was refused.
+    /// Why an incoming connection or message was refused.
     pub enum Refused {
         /// A connection beyond the capacity of its server.
         Connection = "connection",
@@ -99,7 +99,7 @@ sundog_types::reasons! {
         DatagramRate = "datagram_rate",
         /// A UDP datagram beyond the rate of its address.
         UdpRate = "udp_rate",
-        /// A transaction by RPC, because as many have been taken as can land in time.
+        /// A transaction sent over RPC, because the node already holds as many as can land in time.
         Submission = "submission",
         /// A transaction or bundle on the TPU, because a fork could not fetch its accounts.
         NotFetched = "not_fetched",
@@ -137,7 +137,7 @@ sundog_types::reasons! {
         Silence = "silence",
         /// It was evicted for another connection, or was unused for a while.
         Pruned = "pruned",
-        /// Another identity answered.
+        /// The peer presented an unexpected identity.
         Identity = "identity",
     }
 }
@@ -189,7 +189,7 @@ impl Traffic {
         (load(&self.messages), load(&self.bytes))
     }
 
-    /// Counts something from outside that was refused.
+    /// Counts an incoming connection or message that was refused.
     pub fn refuse(&self, why: Refused) {
         self.refused[why as usize].fetch_add(1, Ordering::Relaxed);
     }

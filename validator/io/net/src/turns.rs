@@ -2,8 +2,8 @@
 //! first.
 //!
 //! Calls read disks and execute programs. Clients take turns of a few milliseconds, ordered by fair queuing: each
-//! client has a clock that advances by the time that it used, and the client whose clock is furthest behind goes next.
-//! The clock of a client that was idle is first set to the time of the others.
+//! client has a virtual clock that advances by the time that it used, and the client whose clock is furthest behind
+//! goes next. An idle client's clock first catches up with the queue's, so that it cannot save up time.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -26,14 +26,14 @@ const ADDRESSES_MAX: usize = 1_024;
 /// A client: an address, or a single connection if it comes from this machine.
 #[derive(Debug)]
 pub(crate) struct Client {
-    /// What its answers take from the budget.
+    /// The memory of its responses, which counts toward the budget.
     pub purse: Arc<Purse>,
-    /// Its clock, in microseconds.
+    /// Its virtual clock, in microseconds.
     clock: AtomicU64,
 }
 
 impl Client {
-    /// A client that has not asked for anything yet.
+    /// A client that has not used any time yet.
     pub(crate) fn new(budget: &Arc<Budget>) -> Arc<Self> {
         Arc::new(Self {
             purse: Purse::new(budget),
@@ -60,13 +60,16 @@ impl Clients {
     /// The client that a new connection belongs to.
     pub(crate) fn at(&self, from: SocketAddr) -> Arc<Client> {
         let address = from.ip().to_canonical();
+        // All local programs share this address, so each connection is a client of its own.
         if address.is_loopback() {
             return Client::new(&self.budget);
         }
+
         let mut addresses = lock(&self.addresses);
         if let Some(client) = addresses.get(&address).and_then(Weak::upgrade) {
             return client;
         }
+
         if addresses.len() >= ADDRESSES_MAX {
             addresses.retain(|_, client| client.strong_count() > 0);
         }
@@ -76,13 +79,19 @@ impl Clients {
     }
 }
 
-/// A position in a [`FairQueue`]: the client's clock, and then the order of arrival.
-pub(crate) type Ticket = (u64, u64);
+/// A position in a [`FairQueue`]. The order of the fields is the order of service.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Ticket {
+    /// The client's virtual clock when it entered, in microseconds.
+    clock: u64,
+    /// Breaks ties by order of arrival.
+    arrival: u64,
+}
 
 /// Requests that wait for one of a few turns.
 #[derive(Debug)]
 pub(crate) struct FairQueue<T> {
-    free: usize,
+    free_turns: usize,
     /// The clock that a client has if it has used no more than its share, in microseconds.
     clock: u64,
     waiting: BTreeMap<Ticket, (Arc<Client>, T)>,
@@ -92,7 +101,7 @@ pub(crate) struct FairQueue<T> {
 impl<T> FairQueue<T> {
     pub(crate) fn new(at_once: usize) -> Self {
         Self {
-            free: at_once,
+            free_turns: at_once,
             clock: 0,
             waiting: BTreeMap::new(),
             arrivals: 0,
@@ -101,17 +110,22 @@ impl<T> FairQueue<T> {
 
     /// Returns the request if its turn starts now. Otherwise queues it.
     pub(crate) fn enter(&mut self, client: &Arc<Client>, request: T) -> Result<T, Ticket> {
-        let at = client.clock.load(Ordering::Relaxed).max(self.clock);
+        let clock = client.clock.load(Ordering::Relaxed).max(self.clock);
         // The turn is charged in advance, so that a client that asks for many at once does not get them all before the
         // others.
-        client.clock.store(at + micros(TURN), Ordering::Relaxed);
-        if self.free > 0 {
-            self.free -= 1;
-            self.clock = at;
+        client.clock.store(clock + micros(TURN), Ordering::Relaxed);
+
+        if self.free_turns > 0 {
+            self.free_turns -= 1;
+            self.clock = clock;
             return Ok(request);
         }
+
         self.arrivals += 1;
-        let ticket = (at, self.arrivals);
+        let ticket = Ticket {
+            clock,
+            arrival: self.arrivals,
+        };
         self.waiting.insert(ticket, (Arc::clone(client), request));
         Err(ticket)
     }
@@ -129,6 +143,7 @@ impl<T> FairQueue<T> {
         client
             .clock
             .store(clock.saturating_sub(micros(TURN)), Ordering::Relaxed);
+
         // Waiting earns a share of the time. Otherwise a steady flow of new clients would starve one that is ahead.
         if !self.waiting.is_empty() {
             self.clock += micros(used).div_ceil(self.waiting.len() as u64 + 1);
@@ -137,16 +152,16 @@ impl<T> FairQueue<T> {
 
     /// Ends a turn, and returns the request that gets it next.
     pub(crate) fn hand_over(&mut self) -> Option<(Arc<Client>, T)> {
-        let Some(((clock, _), next)) = self.waiting.pop_first() else {
-            self.free += 1;
+        let Some((ticket, next)) = self.waiting.pop_first() else {
+            self.free_turns += 1;
             return None;
         };
-        self.clock = self.clock.max(clock);
+        self.clock = self.clock.max(ticket.clock);
         Some(next)
     }
 }
 
-/// Gives turns to clients.
+/// Grants turns to async tasks, in the order of a [`FairQueue`].
 #[derive(Debug)]
 pub(crate) struct Turns(Mutex<FairQueue<oneshot::Sender<Turn>>>);
 
@@ -175,23 +190,23 @@ impl Turns {
 
     /// Waits for a turn of this client.
     pub(crate) async fn take(self: &Arc<Self>, client: &Arc<Client>) -> Turn {
-        let (give, given) = oneshot::channel();
-        if lock(&self.0).enter(client, give).is_ok() {
+        let (sender, receiver) = oneshot::channel();
+        if lock(&self.0).enter(client, sender).is_ok() {
             return self.turn(Arc::clone(client));
         }
-        given.await.expect("whoever has a turn passes it on")
+        receiver.await.expect("whoever has a turn passes it on")
     }
 
     /// Passes a turn that ended on to the next client.
     fn hand_over(self: &Arc<Self>) {
         loop {
-            let Some((client, give)) = lock(&self.0).hand_over() else {
+            let Some((client, sender)) = lock(&self.0).hand_over() else {
                 return;
             };
-            let Err(mut unused) = give.send(self.turn(client)) else {
+            let Err(mut unused) = sender.send(self.turn(client)) else {
                 return;
             };
-            // The client has disconnected.
+            // The client has disconnected. Disarm its turn, so that this loop passes it on and `drop` does not recurse.
             unused.turns = None;
         }
     }
@@ -215,22 +230,26 @@ mod tests {
     use futures_util::FutureExt as _;
     use std::{future::Future, pin::Pin};
 
-    type Asked = Pin<Box<dyn Future<Output = Turn>>>;
+    type PendingTurn = Pin<Box<dyn Future<Output = Turn>>>;
 
-    fn ask(turns: &Arc<Turns>, client: &Arc<Client>) -> Asked {
-        let (turns, client) = (Arc::clone(turns), Arc::clone(client));
-        let mut asked: Asked = Box::pin(async move { turns.take(&client).await });
-        assert!(asked.as_mut().now_or_never().is_none(), "it waits");
-        asked
+    fn enqueue(turns: &Arc<Turns>, client: &Arc<Client>) -> PendingTurn {
+        let turns = Arc::clone(turns);
+        let client = Arc::clone(client);
+        let mut pending: PendingTurn = Box::pin(async move { turns.take(&client).await });
+        assert!(pending.as_mut().now_or_never().is_none(), "it waits");
+        pending
     }
 
     #[test]
     fn a_client_with_many_calls_waits_for_a_client_with_few() {
-        let (budget, turns) = (Budget::new(1 << 20), Turns::new(1));
-        let (greedy, modest) = (Client::new(&budget), Client::new(&budget));
+        let budget = Budget::new(1 << 20);
+        let turns = Turns::new(1);
+        let greedy = Client::new(&budget);
+        let modest = Client::new(&budget);
+
         let turn = turns.take(&greedy).now_or_never().expect("nobody else asks");
-        let mut many: Vec<Asked> = (0..64).map(|_| ask(&turns, &greedy)).collect();
-        let mut one = ask(&turns, &modest);
+        let mut many: Vec<PendingTurn> = (0..64).map(|_| enqueue(&turns, &greedy)).collect();
+        let mut one = enqueue(&turns, &modest);
         drop(turn);
         assert!(
             many[0].as_mut().now_or_never().is_none(),
@@ -242,16 +261,20 @@ mod tests {
 
     #[test]
     fn a_long_turn_delays_the_clients_next_turn() {
-        let (budget, turns) = (Budget::new(1 << 20), Turns::new(1));
-        let (slow, quick) = (Client::new(&budget), Client::new(&budget));
+        let budget = Budget::new(1 << 20);
+        let turns = Turns::new(1);
+        let slow = Client::new(&budget);
+        let quick = Client::new(&budget);
         let mut turn = turns.take(&slow).now_or_never().expect("nobody else asks");
         turn.since = turn
             .since
             .checked_sub(Duration::from_secs(1))
             .expect("the machine has run for a second");
         drop(turn);
+
         let turn = turns.take(&quick).now_or_never().expect("it is free");
-        let (mut second, mut third) = (ask(&turns, &slow), ask(&turns, &quick));
+        let mut second = enqueue(&turns, &slow);
+        let mut third = enqueue(&turns, &quick);
         drop(turn);
         assert!(second.as_mut().now_or_never().is_none(), "it is a second ahead");
         assert!(third.as_mut().now_or_never().is_some());
@@ -260,10 +283,14 @@ mod tests {
 
     #[test]
     fn a_turn_whose_client_has_left_goes_to_the_next() {
-        let (budget, turns) = (Budget::new(1 << 20), Turns::new(1));
+        let budget = Budget::new(1 << 20);
+        let turns = Turns::new(1);
         let client = Client::new(&budget);
         let turn = turns.take(&client).now_or_never().expect("it is free");
-        let (gone, mut stays, given) = (ask(&turns, &client), ask(&turns, &client), ask(&turns, &client));
+        let gone = enqueue(&turns, &client);
+        let mut stays = enqueue(&turns, &client);
+        let given = enqueue(&turns, &client);
+
         drop(gone);
         drop(turn);
         let turn = stays.as_mut().now_or_never().expect("it is next");
@@ -285,11 +312,13 @@ mod tests {
 
     #[test]
     fn a_steady_flow_of_new_clients_does_not_starve_a_client_that_is_ahead() {
-        let (budget, mut queue) = (Budget::new(0), FairQueue::new(1));
+        let budget = Budget::new(0);
+        let mut queue = FairQueue::new(1);
         let mut running = Client::new(&budget);
         let ahead = Client::new(&budget);
         ahead.clock.store(micros(10 * TURN), Ordering::Relaxed);
         assert!(queue.enter(&running, "new").is_ok() && queue.enter(&ahead, "ahead").is_err());
+
         let mut served = Vec::new();
         for _ in 0..40 {
             assert!(queue.enter(&Client::new(&budget), "new").is_err());

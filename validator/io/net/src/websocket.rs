@@ -1,4 +1,6 @@
-//! WebSocket around the pure subscriptions: sockets and limits. Nothing here knows a topic.
+//! The WebSocket transport of subscriptions: sockets and their limits. [`Subscriptions`] implements the topics.
+//!
+//! Each socket has a task. One thread runs the state machine for all sockets, and queues their outgoing messages.
 
 use crate::{
     capped::Capped,
@@ -59,11 +61,11 @@ const MESSAGE_BYTES_MAX: usize = 50 * 1024;
 /// Messages that wait for a slow WebSocket before it is closed: all that a full block can change for one subscriber. Their
 /// memory counts toward the budget.
 const UNSENT_MAX: usize = 65_536;
-/// Why a WebSocket is closed, as its client is told.
+/// The reasons that a client gets in its close frame.
 const QUEUE_FULL: &str = "too many notifications are queued for this client; read faster or use fewer subscriptions";
 pub const NO_ROOM: &str = "the node has no capacity for this client or its notifications; try again";
 const MEMORY_NEEDED: &str = "this client's unread notifications use memory that other clients need";
-/// A longer message is split into frames of this many bytes, each made when the socket has taken the one before.
+/// A longer message is split into frames of this many bytes, each built once the previous one is written.
 const FRAME_BYTES: usize = 32 * 1024;
 /// The read buffer of every WebSocket, in bytes: requests are short.
 const READ_BUFFER_BYTES: usize = 8 * 1024;
@@ -73,22 +75,22 @@ const WRITE_BUFFER_BYTES_MAX: usize = 2 * FRAME_BYTES;
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Inputs that may wait for the subscriptions' thread. Each WebSocket has at most one message among them.
 const INPUTS_MAX: usize = 16_384;
-/// A client that has taken no message for this long, in milliseconds, is closed when others need the memory.
-const BEHIND_MS: u64 = 2_000;
+/// A client that has read no message for this long, in milliseconds, is closed when others need the memory.
+const STALLED_AFTER_MS: u64 = 2_000;
 
-/// The WebSockets that are open.
+/// The state that the socket tasks share with the subscriptions' thread.
 struct Sockets {
     inputs: Sender<SubscriptionInput>,
-    open: DashMap<u64, Open>,
-    next: AtomicU64,
+    open: DashMap<u64, OpenSocket>,
+    next_id: AtomicU64,
     clock: Clock,
     chain: Arc<dyn Chain>,
-    /// The threads that wait for a fork's source.
-    waiting: Arc<Semaphore>,
+    /// One permit for each thread that may wait for a fork's source.
+    waiting_threads: Arc<Semaphore>,
 }
 
 /// A WebSocket, as the subscriptions' thread sees it.
-struct Open {
+struct OpenSocket {
     outgoing: mpsc::Sender<Text>,
     permit: Arc<ConnectionPermit>,
     /// Keeps the connection from counting as idle while it has subscriptions.
@@ -96,32 +98,31 @@ struct Open {
     state: Arc<SocketState>,
 }
 
-/// What both ends of a WebSocket know about it.
+/// The signals between a WebSocket's task and the subscriptions' thread.
 #[derive(Default)]
 struct SocketState {
-    /// Notified when the last message has been answered.
-    answered: Notify,
+    /// Notified when the client's last request has been handled.
+    handled: Notify,
     /// Notified when the WebSocket is to be closed at once.
     disconnect: Notify,
-    /// Why it is to be closed.
-    why: OnceLock<&'static str>,
+    close_reason: OnceLock<&'static str>,
     /// Since when a message has been waiting, in milliseconds on the clock; 0 if none is.
-    behind_ms: AtomicU64,
+    stalled_since_ms: AtomicU64,
 }
 
 impl Sockets {
     /// Submits an input that must not be lost: a WebSocket whose end went unnoticed would keep its permit forever.
     async fn submit(&self, mut input: SubscriptionInput) {
-        while let Err(TrySendError::Full(again)) = self.inputs.try_send(input) {
-            input = again;
+        while let Err(TrySendError::Full(rejected)) = self.inputs.try_send(input) {
+            input = rejected;
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
 
-    /// Fetches a fork's accounts for a message, and returns the input that answers it.
+    /// Fetches a fork's accounts for a message, and returns the input to submit for it.
     async fn fetch(&self, footprint: Footprint, origin: Origin, connection: u64, text: String) -> SubscriptionInput {
         let chain = Arc::clone(&self.chain);
-        let fetched = cheat_calls::on_own_thread(&self.waiting, move || footprint.fetch(&*chain, origin)).await;
+        let fetched = cheat_calls::on_own_thread(&self.waiting_threads, move || footprint.fetch(&*chain, origin)).await;
         match fetched.unwrap_or_else(|| Err(RpcError::internal("The node cannot start a thread; try again"))) {
             Ok(()) => SubscriptionInput::Text { connection, text },
             Err(error) => SubscriptionInput::Refused {
@@ -132,13 +133,14 @@ impl Sockets {
         }
     }
 
+    /// Never 0, which [`SocketState::stalled_since_ms`] reserves for an empty queue.
     fn now_ms(&self) -> u64 {
         1 + self.clock.now().mono_us / 1_000
     }
 
     fn disconnect(&self, connection: u64, why: &'static str) {
         if let Some((_, open)) = self.open.remove(&connection) {
-            let _ = open.state.why.set(why);
+            let _ = open.state.close_reason.set(why);
             open.state.disconnect.notify_one();
         }
     }
@@ -148,35 +150,41 @@ impl Sockets {
         let sent = open.outgoing.try_send(text);
         let _ = open
             .state
-            .behind_ms
+            .stalled_since_ms
             .compare_exchange(0, self.now_ms(), Ordering::Relaxed, Ordering::Relaxed);
+
+        // Release the map's read lock, because `disconnect` needs the write lock.
         drop(open);
         if sent.is_err() {
             self.disconnect(connection, QUEUE_FULL);
         }
     }
 
-    /// Closes the client that has taken nothing for longest, because others need the memory that is held for it.
+    /// Closes the client that has been stalled longest, because others need the memory of its unread messages.
     fn disconnect_slowest(&self) {
-        let behind = |open: &Open| open.state.behind_ms.load(Ordering::Relaxed);
+        let stalled_since = |open: &OpenSocket| open.state.stalled_since_ms.load(Ordering::Relaxed);
         let slowest = self
             .open
             .iter()
-            .map(|open| (behind(&open), *open.key()))
-            .filter(|(since, _)| *since > 0)
+            .map(|open| (stalled_since(&open), *open.key()))
+            .filter(|(since_ms, _)| *since_ms > 0)
             .min();
-        if let Some((_, slowest)) = slowest.filter(|(since, _)| since + BEHIND_MS <= self.now_ms()) {
+        let Some((since_ms, slowest)) = slowest else { return };
+
+        if since_ms + STALLED_AFTER_MS <= self.now_ms() {
             tracing::info!("closed a slow WebSocket client to free the memory held by its unread messages");
             self.disconnect(slowest, MEMORY_NEEDED);
         }
     }
 
-    /// Keeps WebSockets with subscriptions from counting as idle, however little there is to tell.
+    /// Keeps WebSockets with subscriptions from counting as idle, even if they get no notifications.
     fn update_busy(&self, subscriptions: &Subscriptions) {
         for mut open in self.open.iter_mut() {
             let subscribed = subscriptions.of_connection(*open.key()) > 0;
-            if subscribed != open.busy.is_some() {
-                open.busy = subscribed.then(|| open.permit.mark_busy());
+            if !subscribed {
+                open.busy = None;
+            } else if open.busy.is_none() {
+                open.busy = Some(open.permit.mark_busy());
             }
         }
     }
@@ -211,28 +219,31 @@ pub async fn serve(
     let sockets = Arc::new(Sockets {
         inputs,
         open: DashMap::new(),
-        next: AtomicU64::new(1),
+        next_id: AtomicU64::new(1),
         clock: Clock::start(),
         chain: Arc::clone(&chain),
-        waiting: Arc::new(Semaphore::new(WAITING_MAX)),
+        waiting_threads: Arc::new(Semaphore::new(WAITING_MAX)),
     });
+
     let limits = SubscriptionLimits {
         connections,
         ..SubscriptionLimits::default()
     };
     let subscriptions = Subscriptions::new(limits, chain, &budget);
-    let owner = Arc::clone(&sockets);
+    let thread_sockets = Arc::clone(&sockets);
     std::thread::Builder::new()
         .name("subscriptions".into())
         .spawn(move || {
             sundog_platform::kernel::priority::give_way();
-            notify(subscriptions, &received, &owner);
+            run_subscriptions(subscriptions, &received, &thread_sockets);
         })?;
-    tokio::spawn(listen(
+
+    tokio::spawn(forward_events(
         feed.subscribe(),
         Arc::clone(&sockets),
         listener.connection_limit(),
     ));
+
     let router = Router::new().fallback(upgrade).with_state(sockets);
     http_server::serve(listener, |_, permit| {
         router.clone().layer(Extension(Arc::clone(permit)))
@@ -241,7 +252,7 @@ pub async fn serve(
 }
 
 /// Forwards the node's events to the subscriptions.
-async fn listen(
+async fn forward_events(
     mut news: broadcast::Receiver<impl Clone + Into<Notice>>,
     sockets: Arc<Sockets>,
     limit: Arc<ConnectionLimit>,
@@ -250,39 +261,45 @@ async fn listen(
         if news.is_empty() {
             limit.sleep_while_empty().await;
         }
+
         let events = match news.recv().await.map(Into::into) {
             Ok(Notice::Events(events)) => events,
             Ok(Notice::HangUp) => {
+                // Collect first, because `disconnect` would deadlock on the iterator's lock.
                 let open: Vec<u64> = sockets.open.iter().map(|open| *open.key()).collect();
-                open.into_iter()
-                    .for_each(|connection| sockets.disconnect(connection, "the hang-up fault is active on this node"));
+                for connection in open {
+                    sockets.disconnect(connection, "the hang-up fault is active on this node");
+                }
                 continue;
             }
             Err(broadcast::error::RecvError::Lagged(_)) => continue,
             Err(broadcast::error::RecvError::Closed) => return,
         };
+
         for event in events {
             let _ = sockets.inputs.try_send(SubscriptionInput::Event(event));
         }
     }
 }
 
-/// Runs the subscriptions' machine.
-fn notify(mut subscriptions: Subscriptions, inputs: &Receiver<SubscriptionInput>, sockets: &Sockets) {
+/// Runs the state machine, and carries out its effects.
+fn run_subscriptions(mut subscriptions: Subscriptions, inputs: &Receiver<SubscriptionInput>, sockets: &Sockets) {
     let mut out = Vec::new();
     for input in inputs {
-        let asked = match &input {
+        let requester = match &input {
             SubscriptionInput::Text { connection, .. } | SubscriptionInput::Refused { connection, .. } => {
                 Some(*connection)
             }
             _ => None,
         };
-        let may_change_busy = asked.is_some() || matches!(input, SubscriptionInput::Event(ChainEvent::Moved));
+        let may_change_busy = requester.is_some() || matches!(input, SubscriptionInput::Event(ChainEvent::Moved));
         subscriptions.handle(sockets.clock.now(), input, &mut out);
+
         // This comes before the response, or a new client could evict a client that has just been told its subscription id.
         if may_change_busy {
             sockets.update_busy(&subscriptions);
         }
+
         for effect in out.drain(..) {
             match effect {
                 SubscriptionEffect::Send { connection, text } => sockets.send(connection, text),
@@ -290,8 +307,10 @@ fn notify(mut subscriptions: Subscriptions, inputs: &Receiver<SubscriptionInput>
                 SubscriptionEffect::Full => sockets.disconnect_slowest(),
             }
         }
-        if let Some(open) = asked.and_then(|connection| sockets.open.get(&connection)) {
-            open.state.answered.notify_one();
+
+        // Let the socket's task read its next request.
+        if let Some(open) = requester.and_then(|connection| sockets.open.get(&connection)) {
+            open.state.handled.notify_one();
         }
     }
 }
@@ -306,6 +325,7 @@ async fn upgrade(
         let supported = [(header::UPGRADE, "websocket"), (header::SEC_WEBSOCKET_VERSION, "13")];
         return (StatusCode::UPGRADE_REQUIRED, supported, why).into_response();
     };
+
     let origin = cheat_calls::origin(request.headers());
     let upgraded = hyper::upgrade::on(&mut request);
     tokio::spawn(async move {
@@ -324,10 +344,11 @@ async fn serve_connection(upgraded: Upgraded, origin: Origin, permit: Arc<Connec
         .max_message_size(Some(MESSAGE_BYTES_MAX))
         .max_frame_size(Some(MESSAGE_BYTES_MAX));
     let socket = WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Server, Some(config)).await;
-    let connection = sockets.next.fetch_add(1, Ordering::Relaxed);
+
+    let connection = sockets.next_id.fetch_add(1, Ordering::Relaxed);
     let (outgoing, texts) = mpsc::channel(UNSENT_MAX);
     let state = Arc::<SocketState>::default();
-    let open = Open {
+    let open = OpenSocket {
         outgoing,
         permit: Arc::clone(&permit),
         busy: None,
@@ -335,23 +356,29 @@ async fn serve_connection(upgraded: Upgraded, origin: Origin, permit: Arc<Connec
     };
     sockets.open.insert(connection, open);
     sockets.submit(SubscriptionInput::Opened(connection)).await;
+
     let (mut sink, mut stream) = socket.split();
-    let last_frame = tokio::select! {
-        () = state.disconnect.notified() => state.why.get().map(|why| close_frame(CloseCode::Again, why)),
+    let closing_frame = tokio::select! {
+        () = state.disconnect.notified() => state.close_reason.get().map(|why| close_frame(CloseCode::Again, why)),
         () = permit.evicted() => Some(if permit.is_server_closing() {
             close_frame(CloseCode::Away, "the node is shutting down")
         } else {
             close_frame(CloseCode::Again, NO_ROOM)
         }),
-        result = read(&mut stream, connection, origin, &state, sockets) => result.err().as_ref().and_then(close_frame_for),
+        result = read(&mut stream, connection, origin, &state, sockets) => match result {
+            Ok(()) => None,
+            Err(error) => close_frame_for(&error),
+        },
         Err(error) = write(&mut sink, texts, &state, sockets) => close_frame_for(&error),
     };
+
     sockets.open.remove(&connection);
     sockets.submit(SubscriptionInput::Closed(connection)).await;
+
     let Ok(mut socket) = sink.reunite(stream) else { return };
     let close = async {
-        if last_frame.is_some() {
-            let _ = socket.close(last_frame).await;
+        if closing_frame.is_some() {
+            let _ = socket.close(closing_frame).await;
         }
         // The library queues its reply to a client's close frame, and only a flush sends it.
         let _ = socket.flush().await;
@@ -389,7 +416,7 @@ fn close_frame_for(error: &tungstenite::Error) -> Option<CloseFrame> {
     }
 }
 
-/// Submits messages one at a time, each after the one before has been answered, until the client closes.
+/// Submits messages one at a time, each after the one before has been handled, until the client closes.
 async fn read(
     stream: &mut (impl Stream<Item = tungstenite::Result<Message>> + Unpin),
     connection: u64,
@@ -421,11 +448,11 @@ async fn read(
             }
         };
         sockets.submit(input).await;
-        state.answered.notified().await;
+        state.handled.notified().await;
     }
 }
 
-/// Writes what is to be sent, as long as the client takes it.
+/// Writes the queued messages, as fast as the client reads them.
 async fn write(
     sink: &mut (impl Sink<Message, Error = tungstenite::Error> + Unpin),
     mut texts: mpsc::Receiver<Text>,
@@ -433,19 +460,18 @@ async fn write(
     sockets: &Sockets,
 ) -> tungstenite::Result<()> {
     while let Some(mut text) = texts.recv().await {
-        let mut kind = Data::Text;
+        let mut opcode = Data::Text;
         while !text.is_empty() {
-            let frame = next_frame(&mut text);
-            sink.send(Message::Frame(Frame::message(
-                frame,
-                OpCode::Data(kind),
-                text.is_empty(),
-            )))
-            .await?;
-            kind = Data::Continue;
+            let payload = next_frame(&mut text);
+            let is_final = text.is_empty();
+            let frame = Frame::message(payload, OpCode::Data(opcode), is_final);
+            sink.send(Message::Frame(frame)).await?;
+            opcode = Data::Continue;
         }
-        let behind = if texts.is_empty() { 0 } else { sockets.now_ms() };
-        state.behind_ms.store(behind, Ordering::Relaxed);
+
+        // The client has made progress, so its stall time restarts.
+        let stalled_since_ms = if texts.is_empty() { 0 } else { sockets.now_ms() };
+        state.stalled_since_ms.store(stalled_since_ms, Ordering::Relaxed);
     }
     Ok(())
 }
@@ -455,6 +481,8 @@ fn next_frame(text: &mut Text) -> Bytes {
     let Some(mut first) = text.next_piece() else {
         return Bytes::new();
     };
+
+    // A frame that lies within one piece needs no copy.
     if first.len() > FRAME_BYTES {
         let rest = first.split_off(FRAME_BYTES);
         text.put_back(rest);
@@ -463,6 +491,7 @@ fn next_frame(text: &mut Text) -> Bytes {
     if text.is_empty() {
         return first;
     }
+
     let mut frame = Vec::with_capacity(FRAME_BYTES.min(first.len() + text.len()));
     frame.extend_from_slice(&first);
     while let Some(mut piece) = text.next_piece() {
@@ -483,12 +512,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_short_message_is_one_frame_and_a_long_one_comes_in_pieces() {
+    fn only_a_long_message_is_split_into_frames() {
         let text = |pieces: &[usize]| {
             let mut text = Text::default();
-            pieces
-                .iter()
-                .for_each(|len| text.push(Bytes::from(vec![b'a' + (len % 26) as u8; *len])));
+            for len in pieces {
+                text.push(Bytes::from(vec![b'a' + (len % 26) as u8; *len]));
+            }
             text
         };
         for pieces in [
@@ -497,8 +526,13 @@ mod tests {
             &[200, FRAME_BYTES, 5],
             &[50, 3 * FRAME_BYTES + 1, 7, 9],
         ] {
-            let (mut text, whole) = (text(pieces), text(pieces).to_vec());
-            let frames: Vec<Bytes> = std::iter::from_fn(|| (!text.is_empty()).then(|| next_frame(&mut text))).collect();
+            let whole = text(pieces).to_vec();
+            let mut text = text(pieces);
+            let mut frames = Vec::new();
+            while !text.is_empty() {
+                frames.push(next_frame(&mut text));
+            }
+
             assert_eq!(frames.concat(), whole);
             assert!(
                 frames

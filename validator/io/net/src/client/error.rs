@@ -52,10 +52,12 @@ impl ErrorObject {
     /// What to tell a person. An internal error has a fixed message, and its cause in the data.
     #[must_use]
     pub fn reason(&self) -> &str {
-        self.data
-            .as_str()
-            .filter(|_| self.code == INTERNAL_ERROR)
-            .unwrap_or(&self.message)
+        if self.code == INTERNAL_ERROR
+            && let Some(cause) = self.data.as_str()
+        {
+            return cause;
+        }
+        &self.message
     }
 
     /// Makes the texts that the server at `url` has sent safe to print.
@@ -71,7 +73,7 @@ impl ErrorObject {
 /// A request for a page that failed. JSON-RPC calls fail with a [`RequestError`].
 #[derive(Debug, thiserror::Error)]
 pub enum CallError {
-    /// The node does not answer.
+    /// The node does not respond.
     #[error("{url} is not responding: {message}; is the node running?")]
     Unreachable {
         /// The address.
@@ -121,7 +123,13 @@ pub fn quote_from(url: &str, text: &str) -> String {
         .unwrap_or_default();
 
     let decoded = |part: &str| percent_decode_str(part).decode_utf8_lossy().into_owned();
-    let mut secrets = Vec::from_iter(user_info.map(|_| BASE64_STANDARD.encode(decoded(&format!("{user}:{password}")))));
+    let mut secrets = Vec::new();
+    if user_info.is_some() {
+        // This is how Basic authentication encodes them.
+        secrets.push(BASE64_STANDARD.encode(decoded(&format!("{user}:{password}"))));
+    }
+
+    // Any long enough part of the URL may be an API key. A password is secret whatever its length.
     let values = query
         .split('&')
         .map(|pair| pair.split_once('=').map_or(pair, |(_, value)| value));

@@ -120,15 +120,15 @@ impl Client {
 
     /// The ledger's slot at a strict commitment, whichever view this client has.
     pub fn ledger_slot(&self, commitment: Commitment) -> Result<Slot> {
-        self.in_ledger_view().request("getSlot", &at(commitment))
+        self.in_ledger_view().request("getSlot", &commitment_params(commitment))
     }
 
     /// The slot that an app gets, whichever view this client has.
     pub fn rpc_slot(&self, commitment: Commitment) -> Result<RpcSlot> {
-        self.clone().as_app().request("getSlot", &at(commitment))
+        self.clone().as_app().request("getSlot", &commitment_params(commitment))
     }
 
-    /// How the chain converts between the two. One without cheatcodes has no timeline, and keeps the ledger's slots.
+    /// How the chain converts ledger slots to RPC slots. Without cheatcodes, it has no timeline and they are equal.
     pub fn numbering(&self) -> Result<Numbering> {
         match self.in_ledger_view().account(&TIMELINE, Commitment::Confirmed)? {
             Some(timeline) if timeline.owner == sundog_cheats::PROGRAM => {
@@ -148,18 +148,18 @@ impl Client {
 
     /// The number of blocks since genesis.
     pub fn block_height(&self, commitment: Commitment) -> Result<u64> {
-        self.request("getBlockHeight", &at(commitment))
+        self.request("getBlockHeight", &commitment_params(commitment))
     }
 
     /// The epoch, the slot and the block height.
     pub fn epoch_info(&self, commitment: Commitment) -> Result<EpochInfo> {
-        self.request("getEpochInfo", &at(commitment))
+        self.request("getEpochInfo", &commitment_params(commitment))
     }
 
     /// The newest confirmed blockhash.
     #[inline]
     pub fn latest_blockhash(&self) -> Result<WithContext<LatestBlockhash>> {
-        self.request("getLatestBlockhash", &at(Commitment::Confirmed))
+        self.request("getLatestBlockhash", &commitment_params(Commitment::Confirmed))
     }
 
     /// The lamports that make an account of this size rent-exempt.
@@ -180,7 +180,7 @@ impl Client {
         self.account_slice(address, commitment, None)
     }
 
-    /// The same with only a range of its data, if one is given.
+    /// An account with only a range of its data, if one is given.
     pub fn account_slice(
         &self,
         address: &dyn Display,
@@ -196,7 +196,7 @@ impl Client {
     /// Up to 100 accounts from one bank, in the order of their addresses.
     pub fn accounts(&self, addresses: &[impl Display], commitment: Commitment) -> Result<Vec<Option<Account>>> {
         let config = json!({"commitment": level(commitment), "encoding": "base64"});
-        let accounts: Vec<Option<Decoded>> = self.one_for_each("getMultipleAccounts", addresses, &config)?;
+        let accounts: Vec<Option<Decoded>> = self.values_by_key("getMultipleAccounts", addresses, &config)?;
         Ok(accounts.into_iter().map(|account| Some(account?.0)).collect())
     }
 
@@ -242,7 +242,7 @@ impl Client {
         let config = json!({"searchTransactionHistory": searches_history});
         let mut statuses = Vec::new();
         for chunk in signatures.chunks(MAX_GET_SIGNATURE_STATUSES_QUERY_ITEMS) {
-            statuses.extend(self.one_for_each::<Option<SignatureStatus>>("getSignatureStatuses", chunk, &config)?);
+            statuses.extend(self.values_by_key::<Option<SignatureStatus>>("getSignatureStatuses", chunk, &config)?);
         }
         Ok(statuses)
     }
@@ -274,8 +274,14 @@ impl Client {
         Ok(self.request::<WithContext<T>>(method, params)?.value)
     }
 
-    fn one_for_each<T: DeserializeOwned>(&self, method: &str, keys: &[impl Display], config: &Value) -> Result<Vec<T>> {
-        let keys = Vec::from_iter(keys.iter().map(ToString::to_string));
+    /// Calls a method that returns one entry for each key, and checks their number.
+    fn values_by_key<T: DeserializeOwned>(
+        &self,
+        method: &str,
+        keys: &[impl Display],
+        config: &Value,
+    ) -> Result<Vec<T>> {
+        let keys: Vec<String> = keys.iter().map(ToString::to_string).collect();
         let values: Vec<T> = self.value(method, &json!([keys, config]))?;
         if values.len() != keys.len() {
             return Err(self.invalid(
@@ -295,6 +301,6 @@ const fn level(commitment: Commitment) -> CommitmentLevel {
     }
 }
 
-fn at(commitment: Commitment) -> Value {
+fn commitment_params(commitment: Commitment) -> Value {
     json!([{"commitment": level(commitment)}])
 }

@@ -1,4 +1,4 @@
-//! The JSON-RPC client with which the tools ask nodes. The common calls have typed methods.
+//! The tools' JSON-RPC client. The common calls have typed methods.
 
 mod error;
 mod methods;
@@ -18,8 +18,8 @@ use std::{fmt::Display, time::Duration};
 use sundog_types::compact::CompactSort;
 use ureq::{config::ConfigBuilder, typestate::AgentScope, unversioned::transport::DefaultConnector};
 
-/// The longest answer, in bytes: a hundred accounts can have several megabytes each.
-const ANSWER_BYTES_MAX: u64 = 256 << 20;
+/// The longest response, in bytes: a hundred accounts can have several megabytes each.
+const RESPONSE_BYTES_MAX: u64 = 256 << 20;
 /// The request header that asks for [`sundog_rpc::Chain::ledger_view`]. Other servers ignore it.
 pub(crate) const LEDGER_VIEW: &str = "sundog-ledger-view";
 
@@ -44,7 +44,7 @@ pub struct Client {
     agent: ureq::Agent,
     url: String,
     wants_ledger_view: bool,
-    answer_bytes_max: u64,
+    response_bytes_max: u64,
 }
 
 impl Client {
@@ -54,35 +54,35 @@ impl Client {
         Self::with_timeout(url, Duration::from_secs(10))
     }
 
-    /// A client that waits at most `timeout` for an answer.
+    /// A client that waits at most `timeout` for a response.
     #[must_use]
     pub fn with_timeout(url: &str, timeout: Duration) -> Self {
-        Self::with(
+        Self::from_config(
             url,
             proxy::agent_config(url).timeout_global(Some(timeout)),
-            ANSWER_BYTES_MAX,
+            RESPONSE_BYTES_MAX,
         )
     }
 
     /// A client of a server that an unverified peer may have advertised. It follows no redirect, and reads only short
     /// responses.
     #[must_use]
-    pub fn untrusted(url: &str, timeout: Duration, answer_bytes_max: u64) -> Self {
-        Self::with(
+    pub fn untrusted(url: &str, timeout: Duration, response_bytes_max: u64) -> Self {
+        Self::from_config(
             url,
             proxy::agent_config(url).timeout_global(Some(timeout)).max_redirects(0),
-            answer_bytes_max,
+            response_bytes_max,
         )
     }
 
-    fn with(url: &str, config: ConfigBuilder<AgentScope>, answer_bytes_max: u64) -> Self {
+    fn from_config(url: &str, config: ConfigBuilder<AgentScope>, response_bytes_max: u64) -> Self {
         let config = config.http_status_as_error(false).build();
         let agent = ureq::Agent::with_parts(config, DefaultConnector::new(), DirectResolver::default());
         Self {
             agent,
             url: url.to_owned(),
             wants_ledger_view: true,
-            answer_bytes_max,
+            response_bytes_max,
         }
     }
 
@@ -101,15 +101,13 @@ impl Client {
     /// # Errors
     /// If the node does not respond, refuses the call, or returns something other than a `T`.
     pub fn request<T: DeserializeOwned>(&self, method: &str, params: &Value) -> Result<T, RequestError> {
-        match self.post(
+        let request = Request {
+            jsonrpc: "2.0",
+            id: 1,
             method,
-            &Request {
-                jsonrpc: "2.0",
-                id: 1,
-                method,
-                params,
-            },
-        )? {
+            params,
+        };
+        match self.post(method, &request)? {
             Answer {
                 result: Some(result), ..
             } => Ok(result),
@@ -117,6 +115,7 @@ impl Client {
                 method: method.to_owned(),
                 error: error.quoted(&self.url),
             }),
+            // serde reads a `null` result as `None`, although it is valid for some methods.
             Answer { id: Some(_), .. } if let Ok(null) = T::deserialize(Value::Null) => Ok(null),
             _ => Err(RequestError::Empty {
                 url: error::origin_of(&self.url),
@@ -133,10 +132,10 @@ impl Client {
         self.request(method, params)
     }
 
-    /// Calls a method several times in one request, and tells which of the calls have a result.
+    /// Calls a method several times in one batch, and returns whether each call has a result.
     ///
     /// # Errors
-    /// If the node does not answer.
+    /// If the node does not respond.
     pub fn call_each<P: Serialize>(&self, method: &str, params: &[P]) -> Result<Vec<bool>, RequestError> {
         let requests = params.iter().enumerate().map(|(id, params)| Request {
             jsonrpc: "2.0",
@@ -145,6 +144,7 @@ impl Client {
             params,
         });
         let mut answers: Vec<Answer<serde::de::IgnoredAny>> = self.post(method, &requests.collect::<Vec<_>>())?;
+        // A server may respond to a batch in any order.
         answers.compact_sort_by_key(|answer| answer.id);
         Ok(answers.iter().map(|answer| answer.result.is_some()).collect())
     }
@@ -165,7 +165,7 @@ impl Client {
         post.send(body)?
             .body_mut()
             .with_config()
-            .limit(self.answer_bytes_max)
+            .limit(self.response_bytes_max)
             .read_to_vec()
     }
 
@@ -182,7 +182,7 @@ impl Client {
     /// Gets a page as text.
     ///
     /// # Errors
-    /// If the node does not answer.
+    /// If the node does not respond.
     pub fn get(&self, url: &str) -> Result<String, CallError> {
         self.page(url).map(|(_, text)| text)
     }
@@ -190,7 +190,7 @@ impl Client {
     /// Gets a page as its HTTP status and text.
     ///
     /// # Errors
-    /// If the node does not answer.
+    /// If the node does not respond.
     pub fn page(&self, url: &str) -> Result<(u16, String), CallError> {
         let (head, text) = self.fetch(url).map_err(|error| CallError::unreachable(url, &error))?;
         Ok((head.status.as_u16(), text))
@@ -198,12 +198,11 @@ impl Client {
 
     pub(crate) fn fetch(&self, url: &str) -> Result<(ureq::http::response::Parts, String), ureq::Error> {
         let (head, body) = proxy::get(&self.agent, url).call()?.into_parts();
-        Ok((
-            head,
-            body.into_with_config()
-                .limit(self.answer_bytes_max)
-                .lossy_utf8(true)
-                .read_to_string()?,
-        ))
+        let text = body
+            .into_with_config()
+            .limit(self.response_bytes_max)
+            .lossy_utf8(true)
+            .read_to_string()?;
+        Ok((head, text))
     }
 }

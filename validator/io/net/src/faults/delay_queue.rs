@@ -1,4 +1,4 @@
-//! Packets that are sent later, in the order in which they are due.
+//! Holds delayed packets, and sends each one when it is due.
 
 use bytes::Bytes;
 use quinn::{AsyncUdpSocket, udp};
@@ -10,7 +10,7 @@ use std::{
 };
 use tokio::sync::mpsc;
 
-/// Packets that may wait, and as many again on their way here: 40 MB at most. Further packets are lost.
+/// The capacity of the queue, and of the channel that feeds it: 40 MB together. Further packets are dropped.
 pub(crate) const WAITING_MAX: usize = 16_384;
 
 /// A packet that is sent later.
@@ -21,7 +21,7 @@ pub(crate) struct DelayedPacket {
     pub egress: Egress,
 }
 
-/// Where a packet leaves.
+/// The socket that a delayed packet is sent from.
 pub(crate) enum Egress {
     Udp(Arc<UdpSocket>),
     Quic {
@@ -52,11 +52,11 @@ impl DelayedPacket {
     }
 }
 
-/// The packets that wait, by when they are due, then by order of arrival.
+/// The delayed packets, sorted by due time, and then by order of arrival.
 #[derive(Default)]
 struct DelayQueue {
     packets: BTreeMap<(Instant, u64), DelayedPacket>,
-    next: u64,
+    next_sequence: u64,
 }
 
 impl DelayQueue {
@@ -65,8 +65,8 @@ impl DelayQueue {
         if self.packets.len() >= WAITING_MAX {
             return false;
         }
-        self.packets.insert((packet.due, self.next), packet);
-        self.next += 1;
+        self.packets.insert((packet.due, self.next_sequence), packet);
+        self.next_sequence += 1;
         true
     }
 
@@ -75,12 +75,14 @@ impl DelayQueue {
     }
 
     fn pop_due(&mut self, now: Instant) -> Option<DelayedPacket> {
-        self.next_due().filter(|due| *due <= now)?;
+        if self.next_due()? > now {
+            return None;
+        }
         self.packets.pop_first().map(|(_, packet)| packet)
     }
 }
 
-/// Starts the task that sends them. It ends once the last sender of the channel is dropped.
+/// Starts the task that sends delayed packets. It ends once the last sender of the channel is dropped.
 pub(crate) fn start() -> mpsc::Sender<DelayedPacket> {
     let (sender, mut receiver) = mpsc::channel::<DelayedPacket>(WAITING_MAX);
     tokio::spawn(async move {
@@ -89,6 +91,7 @@ pub(crate) fn start() -> mpsc::Sender<DelayedPacket> {
             while let Some(packet) = queue.pop_due(Instant::now()) {
                 packet.send();
             }
+
             let due = queue.next_due();
             let sleep = async {
                 match due {
@@ -125,23 +128,25 @@ mod tests {
 
     #[test]
     fn packets_leave_when_they_are_due_and_not_before() {
-        let (mut queue, now) = (DelayQueue::default(), Instant::now());
+        let mut queue = DelayQueue::default();
+        let now = Instant::now();
         for (after, byte) in [(30, 3), (10, 1), (20, 2), (10, 4)] {
             assert!(queue.push(packet(now + Duration::from_millis(after), byte)));
         }
         assert!(queue.pop_due(now).is_none());
-        let mut left = |after| {
+        let mut pop_after = |after| {
             queue
                 .pop_due(now + Duration::from_millis(after))
                 .map(|packet| packet.bytes[0])
         };
-        assert_eq!([left(10), left(10), left(10)], [Some(1), Some(4), None]);
-        assert_eq!([left(99), left(99), left(99)], [Some(2), Some(3), None]);
+        assert_eq!([pop_after(10), pop_after(10), pop_after(10)], [Some(1), Some(4), None]);
+        assert_eq!([pop_after(99), pop_after(99), pop_after(99)], [Some(2), Some(3), None]);
     }
 
     #[test]
     fn a_full_delay_queue_drops_new_packets() {
-        let (mut queue, now) = (DelayQueue::default(), Instant::now());
+        let mut queue = DelayQueue::default();
+        let now = Instant::now();
         let first = packet(now, 1);
         let Egress::Udp(socket) = &first.egress else {
             panic!("it leaves over UDP")

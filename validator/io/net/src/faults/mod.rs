@@ -1,5 +1,5 @@
-//! Fault injection: what a node does to its own packets, so that a cluster on one machine can be partitioned, slowed
-//! and made lossy without root and without containers.
+//! Fault injection. A node drops and delays its own packets, so that a cluster on one machine can be partitioned,
+//! slowed and made lossy without root and without containers.
 //!
 //! ```text
 //!            rules: one JSON line at a time on standard input, whole tables
@@ -10,10 +10,10 @@
 //!       <-> TCP of bulk sync and IP echo: refused and cut while either way is blocked
 //! ```
 //!
-//! - Off unless the node is started with `faults`. When it is off, [`Faults`] holds nothing, and asking it is one
+//! - Off unless the node is started with `faults`. When it is off, [`Faults`] holds nothing, and each check is one
 //!   comparison.
-//! - Peers are named by every address that their packets leave from. For TCP, whose ports are different for each
-//!   connection, they are named by their identity. Nodes that share an IP address are told apart by their ports.
+//! - Rules match a peer by the source addresses of its packets, so nodes on one IP address differ by their ports.
+//!   TCP uses a new port for each connection, so there they match the peer's identity.
 //! - Both directions can be blocked. Everything else applies only to what is sent: loss, delay, duplicates, a rate.
 //! - Faults act on packets, below QUIC: QUIC sees a network that loses them.
 
@@ -44,7 +44,7 @@ use tokio::sync::{mpsc, watch};
 sundog_types::reasons! {
     /// What fault injection did to packets and connections.
     pub enum Done {
-        /// A packet was not heard, because its sender is blocked.
+        /// An incoming packet was dropped, because its sender is blocked.
         Unheard = "unheard",
         /// A packet was not sent, because its receiver is blocked.
         Blocked = "blocked",
@@ -77,14 +77,14 @@ struct Injector {
     done: [AtomicU64; Done::COUNT],
 }
 
-/// What happens to a packet that is to be sent.
+/// What happens to an outgoing packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
     /// It is sent at once.
     Now,
     /// It is not sent.
     Never,
-    /// It is sent after this time, and perhaps again after another.
+    /// It is sent after the first delay. If there is a second delay, a duplicate is sent after that one.
     Later(Duration, Option<Duration>),
 }
 
@@ -95,20 +95,21 @@ impl std::fmt::Debug for Faults {
 }
 
 impl Faults {
-    /// No faults, ever.
+    /// A disabled injector, which passes every packet and refuses all rules.
     #[must_use]
     pub const fn off() -> Self {
         Self(None)
     }
 
-    /// Faults by these rules until others are set. Must be called inside a Tokio runtime.
+    /// An injector that starts with these rules. Must be called inside a Tokio runtime.
     ///
     /// # Errors
-    /// If the rules cannot be followed.
+    /// If the rules are invalid.
     pub fn on(rules: &Rules) -> Result<Self, RulesError> {
         let table = Table::new(rules)?;
         let (changed, _) = watch::channel(rules.order);
-        let (delay_queue, conduct) = (delay_queue::start(), ArcSwap::from_pointee(rules.conduct.clone()));
+        let delay_queue = delay_queue::start();
+        let conduct = ArcSwap::from_pointee(rules.conduct.clone());
         Ok(Self(Some(Arc::new(Injector {
             table: ArcSwap::from_pointee(table),
             conduct,
@@ -122,18 +123,19 @@ impl Faults {
     /// Replaces all rules.
     ///
     /// # Errors
-    /// If they cannot be followed, or faults are off; the old ones then stay in force.
+    /// If they are invalid, or faults are off. The old rules then stay in force.
     pub fn set(&self, rules: &Rules) -> Result<(), RulesError> {
         let injector = self.0.as_ref().ok_or(RulesError::Off)?;
         let table = Table::new(rules)?;
-        // First, since the table says that the rules are in force.
+
+        // Store the table last: a reader that sees its sequence number expects all of these rules to be in force.
         injector.conduct.store(Arc::new(rules.conduct.clone()));
         injector.table.store(Arc::new(table));
         injector.changed.send_replace(rules.order);
         Ok(())
     }
 
-    /// The number of the rules in force; `None` if faults are off.
+    /// The sequence number of the rules in force. `None` if faults are off.
     #[must_use]
     pub fn order(&self) -> Option<u64> {
         self.0.as_ref().map(|injector| injector.table.load().order())
@@ -147,7 +149,7 @@ impl Faults {
             .is_some_and(|injector| injector.table.load().has_peers() || !injector.conduct.load().faults.is_empty())
     }
 
-    /// What the node itself does wrong; `None` if faults are off.
+    /// The faults in the node's own behavior, as opposed to its network. `None` if faults are off.
     #[must_use]
     pub fn conduct(&self) -> Option<Arc<NodeFaults>> {
         self.0.as_ref().map(|injector| injector.conduct.load_full())
@@ -155,7 +157,8 @@ impl Faults {
 
     /// Queues a diversion for the node's thread.
     fn divert(&self, diversion: Diversion) -> Result<(), RulesError> {
-        let mut diversions = lock(&self.0.as_ref().ok_or(RulesError::Off)?.diversions);
+        let injector = self.0.as_ref().ok_or(RulesError::Off)?;
+        let mut diversions = lock(&injector.diversions);
         if diversions.len() >= DIVERSIONS_MAX {
             return Err(RulesError::TooMany {
                 what: "waiting diversions",
@@ -166,16 +169,14 @@ impl Faults {
         Ok(())
     }
 
-    /// The diversions that were ordered since the last call, oldest first.
+    /// The diversions that were queued since the last call, oldest first.
     #[must_use]
     pub fn take_diversions(&self) -> Vec<Diversion> {
-        self.0
-            .as_ref()
-            .map(|injector| std::mem::take(&mut *lock(&injector.diversions)))
-            .unwrap_or_default()
+        let Some(injector) = &self.0 else { return Vec::new() };
+        std::mem::take(&mut *lock(&injector.diversions))
     }
 
-    /// How often something was done.
+    /// How often this kind of fault has been injected.
     #[must_use]
     pub fn done(&self, what: Done) -> u64 {
         self.0
@@ -183,7 +184,7 @@ impl Faults {
             .map_or(0, |injector| injector.done[what as usize].load(Ordering::Relaxed))
     }
 
-    /// Whether a packet that has arrived is heard.
+    /// Whether an incoming packet is let through. A blocked one is counted.
     #[must_use]
     pub(crate) fn hears(&self, flow: Flow, from: SocketAddr) -> bool {
         let Some(injector) = &self.0 else { return true };
@@ -194,18 +195,20 @@ impl Faults {
         hears
     }
 
-    /// What happens to a packet that is to be sent.
+    /// Decides the fate of an outgoing packet, and counts the faults that apply.
     #[must_use]
     pub(crate) fn fate(&self, flow: Flow, to: SocketAddr, bytes: usize) -> Fate {
         let Some(injector) = &self.0 else { return Fate::Now };
         let (fate, done) = injector.table.load().fate(flow, to, bytes, Instant::now());
-        done.into_iter().flatten().for_each(|what| injector.count(what));
+        for what in done.into_iter().flatten() {
+            injector.count(what);
+        }
         fate
     }
 
     /// Sends a datagram after some time.
     pub(crate) fn send_later(&self, after: Duration, socket: &Arc<std::net::UdpSocket>, to: SocketAddr, bytes: &[u8]) {
-        self.later(
+        self.enqueue_delayed(
             after,
             to,
             Bytes::copy_from_slice(bytes),
@@ -213,7 +216,7 @@ impl Faults {
         );
     }
 
-    fn later(&self, after: Duration, to: SocketAddr, bytes: Bytes, egress: Egress) {
+    fn enqueue_delayed(&self, after: Duration, to: SocketAddr, bytes: Bytes, egress: Egress) {
         let Some(injector) = &self.0 else { return };
         let packet = DelayedPacket {
             due: Instant::now() + after,
@@ -226,8 +229,7 @@ impl Faults {
         }
     }
 
-    /// Whether a connection over TCP to this address is refused, which it is if either direction is blocked: TCP needs
-    /// both.
+    /// Whether a TCP connection to this address is refused. TCP needs both directions, so a block in either suffices.
     #[must_use]
     pub fn refuses_address(&self, flow: Flow, peer: SocketAddr) -> bool {
         self.refuses(|table| table.cuts_address(flow, peer))
@@ -248,7 +250,7 @@ impl Faults {
         refused
     }
 
-    /// Waits until connections over TCP with this identity are refused; forever if faults are off.
+    /// Waits until TCP connections with this identity are refused. Never returns if faults are off.
     pub async fn cut(&self, flow: Flow, peer: &Pubkey) {
         let Some(injector) = &self.0 else {
             return std::future::pending().await;
@@ -282,8 +284,8 @@ mod tests {
         Arc::new(UdpSocket::bind("127.0.0.1:0").expect("a free port"))
     }
 
-    fn rules(order: u64, to: SocketAddr, treatment: LinkFaults) -> Rules {
-        let outbound = Flow::ALL.into_iter().map(|flow| (flow, treatment)).collect();
+    fn rules(order: u64, to: SocketAddr, link_faults: LinkFaults) -> Rules {
+        let outbound = Flow::ALL.into_iter().map(|flow| (flow, link_faults)).collect();
         let peer = PeerRules {
             identity: Pubkey::default().to_string(),
             addresses: vec![to],
@@ -299,7 +301,8 @@ mod tests {
 
     #[test]
     fn disabled_fault_injection_passes_all_packets_and_refuses_rules() {
-        let (faults, to) = (Faults::off(), SocketAddr::from(([127, 0, 0, 1], 1)));
+        let faults = Faults::off();
+        let to = SocketAddr::from(([127, 0, 0, 1], 1));
         assert_eq!(faults.fate(Flow::Gossip, to, 1), Fate::Now);
         assert!(faults.hears(Flow::Gossip, to) && !faults.refuses_address(Flow::Sync, to));
         assert!(matches!(faults.set(&Rules::default()), Err(RulesError::Off)));
@@ -322,6 +325,7 @@ mod tests {
             (faults.fate(Flow::Votes, to, 1), faults.done(Done::Blocked)),
             (Fate::Never, 1)
         );
+
         let bad = rules(
             2,
             to,
@@ -345,8 +349,9 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn a_delayed_datagram_arrives_and_one_sent_meanwhile_overtakes_it() {
-        let (here, there) = (bind(), bind());
-        let to = address(&there);
+        let sender = bind();
+        let receiver = bind();
+        let to = address(&receiver);
         let faults = Faults::on(&rules(
             1,
             to,
@@ -359,12 +364,15 @@ mod tests {
         let Fate::Later(after, None) = faults.fate(Flow::Gossip, to, 1) else {
             panic!("it is delayed")
         };
+
         let begun = Instant::now();
-        faults.send_later(after, &here, to, b"late");
-        here.send_to(b"soon", to).expect("sent");
-        let (mut bytes, mut heard) = ([0; 8], Vec::new());
+        faults.send_later(after, &sender, to, b"late");
+        sender.send_to(b"soon", to).expect("sent");
+
+        let mut bytes = [0; 8];
+        let mut heard = Vec::new();
         for _ in 0..2 {
-            let length = there.recv(&mut bytes).expect("it arrives");
+            let length = receiver.recv(&mut bytes).expect("it arrives");
             heard.push(bytes[..length].to_vec());
         }
         assert_eq!(heard, [b"soon", b"late"]);
@@ -374,9 +382,11 @@ mod tests {
 
     #[tokio::test]
     async fn a_connection_is_cut_when_its_peer_is_blocked_and_not_before() {
-        let (peer, to) = (Pubkey::default(), SocketAddr::from(([127, 0, 0, 1], 1)));
+        let peer = Pubkey::default();
+        let to = SocketAddr::from(([127, 0, 0, 1], 1));
         let faults = Faults::on(&Rules::default()).expect("good rules");
         assert!(!faults.refuses_identity(Flow::Sync, &peer));
+
         let waiting = {
             let faults = faults.clone();
             tokio::spawn(async move { faults.cut(Flow::Sync, &peer).await })

@@ -1,11 +1,11 @@
-//! Fault rules from the process that started the node, one line at a time.
+//! Reads fault rules from the process that started the node, one line at a time.
 
 use super::Faults;
 use std::io::{self, BufRead, Read as _};
 use sundog_faults::{Diversion, LINE_BYTES_MAX, Rules};
 
-/// Follows the orders of a reader until it ends. An invalid line is logged and changes nothing. After a line that is
-/// too long, no further orders are followed, but this still waits for the reader's end.
+/// Applies each line of rules until the input ends. An invalid line is logged and changes nothing. After an oversized
+/// line, the remaining input is discarded, but this still returns only at its end.
 ///
 /// # Errors
 /// If reading fails.
@@ -24,10 +24,12 @@ pub fn follow(faults: &Faults, mut orders: impl BufRead) -> io::Result<()> {
             io::copy(&mut orders, &mut io::sink())?;
             return Ok(());
         }
+
         let line = String::from_utf8_lossy(&line);
         if line.trim().is_empty() {
             continue;
         }
+
         if let Some(diversion) = Diversion::read(&line) {
             if let Err(error) = faults.divert(diversion) {
                 tracing::error!("a transaction was not diverted: {error}");

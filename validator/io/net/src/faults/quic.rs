@@ -43,8 +43,7 @@ impl QuicSocket {
         }
     }
 
-    /// The socket that the library works with; without faults, it is the library's own. Must be called inside a Tokio
-    /// runtime.
+    /// Converts it to a socket for quinn, with no wrapper if faults are off. Must be called inside a Tokio runtime.
     ///
     /// # Errors
     /// If the socket is refused.
@@ -52,7 +51,7 @@ impl QuicSocket {
         let inner = quinn::TokioRuntime.wrap_udp_socket(self.socket)?;
         match self.faults.order() {
             None => Ok(inner),
-            Some(_) => Ok(Arc::new(Faulty {
+            Some(_) => Ok(Arc::new(FaultySocket {
                 inner,
                 faults: self.faults,
                 flow: self.flow,
@@ -62,34 +61,33 @@ impl QuicSocket {
 }
 
 #[derive(Debug)]
-struct Faulty {
+struct FaultySocket {
     inner: Arc<dyn AsyncUdpSocket>,
     faults: Faults,
     flow: Flow,
 }
 
-impl AsyncUdpSocket for Faulty {
+impl AsyncUdpSocket for FaultySocket {
     fn create_io_poller(self: Arc<Self>) -> Pin<Box<dyn UdpPoller>> {
         Arc::clone(&self.inner).create_io_poller()
     }
 
     fn try_send(&self, transmit: &Transmit<'_>) -> io::Result<()> {
-        match self
-            .faults
-            .fate(self.flow, transmit.destination, transmit.contents.len())
-        {
+        let bytes = transmit.contents.len();
+        match self.faults.fate(self.flow, transmit.destination, bytes) {
             Fate::Now => self.inner.try_send(transmit),
             // To QUIC, the packet was sent and then lost by the network.
             Fate::Never => Ok(()),
-            Fate::Later(first, second) => {
+            Fate::Later(delay, duplicate_delay) => {
                 let bytes = Bytes::copy_from_slice(transmit.contents);
-                for after in [Some(first), second].into_iter().flatten() {
+                for after in [Some(delay), duplicate_delay].into_iter().flatten() {
                     let egress = Egress::Quic {
                         socket: Arc::clone(&self.inner),
                         ecn: transmit.ecn,
                         source: transmit.src_ip,
                     };
-                    self.faults.later(after, transmit.destination, bytes.clone(), egress);
+                    self.faults
+                        .enqueue_delayed(after, transmit.destination, bytes.clone(), egress);
                 }
                 Ok(())
             }
@@ -105,7 +103,7 @@ impl AsyncUdpSocket for Faulty {
         let received = ready!(self.inner.poll_recv(cx, bufs, meta))?;
         for meta in &mut meta[..received] {
             if !self.faults.hears(self.flow, meta.addr) {
-                // The library treats an empty buffer as no packet at all.
+                // quinn treats an empty buffer as no packet at all.
                 meta.len = 0;
             }
         }

@@ -1,4 +1,4 @@
-//! Rules in a form that can be looked up for every packet.
+//! Fault rules, indexed for a fast lookup on every packet.
 
 use super::{Done, Fate};
 use std::{
@@ -11,7 +11,7 @@ use sundog_faults::{Flow, LinkFaults, Rules, RulesError};
 use sundog_types::{Pubkey, lock};
 
 const FLOWS: usize = Flow::ALL.len();
-/// A packet that would wait longer than this for a line's rate is lost, as in a router's buffer.
+/// A packet that would wait longer than this for its link's rate limit is lost, as in a router's buffer.
 const BACKLOG_MAX: Duration = Duration::from_secs(1);
 
 /// Rules by address and by identity.
@@ -19,36 +19,42 @@ pub(crate) struct Table {
     order: u64,
     by_address: HashMap<SocketAddr, usize>,
     by_identity: HashMap<Pubkey, usize>,
+    /// Both maps hold indices into this.
     peers: Vec<Peer>,
 }
 
 struct Peer {
-    unheard: [bool; FLOWS],
+    is_inbound_blocked: [bool; FLOWS],
     outbound: [Option<LinkFaults>; FLOWS],
-    /// When the line of each protocol will have sent everything that was given to it.
-    free: Mutex<[Option<Instant>; FLOWS]>,
+    /// For each rate-limited flow, when its link will have sent all queued packets.
+    busy_until: Mutex<[Option<Instant>; FLOWS]>,
 }
 
 impl Peer {
-    fn cut(&self, flow: Flow) -> bool {
-        self.unheard[flow as usize] || self.outbound[flow as usize].is_some_and(|treatment| treatment.block)
+    /// TCP needs both directions, so a block in either one cuts a connection.
+    fn is_cut(&self, flow: Flow) -> bool {
+        self.is_inbound_blocked[flow as usize] || self.outbound[flow as usize].is_some_and(|faults| faults.block)
     }
 
-    /// How long a packet waits for the rate of its line; `None` if that is too long.
-    fn wait(&self, flow: Flow, kbit: u32, bytes: usize, now: Instant) -> Option<Duration> {
-        let mut free = lock(&self.free);
-        let free = &mut free[flow as usize];
-        let start = free.map_or(now, |free| free.max(now));
-        let takes = Duration::from_micros((bytes as u64).saturating_mul(8_000) / u64::from(kbit.max(1)));
-        let wait = (start + takes).saturating_duration_since(now);
-        if start.saturating_duration_since(now) > BACKLOG_MAX {
+    /// Queues a packet on a rate-limited link, and returns the time until it has been sent. `None` if the backlog is
+    /// too long, and the packet is dropped.
+    fn enqueue(&self, flow: Flow, rate_kbit: u32, bytes: usize, now: Instant) -> Option<Duration> {
+        let mut links = lock(&self.busy_until);
+        let busy_until = &mut links[flow as usize];
+        let starts = busy_until.map_or(now, |until| until.max(now));
+        if starts.saturating_duration_since(now) > BACKLOG_MAX {
             return None;
         }
-        *free = Some(start + takes);
-        Some(wait)
+
+        // At 1 kbit/s, a byte takes 8,000 microseconds.
+        let transmit_us = (bytes as u64).saturating_mul(8_000) / u64::from(rate_kbit.max(1));
+        let ends = starts + Duration::from_micros(transmit_us);
+        *busy_until = Some(ends);
+        Some(ends.saturating_duration_since(now))
     }
 }
 
+/// Makes an IPv4-mapped address match the rules for its IPv4 address.
 fn canonical(address: SocketAddr) -> SocketAddr {
     SocketAddr::new(address.ip().to_canonical(), address.port())
 }
@@ -61,7 +67,10 @@ impl Table {
     /// The table of these rules. If two of them name the same address, the later one applies.
     pub(crate) fn new(rules: &Rules) -> Result<Self, RulesError> {
         rules.validate()?;
-        let (mut by_address, mut by_identity, mut peers) = (HashMap::new(), HashMap::new(), Vec::new());
+
+        let mut by_address = HashMap::new();
+        let mut by_identity = HashMap::new();
+        let mut peers = Vec::new();
         for (index, peer) in rules.peers.iter().enumerate() {
             let identity: Pubkey = peer
                 .identity
@@ -70,11 +79,12 @@ impl Table {
             by_identity.insert(identity, index);
             by_address.extend(peer.addresses.iter().map(|address| (canonical(*address), index)));
             peers.push(Peer {
-                unheard: Flow::ALL.map(|flow| peer.unheard.contains(&flow)),
+                is_inbound_blocked: Flow::ALL.map(|flow| peer.unheard.contains(&flow)),
                 outbound: Flow::ALL.map(|flow| peer.outbound.get(&flow).copied()),
-                free: Mutex::default(),
+                busy_until: Mutex::default(),
             });
         }
+
         Ok(Self {
             order: rules.order,
             by_address,
@@ -91,56 +101,66 @@ impl Table {
         !self.peers.is_empty()
     }
 
-    fn at(&self, address: SocketAddr) -> Option<&Peer> {
+    fn peer_at(&self, address: SocketAddr) -> Option<&Peer> {
         self.peers.get(*self.by_address.get(&canonical(address))?)
     }
 
     pub(crate) fn hears(&self, flow: Flow, from: SocketAddr) -> bool {
-        self.at(from).is_none_or(|peer| !peer.unheard[flow as usize])
+        self.peer_at(from)
+            .is_none_or(|peer| !peer.is_inbound_blocked[flow as usize])
     }
 
     pub(crate) fn cuts_address(&self, flow: Flow, peer: SocketAddr) -> bool {
-        self.at(peer).is_some_and(|peer| peer.cut(flow))
+        self.peer_at(peer).is_some_and(|peer| peer.is_cut(flow))
     }
 
     pub(crate) fn cuts_identity(&self, flow: Flow, peer: &Pubkey) -> bool {
         self.by_identity
             .get(peer)
-            .is_some_and(|index| self.peers[*index].cut(flow))
+            .is_some_and(|index| self.peers[*index].is_cut(flow))
     }
 
-    /// What happens to a packet, and what is to be counted for it.
+    /// Decides the fate of an outgoing packet, and returns it with the counters to increment.
     pub(crate) fn fate(&self, flow: Flow, to: SocketAddr, bytes: usize, now: Instant) -> (Fate, [Option<Done>; 2]) {
-        let treated = self.at(to).and_then(|peer| Some((peer, peer.outbound[flow as usize]?)));
-        let Some((peer, treatment)) = treated else {
+        let Some(peer) = self.peer_at(to) else {
             return (Fate::Now, [None; 2]);
         };
-        if treatment.block {
+        let Some(faults) = peer.outbound[flow as usize] else {
+            return (Fate::Now, [None; 2]);
+        };
+
+        if faults.block {
             return (Fate::Never, [Some(Done::Blocked), None]);
         }
-        if by_chance(treatment.loss_percent) {
+        if by_chance(faults.loss_percent) {
             return (Fate::Never, [Some(Done::Lost), None]);
         }
-        let line = match treatment.rate_kbit {
+
+        let queueing_delay = match faults.rate_kbit {
             None => Duration::ZERO,
-            Some(kbit) => match peer.wait(flow, kbit, bytes, now) {
-                Some(wait) => wait,
+            Some(rate_kbit) => match peer.enqueue(flow, rate_kbit, bytes, now) {
+                Some(delay) => delay,
                 None => return (Fate::Never, [Some(Done::Overflowed), None]),
             },
         };
-        let after = || {
-            let jitter = (rand::random::<f64>() * f64::from(treatment.jitter_ms) * 1_000.0) as u64;
-            line + Duration::from_millis(treatment.delay_ms.into()) + Duration::from_micros(jitter)
+        let draw_delay = || {
+            let jitter_us = (rand::random::<f64>() * f64::from(faults.jitter_ms) * 1_000.0) as u64;
+            queueing_delay + Duration::from_millis(faults.delay_ms.into()) + Duration::from_micros(jitter_us)
         };
-        let (first, twice) = (after(), by_chance(treatment.duplicate_percent));
-        if first.is_zero() && !twice {
-            return (Fate::Now, [None; 2]);
+
+        let delay = draw_delay();
+        let delayed = if delay.is_zero() { None } else { Some(Done::Delayed) };
+        if by_chance(faults.duplicate_percent) {
+            // The duplicate gets its own jitter, so it may overtake the original.
+            (
+                Fate::Later(delay, Some(draw_delay())),
+                [delayed, Some(Done::Duplicated)],
+            )
+        } else if delay.is_zero() {
+            (Fate::Now, [None; 2])
+        } else {
+            (Fate::Later(delay, None), [delayed, None])
         }
-        let delayed = (!first.is_zero()).then_some(Done::Delayed);
-        (
-            Fate::Later(first, twice.then(after)),
-            [delayed, twice.then_some(Done::Duplicated)],
-        )
     }
 }
 
@@ -227,8 +247,8 @@ mod tests {
 
     #[test]
     fn loss_and_duplication_match_their_configured_percentages() {
-        let share = |treatment, is: fn(&Fate) -> bool| {
-            let table = table(&[], &[(Flow::Votes, treatment)]);
+        let share = |faults, is: fn(&Fate) -> bool| {
+            let table = table(&[], &[(Flow::Votes, faults)]);
             (0..10_000).filter(|_| is(&fate(&table, Flow::Votes, 1))).count()
         };
         let lost = share(
@@ -245,7 +265,7 @@ mod tests {
             },
             |fate| *fate == Fate::Later(Duration::ZERO, Some(Duration::ZERO)),
         );
-        // Far beyond any chance: the deviation is 46.
+        // The standard deviation is 46, so these bounds never fail by chance.
         for count in [lost, twice] {
             assert!((2_500..3_500).contains(&count), "{count} of 10000");
         }
@@ -263,12 +283,12 @@ mod tests {
 
     #[test]
     fn a_delay_lies_between_its_bounds_and_varies() {
-        let treatment = LinkFaults {
+        let faults = LinkFaults {
             delay_ms: 50,
             jitter_ms: 20,
             ..LinkFaults::default()
         };
-        let table = table(&[], &[(Flow::Repair, treatment)]);
+        let table = table(&[], &[(Flow::Repair, faults)]);
         let mut seen = std::collections::BTreeSet::new();
         for _ in 0..100 {
             let Fate::Later(after, None) = fate(&table, Flow::Repair, 1) else {

@@ -1,13 +1,13 @@
-//! Asks another node. This blocks, because the caller has little else to do; an async caller uses a thread for it.
+//! The IP echo client. It blocks, because a starting node has little else to do. An async caller uses a thread for it.
 
-use super::{ANSWER_BYTES, Answer, PORTS_MAX, Request, TIMEOUT};
+use super::{Answer, PORTS_MAX, RESPONSE_BYTES, Request, TIMEOUT};
 use std::{
     io::{self, Read as _, Write as _},
     net::{Shutdown, SocketAddr, TcpStream},
     time::{Duration, Instant},
 };
 
-/// Why a node gave no answer.
+/// Why an IP echo request failed.
 #[derive(Debug, thiserror::Error)]
 pub enum EchoError {
     /// Nothing accepts the connection.
@@ -16,18 +16,18 @@ pub enum EchoError {
          firewall allows TCP to this port"
     )]
     Silent { address: SocketAddr, source: io::Error },
-    /// The node accepted the connection and ended it without an answer. It could not connect to a TCP port that it was
-    /// to try, or is busy with another question from here.
-    #[error("{address} did not respond{}", tried(tcp))]
+    /// The node closed the connection without a response. It could not connect to one of our TCP ports, or is busy with
+    /// another request from our address.
+    #[error("{address} did not respond{}", no_response_hint(tcp))]
     NoAnswer {
         address: SocketAddr,
-        /// The TCP ports that it was to try.
+        /// The TCP ports that it was asked to probe.
         tcp: Vec<u16>,
     },
     /// A web server listens there.
     #[error("{address} speaks HTTP; use the node's gossip address, not its JSON-RPC address")]
     Http { address: SocketAddr },
-    /// It answered something else.
+    /// The response is neither IP echo nor HTTP.
     #[error("{address} did not send a valid IP echo response; use a node's gossip address")]
     Foreign { address: SocketAddr },
     /// There are too many ports: a request holds four of each kind.
@@ -35,7 +35,7 @@ pub enum EchoError {
     TooManyPorts(usize),
 }
 
-fn tried(tcp: &[u16]) -> String {
+fn no_response_hint(tcp: &[u16]) -> String {
     match tcp {
         [] => "; it may be busy with another request from this address, so try again later".into(),
         ports => format!("; it could not connect to one of this node's TCP ports {ports:?}, or is busy"),
@@ -43,32 +43,28 @@ fn tried(tcp: &[u16]) -> String {
 }
 
 /// Asks the node whose gossip listens at `address`. It first sends a byte to each of our `udp` ports and connects to
-/// each of our `tcp` ports, at most `PORTS_MAX` of each; if it cannot connect to one of them there is no answer.
+/// each of our `tcp` ports, at most `PORTS_MAX` of each; if it cannot connect to one of them there is no response.
 /// Blocks for at most about twice [`TIMEOUT`].
 ///
 /// # Errors
-/// [`EchoError`] says why there is no answer and what to do.
+/// [`EchoError`] says why there is no response and what to do.
 pub fn ask(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<Answer, EchoError> {
-    let four = |ports: &[u16]| {
-        let mut four = [0; PORTS_MAX];
-        four.get_mut(..ports.len())
-            .ok_or(EchoError::TooManyPorts(ports.len()))?
-            .copy_from_slice(ports);
-        Ok(four)
-    };
     let request = Request {
-        tcp: four(tcp)?,
-        udp: four(udp)?,
+        tcp: pad_ports(tcp)?,
+        udp: pad_ports(udp)?,
     };
+
     let silent = |source| EchoError::Silent { address, source };
     let mut stream = TcpStream::connect_timeout(&address, TIMEOUT).map_err(silent)?;
     stream.set_write_timeout(Some(TIMEOUT)).map_err(silent)?;
     stream.write_all(&request.encode()).map_err(silent)?;
-    // No answer is longer than this, so that nobody can make us read on.
-    let mut answer = [0; ANSWER_BYTES];
-    let length = read(&mut stream, &mut answer).map_err(silent)?;
+
+    // The fixed buffer keeps a malicious server from making us read without end.
+    let mut response = [0; RESPONSE_BYTES];
+    let length = read_response(&mut stream, &mut response).map_err(silent)?;
     let _ = stream.shutdown(Shutdown::Both);
-    match &answer[..length] {
+
+    match &response[..length] {
         [] => Err(EchoError::NoAnswer {
             address,
             tcp: tcp.to_vec(),
@@ -78,11 +74,22 @@ pub fn ask(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<Answer, Echo
     }
 }
 
-/// Reads until the buffer is full, the other side closes, or the time is over.
-fn read(stream: &mut TcpStream, buffer: &mut [u8]) -> io::Result<usize> {
+/// Pads a list of ports with zeros, which the server skips.
+fn pad_ports(ports: &[u16]) -> Result<[u16; PORTS_MAX], EchoError> {
+    if ports.len() > PORTS_MAX {
+        return Err(EchoError::TooManyPorts(ports.len()));
+    }
+    let mut padded = [0; PORTS_MAX];
+    padded[..ports.len()].copy_from_slice(ports);
+    Ok(padded)
+}
+
+/// Reads until the buffer is full, the server closes, or [`TIMEOUT`] has passed.
+fn read_response(stream: &mut TcpStream, buffer: &mut [u8]) -> io::Result<usize> {
     let deadline = Instant::now() + TIMEOUT;
     let mut length = 0;
     while length < buffer.len() {
+        // A timeout of zero is an error.
         let left = deadline
             .saturating_duration_since(Instant::now())
             .max(Duration::from_millis(1));
@@ -94,6 +101,7 @@ fn read(stream: &mut TcpStream, buffer: &mut [u8]) -> io::Result<usize> {
             // A node that resets the connection has read less than we sent. What arrived before that counts.
             Err(error) if error.kind() == io::ErrorKind::ConnectionReset => break,
             Err(error) if Instant::now() < deadline => return Err(error),
+            // After the deadline, a partial response is still worth decoding.
             Err(_) if length > 0 => break,
             Err(error) => return Err(error),
         }
@@ -106,8 +114,8 @@ mod tests {
     use super::*;
     use std::{net::TcpListener, thread};
 
-    /// What a client makes of a server that reads a request and answers this.
-    fn told(answer: &'static [u8]) -> Result<Answer, EchoError> {
+    /// Queries a mock server that sends these bytes.
+    fn ask_mock_server(answer: &'static [u8]) -> Result<Answer, EchoError> {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let address = listener.local_addr().expect("bound");
         let server = thread::spawn(move || {
@@ -125,7 +133,8 @@ mod tests {
 
     #[test]
     fn a_fragmented_response_is_reassembled() {
-        let answer = told(b"\0\0\0\0\0\0\0\0\x7F\0\0\x01\x01\x39\x05\0\0\0\0\0\0\0\0\0\0\0\0").expect("an answer");
+        let answer =
+            ask_mock_server(b"\0\0\0\0\0\0\0\0\x7F\0\0\x01\x01\x39\x05\0\0\0\0\0\0\0\0\0\0\0\0").expect("an answer");
         assert_eq!(
             answer,
             Answer {
@@ -137,7 +146,7 @@ mod tests {
 
     #[test]
     fn an_http_response_is_reported_with_its_remedy() {
-        let error = told(b"HTTP/1.1 400 Bad Request\r\n\r\n").unwrap_err();
+        let error = ask_mock_server(b"HTTP/1.1 400 Bad Request\r\n\r\n").unwrap_err();
         assert!(
             matches!(error, EchoError::Http { .. }) && error.to_string().contains("gossip address"),
             "{error}"
@@ -146,9 +155,9 @@ mod tests {
 
     #[test]
     fn missing_and_invalid_responses_have_distinct_errors() {
-        assert!(matches!(told(b"").unwrap_err(), EchoError::NoAnswer { .. }));
+        assert!(matches!(ask_mock_server(b"").unwrap_err(), EchoError::NoAnswer { .. }));
         assert!(matches!(
-            told(b"\0\0\0\0\x09\0\0\0").unwrap_err(),
+            ask_mock_server(b"\0\0\0\0\x09\0\0\0").unwrap_err(),
             EchoError::Foreign { .. }
         ));
         let nobody = TcpListener::bind("127.0.0.1:0")

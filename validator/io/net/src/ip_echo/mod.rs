@@ -25,16 +25,16 @@ pub(crate) const PORTS_MAX: usize = 4;
 /// How long an exchange may take on either side.
 pub const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Requests and answers begin with this, which no HTTP message does.
+/// Requests and responses begin with this, which no HTTP message does.
 const HEADER: [u8; 4] = [0; 4];
 /// Requests end with this.
-const LAST: u8 = b'\n';
-/// Bytes of a request.
+const TERMINATOR: u8 = b'\n';
+/// The size of a request: two bytes for each TCP and UDP port, between the header and the terminator.
 const REQUEST_BYTES: usize = HEADER.len() + 2 * 2 * PORTS_MAX + 1;
-/// Bytes of an answer: the longest address and a shred version fit.
-const ANSWER_BYTES: usize = 27;
+/// The size of a response, which is padded to fit an IPv6 address and a shred version.
+const RESPONSE_BYTES: usize = 27;
 
-/// What a node asks of another.
+/// The client's ports that the server is to probe.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Request {
     /// TCP ports to connect to; 0 is no port.
@@ -45,34 +45,37 @@ struct Request {
 
 impl Request {
     fn encode(&self) -> [u8; REQUEST_BYTES] {
-        let bytes = bincode::serialize(&(HEADER, self.tcp, self.udp, LAST)).expect("numbers serialise");
+        let bytes = bincode::serialize(&(HEADER, self.tcp, self.udp, TERMINATOR)).expect("numbers serialise");
         bytes.try_into().expect("every request has this length")
     }
 
     /// `None` if it is not a request.
     fn decode(bytes: &[u8; REQUEST_BYTES]) -> Option<Self> {
-        let (header, tcp, udp, last): ([u8; 4], _, _, u8) = bincode::deserialize(bytes).ok()?;
-        (header == HEADER && last == LAST).then_some(Self { tcp, udp })
+        let (header, tcp, udp, terminator): ([u8; 4], _, _, u8) = bincode::deserialize(bytes).ok()?;
+        if header != HEADER || terminator != TERMINATOR {
+            return None;
+        }
+        Some(Self { tcp, udp })
     }
 }
 
-/// What a node answers.
+/// An IP echo response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Answer {
     /// The address that the request came from.
     pub public_ip: IpAddr,
-    /// The chain that the answering node is on, if it has one.
+    /// The server's shred version, if it has one.
     pub shred_version: Option<u16>,
 }
 
 impl Answer {
-    fn encode(&self) -> [u8; ANSWER_BYTES] {
+    fn encode(&self) -> [u8; RESPONSE_BYTES] {
         let mut bytes = bincode::serialize(&(HEADER, self)).expect("an address serialises");
-        bytes.resize(ANSWER_BYTES, 0);
+        bytes.resize(RESPONSE_BYTES, 0);
         bytes.try_into().expect("resized")
     }
 
-    /// `None` if it is not an answer. Whatever follows the shred version is ignored.
+    /// `None` if it is not a response. Whatever follows the shred version is ignored.
     fn decode(bytes: &[u8]) -> Option<Self> {
         bincode::deserialize(bytes.strip_prefix(&HEADER)?).ok()
     }
@@ -111,8 +114,8 @@ mod tests {
         let mut expected = vec![0, 0, 0, 0, 0, 0, 0, 0, 10, 1, 2, 3, 1, 0x34, 0x12];
         expected.resize(27, 0);
         assert_eq!(answer.encode().to_vec(), expected);
-        let six = IpAddr::V6(Ipv6Addr::new(1, 2, 3, 4, 5, 6, 7, 8));
-        for public_ip in [answer.public_ip, six] {
+        let ipv6 = IpAddr::V6(Ipv6Addr::new(1, 2, 3, 4, 5, 6, 7, 8));
+        for public_ip in [answer.public_ip, ipv6] {
             for shred_version in [None, Some(0), Some(u16::MAX)] {
                 let answer = Answer {
                     public_ip,

@@ -1,4 +1,4 @@
-//! Whether a node's ports can be reached from outside, as another node sees it.
+//! Checks that a node's ports are reachable from outside, by asking another node to probe them.
 
 use super::{EchoError, PORTS_MAX, ask};
 use std::{
@@ -9,7 +9,7 @@ use std::{
 
 /// How often a port is tried, since a datagram may get lost.
 const TRIES: usize = 3;
-/// How long a byte may still be under way after the answer came.
+/// How long after the TCP response a UDP probe may still arrive.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often a socket is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -42,27 +42,31 @@ impl fmt::Display for Unreached {
 /// The ports that the node at `address` cannot reach. Blocks for some seconds if there are any.
 ///
 /// # Errors
-/// If that node gives no answer at all.
+/// If that node does not respond at all.
 pub fn unreachable(address: SocketAddr, ports: &Ports<'_>) -> Result<Vec<Unreached>, EchoError> {
-    // First without ports: if the node does not answer even then, a missing answer later would say nothing about ports.
+    // Ask without ports first. If even that fails, a later failure would say nothing about our ports.
     ask_with_retries(address, &[], &[])?;
-    let mut silent = Vec::new();
+
+    // We can see which UDP probes arrive, so one request covers several ports.
+    let mut unreached = Vec::new();
     for group in ports.udp.chunks(PORTS_MAX) {
-        silent.extend(silent_udp(address, group)?);
+        unreached.extend(unreachable_udp(address, group)?);
     }
+
+    // One unreachable TCP port suppresses the whole response, so each needs its own request.
     for (key, port) in ports.tcp {
         if ask_with_retries(address, &[*port], &[]).is_err() {
-            silent.push(Unreached {
+            unreached.push(Unreached {
                 protocol: "TCP",
                 port: *port,
                 key,
             });
         }
     }
-    Ok(silent)
+    Ok(unreached)
 }
 
-/// Asks until there is an answer: the other node may be busy with another node at our address.
+/// Retries a failed request, because the server may be busy with another node at our address.
 fn ask_with_retries(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<(), EchoError> {
     let mut last = Ok(());
     for _ in 0..TRIES {
@@ -74,16 +78,17 @@ fn ask_with_retries(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<(),
     last
 }
 
-/// Those of up to four sockets that did not receive a byte.
-fn silent_udp(address: SocketAddr, sockets: &[(&'static str, &UdpSocket)]) -> Result<Vec<Unreached>, EchoError> {
+/// Has up to [`PORTS_MAX`] sockets probed, and returns those that received nothing.
+fn unreachable_udp(address: SocketAddr, sockets: &[(&'static str, &UdpSocket)]) -> Result<Vec<Unreached>, EchoError> {
     let port = |socket: &UdpSocket| socket.local_addr().map_or(0, |bound| bound.port());
     let mut waiting: Vec<_> = sockets.to_vec();
     for _ in 0..TRIES {
         let ports: Vec<u16> = waiting.iter().map(|(_, socket)| port(socket)).collect();
         ask_with_retries(address, &[], &ports)?;
+
         let deadline = Instant::now() + DELIVERY_TIMEOUT;
         while !waiting.is_empty() && Instant::now() < deadline {
-            waiting.retain(|(_, socket)| !received(socket, address));
+            waiting.retain(|(_, socket)| !received_probe(socket, address));
             std::thread::sleep(POLL_INTERVAL);
         }
         if waiting.is_empty() {
@@ -100,16 +105,15 @@ fn silent_udp(address: SocketAddr, sockets: &[(&'static str, &UdpSocket)]) -> Re
         .collect())
 }
 
-/// Whether the byte came. Anything else that arrives comes from senders that this node does not know yet, and is
-/// dropped.
-fn received(socket: &UdpSocket, from: SocketAddr) -> bool {
+/// Whether the probe has arrived. Any other datagram is dropped, because this node does not know its senders yet.
+fn received_probe(socket: &UdpSocket, from: SocketAddr) -> bool {
     let mut bytes = [0; 2];
     loop {
         match socket.recv_from(&mut bytes) {
             Ok((1, sender)) if bytes[0] == 0 && sender.ip() == from.ip() => return true,
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => return false,
             Ok(_) => {}
-            // A port of ours that somebody closed, reported late, is no reason to stop.
+            // Any other error counts as no probe yet, and the caller polls again.
             Err(_) => return false,
         }
     }

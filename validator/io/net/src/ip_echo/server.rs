@@ -20,13 +20,13 @@ use tokio::{
 /// Requests served at a time, over all clients, as in Agave. Further connections are closed at once.
 pub(crate) const CONNECTIONS_MAX: usize = 2_048;
 
-/// How long accepting pauses after the system refused a connection, so that a shortage of handles causes no busy loop.
+/// The pause after a failed `accept`, so that running out of file descriptors causes no busy loop.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// How many bytes are read from a web client before its connection is closed.
 const WEB_BYTES_MAX: u64 = 8_192;
 
-/// The answer to clients that take this for a web server.
+/// The response to clients that mistake this for a web server.
 const NO_WEB_SERVER: &[u8] = b"HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: 93\r\nConnection: close\r\n\r\nThis is the IP echo of a Solana gossip port, no web server; JSON-RPC listens on its own port\n";
 
 /// Addresses that have a request open. Each may have one, except loopback, where many nodes may run.
@@ -42,8 +42,10 @@ struct AddressPermit {
 impl ActiveAddresses {
     /// At most [`CONNECTIONS_MAX`] addresses are listed: each has a connection.
     fn try_acquire(&self, ip: IpAddr) -> Option<AddressPermit> {
-        let free = ip.is_loopback() || lock(&self.0).insert(ip);
-        free.then(|| AddressPermit {
+        if !ip.is_loopback() && !lock(&self.0).insert(ip) {
+            return None;
+        }
+        Some(AddressPermit {
             active: self.clone(),
             ip,
         })
@@ -82,18 +84,20 @@ async fn serve_at_most(
             traffic.refuse(Refused::ConnectionOfAddress);
             continue;
         };
+
         let traffic = Arc::clone(&traffic);
         tokio::spawn(async move {
-            let answered = tokio::time::timeout(TIMEOUT, answer(stream, from, shred_version)).await;
-            if !matches!(answered, Ok(Ok(()))) {
+            let result = tokio::time::timeout(TIMEOUT, respond(stream, from, shred_version)).await;
+            if !matches!(result, Ok(Ok(()))) {
                 traffic.refuse(Refused::Stream);
             }
-            drop((permit, address_permit));
+            drop(permit);
+            drop(address_permit);
         });
     }
 }
 
-async fn answer(mut stream: TcpStream, from: SocketAddr, shred_version: u16) -> io::Result<()> {
+async fn respond(mut stream: TcpStream, from: SocketAddr, shred_version: u16) -> io::Result<()> {
     let mut bytes = [0; REQUEST_BYTES];
     stream.read_exact(&mut bytes[..HEADER.len()]).await?;
     if matches!(&bytes[..HEADER.len()], b"GET " | b"POST" | b"HEAD") {
@@ -103,27 +107,29 @@ async fn answer(mut stream: TcpStream, from: SocketAddr, shred_version: u16) -> 
         tokio::io::copy(&mut stream.take(WEB_BYTES_MAX), &mut tokio::io::sink()).await?;
         return Ok(());
     }
+
     stream.read_exact(&mut bytes[HEADER.len()..]).await?;
     let request = Request::decode(&bytes).ok_or(io::ErrorKind::InvalidData)?;
     let ip = from.ip();
-    try_udp(stream.local_addr()?.ip(), ip, &request.udp).await?;
-    try_tcp(ip, &request.tcp).await?;
+    probe_udp(stream.local_addr()?.ip(), ip, &request.udp).await?;
+    probe_tcp(ip, &request.tcp).await?;
+
     let answer = Answer {
         public_ip: ip.to_canonical(),
         shred_version: Some(shred_version),
     };
-    // In one piece: Agave's client reads once.
+    // Write it all at once, because Agave's client reads only once.
     stream.write_all(&answer.encode()).await?;
     stream.shutdown().await
 }
 
 /// Sends one byte to each port.
-async fn try_udp(here: IpAddr, ip: IpAddr, ports: &[u16; PORTS_MAX]) -> io::Result<()> {
+async fn probe_udp(local_ip: IpAddr, ip: IpAddr, ports: &[u16; PORTS_MAX]) -> io::Result<()> {
     let ports: Vec<u16> = ports.iter().copied().filter(|port| *port != 0).collect();
     if ports.is_empty() {
         return Ok(());
     }
-    let socket = UdpSocket::bind((here, 0)).await?;
+    let socket = UdpSocket::bind((local_ip, 0)).await?;
     for port in ports {
         // The client sees for itself whether it arrives.
         let _ = socket.send_to(&[0], (ip, port)).await;
@@ -132,7 +138,7 @@ async fn try_udp(here: IpAddr, ip: IpAddr, ports: &[u16; PORTS_MAX]) -> io::Resu
 }
 
 /// Connects to each port and closes again.
-async fn try_tcp(ip: IpAddr, ports: &[u16; PORTS_MAX]) -> io::Result<()> {
+async fn probe_tcp(ip: IpAddr, ports: &[u16; PORTS_MAX]) -> io::Result<()> {
     for port in ports.iter().filter(|port| **port != 0) {
         TcpStream::connect((ip, *port)).await?;
     }
@@ -146,13 +152,15 @@ mod tests {
 
     async fn server() -> (SocketAddr, Arc<Traffic>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let (address, traffic) = (listener.local_addr().expect("bound"), Arc::new(Traffic::default()));
+        let address = listener.local_addr().expect("bound");
+        let traffic = Arc::new(Traffic::default());
         tokio::spawn(serve(listener, 1_337, Arc::clone(&traffic)));
         (address, traffic)
     }
 
-    async fn asked(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<Answer, EchoError> {
-        let (tcp, udp) = (tcp.to_vec(), udp.to_vec());
+    async fn ask_async(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<Answer, EchoError> {
+        let tcp = tcp.to_vec();
+        let udp = udp.to_vec();
         tokio::task::spawn_blocking(move || ask(address, &tcp, &udp))
             .await
             .expect("no panic")
@@ -163,11 +171,10 @@ mod tests {
         let (address, _) = server().await;
         let udp = UdpSocket::bind("127.0.0.1:0").await.expect("a free port");
         let tcp = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let ports = (
-            tcp.local_addr().expect("bound").port(),
-            udp.local_addr().expect("bound").port(),
-        );
-        let answer = asked(address, &[ports.0], &[ports.1]).await.expect("an answer");
+        let tcp_port = tcp.local_addr().expect("bound").port();
+        let udp_port = udp.local_addr().expect("bound").port();
+
+        let answer = ask_async(address, &[tcp_port], &[udp_port]).await.expect("an answer");
         assert_eq!(
             answer,
             Answer {
@@ -182,12 +189,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_tcp_port_that_cannot_be_reached_means_no_answer() {
+    async fn an_unreachable_tcp_port_suppresses_the_response() {
         let (address, traffic) = server().await;
         let free = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let port = free.local_addr().expect("bound").port();
         drop(free);
-        let error = asked(address, &[port], &[]).await.unwrap_err();
+        let error = ask_async(address, &[port], &[]).await.unwrap_err();
         assert!(
             matches!(&error, EchoError::NoAnswer { tcp, .. } if *tcp == [port]),
             "{error}"
@@ -229,14 +236,15 @@ mod tests {
     #[tokio::test]
     async fn connections_over_the_limit_are_closed_until_a_permit_is_released() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let (address, traffic) = (listener.local_addr().expect("bound"), Arc::new(Traffic::default()));
+        let address = listener.local_addr().expect("bound");
+        let traffic = Arc::new(Traffic::default());
         tokio::spawn(serve_at_most(1, listener, 1, Arc::clone(&traffic)));
         let first = TcpStream::connect(address).await.expect("connects");
         let mut second = TcpStream::connect(address).await.expect("connects");
         assert_eq!(second.read(&mut [0; 1]).await.unwrap_or(0), 0);
         assert_eq!(traffic.refused(Refused::Connection), 1);
         drop(first);
-        while asked(address, &[], &[]).await.is_err() {
+        while ask_async(address, &[], &[]).await.is_err() {
             tokio::task::yield_now().await;
         }
     }

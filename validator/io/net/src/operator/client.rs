@@ -13,14 +13,14 @@ use std::{
 use sundog_types::Pubkey;
 use sundog_types::quote::quote;
 
-/// How long an order may take from connecting to its response: three round trips between continents, and a lost packet.
+/// How long a request may take from start to finish: three round trips between continents, and a lost packet.
 const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(3);
 const RESPONSE_BYTES_MAX: u64 = 4_096;
 
-/// Why an order had no effect. The text follows the node's name.
+/// Why a request failed. Each message is a sentence without its subject, which is the node's name.
 #[derive(Debug, thiserror::Error)]
 pub enum OrderError {
-    /// The connection failed. The node may or may not have the order.
+    /// The connection failed. The node may or may not have received the request.
     #[error("does not respond on its operator port {address} ({source}); allow TCP from the console to that port")]
     Unreachable { address: SocketAddr, source: io::Error },
     /// Another node has taken that address.
@@ -31,7 +31,7 @@ pub enum OrderError {
     Refused { reason: String, explanation: String },
 }
 
-/// Sends orders under an operator's key.
+/// Sends requests that are authenticated with an operator's key.
 #[derive(Clone)]
 pub struct Operator(Arc<ClientConfig>);
 
@@ -52,7 +52,7 @@ impl Operator {
         let mut line = serde_json::to_vec(request).expect("a request serializes");
         line.push(b'\n');
         if line.len() >= REQUEST_BYTES_MAX {
-            return outcome(Response::from(Err(Refusal::Oversized)));
+            return into_result(Response::from(Err(Refusal::Oversized)));
         }
         self.send_line(address, identity, &line)
     }
@@ -68,7 +68,7 @@ impl Operator {
         if tcp_identity(&stream.conn, ALPN) != Some(*identity) {
             return Err(OrderError::OtherIdentity(address));
         }
-        outcome(exchange(stream, line).map_err(unreachable)?)
+        into_result(exchange(stream, line).map_err(unreachable)?)
     }
 
     fn connect(&self, address: SocketAddr) -> io::Result<StreamOwned<ClientConnection, TimedSocket>> {
@@ -141,7 +141,7 @@ fn exchange(mut stream: StreamOwned<ClientConnection, TimedSocket>, request: &[u
     Ok(serde_json::from_str(&response)?)
 }
 
-fn outcome(response: Response) -> Result<Accepted, OrderError> {
+fn into_result(response: Response) -> Result<Accepted, OrderError> {
     match response {
         Response::Accepted(accepted) => Ok(accepted),
         Response::Refused { reason, explanation } => Err(OrderError::Refused {

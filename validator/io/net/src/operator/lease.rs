@@ -66,15 +66,19 @@ impl Lease {
 
         self.faults.set(rules).map_err(|_| Refusal::Invalid)?;
         tracing::info!(order = rules.order, "fault rules replaced by an operator");
-        self.holder = self.faults.are_active().then_some(holder);
+
+        // Rules without faults release the lease, so that another console can take over.
+        self.holder = if self.faults.are_active() { Some(holder) } else { None };
         Ok(())
     }
 
     /// Clears the rules if their lease is over. The empty rules get a new number, so a console that returns notices.
     pub(super) fn expire(&mut self, now: Instant) {
-        if self.holder.take_if(|holder| now >= holder.until).is_none() {
+        if self.holder.is_none_or(|holder| now < holder.until) {
             return;
         }
+
+        self.holder = None;
         let order = self.faults.order().unwrap_or_default().saturating_add(1);
         self.faults
             .set(&Rules {

@@ -49,11 +49,11 @@ pub enum Request {
 /// A node's state after a request that it has accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Accepted {
-    /// The number of the rules in force. `None` if fault injection is off.
+    /// The sequence number of the rules in force. `None` if fault injection is off.
     pub order: Option<u64>,
 }
 
-/// The cause and the remedy, in words that follow the node's name.
+/// The cause and the remedy, as a sentence without its subject, which is the node's name.
 const fn explanation(refusal: Refusal) -> &'static str {
     match refusal {
         Refusal::Handshake => "did not complete the TLS handshake",

@@ -26,9 +26,9 @@ pub(super) const CONNECTIONS_MAX: usize = 16;
 /// How long a connection may take from its handshake to its response.
 const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often the lease is checked.
-const EXPIRY_CHECK_EVERY: Duration = Duration::from_millis(500);
+const EXPIRY_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Accepts orders from the operators. All clones share it.
+/// Accepts requests from the operators. All clones share it.
 #[derive(Clone)]
 pub struct OperatorPort(Arc<Shared>);
 
@@ -68,7 +68,7 @@ impl OperatorPort {
         Ok(())
     }
 
-    /// Serves orders, and ends the faults whose lease is over, until the runtime ends.
+    /// Serves requests, and ends the faults whose lease is over, until the runtime ends.
     pub async fn serve(self, listener: TcpListener) {
         let mut listener = Capped::new(listener, CONNECTIONS_MAX, EXCHANGE_TIMEOUT, Arc::clone(&self.0.traffic));
         let accepting = async {
@@ -79,7 +79,7 @@ impl OperatorPort {
         };
         let expiring = async {
             loop {
-                tokio::time::sleep(EXPIRY_CHECK_EVERY).await;
+                tokio::time::sleep(EXPIRY_CHECK_INTERVAL).await;
                 lock(&self.0.lease).expire(Instant::now());
             }
         };
@@ -91,10 +91,11 @@ impl Shared {
     async fn serve_one(self: Arc<Self>, connection: Connection, from: SocketAddr) {
         let accept = TlsAcceptor::from(self.tls.load_full()).accept(connection);
         let Ok(Ok(mut stream)) = timeout(EXCHANGE_TIMEOUT, accept).await else {
-            return self.count(Refusal::Handshake, from);
+            self.count(Refusal::Handshake, from);
+            return;
         };
 
-        let outcome = timeout(EXCHANGE_TIMEOUT, self.obey(&mut stream))
+        let outcome = timeout(EXCHANGE_TIMEOUT, self.handle_request(&mut stream))
             .await
             .unwrap_or(Err(Refusal::Handshake));
         if let Err(refusal) = outcome {
@@ -113,7 +114,7 @@ impl Shared {
     }
 
     /// Parses nothing until the client has proved that it is an operator.
-    async fn obey(&self, stream: &mut TlsStream<Connection>) -> Result<Accepted, Refusal> {
+    async fn handle_request(&self, stream: &mut TlsStream<Connection>) -> Result<Accepted, Refusal> {
         let client = tcp_identity(stream.get_ref().1, ALPN);
         if !client.is_some_and(|client| self.operators.contains(&client)) {
             return Err(Refusal::NotOperator);

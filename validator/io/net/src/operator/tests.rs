@@ -1,4 +1,4 @@
-//! Who may command a node, over real sockets on loopback.
+//! Tests the operator port's access control, over real sockets on loopback.
 
 use super::{lease::Lease, server, *};
 use crate::{faults::Faults, tls::Credentials, traffic::Traffic};
@@ -35,7 +35,8 @@ impl Node {
         } else {
             Faults::off()
         };
-        let (key, traffic) = (Keypair::new(), Arc::<Traffic>::default());
+        let key = Keypair::new();
+        let traffic = Arc::<Traffic>::default();
         let credentials = Credentials::new(&key).unwrap();
         let port = OperatorPort::new(&credentials, vec![operator.pubkey()], faults.clone(), traffic.clone()).unwrap();
 
@@ -95,7 +96,8 @@ fn is_skipping(faults: &Faults) -> bool {
 #[test]
 fn the_operator_port_refuses_unknown_keys_and_validator_keys() {
     let operator = Keypair::new();
-    let (node, peer) = (Node::start(&operator, true), Node::start(&operator, true));
+    let node = Node::start(&operator, true);
+    let peer = Node::start(&operator, true);
     for key in [&Keypair::new(), &peer.key, &node.key] {
         assert_eq!(node.ask(key, &skip(1, 1)), Err("not_operator".into()));
     }
@@ -120,7 +122,8 @@ fn a_node_without_faults_greets_its_operator_and_refuses_rules() {
 
 #[test]
 fn an_order_goes_only_to_the_identity_that_it_is_for() {
-    let (operator, successor) = (Keypair::new(), Keypair::new());
+    let operator = Keypair::new();
+    let successor = Keypair::new();
     let node = Node::start(&operator, true);
     let send = || {
         Operator::new(&operator)
@@ -135,11 +138,14 @@ fn an_order_goes_only_to_the_identity_that_it_is_for() {
 
 /// Forwards one connection, and returns what its client sent.
 fn record(proxy: &TcpListener, to: SocketAddr) -> Vec<u8> {
-    let (mut client, mut server) = (proxy.accept().unwrap().0, TcpStream::connect(to).unwrap());
-    let (mut back, mut from) = (client.try_clone().unwrap(), server.try_clone().unwrap());
-    std::thread::spawn(move || std::io::copy(&mut from, &mut back));
+    let (mut client, _) = proxy.accept().unwrap();
+    let mut server = TcpStream::connect(to).unwrap();
+    let mut to_client = client.try_clone().unwrap();
+    let mut from_server = server.try_clone().unwrap();
+    std::thread::spawn(move || std::io::copy(&mut from_server, &mut to_client));
 
-    let (mut recorded, mut buffer) = (Vec::new(), [0; 4_096]);
+    let mut recorded = Vec::new();
+    let mut buffer = [0; 4_096];
     while let Ok(length @ 1..) = client.read(&mut buffer) {
         recorded.extend(&buffer[..length]);
         server.write_all(&buffer[..length]).unwrap();
@@ -207,7 +213,9 @@ fn an_oversized_or_malformed_order_is_refused_and_changes_nothing() {
 fn connections_beyond_the_limit_are_closed() {
     let operator = Keypair::new();
     let node = Node::start(&operator, true);
-    let streams = Vec::from_iter((0..2 * server::CONNECTIONS_MAX).map(|_| TcpStream::connect(node.address).unwrap()));
+    let streams: Vec<_> = (0..2 * server::CONNECTIONS_MAX)
+        .map(|_| TcpStream::connect(node.address).unwrap())
+        .collect();
     let _ = streams.last().unwrap().read_to_end(&mut Vec::new());
     assert!(node.traffic.refused(crate::traffic::Refused::Connection) > 0);
 }
@@ -215,7 +223,8 @@ fn connections_beyond_the_limit_are_closed() {
 #[tokio::test]
 async fn faults_expire_unless_their_own_console_renews_them() {
     let faults = Faults::on(&Rules::default()).unwrap();
-    let (mut lease, start) = (Lease::new(faults.clone()), Instant::now());
+    let mut lease = Lease::new(faults.clone());
+    let start = Instant::now();
     let mut at = |seconds, request| {
         lease
             .handle(start + Duration::from_secs(seconds), &request)

@@ -54,36 +54,40 @@ pub fn decode_with(part: Part<'_>, find: &mut Find<'_>) {
         Part::Execution(explanation, details) => decode_execution(explanation, details, find),
         Part::Row(explanation) => decode_execution(explanation, &mut [], find),
         Part::Account { owner, data, decoded } => {
-            fill(decoded, || find(owner)?.describe_account(&STANDARD.decode(data).ok()?))
+            fill_if_missing(decoded, || find(owner)?.describe_account(&STANDARD.decode(data).ok()?))
         }
-        Part::Program { address, outline } => fill(outline, || Some(find(address)?.describe_program())),
+        Part::Program { address, outline } => fill_if_missing(outline, || Some(find(address)?.describe_program())),
     }
 }
 
 fn decode_execution(explanation: &mut Explanation, details: &mut [InstructionDetails], find: &mut Find<'_>) {
     for (index, call) in explanation.instructions.iter_mut().enumerate() {
         let Some(idl) = find(&call.program) else { continue };
-        fill(&mut call.program_name, || Some(idl.name().to_owned()));
-        fill(&mut call.name, || {
+        fill_if_missing(&mut call.program_name, || Some(idl.name().to_owned()));
+        fill_if_missing(&mut call.name, || {
             Some(idl.describe_instruction(&call.head)?["name"].as_str()?.to_owned())
         });
         if let Some(InstructionDetails { data, decoded, .. }) = details.get_mut(index) {
-            fill(decoded, || idl.describe_instruction(&STANDARD.decode(data).ok()?));
+            fill_if_missing(decoded, || idl.describe_instruction(&STANDARD.decode(data).ok()?));
         }
     }
 
     // The innermost program that failed is the one that chose the code.
-    if let Some(error) = explanation.error.as_mut().filter(|error| error.name.is_none())
+    if let Some(error) = &mut explanation.error
+        && error.name.is_none()
         && let Some(culprit) = explanation.instructions.iter().rfind(|call| call.failed)
-        && let Some((idl, code)) = find(&culprit.program).zip(error.code)
+        && let Some(idl) = find(&culprit.program)
+        && let Some(code) = error.code
         && let Some((name, message)) = idl.describe_error(code)
     {
         error.name = Some(name.to_owned());
-        error.message = message.map(str::to_owned).or(error.message.take());
+        if let Some(message) = message {
+            error.message = Some(message.to_owned());
+        }
     }
 }
 
-fn fill<T>(field: &mut Option<T>, value: impl FnOnce() -> Option<T>) {
+fn fill_if_missing<T>(field: &mut Option<T>, value: impl FnOnce() -> Option<T>) {
     if field.is_none() {
         *field = value();
     }
@@ -123,7 +127,8 @@ mod tests {
         sundog_queries::decodable::visit_transaction(&mut report, &mut |part| idls().decode(part));
         let report = json!(report);
         for execution in [&report["blocks"][0], &report["rejection"]] {
-            let (details, explanation) = (&execution["details"], &execution["explanation"]);
+            let details = &execution["details"];
+            let explanation = &execution["explanation"];
             assert_eq!(details[0]["decoded"], Value::Null);
             assert_eq!(details[1]["decoded"]["arguments"], json!({"amount": 9}));
             assert_eq!(details[1]["decoded"]["account_names"], json!(["owner", "pool.mint"]));
@@ -138,7 +143,8 @@ mod tests {
 
     #[test]
     fn an_idl_decodes_accounts_and_outlines_its_program() {
-        let (mut decoded, mut outline) = (None, None);
+        let mut decoded = None;
+        let mut outline = None;
         idls().decode(Part::Account {
             owner: "Vault",
             data: &STANDARD.encode([2, 7]),

@@ -1,4 +1,4 @@
-//! What the explorer asks the nodes, as a path below `/watch/explore/`.
+//! Parses the explorer's queries, which are paths below `/watch/explore/`.
 
 use std::{fmt, str::FromStr};
 use sundog_queries::{
@@ -12,7 +12,7 @@ use sundog_types::compact::CompactCollect;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lookup {
     pub subject: Subject,
-    /// The only node to ask. Without it, every node answers.
+    /// The only node to ask. Without it, every node is asked.
     pub node: Option<NodeId>,
     /// The lowest commitment of what is listed.
     pub commitment: Commitment,
@@ -34,18 +34,20 @@ impl FromStr for Lookup {
 
     fn from_str(path: &str) -> Result<Self, Self::Err> {
         let (name, query) = path.split_once('?').unwrap_or((path, ""));
-        let pairs = query.split('&').filter(|pair| !pair.is_empty());
-        let mut parameters = Parameters(
-            pairs
-                .map(|pair| pair.split_once('=').unwrap_or((pair, "")))
-                .collect_map(),
-        );
+        let pairs = query
+            .split('&')
+            .filter(|pair| !pair.is_empty())
+            .map(|pair| pair.split_once('=').unwrap_or((pair, "")));
+        let mut parameters = Parameters(pairs.collect_map());
+
+        // Each step removes the parameters that it knows, so any that remain are unknown.
         let subject = Subject::parse(name, &mut parameters)?;
         let node = parameters.take("node", "`node` must be a member's id")?.map(NodeId);
         let commitment = commitment(&mut parameters)?;
         if !parameters.0.is_empty() {
             return Err("the query has a parameter that this lookup does not take");
         }
+
         Ok(Self {
             subject,
             node,
@@ -68,19 +70,22 @@ mod tests {
     use sundog_types::{Pubkey, Slot};
 
     #[test]
-    fn a_lookup_is_read_from_its_path_and_a_wrong_one_is_refused() {
+    fn valid_lookup_paths_parse_and_invalid_ones_are_refused() {
         let program = Pubkey::new_from_array([3; 32]);
         let lookup: Lookup = format!("feed?outcome=failed&program={program}&before=7.2&commitment=confirmed&node=9")
             .parse()
             .unwrap();
-        let mut filter = FeedFilter::default();
-        (filter.outcome, filter.program, filter.before) =
-            (Some(FeedOutcome::Failed), Some(program), Some((Slot::new(7), 2)));
+        let filter = FeedFilter {
+            outcome: Some(FeedOutcome::Failed),
+            program: Some(program),
+            before: Some((Slot::new(7), 2)),
+        };
         assert_eq!(lookup.subject, Subject::Feed(filter));
         assert_eq!(
             (lookup.node, lookup.commitment),
             (Some(NodeId(9)), Commitment::Confirmed)
         );
+
         let wrong = "|feed/1|feed?outcome=x|feed?before=7|feed?skip=1|feed?commitment=max|block|block/-1|block/1?votes|\
                      account/0|holdings|abilities?node=x|gossip/1|gossip?until=now|gossip?limit=-1|../act";
         for path in wrong.split('|') {

@@ -1,4 +1,4 @@
-//! The page over HTTP, and who may read it and give orders (docs/reference/dashboard.md).
+//! Serves the dashboard over HTTP, and checks who may read it and send commands (docs/reference/dashboard.md).
 
 mod idls;
 mod lookup;
@@ -33,28 +33,28 @@ use sundog_queries::{Answer, Gathered, Numbering, Question, Unanswered, query::r
 use sundog_telemetry::{Batch, Glance, trace::Journey};
 use sundog_types::lock;
 
-/// The header with the token. A browser sends such a header to another site only if that allows it, and this one never does.
+/// The header with the token. A browser sends a custom header across sites only if CORS allows it, which we never do.
 const TOKEN_HEADER: &str = "x-sundog-token";
 /// The response header that lists, as JSON, the nodes whose answers are missing. A browser logs every failed status as
 /// an error, so the script sends this header to say that it needs no 503.
 const SILENT_HEADER: &str = "x-sundog-silent";
-/// The longest order, in bytes.
-const ORDER_BYTES_MAX: usize = 2_048;
-/// Connections to a server that has only the page: a browser opens up to six.
+/// The longest command, in bytes.
+const COMMAND_BYTES_MAX: usize = 2_048;
+/// Connections to a server that has only the dashboard. A browser opens up to six.
 const CONNECTIONS_MAX: usize = 64;
-/// How long a connection may be silent, and an order may take to arrive.
-const SILENCE: Duration = Duration::from_secs(60);
+/// How long a connection may be silent, and a command may take to arrive.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
-const HEADERS: [(&str, &str); 4] = [
+const RESPONSE_HEADERS: [(&str, &str); 4] = [
     ("cache-control", "no-store"),
     ("content-security-policy", "frame-ancestors 'none'"),
     ("cross-origin-resource-policy", "same-origin"),
     ("x-content-type-options", "nosniff"),
 ];
 
-/// What a page shows. Its methods may block.
+/// The data source of a dashboard. Its methods may block.
 pub trait Site: Send + Sync {
-    /// The notes from this number on.
+    /// The telemetry notes from sequence number `next` on.
     fn notes(&self, next: u64) -> Batch;
 
     /// How the ledger slots in the notes are shown.
@@ -62,13 +62,13 @@ pub trait Site: Send + Sync {
         Numbering::default()
     }
 
-    /// What the nodes answer, and which of them are missing.
+    /// Queries the nodes. Returns their responses, and the nodes that did not respond.
     ///
     /// # Errors
     /// If no node can answer.
     fn ask(&self, question: Question) -> Result<Gathered, Unanswered>;
 
-    /// What the nodes answer to the explorer. Looking changes nothing on a chain.
+    /// Runs a read-only query of the explorer on the nodes.
     ///
     /// # Errors
     /// If no node can answer.
@@ -76,25 +76,25 @@ pub trait Site: Send + Sync {
         Ok(Gathered::default())
     }
 
-    /// The receiver of orders, if the site takes any.
+    /// The receiver of commands, if the site accepts any.
     fn control(&self) -> Option<&dyn Control> {
         None
     }
 }
 
-/// Takes orders.
+/// Accepts commands from the dashboard.
 pub trait Control {
-    /// The secret that an order must come with.
+    /// The secret that a command must present.
     fn token(&self) -> &str;
 
-    /// Carries out an order in JSON.
+    /// Executes a JSON command.
     fn act(&self, order: &[u8]) -> Outcome;
 }
 
-/// What came of an order.
+/// The result of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome {
-    /// Whether it was done.
+    /// Whether it succeeded.
     pub ok: bool,
     /// What was done, or why not.
     pub message: String,
@@ -121,39 +121,41 @@ impl Follower {
     }
 }
 
-/// The page at `/` and what it asks for below `/watch/`, for a server that listens on this address.
+/// Routes the dashboard at `/` and its API below `/watch/`, for a server that listens on this address.
 pub fn router(site: Arc<dyn Site>, address: SocketAddr) -> Router {
     let follower = Arc::<Mutex<Follower>>::default();
-    let route = any(move |request| async move { (HEADERS, answer(site, follower, address, request).await) });
+    let route =
+        any(move |request| async move { (RESPONSE_HEADERS, handle_request(site, follower, address, request).await) });
     Router::new().route("/", route.clone()).route("/watch/{*rest}", route)
 }
 
-/// Serves a page on a thread of its own, until the process ends.
+/// Serves a dashboard on a thread of its own, until the process ends.
 ///
 /// # Errors
-/// If the system refuses.
+/// If the listener cannot be used, or the runtime or thread cannot be started.
 pub fn serve(listener: TcpListener, site: Arc<dyn Site>) -> io::Result<()> {
     let router = router(site, listener.local_addr()?);
     let runtime = tokio::runtime::Builder::new_current_thread()
         .max_blocking_threads(CONNECTIONS_MAX)
         .enable_all()
         .build()?;
+
     listener.set_nonblocking(true)?;
     let listener = runtime.block_on(async { tokio::net::TcpListener::from_std(listener) })?;
-    let serving = http_server::serve(
-        Capped::new(listener, CONNECTIONS_MAX, SILENCE, Arc::default()),
-        move |_, _| router.clone(),
-    );
+    let listener = Capped::new(listener, CONNECTIONS_MAX, IDLE_TIMEOUT, Arc::default());
+    let serving = http_server::serve(listener, move |_, _| router.clone());
+
     std::thread::Builder::new()
         .name("page".into())
-        .spawn(move || runtime.block_on(serving))
-        .map(drop)
+        .spawn(move || runtime.block_on(serving))?;
+    Ok(())
 }
 
-/// Whether a request is for this server, and from its own page or from no page. Another site can point its name at this
-/// machine, so the host must be `localhost` or an address. Its port may be a forwarded one. A page on another port of
-/// this machine is another site.
-fn is_own(headers: &HeaderMap, address: SocketAddr) -> bool {
+/// Whether `Host` names this server, and `Origin` is absent or matches `Host`.
+///
+/// With DNS rebinding, another site can point its name at this machine, so the host must be `localhost` or an IP
+/// address. Its port may be a forwarded one. A page on another port of this machine is another origin.
+fn is_same_origin(headers: &HeaderMap, address: SocketAddr) -> bool {
     let Some(host) = headers.get(header::HOST).and_then(|host| host.to_str().ok()) else {
         return false;
     };
@@ -162,12 +164,13 @@ fn is_own(headers: &HeaderMap, address: SocketAddr) -> bool {
     };
 
     let is_bound = address.ip().is_unspecified() || address.ip() == named.ip();
-    let is_here = named.ip().is_loopback() || is_bound && !named.ip().is_unspecified();
-    is_here
-        && headers
-            .get_all(header::ORIGIN)
-            .iter()
-            .all(|origin| *origin == format!("http://{host}"))
+    let is_this_server = named.ip().is_loopback() || (is_bound && !named.ip().is_unspecified());
+    if !is_this_server {
+        return false;
+    }
+
+    let mut origins = headers.get_all(header::ORIGIN).iter();
+    origins.all(|origin| *origin == format!("http://{host}"))
 }
 
 /// The body of the response to a request with a foreign `Host` or `Origin`.
@@ -175,46 +178,55 @@ pub const FOREIGN_HOST: &str = "Open the dashboard at localhost or at its IP add
 
 type Refusal = (StatusCode, &'static str);
 
-async fn answer(
+async fn handle_request(
     site: Arc<dyn Site>,
     follower: Arc<Mutex<Follower>>,
     address: SocketAddr,
     request: Request,
 ) -> Result<Response, Refusal> {
     let (head, body) = request.into_parts();
-    if !is_own(&head.headers, address) {
+    if !is_same_origin(&head.headers, address) {
         return Err((StatusCode::FORBIDDEN, FOREIGN_HOST));
     }
-    let body = tokio::time::timeout(SILENCE, axum::body::to_bytes(body, ORDER_BYTES_MAX)).await;
+
+    let body = tokio::time::timeout(IDLE_TIMEOUT, axum::body::to_bytes(body, COMMAND_BYTES_MAX)).await;
     let Ok(Ok(body)) = body else {
         return Err((StatusCode::PAYLOAD_TOO_LARGE, "A command can be at most 2,048 bytes."));
     };
-    let work = move || match (&head.method, head.uri.path().strip_prefix("/watch/")) {
-        (&Method::POST, Some("act")) => act(&*site, &head.headers, &body),
+
+    // The site's methods may block.
+    let work = move || route(&*site, &follower, &head, &body);
+    match tokio::task::spawn_blocking(work).await {
+        Ok(response) => response,
+        Err(_) => Err((StatusCode::INTERNAL_SERVER_ERROR, "See the log.")),
+    }
+}
+
+fn route(site: &dyn Site, follower: &Mutex<Follower>, request: &Parts, body: &[u8]) -> Result<Response, Refusal> {
+    match (&request.method, request.uri.path().strip_prefix("/watch/")) {
+        (&Method::POST, Some("act")) => act(site, &request.headers, body),
         (&Method::GET | &Method::HEAD, None) => Ok(axum::response::Html(sundog_watch::page::live()).into_response()),
-        (&Method::GET, Some("diagnosis")) => Ok(json(&lock(&follower).catch_up(&*site).diagnosis())),
-        (&Method::GET, Some(path)) if path.starts_with("explore/") => explore(&*site, &head),
+        (&Method::GET, Some("diagnosis")) => Ok(json(&lock(follower).catch_up(site).diagnosis())),
+        (&Method::GET, Some(path)) if path.starts_with("explore/") => explore(site, request),
         (&Method::GET, Some(path)) if let Some(signature) = path.strip_prefix("trace/") => {
-            trace(&*site, &follower, signature, &head)
+            trace(site, follower, signature, request)
         }
-        (&Method::GET, Some(path)) => match path.strip_prefix("notes/").and_then(|next| next.parse().ok()) {
-            Some(next) => Ok(json(&NumberedBatch {
+        (&Method::GET, Some(path)) if let Some(Ok(next)) = path.strip_prefix("notes/").map(str::parse) => {
+            let notes = NumberedBatch {
                 batch: site.notes(next),
                 numbering: site.numbering(),
-            })),
-            None => Ok(respond(
-                &head,
-                site.ask(path.parse().map_err(|why| (StatusCode::NOT_FOUND, why))?),
-            )),
-        },
+            };
+            Ok(json(&notes))
+        }
+        (&Method::GET, Some(path)) => {
+            let question = path.parse().map_err(|why| (StatusCode::NOT_FOUND, why))?;
+            Ok(respond(request, site.ask(question)))
+        }
         _ => Err((
             StatusCode::METHOD_NOT_ALLOWED,
             "Use GET to read, and POST to /watch/act to send commands.",
         )),
-    };
-    tokio::task::spawn_blocking(work)
-        .await
-        .or(Err((StatusCode::INTERNAL_SERVER_ERROR, "See the log.")))?
+    }
 }
 
 fn trace(site: &dyn Site, follower: &Mutex<Follower>, signature: &str, request: &Parts) -> Result<Response, Refusal> {
@@ -222,6 +234,7 @@ fn trace(site: &dyn Site, follower: &Mutex<Follower>, signature: &str, request: 
         .parse()
         .or(Err((StatusCode::NOT_FOUND, "the signature must be 64 bytes in base58")))?;
     let members = lock(follower).catch_up(site).about.members.clone();
+
     let mut gathered = site.ask(Question::Transaction(signature));
     if let Ok(Gathered { answers, .. }) = &mut gathered {
         *answers = Journey::new(answers, &members).for_dashboard();
@@ -238,8 +251,11 @@ fn explore(site: &dyn Site, request: &Parts) -> Result<Response, Refusal> {
         .unwrap_or_default()
         .parse()
         .map_err(|why| (StatusCode::BAD_REQUEST, why))?;
+
     let mut gathered = site.explore(&lookup);
-    if let (Subject::Poh(_), Ok(Gathered { answers, .. })) = (lookup.subject, &mut gathered) {
+    if matches!(lookup.subject, Subject::Poh(_))
+        && let Ok(Gathered { answers, .. }) = &mut gathered
+    {
         rank_poh(answers);
     }
     Ok(respond(request, gathered))
@@ -255,6 +271,8 @@ fn respond(request: &Parts, gathered: Result<Gathered, Unanswered>) -> Response 
             error.0,
         ),
     };
+
+    // A header value must be printable ASCII, and these texts may not be.
     if !silent.is_empty() {
         let list = serde_json::to_string(&silent)
             .expect("text serializes")
@@ -267,22 +285,23 @@ fn respond(request: &Parts, gathered: Result<Gathered, Unanswered>) -> Response 
     response
 }
 
-fn act(site: &dyn Site, headers: &HeaderMap, order: &[u8]) -> Result<Response, Refusal> {
+fn act(site: &dyn Site, headers: &HeaderMap, command: &[u8]) -> Result<Response, Refusal> {
     let control = site.control().ok_or((
         StatusCode::FORBIDDEN,
         "A node does not accept commands; send them to its localnet.",
     ))?;
-    // Hashes are compared, so that the time that it takes tells nothing of the token.
+
+    // Comparing hashes reveals nothing about the token through timing.
     if headers.get(TOKEN_HEADER).map(Sha256::digest) != Some(Sha256::digest(control.token())) {
         return Err((
             StatusCode::FORBIDDEN,
             "The token is missing or from a different run; `sundog localnet dashboard` prints the link.",
         ));
     }
-    Ok(json(&control.act(order)))
+    Ok(json(&control.act(command)))
 }
 
-/// Facts as an answer.
+/// A JSON response.
 pub fn json(facts: &impl Serialize) -> Response {
     let body = serde_json::to_vec(facts).expect("facts serialise");
     ([(header::CONTENT_TYPE, "application/json; charset=utf-8")], body).into_response()
@@ -292,11 +311,11 @@ pub fn json(facts: &impl Serialize) -> Response {
 mod tests {
     use super::*;
 
-    fn own(bound: &str, host: &str, origin: Option<&str>) -> bool {
+    fn accepts(bound: &str, host: &str, origin: Option<&str>) -> bool {
         let named = [(header::HOST, host)]
             .into_iter()
             .chain(origin.map(|origin| (header::ORIGIN, origin)));
-        is_own(
+        is_same_origin(
             &named.map(|(name, text)| (name, text.parse().expect("text"))).collect(),
             bound.parse().expect("an address"),
         )
@@ -305,7 +324,9 @@ mod tests {
     #[test]
     fn host_and_origin_must_be_exactly_this_server() {
         for host in ["127.0.0.1:8901", "localhost:8901", "[::1]:8901", "10.0.0.5:8901"] {
-            assert!(own("10.0.0.5:8901", host, None) && own("10.0.0.5:8901", host, Some(&format!("http://{host}"))));
+            assert!(
+                accepts("10.0.0.5:8901", host, None) && accepts("10.0.0.5:8901", host, Some(&format!("http://{host}")))
+            );
         }
         for host in [
             "",
@@ -315,7 +336,7 @@ mod tests {
             "example.com:8901",
             "0.0.0.0:8901",
         ] {
-            assert!(!own("0.0.0.0:8901", host, None), "{host}");
+            assert!(!accepts("0.0.0.0:8901", host, None), "{host}");
         }
         for origin in [
             "null",
@@ -324,16 +345,24 @@ mod tests {
             "https://localhost:8901",
             "http://127.0.0.1:8901",
         ] {
-            assert!(!own("127.0.0.1:8901", "localhost:8901", Some(origin)), "{origin}");
+            assert!(!accepts("127.0.0.1:8901", "localhost:8901", Some(origin)), "{origin}");
         }
     }
 
     #[test]
     fn a_forwarded_port_and_a_pods_own_address_are_this_server() {
-        assert!(own("0.0.0.0:8902", "localhost:9000", Some("http://localhost:9000")));
-        assert!(own("0.0.0.0:8902", "10.244.0.7:8902", Some("http://10.244.0.7:8902")));
-        assert!(!own("127.0.0.1:8902", "10.244.0.7:8902", None));
-        assert!(!own("0.0.0.0:8902", "localhost:9000", Some("http://localhost:8902")));
-        assert!(!own("0.0.0.0:8902", "evil.localhost:8902", None));
+        assert!(accepts("0.0.0.0:8902", "localhost:9000", Some("http://localhost:9000")));
+        assert!(accepts(
+            "0.0.0.0:8902",
+            "10.244.0.7:8902",
+            Some("http://10.244.0.7:8902")
+        ));
+        assert!(!accepts("127.0.0.1:8902", "10.244.0.7:8902", None));
+        assert!(!accepts(
+            "0.0.0.0:8902",
+            "localhost:9000",
+            Some("http://localhost:8902")
+        ));
+        assert!(!accepts("0.0.0.0:8902", "evil.localhost:8902", None));
     }
 }

@@ -1,4 +1,4 @@
-//! How a reader learns the slot numbers that time travel gave.
+//! Tells the dashboard how ledger slots map to the slot numbers that apps see after time travel.
 
 use serde::{Deserialize, Serialize};
 use sundog_cheats::Timeline;

@@ -1,4 +1,4 @@
-//! Follows a cluster as its page does.
+//! A client of the dashboard's API, with which the tools follow a cluster.
 
 use super::{NumberedBatch, Outcome, SILENT_HEADER, Stock, TOKEN_HEADER};
 use crate::client::{CallError, Client, RequestError};
@@ -8,28 +8,29 @@ use sundog_queries::{Gathered, Numbering};
 use sundog_telemetry::{Batch, Diagnosis};
 use sundog_types::quote::quote;
 
-/// How long notes and answers may take.
+/// How long a query may take.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// How long an order may take: a restarted node opens its ledger first.
-const ORDER_TIMEOUT: Duration = Duration::from_secs(70);
+/// How long a command may take: a restarted node opens its ledger first.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(70);
 
-/// The server of a page.
+/// A client of one dashboard server.
 #[derive(Clone)]
 pub struct Remote {
     client: Client,
     pub url: String,
     pub token: Option<String>,
+    /// The sequence number of the first note that has not been fetched.
     next: u64,
     numbering: Numbering,
 }
 
 impl Remote {
-    /// The server behind a link to its page, or to its metrics.
+    /// A client of the server that a link to a dashboard, or to a metrics endpoint, points at.
     #[must_use]
     pub fn new(link: &str) -> Self {
-        let (url, rest) = link.split_once('#').unwrap_or((link, ""));
+        let (url, fragment) = link.split_once('#').unwrap_or((link, ""));
         let url = url.trim_end_matches('/').trim_end_matches("/metrics").to_owned();
-        let token = rest
+        let token = fragment
             .split('&')
             .find_map(|part| part.strip_prefix("token="))
             .map(str::to_owned);
@@ -42,7 +43,7 @@ impl Remote {
         }
     }
 
-    /// The same for a localnet's dashboard, which responds only after it has waited for its own silent nodes.
+    /// Extends the timeout for a localnet's dashboard, which first waits for its own unresponsive nodes.
     #[must_use]
     pub fn relaying(self) -> Self {
         Self {
@@ -51,12 +52,13 @@ impl Remote {
         }
     }
 
-    /// The link to the page. A browser does not send what follows the `#`, so the token gets into no log.
+    /// The link to the dashboard. A browser does not send what follows the `#`, so the token gets into no log.
     #[must_use]
     pub fn link(&self) -> String {
-        self.token
-            .iter()
-            .fold(format!("{}/", self.url), |link, token| format!("{link}#token={token}"))
+        match &self.token {
+            Some(token) => format!("{}/#token={token}", self.url),
+            None => format!("{}/", self.url),
+        }
     }
 
     fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
@@ -67,10 +69,11 @@ impl Remote {
     /// The notes since the last call.
     ///
     /// # Errors
-    /// If the server does not answer, or has no page.
+    /// If the server does not respond, or has no dashboard.
     pub fn notes(&mut self) -> Result<Batch, CallError> {
         let NumberedBatch { batch, numbering } = self.get(&format!("notes/{}", self.next))?;
-        (self.next, self.numbering) = (batch.next, numbering);
+        self.next = batch.next;
+        self.numbering = numbering;
         Ok(batch)
     }
 
@@ -91,7 +94,7 @@ impl Remote {
     /// Requests a path below `/watch/`.
     ///
     /// # Errors
-    /// Why there is no answer, in words that follow the server's name.
+    /// The reason, as a sentence without its subject. The caller puts the server's name in front.
     pub fn gather(&self, path: &str) -> Result<Gathered, String> {
         let (head, body) = self
             .client
@@ -119,20 +122,22 @@ impl Remote {
         }
     }
 
-    /// Gives an order.
+    /// Sends a command.
     #[must_use]
     pub fn act(&self, order: &serde_json::Value) -> Outcome {
         let request = ureq::post(format!("{}/watch/act", self.url))
             .header(TOKEN_HEADER, self.token.as_deref().unwrap_or_default());
         let request = request
             .config()
-            .timeout_global(Some(ORDER_TIMEOUT))
+            .timeout_global(Some(COMMAND_TIMEOUT))
             .http_status_as_error(false)
             .proxy(None)
             .build();
         let text = request
             .send_json(order)
-            .and_then(|mut answer| answer.body_mut().read_to_string());
+            .and_then(|mut response| response.body_mut().read_to_string());
+
+        // A refusal is plain text, not an `Outcome`.
         let message = text.unwrap_or_else(|error| format!("the localnet is not responding: {error}"));
         serde_json::from_str(&message).unwrap_or(Outcome { ok: false, message })
     }
@@ -142,7 +147,7 @@ impl Remote {
 pub enum Source {
     /// A localnet or one of Sundog's nodes.
     Page(Remote),
-    /// Any node.
+    /// Any validator, over standard JSON-RPC.
     Rpc(Box<Stock>),
 }
 

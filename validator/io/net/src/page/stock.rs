@@ -1,4 +1,4 @@
-//! Notes of a cluster from the JSON-RPC that every node has.
+//! Builds the dashboard's notes by polling standard JSON-RPC, so that it works with any validator client.
 
 use crate::client::{Client, Health, RequestError, VoteAccounts, host_of};
 use std::{cmp::Reverse, collections::BTreeMap, time::Instant};
@@ -13,24 +13,24 @@ use sundog_types::{
     compact::{CompactCollect, CompactSort},
 };
 
-/// After each round the node is left alone for so many times as long as the round took. So a node that is far away or
-/// has thousands of validators to list is asked seldom.
-const REST: u32 = 4;
+/// The pause after a poll, as a multiple of the time that the poll took. A node that is distant, or has thousands of
+/// validators to list, is thus polled less often.
+const PAUSE_FACTOR: u32 = 4;
 
-/// Asks a node of any client.
+/// Polls a node that may run any validator client.
 pub struct Stock {
     client: Client,
     about: About,
     identity: Pubkey,
     meter: Meter,
-    /// Whether each validator was delinquent in the last round.
+    /// Whether each validator was delinquent in the last poll.
     delinquent: BTreeMap<NodeId, bool>,
-    due: Instant,
+    next_poll: Instant,
     pub(super) numbering: Numbering,
 }
 
 impl Stock {
-    /// Asks the node that serves JSON-RPC at this URL.
+    /// A poller of the node that serves JSON-RPC at this URL.
     #[must_use]
     pub fn new(url: &str) -> Self {
         let title = host_of(url).to_owned();
@@ -45,21 +45,24 @@ impl Stock {
             identity: Pubkey::default(),
             meter: Meter::default(),
             delinquent: BTreeMap::new(),
-            due: Instant::now(),
+            next_poll: Instant::now(),
             numbering: Numbering::default(),
         }
     }
 
-    /// Notes of what the node says now.
+    /// Notes of the node's current state. The batch is empty if the next poll is not due yet.
     ///
     /// # Errors
-    /// If it does not answer.
+    /// If the node does not respond.
     pub fn notes(&mut self) -> Result<Batch, RequestError> {
-        let (began, mut notes) = (Instant::now(), Vec::new());
-        if began >= self.due {
-            notes = self.round()?;
-            self.numbering = self.client.numbering().unwrap_or_else(|_| self.numbering.clone());
-            self.due = Instant::now() + began.elapsed() * REST;
+        let began = Instant::now();
+        let mut notes = Vec::new();
+        if began >= self.next_poll {
+            notes = self.poll()?;
+            if let Ok(numbering) = self.client.numbering() {
+                self.numbering = numbering;
+            }
+            self.next_poll = Instant::now() + began.elapsed() * PAUSE_FACTOR;
         }
         Ok(Batch {
             about: self.about.clone(),
@@ -68,13 +71,13 @@ impl Stock {
         })
     }
 
-    fn round(&mut self) -> Result<Vec<Note>, RequestError> {
+    fn poll(&mut self) -> Result<Vec<Note>, RequestError> {
         let epoch = self.client.epoch_info(Commitment::Confirmed)?;
         let at = unix_ms();
         let tip = self.client.ledger_slot(Commitment::Processed)?.get();
         let finalized = self.client.ledger_slot(Commitment::Finalized)?.get();
 
-        // Nodes may refuse any of the further methods, always or when they are busy. What is known then stays.
+        // A node may refuse any of the following methods, always or when it is busy. That does not fail the poll.
         let trouble = match self.client.health() {
             Ok(Health::Behind(_)) => Some("behind".to_owned()),
             Ok(Health::Unhealthy(_)) => Some("unhealthy".to_owned()),
@@ -107,31 +110,32 @@ impl Stock {
             blocks: epoch.block_height,
             transactions: epoch.transaction_count.unwrap_or(0),
         };
-        let own = self
-            .meter
-            .note(at, &state, totals)
-            .map(NoteKind::Pace)
+        let pace = self.meter.note(at, &state, totals).map(NoteKind::Pace);
+
+        let node_notes = pace
             .into_iter()
-            .chain([leaders, NoteKind::State(state)]);
-        let all = own.map(|what| (NodeId::of(&me), what)).chain(self.voters(me, accounts));
-        Ok(all.map(|(node, what)| Note { at, node, what }).collect())
+            .chain([leaders, NoteKind::State(state)])
+            .map(|what| (NodeId::of(&me), what));
+        let vote_notes = self.update_validators(me, accounts);
+        let notes = node_notes.chain(vote_notes).map(|(node, what)| Note { at, node, what });
+        Ok(notes.collect())
     }
 
-    fn voters(&mut self, me: Pubkey, accounts: Option<VoteAccounts>) -> Vec<(NodeId, NoteKind)> {
-        let (mut stakes, mut notes) = ([(me, 0_u64)].into_iter().collect_map(), Vec::new());
-        if accounts.is_none()
-            && self
-                .about
-                .members
-                .first()
-                .is_some_and(|first| first.id == NodeId::of(&me))
-        {
-            return notes;
+    /// Rebuilds the member list from the vote accounts. Returns each validator's vote, and its changes of delinquency.
+    fn update_validators(&mut self, me: Pubkey, accounts: Option<VoteAccounts>) -> Vec<(NodeId, NoteKind)> {
+        // If `getVoteAccounts` failed, keep the last list, provided that it starts with the polled node.
+        let first_member = self.about.members.first();
+        if accounts.is_none() && first_member.is_some_and(|first| first.id == NodeId::of(&me)) {
+            return Vec::new();
         }
-        let before = std::mem::take(&mut self.delinquent);
+
+        // The polled node is a member even if it has no vote account.
+        let mut stakes = [(me, 0_u64)].into_iter().collect_map();
+        let mut notes = Vec::new();
+        let was_delinquent = std::mem::take(&mut self.delinquent);
         let VoteAccounts { current, delinquent } = accounts.unwrap_or_default();
         for (accounts, is_delinquent) in [(current, false), (delinquent, true)] {
-            let words = if is_delinquent {
+            let event_text = if is_delinquent {
                 "is delinquent: its votes are not landing"
             } else {
                 "votes again"
@@ -144,26 +148,26 @@ impl Stock {
                 let stake = stakes.entry(node).or_default();
                 *stake = stake.saturating_add(account.activated_stake);
 
-                // Of several vote accounts of a node, one that votes speaks for it.
+                // A node may have several vote accounts. The first one counts, and current accounts come first.
                 if self.delinquent.contains_key(&voter) {
                     continue;
                 }
                 self.delinquent.insert(voter, is_delinquent);
-                let (block, root) = (BlockKey(account.last_vote, 0), account.root_slot);
-                notes.push((
+
+                let vote = Vote {
                     voter,
-                    NoteKind::Vote(Vote {
-                        voter,
-                        block,
-                        root,
-                        tower: Vec::new(),
-                    }),
-                ));
-                if before.get(&voter) == Some(&!is_delinquent) {
-                    notes.push((voter, NoteKind::Event(Event::plain(words))));
+                    block: BlockKey(account.last_vote, 0),
+                    root: account.root_slot,
+                    tower: Vec::new(),
+                };
+                notes.push((voter, NoteKind::Vote(vote)));
+                if was_delinquent.get(&voter) == Some(&!is_delinquent) {
+                    notes.push((voter, NoteKind::Event(Event::plain(event_text))));
                 }
             }
         }
+
+        // The polled node comes first, and the others follow by descending stake.
         self.about.members = stakes.iter().map(|(node, stake)| Member::new(node, *stake)).collect();
         self.about
             .members

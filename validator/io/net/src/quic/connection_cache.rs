@@ -447,7 +447,8 @@ mod tests {
 
     #[test]
     fn a_cache_full_of_pending_handshakes_refuses_new_peers() {
-        let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
+        let now = Instant::now();
+        let mut cache = Cache::new(LIMITS);
         for number in 0..8 {
             dial(&mut cache, now, number);
         }
@@ -462,9 +463,13 @@ mod tests {
 
     #[test]
     fn eviction_takes_failed_links_first_and_then_the_least_recently_used() {
-        let (start, mut cache) = (Instant::now(), Cache::new(LIMITS));
-        let dials = Vec::from_iter((0..8).map(|number| open(&mut cache, start + seconds(number.into()), number)));
-        let (now, closed) = (start + seconds(20), dials[5]);
+        let start = Instant::now();
+        let mut cache = Cache::new(LIMITS);
+        let dials: Vec<Dial> = (0..8)
+            .map(|number| open(&mut cache, start + seconds(number.into()), number))
+            .collect();
+        let now = start + seconds(20);
+        let closed = dials[5];
         assert!(matches!(
             cache.send(now, key(5), shred(), Queue),
             SendAction::Transmit { .. }
@@ -482,14 +487,15 @@ mod tests {
             "the connection that was idle for the longest"
         );
         for number in 0..500 {
-            drop(cache.send(now, key(200 + number), shred(), Queue));
+            cache.send(now, key(200 + number), shred(), Queue);
             assert!(cache.len() <= 8);
         }
     }
 
     #[test]
     fn warm_and_recently_used_links_are_not_evicted() {
-        let (start, mut cache) = (Instant::now(), Cache::new(LIMITS));
+        let start = Instant::now();
+        let mut cache = Cache::new(LIMITS);
         let warm: HashMap<_, _> = (0..4).map(|number| (identity(number), address(number))).collect();
         for (number, dial) in (0..).zip(cache.set_warm_peers(start, &warm).dials) {
             assert_eq!(cache.on_connected(start, &dial, number), Some(Vec::new()));
@@ -508,7 +514,8 @@ mod tests {
 
     #[test]
     fn queued_messages_are_bounded_per_link_and_in_total() {
-        let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
+        let now = Instant::now();
+        let mut cache = Cache::new(LIMITS);
         let dials: Vec<Dial> = (0..5).map(|number| dial(&mut cache, now, number).0).collect();
         let more = (0..5).flat_map(|number| [number; 10]);
         let kept = more
@@ -521,7 +528,8 @@ mod tests {
 
     #[test]
     fn the_backoff_doubles_to_its_cap_and_resets_after_a_stable_connection() {
-        let (mut now, mut cache) = (Instant::now(), Cache::new(LIMITS));
+        let mut now = Instant::now();
+        let mut cache = Cache::new(LIMITS);
         let mut waits = Vec::new();
         for _ in 0..8 {
             let (dial, _) = dial(&mut cache, now, 1);
@@ -545,9 +553,10 @@ mod tests {
 
     #[test]
     fn tpu_dials_stay_below_agaves_connection_limit_per_minute() {
-        let (start, mut cache) = (Instant::now(), Cache::new(QuicLimits::TPU));
+        let start = Instant::now();
+        let mut cache = Cache::new(QuicLimits::TPU);
         let mut dials = Vec::new();
-        // One kind of peer answers nothing, the other accepts each connection and closes it a little later.
+        // One peer never responds. The other accepts each connection and closes it a little later.
         for (number, lives) in [(1, None), (2, Some(seconds(3)))] {
             dials.clear();
             for tenth in 0..6_000 {
@@ -555,7 +564,9 @@ mod tests {
                 if let SendAction::Dial { dial, .. } = cache.send(now, key(number), shred(), Queue) {
                     dials.push(now);
                     match lives {
-                        None => drop(cache.on_dial_failed(now, &dial)),
+                        None => {
+                            cache.on_dial_failed(now, &dial);
+                        }
                         Some(lives) => {
                             cache.on_connected(now, &dial, 1);
                             cache.on_closed(now + lives, &dial, CloseCause::Other);
@@ -579,7 +590,8 @@ mod tests {
 
     #[test]
     fn a_message_with_a_udp_fallback_is_not_queued() {
-        let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
+        let now = Instant::now();
+        let mut cache = Cache::new(LIMITS);
         let SendAction::Dial { dial, .. } = cache.send(now, key(1), shred(), IfNotOpen::Drop) else {
             panic!("a new link")
         };
@@ -596,7 +608,8 @@ mod tests {
 
     #[test]
     fn a_stateless_reset_redials_at_once_but_not_in_a_loop() {
-        let (start, mut cache) = (Instant::now(), Cache::new(LIMITS));
+        let start = Instant::now();
+        let mut cache = Cache::new(LIMITS);
         let first = open(&mut cache, start, 1);
         let now = start + LIMITS.settled;
         let second = cache
@@ -622,7 +635,8 @@ mod tests {
 
     #[test]
     fn a_peer_that_connects_to_us_is_redialed_before_its_backoff_ends() {
-        let (mut now, mut cache) = (Instant::now(), Cache::new(LIMITS));
+        let mut now = Instant::now();
+        let mut cache = Cache::new(LIMITS);
         for _ in 0..6 {
             let (dial, _) = dial(&mut cache, now, 1);
             cache.on_dial_failed(now, &dial);
@@ -642,7 +656,8 @@ mod tests {
 
     #[test]
     fn a_peer_that_moved_is_redialed_and_its_old_connection_is_closed() {
-        let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
+        let now = Instant::now();
+        let mut cache = Cache::new(LIMITS);
         let old = open(&mut cache, now, 1);
         let update = cache.set_warm_peers(now, &HashMap::from([(identity(1), address(2))]));
         assert_eq!(update.evicted, [1]);
@@ -663,7 +678,8 @@ mod tests {
 
     #[test]
     fn a_peer_advertising_another_peers_address_does_not_block_its_link() {
-        let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
+        let now = Instant::now();
+        let mut cache = Cache::new(LIMITS);
         let theirs = LinkKey {
             address: address(1),
             identity: Some(identity(66)),
@@ -681,7 +697,8 @@ mod tests {
 
     #[test]
     fn an_unused_link_is_closed_after_a_minute() {
-        let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
+        let now = Instant::now();
+        let mut cache = Cache::new(LIMITS);
         open(&mut cache, now, 1);
         assert!(
             cache

@@ -48,7 +48,8 @@ impl DatagramSender {
         if backlog.is_empty()
             && let Some(result) = self.connection.send_datagram_wait(bytes.clone()).now_or_never()
         {
-            return self.count(result, bytes.len());
+            self.count(result, bytes.len());
+            return;
         }
 
         let dropped = backlog.push(self.now(), bytes, priority);

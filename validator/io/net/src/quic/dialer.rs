@@ -75,15 +75,11 @@ impl Dialer {
     ///
     /// If `expect` names an identity, a peer that presents another one gets nothing.
     pub fn send(self: &Arc<Self>, to: SocketAddr, expect: Option<Pubkey>, bytes: Bytes) {
-        if let Err(why) = self.try_send(
-            LinkKey {
-                address: to,
-                identity: expect,
-            },
-            bytes,
-            IfNotOpen::Queue,
-            Priority::Normal,
-        ) {
+        let key = LinkKey {
+            address: to,
+            identity: expect,
+        };
+        if let Err(why) = self.try_send(key, bytes, IfNotOpen::Queue, Priority::Normal) {
             self.port.traffic.lose(why, 1);
         }
     }
@@ -97,16 +93,11 @@ impl Dialer {
         bytes: Bytes,
         priority: Priority,
     ) -> bool {
-        self.try_send(
-            LinkKey {
-                address: to,
-                identity: expect,
-            },
-            bytes,
-            IfNotOpen::Drop,
-            priority,
-        )
-        .is_ok()
+        let key = LinkKey {
+            address: to,
+            identity: expect,
+        };
+        self.try_send(key, bytes, IfNotOpen::Drop, priority).is_ok()
     }
 
     /// Sends transactions like [`Self::send`], but as one batch, so that they share packets.
@@ -115,6 +106,8 @@ impl Dialer {
             address: to,
             identity: expect,
         };
+
+        // Transactions go through the cache one by one until it finds an open connection, which takes all the rest.
         let mut rest = transactions.into_iter();
         while let Some(bytes) = rest.next() {
             let action = lock(&self.cache).send(Instant::now(), key, bytes, IfNotOpen::Queue);

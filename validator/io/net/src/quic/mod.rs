@@ -16,7 +16,7 @@
 //! | a peer connects | `acceptor.rs` |
 //! | incoming connections are limited | `connection_table.rs`, with the numbers in `limits.rs` |
 //! | outgoing connections are limited and retried | `connection_cache.rs` |
-//! | a full link is told from a lossy one | `congestion.rs` |
+//! | a full link is told from a lossy one | `congestion/mod.rs` |
 //! | quinn is configured | `transport.rs` |
 //!
 //! Each connection carries data in one direction, from the side that dialed it.

@@ -12,16 +12,14 @@ pub(super) fn check(port: &Port, to: SocketAddr) {
     if port.mtu_warning.is_completed() {
         return;
     }
+
     let bytes = packet_bytes(port.protocol);
-    if !port
-        .endpoint
-        .local_addr()
-        .and_then(|from| is_too_large(from, to, bytes))
-        .unwrap_or(false)
-    {
+    let Ok(from) = port.endpoint.local_addr() else { return };
+    if !is_too_large(from, to, bytes).unwrap_or(false) {
         return;
     }
 
+    // An MTU also covers the IP and UDP headers.
     let header_bytes = if to.is_ipv4() { 28 } else { 48 };
     let needed = bytes + header_bytes;
     let effect = match port.protocol {

@@ -68,13 +68,11 @@ impl Port {
     /// # Errors
     /// If the certificate cannot be used.
     pub fn set_identity(&self, credentials: &Credentials) -> Result<(), QuicError> {
-        self.endpoint.set_server_config(Some(transport::server_config(
-            self.protocol,
-            credentials,
-            &self.limits,
-        )?));
-        self.client_config
-            .send_replace(transport::client_config(self.protocol, credentials)?);
+        let server_config = transport::server_config(self.protocol, credentials, &self.limits)?;
+        self.endpoint.set_server_config(Some(server_config));
+
+        let client_config = transport::client_config(self.protocol, credentials)?;
+        self.client_config.send_replace(client_config);
         Ok(())
     }
 
@@ -90,7 +88,10 @@ impl Port {
 
     /// The registry, if this is Turbine's port. Only Turbine connections decide which peers count as connected.
     pub(super) fn turbine_registry(&self) -> Option<&PeerRegistry> {
-        self.registry.as_deref().filter(|_| self.protocol == Protocol::Turbine)
+        if self.protocol != Protocol::Turbine {
+            return None;
+        }
+        self.registry.as_deref()
     }
 
     /// Gets a lease for a new connection, or closes the connection if the peer limit excludes its peer.

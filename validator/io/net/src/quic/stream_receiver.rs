@@ -223,7 +223,8 @@ mod tests {
             let credentials = Credentials::new(&Keypair::new()).unwrap();
             Port::open(Protocol::Tpu, &credentials, socket, Arc::default(), QuicLimits::TPU).unwrap()
         };
-        let (client, server) = (open(), open());
+        let client = open();
+        let server = open();
         let config = client.client_config.borrow().clone();
         let dialing = client
             .endpoint
@@ -235,10 +236,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_stream_that_lacks_bytes_delays_no_later_one() {
+    async fn an_incomplete_stream_does_not_delay_later_ones() {
         let (client, server) = connection().await;
         let mut streams = Streams::new(&server);
-        let (mut first, mut second) = (client.open_uni().await.unwrap(), client.open_uni().await.unwrap());
+        let mut first = client.open_uni().await.unwrap();
+        let mut second = client.open_uni().await.unwrap();
         first.write_all(b"fir").await.unwrap();
         second.write_all(b"second").await.unwrap();
         second.finish().unwrap();

@@ -77,6 +77,7 @@ impl StreamSender {
     /// The lock that orders a connection's batches. If they raced for streams, one could starve until it timed out.
     fn send_lock(&self, connection: &Connection) -> Arc<Semaphore> {
         let mut send_locks = lock(&self.send_locks);
+        // A lock that only this map refers to has no batch left.
         send_locks.retain(|_, send_lock| Arc::strong_count(send_lock) > 1);
         Arc::clone(
             send_locks

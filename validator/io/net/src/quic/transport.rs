@@ -132,8 +132,13 @@ fn allow_only_streams(config: &mut TransportConfig, side: Side) {
         Side::Client => TPU_CLIENT_IDLE_TIMEOUT,
         Side::Server => TPU_SERVER_IDLE_TIMEOUT,
     };
+    let keep_alive = match side {
+        Side::Client => Some(TPU_CLIENT_KEEP_ALIVE),
+        Side::Server => None,
+    };
+
     config
-        .keep_alive_interval(matches!(side, Side::Client).then_some(TPU_CLIENT_KEEP_ALIVE))
+        .keep_alive_interval(keep_alive)
         .max_idle_timeout(IdleTimeout::try_from(idle_timeout).ok())
         .max_concurrent_uni_streams(VarInt::from_u32(STREAMS_MAX))
         .max_concurrent_bidi_streams(VarInt::from_u32(0))

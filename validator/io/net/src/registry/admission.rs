@@ -42,8 +42,8 @@ struct Member {
     /// Has a receiver for each open Turbine connection.
     connections: watch::Sender<()>,
     /// Has a receiver for each TPU connection. Those end with the membership, but do not keep it alive.
-    followers: watch::Sender<()>,
-    /// Until then, it stays without a connection. `None` once it has had one.
+    tpu_connections: watch::Sender<()>,
+    /// How long the peer stays a member while we dial it. `None` once it has had a connection.
     reserved_until: Option<Now>,
     used_at: Now,
     /// Whether it was used since the last review. A flag spares each shred a look at the clock.
@@ -54,7 +54,7 @@ impl Member {
     fn new(now: Now) -> Self {
         Self {
             connections: watch::Sender::new(()),
-            followers: watch::Sender::new(()),
+            tpu_connections: watch::Sender::new(()),
             reserved_until: Some(now.after(CONNECT_TIMEOUT)),
             used_at: now,
             is_used: false,
@@ -114,7 +114,11 @@ impl Admission {
 
     /// A lease that ends with a peer's membership, or never if the peer is not a member.
     pub(crate) fn follow(&self, identity: &Pubkey) -> Lease {
-        Lease(self.members.get(identity).map(|member| member.followers.subscribe()))
+        Lease(
+            self.members
+                .get(identity)
+                .map(|member| member.tpu_connections.subscribe()),
+        )
     }
 
     /// Keeps a peer from becoming idle. Returns whether it is a member.
@@ -131,7 +135,7 @@ impl Admission {
         self.members.remove(identity);
     }
 
-    /// Dates the recent uses, and returns the members that have lost their connections or never got one.
+    /// Timestamps the recent uses, and returns the members that have lost their connections or never got one.
     pub(crate) fn review(&mut self, now: Now) -> Vec<Pubkey> {
         let mut lost = Vec::new();
         for (identity, member) in &mut self.members {
@@ -148,13 +152,16 @@ impl Admission {
     /// The member that has been idle for longest, if any is idle.
     pub(crate) fn idlest(&self, now: Now) -> Option<Pubkey> {
         let (identity, member) = self.members.iter().min_by_key(|(_, member)| member.used_at.mono_us)?;
-        (now.since(member.used_at) >= IDLE_AFTER).then_some(*identity)
+        if now.since(member.used_at) < IDLE_AFTER {
+            return None;
+        }
+        Some(*identity)
     }
 
     /// The lowest ranked member, if `newcomer` outranks it. A tie keeps the member, so equals do not evict each other.
     pub(crate) fn lowest_below(&self, newcomer: Rank, rank: &dyn Fn(&Pubkey) -> Rank) -> Option<Pubkey> {
         let (lowest, identity) = self.members.keys().map(|identity| (rank(identity), *identity)).min()?;
-        (lowest < newcomer).then_some(identity)
+        if lowest < newcomer { Some(identity) } else { None }
     }
 
     fn member(&mut self, now: Now, identity: Pubkey) -> &mut Member {

@@ -96,7 +96,7 @@ impl PeerRegistry {
 
     /// Replaces the peers with gossip's current list, and keeps the live facts of those that stay.
     pub fn set_peers(&self, peers: &[Peer], myself: &Pubkey) {
-        let mut others = Vec::from_iter(peers.iter().filter(|peer| peer.identity != *myself));
+        let mut others: Vec<&Peer> = peers.iter().filter(|peer| peer.identity != *myself).collect();
         if others.len() > PEERS_MAX {
             others.compact_sort_by_key(|peer| Reverse(peer.stake));
             others.truncate(PEERS_MAX);
@@ -128,7 +128,7 @@ impl PeerRegistry {
     /// Every peer, by identity. `number` converts a ledger slot to the number that the reader knows it by.
     pub fn list(&self, now: Now, number: &dyn Fn(Slot) -> Slot) -> PeerList {
         let connected = lock(&self.admission).connected();
-        let mut entries = Vec::from_iter(self.peers.iter().map(|entry| *entry));
+        let mut entries: Vec<Entry> = self.peers.iter().map(|entry| *entry).collect();
         entries.compact_sort_by_key(|entry| entry.peer.identity);
 
         let mut peers = Vec::new();
@@ -172,10 +172,12 @@ impl PeerRegistry {
             if self.peers.get(identity).is_some_and(|entry| entry.is_cooling_down(now)) {
                 return None;
             }
+
+            // An idle peer yields to any caller, and an active one only to a caller that outranks it.
             let rank = |identity: &Pubkey| {
                 self.peers
                     .get(identity)
-                    .map_or(Rank::default(), |of| self.rank(&of.peer))
+                    .map_or(Rank::default(), |entry| self.rank(&entry.peer))
             };
             let evicted = admission
                 .idlest(now)
@@ -220,7 +222,10 @@ impl PeerRegistry {
             return None;
         }
         let peer = self.peers.get(identity)?.peer;
-        peer.addresses.tpu.filter(|_| peer.version.client == CLIENT_ID)
+        if peer.version.client != CLIENT_ID {
+            return None;
+        }
+        peer.addresses.tpu
     }
 
     /// Locks the admitted peers, and removes those whose connections have ended.

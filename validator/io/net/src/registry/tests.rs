@@ -43,7 +43,8 @@ fn peer(number: u16) -> Peer {
 /// The registry of node 0, which knows nodes 1 to 5. Node 1 is its entrypoint.
 fn registry(max_peers: Option<usize>) -> PeerRegistry {
     let registry = PeerRegistry::new(Clock::start(), max_peers, vec![address(1)]);
-    registry.set_peers(&Vec::from_iter((0..=5).map(peer)), &id(0));
+    let peers: Vec<Peer> = (0..=5).map(peer).collect();
+    registry.set_peers(&peers, &id(0));
     registry
 }
 
@@ -75,7 +76,7 @@ fn a_gossip_update_keeps_the_live_facts_of_remaining_peers() {
         .iter()
         .map(|peer| (peer.latest_slot, peer.last_heard_ms_ago, peer.connected));
     assert_eq!(
-        Vec::from_iter(facts),
+        facts.collect::<Vec<_>>(),
         [(Some(7), Some(1_000), true), (None, Some(5_000), false)]
     );
     assert_eq!((listed.count, listed.connected_count), (2, 1));
@@ -87,7 +88,8 @@ fn a_gossip_update_keeps_the_live_facts_of_remaining_peers() {
 #[test]
 fn a_full_registry_leaves_out_the_least_stake() {
     let registry = registry(None);
-    registry.set_peers(&Vec::from_iter((0..=PEERS_MAX as u16 + 2).map(peer)), &id(0));
+    let peers: Vec<Peer> = (0..=PEERS_MAX as u16 + 2).map(peer).collect();
+    registry.set_peers(&peers, &id(0));
     assert_eq!(registry.peers.len(), PEERS_MAX);
     assert_eq!(
         [2, 3].map(|number| registry.peers.contains_key(&id(number))),

@@ -16,24 +16,23 @@ const REFUSALS_MAX: usize = 8;
 
 /// Issues a permit for each accepted connection.
 pub(crate) struct ConnectionLimit {
-    all_max: usize,
+    total_max: usize,
     per_address_max: usize,
     counts: Mutex<Counts>,
 }
 
 #[derive(Default)]
 struct Counts {
-    all: usize,
+    total: usize,
     by_address: BTreeMap<IpAddr, usize>,
 }
 
 impl ConnectionLimit {
     /// Allows this many connections, and a few more that are accepted only to be told why they are refused.
-    pub(crate) fn new(all_max: usize, per_address_max: usize) -> Arc<Self> {
-        let (all_max, per_address_max) = (all_max + REFUSALS_MAX, per_address_max + REFUSALS_PER_ADDRESS_MAX);
+    pub(crate) fn new(total_max: usize, per_address_max: usize) -> Arc<Self> {
         Arc::new(Self {
-            all_max,
-            per_address_max,
+            total_max: total_max + REFUSALS_MAX,
+            per_address_max: per_address_max + REFUSALS_PER_ADDRESS_MAX,
             counts: Mutex::default(),
         })
     }
@@ -41,19 +40,20 @@ impl ConnectionLimit {
     /// Gets a permit for a connection from this address.
     ///
     /// # Errors
-    /// If there is none; the error says which limit was reached.
+    /// The limit that was reached.
     pub(crate) fn try_acquire(self: &Arc<Self>, address: IpAddr) -> Result<ConnectionPermit, Fault> {
         let address = network(address);
         let mut counts = lock(&self.counts);
-        if counts.all >= self.all_max {
+        if counts.total >= self.total_max {
             return Err(Fault::LinksFull);
         }
         let from_address = counts.by_address.entry(address).or_insert(0);
         if *from_address >= self.per_address_max {
             return Err(Fault::AddressFull);
         }
+
         *from_address += 1;
-        counts.all += 1;
+        counts.total += 1;
         Ok(ConnectionPermit {
             limit: Arc::clone(self),
             address,
@@ -70,7 +70,7 @@ pub(crate) struct ConnectionPermit {
 impl Drop for ConnectionPermit {
     fn drop(&mut self) {
         let mut counts = lock(&self.limit.counts);
-        counts.all -= 1;
+        counts.total -= 1;
         if let Some(from_address) = counts.by_address.get_mut(&self.address) {
             *from_address -= 1;
             if *from_address == 0 {
@@ -80,7 +80,7 @@ impl Drop for ConnectionPermit {
     }
 }
 
-/// What counts as one address: an IPv6 host usually has a whole /64 to choose from.
+/// The key of the per-address limit. An IPv6 host usually controls a whole /64, so that prefix counts as one address.
 fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(v6) => IpAddr::V6(Ipv6Addr::from_bits(v6.to_bits() >> 64 << 64)),

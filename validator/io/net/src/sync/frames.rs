@@ -9,21 +9,21 @@ use tokio::{
     time::timeout,
 };
 
-/// Bytes of a frame's length.
+/// The size of a frame's length prefix.
 pub(crate) const LENGTH_BYTES: usize = 4;
 /// Memory for a body grows in steps of this size, as it arrives.
 const STEP_BYTES: usize = 64 << 10;
-/// Steps of all accepted links together, beyond the first one of each: 32 MB. Peers that ask for blocks send little;
-/// those that send more wait their turn.
+/// The 32 MB of steps that all accepted links share. A frame's first step is free, so requests for blocks, which are
+/// small, never wait for this budget.
 pub(crate) const SHARED_STEPS_MAX: usize = (32 << 20) / STEP_BYTES;
 /// How long a peer may be silent. Keep-alives come far more often.
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a frame may take from its length to its last byte.
 pub(crate) const FRAME_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What came instead of a frame.
+/// Why no frame could be read.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum NoFrame {
+pub(crate) enum FrameError {
     /// The peer ended the stream between two frames.
     End,
     /// A body of this many bytes was announced; none of it was read.
@@ -49,35 +49,44 @@ pub(crate) type MemoryPermit = Option<OwnedSemaphorePermit>;
 
 impl<R: AsyncRead + Unpin> Frames<'_, R> {
     /// The next frame's body, and the permit to drop once it is delivered.
-    pub(crate) async fn next(&mut self) -> Result<(Bytes, MemoryPermit), NoFrame> {
+    pub(crate) async fn next(&mut self) -> Result<(Bytes, MemoryPermit), FrameError> {
         let mut length = [0; LENGTH_BYTES];
-        let first = timeout(self.idle_timeout, self.stream.read(&mut length)).await;
-        let got = match first.map_err(|_| NoFrame::Fault(Fault::Silent))? {
-            Ok(0) => return Err(NoFrame::End),
-            Ok(got) => got,
-            Err(_) => return Err(NoFrame::Fault(Fault::Lost)),
+        let received = match timeout(self.idle_timeout, self.stream.read(&mut length)).await {
+            Ok(Ok(0)) => return Err(FrameError::End),
+            Ok(Ok(received)) => received,
+            Ok(Err(_)) => return Err(FrameError::Fault(Fault::Lost)),
+            Err(_) => return Err(FrameError::Fault(Fault::Silent)),
         };
-        let frame_timeout = self.frame_timeout;
-        timeout(frame_timeout, self.rest(length, got))
+
+        timeout(self.frame_timeout, self.read_rest(length, received))
             .await
-            .unwrap_or(Err(NoFrame::Fault(Fault::Stalled)))
+            .unwrap_or(Err(FrameError::Fault(Fault::Stalled)))
     }
 
-    async fn rest(&mut self, mut length: [u8; LENGTH_BYTES], got: usize) -> Result<(Bytes, MemoryPermit), NoFrame> {
-        let lost = |_| NoFrame::Fault(Fault::Lost);
-        self.stream.read_exact(&mut length[got..]).await.map_err(lost)?;
+    /// Finishes a frame, of whose length prefix `received` bytes have arrived.
+    async fn read_rest(
+        &mut self,
+        mut length: [u8; LENGTH_BYTES],
+        received: usize,
+    ) -> Result<(Bytes, MemoryPermit), FrameError> {
+        let lost = |_| FrameError::Fault(Fault::Lost);
+        self.stream.read_exact(&mut length[received..]).await.map_err(lost)?;
         let claimed = u32::from_le_bytes(length);
         let length = usize::try_from(claimed).unwrap_or(usize::MAX);
         if length > self.bytes_max {
-            return Err(NoFrame::Oversized(claimed.into()));
+            return Err(FrameError::Oversized(claimed.into()));
         }
-        let (mut body, mut permit) = (BytesMut::new(), None);
+
+        // Allocate step by step, so that a peer must send the bytes to make us hold them.
+        let mut body = BytesMut::new();
+        let mut permit = None;
         while body.len() < length {
             let step = (length - body.len()).min(STEP_BYTES);
             if !body.is_empty() {
                 self.reserve_step(&mut permit).await;
             }
             body.reserve(step);
+
             let end = body.len() + step;
             while body.len() < end {
                 let missing = (end - body.len()) as u64;
@@ -87,7 +96,7 @@ impl<R: AsyncRead + Unpin> Frames<'_, R> {
                     .await
                     .map_err(lost)?;
                 if read == 0 {
-                    return Err(NoFrame::Fault(Fault::Lost));
+                    return Err(FrameError::Fault(Fault::Lost));
                 }
             }
         }
@@ -126,7 +135,7 @@ mod tests {
         }
     }
 
-    async fn all(bytes: &[u8]) -> (Vec<usize>, NoFrame) {
+    async fn read_all(bytes: &[u8]) -> (Vec<usize>, FrameError) {
         let mut frames = frames(bytes);
         let mut lengths = Vec::new();
         loop {
@@ -142,10 +151,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn frames_of_every_size_come_whole_and_in_order() {
+    async fn frames_of_every_size_are_read_whole_and_in_order() {
         let lengths = vec![0, 1, 5, STEP_BYTES - 1, STEP_BYTES, STEP_BYTES + 1, 1 << 20, 0];
         let bytes: Vec<u8> = lengths.iter().flat_map(|length| frame(*length)).collect();
-        assert_eq!(all(&bytes).await, (lengths, NoFrame::End));
+        assert_eq!(read_all(&bytes).await, (lengths, FrameError::End));
     }
 
     #[tokio::test]
@@ -153,21 +162,24 @@ mod tests {
         let bytes = frame(100);
         for end in 1..bytes.len() {
             assert_eq!(
-                all(&bytes[..end]).await,
-                (vec![], NoFrame::Fault(Fault::Lost)),
+                read_all(&bytes[..end]).await,
+                (vec![], FrameError::Fault(Fault::Lost)),
                 "cut after {end} bytes"
             );
         }
     }
 
     #[tokio::test]
-    async fn an_oversized_claim_is_refused_before_its_body() {
+    async fn an_oversized_frame_is_refused_before_its_body_is_read() {
         let claim = (1u32 << 20) + 1;
         assert_eq!(
-            all(&claim.to_le_bytes()).await,
-            (vec![], NoFrame::Oversized(claim.into()))
+            read_all(&claim.to_le_bytes()).await,
+            (vec![], FrameError::Oversized(claim.into()))
         );
-        assert_eq!(all(&[0xff; 4]).await, (vec![], NoFrame::Oversized(u32::MAX.into())));
+        assert_eq!(
+            read_all(&[0xff; 4]).await,
+            (vec![], FrameError::Oversized(u32::MAX.into()))
+        );
     }
 
     #[tokio::test]
@@ -177,14 +189,15 @@ mod tests {
             idle_timeout: SHORT,
             ..frames(stream)
         };
-        assert_eq!(silent.next().await.err(), Some(NoFrame::Fault(Fault::Silent)));
+        assert_eq!(silent.next().await.err(), Some(FrameError::Fault(Fault::Silent)));
+
         let (mut peer, stream) = tokio::io::duplex(64);
         peer.write_all(&frame(40)[..30]).await.expect("room");
         let mut stalled = Frames {
             frame_timeout: SHORT,
             ..frames(stream)
         };
-        assert_eq!(stalled.next().await.err(), Some(NoFrame::Fault(Fault::Stalled)));
+        assert_eq!(stalled.next().await.err(), Some(FrameError::Fault(Fault::Stalled)));
     }
 
     #[tokio::test]
@@ -201,7 +214,7 @@ mod tests {
         assert!(limited.next().await.is_ok(), "a small frame always has room");
         assert_eq!(
             limited.next().await.err(),
-            Some(NoFrame::Fault(Fault::Stalled)),
+            Some(FrameError::Fault(Fault::Stalled)),
             "a large one waits"
         );
         drop(large);

@@ -1,8 +1,8 @@
-//! One link: hands what arrives to the node, and writes what the node hands over, until the link ends.
+//! One link: delivers incoming frames to the node, and writes the frames that the node queues.
 
 use super::{
     Fault, Owner,
-    frames::{FRAME_TIMEOUT, Frames, IDLE_TIMEOUT, LENGTH_BYTES, NoFrame},
+    frames::{FRAME_TIMEOUT, FrameError, Frames, IDLE_TIMEOUT, LENGTH_BYTES},
 };
 use crate::traffic::TrafficKind;
 use bytes::Bytes;
@@ -24,7 +24,7 @@ use tokio::{
 /// Frames that may wait to be written on a link.
 const QUEUE_FRAMES_MAX: usize = 256;
 /// Bytes that may wait to be written on a link, unless it is a single frame: sixteen frames of blocks, which a peer
-/// with a line of 100 Mbit/s reads in six seconds.
+/// on a 100 Mbit/s connection reads in six seconds.
 const QUEUE_BYTES_MAX: usize = 64 << 20;
 /// How long one frame may take to be written.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -35,58 +35,65 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) struct Handle {
     queue: mpsc::Sender<Queued>,
     queued: Arc<AtomicUsize>,
-    cut: watch::Sender<()>,
+    /// Sending on it aborts the link. Dropping it starts a graceful close.
+    abort: watch::Sender<()>,
 }
 
-/// What the node asks of a link.
+/// The link's side of a [`Handle`].
 pub(crate) struct Commands {
     queue: mpsc::Receiver<Queued>,
-    cut: watch::Receiver<()>,
+    abort: watch::Receiver<()>,
 }
 
 /// A frame's body that waits to be written. Its bytes are counted until then.
 struct Queued {
     bytes: Bytes,
-    counts: [Arc<AtomicUsize>; 2],
+    link_bytes: Arc<AtomicUsize>,
+    total_bytes: Arc<AtomicUsize>,
 }
 
 impl Drop for Queued {
     fn drop(&mut self) {
-        for count in &self.counts {
-            count.fetch_sub(self.bytes.len(), Ordering::Relaxed);
-        }
+        self.link_bytes.fetch_sub(self.bytes.len(), Ordering::Relaxed);
+        self.total_bytes.fetch_sub(self.bytes.len(), Ordering::Relaxed);
     }
 }
 
-/// The two ends between the node and a link.
-pub(crate) fn handle() -> (Handle, Commands) {
-    let (queue, queue_end) = mpsc::channel(QUEUE_FRAMES_MAX);
-    let (cut, cut_end) = watch::channel(());
-    (
-        Handle {
-            queue,
-            queued: Arc::default(),
-            cut,
-        },
-        Commands {
-            queue: queue_end,
-            cut: cut_end,
-        },
-    )
+/// The channel from the node to a new link.
+pub(crate) fn channel() -> (Handle, Commands) {
+    let (queue_sender, queue_receiver) = mpsc::channel(QUEUE_FRAMES_MAX);
+    let (abort_sender, abort_receiver) = watch::channel(());
+    let handle = Handle {
+        queue: queue_sender,
+        queued: Arc::default(),
+        abort: abort_sender,
+    };
+    let commands = Commands {
+        queue: queue_receiver,
+        abort: abort_receiver,
+    };
+    (handle, commands)
 }
 
 impl Handle {
-    /// Queues a frame, and counts its bytes in `all` too. False if there is no room for it.
-    pub(crate) fn queue(&self, bytes: Bytes, all: &Arc<AtomicUsize>) -> bool {
-        let before = self.queued.fetch_add(bytes.len(), Ordering::Relaxed);
-        all.fetch_add(bytes.len(), Ordering::Relaxed);
-        let fits = before == 0 || before + bytes.len() <= QUEUE_BYTES_MAX;
-        let queued = Queued {
+    /// Queues a frame, and adds its size to `total_bytes` until it is written. Returns false if the queue is full.
+    pub(crate) fn try_queue(&self, bytes: Bytes, total_bytes: &Arc<AtomicUsize>) -> bool {
+        let already_queued = self.queued.fetch_add(bytes.len(), Ordering::Relaxed);
+        total_bytes.fetch_add(bytes.len(), Ordering::Relaxed);
+        let fits = already_queued == 0 || already_queued + bytes.len() <= QUEUE_BYTES_MAX;
+
+        // Built even if it does not fit, because dropping it undoes both additions.
+        let frame = Queued {
             bytes,
-            counts: [Arc::clone(&self.queued), Arc::clone(all)],
+            link_bytes: Arc::clone(&self.queued),
+            total_bytes: Arc::clone(total_bytes),
         };
-        // A link that has just ended accepts the frame and drops it: the node is about to hear that it ended.
-        fits && !matches!(self.queue.try_send(queued), Err(mpsc::error::TrySendError::Full(_)))
+        if !fits {
+            return false;
+        }
+
+        // A link that has just ended accepts the frame and drops it. The node is about to get its `Closed`.
+        !matches!(self.queue.try_send(frame), Err(mpsc::error::TrySendError::Full(_)))
     }
 
     /// Bytes that wait to be written.
@@ -95,17 +102,17 @@ impl Handle {
     }
 
     /// Ends the link at once, and drops its queue.
-    pub(crate) fn cut(self) {
-        let _ = self.cut.send(());
+    pub(crate) fn abort(self) {
+        let _ = self.abort.send(());
     }
 }
 
 /// How a link ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Ended {
-    /// Normally: one side closed it, or was told to.
-    Over,
-    /// By a fault, of the peer or of the connection.
+    /// One side closed it.
+    Closed,
+    /// The peer or the connection failed.
     Fault(Fault),
 }
 
@@ -117,76 +124,78 @@ pub(crate) struct Link<'a> {
     pub frame_memory: Option<&'a Arc<Semaphore>>,
 }
 
-/// Why reading and writing side by side came to an end.
+/// How to end a link once its reader or writer has stopped.
 enum Stop {
     /// The link ends at once.
-    Ended(Ended),
-    /// Nothing more is handed to the node, but what is queued is still written.
-    Closing(Ended),
+    Immediate(Ended),
+    /// No more frames are delivered to the node, but the queue is still written.
+    Graceful(Ended),
 }
 
 impl Link<'_> {
     /// Reads and writes until the link ends.
     pub(crate) async fn run(self, stream: impl AsyncRead + AsyncWrite, commands: Commands) -> Ended {
         let (mut read, write) = tokio::io::split(stream);
-        let mut cut = commands.cut;
+        let mut abort = commands.abort;
         let mut writing = pin!(self.write(write, commands.queue));
-        let mut written = false;
+        let mut is_writer_done = false;
+
         let stop = tokio::select! {
             stop = self.read(&mut read) => stop,
             ended = &mut writing => {
-                written = true;
-                if ended == Ended::Over { Stop::Closing(ended) } else { Stop::Ended(ended) }
+                is_writer_done = true;
+                if ended == Ended::Closed { Stop::Graceful(ended) } else { Stop::Immediate(ended) }
             }
-            command = cut.changed() => match command {
-                Ok(()) => Stop::Ended(Ended::Over),
-                Err(_) => Stop::Closing(Ended::Over),
+            command = abort.changed() => match command {
+                Ok(()) => Stop::Immediate(Ended::Closed),
+                Err(_) => Stop::Graceful(Ended::Closed),
             },
         };
         let ended = match stop {
-            Stop::Ended(ended) => return ended,
-            Stop::Closing(ended) => ended,
+            Stop::Immediate(ended) => return ended,
+            Stop::Graceful(ended) => ended,
         };
+
         // What still arrives is read and dropped. Unread bytes would make TCP reset the connection, and a refusal on
         // its way to the peer would be lost.
         let flush = async {
-            if !written {
+            if !is_writer_done {
                 writing.await;
             }
         };
         let finishing = async { tokio::join!(flush, discard(read)) };
         tokio::select! {
             _ = timeout(CLOSE_TIMEOUT, finishing) => {}
-            Ok(()) = cut.changed() => {}
+            Ok(()) = abort.changed() => {}
         }
         ended
     }
 
     async fn read(&self, stream: impl AsyncRead + Unpin) -> Stop {
-        let bytes_max = self.frame_bytes_max;
         let mut frames = Frames {
             stream,
-            bytes_max,
+            bytes_max: self.frame_bytes_max,
             idle_timeout: IDLE_TIMEOUT,
             frame_timeout: FRAME_TIMEOUT,
             frame_memory: self.frame_memory,
         };
+        let link = self.id;
+
         loop {
-            let link = self.id;
             match frames.next().await {
-                Ok((bytes, _memory)) => {
+                Ok((bytes, _memory_permit)) => {
                     self.owner
                         .traffic
                         .count(TrafficKind::SyncTcpIn, LENGTH_BYTES + bytes.len());
                     if !self.owner.inbox.sync(Input::Frame { link, bytes }).await {
-                        return Stop::Ended(Ended::Over);
+                        return Stop::Immediate(Ended::Closed);
                     }
                 }
-                Err(NoFrame::End) => return Stop::Ended(Ended::Over),
-                Err(NoFrame::Fault(fault)) => return Stop::Ended(Ended::Fault(fault)),
-                Err(NoFrame::Oversized(bytes)) => {
+                Err(FrameError::End) => return Stop::Immediate(Ended::Closed),
+                Err(FrameError::Fault(fault)) => return Stop::Immediate(Ended::Fault(fault)),
+                Err(FrameError::Oversized(bytes)) => {
                     self.owner.inbox.sync(Input::Oversized { link, bytes }).await;
-                    return Stop::Closing(Ended::Fault(Fault::Oversized));
+                    return Stop::Graceful(Ended::Fault(Fault::Oversized));
                 }
             }
         }
@@ -210,8 +219,10 @@ impl Link<'_> {
                 Err(_) => return Ended::Fault(Fault::Slow),
             }
         }
+
+        // The node has dropped its handle, and the queue is empty.
         let _ = timeout(CLOSE_TIMEOUT, stream.shutdown()).await;
-        Ended::Over
+        Ended::Closed
     }
 }
 

@@ -1,5 +1,5 @@
-//! Bulk sync over TCP: connections between identities, and whole frames both ways. The machine (`sundog_turbine::sync`)
-//! decides what a frame means.
+//! The TCP transport of bulk sync. A link is an authenticated connection that carries frames in both directions. The
+//! state machine in `sundog_turbine::sync` interprets the frames.
 //!
 //! ```text
 //!                permit      TLS 1.3, both sides     frame: u32 LE length, body
@@ -13,8 +13,7 @@
 //!   A dial ends with `Opened` or with `DialFailed`.
 //! - A full input queue makes the reader wait, and TCP makes the peer wait. Nothing is dropped.
 //! - If a peer does not read what it asked for, its link is cut, so that the queue does not grow.
-//! - Memory grows with what has arrived and what was handed over, within fixed bounds, and never with what a peer
-//!   claims.
+//! - Memory grows with the bytes received and queued, within fixed bounds, and never with a length that a peer claims.
 
 mod connection_limit;
 mod frames;
@@ -51,11 +50,11 @@ use tokio::{
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream, rustls::pki_types::ServerName};
 
-/// The protocol of bulk sync.
+/// The ALPN of bulk sync.
 pub const ALPN_SYNC: &[u8] = b"sundog-sync";
-/// How long TCP and TLS may take together until the peer is known.
+/// How long the TCP and TLS handshakes may take together.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long accepting pauses after the system refused a connection, so that a shortage of handles causes no busy loop.
+/// The pause after a failed `accept`, so that running out of file descriptors causes no busy loop.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// Bytes that all links together may have queued for sending: four links' worth. Beyond it, the link with the most
 /// queued bytes is cut.
@@ -63,10 +62,10 @@ const QUEUED_BYTES_MAX: usize = 256 << 20;
 /// Links that this node has opened or is opening: twice what the machine keeps. Each may have a large frame arriving.
 const DIALED_MAX: usize = 16;
 
-/// What the transport of bulk sync allows.
+/// The limits of the bulk sync transport.
 #[derive(Clone, Copy, Debug)]
 pub struct SyncLimits {
-    /// The largest body of a frame, bytes.
+    /// The largest body of a frame, in bytes.
     pub frame_bytes_max: usize,
     /// Connections accepted from one address (IPv6: from one /64 network). One more is let in, so that the machine can
     /// tell it why it is refused; further ones are closed before TLS.
@@ -85,7 +84,7 @@ impl Default for SyncLimits {
     }
 }
 
-/// What went wrong with the listener.
+/// Why the listener could not be started or reconfigured.
 #[derive(Debug, thiserror::Error)]
 pub enum SyncNetError {
     /// The identity's certificate was refused.
@@ -96,19 +95,19 @@ pub enum SyncNetError {
     Socket(#[from] std::io::Error),
 }
 
-/// The node that links work for.
+/// The parts of the node that links need.
 pub struct Owner {
     pub inbox: Arc<dyn Inbox>,
     pub traffic: Arc<Traffic>,
     pub faults: Faults,
 }
 
-/// Every connection of bulk sync.
+/// The bulk sync listener, and all open links.
 pub struct SyncNet {
     acceptor: Mutex<TlsAcceptor>,
     connector: Mutex<TlsConnector>,
     links: Mutex<BTreeMap<LinkId, Handle>>,
-    next: AtomicU64,
+    next_link_id: AtomicU64,
     connection_limit: Arc<ConnectionLimit>,
     dials: Arc<Semaphore>,
     /// The memory budget for large frames that arrive on accepted links.
@@ -133,7 +132,7 @@ impl SyncNet {
             acceptor: Mutex::new(credentials.tls_server(ALPN_SYNC)?.into()),
             connector: Mutex::new(credentials.tls_client(ALPN_SYNC)?.into()),
             links: Mutex::default(),
-            next: AtomicU64::new(1),
+            next_link_id: AtomicU64::new(1),
             connection_limit: ConnectionLimit::new(limits.links_max, limits.per_address_max),
             dials: Arc::new(Semaphore::new(DIALED_MAX)),
             frame_memory: Arc::new(Semaphore::new(frames::SHARED_STEPS_MAX)),
@@ -153,13 +152,13 @@ impl SyncNet {
     pub fn set_identity(&self, credentials: &Credentials) -> Result<(), SyncNetError> {
         *lock(&self.acceptor) = credentials.tls_server(ALPN_SYNC)?.into();
         *lock(&self.connector) = credentials.tls_client(ALPN_SYNC)?.into();
-        std::mem::take(&mut *lock(&self.links))
-            .into_values()
-            .for_each(Handle::cut);
+        for handle in std::mem::take(&mut *lock(&self.links)).into_values() {
+            handle.abort();
+        }
         Ok(())
     }
 
-    /// Opens a link to a peer; answers `Opened` or `DialFailed`.
+    /// Opens a link to a peer. The inbox gets `Opened` or `DialFailed`.
     pub fn dial(self: &Arc<Self>, peer: Pubkey, address: SocketAddr) {
         let net = Arc::clone(self);
         self.runtime.spawn(async move {
@@ -178,24 +177,25 @@ impl SyncNet {
     pub fn send(&self, link: LinkId, frame: Bytes) {
         let mut links = lock(&self.links);
         let Some(handle) = links.get(&link) else { return };
-        let fault = if frame.len() > self.limits.frame_bytes_max {
+        let tally = &self.owner.traffic.sync;
+
+        let (victim, fault) = if frame.len() > self.limits.frame_bytes_max {
             tracing::error!(bytes = frame.len(), "a bulk sync frame exceeds the size limit");
-            Some(Fault::Oversized)
+            (link, Fault::Oversized)
+        } else if !handle.try_queue(frame, &tally.queued) {
+            (link, Fault::Slow)
+        } else if tally.queued() > QUEUED_BYTES_MAX
+            && let Some((most_queued, _)) = links.iter().max_by_key(|(_, handle)| handle.queued())
+        {
+            // The total is over its limit, which need not be this link's fault.
+            (*most_queued, Fault::Slow)
         } else {
-            (!handle.queue(frame, &self.owner.traffic.sync.queued)).then_some(Fault::Slow)
+            return;
         };
-        let over = || self.owner.traffic.sync.queued() > QUEUED_BYTES_MAX;
-        let victim = match fault {
-            Some(fault) => Some((link, fault)),
-            None if over() => links
-                .iter()
-                .max_by_key(|(_, h)| h.queued())
-                .map(|(id, _)| (*id, Fault::Slow)),
-            None => None,
-        };
-        if let Some((victim, fault)) = victim {
-            self.owner.traffic.sync.count(fault);
-            links.remove(&victim).into_iter().for_each(Handle::cut);
+
+        tally.count(fault);
+        if let Some(handle) = links.remove(&victim) {
+            handle.abort();
         }
     }
 
@@ -212,29 +212,33 @@ impl SyncNet {
             };
             match self.connection_limit.try_acquire(address.ip()) {
                 Ok(permit) => {
-                    tokio::spawn(Arc::clone(&self).accepted(stream, address, permit));
+                    tokio::spawn(Arc::clone(&self).run_accepted(stream, address, permit));
                 }
                 Err(fault) => self.owner.traffic.sync.count(fault),
             }
         }
     }
 
-    async fn accepted(self: Arc<Self>, stream: TcpStream, address: SocketAddr, _permit: ConnectionPermit) {
+    /// Authenticates an incoming connection, and runs its link.
+    async fn run_accepted(self: Arc<Self>, stream: TcpStream, address: SocketAddr, _permit: ConnectionPermit) {
         let _ = stream.set_nodelay(true);
         let handshake = lock(&self.acceptor).accept(stream);
         let Ok(Ok(stream)) = timeout(HANDSHAKE_TIMEOUT, handshake).await else {
-            return self.owner.traffic.sync.count(Fault::Handshake);
+            self.owner.traffic.sync.count(Fault::Handshake);
+            return;
         };
-        match tls::tcp_identity(stream.get_ref().1, ALPN_SYNC) {
-            Some(peer) if self.owner.faults.refuses_identity(Flow::Sync, &peer) => {
-                self.owner.traffic.sync.count(Fault::Cut)
-            }
-            Some(peer) => {
-                self.run_link(stream.into(), peer, Origin { address, dialed: false })
-                    .await
-            }
-            None => self.owner.traffic.sync.count(Fault::NotIdentified),
+
+        let Some(peer) = tls::tcp_identity(stream.get_ref().1, ALPN_SYNC) else {
+            self.owner.traffic.sync.count(Fault::NotIdentified);
+            return;
+        };
+        if self.owner.faults.refuses_identity(Flow::Sync, &peer) {
+            self.owner.traffic.sync.count(Fault::Cut);
+            return;
         }
+
+        self.run_link(stream.into(), peer, Origin { address, dialed: false })
+            .await;
     }
 
     async fn connect(
@@ -250,6 +254,8 @@ impl SyncNet {
         let permit = Arc::clone(&self.dials)
             .try_acquire_owned()
             .map_err(|_| Fault::LinksFull)?;
+
+        // TLS needs a server name, but our verifier ignores it and reads the certificate's key.
         let name = ServerName::try_from("localhost").expect("a host's name");
         let connecting = async {
             let stream = TcpStream::connect(address).await.map_err(|_| Fault::Unreachable)?;
@@ -260,6 +266,7 @@ impl SyncNet {
         let stream = timeout(HANDSHAKE_TIMEOUT, connecting)
             .await
             .map_err(|_| Fault::Unreachable)??;
+
         match tls::tcp_identity(stream.get_ref().1, ALPN_SYNC) {
             Some(peer) if peer == expect => Ok((stream.into(), permit)),
             Some(peer) => {
@@ -270,45 +277,46 @@ impl SyncNet {
         }
     }
 
-    /// Runs a link whose peer is known, until it ends.
+    /// Runs a link whose peer is authenticated, until it ends.
     async fn run_link(&self, stream: TlsStream<TcpStream>, peer: Pubkey, origin: Origin) {
-        let id = LinkId::new(self.next.fetch_add(1, Ordering::Relaxed));
-        let (handle, commands) = link::handle();
+        let id = LinkId::new(self.next_link_id.fetch_add(1, Ordering::Relaxed));
+        let (handle, commands) = link::channel();
         let Origin { address, dialed } = origin;
         lock(&self.links).insert(id, handle);
         let _open = self.owner.traffic.sync.open(dialed);
-        if self
-            .owner
-            .inbox
-            .sync(Input::Opened {
-                link: id,
-                peer,
-                address,
-                dialed,
-            })
-            .await
-        {
+
+        let opened = Input::Opened {
+            link: id,
+            peer,
+            address,
+            dialed,
+        };
+        let is_node_running = self.owner.inbox.sync(opened).await;
+        if is_node_running {
+            // `DIALED_MAX` already bounds the memory of the links that we dial.
+            let frame_memory = if dialed { None } else { Some(&self.frame_memory) };
             let link = Link {
                 id,
                 owner: &self.owner,
                 frame_bytes_max: self.limits.frame_bytes_max,
-                frame_memory: (!dialed).then_some(&self.frame_memory),
+                frame_memory,
             };
             let ended = tokio::select! {
                 ended = link.run(stream, commands) => ended,
                 () = self.owner.faults.cut(Flow::Sync, &peer) => Ended::Fault(Fault::Cut),
             };
-            match ended {
-                Ended::Fault(fault) => self.owner.traffic.sync.count(fault),
-                Ended::Over => {}
+
+            if let Ended::Fault(fault) = ended {
+                self.owner.traffic.sync.count(fault);
             }
             self.owner.inbox.sync(Input::Closed { link: id }).await;
         }
+
         lock(&self.links).remove(&id);
     }
 }
 
-/// Where a link comes from.
+/// The peer's address, and whether this node opened the link.
 struct Origin {
     address: SocketAddr,
     dialed: bool,

@@ -1,4 +1,4 @@
-//! What the transport of bulk sync counts: open links, and what it refused or gave up, by reason.
+//! The counters of the bulk sync transport: open links, queued bytes, and failures by reason.
 
 use std::sync::{
     Arc,
@@ -35,7 +35,7 @@ sundog_types::reasons! {
     }
 }
 
-/// The counters.
+/// The counters of the bulk sync transport.
 #[derive(Debug, Default)]
 pub struct Tally {
     accepted: AtomicUsize,
@@ -74,17 +74,17 @@ impl Tally {
     }
 
     /// Counts a link as open for as long as the returned value lives.
-    pub(super) fn open(&self, dialed: bool) -> Open<'_> {
+    pub(super) fn open(&self, dialed: bool) -> OpenLinkGuard<'_> {
         let open = if dialed { &self.dialed } else { &self.accepted };
         open.fetch_add(1, Ordering::Relaxed);
-        Open(open)
+        OpenLinkGuard(open)
     }
 }
 
-/// A link that is counted as open.
-pub(super) struct Open<'a>(&'a AtomicUsize);
+/// Counts a link as open until it is dropped.
+pub(super) struct OpenLinkGuard<'a>(&'a AtomicUsize);
 
-impl Drop for Open<'_> {
+impl Drop for OpenLinkGuard<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }

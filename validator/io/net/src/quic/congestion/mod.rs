@@ -74,7 +74,7 @@ impl Round {
     }
 
     /// The bytes that the link delivers in this time, at the rate of the round.
-    fn delivers_in(&self, time: Duration, now: Instant) -> u64 {
+    fn bytes_delivered_in(&self, time: Duration, now: Instant) -> u64 {
         (self.delivered_bytes as f64 * time.div_duration_f64(now - self.began)) as u64
     }
 }
@@ -89,12 +89,12 @@ struct LossSample {
 }
 
 impl LossSample {
-    fn has(&self, sent: Instant) -> bool {
+    fn covers(&self, sent: Instant) -> bool {
         (self.began..self.began + ROUND_MIN).contains(&sent)
     }
 
-    /// Whether all of it must have arrived, once a packet has that was sent at this time.
-    fn is_settled_by(&self, sent: Instant) -> bool {
+    /// Whether the sample's missing packets count as lost, once a packet that was sent at this time is acknowledged.
+    fn is_complete_after(&self, sent: Instant) -> bool {
         sent >= self.began + ROUND_MIN + QUEUE_MAX
     }
 
@@ -129,31 +129,36 @@ impl Window {
         // A route can change. The new one shows as a steady delay, or else as one that stays when we send less.
         let is_open = self.bytes == WINDOW_MAX;
         let is_steady = is_open && queue > QUEUE_MAX && round.rtt.abs_diff(last_rtt) < STEADY_MAX;
-        let has_stayed = self.queue_to_drain.take().is_some_and(|before| queue > before * 3 / 4);
-        if (is_steady || has_stayed) && !is_overloaded {
+        let has_persisted = self.queue_to_drain.take().is_some_and(|before| queue > before * 3 / 4);
+        if (is_steady || has_persisted) && !is_overloaded {
             self.path_rtt = round.rtt;
-            return self.resize(WINDOW_MAX, now);
+            self.resize(WINDOW_MAX, now);
+            return;
         }
 
         // An open window waits for a second round, which tells a queue from a new route.
         let is_queueing = queue > QUEUE_MAX && (!is_open || last_rtt > self.path_rtt + QUEUE_MAX);
         // A short queue keeps the link busy. Unless more than that is in flight, a smaller window would change nothing.
-        let enough = round.delivers_in(self.path_rtt + QUEUE_MAX / 2, now).max(WINDOW_MIN);
-        if (is_queueing || is_overloaded) && in_flight > enough {
-            self.queue_to_drain = is_queueing.then_some(queue);
+        let target_bytes = round
+            .bytes_delivered_in(self.path_rtt + QUEUE_MAX / 2, now)
+            .max(WINDOW_MIN);
+        if (is_queueing || is_overloaded) && in_flight > target_bytes {
+            self.queue_to_drain = if is_queueing { Some(queue) } else { None };
             self.limited_at = now;
             self.loss_sample = None;
-            tracing::debug!(?queue, bytes = enough, "a link is full");
-            return self.resize(enough, now);
+            tracing::debug!(?queue, bytes = target_bytes, "a link is full");
+            self.resize(target_bytes, now);
+            return;
         }
 
+        // A window that held nothing back in this round has no reason to grow.
         if self.limited_at < round.began {
             return;
         }
 
         // Growing by the room that is left in the queue is safe. Two rounds without any queue show a faster link.
         let is_unqueued = round.rtt.max(last_rtt) < self.path_rtt + QUEUE_MAX / 5;
-        let room = round.delivers_in((QUEUE_MAX * 3 / 4).saturating_sub(queue), now);
+        let room = round.bytes_delivered_in((QUEUE_MAX * 3 / 4).saturating_sub(queue), now);
         let growth = if is_unqueued {
             self.bytes / 2
         } else {
@@ -183,16 +188,19 @@ impl Controller for Window {
             sent_bytes: 0,
             delivered_bytes: 0,
         });
-        if sample.has(now) {
+        if sample.covers(now) {
             sample.sent_bytes += bytes;
         }
     }
 
     fn on_ack(&mut self, now: Instant, sent: Instant, bytes: u64, _app_limited: bool, _rtt: &RttEstimator) {
-        if let Some(sample) = self.loss_sample.as_mut().filter(|sample| sample.has(sent)) {
-            sample.delivered_bytes += bytes;
-        } else if let Some(sample) = self.loss_sample.take_if(|sample| sample.is_settled_by(sent)) {
-            self.is_overloaded |= sample.shows_overload();
+        if let Some(sample) = &mut self.loss_sample {
+            if sample.covers(sent) {
+                sample.delivered_bytes += bytes;
+            } else if sample.is_complete_after(sent) {
+                self.is_overloaded |= sample.shows_overload();
+                self.loss_sample = None;
+            }
         }
 
         if sent < self.adjusted_at {
@@ -223,7 +231,9 @@ impl Controller for Window {
 
     fn on_congestion_event(&mut self, _now: Instant, sent: Instant, _is_persistent: bool, lost_bytes: u64) {
         // quinn reports an ECN mark as an event without loss.
-        self.is_overloaded |= lost_bytes == 0 && sent >= self.adjusted_at;
+        if lost_bytes == 0 && sent >= self.adjusted_at {
+            self.is_overloaded = true;
+        }
     }
 
     fn on_mtu_update(&mut self, _mtu: u16) {}

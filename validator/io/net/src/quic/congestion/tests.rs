@@ -59,7 +59,7 @@ struct World {
     /// The shred that has left the backlog, and waits for room in quinn's buffer.
     next: Option<Bytes>,
     /// By arrival and number: the side that gets the packet, and its bytes.
-    under_way: BTreeMap<(Instant, usize), (usize, BytesMut)>,
+    in_flight: BTreeMap<(Instant, usize), (usize, BytesMut)>,
     packets: usize,
     router_free_at: Instant,
     outcome: Outcome,
@@ -76,7 +76,8 @@ impl World {
         let server = transport::server_config(Protocol::Turbine, &credentials, &QuicLimits::DEFAULT).unwrap();
         let client = transport::client_config(Protocol::Turbine, &credentials).unwrap();
         let endpoint = |server| Endpoint::new(Arc::new(EndpointConfig::default()), server, false, Some([7; 32]));
-        let (now, mut endpoints) = (Instant::now(), [endpoint(None), endpoint(Some(Arc::new(server)))]);
+        let now = Instant::now();
+        let mut endpoints = [endpoint(None), endpoint(Some(Arc::new(server)))];
         let (_, dialed) = endpoints[SENDER]
             .connect(now, client, address(RECEIVER), "localhost")
             .unwrap();
@@ -90,7 +91,7 @@ impl World {
             connections: [Some(dialed), None],
             backlog: Backlog::new(STALE_AFTER),
             next: None,
-            under_way: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             packets: 0,
             router_free_at: now,
             outcome: Outcome::default(),
@@ -107,7 +108,9 @@ impl World {
         self.outcome = Outcome::default();
         self.send(burst, interval_ms, total_ms);
         let queues = std::mem::take(&mut self.outcome.router_queues);
-        (0..1_500).for_each(|_| self.step());
+        for _ in 0..1_500 {
+            self.step();
+        }
 
         let mut outcome = Outcome {
             router_queues: queues,
@@ -120,7 +123,8 @@ impl World {
 
     fn send(&mut self, burst: usize, interval_ms: u64, total_ms: u64) {
         for elapsed in 0..total_ms {
-            for _ in 0..if elapsed % interval_ms == 0 { burst } else { 0 } {
+            let shreds = if elapsed % interval_ms == 0 { burst } else { 0 };
+            for _ in 0..shreds {
                 let mut shred = vec![0; SHRED_BYTES];
                 shred[..8].copy_from_slice(&self.clock().mono_us.to_le_bytes());
                 self.backlog.push(self.clock(), shred.into(), Priority::Normal);
@@ -136,7 +140,7 @@ impl World {
 
     /// Runs one millisecond.
     fn step(&mut self) {
-        while let Some(packet) = self.under_way.first_entry().filter(|packet| packet.key().0 <= self.now) {
+        while let Some(packet) = self.in_flight.first_entry().filter(|packet| packet.key().0 <= self.now) {
             let (side, bytes) = packet.remove();
             self.receive(side, bytes);
         }
@@ -149,7 +153,9 @@ impl World {
     }
 
     fn receive(&mut self, side: usize, bytes: BytesMut) {
-        let (now, clock, buffer) = (self.now, self.clock(), &mut Vec::new());
+        let now = self.now;
+        let clock = self.clock();
+        let buffer = &mut Vec::new();
         match self.endpoints[side].handle(now, address(1 - side), None, None, bytes, buffer) {
             Some(DatagramEvent::NewConnection(incoming)) => {
                 self.connections[side] = Some(self.endpoints[side].accept(incoming, now, buffer, None).unwrap().1);
@@ -168,7 +174,8 @@ impl World {
 
     /// Returns whether the side had a packet to send.
     fn transmit(&mut self, side: usize) -> bool {
-        let (now, clock) = (self.now, self.clock());
+        let now = self.now;
+        let clock = self.clock();
         let Some(connection) = &mut self.connections[side] else {
             return false;
         };
@@ -180,15 +187,15 @@ impl World {
             && self.next.is_none()
             && let Some(shred) = self.backlog.pop()
         {
-            self.next = connection
-                .datagrams()
-                .send(shred.clone(), false)
-                .is_err()
-                .then_some(shred);
+            if connection.datagrams().send(shred.clone(), false).is_err() {
+                self.next = Some(shred);
+            }
         }
-        if side == SENDER {
-            self.next
-                .take_if(|shred| connection.datagrams().send(shred.clone(), false).is_ok());
+        if side == SENDER
+            && let Some(shred) = &self.next
+            && connection.datagrams().send(shred.clone(), false).is_ok()
+        {
+            self.next = None;
         }
 
         let mut packet = Vec::new();
@@ -201,7 +208,9 @@ impl World {
 
     fn carry(&mut self, from: usize, packet: &[u8]) {
         let mut leaves = self.now;
-        if let Some((packet_time, buffer)) = self.link.bottleneck.filter(|_| from == SENDER) {
+        if from == SENDER
+            && let Some((packet_time, buffer)) = self.link.bottleneck
+        {
             if self.router_free_at > self.now + buffer {
                 self.outcome.overflows += 1;
                 return;
@@ -213,7 +222,7 @@ impl World {
         if !self.rng.gen_bool(self.link.loss) {
             let arrives = leaves + self.link.delay + self.link.jitter.mul_f64(self.rng.r#gen());
             self.packets += 1;
-            self.under_way
+            self.in_flight
                 .insert((arrives, self.packets), (1 - from, packet.into()));
         }
     }
@@ -242,7 +251,7 @@ fn random_loss_delays_no_shred() {
 }
 
 #[test]
-fn the_losses_of_a_leaders_bursts_are_not_weighed_against_the_trickle_after_them() {
+fn random_loss_in_bursts_followed_by_light_traffic_delays_no_shred() {
     for seed in 0..4 {
         let mut world = World::new(
             Link {

@@ -9,13 +9,13 @@
 //! ```
 //!
 //! # Invariants
-//! - Everything that decides lives in [`sundog_node`] and the machines below it; here, inputs come from sockets and
-//!   effects go to threads.
+//! - Every protocol decision is made in [`sundog_node`] and the state machines below it. This crate feeds them inputs
+//!   from sockets, and hands their effects to threads.
 //!
 //! # What this crate does not know
-//! Any protocol's rules. Connections and the database are in
-//! [`sundog_net`] and [`sundog_storage`], and what clients are told is in [`sundog_backend`] and [`sundog_explorer`].
-//! Settings are in [`sundog_config`], and joining a cluster is in [`sundog_bootstrap`].
+//! Any protocol's rules. Connections are in [`sundog_net`], the database is in [`sundog_storage`], and responses to
+//! clients are built in [`sundog_backend`] and [`sundog_explorer`]. Settings are in [`sundog_config`], and joining a
+//! cluster is in [`sundog_bootstrap`].
 
 pub mod logging;
 pub mod recording;

@@ -1,4 +1,4 @@
-//! The process's log: which events it has, and how they are written.
+//! The process's log: its filter, its format and its optional copy in a file.
 
 use serde_json::json;
 use std::{
@@ -20,7 +20,7 @@ use tracing_subscriber::{
 
 /// What a validator logs without `RUST_LOG`.
 pub const VALIDATOR_FILTER: &str = "info,quinn=warn,fjall=warn,lsm_tree=warn,solana=warn";
-/// The name of every target of ours begins with this. It is also the target of the command's own messages.
+/// The prefix of all our log targets. It is also the target of the command's own messages.
 const OUR_TARGETS: &str = "sundog";
 
 static FORMAT: OnceLock<LogFormat> = OnceLock::new();
@@ -49,7 +49,7 @@ pub fn copy_to(file: File) {
     }
 }
 
-/// Adds a line that went to standard error by another way to the file of [`copy_to`], if there is one.
+/// Appends a line to the file of [`copy_to`], if there is one. Use it for lines written directly to standard error.
 pub fn copy(line: &str) {
     if let Some(file) = &mut *lock(&COPY) {
         let _ = writeln!(file, "{line}");
@@ -60,7 +60,8 @@ pub fn copy(line: &str) {
 #[must_use]
 pub fn line(level: Level, message: &str) -> String {
     if FORMAT.get() != Some(&LogFormat::Json) {
-        return format!("{}: {message}", if level == Level::ERROR { "error" } else { "warning" });
+        let prefix = if level == Level::ERROR { "error" } else { "warning" };
+        return format!("{prefix}: {message}");
     }
 
     let mut timestamp = String::new();
@@ -74,7 +75,7 @@ pub fn log_to_stderr(default: &str) {
     let Filter { directives, invalid } = Filter::new(default, &std::env::var("RUST_LOG").unwrap_or_default());
     let subscriber = tracing_subscriber::fmt().with_env_filter(EnvFilter::new(directives));
 
-    // A line that cannot be written, as on a full disk, is lost. To complain about it in the same place would panic.
+    // A line that cannot be written, as on a full disk, is lost. Reporting that on standard error would panic.
     let subscriber = subscriber
         .with_ansi(false)
         .with_writer(|| Output)
@@ -101,7 +102,8 @@ impl Write for Output {
         if let Some(file) = &mut *lock(&COPY) {
             let _ = file.write_all(line);
         }
-        io::stderr().write_all(line).map(|()| line.len())
+        io::stderr().write_all(line)?;
+        Ok(line.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -176,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn an_invalid_directive_is_named_and_silences_nothing() {
+    fn an_invalid_directive_is_reported_and_ignored() {
         let Filter { directives, invalid } = Filter::new("info", "sundog=loud,solana=info");
         assert_eq!(
             (directives.as_str(), invalid),

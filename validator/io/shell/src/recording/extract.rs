@@ -36,15 +36,16 @@ pub fn extract(path: &Path, directory: &Path) -> anyhow::Result<Extracted> {
         .context("it ends before its ledger does")?;
 
     let store = FjallStore::open(directory)?;
-    let (mut batch, mut bytes) = (Batch::default(), 0);
+    let mut batch = Batch::default();
+    let mut batch_bytes = 0;
     Reader::open(path)?.read_start(|row| {
         if let Write::Put(_, key, value) = &row {
-            bytes += key.len() + value.len();
+            batch_bytes += key.len() + value.len();
         }
         batch.writes.push(row);
-        if bytes >= BATCH_BYTES {
+        if batch_bytes >= BATCH_BYTES {
             store.commit(&mem::take(&mut batch), false)?;
-            bytes = 0;
+            batch_bytes = 0;
         }
         Ok(())
     })?;

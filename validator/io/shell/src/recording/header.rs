@@ -35,7 +35,10 @@ impl Build {
         let commit = self.0.strip_suffix(')')?.split_once('(')?.1;
         // The name comes from a file, and the commit goes into a command that we suggest.
         let is_plain = commit.chars().all(|c| c.is_ascii_alphanumeric() || ".-_".contains(c));
-        (is_plain && commit.starts_with(|c: char| c.is_ascii_alphanumeric())).then_some(commit)
+        if !is_plain || !commit.starts_with(|c: char| c.is_ascii_alphanumeric()) {
+            return None;
+        }
+        Some(commit)
     }
 }
 
@@ -51,7 +54,7 @@ pub(super) fn write(file: &mut impl Write, build: &Build) -> io::Result<()> {
 
 /// Reads the header, and returns the build that made the recording.
 pub(super) fn read(file: &mut impl BufRead) -> anyhow::Result<Build> {
-    let version = line(file)?.and_then(|line| str::from_utf8(line.strip_prefix(SIGNATURE)?).ok()?.parse::<u32>().ok());
+    let version = read_line(file)?.and_then(|line| parse_version(&line));
     let version = version.context("it is not a recording; a node keeps those in ledger/recordings")?;
 
     if let Some((_, commit)) = UNNAMED_BUILDS.iter().find(|(known, _)| *known == version) {
@@ -60,15 +63,24 @@ pub(super) fn read(file: &mut impl BufRead) -> anyhow::Result<Build> {
     if version != VERSION {
         bail!("its format, version {version}, is unknown; use the build that made it");
     }
-    let name = line(file)?.and_then(|line| String::from_utf8(line).ok());
+
+    let name = read_line(file)?.and_then(|line| String::from_utf8(line).ok());
     Ok(Build(name.context("its header is damaged")?))
 }
 
+fn parse_version(line: &[u8]) -> Option<u32> {
+    let digits = line.strip_prefix(SIGNATURE)?;
+    str::from_utf8(digits).ok()?.parse().ok()
+}
+
 /// The next line, unless it is too long or cut off.
-fn line(file: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
+fn read_line(file: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
     let mut bytes = Vec::new();
     file.take(LINE_BYTES_MAX).read_until(b'\n', &mut bytes)?;
-    Ok((bytes.pop() == Some(b'\n')).then_some(bytes))
+    if bytes.pop() != Some(b'\n') {
+        return Ok(None);
+    }
+    Ok(Some(bytes))
 }
 
 #[cfg(test)]
@@ -76,8 +88,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_header_reads_back_and_a_part_of_it_is_refused() {
-        let (build, mut bytes) = (Build("0.2.0 (0123abcd)".to_owned()), Vec::new());
+    fn a_header_round_trips_and_a_truncated_one_is_refused() {
+        let build = Build("0.2.0 (0123abcd)".to_owned());
+        let mut bytes = Vec::new();
         write(&mut bytes, &build).unwrap();
         assert_eq!(read(&mut &bytes[..]).unwrap(), build);
         assert!((0..bytes.len()).all(|end| read(&mut &bytes[..end]).is_err()));

@@ -25,7 +25,7 @@ pub struct Listed {
     pub packets: Vec<Bytes>,
 }
 
-/// A [`Listed`] without its time.
+/// A [`Listed`] without its time: the kind, the details and the packets.
 struct Description(&'static str, String, Vec<Bytes>);
 
 /// Calls `show` with everything that happened to the recorded node, in order.
@@ -53,10 +53,8 @@ pub fn list(path: &Path, mut show: impl FnMut(Listed)) -> anyhow::Result<()> {
             Record::Round { now, faults, inputs } => {
                 elapsed = Duration::from_micros(now.mono_us.saturating_sub(start.now.mono_us));
                 if let Some(faults) = faults {
-                    show(
-                        elapsed,
-                        plain("faults", serde_json::to_string(&NodeFaults::from(faults).faults)?),
-                    );
+                    let details = serde_json::to_string(&NodeFaults::from(faults).faults)?;
+                    show(elapsed, plain("faults", details));
                 }
                 for input in inputs {
                     show(elapsed, describe(input));
@@ -64,10 +62,8 @@ pub fn list(path: &Path, mut show: impl FnMut(Listed)) -> anyhow::Result<()> {
             }
             Record::Diversion(diversion) => {
                 let Diversion { signature, step } = diversion.into();
-                show(
-                    elapsed,
-                    plain("diversion", format!("{} {signature}", serde_json::to_string(&step)?)),
-                );
+                let step = serde_json::to_string(&step)?;
+                show(elapsed, plain("diversion", format!("{step} {signature}")));
             }
             Record::Pause => show(elapsed, plain("pause", "the user paused the node".to_owned())),
             Record::Entrypoints(addresses) => show(elapsed, plain("entrypoints", format!("{addresses:?}"))),
@@ -77,13 +73,11 @@ pub fn list(path: &Path, mut show: impl FnMut(Listed)) -> anyhow::Result<()> {
                 } else {
                     "its own machine"
                 };
-                let rate = timing
-                    .hashes_per_second
-                    .map(|rate| format!(", {rate} hashes per second"));
-                show(
-                    elapsed,
-                    plain("timing", format!("{machine}{}", rate.unwrap_or_default())),
-                );
+                let details = match timing.hashes_per_second {
+                    Some(rate) => format!("{machine}, {rate} hashes per second"),
+                    None => machine.to_owned(),
+                };
+                show(elapsed, plain("timing", details));
             }
             Record::LeadWithoutVote => show(elapsed, plain("setting", "the node leads without a vote".to_owned())),
             Record::Full => show(elapsed, plain("full", "the recording reached its limit".to_owned())),
@@ -94,6 +88,7 @@ pub fn list(path: &Path, mut show: impl FnMut(Listed)) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// A description without packets.
 const fn plain(kind: &'static str, details: String) -> Description {
     Description(kind, details, Vec::new())
 }

@@ -4,7 +4,7 @@ use super::{
     format::{Record, digest},
     header::Build,
     reader::Reader,
-    reads::{self, Remembering},
+    reads::{self, MemoizingStore},
 };
 use crate::run::threads::round::{Driven, Round};
 use anyhow::bail;
@@ -32,11 +32,11 @@ pub enum Ending {
     End,
     /// The recording had reached its limit, and the node went on.
     Full,
-    /// The node did something else than when it was recorded.
+    /// The node's effects diverged from the recorded ones.
     Differs,
 }
 
-/// Where a replay has come.
+/// How far a replay got.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Played {
     /// The build that made the recording.
@@ -58,9 +58,10 @@ pub struct Played {
 struct Player {
     store: Arc<MemoryStore>,
     verifier: Verifier,
+    /// How many jobs the node has started. They are numbered from 1, as in the recording.
     jobs: u64,
-    /// The answers that the node has not got yet: as many as it had jobs under way.
-    answers: BTreeMap<u64, Done>,
+    /// The results that the node has not received yet, by job number. There is one for each job in flight.
+    results: BTreeMap<u64, Done>,
     played: Played,
     /// Whether another build made the recording.
     is_foreign: bool,
@@ -87,8 +88,9 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
 
     let start = reader.read_start(|row| Ok(player.store.commit(&Batch { writes: vec![row] }, true)?))?;
     let Some(start) = start else { return Ok(player.played) };
+
     let started = start.now.into();
-    let boot = start.boot(Arc::new(Remembering(Arc::<MemoryStore>::clone(&player.store))))?;
+    let boot = start.boot(Arc::new(MemoizingStore(Arc::<MemoryStore>::clone(&player.store))))?;
     let signer = boot.signer();
     let (node, mut effects) = boot.start(signer, started)?;
     player.played.root = node.slots().root();
@@ -96,7 +98,10 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
 
     let mut driven = Driven::new(node);
     let ending = loop {
-        effects.drain(..).try_for_each(|effect| player.carry_out(effect))?;
+        for effect in effects.drain(..) {
+            player.carry_out(effect)?;
+        }
+
         match reader.read()? {
             Some(Record::Round { now, faults, inputs }) => {
                 let now = Now::from(now);
@@ -108,8 +113,9 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
 
                 let inputs = inputs
                     .into_iter()
-                    .map(|input| input.into_live(|job| player.answers.remove(&job)));
+                    .map(|input| input.into_live(|job| player.results.remove(&job)));
                 let Some(inputs) = inputs.collect() else {
+                    // The recording has the result of a job that this node did not start.
                     break Ending::Differs;
                 };
                 let round = Round {
@@ -117,7 +123,8 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
                     conduct: faults.map(Into::into),
                     inputs,
                 };
-                if !player.step(&mut driven, round, reader.read()?, &mut effects) {
+                let outcome = reader.read()?;
+                if !player.step(&mut driven, round, outcome, &mut effects) {
                     break Ending::Differs;
                 }
             }
@@ -138,7 +145,7 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
 }
 
 impl Player {
-    /// Takes the node through a round, and returns whether it did what the record after that round says.
+    /// Takes the node through a round, and returns whether its effects match the recorded `outcome`.
     fn step(&self, driven: &mut Driven, mut round: Round, outcome: Option<Record>, effects: &mut Vec<Effect>) -> bool {
         let step = || driven.step(&mut round, effects);
         let Some(Record::Outcome {
@@ -147,13 +154,13 @@ impl Player {
         }) = outcome
         else {
             // The last round of a node that died has no outcome.
-            reads::during(Vec::new(), step);
+            reads::track(Vec::new(), step);
             return true;
         };
 
         if !self.is_foreign {
-            reads::during(reads, step);
-        } else if catch_unwind(AssertUnwindSafe(|| reads::during(reads, step))).is_err() {
+            reads::track(reads, step);
+        } else if catch_unwind(AssertUnwindSafe(|| reads::track(reads, step))).is_err() {
             // Another build's inputs can answer requests that this node never made, which breaks its assertions.
             return false;
         }
@@ -164,11 +171,11 @@ impl Player {
         match effect {
             Effect::Run(job) => {
                 self.jobs += 1;
-                self.answers.insert(self.jobs, job.run(&self.verifier));
+                self.results.insert(self.jobs, job.run(&self.verifier));
             }
             Effect::Write { batch, .. } => self.store.commit(&batch, true)?,
             Effect::WriteTransactions(block) => self.store.commit(&transactions_batch(&block), true)?,
-            Effect::Event(event) => self.played.note(&event),
+            Effect::Event(event) => self.played.observe(&event),
             _ => {}
         }
         Ok(())
@@ -176,11 +183,13 @@ impl Player {
 }
 
 impl Played {
-    fn note(&mut self, event: &Event) {
+    fn observe(&mut self, event: &Event) {
         event.log();
         match event {
             Event::BlockComplete { slot, bank_hash, .. } => {
-                (self.blocks, self.slot, self.bank_hash) = (self.blocks + 1, *slot, bank_hash.to_string());
+                self.blocks += 1;
+                self.slot = *slot;
+                self.bank_hash = bank_hash.to_string();
             }
             Event::Voted { slot, .. } => self.last_vote = Some(*slot),
             Event::Rooted { slot } => self.root = *slot,

@@ -13,7 +13,7 @@ use std::{
 };
 use sundog_types::store::Write;
 
-/// The database takes no longer key, and no empty one.
+/// The database rejects longer keys, and empty ones.
 const KEY_BYTES_MAX: usize = u16::MAX as usize;
 
 pub(super) struct Reader {

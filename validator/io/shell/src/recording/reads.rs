@@ -1,4 +1,6 @@
-//! What the node's own thread reads of its ledger. That depends on how far the storage thread has come, so it is an input.
+//! Records the ledger reads of the node's thread.
+//!
+//! Their results depend on how far the storage thread has got, so a replay must treat them as inputs.
 
 use super::format::{Read, hash};
 use bytes::Bytes;
@@ -6,57 +8,60 @@ use std::{cell::RefCell, sync::Arc};
 use sundog_types::store::{Batch, Space, Store, StoreError, Visit};
 
 thread_local! {
-    /// The reads of the round that this thread is in.
-    static ROUND: RefCell<Option<Vec<Read>>> = const { RefCell::new(None) };
+    /// The reads of this thread's current round. `None` outside [`track`].
+    static ROUND_READS: RefCell<Option<Vec<Read>>> = const { RefCell::new(None) };
 }
 
-/// Runs a round in which these reads are known. Returns them with those that it added.
-pub(crate) fn during(known: Vec<Read>, round: impl FnOnce()) -> Vec<Read> {
-    ROUND.set(Some(known));
+/// Runs `round`, serving its reads from `known` where possible. Returns `known` plus the reads that reached the store.
+pub(crate) fn track(known: Vec<Read>, round: impl FnOnce()) -> Vec<Read> {
+    ROUND_READS.set(Some(known));
     round();
-    ROUND.take().unwrap_or_default()
+    ROUND_READS.take().unwrap_or_default()
 }
 
-/// A store that answers each question of a round once, and from then on the same.
-pub(crate) struct Remembering(pub Arc<dyn Store>);
+/// A store that runs each query once per round, and repeats the result for the rest of that round.
+pub(crate) struct MemoizingStore(pub Arc<dyn Store>);
 
 type Rows = Result<Vec<(Bytes, Bytes)>, StoreError>;
 
-fn once(space: Space, question: &[&[u8]], read: impl FnOnce() -> Rows) -> Rows {
-    // A bank hides how much of it is on disk.
-    ROUND.with_borrow_mut(|reads| {
-        let Some(reads) = reads.as_mut().filter(|_| space != Space::Accounts) else {
+fn memoized(space: Space, query: &[&[u8]], read: impl FnOnce() -> Rows) -> Rows {
+    ROUND_READS.with_borrow_mut(|reads| {
+        // Accounts are not recorded, because a bank returns the same ones however many of them are on disk.
+        if space == Space::Accounts {
             return read();
-        };
-        let question = hash(question.iter().copied().chain([space.name().as_bytes()]));
-        match reads.iter().find(|(known, _)| *known == question) {
-            Some((_, rows)) => Ok(rows.clone()),
-            None => read().inspect(|rows| reads.push((question, rows.clone()))),
         }
+        let Some(reads) = reads else { return read() };
+
+        let query_hash = hash(query.iter().copied().chain([space.name().as_bytes()]));
+        if let Some((_, rows)) = reads.iter().find(|(known, _)| *known == query_hash) {
+            return Ok(rows.clone());
+        }
+
+        let rows = read()?;
+        reads.push((query_hash, rows.clone()));
+        Ok(rows)
     })
 }
 
-impl Store for Remembering {
+impl Store for MemoizingStore {
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        // A value is recorded as one row with an empty key.
         let read = || {
-            Ok(self
-                .0
-                .get(space, key)?
-                .map(|value| (Bytes::new(), value))
-                .into_iter()
-                .collect())
+            let row = self.0.get(space, key)?.map(|value| (Bytes::new(), value));
+            Ok(row.into_iter().collect())
         };
-        Ok(once(space, &[b"=", key], read)?.pop().map(|(_, value)| value))
+        let mut rows = memoized(space, &[b"=", key], read)?;
+        Ok(rows.pop().map(|(_, value)| value))
     }
 
     fn range(&self, space: Space, from: &[u8], to: &[u8], limit: usize) -> Rows {
-        once(space, &[b">", from, b"..", to, &limit.to_le_bytes()], || {
+        memoized(space, &[b">", from, b"..", to, &limit.to_le_bytes()], || {
             self.0.range(space, from, to, limit)
         })
     }
 
     fn range_back(&self, space: Space, from: &[u8], to: &[u8], limit: usize) -> Rows {
-        once(space, &[b"<", from, b"..", to, &limit.to_le_bytes()], || {
+        memoized(space, &[b"<", from, b"..", to, &limit.to_le_bytes()], || {
             self.0.range_back(space, from, to, limit)
         })
     }

@@ -3,7 +3,7 @@
 use super::{
     format::{Record, codec, digest, inputs, start::Start},
     header::{self, Build},
-    reads::{self, Remembering},
+    reads::{self, MemoizingStore},
 };
 use crate::run::threads::round::{Driven, Round};
 use anyhow::Context as _;
@@ -21,15 +21,19 @@ use sundog_node::{Boot, Done, Effect, Input, Job, Timing};
 use sundog_storage::disk;
 use sundog_types::{Now, compact::CompactSort, store::Space};
 
-/// The directory of the recordings, in that of the ledger.
+/// The subdirectory of the ledger that holds the recordings.
 const DIRECTORY: &str = "recordings";
-/// The starts whose recordings are kept. The oldest goes.
-const STARTS_MAX: usize = 4;
+/// How many recordings are kept, one for each start of the node. The oldest is removed first.
+const RECORDINGS_MAX: usize = 4;
 
 /// The recordings in a ledger directory with the numbers of their starts, oldest first.
 #[must_use]
 pub fn recordings(ledger: &Path) -> Vec<(u32, PathBuf)> {
-    let numbered = |path: PathBuf| Some((path.file_name()?.to_str()?.strip_suffix(".inputs")?.parse().ok()?, path));
+    let numbered = |path: PathBuf| {
+        let name = path.file_name()?.to_str()?;
+        let number = name.strip_suffix(".inputs")?.parse().ok()?;
+        Some((number, path))
+    };
     let entries = fs::read_dir(ledger.join(DIRECTORY)).into_iter().flatten().flatten();
     let mut found: Vec<_> = entries.filter_map(|entry| numbered(entry.path())).collect();
     found.compact_sort();
@@ -41,11 +45,12 @@ pub fn recordings(ledger: &Path) -> Vec<(u32, PathBuf)> {
 pub struct Writer {
     file: Option<zstd::Encoder<'static, File>>,
     bytes_max: u64,
+    /// How many jobs the node has started.
     jobs: u64,
 }
 
 impl Writer {
-    /// Begins a recording of at most so many mebibytes with what the node starts from; with 0, none.
+    /// Begins a recording of at most `mib` MiB with the node's ledger and boot settings. Records nothing if `mib` is 0.
     ///
     /// # Errors
     /// If the file cannot be made, or the ledger cannot be read.
@@ -53,6 +58,7 @@ impl Writer {
         if mib == 0 {
             return Ok(Self::default());
         }
+
         let file =
             create(ledger, build).with_context(|| format!("cannot create a recording in {}", ledger.display()))?;
         let mut writer = Self {
@@ -60,6 +66,7 @@ impl Writer {
             bytes_max: u64::from(mib) << 20,
             jobs: 0,
         };
+
         for space in Space::ALL {
             boot.store.scan(space, &mut |key, value| {
                 writer.write(&Record::Row(
@@ -67,11 +74,12 @@ impl Writer {
                     Bytes::copy_from_slice(key),
                     Bytes::copy_from_slice(value),
                 ));
-                writer.file.is_some()
+                // Stop the scan once the recording has ended.
+                writer.is_active()
             })?;
         }
         writer.write(&Record::Start(Box::new(Start::of(boot, now))));
-        boot.store = Arc::new(Remembering(Arc::clone(&boot.store)));
+        boot.store = Arc::new(MemoizingStore(Arc::clone(&boot.store)));
         Ok(writer)
     }
 
@@ -82,22 +90,27 @@ impl Writer {
     fn write(&mut self, record: &Record) {
         let Some(file) = &mut self.file else { return };
         let mut write = || {
-            let is_full =
-                !matches!(record, Record::Outcome { .. }) && file.get_mut().stream_position()? >= self.bytes_max;
-            file.write_all(&codec().serialize(if is_full { &Record::Full } else { record })?)?;
+            // The limit never separates a round from its outcome.
+            let is_outcome = matches!(record, Record::Outcome { .. });
+            let is_full = !is_outcome && file.get_mut().stream_position()? >= self.bytes_max;
+            let record = if is_full { &Record::Full } else { record };
+            file.write_all(&codec().serialize(record)?)?;
+
+            // A round is flushed before it runs, so that the file has the input that crashes a node.
             if is_full || matches!(record, Record::Round { .. }) {
                 file.flush()?;
             }
             anyhow::ensure!(!is_full, "it is full; restart the node to begin a new one");
             Ok(())
         };
+
         if let Err(why) = write() {
             tracing::warn!(%why, "recording stopped");
             self.file = None;
         }
     }
 
-    /// The job as it is handed out.
+    /// Tags a job with its number while recording, so that its result can be recorded by that number alone.
     pub fn number(&mut self, job: Job) -> Job {
         self.jobs += 1;
         if self.file.is_some() {
@@ -141,26 +154,27 @@ impl Writer {
         driven.node.set_timing(timing, effects);
     }
 
-    /// Takes a node through a round, and records it. There are no `effects` before.
+    /// Takes a node through a round, and records it. `effects` must be empty.
     pub fn step(&mut self, driven: &mut Driven, round: &mut Round, effects: &mut Vec<Effect>) {
         if self.file.is_none() {
             return driven.step(round, effects);
         }
+
         let inputs = round.inputs.iter().filter_map(inputs::Input::of).collect();
         self.write(&Record::Round {
             now: round.now.into(),
             faults: round.conduct.clone().map(Into::into),
             inputs,
         });
-        let bare = |input| {
-            if let Input::Done(Done::Numbered(_, done)) = input {
-                Input::Done(*done)
-            } else {
-                input
-            }
+
+        // A replay delivers results without the tags of `number`, so the live node gets the same.
+        let untag = |input| match input {
+            Input::Done(Done::Numbered(_, done)) => Input::Done(*done),
+            input => input,
         };
-        round.inputs = round.inputs.drain(..).map(bare).collect();
-        let reads = reads::during(Vec::new(), || driven.step(round, effects));
+        round.inputs = round.inputs.drain(..).map(untag).collect();
+
+        let reads = reads::track(Vec::new(), || driven.step(round, effects));
         self.write(&Record::Outcome {
             reads,
             digest: digest(effects),
@@ -171,28 +185,31 @@ impl Writer {
 impl Drop for Writer {
     fn drop(&mut self) {
         // Without its end, a recording is read like that of a node that was killed.
-        let _ = self.file.take().map(|file| file.finish()?.sync_all());
+        if let Some(encoder) = self.file.take()
+            && let Ok(file) = encoder.finish()
+        {
+            let _ = file.sync_all();
+        }
     }
 }
 
 fn create(ledger: &Path, build: &Build) -> std::io::Result<zstd::Encoder<'static, File>> {
     let earlier = recordings(ledger);
-    earlier
-        .iter()
-        .rev()
-        .skip(STARTS_MAX - 1)
-        .try_for_each(|(_, path)| fs::remove_file(path))?;
+    for (_, path) in earlier.iter().rev().skip(RECORDINGS_MAX - 1) {
+        fs::remove_file(path)?;
+    }
+
     disk::create_dir_all(&ledger.join(DIRECTORY))?;
+    let number = earlier.last().map_or(1, |(last, _)| last.saturating_add(1));
+    let path = ledger.join(DIRECTORY).join(format!("{number}.inputs"));
+
+    // A recording contains the node's secret keys, so only its owner may read it.
     let mut options = File::options();
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let name = format!(
-        "{}.inputs",
-        earlier.last().map_or(1, |(number, _)| number.saturating_add(1))
-    );
-    let path = ledger.join(DIRECTORY).join(name);
     let mut file = options.write(true).create_new(true).open(&path)?;
     disk::flush_name(&path)?;
+
     header::write(&mut file, build)?;
     zstd::Encoder::new(file, 1)
 }
@@ -202,21 +219,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_recording_ends_at_its_limit_and_only_those_of_the_last_starts_are_kept() {
+    fn a_recording_stops_at_its_limit_and_only_the_newest_recordings_are_kept() {
         let ledger = tempfile::tempdir().unwrap();
-        for _ in 0..STARTS_MAX + 2 {
+        for _ in 0..RECORDINGS_MAX + 2 {
             let mut writer = Writer {
                 file: create(ledger.path(), &Build::default()).ok(),
                 bytes_max: 500,
                 jobs: 0,
             };
-            (0..500).for_each(|_| {
+            for _ in 0..500 {
                 writer.write(&Record::Round {
                     now: Now::default().into(),
                     faults: None,
                     inputs: Vec::new(),
-                })
-            });
+                });
+            }
         }
         let (numbers, paths): (Vec<_>, Vec<_>) = recordings(ledger.path()).into_iter().unzip();
         assert_eq!(numbers, [3, 4, 5, 6]);

@@ -9,7 +9,7 @@ use sundog_types::{Hash, Pubkey, Slot, TickHeight};
 
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Input {
-    /// The answer to the job with this number.
+    /// The result of the job with this number.
     Done(u64),
     Poh(PohOutput),
     Gossip {
@@ -78,7 +78,7 @@ pub(crate) enum Input {
 }
 
 impl Input {
-    /// `None` for what never comes from outside the node.
+    /// `None` for an input that never comes from outside the node.
     pub(crate) fn of(input: &Live) -> Option<Self> {
         Some(match *input {
             Live::Done(Done::Numbered(job, _)) => Self::Done(job),
@@ -152,10 +152,10 @@ impl Input {
         })
     }
 
-    /// `None` if it names a job for which there is no `answer`.
-    pub(crate) fn into_live(self, answer: impl FnOnce(u64) -> Option<Done>) -> Option<Live> {
+    /// `None` if it names a job for which `result_of` has no result.
+    pub(crate) fn into_live(self, result_of: impl FnOnce(u64) -> Option<Done>) -> Option<Live> {
         Some(match self {
-            Self::Done(job) => Live::Done(answer(job)?),
+            Self::Done(job) => Live::Done(result_of(job)?),
             Self::Poh(output) => Live::Poh(output.into()),
             Self::Gossip { from, bytes } => Live::Gossip { from, bytes },
             Self::Shred { from, bytes } => Live::Shred {

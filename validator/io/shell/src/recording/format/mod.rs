@@ -74,7 +74,7 @@ pub(crate) fn codec() -> impl bincode::Options {
     bincode::Options::with_limit(bincode::options(), RECORD_BYTES_MAX)
 }
 
-/// The hash of a question to the ledger, and its answer.
+/// The hash of a ledger query, and the rows that it returned.
 pub(crate) type Read = (u64, Vec<(Bytes, Bytes)>);
 
 #[derive(Serialize, Deserialize)]
@@ -82,19 +82,20 @@ pub(crate) enum Record {
     /// A row of the ledger as it was before the start.
     Row(Space, Bytes, Bytes),
     Start(Box<start::Start>),
-    /// It is written before the node takes it, so an input that makes the node panic is there.
+    /// Written before the node runs the round, so that an input that makes the node panic is recorded.
     Round {
         now: start::Now,
         faults: Option<faults::NodeFaults>,
         inputs: Vec<inputs::Input>,
     },
+    /// What the node read during the preceding round, and the [`digest`] of its effects.
     Outcome {
         reads: Vec<Read>,
         digest: u64,
     },
     /// The recording has reached its limit.
     Full,
-    /// It applies from the next round on.
+    /// A transaction that is diverted from the next round on.
     Diversion(faults::Diversion),
     /// The user paused the node before the next round.
     Pause,
@@ -126,8 +127,8 @@ mirror! {
     }
 }
 
-/// A hash of what a node did: its packets, towers, jobs and bank hashes. What it serves in bulk is left out: that is read
-/// beside the storage thread, and may be a moment newer in a replay.
+/// A hash of a round's effects: packets, towers, jobs and bank hashes. Bulk sync responses are left out, because they are
+/// read while the storage thread writes, and may be slightly newer in a replay.
 pub(crate) fn digest(effects: &[Effect]) -> u64 {
     hash(effects.iter().map(|effect| match effect {
         Effect::SendUdp { bytes, .. } | Effect::SendShred { shred: bytes, .. } => &bytes[..],

@@ -19,6 +19,7 @@ pub(crate) struct Start {
     identity: SecretKey,
     /// The vote account, and the keys that may vote for it.
     voter: Option<(Pubkey, Vec<SecretKey>)>,
+    /// The contents of the tower file.
     pub tower: Option<Vec<u8>>,
     tower_policy: TowerPolicy,
     hard_forks: Vec<Slot>,

@@ -52,15 +52,15 @@ struct Keys {
     voter: Option<Voter>,
 }
 
-/// The state of the node's thread between two rounds.
-pub(crate) struct Seat<'a> {
+/// The state of the node's thread, borrowed between two rounds.
+pub(crate) struct NodeContext<'a> {
     pub world: &'a World,
     pub ends: &'a Ends,
     pub driven: &'a mut Driven,
     pub recording: &'a mut Writer,
 }
 
-/// A change that the node has accepted.
+/// The next identity, once the running node has accepted the change.
 struct Successor {
     keys: Keys,
     credentials: Credentials,
@@ -72,7 +72,7 @@ struct Successor {
 pub(crate) struct Failover {
     requests: flume::Receiver<Pending>,
     /// A response that waits until RPC shows the new identity.
-    unanswered: Option<(Responder, String)>,
+    pending_response: Option<(Responder, String)>,
     template: BootTemplate,
     /// The vote account and authorized voters of the settings.
     configured_voter: Option<Voter>,
@@ -97,7 +97,7 @@ impl Failover {
         let (sender, requests) = flume::bounded(1);
         let failover = Self {
             requests,
-            unanswered: None,
+            pending_response: None,
             template,
             configured_voter: startup.voter.clone(),
             keys: Keys {
@@ -119,47 +119,59 @@ impl Failover {
         self.template.settings.set_entrypoint_addresses(addresses);
     }
 
-    /// Replaces the node if that is due, and returns the successor's first effects. After an error, no node may run.
-    pub(crate) fn poll(&mut self, mut seat: Seat<'_>) -> anyhow::Result<Option<Vec<Effect>>> {
-        if let Some((respond, report)) = self.unanswered.take() {
+    /// Replaces the node if a request is waiting, and returns the successor's first effects.
+    /// After an error, no node may run.
+    pub(crate) fn poll(&mut self, mut context: NodeContext<'_>) -> anyhow::Result<Option<Vec<Effect>>> {
+        // The caller has carried out the successor's first effects since the last poll.
+        if let Some((respond, report)) = self.pending_response.take() {
             let _ = respond.send(Ok(report));
         }
+
         let Ok((request, respond)) = self.requests.try_recv() else {
             return Ok(None);
         };
-        let (old, new) = (self.keys.identity.pubkey(), request.identity.keypair().pubkey());
+        let old = self.keys.identity.pubkey();
+        let new = request.identity.keypair().pubkey();
         if old == new {
             let _ = respond.send(Ok(format!("the identity is already {new}")));
             return Ok(None);
         }
 
-        let accepted = self.check(self.keys_of(&request), &request, &seat);
-        let successor =
-            match accepted.and_then(|next| self.commit(&next, &request.scope, &seat.driven.node).map(|()| next)) {
-                Ok(successor) => successor,
-                Err(error) => {
-                    tracing::warn!(%new, "set-identity was refused: {error:#}");
-                    let _ = respond.send(Err(format!("the identity was not changed: {error:#}")));
-                    return Ok(None);
-                }
-            };
+        let successor = match self.check_and_commit(&request, &context) {
+            Ok(successor) => successor,
+            Err(error) => {
+                tracing::warn!(%new, "set-identity was refused: {error:#}");
+                let _ = respond.send(Err(format!("the identity was not changed: {error:#}")));
+                return Ok(None);
+            }
+        };
 
-        let report = self.report(&successor, &request.scope, &seat);
+        let report = self.report(&successor, &request.scope, &context);
         let effects = self
-            .boot(successor, &mut seat)
+            .boot(successor, &mut context)
             .with_context(|| format!("cannot continue as {new}; restart the node"))?;
         tracing::warn!(%old, %new, "identity changed");
-        self.unanswered = Some((respond, report));
+        self.pending_response = Some((respond, report));
         Ok(Some(effects))
     }
 
-    fn keys_of(&self, request: &SetIdentity) -> Keys {
+    /// After an error, the old node continues.
+    fn check_and_commit(&self, request: &SetIdentity, context: &NodeContext<'_>) -> anyhow::Result<Successor> {
+        let successor = self.check(self.requested_keys(request), request, context)?;
+        self.commit(&successor, &request.scope, &context.driven.node)?;
+        Ok(successor)
+    }
+
+    fn requested_keys(&self, request: &SetIdentity) -> Keys {
         let identity = Arc::new(request.identity.keypair());
         let mut voter = match &request.scope {
             Scope::Process => self.configured_voter.clone(),
-            Scope::Localnet { vote_account } => {
-                let key = vote_account.as_ref().map(|secret| Arc::new(secret.keypair()));
-                key.map(|key| Voter {
+            Scope::Localnet { vote_account: None } => None,
+            Scope::Localnet {
+                vote_account: Some(secret),
+            } => {
+                let key = Arc::new(secret.keypair());
+                Some(Voter {
                     account: key.pubkey(),
                     keys: vec![key],
                 })
@@ -171,15 +183,17 @@ impl Failover {
         Keys { identity, voter }
     }
 
-    /// Checks the keys, and makes their tower and led slots durable. Neither affects the old node.
-    fn check(&self, keys: Keys, request: &SetIdentity, seat: &Seat<'_>) -> anyhow::Result<Successor> {
+    /// Checks the keys, and makes their tower and last leader slot durable. Neither affects the old node.
+    fn check(&self, keys: Keys, request: &SetIdentity, context: &NodeContext<'_>) -> anyhow::Result<Successor> {
         let pipeline = Pipeline {
-            world: seat.world,
-            ends: seat.ends,
+            world: context.world,
+            ends: context.ends,
         };
+        // Wait for the old node's queued writes, so that its tower file is final.
         pipeline.write(Batch::default())?;
 
-        let (node, identity) = (&seat.driven.node, keys.identity.pubkey());
+        let node = &context.driven.node;
+        let identity = keys.identity.pubkey();
         let tower_file = TowerFile::new(&self.ledger, &identity);
         let mut tower = tower_file.load()?;
         if let Some(voter) = &keys.voter {
@@ -188,27 +202,34 @@ impl Failover {
                 tower = Some(inherited.bytes);
             }
         }
+
+        let last_led = match &tower {
+            Some(tower) => IdentityFiles::new(&self.ledger, identity).last_led(tower),
+            None => None,
+        };
         let takeover = Incumbent(node).check(Candidate {
             identity,
             voter: keys.voter.as_ref(),
             tower: tower.as_deref(),
-            last_led: tower
-                .as_ref()
-                .and_then(|tower| IdentityFiles::new(&self.ledger, identity).last_led(tower)),
+            last_led,
             require_tower: request.require_tower,
             require_vote_history: request.require_vote_history,
         })?;
 
-        let mut mark = Batch::default();
+        // The identity's previous holder may have led these slots. Leading one again would produce a duplicate block.
+        let mut batch = Batch::default();
         if let Some(slot) = takeover.led_through.max(node.ledger().last_led()?) {
-            sundog_ledger::put_led(&mut mark, slot);
+            sundog_ledger::put_led(&mut batch, slot);
         }
-        pipeline.write(mark)?;
+        pipeline.write(batch)?;
+
+        // All three are synced even if one fails.
         let flushed = tower_file
             .sync()
             .and(self.tower_file.load().sync())
             .and(self.store.sync());
         flushed.context("cannot flush the ledger directory; check its disk")?;
+
         Ok(Successor {
             credentials: Credentials::new(&keys.identity)?,
             keys,
@@ -224,6 +245,7 @@ impl Failover {
         if let (Some(slot), Some(tower)) = (last_led, self.tower_file.load().load()?) {
             old.save_led(slot, &tower)?;
         }
+
         let committed = match scope {
             Scope::Process if last_led.is_some() => old.retire(),
             Scope::Process => Ok(()),
@@ -232,17 +254,24 @@ impl Failover {
                 files::write_keypair(&path, &successor.keys.identity, true).map_err(Into::into)
             }
         };
-        committed.inspect_err(|_| drop(old.clear()))
+        if committed.is_err() {
+            // The node keeps its old identity, so the records of giving it up must go.
+            let _ = old.clear();
+        }
+        committed
     }
 
-    fn boot(&mut self, successor: Successor, seat: &mut Seat<'_>) -> anyhow::Result<Vec<Effect>> {
+    /// Discards the old node's work and starts the successor in its place. Returns the successor's first effects.
+    fn boot(&mut self, successor: Successor, context: &mut NodeContext<'_>) -> anyhow::Result<Vec<Effect>> {
         let Successor {
             keys,
             credentials,
             tower,
             takeover,
         } = successor;
-        let (world, identity) = (seat.world, keys.identity.pubkey());
+        let world = context.world;
+        let identity = keys.identity.pubkey();
+
         let mut boot = self
             .template
             .boot(Arc::clone(&keys.identity), keys.voter.clone(), tower);
@@ -256,17 +285,20 @@ impl Failover {
         boot.gossip.outset_us = Some(takeover.outset_us);
 
         // A recording begins with the node's secret keys, so the successor gets none.
-        if std::mem::take(seat.recording).is_active() {
+        if std::mem::take(context.recording).is_active() {
             tracing::warn!("recording stopped, because the identity changed; restart the node to begin a new one");
         }
-        self.continuity.retire(&seat.driven.node);
-        let pipeline = Pipeline { world, ends: seat.ends };
-        pipeline.discard_work(Incumbent(&seat.driven.node).root_batch(), boot.recorder())?;
+
+        self.continuity.retire(&context.driven.node);
+        let pipeline = Pipeline {
+            world,
+            ends: context.ends,
+        };
+        pipeline.discard_work(Incumbent(&context.driven.node).root_batch(), boot.recorder())?;
 
         IdentityFiles::new(&self.ledger, identity).clear()?;
-        self.tower_file.store(Arc::new(
-            TowerFile::new(&self.ledger, &identity).with_durability(self.store.durability()),
-        ));
+        let tower_file = TowerFile::new(&self.ledger, &identity).with_durability(self.store.durability());
+        self.tower_file.store(Arc::new(tower_file));
         for port in &self.quic {
             port.set_identity(&credentials)?;
         }
@@ -277,28 +309,31 @@ impl Failover {
 
         let signer = boot.signer();
         let (mut node, effects) = boot.start(signer, world.shell.clock.now())?;
-        node.inherit_bundles(&mut seat.driven.node);
+        node.inherit_bundles(&mut context.driven.node);
         for shreds in stored(node.ledger())? {
             let _ = world.shell.lanes.answer(Input::Stored { shreds });
         }
-        *seat.driven = Driven::new(node);
+        *context.driven = Driven::new(node);
         self.keys = keys;
         Ok(effects)
     }
 
-    /// What the operator is told.
-    fn report(&self, successor: &Successor, scope: &Scope, seat: &Seat<'_>) -> String {
-        let (old, takeover) = (self.keys.identity.pubkey(), &successor.takeover);
+    /// The response to the operator.
+    fn report(&self, successor: &Successor, scope: &Scope, context: &NodeContext<'_>) -> String {
+        let old = self.keys.identity.pubkey();
+        let takeover = &successor.takeover;
+
         let mut text = format!("the identity is now {}", successor.keys.identity.pubkey());
         let _ = match takeover.vote_account {
             Some(account) => write!(text, ", which votes with {account}"),
             None => write!(text, ", which does not vote"),
         };
+
         if let Some(slot) = takeover.lost_vote {
             let _ = write!(
                 text,
                 "\nwarning: no tower file has its vote in slot {slot}, so {}",
-                abstention(takeover, scope)
+                describe_abstention(takeover, scope)
             );
         }
         if matches!(self.tower_file.load().load(), Ok(Some(_))) {
@@ -309,7 +344,7 @@ impl Failover {
                 files.display()
             );
         }
-        if seat.recording.is_active() {
+        if context.recording.is_active() {
             text.push_str("\nthe recording ends here, so that it does not hold the new key");
         }
         text
@@ -317,7 +352,7 @@ impl Failover {
 }
 
 /// How long a successor that lacks some of its votes does not vote, and what that means for the cluster.
-fn abstention(takeover: &Takeover, scope: &Scope) -> String {
+fn describe_abstention(takeover: &Takeover, scope: &Scope) -> String {
     if takeover.tower_policy.vote_without {
         let meanwhile = if takeover.is_stake_needed {
             ", and the cluster confirms nothing until then"

@@ -13,7 +13,7 @@ use tokio::{sync::watch, task::JoinSet, time::MissedTickBehavior};
 const TICK: Duration = Duration::from_millis(250);
 
 /// Everything in the process that knows the entrypoints' addresses.
-pub(crate) struct Followers {
+pub(crate) struct Subscribers {
     /// The node's thread reads this before each round.
     pub node: watch::Sender<Vec<SocketAddr>>,
     pub registry: Arc<PeerRegistry>,
@@ -21,12 +21,12 @@ pub(crate) struct Followers {
 }
 
 /// Runs until the runtime ends, unless no entrypoint has a name.
-pub(crate) async fn follow(mut entrypoints: Entrypoints, shell: Shell, mut followers: Followers) {
+pub(crate) async fn follow(mut entrypoints: Entrypoints, shell: Shell, mut subscribers: Subscribers) {
     if !entrypoints.names.has_names() {
         return;
     }
 
-    // Opening the ledger may have taken minutes.
+    // Opening the ledger may have taken minutes, so the addresses from start-up may be stale.
     entrypoints.names.expire();
 
     let mut interval = tokio::time::interval(TICK);
@@ -42,15 +42,15 @@ pub(crate) async fn follow(mut entrypoints: Entrypoints, shell: Shell, mut follo
             }
             Some(Ok((result, name))) = lookups.join_next() => {
                 if entrypoints.set_result(shell.clock.now(), &name, result) {
-                    followers.tell(entrypoints.names.addresses());
+                    subscribers.notify(entrypoints.names.addresses());
                 }
             }
         }
     }
 }
 
-impl Followers {
-    fn tell(&mut self, addresses: Vec<SocketAddr>) {
+impl Subscribers {
+    fn notify(&mut self, addresses: Vec<SocketAddr>) {
         self.chain_checks.set_entrypoints(&addresses);
         self.registry.set_entrypoints(addresses.clone());
         self.node.send_replace(addresses);

@@ -1,4 +1,4 @@
-//! Finding, weighing and remembering peers.
+//! Background tasks that track peers: their addresses, stakes and latest votes.
 
 pub(crate) mod entrypoints;
 pub(crate) mod peer_keeper;

@@ -8,26 +8,27 @@ use sundog_types::Pubkey;
 use tokio::{sync::oneshot, task::JoinHandle};
 
 /// How often a running node's peers are read.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_EVERY: Duration = Duration::from_secs(1);
 
-/// Keeps a running node's file up to date.
-pub(crate) struct Keeper {
+/// The task that keeps the file of known peers up to date.
+pub(crate) struct PeerKeeper {
     end: oneshot::Sender<()>,
     task: JoinHandle<()>,
 }
 
-impl Keeper {
+impl PeerKeeper {
     /// Reads the node's peers once a second, and writes the file when it is due.
     pub(crate) fn start(mut known: KnownPeers, me: Pubkey, view: Arc<ArcSwapOption<View>>) -> Self {
         let (end, mut ended) = oneshot::channel();
         let task = tokio::spawn(async move {
-            let mut look = tokio::time::interval(LOOK_EVERY);
+            let mut interval = tokio::time::interval(POLL_EVERY);
             let mut running = true;
             while running {
                 tokio::select! {
-                    _ = look.tick() => {}
+                    _ = interval.tick() => {}
                     _ = &mut ended => running = false,
                 }
+
                 if let Some(view) = view.load_full() {
                     known.meet(&me, &view.peers);
                 }

@@ -1,4 +1,4 @@
-//! How much a peer matters: whether gossip knows it, and its share of the stake.
+//! Looks up a peer for QUIC admission: whether gossip knows it, and its share of the stake.
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use std::{collections::HashMap, sync::Arc};
@@ -26,31 +26,24 @@ impl Index {
     }
 }
 
-/// Looks up stakes in the newest view.
+/// Returns a function that looks up stakes in the newest view. It rebuilds its index only when the peer list changes.
 #[must_use]
-pub(crate) fn of_view(view: Arc<ArcSwapOption<View>>) -> Arc<PeerStakeOf> {
-    let index = ArcSwap::<Index>::default();
+pub(crate) fn lookup(view: Arc<ArcSwapOption<View>>) -> Arc<PeerStakeOf> {
+    let cache = ArcSwap::<Index>::default();
     Arc::new(move |identity| {
-        let mut known = index.load_full();
-        if let Some(view) = view
-            .load()
-            .as_ref()
-            .filter(|view| !Arc::ptr_eq(&view.peers, &known.peers))
+        let mut index = cache.load_full();
+        if let Some(view) = view.load().as_ref()
+            && !Arc::ptr_eq(&view.peers, &index.peers)
         {
-            known = Arc::new(Index::new(&view.peers));
-            index.store(Arc::clone(&known));
+            index = Arc::new(Index::new(&view.peers));
+            cache.store(Arc::clone(&index));
         }
-        match known.stakes.get(identity) {
-            Some(stake) => PeerStake {
-                known: true,
-                stake: *stake,
-                total: known.total,
-            },
-            None => PeerStake {
-                known: false,
-                stake: 0,
-                total: known.total,
-            },
+
+        let stake = index.stakes.get(identity).copied();
+        PeerStake {
+            known: stake.is_some(),
+            stake: stake.unwrap_or(0),
+            total: index.total,
         }
     })
 }

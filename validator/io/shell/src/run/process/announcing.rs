@@ -5,7 +5,7 @@ use sundog_handles::{readiness, shell::Shell};
 use sundog_platform::systemd::{self, Notification};
 use sundog_types::health::Readiness;
 
-/// As often as the node updates its verdict.
+/// The node updates its readiness at the same interval.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Announces each change. It never completes.
@@ -38,7 +38,7 @@ impl Announcer {
             self.has_started = self.notify(Notification::Ready);
         }
 
-        // Every start begins without peers, so that is no news until the node has been ready.
+        // Every start begins without peers, so changes are logged only once the node has been ready.
         self.was_ready |= readiness.is_ready();
         if self.was_ready && last.map(Readiness::name) != Some(readiness.name()) {
             let ready = readiness.is_ready();
@@ -54,7 +54,8 @@ impl Announcer {
         let Err(error) = systemd::notify(notification) else {
             return true;
         };
-        if !std::mem::replace(&mut self.has_warned, true) {
+        if !self.has_warned {
+            self.has_warned = true;
             tracing::warn!(%error, "cannot notify systemd; check {}", systemd::SOCKET_VARIABLE);
         }
         false

@@ -7,7 +7,7 @@ use sundog_bootstrap::entrypoints::Entrypoints;
 /// The options of [`run`](super::validator::run).
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// The program's version, which recordings name.
+    /// The program's version, which is written into recordings.
     pub build: Build,
     /// What the node does once its peers have purged the blocks that it needs.
     pub when_stranded: WhenStranded,
@@ -15,7 +15,7 @@ pub struct Options {
     pub rejoin_via: Vec<SocketAddr>,
     /// The file that a supervisor creates before it resumes the node, so that the node misses the slots of its pause.
     pub pause_file: Option<PathBuf>,
-    /// The file that a supervisor removes once its cluster is ready. Until then, JSON-RPC answers no app.
+    /// The file that a supervisor removes once its cluster is ready. Until then, JSON-RPC holds apps' requests.
     pub starting_file: Option<PathBuf>,
     /// Serve confirmed state at `processed`, so that apps never see a block that is later abandoned.
     pub hides_forks: bool,
@@ -27,13 +27,13 @@ pub struct Options {
     pub signs_any_airdrop: bool,
 }
 
-/// A node can replace its ledger only between two runs.
+/// What a node does once its peers have purged the blocks that it needs. It can replace its ledger only between runs.
 #[derive(Clone, Debug, Default)]
 pub enum WhenStranded {
     /// Keep serving the old state.
     #[default]
     Stay,
-    /// The same, and create this file, so that a supervisor restarts the node.
+    /// Keep serving the old state, and create this file, so that a supervisor restarts the node.
     Report(PathBuf),
     /// End with [`Ending::Stranded`], unless the settings forbid fetching a state.
     End,

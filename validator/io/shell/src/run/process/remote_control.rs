@@ -24,11 +24,14 @@ impl RemoteControl {
         let settings = startup.settings;
         let mut chain = ChainReport::of(&startup.genesis, &startup.chain.genesis);
         chain.ledger_slots = settings.ledger_slots;
-        chain.ledger_mib = Some(settings.ledger_mib()).filter(|mib| *mib < u32::MAX);
+        chain.ledger_mib = match settings.ledger_mib() {
+            u32::MAX => None,
+            mib => Some(mib),
+        };
         chain.ledger_shreds = settings.limit_ledger_size;
         let mut report = NodeReport::new(bound, chain, startup.voter.is_some());
 
-        let operators = Vec::from_iter(settings.operators().iter().map(|operator| operator.0));
+        let operators: Vec<_> = settings.operators().iter().map(|operator| operator.0).collect();
         if operators.is_empty() {
             // Scripts set every port to 0, to run several nodes on one machine.
             if settings.operator_port.is_some_and(|port| port != 0) {
@@ -41,11 +44,11 @@ impl RemoteControl {
             "--operator names this node's own identity; give the console a key of its own from `sundog keygen`"
         );
 
-        let at = |port| bind_exclusively(SocketAddr::new(settings.bind_address(), port));
+        let bind = |port| bind_exclusively(SocketAddr::new(settings.bind_address(), port));
         let listener = match settings.operator_port {
-            Some(port) => at(port),
+            Some(port) => bind(port),
             // As for the other default ports, a busy one is replaced. The console reads it from the report.
-            None => at(operator::DEFAULT_PORT).or_else(|_| at(0)),
+            None => bind(operator::DEFAULT_PORT).or_else(|_| bind(0)),
         };
         let listener = listener.context("cannot open the operator port; choose another with --operator-port")?;
         listener.set_nonblocking(true)?;

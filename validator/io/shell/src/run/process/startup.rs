@@ -49,23 +49,26 @@ impl<'a> Startup<'a> {
         files::make_directory(ledger_path)?;
         // Taking the lock marks the directory as a ledger, unless it has somebody else's files under a ledger's names.
         ledger_files::hold(ledger_path).map_err(|problem| OpenError::new(ledger_path, problem))?;
-        let identity = Arc::new(files::read_keypair(
-            settings.identity.as_deref().context("no identity")?,
-        )?);
+
+        let identity_path = settings.identity.as_deref().context("no identity")?;
+        let identity = Arc::new(files::read_keypair(identity_path)?);
         IdentityFiles::new(ledger_path, identity.pubkey()).check_start()?;
-        let genesis = match tokio::task::block_in_place(|| {
-            fetch::prepare(settings, ledger_path, &settings.archive_directories())
-        }) {
-            // Its message already has its cause, which would be printed twice.
+
+        let prepared =
+            tokio::task::block_in_place(|| fetch::prepare(settings, ledger_path, &settings.archive_directories()));
+        let genesis = match prepared {
+            // This error's message already includes its cause, which `?` would print a second time.
             Err(FetchError::Gossip(error)) => bail!("{error}"),
             prepared => Arc::new(prepared?),
         };
         if !options.rejoin_via.is_empty() {
             tokio::task::block_in_place(|| rejoin::run(settings, ledger_path, &genesis, &options.rejoin_via));
         }
+
         let faucet = settings.faucet.as_deref().map(files::read_keypair).transpose()?;
-        let voter = voter_of(settings, &identity)?;
-        let (store, disk) = store_of(settings, ledger_path)?;
+        let voter = load_voter(settings, &identity)?;
+        let (store, disk) = open_store(settings, ledger_path)?;
+
         let restart = restart_order(settings)?;
         let hash = genesis.hash();
         let shred_version = restart.shred_version(&Ledger::new(Arc::<FjallStore>::clone(&store)), hash)?;
@@ -77,6 +80,7 @@ impl<'a> Startup<'a> {
             restarting: restart.wait_at.is_some(),
         };
         joining::check_expected(settings, chain.genesis, chain.shred_version)?;
+
         Ok(Self {
             settings,
             options,
@@ -92,12 +96,14 @@ impl<'a> Startup<'a> {
         })
     }
 
-    /// Refuses a voter that has lost its tower file, if the settings ask for that. A restart makes old votes void.
+    /// Refuses a voter that has lost its tower file, if the settings ask for that. A cluster restart voids old
+    /// votes, so it needs no tower.
     pub(crate) fn check_tower(&self, has_tower: bool, root: &Bank) -> Result<(), BootError> {
         let is_required = self.settings.requires_tower_once_voted() && !self.chain.restarting;
-        let Some(voter) = self.voter.as_ref().filter(|_| is_required && !has_tower) else {
+        if !is_required || has_tower {
             return Ok(());
-        };
+        }
+        let Some(voter) = &self.voter else { return Ok(()) };
 
         let identity = self.identity.pubkey();
         for account in root.vote_accounts() {
@@ -111,20 +117,20 @@ impl<'a> Startup<'a> {
 
     pub(crate) fn template(&self, mut addresses: Addresses) -> BootTemplate {
         if self.settings.hides_rpc() {
-            (addresses.rpc, addresses.rpc_pubsub) = (None, None);
+            addresses.rpc = None;
+            addresses.rpc_pubsub = None;
         }
-        let (genesis, store) = (Arc::clone(&self.genesis), Arc::clone(&self.store));
         BootTemplate {
             settings: self.settings.clone(),
-            genesis,
-            store,
+            genesis: Arc::clone(&self.genesis),
+            store: Arc::clone(&self.store),
             restart: self.restart.clone(),
             addresses,
         }
     }
 }
 
-/// What a node of this process starts from, whatever its identity.
+/// The part of a [`Boot`] that does not depend on the identity. `set-identity` boots the next node from it.
 pub(crate) struct BootTemplate {
     pub settings: Settings,
     genesis: Arc<GenesisConfig>,
@@ -161,30 +167,34 @@ impl BootTemplate {
             sync: sync_bounds(settings),
             retention: retention(settings),
             health_distance_slots: settings.health_distance_slots(),
-            seed: seed(),
+            seed: random_seed(),
         }
     }
 }
 
 /// The vote account, and every key that may vote for it.
-fn voter_of(settings: &Settings, identity: &Arc<Keypair>) -> anyhow::Result<Option<Voter>> {
+fn load_voter(settings: &Settings, identity: &Arc<Keypair>) -> anyhow::Result<Option<Voter>> {
     let Some(path) = settings.vote_account.as_deref() else {
         return Ok(None);
     };
-    let named = path.file_name().and_then(|name| name.to_str()?.parse::<Pubkey>().ok());
+
     let mut keys = Vec::new();
     for file in settings.authorized_voters() {
         keys.push(Arc::new(files::read_keypair(&file)?));
     }
-    let account = match named.filter(|_| !path.exists()) {
-        Some(address) => address,
-        None => {
-            let own = files::read_keypair(path)?;
-            let address = own.pubkey();
-            keys.push(Arc::new(own));
+
+    // The setting is either an address or the path of a keypair. An existing file takes precedence.
+    let as_address = path.file_name().and_then(|name| name.to_str()?.parse::<Pubkey>().ok());
+    let account = match as_address {
+        Some(address) if !path.exists() => address,
+        _ => {
+            let keypair = files::read_keypair(path)?;
+            let address = keypair.pubkey();
+            keys.push(Arc::new(keypair));
             address
         }
     };
+
     keys.push(Arc::clone(identity));
     Ok(Some(Voter { account, keys }))
 }
@@ -210,6 +220,7 @@ pub(crate) fn inherit_tower(boot: &mut Boot, ledger: &Path) -> anyhow::Result<()
     if boot.voter.is_none() {
         return Ok(());
     }
+
     let identity = boot.identity.pubkey();
     let others = other_towers(ledger, &identity)?;
     if let Some(previous) = boot.inherit_tower(&others)? {
@@ -225,9 +236,9 @@ pub(crate) fn inherit_tower(boot: &mut Boot, ledger: &Path) -> anyhow::Result<()
     Ok(())
 }
 
-/// The node's store, and its disk. The settings decide whether promises wait for the disk.
-fn store_of(settings: &Settings, ledger: &Path) -> Result<(Arc<FjallStore>, Disk), OpenError> {
-    let (store, meanwhile) = if settings.wait_for_disk() {
+/// Opens the store, and starts logging slow disk writes. The settings decide whether votes and blocks wait for the disk.
+fn open_store(settings: &Settings, ledger: &Path) -> Result<(Arc<FjallStore>, Disk), OpenError> {
+    let (store, consequence) = if settings.wait_for_disk() {
         (FjallStore::open(ledger)?, "our votes and blocks are waiting for it")
     } else {
         (
@@ -236,11 +247,11 @@ fn store_of(settings: &Settings, ledger: &Path) -> Result<(Arc<FjallStore>, Disk
         )
     };
     let disk = Disk::default();
-    tokio::spawn(disk.clone().report(meanwhile));
+    tokio::spawn(disk.clone().report(consequence));
     Ok((Arc::new(store), disk))
 }
 
-fn seed() -> [u8; 32] {
+fn random_seed() -> [u8; 32] {
     // A fresh Ed25519 secret is 32 bytes from the system's generator.
     Keypair::new().to_bytes()[..32].try_into().expect("32 of 64 bytes")
 }
@@ -254,7 +265,7 @@ fn retention(settings: &Settings) -> Retention {
     }
 }
 
-/// What other nodes may do on the links of bulk sync.
+/// The limits on peers' bulk sync connections.
 pub(crate) fn sync_bounds(settings: &Settings) -> SyncBounds {
     SyncBounds {
         frame_bytes_max: settings.sync_frame_bytes_max(),
@@ -268,16 +279,14 @@ fn restart_order(settings: &Settings) -> anyhow::Result<RestartOrder> {
     if settings.expected_bank_hash.is_some() && settings.wait_for_supermajority.is_none() {
         bail!("expected-bank-hash requires wait-for-supermajority, which selects the block; set both, or neither");
     }
-    let hash = settings.expected_bank_hash.as_deref().map(str::parse).transpose();
+
+    let bank_hash = settings.expected_bank_hash.as_deref().map(str::parse).transpose();
+    let bank_hash =
+        bank_hash.context("expected-bank-hash is not a hash; use the base58 value that the other operators report")?;
+    let hard_forks = settings.hard_forks.iter().flatten();
     Ok(RestartOrder {
-        hard_forks: settings
-            .hard_forks
-            .iter()
-            .flatten()
-            .map(|slot| Slot::new(*slot))
-            .collect(),
+        hard_forks: hard_forks.map(|slot| Slot::new(*slot)).collect(),
         wait_at: settings.wait_for_supermajority.map(Slot::new),
-        bank_hash: hash
-            .context("expected-bank-hash is not a hash; use the base58 value that the other operators report")?,
+        bank_hash,
     })
 }

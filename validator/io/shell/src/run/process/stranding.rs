@@ -8,7 +8,7 @@ use sundog_node::{View, rejoin};
 use sundog_types::{Pubkey, compact::CompactSort};
 use tokio::time::{Instant, sleep};
 
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_EVERY: Duration = Duration::from_secs(1);
 /// A node whose last attempt did not help serves its old state for this long before it tries again.
 const RETRY_AFTER: Duration = Duration::from_secs(300);
 /// The most peers that the next start contacts. Gossip finds the others.
@@ -16,21 +16,22 @@ const PEERS_MAX: usize = 4;
 
 /// Completes once the process should end in order to rejoin, with the gossip addresses of its peers.
 pub(super) async fn wait(settings: &Settings, options: &Options, shell: &Shell, identity: Pubkey) -> Vec<SocketAddr> {
-    let not_before = Instant::now()
-        + if options.rejoin_via.is_empty() {
-            Duration::ZERO
-        } else {
-            RETRY_AFTER
-        };
+    let has_just_rejoined = !options.rejoin_via.is_empty();
+    let delay = if has_just_rejoined { RETRY_AFTER } else { Duration::ZERO };
+    let not_before = Instant::now() + delay;
+
     loop {
-        sleep(LOOK_EVERY).await;
-        let Some(view) = shell.view.load_full().filter(|view| rejoin::is_needed(view)) else {
+        sleep(POLL_EVERY).await;
+        let Some(view) = shell.view.load_full() else { continue };
+        if !rejoin::is_needed(&view) {
             continue;
-        };
+        }
 
         match &options.when_stranded {
             WhenStranded::Stay => return pending().await,
-            WhenStranded::Report(file) => drop(File::create(file)),
+            WhenStranded::Report(file) => {
+                let _ = File::create(file);
+            }
             WhenStranded::End => {
                 // A restart would undo `set-identity`.
                 let is_allowed = settings.fetch_snapshot != Some(false) && view.identity == identity;
@@ -44,8 +45,13 @@ pub(super) async fn wait(settings: &Settings, options: &Options, shell: &Shell, 
     }
 }
 
+/// The gossip addresses of the peers with the most stake.
 fn best_peers(view: &View) -> Vec<SocketAddr> {
-    let mut peers = Vec::from_iter(view.peers.iter().filter(|peer| peer.identity != view.identity));
+    let mut peers: Vec<_> = view
+        .peers
+        .iter()
+        .filter(|peer| peer.identity != view.identity)
+        .collect();
     peers.compact_sort_by_key(|peer| Reverse(peer.stake));
     peers
         .iter()

@@ -7,7 +7,7 @@ use tokio::sync::oneshot;
 
 /// How long a node may take to end after its supervisor has gone or has asked it to end. A supervisor that is still
 /// there waits for less time than this.
-const END_MAX: Duration = Duration::from_secs(30);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What a validator gets from the process that started it.
 #[derive(Clone, Debug, Default)]
@@ -19,20 +19,22 @@ pub struct Supervision {
 }
 
 impl Supervision {
-    /// Listens to standard input, which brings fault rules, and whose end may end the process. Must be called first:
-    /// the supervisor may end while the node starts, and no child outlives it, whatever it is busy with.
+    /// Reads fault rules from standard input, and watches for it to close. Call this before the rest of start-up: the
+    /// supervisor may exit while the node starts, and the node must not outlive it.
     pub fn listen(&self, faults: &Faults) -> io::Result<Ended> {
         let (sender, ended) = oneshot::channel();
         if self.stop_with_stdin {
             parent::continue_without_parent();
         }
+
         if self.stop_with_stdin || faults.order().is_some() {
-            let (ends, faults) = (self.stop_with_stdin, faults.clone());
+            let stop_with_stdin = self.stop_with_stdin;
+            let faults = faults.clone();
             thread::Builder::new().name("stdin".into()).spawn(move || {
                 let _ = faults::follow(&faults, io::stdin().lock());
-                if ends {
+                if stop_with_stdin {
                     let _ = sender.send(());
-                    thread::sleep(END_MAX);
+                    thread::sleep(SHUTDOWN_TIMEOUT);
                     tracing::error!("standard input was closed and the node did not shut down in time; exiting now");
                     process::exit(1);
                 }
@@ -42,12 +44,12 @@ impl Supervision {
     }
 }
 
-/// The end of the process that started this one.
+/// Signals that the process that started this one has closed our standard input.
 #[derive(Debug)]
 pub struct Ended(oneshot::Receiver<()>);
 
 impl Ended {
-    /// Waits for it; for ever if this process does not depend on another.
+    /// Waits for the signal. Never completes unless [`Supervision::stop_with_stdin`] is set.
     pub async fn wait(self) {
         if self.0.await.is_err() {
             std::future::pending().await

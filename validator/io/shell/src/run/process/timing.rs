@@ -1,4 +1,4 @@
-//! Finds out what the node must know about its machine, and warns if that cannot hash as fast as the chain asks.
+//! Measures the machine's PoH hash rate, and warns if it is lower than the chain requires.
 
 use std::{
     hint::black_box,
@@ -11,9 +11,9 @@ use sundog_poh::Chain;
 use sundog_runtime::{Bank, rules::SlotTime};
 use sundog_types::Hash;
 
-/// A sample takes well under a millisecond, so most of them escape the operating system's scheduler.
+/// A sample takes well under a millisecond, so most samples are not preempted.
 const SAMPLE_HASHES: u32 = 2_000;
-/// The fastest counts. A node that started on a busy machine would otherwise keep its slots long for good.
+/// Only the fastest sample counts. Otherwise a node that started on a busy machine would lengthen its slots for good.
 const SAMPLES: usize = 8;
 
 pub(super) fn measure(settings: &Settings, root: &Bank) -> Timing {
@@ -52,6 +52,7 @@ fn shortfall(who_asks: &str, slot: SlotTime, ticks_per_slot: u64, timing: Timing
     if needed <= slot.duration {
         return None;
     }
+
     let asked = slot.hashes_per_tick? as f64 * ticks_per_slot as f64 / slot.duration.as_secs_f64() / 1e6;
     let managed = timing.hashes_per_second?.get() as f64 / 1e6;
     Some(format!(

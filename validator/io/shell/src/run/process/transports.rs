@@ -16,7 +16,7 @@ use sundog_net::{
 };
 use sundog_types::peer::Socket;
 
-/// What a node sends with. Whatever arrives goes into its lanes.
+/// The sending side of a node's sockets. Received packets go straight into its input queues.
 pub(crate) struct Transports {
     pub udp: Outgoing<Shell>,
     pub turbine: Arc<Dialer>,
@@ -27,7 +27,7 @@ pub(crate) struct Transports {
     pub quic: Vec<Port>,
 }
 
-/// What limits a node's connections.
+/// The limits on a node's connections.
 pub(crate) struct Limits {
     pub sync: SyncLimits,
     /// Enforces `max-peers`.
@@ -62,22 +62,24 @@ impl Transports {
         };
         let turbine = open_quic(&sockets.tvu_quic, Protocol::Turbine, Flow::Turbine, QuicLimits::DEFAULT)?;
         let tpu = open_quic(&sockets.tpu_quic, Protocol::Tpu, Flow::Transactions, QuicLimits::TPU)?;
-        let mut votes = None;
-        if direct_votes {
-            votes = Some(open_quic(
+        let votes = if direct_votes {
+            Some(open_quic(
                 &sockets.tpu_vote,
                 Protocol::Votes,
                 Flow::Votes,
                 QuicLimits::VOTES,
-            )?);
+            )?)
         } else {
             listen(&sockets.tpu_vote, Arrival::Node(Socket::TpuVote), shell)?;
-        }
+            None
+        };
+
         listen(&sockets.gossip, Arrival::Node(Socket::Gossip), shell)?;
         listen(&sockets.repair, Arrival::Node(Socket::Repair), shell)?;
         listen(&sockets.serve_repair, Arrival::Node(Socket::ServeRepair), shell)?;
         listen(&sockets.tvu, Arrival::Tvu, shell)?;
         listen(&sockets.tpu, Arrival::Tpu, shell)?;
+
         let udp = Outgoing {
             gossip: Arc::new(sockets.gossip.try_clone()?),
             repair: Arc::new(sockets.repair.try_clone()?),
@@ -105,10 +107,10 @@ fn listen(socket: &UdpSocket, arrival: Arrival, shell: &Shell) -> io::Result<()>
     Ok(())
 }
 
-/// Accepts connections on a port, and returns what opens them.
+/// Accepts connections on a port, and returns the dialer for its outbound connections.
 fn accept(port: Port, shell: &Shell) -> Arc<Dialer> {
     let dialer = Dialer::new(port.clone());
-    let stake_of = peer_stake::of_view(Arc::clone(&shell.view));
+    let stake_of = peer_stake::lookup(Arc::clone(&shell.view));
     let acceptor = Acceptor::new(port, Arc::new(shell.lanes.clone()), stake_of, Arc::clone(&dialer));
     tokio::spawn(acceptor.run());
     dialer

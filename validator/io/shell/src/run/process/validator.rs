@@ -9,8 +9,8 @@ use crate::{
     run::{
         failover::Failover,
         peers::{
-            entrypoints::{self, Followers},
-            peer_keeper::Keeper,
+            entrypoints::{self, Subscribers},
+            peer_keeper::PeerKeeper,
         },
         process::{
             announcing,
@@ -20,14 +20,14 @@ use crate::{
             supervision::Ended,
             timing,
             transports::{Limits, Transports},
-            watch::{Watch, guard},
+            watch::{ThreadGuard, spawn_server},
         },
         telemetry::metrics,
         threads::{
-            driver::Begun,
-            readers::{self, ClientConnections, Listeners, Readers},
+            driver::StartedNode,
+            readers::{self, ClientConnections, ClientServers, Listeners},
             recorder,
-            snapshot_taker::Taker,
+            snapshot_taker::SnapshotTaker,
             storage_thread,
             workers::{self, Workers},
             world::World,
@@ -63,7 +63,7 @@ use sundog_net::{
     sockets::Sockets,
     sync::SyncLimits,
 };
-use sundog_node::{Input, SyncBounds, failover::Incumbent, stored};
+use sundog_node::{Input, failover::Incumbent, stored};
 use sundog_platform::{
     clock::Clock,
     cores::Cores,
@@ -86,45 +86,50 @@ use tokio::{
     sync::{mpsc, watch},
 };
 
-/// How long it may take to tell peers that the process ends, for each of the two QUIC ports.
-const GOODBYE: Duration = Duration::from_millis(200);
+/// How long each QUIC port may take to tell its peers that we are shutting down.
+const QUIC_CLOSE_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// How long tasks may take to end with the process.
-const ENDING: Duration = Duration::from_secs(2);
+const RUNTIME_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How often free memory is returned to the system.
-const GIVEN_BACK_EVERY: Duration = Duration::from_secs(20);
+const TRIM_MEMORY_EVERY: Duration = Duration::from_secs(20);
 
 /// Runs a validator until it is told to end.
 ///
 /// # Errors
-/// If something that it needs is not available, or it must end for its own safety.
+/// If a file or port is not available, a thread fails, or the node stops itself for safety.
 pub fn run(settings: &Settings, supervision: &Supervision, options: &Options) -> anyhow::Result<Ending> {
     crate::log_to_stderr(crate::logging::VALIDATOR_FILTER);
     workers::start_shared_pool(settings.workers.unwrap_or(0))?;
+
     let network_threads = Cores::detect().network_threads();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(network_threads)
         .enable_all()
         .build()?;
-    runtime.spawn(give_memory_back());
+    runtime.spawn(trim_memory_periodically());
+
     let mut readers = None;
-    let why = runtime.block_on(live(settings, supervision, options, &mut readers));
+    let ending = runtime.block_on(run_node(settings, supervision, options, &mut readers));
     if let Some(readers) = readers {
-        readers.shutdown_timeout(ENDING);
+        readers.shutdown_timeout(RUNTIME_SHUTDOWN_TIMEOUT);
     }
-    runtime.shutdown_timeout(ENDING);
-    why
+    runtime.shutdown_timeout(RUNTIME_SHUTDOWN_TIMEOUT);
+    ending
 }
 
-/// `readers` gets the runtime that serves RPC clients, which must be shut down outside of any other.
-async fn live(
+/// Boots the node, starts its threads, and stops them once it is time to end.
+///
+/// The runtime that serves RPC clients is returned through `readers`, because a runtime cannot be shut down from within
+/// another.
+async fn run_node(
     settings: &Settings,
     supervision: &Supervision,
     options: &Options,
     readers: &mut Option<Runtime>,
 ) -> anyhow::Result<Ending> {
-    let faults = faults_of(settings, supervision)?;
+    let faults = open_faults(settings, supervision)?;
     let supervisor = supervision.listen(&faults)?;
     let startup = Startup::open(settings, options)?;
     let ledger_path = startup.ledger_path;
@@ -139,24 +144,26 @@ async fn live(
     )?;
     let bound = sockets.bound()?;
     let find_address = || options.entrypoints.clone().public_address(settings);
-    let public = joining::introduce(settings, &sockets, startup.chain.shred_version, find_address).await?;
+    let public_address = joining::introduce(settings, &sockets, startup.chain.shred_version, find_address).await?;
 
     let tower_file = TowerFile::new(ledger_path, &identity);
     let clock = Clock::start();
     let known_peers = KnownPeers::open(ledger_path, clock.now().unix_ms, settings.known_peers())?;
-    let template = startup.template(bound.advertised(public));
+    let template = startup.template(bound.advertised(public_address));
     let mut boot = template.boot(Arc::clone(&startup.identity), startup.voter.clone(), tower_file.load()?);
     inherit_tower(&mut boot, ledger_path)?;
     let has_tower = boot.tower.is_some();
     boot.gossip.known = known_peers.peers().to_vec();
     boot.gossip.outset_us = Some(known_peers.outset_us());
+
     let recorder = Recorder::new(boot.recorder());
     let now = clock.now();
     let recording = Writer::begin(ledger_path, settings.record_mib(), &options.build, &mut boot, now)?;
     let signer = boot.signer();
     let (node, effects) = boot.start(signer, now)?;
     startup.check_tower(has_tower, node.slots().root_bank())?;
-    // The root may predate a key rotation.
+
+    // The root may predate a key rotation, so a voter with a tower counts as voting too.
     let role = if Incumbent(&node).votes() || (has_tower && startup.voter.is_some()) {
         "voting"
     } else {
@@ -173,18 +180,20 @@ async fn live(
         verifier: Arc::new(verifier),
         ..Shell::new(clock, lanes, faults)
     };
+
     let RemoteControl { report, port } = RemoteControl::open(&startup, &shell, bound.clone())?;
     let (failover, requests) = Failover::new(&startup, template, tower_file, port);
     let service = RpcService::new(bound.rpc, startup.genesis.slot_duration());
     let admin = AdminPort::open(ledger_path, service, requests).await;
     let admin = admin.inspect_err(|error| tracing::warn!("set-identity is not available: {error:#}"));
+
     let registry = Arc::new(PeerRegistry::new(
         clock,
         settings.max_peers,
         settings.entrypoint_addresses(),
     ));
     let timing = timing::measure(settings, node.slots().root_bank());
-    let node = Begun {
+    let node = StartedNode {
         node,
         effects,
         ends,
@@ -193,38 +202,40 @@ async fn live(
         timing,
         leads_without_vote: !settings.wait_for_vote(),
     };
-    let parts = Parts {
+    let components = Components {
         node,
         registry,
         known_peers,
         recorder,
         report,
     };
-    let (mut running, failed) = parts.start(startup, shell.clone(), sockets, readers)?;
-    if let Some(Err(error)) = ledger_path
-        .parent()
-        .map(|directory| publish_addresses(directory, &bound))
+    let (mut running, failed) = components.start(startup, shell.clone(), sockets, readers)?;
+
+    if let Some(directory) = ledger_path.parent()
+        && let Err(error) = publish_addresses(directory, &bound)
     {
         tracing::warn!(%error, "the addresses are only available in this log");
     }
-    if let Some(Err(error)) = settings
-        .started_file
-        .as_deref()
-        .map(|file| unflushed::write_whole(file, &[]))
+    if let Some(file) = settings.started_file.as_deref()
+        && let Err(error) = unflushed::write_whole(file, &[])
     {
         tracing::error!(%error, "cannot create the file that tells a script that this node has started");
     }
+
     let ended = tokio::select! {
         ended = wait_for_end(supervisor, &mut running.stop, failed) => ended.map(|()| Ending::Requested),
         peers = stranding::wait(settings, options, &shell, identity) => Ok(Ending::Stranded(peers)),
         never = announcing::follow(&shell) => match never {},
     };
-    // A stranded node starts again in this process, and systemd would end one that has said that it stops.
+
+    // A stranded node starts again in this process, and systemd would kill a process that has reported `Stopping`.
     if !matches!(ended, Ok(Ending::Stranded(_))) {
         let _ = systemd::notify(Notification::Stopping);
     }
     drop(admin);
     running.end().await;
+
+    // A node that flushes in the background clears the dirty marker after its last flush.
     if ended.is_ok() && !settings.wait_for_disk() && dirty::is_marked(ledger_path) {
         bail!("the last writes did not reach the disk; see the log, and check the ledger directory's disk");
     }
@@ -238,8 +249,8 @@ fn publish_addresses(directory: &Path, bound: &Bound) -> Result<(), FileError> {
     unflushed::write_json(&path, bound)
 }
 
-/// The node's fault point: off unless the settings say otherwise.
-fn faults_of(settings: &Settings, supervision: &Supervision) -> anyhow::Result<Faults> {
+/// Sets up fault injection, which is off unless the settings enable it.
+fn open_faults(settings: &Settings, supervision: &Supervision) -> anyhow::Result<Faults> {
     match (&supervision.fault_rules, settings.faults()) {
         (None, false) => Ok(Faults::off()),
         (Some(_), false) => bail!("fault rules were given but fault injection is off; also pass --faults true"),
@@ -248,9 +259,14 @@ fn faults_of(settings: &Settings, supervision: &Supervision) -> anyhow::Result<F
     }
 }
 
-type Failed = mpsc::Receiver<anyhow::Error>;
+/// Receives the errors of threads and servers. The first one ends the process.
+type Failures = mpsc::Receiver<anyhow::Error>;
 
-async fn wait_for_end(supervisor: Ended, stop: &mut mpsc::Receiver<String>, mut failed: Failed) -> anyhow::Result<()> {
+async fn wait_for_end(
+    supervisor: Ended,
+    stop: &mut mpsc::Receiver<String>,
+    mut failed: Failures,
+) -> anyhow::Result<()> {
     let mut signals = Signals::listen().context("cannot listen for signals")?;
     tokio::select! {
         () = signals.next() => Ok(()),
@@ -260,16 +276,16 @@ async fn wait_for_end(supervisor: Ended, stop: &mut mpsc::Receiver<String>, mut 
     }
 }
 
-/// What the threads of the process are made from.
-struct Parts {
-    node: Begun,
+/// The booted node, and the state that its threads and servers take over.
+struct Components {
+    node: StartedNode,
     registry: Arc<PeerRegistry>,
     known_peers: KnownPeers,
     recorder: Recorder,
     report: NodeReport,
 }
 
-/// The running threads, and the ways to end them.
+/// The running threads, and the handles that stop them.
 struct Running {
     stop: mpsc::Receiver<String>,
     store: Arc<FjallStore>,
@@ -278,7 +294,7 @@ struct Running {
     quic: Vec<Port>,
     node: JoinHandle<()>,
     storage: JoinHandle<()>,
-    known_peers: Keeper,
+    known_peers: PeerKeeper,
     clients: ClientConnections,
 }
 
@@ -289,29 +305,35 @@ impl Running {
         if self.store.has_failed() {
             return;
         }
+
         self.feed.close();
         self.clients.close();
         self.lanes.close();
         let _ = self.node.join();
-        self.quic.iter().for_each(Port::close);
+
+        // The ports start closing now, so that peers are told while the last writes finish.
+        for port in &self.quic {
+            port.close();
+        }
         let _ = self.storage.join();
         self.known_peers.end().await;
+
         for port in &self.quic {
-            port.closed(GOODBYE).await;
+            port.closed(QUIC_CLOSE_TIMEOUT).await;
         }
         self.clients.closed().await;
     }
 }
 
-impl Parts {
-    /// Starts every thread and server. `readers`: the threads that serve RPC clients.
+impl Components {
+    /// Starts every thread and server. `readers` is the runtime that serves RPC clients.
     fn start(
         mut self,
         mut startup: Startup<'_>,
         shell: Shell,
         sockets: Sockets,
         readers: &Handle,
-    ) -> anyhow::Result<(Running, Failed)> {
+    ) -> anyhow::Result<(Running, Failures)> {
         let Startup {
             settings,
             chain,
@@ -323,15 +345,21 @@ impl Parts {
         let feed = Feed::new(startup.identity.pubkey());
         let (stop, stopped) = mpsc::channel(1);
         let (fail, failed) = mpsc::channel(4);
-        let watch = |what| Watch::new(what, feed.clone(), fail.clone());
+        let guard = |name| ThreadGuard::new(name, feed.clone(), fail.clone());
 
-        let (disk, tower_file) = (startup.disk.clone(), Arc::clone(&self.node.failover.tower_file));
+        let disk = startup.disk.clone();
+        let tower_file = Arc::clone(&self.node.failover.tower_file);
         let (writes, storage) =
-            storage_thread::start(Arc::clone(&store), tower_file, shell.clone(), disk, watch("storage"))?;
+            storage_thread::start(Arc::clone(&store), tower_file, shell.clone(), disk, guard("storage"))?;
+
         let direct_votes = startup.genesis.consensus().sends_votes_directly();
         let limits = transport_limits(settings, &self.registry);
-        // A fork's TPU is diverted before it listens, so that no packet gets past.
-        let diverted_tpu = settings.fork_source.is_some().then(|| lanes.divert_tpu());
+        // A node that forks another cluster diverts its TPU before it listens, so that no packet gets past.
+        let diverted_tpu = if settings.fork_source.is_some() {
+            Some(lanes.divert_tpu())
+        } else {
+            None
+        };
         let Transports {
             udp,
             turbine,
@@ -341,15 +369,17 @@ impl Parts {
             quic,
         } = Transports::open(&shell, &startup.identity, &sockets, direct_votes, limits)?;
         self.node.failover.quic.clone_from(&quic);
-        let workers = Workers::start(settings.workers.unwrap_or(0), &shell, || watch("work"))?;
+
+        let workers = Workers::start(settings.workers.unwrap_or(0), &shell, || guard("work"))?;
         let recorder = recorder::start(
             self.recorder,
             shell.clock,
             lanes.clone(),
-            watch("Proof of History"),
+            guard("Proof of History"),
             shell.faults.clone(),
         )?;
-        let (addresses, new_addresses) = watch::channel(settings.entrypoint_addresses());
+
+        let (entrypoint_sender, entrypoint_receiver) = watch::channel(settings.entrypoint_addresses());
         let world = World {
             shell: shell.clone(),
             workers,
@@ -364,41 +394,44 @@ impl Parts {
             feed: feed.clone(),
             stop,
             pause_file: options.pause_file.clone(),
-            entrypoints: new_addresses,
+            entrypoints: entrypoint_receiver,
         };
+
         let ledger = Ledger::new(Arc::<FjallStore>::clone(&store));
-        feed_stored(&ledger, &lanes)?;
+        replay_stored_blocks(&ledger, &lanes)?;
         end_on_failure(&store, fail.clone());
 
         // The streams subscribe before the node runs, so that they miss no event.
         let node_chain = open_chain(&mut startup, &shell, ledger, &feed).with_registry(Arc::clone(&self.registry));
-        let served = api(startup, &shell, node_chain, &feed, readers);
-        diverted_tpu
-            .map(|arrivals| tpu::start(&served.chain, arrivals))
-            .transpose()?;
-        let node = spawn_node(world, self.node, watch("node"))?;
+        let servers = start_api_tasks(startup, &shell, node_chain, &feed, readers);
+        if let Some(arrivals) = diverted_tpu {
+            tpu::start(&servers.chain, arrivals)?;
+        }
+        let node = spawn_node(world, self.node, guard("node"))?;
 
         let chain_checks = ChainChecks::start(&settings.entrypoint_addresses(), chain, &fail, &shell.faults);
-        let followers = Followers {
-            node: addresses,
+        let subscribers = Subscribers {
+            node: entrypoint_sender,
             registry: self.registry,
             chain_checks,
         };
         tokio::spawn(entrypoints::follow(
             options.entrypoints.clone(),
             shell.clone(),
-            followers,
+            subscribers,
         ));
-        let known_peers = Keeper::start(self.known_peers, feed.identity, Arc::clone(&shell.view));
+        let known_peers = PeerKeeper::start(self.known_peers, feed.identity, Arc::clone(&shell.view));
+
         let echo = tokio::net::TcpListener::from_std(sockets.ip_echo)?;
-        guard(
+        spawn_server(
             &fail,
             "IP echo",
             ip_echo::serve(echo, chain.shred_version, Arc::clone(&shell.traffic)),
         );
-        let served = Readers {
+
+        let servers = ClientServers {
             grpc: sockets.grpc,
-            ..served
+            ..servers
         };
         let Sockets {
             rpc,
@@ -406,42 +439,39 @@ impl Parts {
             metrics,
             ..
         } = sockets;
-        let has_supervisor_rpc = options.has_supervisor_rpc;
-        let (starting_file, report) = (options.starting_file.clone(), Some(self.report));
         let listeners = Listeners {
             rpc,
             websocket,
             metrics,
-            has_supervisor_rpc,
-            starting_file,
-            report,
+            has_supervisor_rpc: options.has_supervisor_rpc,
+            starting_file: options.starting_file.clone(),
+            report: Some(self.report),
         };
-        let clients = served.start(settings, listeners, readers, &fail)?;
-        Ok((
-            Running {
-                stop: stopped,
-                store,
-                feed,
-                lanes,
-                quic,
-                node,
-                storage,
-                known_peers,
-                clients,
-            },
-            failed,
-        ))
+        let clients = servers.start(settings, listeners, readers, &fail)?;
+
+        let running = Running {
+            stop: stopped,
+            store,
+            feed,
+            lanes,
+            quic,
+            node,
+            storage,
+            known_peers,
+            clients,
+        };
+        Ok((running, failed))
     }
 }
 
-fn spawn_node(world: World, node: Begun, watch: Watch) -> std::io::Result<JoinHandle<()>> {
+fn spawn_node(world: World, node: StartedNode, guard: ThreadGuard) -> std::io::Result<JoinHandle<()>> {
     std::thread::Builder::new().name("node".into()).spawn(move || {
         world.drive(node);
-        drop(watch);
+        drop(guard);
     })
 }
 
-/// The node as RPC clients see it. It takes the faucet's key.
+/// The node as RPC clients see it. Moves the faucet's key out of `startup`.
 fn open_chain(startup: &mut Startup<'_>, shell: &Shell, ledger: Ledger, feed: &Feed) -> NodeChain {
     let node = NodeHandle::new(shell, feed.new_view());
     NodeChain::open(node, startup.chain, feed.identity, ledger, startup.faucet.take())
@@ -454,8 +484,14 @@ fn open_chain(startup: &mut Startup<'_>, shell: &Shell, ledger: Ledger, feed: &F
         .with_fork(startup.settings.fork_source.clone())
 }
 
-/// Starts the tasks that follow the node for RPC clients, and returns what those clients are served from.
-fn api(startup: Startup<'_>, shell: &Shell, chain: NodeChain, feed: &Feed, runtime: &Handle) -> Readers {
+/// Starts the tasks that follow the node for RPC clients, and returns the state that their servers need.
+fn start_api_tasks(
+    startup: Startup<'_>,
+    shell: &Shell,
+    chain: NodeChain,
+    feed: &Feed,
+    runtime: &Handle,
+) -> ClientServers {
     let Startup {
         settings,
         ledger_path,
@@ -472,15 +508,16 @@ fn api(startup: Startup<'_>, shell: &Shell, chain: NodeChain, feed: &Feed, runti
         Arc::clone(&chain),
         ledger_path.join(snapshots::CHECKPOINT_FILE),
     ));
-    let taker = Taker::new(
+    let taker = SnapshotTaker::new(
         snapshots,
         settings.snapshot_interval_slots(),
         shell.clone(),
         chain.clone(),
     );
-    runtime.spawn(taker.resting_when_idle(settings).run());
+    runtime.spawn(taker.skipping_when_idle(settings).run());
     runtime.spawn(Arc::clone(&sources.written).follow(Arc::clone(&sources.view)));
-    Readers {
+
+    ClientServers {
         chain,
         files,
         grpc: None,
@@ -496,8 +533,8 @@ fn end_on_failure(store: &FjallStore, fail: mpsc::Sender<anyhow::Error>) {
     });
 }
 
-/// Hands the stored blocks above the root to the node, which executes them again.
-fn feed_stored(ledger: &Ledger, lanes: &Lanes) -> anyhow::Result<()> {
+/// Hands the stored blocks above the root to the node, which replays them.
+fn replay_stored_blocks(ledger: &Ledger, lanes: &Lanes) -> anyhow::Result<()> {
     for shreds in stored(ledger)? {
         lanes.offer(Lane::Consensus, Input::Stored { shreds });
     }
@@ -512,26 +549,21 @@ fn transport_limits(settings: &Settings, registry: &Arc<PeerRegistry>) -> Limits
     }
 }
 
-/// The part of these bounds that the links enforce.
+/// The bulk sync bounds that the transport enforces.
 fn sync_limits(settings: &Settings) -> SyncLimits {
     let bounds = sync_bounds(settings);
-    let SyncBounds {
-        frame_bytes_max,
-        connections_per_address: per_address_max,
-        ..
-    } = bounds;
     SyncLimits {
-        frame_bytes_max,
-        per_address_max,
+        frame_bytes_max: bounds.frame_bytes_max,
+        per_address_max: bounds.connections_per_address,
         ..SyncLimits::default()
     }
 }
 
-/// Returns memory to the system that was needed under load and is free again.
-async fn give_memory_back() {
-    let mut every = tokio::time::interval(GIVEN_BACK_EVERY);
+/// Returns freed memory to the operating system, so that the process shrinks after a burst of load.
+async fn trim_memory_periodically() {
+    let mut interval = tokio::time::interval(TRIM_MEMORY_EVERY);
     loop {
-        every.tick().await;
+        interval.tick().await;
         let _ = tokio::task::spawn_blocking(sundog_platform::kernel::memory::trim).await;
     }
 }

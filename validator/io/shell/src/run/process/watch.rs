@@ -5,25 +5,25 @@ use tokio::sync::mpsc;
 
 /// Held by a thread while it runs. If it is dropped before the node is told to end, by a panic or a failure, it ends
 /// the process with an error: a node that only answers queries would look alive but be dead.
-pub(crate) struct Watch {
-    what: &'static str,
+pub(crate) struct ThreadGuard {
+    name: &'static str,
     feed: Feed,
     fail: mpsc::Sender<anyhow::Error>,
 }
 
-impl Watch {
-    /// A watch over the thread that does `what`.
-    pub(crate) const fn new(what: &'static str, feed: Feed, fail: mpsc::Sender<anyhow::Error>) -> Self {
-        Self { what, feed, fail }
+impl ThreadGuard {
+    /// A guard for a thread that error messages call `name`.
+    pub(crate) const fn new(name: &'static str, feed: Feed, fail: mpsc::Sender<anyhow::Error>) -> Self {
+        Self { name, feed, fail }
     }
 
     /// Ends the process for this reason.
     pub(crate) fn fail(&self, why: &str) {
-        let _ = self.fail.try_send(anyhow::anyhow!("{}: {why}", self.what));
+        let _ = self.fail.try_send(anyhow::anyhow!("{}: {why}", self.name));
     }
 }
 
-impl Drop for Watch {
+impl Drop for ThreadGuard {
     fn drop(&mut self) {
         if !self.feed.closed() {
             self.fail(
@@ -35,18 +35,18 @@ impl Drop for Watch {
 }
 
 /// Runs a server, and ends the process if the server ends.
-pub(crate) fn guard(
+pub(crate) fn spawn_server(
     fail: &mpsc::Sender<anyhow::Error>,
-    what: &'static str,
+    name: &'static str,
     server: impl Future<Output = std::io::Result<()>> + Send + 'static,
 ) {
     let fail = fail.clone();
     tokio::spawn(async move {
-        let error = server
-            .await
-            .err()
-            .map_or_else(|| "it ended".to_owned(), |e| e.to_string());
-        let _ = fail.send(anyhow::anyhow!("the {what} server failed: {error}")).await;
+        let error = match server.await {
+            Ok(()) => "it ended".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        let _ = fail.send(anyhow::anyhow!("the {name} server failed: {error}")).await;
     });
 }
 
@@ -55,34 +55,29 @@ mod tests {
     use super::*;
     use sundog_types::Pubkey;
 
-    fn watched() -> (Watch, Feed, mpsc::Receiver<anyhow::Error>) {
+    fn guarded() -> (ThreadGuard, Feed, mpsc::Receiver<anyhow::Error>) {
         let (fail, failed) = mpsc::channel(1);
         let feed = Feed::new(Pubkey::default());
-        (Watch::new("storage", feed.clone(), fail), feed, failed)
+        (ThreadGuard::new("storage", feed.clone(), fail), feed, failed)
     }
 
     #[test]
     fn a_thread_that_ends_too_early_ends_the_process() {
-        let (watch, _feed, mut failed) = watched();
+        let (guard, _feed, mut failed) = guarded();
         let thread = std::thread::spawn(move || {
-            let _watch = watch;
+            let _guard = guard;
             panic!("a fault");
         });
         assert!(thread.join().is_err());
-        assert!(
-            failed
-                .try_recv()
-                .expect("the process is told")
-                .to_string()
-                .starts_with("storage: ")
-        );
+        let error = failed.try_recv().expect("the process is told");
+        assert!(error.to_string().starts_with("storage: "));
     }
 
     #[test]
-    fn a_thread_that_was_told_to_end_says_nothing() {
-        let (watch, feed, mut failed) = watched();
+    fn a_thread_that_ends_at_shutdown_reports_no_error() {
+        let (guard, feed, mut failed) = guarded();
         feed.close();
-        drop(watch);
+        drop(guard);
         assert!(failed.try_recv().is_err());
     }
 }

@@ -19,6 +19,7 @@ pub(super) struct Delta {
 }
 
 impl Delta {
+    /// Shares the base of `similar` if `data` is close enough to it. Otherwise `data` becomes a new base.
     pub(crate) fn new(data: &[u8], similar: Option<&Self>) -> Self {
         if let Some(similar) = similar {
             for shift in [similar.shift, similar.shift + ENTRY_BYTES] {
@@ -34,6 +35,7 @@ impl Delta {
         }
     }
 
+    /// Describes `data` as changes to the shifted `base`. `None` if the lengths differ, or too many chunks do.
     fn on_base(data: &[u8], base: &Arc<[u8]>, shift: usize) -> Option<Self> {
         if data.len() != base.len() {
             return None;
@@ -65,7 +67,7 @@ impl Delta {
         data
     }
 
-    /// Includes its share of the base.
+    /// The memory of this version, including its share of the base.
     pub(crate) fn memory_bytes(&self) -> usize {
         self.base.len() / Arc::strong_count(&self.base) + self.changes.len() * CHUNK_BYTES
     }
@@ -90,7 +92,11 @@ mod tests {
 
     #[test]
     fn a_list_that_grows_at_its_front_shares_a_base_for_many_versions() {
-        let list = |newest: u8| Vec::from_iter((0..150).flat_map(|age| [newest.wrapping_sub(age); ENTRY_BYTES]));
+        let list = |newest: u8| -> Vec<u8> {
+            (0..150)
+                .flat_map(|age| [newest.wrapping_sub(age); ENTRY_BYTES])
+                .collect()
+        };
         let mut last = Delta::new(&list(0), None);
         let mut bases = 1;
         for newest in 1..100 {

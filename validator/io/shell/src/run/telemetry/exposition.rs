@@ -9,9 +9,13 @@ pub(crate) fn prometheus_text(open_metrics: &str) -> String {
         .lines()
         .filter_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" counter"))
         .collect_set();
-    let convert = |line: &str| match line.splitn(4, ' ').collect::<Vec<_>>()[..] {
-        ["#", keyword, name, rest] if counters.contains(name) => format!("# {keyword} {name}_total {rest}\n"),
-        _ => format!("{line}\n"),
+
+    let convert = |line: &str| {
+        let words: Vec<&str> = line.splitn(4, ' ').collect();
+        match words[..] {
+            ["#", keyword, name, rest] if counters.contains(name) => format!("# {keyword} {name}_total {rest}\n"),
+            _ => format!("{line}\n"),
+        }
     };
     open_metrics.lines().map(convert).collect()
 }
@@ -19,12 +23,12 @@ pub(crate) fn prometheus_text(open_metrics: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::run::telemetry::metrics::tests::whole_page;
+    use crate::run::telemetry::metrics::tests::full_page;
     use sundog_net::scrape;
 
     #[tokio::test]
     async fn every_sample_has_help_and_a_type_in_the_prometheus_format() {
-        let open_metrics = whole_page();
+        let open_metrics = full_page();
         let page = prometheus_text(&open_metrics);
         for sample in open_metrics.lines().filter(|line| !line.starts_with('#')) {
             assert!(page.contains(sample), "{sample}");

@@ -39,15 +39,15 @@ use sundog_types::{
 pub(crate) struct Sources {
     /// The node's view.
     pub view: Arc<ArcSwapOption<View>>,
-    /// The sockets.
+    /// The sockets' counters.
     pub traffic: Arc<Traffic>,
-    /// The lanes into the node.
+    /// The node's input queues.
     pub lanes: Lanes,
     pub ledger: Ledger,
-    /// The fault point.
+    /// The fault injector.
     pub faults: Faults,
     pub disk: Disk,
-    /// The budget for the memory of answers.
+    /// The memory budget for RPC responses.
     pub budget: Arc<Budget>,
     /// What the last blocks wrote.
     pub written: Arc<Recent>,
@@ -62,10 +62,10 @@ impl fmt::Debug for Sources {
     }
 }
 
-/// What machines keep among their counters although it rises and falls.
+/// The metrics that the state machines list among their counters, but that can also fall.
 const GAUGES: [&str; 2] = ["turbine_held_items", "turbine_jobs"];
 
-/// A page that is being written.
+/// Writes metric families to the `/metrics` response.
 struct Page<'a, 'e>(&'a mut DescriptorEncoder<'e>);
 
 impl Page<'_, '_> {
@@ -81,17 +81,19 @@ impl Page<'_, '_> {
 
     fn counters(&mut self, Family { name, help, values }: Family) -> fmt::Result {
         self.write(name, help, MetricType::Counter, |mut metric| {
-            values
-                .iter()
-                .try_for_each(|value| ConstCounter::new(value.count).encode(metric.encode_family(&value.labels)?))
+            for value in &values {
+                ConstCounter::new(value.count).encode(metric.encode_family(&value.labels)?)?;
+            }
+            Ok(())
         })
     }
 
     fn gauges(&mut self, Family { name, help, values }: Family) -> fmt::Result {
         self.write(name, help, MetricType::Gauge, |mut metric| {
-            values
-                .iter()
-                .try_for_each(|value| ConstGauge::new(value.count).encode(metric.encode_family(&value.labels)?))
+            for value in &values {
+                ConstGauge::new(value.count).encode(metric.encode_family(&value.labels)?)?;
+            }
+            Ok(())
         })
     }
 
@@ -101,36 +103,37 @@ impl Page<'_, '_> {
         })
     }
 
-    fn times(&mut self, view: &View) -> fmt::Result {
+    fn histograms(&mut self, view: &View) -> fmt::Result {
         let encode = |mut metric: MetricEncoder<'_>, times: &Histogram| {
             let bounds = BOUNDS_US.iter().map(|us| *us as f64 / 1e6).chain([f64::INFINITY]);
             let buckets: Vec<(f64, u64)> = bounds.zip(times.counts).collect();
             metric.encode_histogram::<NoLabelSet>(times.sum.as_secs_f64(), times.counts.iter().sum(), &buckets, None)
         };
-        let (kind, blocks) = (MetricType::Histogram, &view.block_times);
+        let kind = MetricType::Histogram;
+        let blocks = &view.block_times;
+
         let help = "Time from the first shred of another leader's block until it is replayed";
         self.write("block_replay_seconds", help, kind, |metric| {
             encode(metric, &blocks.replay)
         })?;
+
         let help = "Time from the end of a block until two thirds of the stake have voted for it";
         self.write("block_confirmation_seconds", help, kind, |metric| {
             encode(metric, &blocks.confirmation)
         })?;
-        self.write(
-            STAGES,
-            "Time that transactions spent at this node, by stage",
-            kind,
-            |mut metric| {
-                Stage::ALL.into_iter().try_for_each(|stage| {
-                    encode(metric.encode_family(&[("stage", stage.name())])?, view.stages.of(stage))
-                })
-            },
-        )
+
+        let help = "Time that transactions spent at this node, by stage";
+        self.write(STAGES, help, kind, |mut metric| {
+            for stage in Stage::ALL {
+                encode(metric.encode_family(&[("stage", stage.name())])?, view.stages.of(stage))?;
+            }
+            Ok(())
+        })
     }
 }
 
 /// A metric without labels.
-fn one(name: &'static str, help: &'static str, count: u64) -> Family {
+fn unlabeled(name: &'static str, help: &'static str, count: u64) -> Family {
     Family {
         name,
         help,
@@ -142,7 +145,7 @@ fn one(name: &'static str, help: &'static str, count: u64) -> Family {
 }
 
 /// A metric with a label, and a count for each of its values.
-fn by(
+fn labeled(
     name: &'static str,
     help: &'static str,
     label: &'static str,
@@ -159,8 +162,13 @@ fn by(
 }
 
 /// A metric that counts something for each reason.
-fn why<R: Reason>(name: &'static str, help: &'static str, label: &'static str, count: impl Fn(R) -> u64) -> Family {
-    by(
+fn by_reason<R: Reason>(
+    name: &'static str,
+    help: &'static str,
+    label: &'static str,
+    count: impl Fn(R) -> u64,
+) -> Family {
+    labeled(
         name,
         help,
         label,
@@ -181,16 +189,19 @@ impl Collector for Sources {
             self.budget.taken() as u64,
         )?;
         let help = "Responses, response chunks and notifications refused for lack of memory";
-        page.counters(one("answers_refused", help, self.budget.refused()))?;
+        page.counters(unlabeled("answers_refused", help, self.budget.refused()))?;
+
+        // The rest comes from the view, which a starting node has not published yet.
         let Some(view) = self.view.load_full() else {
             return Ok(());
         };
         encode_chain(&view, &mut page)?;
         encode_readiness(&view, readiness::of(&view, &self.lanes), &mut page)?;
         page.gauges(self.memory(&view))?;
-        page.times(&view)?;
+        page.histograms(&view)?;
         encode_catching_up(&view, &mut page)?;
         encode_gossip(&view, &mut page)?;
+
         let machines = [
             view.turbine.families(),
             view.sync.families(),
@@ -221,7 +232,6 @@ impl Sources {
             notes,
             ..
         } = shell;
-        let (budget, written) = (Budget::new(BUDGET_BYTES), Arc::default());
         Self {
             view,
             traffic,
@@ -229,8 +239,8 @@ impl Sources {
             ledger,
             faults,
             disk,
-            budget,
-            written,
+            budget: Budget::new(BUDGET_BYTES),
+            written: Arc::default(),
             notes,
             directory,
         }
@@ -251,9 +261,9 @@ impl Sources {
 
     fn encode_traffic(&self, page: &mut Page<'_, '_>) -> fmt::Result {
         let traffic = &self.traffic;
-        let counted = |pick: fn((u64, u64)) -> u64| {
-            let value = |way: &TrafficKind| {
-                let [protocol, transport, direction] = way.labels();
+        let values_of = |pick: fn((u64, u64)) -> u64| {
+            let value = |kind: &TrafficKind| {
+                let [protocol, transport, direction] = kind.labels();
                 let labels = vec![
                     ("protocol", protocol),
                     ("transport", transport),
@@ -261,51 +271,53 @@ impl Sources {
                 ];
                 Value {
                     labels,
-                    count: pick(traffic.counted(*way)),
+                    count: pick(traffic.counted(*kind)),
                 }
             };
             TrafficKind::ALL.iter().map(value).collect()
         };
+
         let help = "Messages by protocol, transport and direction";
         page.counters(Family {
             name: "transport_messages",
             help,
-            values: counted(|(messages, _)| messages),
+            values: values_of(|(messages, _)| messages),
         })?;
         let help = "Bytes by protocol, transport and direction";
         page.counters(Family {
             name: "transport_bytes",
             help,
-            values: counted(|(_, bytes)| bytes),
+            values: values_of(|(_, bytes)| bytes),
         })?;
+
         let help = "Inputs dropped because their input queue was full";
         let dropped = Lane::ALL.iter().map(|lane| (lane.name(), self.lanes.dropped(*lane)));
-        page.counters(by("lane_dropped", help, "lane", dropped))?;
+        page.counters(labeled("lane_dropped", help, "lane", dropped))?;
+
         let help = "Connections, streams, datagrams and RPC transactions refused, by kind";
-        page.counters(why("transport_refused", help, "what", |why| traffic.refused(why)))?;
+        page.counters(by_reason("transport_refused", help, "what", |why| traffic.refused(why)))?;
         let help = "Messages dropped before sending, by reason; the node never waits for slow peers";
-        page.counters(why("transport_unsent", help, "why", |why| traffic.unsent(why)))?;
+        page.counters(by_reason("transport_unsent", help, "why", |why| traffic.unsent(why)))?;
         let help = "Outbound connections that ended, by reason";
-        page.counters(why("transport_ended", help, "why", |why| traffic.ended(why)))?;
+        page.counters(by_reason("transport_ended", help, "why", |why| traffic.ended(why)))?;
+
         let sync = &traffic.sync;
-        let (help, links) = (
-            "Open bulk sync connections",
-            [("accepted", sync.accepted() as u64), ("dialed", sync.dialed() as u64)],
-        );
-        page.gauges(by("sync_open_links", help, "kind", links))?;
+        let help = "Open bulk sync connections";
+        let links = [("accepted", sync.accepted() as u64), ("dialed", sync.dialed() as u64)];
+        page.gauges(labeled("sync_open_links", help, "kind", links))?;
         page.gauge(
             "sync_queued_bytes",
             "Bulk sync bytes queued for sending",
             sync.queued() as u64,
         )?;
         let help = "Bulk sync connections refused, failed or abandoned, by reason";
-        page.counters(why("sync_faults", help, "why", |fault| sync.faults(fault)))
+        page.counters(by_reason("sync_faults", help, "why", |fault| sync.faults(fault)))
     }
 
     /// Writes only the operator port's refusals while fault injection is off.
     fn encode_faults(&self, page: &mut Page<'_, '_>) -> fmt::Result {
         let help = "Connections and orders that the operator port refused, by reason";
-        page.counters(why("operator_refused", help, "why", |why| {
+        page.counters(by_reason("operator_refused", help, "why", |why| {
             self.traffic.operator_refusals(why)
         }))?;
 
@@ -314,10 +326,10 @@ impl Sources {
         };
         page.gauge("fault_order", "Sequence number of the active fault rules", order)?;
         let help = "Packets and connections affected by fault rules, by action";
-        page.counters(why("faults", help, "what", |done| self.faults.done(done)))
+        page.counters(by_reason("faults", help, "what", |done| self.faults.done(done)))
     }
 
-    /// Writes only what the system tells.
+    /// Leaves out CPU time and resident memory if the operating system does not report them.
     fn encode_process(&self, page: &mut Page<'_, '_>) -> fmt::Result {
         page.gauge(
             "ledger_bytes",
@@ -325,11 +337,12 @@ impl Sources {
             usage::disk_bytes(&self.directory),
         )?;
         let allocations = sundog_platform::kernel::memory::allocations();
-        page.counters(one(
+        page.counters(unlabeled(
             "process_allocations",
             "Heap allocations made by the process",
             allocations,
         ))?;
+
         let pid = std::process::id();
         let Some((seconds, bytes)) = usage::cpu_seconds(pid).zip(usage::memory_bytes(pid)) else {
             return Ok(());
@@ -348,7 +361,7 @@ impl Sources {
             ("recent_writes", self.written.memory_bytes() as u64),
             ("traces", traces as u64),
         ]);
-        by(
+        labeled(
             "memory_bytes",
             "Estimated memory of the largest caches and buffers, by owner",
             "owner",
@@ -359,7 +372,7 @@ impl Sources {
     fn encode_disk(&self, page: &mut Page<'_, '_>) -> fmt::Result {
         let help = "Longest disk wait in the last minute, including one in progress; 0 if none exceeded a second";
         page.gauge("disk_slowest_seconds", help, self.disk.slowest().as_secs_f64())?;
-        page.counters(one(
+        page.counters(unlabeled(
             "disk_slow",
             "Disk operations that took over a second",
             self.disk.slow_answers(),
@@ -376,7 +389,7 @@ fn encode_chain(view: &View, page: &mut Page<'_, '_>) -> fmt::Result {
         ("rooted", view.root),
         ("finalized", view.finalized.slot()),
     ];
-    page.gauges(by(
+    page.gauges(labeled(
         "slot",
         help,
         "level",
@@ -413,7 +426,7 @@ fn encode_readiness(view: &View, readiness: Readiness, page: &mut Page<'_, '_>) 
     )?;
 
     let states = Readiness::NAMES.map(|name| (name, u64::from(name == readiness.name())));
-    page.gauges(by(
+    page.gauges(labeled(
         "readiness",
         "1 for the state that `/ready` reports, and 0 for the others",
         "state",
@@ -421,7 +434,7 @@ fn encode_readiness(view: &View, readiness: Readiness, page: &mut Page<'_, '_>) 
     ))
 }
 
-/// Writes how far the node has got, while it catches up.
+/// Writes the node's progress while it catches up.
 fn encode_catching_up(view: &View, page: &mut Page<'_, '_>) -> fmt::Result {
     if let Some(lowest) = view.stranded {
         let help = "Lowest slot available from any peer, reported while this node needs an older one";
@@ -450,28 +463,28 @@ fn encode_catching_up(view: &View, page: &mut Page<'_, '_>) -> fmt::Result {
 fn encode_gossip(view: &View, page: &mut Page<'_, '_>) -> fmt::Result {
     let help =
         "Current size of the gossip table, of the contact infos awaiting a ping check, and of the push active set";
-    page.gauges(by("gossip_held_items", help, "what", gossip_held(view)))?;
+    page.gauges(labeled("gossip_held_items", help, "what", gossip_item_counts(view)))?;
 
-    // `sundog gossip` shows what was sent. On this page, the transport's counters have it.
-    let mut families = view
-        .gossip
-        .families()
-        .into_iter()
-        .filter(|family| family.name != "gossip_sent");
-    families.try_for_each(|family| page.counters(family))
+    // `sundog gossip` shows what was sent. Here, the transport's counters already include it.
+    for family in view.gossip.families() {
+        if family.name != "gossip_sent" {
+            page.counters(family)?;
+        }
+    }
+    Ok(())
 }
 
 /// How many items of each kind gossip holds.
-pub(crate) fn gossip_held(view: &View) -> [(&'static str, u64); 4] {
-    let now = &view.gossip_now;
-    let pushed_to = now.pushed_to.iter().map(|(_, peer, _)| peer).collect_set();
-    let held = [
-        ("nodes", now.nodes),
-        ("values", now.values),
-        ("waiting", now.waiting),
+pub(crate) fn gossip_item_counts(view: &View) -> [(&'static str, u64); 4] {
+    let gossip = &view.gossip_now;
+    let pushed_to = gossip.pushed_to.iter().map(|(_, peer, _)| peer).collect_set();
+    let counts = [
+        ("nodes", gossip.nodes),
+        ("values", gossip.values),
+        ("waiting", gossip.waiting),
         ("peers_pushed_to", pushed_to.len()),
     ];
-    held.map(|(what, count)| (what, count as u64))
+    counts.map(|(what, count)| (what, count as u64))
 }
 
 #[cfg(test)]
@@ -501,15 +514,13 @@ pub(crate) mod tests {
         store::{Batch, Store as _},
     };
 
-    /// A ledger with roots 5 and 9: the first without a timeline, the second with a timeline and a proof of two
-    /// versions. Its slot 10 has a timeline that does not decode.
+    /// A ledger with roots 5 and 9: the first without a timeline, the second with a timeline and a duplicate
+    /// block proof. Its slot 10 has a timeline that does not decode.
     fn ledger() -> Ledger {
         let store = Arc::new(MemoryStore::new());
-        let (peer, address) = (
-            Sender::Peer(Pubkey::new_from_array([2; 32])),
-            ([127, 0, 0, 1], 8_001).into(),
-        );
-        let came = |at_ms, kind, how| Arrival {
+        let peer = Sender::Peer(Pubkey::new_from_array([2; 32]));
+        let address = ([127, 0, 0, 1], 8_001).into();
+        let arrival = |at_ms, kind, how| Arrival {
             at_ms,
             kind,
             index: 3,
@@ -522,8 +533,8 @@ pub(crate) mod tests {
             first_unix_ms: 1_700_000_000_000,
             complete_ms: Some(7),
             arrivals: vec![
-                came(0, Kind::Data, ArrivalPath::Turbine { layer: 2, from: peer }),
-                came(
+                arrival(0, Kind::Data, ArrivalPath::Turbine { layer: 2, from: peer }),
+                arrival(
                     1,
                     Kind::Code,
                     ArrivalPath::Turbine {
@@ -531,14 +542,15 @@ pub(crate) mod tests {
                         from: Sender::Address(address),
                     },
                 ),
-                came(7, Kind::Data, ArrivalPath::Recovered),
+                arrival(7, Kind::Data, ArrivalPath::Recovered),
             ],
             left_out: 4,
         };
+
         let mut batch = Batch::default();
-        [5, 9]
-            .into_iter()
-            .for_each(|slot| put_meta(&mut batch, Slot::new(slot), &SlotMeta::default()));
+        for slot in [5, 9] {
+            put_meta(&mut batch, Slot::new(slot), &SlotMeta::default());
+        }
         set_root(&mut batch, Slot::new(9), &[Slot::new(5)]);
         put_timeline(&mut batch, Slot::new(9), timeline.encode());
         put_duplicate(&mut batch, Slot::new(9), bytes::Bytes::from_static(b"two versions"));
@@ -565,7 +577,7 @@ pub(crate) mod tests {
     }
 
     /// The page of a node that has every metric.
-    pub(crate) fn whole_page() -> String {
+    pub(crate) fn full_page() -> String {
         let view = World::new(WorldConfig::default()).hosts[0]
             .observed
             .view
@@ -594,9 +606,10 @@ pub(crate) mod tests {
         .page()
     }
 
+    /// Prometheus computes no quantiles without it.
     #[tokio::test]
-    async fn every_histogram_ends_with_the_bucket_without_which_prometheus_has_no_quantiles() {
-        let page = whole_page();
+    async fn every_histogram_ends_with_the_infinity_bucket() {
+        let page = full_page();
         assert_eq!(
             ["le=\"64.0\"", "le=\"+Inf\""].map(|bound| page.matches(bound).count()),
             [Stage::COUNT + 2; 2]
@@ -620,7 +633,7 @@ pub(crate) mod tests {
 
     #[tokio::test]
     async fn the_manual_lists_the_metrics_as_they_are_defined() {
-        let mut rows: Vec<String> = whole_page().split("# HELP ").skip(1).map(row).collect();
+        let mut rows: Vec<String> = full_page().split("# HELP ").skip(1).map(row).collect();
         rows.sort();
         let table = format!("name,type,labels,help\n{}", rows.concat());
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/reference/metrics.csv");
@@ -636,7 +649,7 @@ pub(crate) mod tests {
 
     #[tokio::test]
     async fn every_metric_that_the_documentation_names_is_on_the_page() {
-        let page = whole_page();
+        let page = full_page();
         let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
         let folders = ["docs/guides", "docs/reference"].map(|folder| fs::read_dir(repository.join(folder)));
         let pages = folders.into_iter().flat_map(|folder| folder.expect("a directory"));
@@ -678,7 +691,7 @@ pub(crate) mod tests {
         assert_eq!(value(&on.page(), "fault_order"), Some(7));
     }
 
-    async fn served() -> String {
+    async fn start_server() -> String {
         let listener = tokio::net::TcpListener::bind(("127.0.0.1", 0))
             .await
             .expect("a free port");
@@ -690,13 +703,13 @@ pub(crate) mod tests {
     }
 
     async fn get(url: String) -> (u16, String) {
-        let asked = tokio::task::spawn_blocking(move || Client::new(&url).page(&url));
-        asked.await.expect("no panic").expect("an answer")
+        let request = tokio::task::spawn_blocking(move || Client::new(&url).page(&url));
+        request.await.expect("no panic").expect("an answer")
     }
 
     #[tokio::test]
-    async fn a_slots_shreds_are_served_with_their_way_and_sender() {
-        let (status, text) = get(served().await + "/shreds/9").await;
+    async fn shreds_are_served_with_their_arrival_path_and_sender() {
+        let (status, text) = get(start_server().await + "/shreds/9").await;
         assert_eq!(status, 200, "{text}");
         let shreds: SlotShreds = serde_json::from_str(&text).expect("the JSON of a slot");
         assert_eq!(
@@ -708,14 +721,14 @@ pub(crate) mod tests {
             shreds.counts.into_iter().collect::<Vec<_>>(),
             [(ArrivedBy::Turbine, 2), (ArrivedBy::Recovered, 1)]
         );
-        let told: Vec<_> = shreds
+        let arrivals: Vec<_> = shreds
             .arrivals
             .iter()
             .map(|a| (a.at_ms, a.kind, a.layer, a.from.as_deref()))
             .collect();
         let peer = Pubkey::new_from_array([2; 32]).to_string();
         assert_eq!(
-            told,
+            arrivals,
             [
                 (0, ShredKind::Data, Some(2), Some(&*peer)),
                 (1, ShredKind::Code, Some(0), Some("127.0.0.1:8001")),
@@ -725,14 +738,14 @@ pub(crate) mod tests {
     }
 
     #[tokio::test]
-    async fn a_starting_node_tells_nobody_whom_it_pushes_to() {
-        let (status, text) = get(served().await + "/gossip").await;
+    async fn the_gossip_page_is_unavailable_while_the_node_starts() {
+        let (status, text) = get(start_server().await + "/gossip").await;
         assert!(status == 503 && text.contains("try again"), "{status} {text}");
     }
 
     #[tokio::test]
-    async fn what_is_not_known_is_not_found_and_says_why() {
-        let base = served().await;
+    async fn a_request_for_unavailable_shreds_gets_a_status_and_a_reason() {
+        let base = start_server().await;
         let wanted = [
             ("0", 404, "genesis"),
             ("3", 404, "purged from this node's ledger; try a slot from 5 to 9"),
@@ -748,14 +761,17 @@ pub(crate) mod tests {
             ("18446744073709551616", 400, "is not a slot"),
         ];
         for (slot, status, why) in wanted {
-            let (answered, text) = get(format!("{base}/shreds/{slot}")).await;
-            assert!(answered == status && text.contains(why), "{slot}: {answered} {text}");
+            let (actual_status, text) = get(format!("{base}/shreds/{slot}")).await;
+            assert!(
+                actual_status == status && text.contains(why),
+                "{slot}: {actual_status} {text}"
+            );
         }
         assert_eq!(get(base + "/metrics").await.0, 200);
     }
 
     #[test]
-    fn progress_is_read_from_the_page_that_a_node_writes_and_a_node_that_keeps_up_has_none() {
+    fn catch_up_progress_is_reported_only_while_the_node_is_behind() {
         let mut world = World::new(WorldConfig {
             stakes: vec![1],
             ..WorldConfig::default()
@@ -765,38 +781,39 @@ pub(crate) mod tests {
         let read = |view: View| CatchingUp::read(&sources(Some(Arc::new(view)), Faults::off()).page());
         assert_eq!(read((*view).clone()), None);
 
-        let (at, target) = (Slot::new(300), Slot::new(1_500));
         let progress = Progress {
-            at,
-            target,
+            at: Slot::new(300),
+            target: Slot::new(1_500),
             milli_slots_per_second: 52_500,
             left: None,
         };
-        let told = |view: View| read(view).expect("it catches up").to_string();
+        let describe = |view: View| read(view).expect("it catches up").to_string();
         let catching_up = Some(progress);
-        let waits = View {
+        let waiting = View {
             catching_up,
             ..(*view).clone()
         };
         assert_eq!(
-            told(waits.clone()),
+            describe(waiting.clone()),
             "1200 slots to go, 52.5 slots/s, waiting for blocks"
         );
+
         let catching_up = Some(Progress {
             left: Some(Duration::from_secs(22)),
             ..progress
         });
-        let moves = View {
+        let advancing = View {
             catching_up,
             ..(*view).clone()
         };
-        assert_eq!(told(moves), "1200 slots to go, 52.5 slots/s, 22 s left");
+        assert_eq!(describe(advancing), "1200 slots to go, 52.5 slots/s, 22 s left");
+
         let stranded = View {
             stranded: Some(Slot::new(900)),
-            ..waits
+            ..waiting
         };
         assert_eq!(
-            told(stranded),
+            describe(stranded),
             "no peer has blocks before slot 900; see the node's log for how to recover"
         );
     }

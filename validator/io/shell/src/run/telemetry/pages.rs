@@ -25,12 +25,20 @@ use sundog_rpc::rest::{Page, READY_PATH};
 use sundog_telemetry::{Batch, Member, Note, NoteKind};
 use sundog_types::{Signature, Slot, lock};
 
-/// The most steps of one transaction that are looked at, the first.
+/// The most steps that are read from the start of a transaction's trace.
 const STEPS_MAX: usize = 1_024;
 
-/// Serves the page at `/`, the metrics at `/metrics`, how a slot's shreds arrived at `/shreds/SLOT`, which accounts it
-/// wrote at `/accounts/SLOT`, and the peers that gossip pushes to at `/gossip`, until the runtime ends. `site` answers
-/// the dashboard, `supervisor_rpc` a localnet's supervisor, and `report` a console.
+/// Serves the metrics port until the runtime ends.
+///
+/// | path | content |
+/// |---|---|
+/// | `/` | the dashboard, from `site` |
+/// | `/metrics` | the metrics |
+/// | `/shreds/SLOT` | how a slot's shreds arrived |
+/// | `/accounts/SLOT` | the accounts that a slot wrote |
+/// | `/gossip` | the peers that gossip pushes to |
+///
+/// It also serves the readiness probe, `supervisor_rpc` to a localnet's supervisor, and `report` to a console.
 ///
 /// # Errors
 /// If the listener fails.
@@ -59,46 +67,40 @@ pub(crate) async fn serve(
 
 /// OpenMetrics if the client accepts it, otherwise the Prometheus text format.
 async fn metrics(State(sources): State<Sources>, headers: HeaderMap) -> Response {
-    let asked = headers
-        .get(header::ACCEPT)
-        .and_then(|kinds| kinds.to_str().ok())
-        .filter(|kinds| kinds.contains("openmetrics"));
-    let (kind, page) = match asked {
-        Some(_) => (
+    let accept = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok());
+    let open_metrics = sources.page();
+    let (content_type, body) = if accept.is_some_and(|accept| accept.contains("openmetrics")) {
+        (
             "application/openmetrics-text; version=1.0.0; charset=utf-8",
-            sources.page(),
-        ),
-        None => (
+            open_metrics,
+        )
+    } else {
+        (
             "text/plain; version=0.0.4; charset=utf-8",
-            super::exposition::prometheus_text(&sources.page()),
-        ),
+            super::exposition::prometheus_text(&open_metrics),
+        )
     };
-    ([(header::CONTENT_TYPE, kind)], page).into_response()
+    ([(header::CONTENT_TYPE, content_type)], body).into_response()
 }
 
-/// The same as on the JSON-RPC port, which clients may have filled and which a probe may not be allowed to reach.
+/// The readiness probe. The JSON-RPC port has it too, but that port may be full, or closed to the prober.
 async fn ready(State(sources): State<Sources>) -> Response {
     let readiness = sources
         .view
         .load_full()
         .map(|view| readiness::of(&view, &sources.lanes));
     let Page { status, body } = Page::of_readiness(readiness.unwrap_or_default());
-    (
-        StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
-        body,
-    )
-        .into_response()
+    let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    (status, body).into_response()
 }
 
 /// How the shreds of a slot arrived, as JSON; 404 with the reason if nothing is known.
 async fn shreds(State(sources): State<Sources>, Path(slot): Path<String>) -> Response {
     let Ok(slot) = slot.parse().map(Slot::new) else {
-        return (
-            StatusCode::BAD_REQUEST,
-            format!("{slot} is not a slot; request /shreds/NUMBER\n"),
-        )
-            .into_response();
+        let message = format!("{slot} is not a slot; request /shreds/NUMBER\n");
+        return (StatusCode::BAD_REQUEST, message).into_response();
     };
+
     // Reading the disk may take a while.
     let read = tokio::task::spawn_blocking(move || SlotShreds::read(&sources.ledger, slot)).await;
     match read {
@@ -111,20 +113,18 @@ async fn shreds(State(sources): State<Sources>, Path(slot): Path<String>) -> Res
 
 /// Which accounts the block of a slot wrote, as JSON; 404 with the slots that are known if it is not one of them.
 async fn accounts(State(sources): State<Sources>, Path(slot): Path<String>) -> Response {
-    match slot.parse().ok().and_then(|slot| sources.written.at(slot)) {
-        Some(written) => page::json(&written),
-        None => {
-            let known = sources.written.range().map_or_else(
-                || "no block yet; try again in a moment".to_owned(),
-                |(first, last)| format!("the blocks on its fork from slot {first} to {last}"),
-            );
-            (
-                StatusCode::NOT_FOUND,
-                format!("slot {slot}: this node only keeps the accounts of {known}\n"),
-            )
-                .into_response()
-        }
+    if let Ok(slot) = slot.parse()
+        && let Some(written) = sources.written.at(slot)
+    {
+        return page::json(&written);
     }
+
+    let known = match sources.written.range() {
+        Some((first, last)) => format!("the blocks on its fork from slot {first} to {last}"),
+        None => "no block yet; try again in a moment".to_owned(),
+    };
+    let message = format!("slot {slot}: this node only keeps the accounts of {known}\n");
+    (StatusCode::NOT_FOUND, message).into_response()
 }
 
 /// The peers that this node pushes to in gossip, as JSON.
@@ -188,16 +188,17 @@ impl Site for Sources {
                 .collect()
         };
 
-        let facts = Records {
+        let records = Records {
             ledger: &self.ledger,
             view: &view,
             failures: &failures,
             marks: &marks,
-        }
-        .answer(question)?;
-        Ok(Gathered::from_iter(facts.map(|facts| Answer {
+        };
+        let facts = records.answer(question)?;
+        let answer = facts.map(|facts| Answer {
             node: NodeId::of(&view.gossip_now.me),
             facts,
-        })))
+        });
+        Ok(answer.into_iter().collect())
     }
 }

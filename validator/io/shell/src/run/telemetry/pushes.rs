@@ -1,6 +1,6 @@
 //! The peers that a node pushes to in gossip, as its metrics server reports them.
 
-use crate::run::telemetry::metrics::gossip_held;
+use crate::run::telemetry::metrics::gossip_item_counts;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use sundog_node::View;
@@ -34,32 +34,32 @@ pub struct PushedTo {
 impl PushPage {
     /// The page of a node with this view.
     pub fn new(view: &View) -> Self {
-        let now = &view.gossip_now;
+        let gossip = &view.gossip_now;
         Self {
-            identity: now.me.to_string(),
-            pushes_to: by_peer(&now.pushed_to),
+            identity: gossip.me.to_string(),
+            pushes_to: by_peer(&gossip.pushed_to),
             counters: counters(view),
         }
     }
 }
 
-/// One entry for each peer, ordered by identity.
+/// Merges `(stake bucket, peer, values pushed)` rows into one entry for each peer, ordered by identity.
 fn by_peer(pushed_to: &[(usize, Pubkey, u64)]) -> Vec<PushedTo> {
-    let mut peers = BTreeMap::<Pubkey, (Vec<usize>, u64)>::new();
+    let mut peers = BTreeMap::new();
     for (bucket, peer, values) in pushed_to {
-        let (buckets, sum) = peers.entry(*peer).or_default();
-        buckets.push(*bucket);
-        *sum += values;
-    }
-    let pushed_to = |(peer, (mut buckets, values)): (Pubkey, (Vec<usize>, u64))| {
-        buckets.compact_sort();
-        PushedTo {
+        let entry = peers.entry(*peer).or_insert_with(|| PushedTo {
             peer: peer.to_string(),
-            buckets,
-            values,
-        }
-    };
-    peers.into_iter().map(pushed_to).collect()
+            buckets: Vec::new(),
+            values: 0,
+        });
+        entry.buckets.push(*bucket);
+        entry.values += values;
+    }
+
+    for entry in peers.values_mut() {
+        entry.buckets.compact_sort();
+    }
+    peers.into_values().collect()
 }
 
 fn counters(view: &View) -> BTreeMap<String, u64> {
@@ -71,7 +71,8 @@ fn counters(view: &View) -> BTreeMap<String, u64> {
             counters.insert(format!("{name}{labels}"), count);
         }
     }
-    counters.extend(gossip_held(view).map(|(what, count)| (format!("held.{what}"), count)));
+
+    counters.extend(gossip_item_counts(view).map(|(what, count)| (format!("held.{what}"), count)));
     counters.insert("held.table_bytes".to_owned(), view.gossip_now.table_bytes as u64);
     counters
 }
@@ -81,19 +82,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_peer_of_several_buckets_is_told_once_with_all_its_values() {
+    fn a_peer_in_several_buckets_is_listed_once_with_the_sum_of_its_values() {
         let [one, two] = [1, 2].map(|number| Pubkey::new_from_array([number; 32]));
-        let told = by_peer(&[(9, two, 5), (9, one, 7), (0, two, 3)]);
+        let listed = by_peer(&[(9, two, 5), (9, one, 7), (0, two, 3)]);
         let pushed_to = |peer: Pubkey, buckets: &[usize], values| PushedTo {
             peer: peer.to_string(),
             buckets: buckets.into(),
             values,
         };
-        assert_eq!(told, [pushed_to(one, &[9], 7), pushed_to(two, &[0, 9], 8)]);
+        assert_eq!(listed, [pushed_to(one, &[9], 7), pushed_to(two, &[0, 9], 8)]);
     }
 
     #[test]
-    fn the_page_reads_back_as_it_was_written() {
+    fn the_page_round_trips_through_json() {
         let page = PushPage {
             identity: "me".into(),
             pushes_to: by_peer(&[(3, Pubkey::new_from_array([1; 32]), 4)]),

@@ -1,4 +1,4 @@
-//! Which accounts the last blocks wrote, by which two nodes with different states find out what differs.
+//! The accounts that recent blocks wrote. When two nodes' bank hashes diverge, comparing these shows where.
 
 use super::delta::Delta;
 use arc_swap::ArcSwapOption;
@@ -16,18 +16,18 @@ use sundog_node::View;
 use sundog_runtime::Bank;
 use sundog_types::{Hash, Pubkey, block::ROLLING_SYSVARS, kernel::sha256::Kernel, lock};
 
-/// Blocks that are remembered: some minutes. When there are more, the oldest is forgotten.
+/// The most blocks that are kept, which is a few minutes' worth. The oldest is evicted first.
 const BLOCKS_MAX: usize = 512;
-/// The most accounts that are remembered of one block. The others are only counted.
+/// The most accounts that are kept for one block. The others are only counted.
 const ACCOUNTS_MAX: usize = 1_024;
-/// The memory of all blocks, which lasts for about a minute under heavy load. When full, the oldest is forgotten.
+/// The memory limit for all blocks, which is about a minute's worth under heavy load. The oldest is evicted first.
 const BYTES_MAX: usize = 16 << 20;
 /// Sysvars and vote accounts change a little in every block. This many of them are kept as deltas, and hashed only on
 /// request. Any others are hashed at once, like the accounts of users, whose data would take far more memory.
 const DELTAS_MAX: usize = 16;
 const VOTE_ACCOUNT_BYTES: usize = 3_762;
-/// How often new blocks are looked for. They stay in memory for longer than that.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// How often we poll for new banks. A bank stays in memory for longer than that.
+const POLL_EVERY: Duration = Duration::from_millis(500);
 
 /// An account after the block that wrote it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,20 +47,21 @@ pub struct Written {
     pub slot: u64,
     pub bank_hash: String,
     pub parent_hash: String,
-    /// By address.
+    /// Sorted by address.
     pub accounts: Vec<WrittenAccount>,
-    /// Accounts beyond those that are remembered.
+    /// How many more accounts the block wrote than are listed.
     pub left_out: usize,
 }
 
-/// The short form of an account that is remembered.
+/// An account without its data.
 #[derive(Clone, Default)]
-struct Short {
+struct AccountSummary {
     address: Pubkey,
     lamports: u64,
     owner: Pubkey,
     executable: bool,
     data_length: usize,
+    /// Zero if the data is kept as a delta, which is hashed on request.
     data_hash: [u8; 32],
 }
 
@@ -70,7 +71,7 @@ type Deltas = BTreeMap<Pubkey, Delta>;
 struct Block {
     bank_hash: Hash,
     parent_hash: Hash,
-    accounts: Vec<Short>,
+    accounts: Vec<AccountSummary>,
     deltas: Arc<Deltas>,
     delta_bytes: usize,
     left_out: usize,
@@ -84,20 +85,18 @@ impl Recent {
     /// Looks for new blocks until the runtime ends.
     pub async fn follow(self: Arc<Self>, view: Arc<ArcSwapOption<View>>) {
         loop {
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
             let Some(view) = view.load_full() else { continue };
             let recent = Arc::clone(&self);
-            if tokio::task::spawn_blocking(move || recent.learn(&view.processed))
-                .await
-                .is_err()
-            {
+            let recorded = tokio::task::spawn_blocking(move || recent.record(&view.processed)).await;
+            if recorded.is_err() {
                 return;
             }
         }
     }
 
-    /// Learns of a bank and of its parents, as far as they are new.
-    fn learn(&self, newest: &Arc<Bank>) {
+    /// Records a bank, and its ancestors back to the first one that is already known.
+    fn record(&self, newest: &Arc<Bank>) {
         let is_new = |bank: &Arc<Bank>| {
             lock(&self.0)
                 .get(&bank.slot().get())
@@ -106,37 +105,38 @@ impl Recent {
         let chain = std::iter::successors(Some(Arc::clone(newest)), |bank| bank.parent());
         let new: Vec<_> = chain.take_while(is_new).take(BLOCKS_MAX).collect();
 
+        // The oldest goes first, so that each block can share the bases of its parent's deltas.
         for bank in new.iter().rev() {
-            let parent = lock(&self.0)
+            let parent_deltas = lock(&self.0)
                 .get(&bank.parent_slot().get())
                 .map(|parent| Arc::clone(&parent.deltas));
-            self.insert(bank.slot().get(), Block::of(bank, &parent.unwrap_or_default()));
+            self.insert(bank.slot().get(), Block::of(bank, &parent_deltas.unwrap_or_default()));
         }
     }
 
     fn insert(&self, slot: u64, block: Block) {
         let mut blocks = lock(&self.0);
         blocks.insert(slot, block);
-        while blocks.len() > BLOCKS_MAX || bytes_of(&blocks) > BYTES_MAX {
+        while blocks.len() > BLOCKS_MAX || total_bytes(&blocks) > BYTES_MAX {
             blocks.pop_first();
         }
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {
-        bytes_of(&lock(&self.0))
+        total_bytes(&lock(&self.0))
     }
 
-    /// What the block of a slot wrote, if it is remembered.
+    /// What the block of a slot wrote, if it is still kept.
     pub fn at(&self, slot: u64) -> Option<Written> {
         let blocks = lock(&self.0);
         let block = blocks.get(&slot)?;
-        let account = |short: &Short| WrittenAccount {
-            address: short.address.to_string(),
-            lamports: short.lamports,
-            owner: short.owner.to_string(),
-            executable: short.executable,
-            data_length: short.data_length,
-            data_hash: block.data_hash(short).to_string(),
+        let account = |summary: &AccountSummary| WrittenAccount {
+            address: summary.address.to_string(),
+            lamports: summary.lamports,
+            owner: summary.owner.to_string(),
+            executable: summary.executable,
+            data_length: summary.data_length,
+            data_hash: block.data_hash(summary).to_string(),
         };
         Some(Written {
             slot,
@@ -147,32 +147,34 @@ impl Recent {
         })
     }
 
-    /// The slots that are remembered, from the first to the last.
+    /// The first and the last slot that are kept.
     pub fn range(&self) -> Option<(u64, u64)> {
         let blocks = lock(&self.0);
-        Some((*blocks.first_key_value()?.0, *blocks.last_key_value()?.0))
+        let (first, _) = blocks.first_key_value()?;
+        let (last, _) = blocks.last_key_value()?;
+        Some((*first, *last))
     }
 }
 
-fn bytes_of(blocks: &BTreeMap<u64, Block>) -> usize {
+fn total_bytes(blocks: &BTreeMap<u64, Block>) -> usize {
     blocks.values().map(Block::memory_bytes).sum()
 }
 
-/// The accounts of a program mostly have the same length, so they can be hashed side by side.
+/// Hashes each account's data. A program's accounts mostly have the same length, so they can be hashed as one batch.
 fn hash_data<'a>(mut accounts: Vec<(&'a Pubkey, &AccountSharedData)>) -> BTreeMap<&'a Pubkey, [u8; 32]> {
     accounts.sort_unstable_by_key(|(_, account)| account.data().len());
     let mut hashes = BTreeMap::new();
-    for equal in accounts.chunk_by(|(_, one), (_, next)| one.data().len() == next.data().len()) {
-        let data = Vec::from_iter(equal.iter().map(|(_, account)| account.data()));
+    for batch in accounts.chunk_by(|(_, one), (_, next)| one.data().len() == next.data().len()) {
+        let data: Vec<_> = batch.iter().map(|(_, account)| account.data()).collect();
         let mut digests = vec![[0; 32]; data.len()];
         Kernel::best().digests(&[], &data, &mut digests);
-        hashes.extend(equal.iter().map(|(address, _)| *address).zip(digests));
+        hashes.extend(batch.iter().map(|(address, _)| *address).zip(digests));
     }
     hashes
 }
 
 impl Block {
-    fn of(bank: &Bank, parent: &Deltas) -> Self {
+    fn of(bank: &Bank, parent_deltas: &Deltas) -> Self {
         let mut changed: Vec<(&Pubkey, &AccountSharedData)> = bank.changed_accounts().collect();
         if !Policies::of(bank).traces_slot_sysvars {
             // These follow from the earlier blocks.
@@ -186,18 +188,17 @@ impl Block {
             .filter(|(_, account)| *account.owner() == vote::ID && account.data().len() <= VOTE_ACCOUNT_BYTES);
         let mut deltas = Deltas::new();
         for (address, account) in sysvars.chain(votes).take(DELTAS_MAX) {
-            deltas.insert(**address, Delta::new(account.data(), parent.get(*address)));
+            deltas.insert(**address, Delta::new(account.data(), parent_deltas.get(*address)));
         }
 
-        let remembered = &changed[..changed.len().min(ACCOUNTS_MAX)];
-        let hashes = hash_data(
-            remembered
-                .iter()
-                .copied()
-                .filter(|(address, _)| !deltas.contains_key(*address))
-                .collect(),
-        );
-        let short = |(address, account): &(&Pubkey, &AccountSharedData)| Short {
+        let kept = &changed[..changed.len().min(ACCOUNTS_MAX)];
+        let without_delta = kept
+            .iter()
+            .copied()
+            .filter(|(address, _)| !deltas.contains_key(*address));
+        let hashes = hash_data(without_delta.collect());
+
+        let summary = |(address, account): &(&Pubkey, &AccountSharedData)| AccountSummary {
             address: **address,
             lamports: account.lamports(),
             owner: *account.owner(),
@@ -208,14 +209,14 @@ impl Block {
         Self {
             bank_hash: bank.hash(),
             parent_hash: bank.parent_hash(),
-            accounts: remembered.iter().map(short).collect(),
+            accounts: kept.iter().map(summary).collect(),
             delta_bytes: deltas.values().map(Delta::memory_bytes).sum(),
             deltas: Arc::new(deltas),
             left_out: changed.len().saturating_sub(ACCOUNTS_MAX),
         }
     }
 
-    fn data_hash(&self, account: &Short) -> Hash {
+    fn data_hash(&self, account: &AccountSummary) -> Hash {
         Hash::new_from_array(match self.deltas.get(&account.address) {
             Some(delta) => Sha256::digest(delta.to_vec()).into(),
             None => account.data_hash,
@@ -230,19 +231,17 @@ impl Block {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use sundog_sim::{World, WorldConfig};
 
     #[test]
-    fn accounts_that_are_hashed_side_by_side_each_get_the_hash_of_their_own_data() {
+    fn batched_hashing_gives_each_account_the_hash_of_its_data() {
         let account = |number: u8| {
-            let data = vec![number; [0, 165, 65_536][usize::from(number) % 3] + usize::from(number == 7)];
-            (
-                Pubkey::from([number; 32]),
-                solana_account::Account {
-                    data,
-                    ..Default::default()
-                }
-                .into(),
-            )
+            let length = [0, 165, 65_536][usize::from(number) % 3] + usize::from(number == 7);
+            let account = solana_account::Account {
+                data: vec![number; length],
+                ..Default::default()
+            };
+            (Pubkey::from([number; 32]), account.into())
         };
         let accounts: Vec<(Pubkey, AccountSharedData)> = (0..60).map(account).collect();
         let hashes = hash_data(accounts.iter().map(|(address, account)| (address, account)).collect());
@@ -250,17 +249,16 @@ mod tests {
             assert_eq!(hashes[address], <[u8; 32]>::from(Sha256::digest(account.data())));
         }
     }
-    use sundog_sim::{World, WorldConfig};
 
     #[test]
-    fn full_blocks_are_forgotten_sooner_than_small_ones() {
+    fn full_blocks_are_evicted_sooner_than_small_ones() {
         for (accounts, first) in [(20, 489), (ACCOUNTS_MAX, 865)] {
             let recent = Recent::default();
             for slot in 0..=1_000 {
                 recent.insert(
                     slot,
                     Block {
-                        accounts: vec![Short::default(); accounts],
+                        accounts: vec![AccountSummary::default(); accounts],
                         ..Block::default()
                     },
                 );
@@ -271,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_blocks_are_remembered_with_what_they_wrote_and_the_oldest_goes() {
+    fn recent_blocks_are_recorded_with_the_accounts_that_they_wrote() {
         let mut world = World::new(WorldConfig::default());
         world.run_until(Duration::from_secs(20), |world| {
             world.hosts[0]
@@ -282,10 +280,12 @@ mod tests {
         });
         let view = world.hosts[0].observed.view.clone().expect("a node has a view");
         let recent = Recent::default();
-        recent.learn(&view.processed);
+        recent.record(&view.processed);
+
         let newest = view.processed.slot().get();
         let (first, last) = recent.range().expect("there are some");
         assert!(first < last && last == newest, "{first} {last}");
+
         let written = recent.at(newest).expect("it is remembered");
         assert_eq!(written.bank_hash, view.processed.hash().to_string());
         let clock = written

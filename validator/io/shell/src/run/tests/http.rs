@@ -12,8 +12,8 @@ use tokio::{
     net::TcpStream,
 };
 
-/// A node that knows only its own identity.
-async fn served() -> (SocketAddr, Arc<Budget>) {
+/// Serves a node that knows only its own identity.
+async fn start_server() -> (SocketAddr, Arc<Budget>) {
     let (capped, address) = listen(8).await;
     let chain = super::idle_chain(Pubkey::new_from_array([3; 32]));
     let budget = Budget::new(BUDGET_BYTES);
@@ -23,40 +23,43 @@ async fn served() -> (SocketAddr, Arc<Budget>) {
     (address, budget)
 }
 
-/// Sends a request with this first line, these headers and this body, and returns the head and the body of the answer.
-async fn ask(address: SocketAddr, head: &str, body: &[u8]) -> (String, Vec<u8>) {
+/// Sends a request with this first line, these headers and this body, and returns the head and the body of the response.
+async fn request(address: SocketAddr, head: &str, body: &[u8]) -> (String, Vec<u8>) {
     let mut stream = TcpStream::connect(address).await.expect("connects");
     let head = format!("{head}\r\nconnection: close\r\ncontent-length: {}\r\n\r\n", body.len());
     stream.write_all(head.as_bytes()).await.expect("no reset");
     stream.write_all(body).await.expect("no reset");
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).await.expect("no reset");
-    let body = answer.windows(4).position(|four| four == b"\r\n\r\n").expect("a head") + 4;
-    (
-        String::from_utf8_lossy(&answer[..body]).into_owned(),
-        answer.split_off(body),
-    )
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response).await.expect("no reset");
+
+    let head_len = response
+        .windows(4)
+        .position(|four| four == b"\r\n\r\n")
+        .expect("a head")
+        + 4;
+    let body = response.split_off(head_len);
+    (String::from_utf8_lossy(&response).into_owned(), body)
 }
 
 #[tokio::test]
-async fn browsers_may_send_the_headers_that_they_name_and_probes_may_want_the_head_alone() {
-    let (address, _) = served().await;
-    let named = "OPTIONS / HTTP/1.1\r\naccess-control-request-headers: authorization,content-type";
-    let (head, _) = ask(address, named, b"").await;
+async fn cors_preflight_allows_the_requested_headers_and_head_returns_no_body() {
+    let (address, _) = start_server().await;
+    let preflight = "OPTIONS / HTTP/1.1\r\naccess-control-request-headers: authorization,content-type";
+    let (head, _) = request(address, preflight, b"").await;
     assert!(
         head.contains("access-control-allow-headers: authorization,content-type\r\n"),
         "{head}"
     );
-    let (head, body) = ask(address, "HEAD /genesis.tar.bz2 HTTP/1.1", b"").await;
+    let (head, body) = request(address, "HEAD /genesis.tar.bz2 HTTP/1.1", b"").await;
     assert!(head.starts_with("HTTP/1.1 200") && body.is_empty(), "{head}");
 }
 
 #[tokio::test]
-async fn a_long_batch_is_answered_whole_with_its_length_and_its_memory_comes_back() {
-    let (address, budget) = served().await;
+async fn a_long_batch_gets_a_complete_response_and_its_memory_is_released() {
+    let (address, budget) = start_server().await;
     let call = r#"{"jsonrpc":"2.0","id":1,"method":"getIdentity"}"#;
     let calls = format!("[{}]", vec![call; 256].join(","));
-    let (head, body) = ask(address, "POST / HTTP/1.1", calls.as_bytes()).await;
+    let (head, body) = request(address, "POST / HTTP/1.1", calls.as_bytes()).await;
     assert!(
         head.starts_with("HTTP/1.1 200") && head.contains(&format!("content-length: {}", body.len())),
         "{head}"
@@ -69,8 +72,8 @@ async fn a_long_batch_is_answered_whole_with_its_length_and_its_memory_comes_bac
 
 #[tokio::test]
 async fn the_genesis_is_served_compressed_and_a_snapshot_once_there_is_one() {
-    let (address, _) = served().await;
-    let get = async |path: &str| ask(address, &format!("GET {path} HTTP/1.1"), b"").await;
+    let (address, _) = start_server().await;
+    let get = async |path: &str| request(address, &format!("GET {path} HTTP/1.1"), b"").await;
     let (head, archive) = get("/genesis.tar.bz2").await;
     assert!(head.contains(&format!("content-length: {}", archive.len())), "{head}");
     assert_eq!(
@@ -87,8 +90,8 @@ async fn the_genesis_is_served_compressed_and_a_snapshot_once_there_is_one() {
 
 #[tokio::test]
 async fn a_body_that_is_too_long_gets_a_status_and_no_reset() {
-    let (address, _) = served().await;
-    let (head, _) = ask(address, "POST / HTTP/1.1", &vec![b' '; 4 << 20]).await;
+    let (address, _) = start_server().await;
+    let (head, _) = request(address, "POST / HTTP/1.1", &vec![b' '; 4 << 20]).await;
     assert!(head.starts_with("HTTP/1.1 413"), "{head}");
 }
 
@@ -102,10 +105,10 @@ async fn exchange(address: SocketAddr, request: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_refused_body_gets_the_status_for_its_mistake_and_the_close_is_announced() {
-    let (address, _) = served().await;
+async fn an_invalid_body_gets_the_matching_status_and_connection_close() {
+    let (address, _) = start_server().await;
     let chunked = "POST / HTTP/1.1\r\ntransfer-encoding: chunked\r\n\r\n";
-    let mistakes = [
+    let cases = [
         (format!("{chunked}nonsense\r\n"), "400"),
         (format!("{chunked}10000\r\n{}\r\n", " ".repeat(0x1_0000)), "413"),
         (
@@ -113,7 +116,7 @@ async fn a_refused_body_gets_the_status_for_its_mistake_and_the_close_is_announc
             "413",
         ),
     ];
-    for (request, status) in mistakes {
+    for (request, status) in cases {
         let response = exchange(address, &request).await;
         assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{response}");
         assert!(response.contains("connection: close"), "{response}");
@@ -122,7 +125,7 @@ async fn a_refused_body_gets_the_status_for_its_mistake_and_the_close_is_announc
 
 #[tokio::test]
 async fn pipelined_requests_are_answered_in_order_and_http_1_0_closes_the_connection() {
-    let (address, _) = served().await;
+    let (address, _) = start_server().await;
     let response = exchange(address, "PUT / HTTP/1.1\r\n\r\nOPTIONS / HTTP/1.0\r\n\r\n").await;
     let (first, second) = response.split_once("\r\n\r\n").expect("two responses");
     assert!(

@@ -31,13 +31,14 @@ fn idle_chain(identity: Pubkey) -> NodeChain {
     )
 }
 
-async fn listen(places: usize) -> (Capped, SocketAddr) {
+/// A listener on a free loopback port.
+async fn listen(connections_max: usize) -> (Capped, SocketAddr) {
     let listener = tokio::net::TcpListener::bind(("127.0.0.1", 0))
         .await
         .expect("a free port");
     let address = listener.local_addr().expect("bound");
     (
-        Capped::new(listener, places, Duration::from_secs(60), Arc::default()),
+        Capped::new(listener, connections_max, Duration::from_secs(60), Arc::default()),
         address,
     )
 }

@@ -31,7 +31,7 @@ use tokio_tungstenite::{
 type Client = WebSocketStream<TcpStream>;
 
 /// Subscriptions of a node that knows only its own identity, with this connection limit.
-async fn served(connections: usize) -> (SocketAddr, Feed) {
+async fn start_server(connections: usize) -> (SocketAddr, Feed) {
     let (capped, address) = listen(connections).await;
     let chain = super::idle_chain(Pubkey::default());
     let feed = Feed::new(Pubkey::default());
@@ -53,7 +53,7 @@ async fn connect(address: SocketAddr) -> Client {
         .0
 }
 
-async fn hear(client: &mut Client) -> Value {
+async fn receive(client: &mut Client) -> Value {
     let message = client.next().await.expect("it is open").expect("no error");
     serde_json::from_str(message.to_text().expect("text")).expect("JSON")
 }
@@ -78,13 +78,13 @@ fn fragment(bytes: &[u8], kind: Data, is_final: bool) -> Message {
 
 #[tokio::test]
 async fn a_close_frame_is_echoed() {
-    let (address, _feed) = served(8).await;
+    let (address, _feed) = start_server(8).await;
     let reserved = (Some(CloseCode::Abnormal), Some(CloseCode::Protocol));
     let echoed = [Some(CloseCode::Normal), Some(CloseCode::Library(4_000)), None].map(|code| (code, code));
     for (sent, expected) in echoed.into_iter().chain([reserved]) {
         let mut client = connect(address).await;
         client.send(Message::text(root_subscribe())).await.expect("sent");
-        hear(&mut client).await;
+        receive(&mut client).await;
         client
             .close(sent.map(|code| CloseFrame {
                 code,
@@ -97,8 +97,8 @@ async fn a_close_frame_is_echoed() {
 }
 
 #[tokio::test]
-async fn a_ping_between_fragments_is_answered_and_so_is_the_message() {
-    let (address, _feed) = served(2).await;
+async fn a_ping_between_fragments_gets_a_pong_and_the_message_is_reassembled() {
+    let (address, _feed) = start_server(2).await;
     let mut client = connect(address).await;
     let call = root_subscribe();
     let (start, rest) = call.as_bytes().split_at(9);
@@ -109,14 +109,14 @@ async fn a_ping_between_fragments_is_answered_and_so_is_the_message() {
         Message::Pong("hello".into())
     );
     client.send(fragment(rest, Data::Continue, true)).await.expect("sent");
-    assert_eq!(hear(&mut client).await["result"], json!(0));
+    assert_eq!(receive(&mut client).await["result"], json!(0));
 }
 
 #[tokio::test]
-async fn a_bad_frame_gets_the_close_code_for_its_mistake() {
-    let (address, _feed) = served(8).await;
+async fn an_invalid_frame_gets_the_matching_close_code() {
+    let (address, _feed) = start_server(8).await;
     let half = [b' '; 30 << 10];
-    let mistakes = [
+    let cases = [
         (vec![fragment(b"{}", Data::Continue, true)], CloseCode::Protocol),
         (vec![fragment(b"{}", Data::Reserved(3), true)], CloseCode::Protocol),
         (vec![Message::Ping(vec![0; 126].into())], CloseCode::Protocol),
@@ -130,7 +130,7 @@ async fn a_bad_frame_gets_the_close_code_for_its_mistake() {
             CloseCode::Size,
         ),
     ];
-    for (frames, code) in mistakes {
+    for (frames, code) in cases {
         let mut client = connect(address).await;
         for frame in frames {
             client.send(frame).await.expect("sent");
@@ -140,7 +140,7 @@ async fn a_bad_frame_gets_the_close_code_for_its_mistake() {
 }
 
 #[tokio::test]
-async fn a_subscriber_that_disconnects_is_dropped_and_the_others_hear_of_a_shutdown() {
+async fn a_disconnected_subscriber_is_dropped_and_the_others_are_notified_of_shutdown() {
     let (capped, address) = listen(2).await;
     let limit = capped.connection_limit();
     let chain = Arc::new(super::idle_chain(Pubkey::default()));
@@ -154,35 +154,37 @@ async fn a_subscriber_that_disconnects_is_dropped_and_the_others_hear_of_a_shutd
     let mut clients = [connect(address).await, connect(address).await];
     for client in &mut clients {
         client.send(Message::text(root_subscribe())).await.expect("sent");
-        hear(client).await;
+        receive(client).await;
     }
+
     let [leaves, stays] = &mut clients;
     leaves.get_mut().shutdown().await.expect("it is open");
     assert_eq!(leaves.get_mut().read(&mut [0; 1]).await.expect("no reset"), 0);
+
     limit.close();
     assert_eq!(close_code(stays).await, Some(CloseCode::Away));
     limit.drained().await;
 }
 
 #[tokio::test]
-async fn a_subscriber_keeps_its_place_and_hears_what_happens() {
-    let (address, feed) = served(2).await;
+async fn an_idle_connection_is_evicted_before_a_subscriber() {
+    let (address, feed) = start_server(2).await;
     let mut subscriber = connect(address).await;
-    let call = json!({ "jsonrpc": "2.0", "id": 1, "method": "rootSubscribe" }).to_string();
-    subscriber.send(Message::binary(call)).await.expect("sent");
-    assert_eq!(hear(&mut subscriber).await["result"], json!(0));
+    subscriber.send(Message::binary(root_subscribe())).await.expect("sent");
+    assert_eq!(receive(&mut subscriber).await["result"], json!(0));
+
     let mut idle = connect(address).await;
     let _third = connect(address).await;
     assert_eq!(close_code(&mut idle).await, Some(CloseCode::Again), "it gave way");
     feed.event(Event::Rooted { slot: Slot::new(7) });
     assert_eq!(
-        hear(&mut subscriber).await["params"],
+        receive(&mut subscriber).await["params"],
         json!({ "result": 7, "subscription": 0 })
     );
 }
 
 #[tokio::test]
-async fn whoever_cannot_be_told_something_is_told_why_he_is_closed() {
+async fn a_subscriber_is_closed_with_a_reason_when_the_memory_budget_is_exhausted() {
     let (capped, address) = listen(2).await;
     let feed = Feed::new(Pubkey::default());
     tokio::spawn(serve(
@@ -193,9 +195,8 @@ async fn whoever_cannot_be_told_something_is_told_why_he_is_closed() {
         2,
     ));
     let mut client = connect(address).await;
-    let call = json!({ "jsonrpc": "2.0", "id": 1, "method": "rootSubscribe" }).to_string();
-    client.send(Message::text(call)).await.expect("sent");
-    hear(&mut client).await;
+    client.send(Message::text(root_subscribe())).await.expect("sent");
+    receive(&mut client).await;
     feed.event(Event::Rooted { slot: Slot::new(7) });
     let Some(Ok(Message::Close(Some(frame)))) = client.next().await else {
         panic!("it is closed")
@@ -205,39 +206,39 @@ async fn whoever_cannot_be_told_something_is_told_why_he_is_closed() {
 
 #[tokio::test]
 async fn thousands_of_notifications_wait_for_a_client_that_reads_later() {
-    let (address, feed) = served(2).await;
+    let (address, feed) = start_server(2).await;
     let mut subscriber = connect(address).await;
     for id in 0..1_000 {
         let call = json!({ "jsonrpc": "2.0", "id": id, "method": "rootSubscribe" }).to_string();
         subscriber.send(Message::text(call)).await.expect("sent");
-        hear(&mut subscriber).await;
+        receive(&mut subscriber).await;
     }
     for slot in 0..20 {
         feed.event(Event::Rooted { slot: Slot::new(slot) });
     }
     for slot in 0..20 {
         for _ in 0..1_000 {
-            assert_eq!(hear(&mut subscriber).await["params"]["result"], json!(slot));
+            assert_eq!(receive(&mut subscriber).await["params"]["result"], json!(slot));
         }
     }
 }
 
 #[tokio::test]
-async fn whoever_speaks_plain_http_is_told_where_to_go() {
-    let (address, _feed) = served(2).await;
+async fn a_plain_http_request_gets_426_and_a_pointer_to_the_rpc_port() {
+    let (address, _feed) = start_server(2).await;
     let mut client = TcpStream::connect(address).await.expect("connects");
     client
         .write_all(b"GET / HTTP/1.1\r\nconnection: close\r\n\r\n")
         .await
         .expect("sent");
-    let mut answer = String::new();
-    client.read_to_string(&mut answer).await.expect("no reset");
+    let mut response = String::new();
+    client.read_to_string(&mut response).await.expect("no reset");
     assert!(
-        answer.starts_with("HTTP/1.1 426") && answer.ends_with("one port lower"),
-        "{answer}"
+        response.starts_with("HTTP/1.1 426") && response.ends_with("one port lower"),
+        "{response}"
     );
     assert!(
-        answer.contains("upgrade: websocket") && answer.contains("sec-websocket-version: 13"),
-        "{answer}"
+        response.contains("upgrade: websocket") && response.contains("sec-websocket-version: 13"),
+        "{response}"
     );
 }

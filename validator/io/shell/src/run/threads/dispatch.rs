@@ -11,7 +11,7 @@ use sundog_node::{Input, Job};
 use sundog_types::sign::Verifier;
 
 /// Checks of one round go to the pool in batches of this size, about a millisecond of work each. So no thread is woken
-/// for a single check, signatures are verified side by side, and several threads share a large round.
+/// for a single check, signatures are verified in batches, and several threads share a large round.
 pub const CHECKS_AT_ONCE: usize = 16;
 
 /// The most checks, and the most other jobs, that the node runs before it looks at its inputs again.
@@ -20,27 +20,27 @@ const INLINE_OTHERS_MAX: usize = 4;
 /// With more waiting inputs than this, the node is busy or flooded, and runs no check itself.
 const WAITING_MAX: usize = 32;
 
-/// The checks and short jobs of one round. It is emptied after each, so the lanes' inputs per round bound it.
+/// The checks and short jobs of one round. It is emptied after every round, so the limit on a round's inputs bounds it.
 #[derive(Default)]
 pub(super) struct Dispatch {
     jobs: Vec<Job>,
-    /// Set under `slow-cpu`, which only the pool carries out.
-    pub avoids_inline: bool,
+    /// Set under the `slow-cpu` fault, because jobs on the node's thread are not throttled.
+    pub pool_only: bool,
     values: Arc<ValueCache>,
 }
 
 impl Dispatch {
-    /// `values` is the cache of the pool.
+    /// `values` is the pool's cache of verified gossip values.
     pub(crate) fn new(values: Arc<ValueCache>) -> Self {
         Self {
             jobs: Vec::new(),
-            avoids_inline: false,
+            pool_only: false,
             values,
         }
     }
 
-    /// Holds a job until the end of the round, or returns it if a worker should start on it now.
-    pub(crate) fn hold(&mut self, job: Job) -> Option<Job> {
+    /// Defers a job until the end of the round, or returns it if a worker should start on it now.
+    pub(crate) fn defer_if_short(&mut self, job: Job) -> Option<Job> {
         if !job.is_check() && !job.is_short() {
             return Some(job);
         }
@@ -48,44 +48,52 @@ impl Dispatch {
         None
     }
 
-    /// Runs the held jobs, or passes them to `pool`.
+    /// Runs the deferred jobs, or passes them to `pool`.
     pub(crate) fn flush(&mut self, ends: &Ends, verifier: &Verifier, mut pool: impl FnMut(Vec<Job>)) {
         if self.jobs.is_empty() {
             return;
         }
 
         let mut jobs = std::mem::take(&mut self.jobs);
-        if !self.avoids_inline {
-            for done in Job::run_all(take_inline(&mut jobs, ends.waiting()), verifier, &self.values) {
+        if !self.pool_only {
+            let inline = take_inline(&mut jobs, ends.waiting());
+            for done in Job::run_all(inline, verifier, &self.values) {
                 ends.answer(Input::Done(done));
             }
         }
 
         // A batch is as urgent as its most urgent job, so the checks that can wait are kept apart.
-        let mut checks: [Vec<Job>; 2] = Default::default();
+        let mut urgent_checks = Vec::new();
+        let mut background_checks = Vec::new();
         for job in jobs {
-            if job.is_check() {
-                checks[usize::from(job.can_wait())].push(job);
-            } else {
+            if !job.is_check() {
                 pool(vec![job]);
+            } else if job.can_wait() {
+                background_checks.push(job);
+            } else {
+                urgent_checks.push(job);
             }
         }
-        for checks in &mut checks {
+
+        for checks in [&mut urgent_checks, &mut background_checks] {
             while !checks.is_empty() {
-                pool(checks.drain(..checks.len().min(CHECKS_AT_ONCE)).collect());
+                let batch_len = checks.len().min(CHECKS_AT_ONCE);
+                pool(checks.drain(..batch_len).collect());
             }
         }
     }
 }
 
-/// Takes out the jobs that the node runs itself while so many inputs wait for it.
+/// Removes and returns the jobs that the node runs itself, given that `waiting` inputs are queued for it.
 fn take_inline(jobs: &mut Vec<Job>, waiting: usize) -> Vec<Job> {
     let checks = jobs.iter().filter(|job| job.is_check()).count();
     if waiting > WAITING_MAX || checks > INLINE_CHECKS_MAX || !jobs.iter().all(Job::is_short) {
         return Vec::new();
     }
 
-    if checks == jobs.len() || waiting == 0 && jobs.len() - checks <= INLINE_OTHERS_MAX {
+    // Jobs other than checks run inline only if the node would otherwise sleep.
+    let others = jobs.len() - checks;
+    if others == 0 || (waiting == 0 && others <= INLINE_OTHERS_MAX) {
         return std::mem::take(jobs);
     }
     jobs.extract_if(.., |job| job.is_check()).collect()
@@ -104,33 +112,26 @@ mod tests {
         assert!(lanes.answer_all((0..waiting).map(|_| Input::Durable { id: 1 })));
         let mut dispatch = Dispatch::default();
         for _ in 0..others {
-            assert!(
-                dispatch
-                    .hold(Job::CheckTransactions {
-                        id: 1,
-                        packets: Vec::new()
-                    })
-                    .is_none()
-            );
+            let job = Job::CheckTransactions {
+                id: 1,
+                packets: Vec::new(),
+            };
+            assert!(dispatch.defer_if_short(job).is_none());
         }
         for _ in 0..checks {
-            assert!(
-                dispatch
-                    .hold(Job::CheckGossip {
-                        from: ([127, 0, 0, 1], 1).into(),
-                        bytes: Bytes::new()
-                    })
-                    .is_none()
-            );
+            let job = Job::CheckGossip {
+                from: ([127, 0, 0, 1], 1).into(),
+                bytes: Bytes::new(),
+            };
+            assert!(dispatch.defer_if_short(job).is_none());
         }
 
-        let (mut batches, mut inputs) = (Vec::new(), Vec::new());
+        let mut batches = Vec::new();
+        let mut inputs = Vec::new();
         dispatch.flush(&ends, &Verifier::default(), |batch| batches.push(batch.len()));
         ends.take(Duration::ZERO, &mut inputs);
-        (
-            batches,
-            inputs.iter().filter(|input| matches!(input, Input::Done(_))).count(),
-        )
+        let inline_results = inputs.iter().filter(|input| matches!(input, Input::Done(_))).count();
+        (batches, inline_results)
     }
 
     #[test]
@@ -160,6 +161,6 @@ mod tests {
             id: 1,
             packets: vec![Bytes::from(vec![0; 200]); 64],
         };
-        assert!(Dispatch::default().hold(job).is_some());
+        assert!(Dispatch::default().defer_if_short(job).is_some());
     }
 }

@@ -1,12 +1,14 @@
-//! The node's thread: takes inputs from the lanes and carries out effects, and decides nothing itself.
+//! The node's thread: takes inputs from the input queues and carries out effects. It decides nothing itself.
+//!
+//! The thread works in rounds. Each round hands the queued inputs to the node, and then carries out its effects.
 
 pub use super::dispatch::CHECKS_AT_ONCE;
 use super::outgoing_shreds::OutgoingShreds;
 use super::round::{Driven, Round};
 use super::world::World;
-use super::{dispatch::Dispatch, storage_thread::Order};
+use super::{dispatch::Dispatch, storage_thread::WriteRequest};
 use crate::recording::Writer;
-use crate::run::failover::{Failover, Seat};
+use crate::run::failover::{Failover, NodeContext};
 use bytes::Bytes;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 use sundog_faults::Fault;
@@ -19,15 +21,16 @@ use sundog_types::Pubkey;
 
 /// The longest sleep of the node's thread.
 const SLEEP_MAX: Duration = Duration::from_secs(1);
-/// A round that comes less late than this follows no pause that matters.
+/// The thread looks for the pause file only if it has overslept by at least this much.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const NO_VOTE_PORT: &str = "this node has no port for Alpenglow's votes, because its genesis is for Tower BFT";
 
-/// A node that has started, with what only its thread uses.
-pub(crate) struct Begun {
+/// A node that has booted, and the state that moves to its thread with it.
+pub(crate) struct StartedNode {
     pub node: Node,
     /// The node's first effects.
     pub effects: Vec<Effect>,
+    /// The receiving ends of the input queues.
     pub ends: Ends,
     pub recording: Writer,
     pub failover: Failover,
@@ -36,17 +39,17 @@ pub(crate) struct Begun {
 }
 
 /// The effects that wait for the end of their round.
-struct Held {
+struct DeferredEffects {
     jobs: Dispatch,
     shreds: OutgoingShreds,
-    /// These follow the round's view, because a subscriber that hears of one asks for the block at once.
+    /// These are sent after the round's view is published, because a notified subscriber requests the block at once.
     confirmations: Vec<Event>,
 }
 
 impl World {
-    /// Runs a node until nobody can send it input any more, or its feed is closed.
-    pub(crate) fn drive(mut self, begun: Begun) {
-        let Begun {
+    /// Runs a node until its input queues or its feed are closed.
+    pub(crate) fn drive(mut self, started: StartedNode) {
+        let StartedNode {
             node,
             mut effects,
             ends,
@@ -54,13 +57,14 @@ impl World {
             mut failover,
             timing,
             leads_without_vote,
-        } = begun;
-        let (shell, ends) = (self.shell.clone(), &ends);
+        } = started;
+        let shell = self.shell.clone();
+        let ends = &ends;
         if let Err(error) = node.require_real_signatures(&shell.verifier) {
             return self.carry_out(Effect::Stop { why: error.to_string() });
         }
 
-        let mut held = Held {
+        let mut deferred = DeferredEffects {
             jobs: Dispatch::new(self.workers.values()),
             shreds: OutgoingShreds::default(),
             confirmations: Vec::new(),
@@ -72,25 +76,28 @@ impl World {
             now: shell.clock.now(),
             ..Round::default()
         };
+
         loop {
+            // After a change of identity, clients must not see the events of the previous node again.
             effects.retain_mut(|effect| failover.continuity.admit(effect));
             for effect in effects.drain(..) {
                 note_writer.see(round.now.unix_ms, &effect);
-                self.hold_or_carry_out(effect, &mut held, &mut recording);
+                self.defer_or_carry_out(effect, &mut deferred, &mut recording);
             }
-            held.jobs.avoids_inline = driven.saboteur.conduct().cpu_factor().is_some();
-            self.release(&mut held, ends);
+            deferred.jobs.pool_only = driven.saboteur.conduct().cpu_factor().is_some();
+            self.flush_deferred(&mut deferred, ends);
 
-            let seat = Seat {
+            let context = NodeContext {
                 world: &self,
                 ends,
                 driven: &mut driven,
                 recording: &mut recording,
             };
-            match failover.poll(seat) {
+            match failover.poll(context) {
                 Ok(None) => {}
-                Ok(Some(first)) => {
-                    effects = first;
+                Ok(Some(first_effects)) => {
+                    // The node was replaced. Its successor's first effects come before any input.
+                    effects = first_effects;
                     recording.configure(&mut driven, timing, leads_without_vote, &mut effects);
                     note_writer = NoteWriter::new(&driven.node.identity(), Arc::clone(&shell.notes));
                     continue;
@@ -103,29 +110,37 @@ impl World {
                 }
             }
 
-            let (now, Driven { node, saboteur }) = (shell.clock.now(), &driven);
+            // Sleep until an input arrives or a timer is due.
+            let now = shell.clock.now();
+            let Driven { node, saboteur } = &driven;
             ends.set_client_interval(node.client_interval());
-            let wait = saboteur
-                .poll_wakeup(node)
-                .map_or(SLEEP_MAX, |due| due.since(now))
-                .min(SLEEP_MAX);
-            if !ends.take(wait, &mut round.inputs) || self.feed.closed() {
+            let wait = match saboteur.poll_wakeup(node) {
+                Some(due) => due.since(now).min(SLEEP_MAX),
+                None => SLEEP_MAX,
+            };
+            let is_open = ends.take(wait, &mut round.inputs);
+            if !is_open || self.feed.closed() {
                 node.shut_down(&mut effects);
-                effects.drain(..).for_each(|effect| self.carry_out(effect));
+                for effect in effects.drain(..) {
+                    self.carry_out(effect);
+                }
                 return;
             }
-            let last_round = std::mem::replace(&mut round.now, shell.clock.now());
-            round.conduct = shell
-                .faults
-                .conduct()
-                .filter(|new| **new != *saboteur.conduct())
-                .as_deref()
-                .cloned();
-            if self.was_paused(round.now.since(last_round).saturating_sub(wait)) {
+
+            let previous_round = round.now;
+            round.now = shell.clock.now();
+            round.conduct = match shell.faults.conduct() {
+                Some(conduct) if *conduct != *saboteur.conduct() => Some(conduct.as_ref().clone()),
+                _ => None,
+            };
+
+            // Changes from outside reach the node through the recording, so that a replay sees them too.
+            let overslept = round.now.since(previous_round).saturating_sub(wait);
+            if self.was_paused(overslept) {
                 recording.note_pause(&mut driven);
             }
             if let Some(addresses) = self.take_new_entrypoints() {
-                // A node that follows a change of identity gets them too.
+                // The node that boots after a change of identity needs them too.
                 failover.set_entrypoints(addresses.clone());
                 recording.set_entrypoints(&mut driven, addresses);
             }
@@ -133,15 +148,17 @@ impl World {
             for diversion in shell.faults.take_diversions() {
                 recording.divert(&mut driven, diversion);
             }
+
             recording.step(&mut driven, &mut round, &mut effects);
         }
     }
 
-    fn hold_or_carry_out(&self, effect: Effect, held: &mut Held, recording: &mut Writer) {
+    fn defer_or_carry_out(&self, effect: Effect, deferred: &mut DeferredEffects, recording: &mut Writer) {
         match effect {
             Effect::Run(job) => {
-                if let Some(long) = held.jobs.hold(recording.number(job)) {
-                    self.carry_out(Effect::Run(long));
+                let job = recording.number(job);
+                if let Some(long_job) = deferred.jobs.defer_if_short(job) {
+                    self.carry_out(Effect::Run(long_job));
                 }
             }
             Effect::SendShred {
@@ -150,19 +167,19 @@ impl World {
                 shred: bytes,
                 priority,
             } => {
-                held.shreds.push(OutgoingShred {
+                deferred.shreds.push(OutgoingShred {
                     to,
                     route,
                     bytes,
                     priority,
                 });
             }
-            Effect::Event(event @ Event::Confirmed { .. }) => held.confirmations.push(event),
+            Effect::Event(event @ Event::Confirmed { .. }) => deferred.confirmations.push(event),
             effect => self.carry_out(effect),
         }
     }
 
-    fn release(&self, held: &mut Held, ends: &Ends) {
+    fn flush_deferred(&self, deferred: &mut DeferredEffects, ends: &Ends) {
         let Self {
             shell,
             workers,
@@ -171,30 +188,31 @@ impl World {
             feed,
             ..
         } = self;
-        for shred in held.shreds.drain() {
+        for shred in deferred.shreds.drain() {
             udp.send_shred(turbine, shred);
         }
-        for event in held.confirmations.drain(..) {
+        for event in deferred.confirmations.drain(..) {
             feed.event(event);
         }
-        held.jobs.flush(ends, &shell.verifier, |batch| workers.run(batch));
+        deferred.jobs.flush(ends, &shell.verifier, |batch| workers.run(batch));
     }
 
     /// The entrypoints' addresses, if they have changed.
     fn take_new_entrypoints(&mut self) -> Option<Vec<SocketAddr>> {
-        self.entrypoints
-            .has_changed()
-            .unwrap_or(false)
-            .then(|| self.entrypoints.borrow_and_update().clone())
+        if !self.entrypoints.has_changed().unwrap_or(false) {
+            return None;
+        }
+        Some(self.entrypoints.borrow_and_update().clone())
     }
 
-    /// A pause and a stall look alike from inside the process, so the supervisor leaves word.
+    /// Whether the supervisor has just resumed this process. A pause and a stall look alike from inside the process, so
+    /// the supervisor creates a file, which this consumes.
     fn was_paused(&self, overslept: Duration) -> bool {
-        overslept >= PAUSE_MIN
-            && self
-                .pause_file
-                .as_ref()
-                .is_some_and(|file| std::fs::remove_file(file).is_ok())
+        if overslept < PAUSE_MIN {
+            return false;
+        }
+        let Some(file) = &self.pause_file else { return false };
+        std::fs::remove_file(file).is_ok()
     }
 
     fn carry_out(&self, effect: Effect) {
@@ -237,27 +255,29 @@ impl World {
                     why: NO_VOTE_PORT.to_owned(),
                 }),
             },
-            Effect::Sync(order) => self.carry_out_sync(order),
+            Effect::Sync(effect) => self.carry_out_sync(effect),
             Effect::Run(job) => workers.run(vec![job]),
             Effect::Poh(input) => {
                 let _ = recorder.send(input);
             }
             Effect::Write { batch, durable } => {
-                let _ = storage.send(Order::Ledger { batch, durable });
+                let _ = storage.send(WriteRequest::Ledger { batch, durable });
             }
             Effect::WriteTransactions(block) => {
                 let ticket = shell.queued.ticket(Arc::downgrade(&block));
-                let _ = storage.send(Order::Transactions { block, ticket });
+                let _ = storage.send(WriteRequest::Transactions { block, ticket });
             }
             Effect::SaveTower { id, bytes } => {
-                let _ = storage.send(Order::Tower { id, bytes });
+                let _ = storage.send(WriteRequest::Tower { id, bytes });
             }
             Effect::Publish(view) => {
                 turbine.keep_warm(&view.peers, &view.identity);
                 tpu.keep_warm(&view.peers, &view.identity);
-                // Not only at start-up, because a change of identity boots a node with new banks.
+
+                // This is repeated for every view, because a change of identity boots a node with new banks.
                 retained::of(&view.processed).enable();
-                // In this order: subscribers read the view when they hear that it moved.
+
+                // Store the view before `moved`, because subscribers read it as soon as they are notified.
                 shell.view.store(Some(view));
                 if shell
                     .faults
@@ -276,15 +296,16 @@ impl World {
     }
 
     fn send_transactions(&self, to: Pubkey, quic: SocketAddr, mut transactions: Vec<Bytes>) {
+        // QUIC carries whatever is not sent over UDP.
         if let Some(udp) = self.registry.udp_tpu_of(&to) {
             transactions = self.udp.send_transactions(udp, transactions);
         }
         self.tpu.send_all(quic, Some(to), transactions);
     }
 
-    /// Carries out what bulk sync asks of its links. The node itself handles all other effects of bulk sync.
-    fn carry_out_sync(&self, order: sync::Effect) {
-        match order {
+    /// Carries out bulk sync's effects on its connections. The node itself handles all other effects of bulk sync.
+    fn carry_out_sync(&self, effect: sync::Effect) {
+        match effect {
             sync::Effect::Dial { peer, address } => self.sync.dial(peer, address),
             sync::Effect::Send { link, frame } => self.sync.send(link, frame),
             sync::Effect::Close { link } => self.sync.close(link),
@@ -298,7 +319,7 @@ mod tests {
     use super::*;
     use crate::run::{
         process::transports::{Limits, Transports},
-        watch::Watch,
+        watch::ThreadGuard,
         workers::Workers,
     };
     use sundog_handles::{feed::Feed, lanes::Lanes, shell::Shell};
@@ -335,11 +356,13 @@ mod tests {
             sync,
             ..
         } = Transports::open(&shell, &identity, &sockets, false, limits).unwrap();
+
         let feed = Feed::new(Pubkey::default());
         let (fail, _failed) = tokio::sync::mpsc::channel(1);
-        let workers = Workers::start(1, &shell, || Watch::new("work", feed.clone(), fail.clone())).unwrap();
+        let workers = Workers::start(1, &shell, || ThreadGuard::new("work", feed.clone(), fail.clone())).unwrap();
         let (stop, mut stopped) = tokio::sync::mpsc::channel(1);
-        let (recorder, storage) = (flume::bounded(1).0, flume::bounded(1).0);
+        let recorder = flume::bounded(1).0;
+        let storage = flume::bounded(1).0;
         let entrypoints = tokio::sync::watch::channel(Vec::new()).1;
         let world = World {
             shell,

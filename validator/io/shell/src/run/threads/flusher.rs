@@ -5,7 +5,7 @@ use flume::{Receiver, RecvTimeoutError, Sender, bounded};
 use std::{io, sync::Arc, thread::JoinHandle, time::Duration};
 use sundog_storage::{latency::Disk, ledger_files::dirty, store::FjallStore, tower_file::TowerFile};
 
-/// A power cut may cost this much.
+/// A power failure may lose the writes of this much time.
 const FLUSH_EVERY: Duration = Duration::from_secs(1);
 
 pub(super) struct Flusher {
@@ -18,18 +18,18 @@ impl Flusher {
     pub(super) fn start(store: Arc<FjallStore>, tower: Arc<ArcSwap<TowerFile>>, disk: Disk) -> io::Result<Self> {
         // Until a first flush is recorded, a torn write cannot be told from damage.
         dirty::mark(store.path()).and_then(|()| store.sync()).map_err(|error| {
-            let place = store.path().display();
+            let path = store.path().display();
             io::Error::new(
                 error.kind(),
-                format!("cannot flush {place} ({error}); check its disk and free space"),
+                format!("cannot flush {path} ({error}); check its disk and free space"),
             )
         })?;
+
         let (stop, stopped) = bounded(0);
-        let thread = std::thread::Builder::new().name("disk".into());
-        Ok(Self {
-            stop,
-            thread: thread.spawn(move || run(&store, &tower, &disk, &stopped))?,
-        })
+        let thread = std::thread::Builder::new()
+            .name("disk".into())
+            .spawn(move || run(&store, &tower, &disk, &stopped))?;
+        Ok(Self { stop, thread })
     }
 
     /// Flushes once more and clears the marker. Call it after the last write.
@@ -48,11 +48,15 @@ fn run(store: &FjallStore, tower: &ArcSwap<TowerFile>, disk: &Disk, stopped: &Re
     loop {
         match stopped.recv_timeout(FLUSH_EVERY) {
             Ok(()) => return flush().and_then(|()| dirty::clear(store.path())),
+            // Without `finish`, this is not a clean stop, so the ledger stays marked as dirty.
             Err(RecvTimeoutError::Disconnected) => return Ok(()),
             Err(RecvTimeoutError::Timeout) => {}
         }
+
         let flushed = flush();
-        if let (Err(error), false) = (&flushed, has_warned) {
+        if let Err(error) = &flushed
+            && !has_warned
+        {
             tracing::warn!(%error, "cannot sync the ledger to disk; a power failure would lose unsynced data");
         }
         has_warned = flushed.is_err();

@@ -1,4 +1,4 @@
-//! Puts the shreds of one round in order by peer.
+//! Groups the shreds of one round by peer.
 //!
 //! Turbine emits each shred for all of its children before the next shred. Sent in that order, a peer's datagrams would
 //! reach its connection one at a time, and each would cost a system call on both sides and an acknowledgment.
@@ -6,11 +6,11 @@
 use std::cmp::Reverse;
 use sundog_net::udp::OutgoingShred;
 
-/// So few shreds for one peer go longest first, since one system call can carry only packets that do not grow. Longer
-/// runs keep their data shreds in front, which spares the peer a recovery.
+/// Up to this many shreds for one peer are sent longest first, because one system call can carry only packets that do
+/// not grow. Longer runs keep their data shreds in front, which spares the peer an erasure recovery.
 const LONGEST_FIRST_MAX: usize = 4;
 
-/// The shreds that a round has sent. It is emptied after each, so the lanes' inputs per round bound it.
+/// The shreds that one round sends. It is emptied after every round, so the limit on a round's inputs bounds it.
 #[derive(Default)]
 pub(super) struct OutgoingShreds(Vec<OutgoingShred>);
 
@@ -22,9 +22,9 @@ impl OutgoingShreds {
     /// Takes all shreds, with those for one peer next to each other.
     pub(crate) fn drain(&mut self) -> impl Iterator<Item = OutgoingShred> {
         self.0.sort_by_key(|shred| shred.to);
-        for of_peer in self.0.chunk_by_mut(|one, next| one.to == next.to) {
-            if of_peer.len() <= LONGEST_FIRST_MAX {
-                of_peer.sort_by_key(|shred| Reverse(shred.bytes.len()));
+        for peer_shreds in self.0.chunk_by_mut(|one, next| one.to == next.to) {
+            if peer_shreds.len() <= LONGEST_FIRST_MAX {
+                peer_shreds.sort_by_key(|shred| Reverse(shred.bytes.len()));
             }
         }
         self.0.drain(..)
@@ -37,7 +37,7 @@ mod tests {
     use sundog_turbine::{Route, backlog::Priority};
 
     #[test]
-    fn a_peers_shreds_leave_together_and_only_a_few_are_reordered() {
+    fn shreds_are_grouped_by_peer_and_only_short_runs_are_sorted_by_length() {
         let mut shreds = OutgoingShreds::default();
         for (peer, length) in [(2, 3), (1, 3), (2, 4), (1, 4), (2, 5), (2, 6), (2, 7)] {
             let route = Route {
@@ -51,7 +51,11 @@ mod tests {
                 priority: Priority::Normal,
             });
         }
-        let sent = Vec::from_iter(shreds.drain().map(|shred| (shred.to.as_array()[0], shred.bytes.len())));
+
+        let sent: Vec<_> = shreds
+            .drain()
+            .map(|shred| (shred.to.as_array()[0], shred.bytes.len()))
+            .collect();
         assert_eq!(sent, [(1, 4), (1, 3), (2, 3), (2, 4), (2, 5), (2, 6), (2, 7)]);
         assert_eq!(shreds.drain().count(), 0);
     }

@@ -1,7 +1,7 @@
 //! Starts the servers for clients: JSON-RPC, WebSocket, gRPC and metrics. They share the `readers` threads, which
 //! normally run at a lower priority than the node's.
 
-use crate::run::process::watch::guard;
+use crate::run::process::watch::spawn_server;
 use crate::run::telemetry::{metrics, pages};
 use socket2::SockRef;
 use std::{io, net::TcpListener, path::PathBuf, sync::Arc, time::Duration};
@@ -23,8 +23,8 @@ use tokio::{
     sync::{mpsc, watch},
 };
 
-/// File handles that are kept for sockets and the ledger.
-const OTHER_HANDLES: usize = 256;
+/// File handles that are reserved for the node's sockets and the ledger.
+const RESERVED_HANDLES: usize = 256;
 /// Connections that may wait to be accepted.
 const LISTEN_BACKLOG: i32 = 4_096;
 /// Connections to the metrics and the dashboard.
@@ -37,10 +37,10 @@ const HTTP_IDLE_MAX: Duration = Duration::from_secs(60);
 const WEBSOCKET_IDLE_MAX: Duration = Duration::from_secs(3_600);
 /// How long a shutdown waits for clients to take their last responses.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
-/// How often a starting localnet's node checks whether it may answer apps.
+/// How often a starting localnet's node checks whether it may serve apps.
 const STARTING_POLL: Duration = Duration::from_millis(5);
 
-/// Starts the threads that serve readers under a chain's policies.
+/// Starts the threads that serve clients under a chain's policies.
 pub(crate) fn runtime(policies: Policies) -> io::Result<Runtime> {
     let cores = Cores::detect();
     Builder::new_multi_thread()
@@ -57,8 +57,8 @@ pub(crate) fn runtime(policies: Policies) -> io::Result<Runtime> {
         .build()
 }
 
-/// Everything that readers are served from.
-pub(crate) struct Readers {
+/// The state from which clients are served.
+pub(crate) struct ClientServers {
     /// The node as the RPC sees it.
     pub chain: Arc<NodeChain>,
     /// What other nodes fetch when they join.
@@ -68,20 +68,21 @@ pub(crate) struct Readers {
     pub sources: metrics::Sources,
 }
 
-/// The ports on which readers are served, apart from gRPC's.
+/// The ports on which clients are served, apart from gRPC's.
 pub(crate) struct Listeners {
     pub rpc: TcpListener,
     pub websocket: TcpListener,
     pub metrics: TcpListener,
+    /// Whether the metrics port also serves JSON-RPC, for a localnet's supervisor.
     pub has_supervisor_rpc: bool,
-    /// JSON-RPC answers no app while this file exists.
+    /// JSON-RPC holds the requests of apps while this file exists.
     pub starting_file: Option<PathBuf>,
-    /// What the metrics port tells a console.
+    /// The report that the metrics port serves to a console.
     pub report: Option<NodeReport>,
 }
 
-impl Readers {
-    /// Serves JSON-RPC, subscriptions and metrics, each with a capacity, on the threads of `runtime`.
+impl ClientServers {
+    /// Serves JSON-RPC, subscriptions and metrics, each with a connection limit, on the threads of `runtime`.
     /// Returns the connections that are to be closed at shutdown.
     pub(crate) fn start(
         self,
@@ -90,12 +91,13 @@ impl Readers {
         runtime: &Handle,
         fail: &mpsc::Sender<anyhow::Error>,
     ) -> io::Result<ClientConnections> {
-        let _inside = runtime.enter();
+        let _runtime_context = runtime.enter();
 
-        // The sockets and the ledger need handles, too: without one, nothing can be written.
-        let connections = handles::raise().saturating_sub(OTHER_HANDLES) / 2;
-        let websockets = settings.websockets_max().min(connections);
-        let calls = settings.rpc_connections_max().min(connections);
+        // Clients must not use up the file handles, or the ledger could not be written. WebSocket and JSON-RPC each get
+        // at most half of those that are not reserved.
+        let handles_per_server = handles::raise().saturating_sub(RESERVED_HANDLES) / 2;
+        let websockets_max = settings.websockets_max().min(handles_per_server);
+        let rpc_connections_max = settings.rpc_connections_max().min(handles_per_server);
 
         let Self {
             chain,
@@ -116,15 +118,11 @@ impl Readers {
 
         let mut limits = Vec::new();
         if let Some(grpc) = grpc {
-            let spare = 2 * connections - websockets - calls;
-            let grpc = capped(
-                grpc,
-                calls.min(spare).max(GRPC_CONNECTIONS_MIN),
-                WEBSOCKET_IDLE_MAX,
-                &sources.traffic,
-            )?;
+            let spare_handles = 2 * handles_per_server - websockets_max - rpc_connections_max;
+            let grpc_connections_max = rpc_connections_max.min(spare_handles).max(GRPC_CONNECTIONS_MIN);
+            let grpc = capped(grpc, grpc_connections_max, WEBSOCKET_IDLE_MAX, &sources.traffic)?;
             limits.push(grpc.connection_limit());
-            guard(
+            spawn_server(
                 fail,
                 "gRPC",
                 streams::serve(grpc, Arc::clone(&chain), Arc::clone(&sources.budget)),
@@ -136,21 +134,23 @@ impl Readers {
         let explorer = Arc::new(Explorer::new(Arc::new(sources.clone()), Arc::clone(&chain)));
         let chain: Arc<dyn Chain> = Arc::new(chain.for_apps(feed.clone()));
 
-        let rpc = capped(rpc, calls, HTTP_IDLE_MAX, &sources.traffic)?;
-        let websocket = capped(websocket, websockets, WEBSOCKET_IDLE_MAX, &sources.traffic)?;
+        let rpc = capped(rpc, rpc_connections_max, HTTP_IDLE_MAX, &sources.traffic)?;
+        let websocket = capped(websocket, websockets_max, WEBSOCKET_IDLE_MAX, &sources.traffic)?;
         let metrics = capped(metrics, METRICS_CONNECTIONS_MAX, HTTP_IDLE_MAX, &sources.traffic)?;
         limits.extend([rpc.connection_limit(), websocket.connection_limit()]);
 
         let budget: Arc<Budget> = Arc::clone(&sources.budget);
         let routes = http::Routes::new(Arc::new(Rpc::new()), Arc::clone(&chain), files, &budget);
-        let supervisor_rpc = has_supervisor_rpc.then(|| routes.clone());
-        let routes = match starting_file.filter(|file| file.exists()) {
-            Some(file) => routes.held_until(removal_of(file)),
-            None => routes,
+        // The supervisor's copy is never held, because the supervisor is the one that removes the starting file.
+        let supervisor_rpc = if has_supervisor_rpc { Some(routes.clone()) } else { None };
+        let routes = match starting_file {
+            Some(file) if file.exists() => routes.held_until(watch_removal(file)),
+            _ => routes,
         };
+
         let serving = routes.serve(rpc);
         let closing = feed.clone().closing();
-        guard(fail, "JSON-RPC", async {
+        spawn_server(fail, "JSON-RPC", async {
             // The port closes first. A test runner that starts the next localnet at once would take a response of this
             // node for a sign that the new one is ready.
             tokio::select! {
@@ -158,12 +158,12 @@ impl Readers {
                 () = closing => std::future::pending().await,
             }
         });
-        guard(
+        spawn_server(
             fail,
             "WebSocket",
-            websocket::serve(websocket, chain, budget, feed, websockets),
+            websocket::serve(websocket, chain, budget, feed, websockets_max),
         );
-        guard(
+        spawn_server(
             fail,
             "metrics",
             pages::serve(metrics, sources, explorer, supervisor_rpc, report),
@@ -173,7 +173,7 @@ impl Readers {
 }
 
 /// Turns true once a file is gone.
-fn removal_of(file: PathBuf) -> watch::Receiver<bool> {
+fn watch_removal(file: PathBuf) -> watch::Receiver<bool> {
     let (sender, is_removed) = watch::channel(false);
     tokio::spawn(async move {
         while file.exists() {
@@ -207,13 +207,13 @@ impl ClientConnections {
 }
 
 /// A listener that limits its connections, and closes those that stay silent.
-fn capped(listener: TcpListener, connections: usize, silence: Duration, traffic: &Arc<Traffic>) -> io::Result<Capped> {
+fn capped(listener: TcpListener, connections: usize, idle_max: Duration, traffic: &Arc<Traffic>) -> io::Result<Capped> {
     // The standard library sets a backlog of 128, and a client beyond it waits a second before it tries again.
     SockRef::from(&listener).listen(LISTEN_BACKLOG)?;
     Ok(Capped::new(
         tokio::net::TcpListener::from_std(listener)?,
         connections,
-        silence,
+        idle_max,
         Arc::clone(traffic),
     ))
 }

@@ -1,7 +1,7 @@
 //! The Proof of History thread: it hashes while the node leads, and sleeps otherwise.
 
 use super::throttle::Throttle;
-use crate::run::process::watch::Watch;
+use crate::run::process::watch::ThreadGuard;
 use flume::{Receiver, RecvTimeoutError, Sender, bounded};
 use std::time::Duration;
 use sundog_handles::lanes::Lanes;
@@ -11,24 +11,24 @@ use sundog_platform::clock::Clock;
 use sundog_poh::{Recorder, RecorderInput};
 use sundog_types::Machine as _;
 
-/// Commands that may wait for the thread. The node has one record under way at a time, and starts and stops the
+/// Commands that may wait for the thread. The node has one record in flight at a time, and starts and stops the
 /// recorder a few times a second.
 const COMMANDS_MAX: usize = 1_024;
 /// How long the thread waits for a command when no tick is due. It wakes at once when one comes, or when the node ends.
-const ASLEEP: Duration = Duration::from_secs(3_600);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(3_600);
 
 /// Starts the thread; it ends when the returned sender is dropped. Under `slow-cpu`, `faults` slows its hashing.
 pub(crate) fn start(
     mut recorder: Recorder,
     clock: Clock,
     lanes: Lanes,
-    watch: Watch,
+    guard: ThreadGuard,
     faults: Faults,
 ) -> std::io::Result<Sender<RecorderInput>> {
     let (sender, commands) = bounded(COMMANDS_MAX);
     std::thread::Builder::new().name("poh".into()).spawn(move || {
         run(&mut recorder, clock, &lanes, &commands, &Throttle::new(faults));
-        drop(watch);
+        drop(guard);
     })?;
     Ok(sender)
 }
@@ -37,9 +37,10 @@ fn run(recorder: &mut Recorder, clock: Clock, lanes: &Lanes, commands: &Receiver
     let mut effects = Vec::new();
     let mut slack = Duration::ZERO;
     loop {
-        let wait = recorder
-            .poll_timeout_with_slack(slack)
-            .map_or(ASLEEP, |due| due.since(clock.now()));
+        let wait = match recorder.poll_timeout_with_slack(slack) {
+            Some(due) => due.since(clock.now()),
+            None => IDLE_TIMEOUT,
+        };
         match commands.recv_timeout(wait) {
             Ok(command) => {
                 throttle.run(|| recorder.handle(clock.now(), command, &mut effects));
@@ -53,7 +54,11 @@ fn run(recorder: &mut Recorder, clock: Clock, lanes: &Lanes, commands: &Receiver
             Err(RecvTimeoutError::Disconnected) => return,
         }
 
-        if !effects.is_empty() && !lanes.answer_all(effects.drain(..).map(Input::Poh)) {
+        if effects.is_empty() {
+            continue;
+        }
+        let node_is_running = lanes.answer_all(effects.drain(..).map(Input::Poh));
+        if !node_is_running {
             return;
         }
     }

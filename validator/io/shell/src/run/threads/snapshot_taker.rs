@@ -1,8 +1,8 @@
 //! Takes a snapshot every few slots, of the same block as the other nodes do.
 //!
-//! Copying the accounts takes a while, and nothing waits for it. So it copies those of a block above the root: what it
-//! reads does not change. The archive gets its name once that block is final, and the parts are offered once the votes
-//! for it can be shown.
+//! Copying the accounts takes a while, and the node does not wait for it. So we copy the accounts of a block above the
+//! root, which do not change while we read them. The archive is published once that block is finalized, and its parts
+//! are offered for state sync once we can prove the votes for it.
 
 use std::{
     fs,
@@ -22,43 +22,52 @@ use sundog_storage::{
 };
 use sundog_types::{Epoch, Hash, Slot};
 
-/// Slots from one look to the next. A block stays above the root for 32.
-const LOOK_EVERY_SLOTS: u32 = 4;
+/// Slots between two polls of the node's view. A block stays above the root for 32.
+const POLL_EVERY_SLOTS: u32 = 4;
 /// A ledger of this size holds over 100,000 idle blocks.
-const ROOMY_LEDGER_MIB: u32 = 1_024;
-/// Archives that are kept: the newest, and those that somebody has just heard of or still fetches.
-const KEPT: usize = 3;
+const LARGE_LEDGER_MIB: u32 = 1_024;
+/// Archives that are kept: the newest, and those that a peer has just heard of or is still downloading.
+const ARCHIVES_MAX: usize = 3;
 /// The time between snapshots for each of their parts, so that taking them costs about a fiftieth of a core.
-const REST_FOR_PART: Duration = Duration::from_millis(1_500);
+const COOLDOWN_PER_PART: Duration = Duration::from_millis(1_500);
 /// A snapshot of up to this many parts is done too soon to delay replay.
 const SMALL_PARTS_MAX: usize = 2;
-/// Blocks after which a root's votes are looked for, and after which it is given up without them.
+/// We look for the votes on a snapshot while this many blocks follow it, and discard its parts if none are found.
 const CERTIFIED_WITHIN: std::ops::Range<usize> = 151..300;
 /// A chain with nothing but votes gets a snapshot once in this many intervals. Its blocks are quick to replay.
 const IDLE_INTERVALS: u64 = 8;
 
-/// A snapshot whose block is not final yet.
-struct Waiting {
+/// A snapshot whose block is not finalized yet.
+struct PendingSnapshot {
     name: Name,
     bank_hash: Hash,
+    /// The state sync offer, still without its votes. `None` if this state cannot be offered.
     draft: Option<Draft>,
 }
 
-/// Notices that slots race. A test is then waiting, and the interval passes within a second.
+/// Detects that slots pass much faster than the slot time. A test is then waiting for them, and the snapshot interval
+/// passes within a second.
 #[derive(Default)]
-struct Race {
+struct FastSlotDetector {
+    /// The processed slot at the previous poll.
     tip: u64,
-    /// Looks since the last one at which a snapshot was allowed.
-    looks: u64,
+    /// Polls since the last one at which a snapshot was allowed.
+    deferred_polls: u64,
 }
 
-impl Race {
-    /// Whether to take no snapshot at this look. None is put off for longer than the interval lasts at the usual pace.
-    fn defers(&mut self, tip: u64, interval: u64) -> bool {
-        let is_racing = tip.saturating_sub(std::mem::replace(&mut self.tip, tip)) > 2 * u64::from(LOOK_EVERY_SLOTS);
-        let defers = is_racing && self.looks * u64::from(LOOK_EVERY_SLOTS) < interval;
-        self.looks = if defers { self.looks + 1 } else { 0 };
-        defers
+impl FastSlotDetector {
+    /// Whether to take no snapshot at this poll. None is deferred for longer than the interval lasts at normal speed.
+    fn should_defer(&mut self, tip: u64, interval: u64) -> bool {
+        let slots_per_poll = u64::from(POLL_EVERY_SLOTS);
+        let is_fast = tip.saturating_sub(self.tip) > 2 * slots_per_poll;
+        self.tip = tip;
+
+        if is_fast && self.deferred_polls * slots_per_poll < interval {
+            self.deferred_polls += 1;
+            return true;
+        }
+        self.deferred_polls = 0;
+        false
     }
 }
 
@@ -85,48 +94,47 @@ impl Position {
 }
 
 /// Takes snapshots.
-pub(crate) struct Taker {
+pub(crate) struct SnapshotTaker {
     directory: PathBuf,
     interval: u64,
     shell: Shell,
     blocks: Arc<dyn Blocks + Send + Sync>,
     /// The slot of the last snapshot, or the root at the start.
-    last: Option<u64>,
-    /// How many parts it had.
-    parts: usize,
-    waiting: Option<Waiting>,
-    race: Race,
-    rests_when_idle: bool,
-    /// The newest snapshot that this run has taken, unless its fork lost.
-    taken: Option<Position>,
+    last_slot: Option<u64>,
+    /// How many parts the last snapshot had.
+    last_parts: usize,
+    pending: Option<PendingSnapshot>,
+    fast_slots: FastSlotDetector,
+    skips_when_idle: bool,
+    /// The newest snapshot that this run has taken, unless its fork was abandoned.
+    newest: Option<Position>,
 }
 
-impl Taker {
+impl SnapshotTaker {
     /// Takes a snapshot every `interval` slots into a directory.
     pub(crate) fn new(directory: PathBuf, interval: u64, shell: Shell, blocks: Arc<dyn Blocks + Send + Sync>) -> Self {
-        let (last, parts, waiting, race, taken) = Default::default();
         Self {
             directory,
             interval,
             shell,
             blocks,
-            last,
-            parts,
-            waiting,
-            race,
-            rests_when_idle: false,
-            taken,
+            last_slot: None,
+            last_parts: 0,
+            pending: None,
+            fast_slots: FastSlotDetector::default(),
+            skips_when_idle: false,
+            newest: None,
         }
     }
 
     /// Skips most snapshots of an idle chain, unless the operator chose the interval or a small ledger. Blocks are
     /// kept from the oldest snapshot on, so fewer snapshots could exceed its limit.
-    pub(crate) fn resting_when_idle(self, settings: &Settings) -> Self {
+    pub(crate) fn skipping_when_idle(self, settings: &Settings) -> Self {
         let has_usual_interval = settings.snapshot_interval_slots() == Settings::defaults().snapshot_interval_slots();
         let has_other_limit = settings.ledger_slots.or(settings.limit_ledger_size).is_some();
-        let has_room = !has_other_limit && settings.ledger_mib() >= ROOMY_LEDGER_MIB;
+        let has_room = !has_other_limit && settings.ledger_mib() >= LARGE_LEDGER_MIB;
         Self {
-            rests_when_idle: has_usual_interval && has_room,
+            skips_when_idle: has_usual_interval && has_room,
             ..self
         }
     }
@@ -134,125 +142,154 @@ impl Taker {
     /// Runs until the runtime ends. With an interval of 0 it does nothing.
     pub(crate) async fn run(mut self) {
         while self.interval > 0 {
-            let slot = self
-                .shell
-                .view
-                .load_full()
-                .map_or(Duration::from_millis(20), |view| slot_time(&view));
-            tokio::time::sleep(slot * LOOK_EVERY_SLOTS).await;
-            let looked = tokio::task::spawn_blocking(move || {
-                self.shell.view.load_full().inspect(|view| self.look(view));
+            let slot_duration = match self.shell.view.load_full() {
+                Some(view) => slot_time(&view),
+                None => Duration::from_millis(20),
+            };
+            tokio::time::sleep(slot_duration * POLL_EVERY_SLOTS).await;
+
+            // A poll blocks on the disk, so the taker moves to a blocking thread and back.
+            let polled = tokio::task::spawn_blocking(move || {
+                if let Some(view) = self.shell.view.load_full() {
+                    self.poll(&view);
+                }
                 self
             });
-            let Ok(taker) = looked.await else { return };
+            let Ok(taker) = polled.await else { return };
             self = taker;
         }
     }
 
-    fn look(&mut self, view: &View) {
-        if self.last.is_none() {
-            self.begin(view.finalized.slot());
+    fn poll(&mut self, view: &View) {
+        if self.last_slot.is_none() {
+            self.start_from(view.finalized.slot());
         }
-        let is_deferred = Policies::of(&view.processed).defers_snapshots
-            && self.race.defers(view.processed.slot().get(), self.interval);
-        let looked = match self.waiting.take() {
-            Some(waiting) if has_in_chain(&view.finalized, &waiting) => self.settle(&waiting),
-            Some(waiting)
-                if has_in_chain(&view.processed, &waiting) || view.processed.slot().get() < waiting.name.slot =>
-            {
-                self.waiting = Some(waiting);
+
+        let tip = view.processed.slot().get();
+        let is_deferred =
+            Policies::of(&view.processed).defers_snapshots && self.fast_slots.should_defer(tip, self.interval);
+        let result = match self.pending.take() {
+            Some(pending) if is_on_fork_of(&view.finalized, &pending) => self.publish_archive(&pending),
+            Some(pending) if is_on_fork_of(&view.processed, &pending) || tip < pending.name.slot => {
+                self.pending = Some(pending);
                 Ok(())
             }
-            Some(lost) => {
-                self.last = Some(view.finalized.slot().get().min(lost.name.slot));
-                self.taken = None;
+            Some(abandoned) => {
+                // Another fork has passed the snapshot's slot. Rewind, so that a block of that fork can become due.
+                self.last_slot = Some(view.finalized.slot().get().min(abandoned.name.slot));
+                self.newest = None;
                 Ok(())
             }
             None if is_deferred => Ok(()),
-            None => self.due(view).map_or(Ok(()), |bank| self.take(&bank, view)),
+            None => match self.due_bank(view) {
+                Some(bank) => self.take_snapshot(&bank, view),
+                None => Ok(()),
+            },
         };
-        if let Err(error) = looked.and_then(|()| self.certify(&view.finalized)) {
+
+        if let Err(error) = result.and_then(|()| self.certify(&view.finalized)) {
             let directory = self.directory.display();
             tracing::warn!(%error, %directory, "snapshot failed; check the disk, or disable snapshots with --snapshot-interval-slots 0");
         }
     }
 
-    /// Removes what lies above the root, which a restart may have taken back.
-    fn begin(&mut self, root: Slot) {
-        for void in Name::all_in(&self.directory)
-            .iter()
-            .filter(|name| name.slot > root.get())
-        {
-            let _ = fs::remove_file(self.directory.join(void.to_string()));
+    /// Removes the snapshots above the root, because a restart may have rolled back their blocks.
+    fn start_from(&mut self, root: Slot) {
+        for archive in Name::all_in(&self.directory) {
+            if archive.slot > root.get() {
+                let _ = fs::remove_file(self.directory.join(archive.to_string()));
+            }
         }
-        Root::all_in(&self.directory)
-            .iter()
-            .filter(|void| void.slot > root)
-            .for_each(Root::remove);
-        self.last = Some(root.get());
-        self.keep_blocks();
+        for state in Root::all_in(&self.directory) {
+            if state.slot > root {
+                state.remove();
+            }
+        }
+
+        self.last_slot = Some(root.get());
+        self.report_oldest_snapshot();
     }
 
-    /// The first block after a multiple of the stride in which no rewards are being paid. A node that has missed two of
-    /// these takes any block.
-    fn due(&self, view: &View) -> Option<Arc<Bank>> {
-        let rest = (REST_FOR_PART * self.parts.saturating_sub(1) as u32).div_duration_f64(slot_time(view)) as u64;
-        let stride = self
-            .interval
-            .saturating_mul(rest.div_ceil(self.interval).next_power_of_two());
-        let (last, tip) = (
-            self.last.filter(|_| view.catching_up.is_none())?,
-            view.processed.slot().get(),
-        );
-        let boundary = Some(tip - tip % stride).filter(|boundary| *boundary > last)?;
-        let chain = std::iter::successors(Some(Arc::clone(&view.processed)), |bank| bank.parent());
-        let since: Vec<Arc<Bank>> = chain
+    /// The slots between two snapshots: the interval, doubled until it covers the cooldown of the last snapshot.
+    fn stride(&self, view: &View) -> u64 {
+        let cooldown = COOLDOWN_PER_PART * self.last_parts.saturating_sub(1) as u32;
+        let cooldown_slots = cooldown.div_duration_f64(slot_time(view)) as u64;
+        let intervals = cooldown_slots.div_ceil(self.interval).next_power_of_two();
+        self.interval.saturating_mul(intervals)
+    }
+
+    /// The bank to take a snapshot of now. At each multiple of the stride, that is the first bank that is not paying
+    /// rewards. A node that has missed two of these boundaries takes its newest such bank instead.
+    fn due_bank(&self, view: &View) -> Option<Arc<Bank>> {
+        let stride = self.stride(view);
+        if view.catching_up.is_some() {
+            return None;
+        }
+        let last_slot = self.last_slot?;
+        let tip = view.processed.slot().get();
+        let boundary = tip - tip % stride;
+        if boundary <= last_slot {
+            return None;
+        }
+
+        // The unrooted banks from the tip back to the boundary, newest first.
+        let ancestors = std::iter::successors(Some(Arc::clone(&view.processed)), |bank| bank.parent());
+        let candidates: Vec<Arc<Bank>> = ancestors
             .take_while(|bank| bank.slot().get() >= boundary && !bank.is_rooted())
             .collect();
-        let is_in_time = since.last()?.parent_slot().get() < boundary;
-        // A newcomer could not replay the blocks after a bank that is still paying for the previous epoch.
-        let mut usable = since
+        let reaches_boundary = candidates.last()?.parent_slot().get() < boundary;
+
+        // A joining node could not replay the blocks after a bank that is still paying for the previous epoch.
+        let mut usable = candidates
             .into_iter()
             .filter(|bank| !bank.rewards_pending() && !bank.rewards_previous_epoch());
-        let due = if is_in_time {
-            usable.next_back()
+        let bank = if reaches_boundary {
+            usable.next_back()?
+        } else if boundary - last_slot > stride {
+            usable.next()?
         } else {
-            usable.next().filter(|_| boundary - last > stride)
+            return None;
         };
-        // Our own block gets its id a moment after it is frozen.
-        due.filter(|bank| bank.block_id().is_some())
+
+        // Our block gets its id a moment after it is frozen.
+        if bank.block_id().is_some() { Some(bank) } else { None }
     }
 
+    /// Whether the chain is idle, and the newest snapshot can stand in for one of `bank`.
     fn is_covered(&self, bank: &Bank, view: &View) -> bool {
-        let Some(taken) = self.taken.filter(|_| self.rests_when_idle) else {
+        if !self.skips_when_idle {
             return false;
-        };
-        let root = Root::new(&self.directory, taken.slot);
-        taken.covers(Position::of(bank), view.last_busy_slot, self.interval)
+        }
+        let Some(newest) = self.newest else { return false };
+
+        let root = Root::new(&self.directory, newest.slot);
+        newest.covers(Position::of(bank), view.last_busy_slot, self.interval)
             && (root.offer().exists() || root.draft().exists())
     }
 
-    fn take(&mut self, bank: &Bank, view: &View) -> anyhow::Result<()> {
-        self.last = Some(bank.slot().get());
+    fn take_snapshot(&mut self, bank: &Bank, view: &View) -> anyhow::Result<()> {
+        self.last_slot = Some(bank.slot().get());
         if self.is_covered(bank, view) {
             return Ok(());
         }
 
         let pack = || archive::pack(bank, &Root::new(&self.directory, bank.slot()), &self.directory);
-        let packed = if self.parts > SMALL_PARTS_MAX {
+        let packed = if self.last_parts > SMALL_PARTS_MAX {
             background_pool()?.install(pack)
         } else {
             pack()
         };
+
         match packed {
             Ok((name, parts)) => {
-                self.parts = parts.len();
-                self.taken = Some(Position::of(bank));
-                let draft = bank
-                    .can_be_rebuilt()
-                    .then(|| Draft::new(bank, parts, &*self.blocks))
-                    .flatten();
-                self.waiting = Some(Waiting {
+                self.last_parts = parts.len();
+                self.newest = Some(Position::of(bank));
+                let draft = if bank.can_be_rebuilt() {
+                    Draft::new(bank, parts, &*self.blocks)
+                } else {
+                    None
+                };
+                self.pending = Some(PendingSnapshot {
                     name,
                     bank_hash: bank.hash(),
                     draft,
@@ -264,66 +301,77 @@ impl Taker {
         Ok(())
     }
 
-    /// Names an archive whose block is final.
-    fn settle(&self, Waiting { name, draft, .. }: &Waiting) -> anyhow::Result<()> {
+    /// Publishes an archive whose block is finalized, and removes the oldest ones.
+    fn publish_archive(&self, pending: &PendingSnapshot) -> anyhow::Result<()> {
+        let PendingSnapshot { name, draft, .. } = pending;
         if let Some(draft) = draft {
             files::write_whole(&Root::new(&self.directory, draft.slot).draft(), &wire::encode(draft))?;
         }
         archive::publish(name, &self.directory)?;
+
         let all = Name::all_in(&self.directory);
-        for old in &all[..all.len().saturating_sub(KEPT)] {
+        for old in &all[..all.len().saturating_sub(ARCHIVES_MAX)] {
             let _ = fs::remove_file(self.directory.join(old.to_string()));
         }
+
         tracing::info!(slot = name.slot, hash = %name.hash, "snapshot");
         let _ = self.shell.lanes.answer(Input::Snapshot {
             slot: Slot::new(name.slot),
             hash: name.hash,
         });
-        self.keep_blocks();
+        self.report_oldest_snapshot();
         Ok(())
     }
 
-    /// Offers the roots whose votes have landed, and removes those that never will be.
+    /// Offers the states whose votes have landed, and removes those that can never be offered.
     fn certify(&self, finalized: &Bank) -> anyhow::Result<()> {
-        let waiting = self.waiting.as_ref().map(|waiting| waiting.name.slot);
-        let is_open = |root: &Root| !root.offer().exists() && Some(root.slot.get()) != waiting;
-        for root in Root::all_in(&self.directory).into_iter().filter(is_open) {
-            let above = self.blocks.slots_from(root.slot.next(), CERTIFIED_WITHIN.end).len();
-            if above < CERTIFIED_WITHIN.start && root.draft().exists() {
+        let pending_slot = self.pending.as_ref().map(|pending| pending.name.slot);
+        for root in Root::all_in(&self.directory) {
+            if root.offer().exists() || Some(root.slot.get()) == pending_slot {
                 continue;
             }
-            let draft = fs::read(root.draft())
-                .ok()
-                .and_then(|bytes| wire::decode::<Draft>(&bytes).ok());
-            match draft.map(|draft| draft.certified(&*self.blocks, finalized)) {
-                Some(Some(offer)) => {
-                    let checkpoint = Checkpoint::join(offer.anchored_checkpoints());
-                    root.publish(&wire::encode(&offer), &checkpoint)
-                        .inspect_err(|_| root.remove())?;
-                    tracing::info!(slot = %root.slot, parts = offer.root.parts.len(), %checkpoint, "state offered");
-                    Root::prune(&self.directory, SystemTime::now());
-                }
-                Some(None) if CERTIFIED_WITHIN.contains(&above) => {}
-                _ => root.remove(),
+            let blocks_after = self.blocks.slots_from(root.slot.next(), CERTIFIED_WITHIN.end).len();
+            if blocks_after < CERTIFIED_WITHIN.start && root.draft().exists() {
+                continue;
             }
+
+            let Some(draft) = read_draft(&root) else {
+                root.remove();
+                continue;
+            };
+            let Some(offer) = draft.certified(&*self.blocks, finalized) else {
+                // Within the range, the votes may still land.
+                if !CERTIFIED_WITHIN.contains(&blocks_after) {
+                    root.remove();
+                }
+                continue;
+            };
+
+            let checkpoint = Checkpoint::join(offer.anchored_checkpoints());
+            root.publish(&wire::encode(&offer), &checkpoint)
+                .inspect_err(|_| root.remove())?;
+            tracing::info!(slot = %root.slot, parts = offer.root.parts.len(), %checkpoint, "state offered");
+            Root::prune(&self.directory, SystemTime::now());
         }
         Ok(())
     }
 
-    /// Tells the node which blocks newcomers need.
-    fn keep_blocks(&self) {
-        let archives = Name::all_in(&self.directory)
-            .into_iter()
-            .map(|name| Slot::new(name.slot));
-        if let Some(oldest) = Root::all_in(&self.directory)
-            .iter()
-            .map(|root| root.slot)
-            .chain(archives)
-            .min()
-        {
+    /// Tells the node the slot of the oldest snapshot, because a node that joins from it needs every later block.
+    fn report_oldest_snapshot(&self) {
+        let archives = Name::all_in(&self.directory);
+        let roots = Root::all_in(&self.directory);
+        let archive_slots = archives.iter().map(|name| Slot::new(name.slot));
+        let root_slots = roots.iter().map(|root| root.slot);
+        if let Some(oldest) = root_slots.chain(archive_slots).min() {
             let _ = self.shell.lanes.answer(Input::Serves { oldest });
         }
     }
+}
+
+/// `None` if the draft is missing or damaged.
+fn read_draft(root: &Root) -> Option<Draft> {
+    let bytes = fs::read(root.draft()).ok()?;
+    wire::decode::<Draft>(&bytes).ok()
 }
 
 /// One thread of low priority. On the shared pool, hashing the accounts would hold up the blocks that are being replayed.
@@ -341,7 +389,7 @@ fn slot_time(view: &View) -> Duration {
 }
 
 /// Whether a snapshot is of the bank's own block, or of one of its last 512 ancestors.
-fn has_in_chain(bank: &Bank, snapshot: &Waiting) -> bool {
+fn is_on_fork_of(bank: &Bank, snapshot: &PendingSnapshot) -> bool {
     bank.hash() == snapshot.bank_hash || bank.slot_hashes().contains(&(snapshot.name.slot, snapshot.bank_hash))
 }
 
@@ -350,9 +398,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn racing_slots_put_off_a_snapshot_for_at_most_the_usual_length_of_the_interval() {
-        let mut race = Race::default();
-        let deferred = [4, 8, 108, 208, 308, 408, 412].map(|tip| race.defers(tip, 8));
+    fn fast_slots_defer_a_snapshot_for_at_most_the_normal_duration_of_the_interval() {
+        let mut detector = FastSlotDetector::default();
+        let deferred = [4, 8, 108, 208, 308, 408, 412].map(|tip| detector.should_defer(tip, 8));
         assert_eq!(deferred, [false, false, true, true, false, true, false]);
     }
 

@@ -1,7 +1,7 @@
 //! The storage thread: writes in order, and reports when writes are durable.
 
 use super::flusher::Flusher;
-use crate::run::process::watch::Watch;
+use crate::run::process::watch::ThreadGuard;
 use arc_swap::ArcSwap;
 use flume::{Receiver, Sender, bounded};
 use std::sync::Arc;
@@ -12,8 +12,7 @@ use sundog_node::Input;
 use sundog_storage::{durability::Durability, latency::Disk, queued::Ticket, store::FjallStore, tower_file::TowerFile};
 use sundog_types::store::{Batch, Space, Store as _, Write};
 
-/// Writes that may wait. When the disk does not keep up, the node's thread waits here: a slow node is better than one
-/// that forgets.
+/// The capacity of the write queue. If the disk does not keep up, the node's thread blocks rather than lose a write.
 const WRITES_MAX: usize = 8_192;
 
 /// Queued writes that nobody waits for are committed together, up to about this many changes.
@@ -22,17 +21,17 @@ const GROUP_MAX: usize = 1_024;
 const MERGE_AFTER_BLOCKS: usize = 32;
 const MERGE_AFTER_TRANSACTIONS: usize = 4_096;
 
-/// A write.
-pub(crate) enum Order {
+/// A write for the storage thread.
+pub(crate) enum WriteRequest {
     /// Change the ledger.
     Ledger {
         batch: Batch,
-        /// If set, make them durable, and answer with this id.
+        /// If set, make the batch durable, and acknowledge it with this id.
         durable: Option<u64>,
     },
-    /// Write the transactions of a block. Readers wait for that.
+    /// Write the transactions of a block. Until `ticket` is dropped, RPC sees the block as queued.
     Transactions { block: Arc<FrozenBlock>, ticket: Ticket },
-    /// Replace the tower file durably, and answer with this id.
+    /// Replace the tower file durably, and acknowledge it with this id.
     Tower { id: u64, bytes: Vec<u8> },
 }
 
@@ -43,82 +42,97 @@ pub(crate) fn start(
     tower: Arc<ArcSwap<TowerFile>>,
     shell: Shell,
     disk: Disk,
-    watch: Watch,
-) -> std::io::Result<(Sender<Order>, std::thread::JoinHandle<()>)> {
-    let (sender, orders) = bounded(WRITES_MAX);
+    guard: ThreadGuard,
+) -> std::io::Result<(Sender<WriteRequest>, std::thread::JoinHandle<()>)> {
+    let (sender, requests) = bounded(WRITES_MAX);
     tower.rcu(|file| TowerFile::clone(file).with_durability(store.durability()));
-    // Only one thread waits for the disk: the storage thread, or, if promises need not be on disk, one that nobody
-    // waits for.
+
+    // Only one thread waits for the disk, and `disk` times that thread. If votes need not be on disk before they are
+    // sent, it is the background flusher. Otherwise it is the storage thread.
     let (flusher, disk) = if store.durability() == Durability::ProcessCrash {
-        (
-            Some(Flusher::start(Arc::clone(&store), Arc::clone(&tower), disk)?),
-            Disk::default(),
-        )
+        let flusher = Flusher::start(Arc::clone(&store), Arc::clone(&tower), disk)?;
+        (Some(flusher), Disk::default())
     } else {
         (None, disk)
     };
-    let (wake_index, woken) = bounded(1);
-    let indexed = Arc::clone(&store);
-    let index = std::thread::Builder::new()
+
+    let (wake_index, wakeups) = bounded(1);
+    let index_store = Arc::clone(&store);
+    let index_thread = std::thread::Builder::new()
         .name("index".into())
-        .spawn(move || keep_merged(&indexed, &woken))?;
+        .spawn(move || run_index_thread(&index_store, &wakeups))?;
+
     let thread = std::thread::Builder::new().name("storage".into()).spawn(move || {
         let writer = Writer {
             store,
             disk,
             group: Batch::default(),
             wake_index,
-            unmerged: (0, 0),
+            unmerged_blocks: 0,
+            unmerged_transactions: 0,
         };
-        if let Err(error) = run(writer, &tower, &shell, &orders) {
+        if let Err(error) = run(writer, &tower, &shell, &requests) {
             tracing::error!(%error, "a write failed");
-            watch.fail(&format!(
+            guard.fail(&format!(
                 "a write failed ({error}); check the ledger directory's disk, and restart the node"
             ));
         }
-        drop(orders);
-        // A clean stop must not leave a commit under way.
-        let _ = index.join();
-        if let Some(Err(error)) = flusher.map(Flusher::finish) {
+        drop(requests);
+
+        // A clean stop must not leave a commit in progress.
+        let _ = index_thread.join();
+        if let Some(flusher) = flusher
+            && let Err(error) = flusher.finish()
+        {
             tracing::error!(%error, "the last flush failed");
         }
     })?;
     Ok((sender, thread))
 }
 
-/// After a failed write, nothing more is written or answered: the node never tells others what is not durable.
-fn run(mut writer: Writer, tower: &ArcSwap<TowerFile>, shell: &Shell, orders: &Receiver<Order>) -> anyhow::Result<()> {
-    for order in orders {
+/// After a failed write, nothing more is written or acknowledged, so the node never sends what is not durable.
+fn run(
+    mut writer: Writer,
+    tower: &ArcSwap<TowerFile>,
+    shell: &Shell,
+    requests: &Receiver<WriteRequest>,
+) -> anyhow::Result<()> {
+    for request in requests {
+        // Inject the `full-disk` and `slow-disk` faults.
         if let Some(conduct) = shell.faults.conduct() {
             writer.commit(false)?;
             anyhow::ensure!(
                 !conduct.has(&Fault::FullDisk),
                 std::io::Error::from(std::io::ErrorKind::StorageFull)
             );
-            if matches!(order, Order::Ledger { durable: Some(_), .. } | Order::Tower { .. }) {
+            if matches!(
+                request,
+                WriteRequest::Ledger { durable: Some(_), .. } | WriteRequest::Tower { .. }
+            ) {
                 writer.disk.wait(|| std::thread::sleep(conduct.disk_delay()));
             }
         }
-        let done = match order {
-            Order::Ledger { batch, durable } => {
+
+        let durable_id = match request {
+            WriteRequest::Ledger { batch, durable } => {
                 writer.group.writes.extend(batch.writes);
-                if durable.is_some() || orders.is_empty() || writer.group.writes.len() >= GROUP_MAX {
+                if durable.is_some() || requests.is_empty() || writer.group.writes.len() >= GROUP_MAX {
                     writer.commit(durable.is_some())?;
                 }
                 durable
             }
-            Order::Transactions { block, ticket } => {
+            WriteRequest::Transactions { block, ticket } => {
                 writer.write_block(&block)?;
                 drop(ticket);
                 None
             }
-            Order::Tower { id, bytes } => {
+            WriteRequest::Tower { id, bytes } => {
                 writer.commit(false)?;
                 writer.disk.wait(|| tower.load().save(&bytes))?;
                 Some(id)
             }
         };
-        if let Some(id) = done {
+        if let Some(id) = durable_id {
             let _ = shell.lanes.answer(Input::Durable { id });
         }
     }
@@ -128,11 +142,12 @@ fn run(mut writer: Writer, tower: &ArcSwap<TowerFile>, shell: &Shell, orders: &R
 struct Writer {
     store: Arc<FjallStore>,
     disk: Disk,
-    /// Changes that wait for the next commit, because more orders are queued.
+    /// Changes that wait for the next commit, because more requests are queued.
     group: Batch,
     wake_index: Sender<()>,
     /// Blocks and transactions written since the index thread was woken.
-    unmerged: (usize, usize),
+    unmerged_blocks: usize,
+    unmerged_transactions: usize,
 }
 
 impl Writer {
@@ -145,21 +160,25 @@ impl Writer {
     }
 
     fn write_block(&mut self, block: &FrozenBlock) -> anyhow::Result<()> {
-        // The block's shreds and any earlier results are read back, and neither is in the space of slots.
-        if self
-            .group
-            .writes
-            .iter()
-            .any(|(Write::Put(space, ..) | Write::Delete(space, _))| *space != Space::Slots)
-        {
+        // `block_batch` reads the block's shreds and any earlier results from the store, so pending writes must be
+        // committed first. Writes to `Space::Slots` hold neither, and can wait.
+        let must_commit_first = self.group.writes.iter().any(|write| {
+            let (Write::Put(space, ..) | Write::Delete(space, _)) = write;
+            *space != Space::Slots
+        });
+        if must_commit_first {
             self.commit(false)?;
         }
+
         let ledger = Ledger::new(Arc::<FjallStore>::clone(&self.store));
         self.group.writes.extend(ledger.block_batch(block)?.writes);
         self.commit(false)?;
-        self.unmerged = (self.unmerged.0 + 1, self.unmerged.1 + block.transactions.len());
-        if self.unmerged.0 >= MERGE_AFTER_BLOCKS || self.unmerged.1 >= MERGE_AFTER_TRANSACTIONS {
-            self.unmerged = (0, 0);
+
+        self.unmerged_blocks += 1;
+        self.unmerged_transactions += block.transactions.len();
+        if self.unmerged_blocks >= MERGE_AFTER_BLOCKS || self.unmerged_transactions >= MERGE_AFTER_TRANSACTIONS {
+            self.unmerged_blocks = 0;
+            self.unmerged_transactions = 0;
             let _ = self.wake_index.try_send(());
         }
         Ok(())
@@ -168,7 +187,7 @@ impl Writer {
 
 /// Merges the indexes of rooted blocks, which takes milliseconds that no vote should wait for. Lookups work without it,
 /// only more slowly, so a failure does not end the node.
-fn keep_merged(store: &Arc<FjallStore>, woken: &Receiver<()>) {
+fn run_index_thread(store: &Arc<FjallStore>, wakeups: &Receiver<()>) {
     let ledger = Ledger::new(Arc::<FjallStore>::clone(store));
     let merge = || loop {
         let batch = ledger.merge_indexes()?;
@@ -177,12 +196,15 @@ fn keep_merged(store: &Arc<FjallStore>, woken: &Receiver<()>) {
         }
         store.commit(&batch, false)?;
     };
-    let mut failed = false;
-    for () in woken {
+
+    let mut has_warned = false;
+    for () in wakeups {
         let merged = merge();
-        if let (Err(error), false) = (&merged, failed) {
+        if let Err(error) = &merged
+            && !has_warned
+        {
             tracing::warn!(%error, "cannot merge the ledger's indexes; lookups by signature and address will slow down");
         }
-        failed = merged.is_err();
+        has_warned = merged.is_err();
     }
 }

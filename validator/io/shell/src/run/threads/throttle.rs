@@ -1,7 +1,7 @@
-//! Carries out `slow-cpu`: after each piece of work, a thread sleeps for as long as a slower CPU would still have needed.
+//! The `slow-cpu` fault: after each piece of work, a thread sleeps for as long as a slower CPU would still have needed.
 //!
-//! Sleeping leaves the cores to the other nodes of a localnet. The sleep follows the thread's CPU time, because time that
-//! it spent waiting for a core would be multiplied too.
+//! Sleeping leaves the cores to the other nodes of a localnet. The sleep is based on the thread's CPU time, because
+//! elapsed time includes waiting for a core, which must not be multiplied.
 
 use rayon::{ThreadPool, ThreadPoolBuilder};
 use std::{
@@ -12,7 +12,7 @@ use sundog_net::faults::Faults;
 use sundog_platform::kernel::thread::cpu_time;
 
 /// A sleeping thread notices this soon that the fault has ended.
-const NAP_MAX: Duration = Duration::from_millis(20);
+const SLEEP_MAX: Duration = Duration::from_millis(20);
 
 /// Slows one thread.
 pub(crate) struct Throttle {
@@ -38,8 +38,8 @@ impl Throttle {
         run_slowly(&self.faults, work)
     }
 
-    /// Runs work that may divide itself among rayon's threads. It gets only one, whose CPU time then covers all of it.
-    pub(crate) fn run_undivided<T: Send>(&self, work: impl FnOnce() -> T + Send) -> T {
+    /// Runs work that may use rayon on a pool of one thread, so that this one thread's CPU time covers all of it.
+    pub(crate) fn run_single_threaded<T: Send>(&self, work: impl FnOnce() -> T + Send) -> T {
         let build = || {
             ThreadPoolBuilder::new()
                 .num_threads(1)
@@ -66,17 +66,23 @@ fn run_slowly<T>(faults: &Faults, work: impl FnOnce() -> T) -> T {
 
     let before = cpu_time();
     let result = work();
-    let (used, finished) = (cpu_time().saturating_sub(before), Instant::now());
-    while let Some(nap) = next_nap(used, factor(faults), finished.elapsed()) {
-        std::thread::sleep(nap);
+    let used = cpu_time().saturating_sub(before);
+
+    let finished = Instant::now();
+    while let Some(sleep) = next_sleep(used, factor(faults), finished.elapsed()) {
+        std::thread::sleep(sleep);
     }
     result
 }
 
 /// How long to sleep next for work that `used` this much CPU time. `None` once it has taken long enough.
-fn next_nap(used: Duration, factor: Option<u32>, slept: Duration) -> Option<Duration> {
-    let left = used.saturating_mul(factor?.saturating_sub(1)).saturating_sub(slept);
-    (!left.is_zero()).then_some(left.min(NAP_MAX))
+fn next_sleep(used: Duration, factor: Option<u32>, slept: Duration) -> Option<Duration> {
+    let extra = used.saturating_mul(factor?.saturating_sub(1));
+    let left = extra.saturating_sub(slept);
+    if left.is_zero() {
+        return None;
+    }
+    Some(left.min(SLEEP_MAX))
 }
 
 #[cfg(test)]
@@ -88,13 +94,16 @@ mod tests {
         let used = Duration::from_millis(3);
         let total = |factor_after: &dyn Fn(Duration) -> Option<u32>| {
             let mut slept = Duration::ZERO;
-            while let Some(nap) = next_nap(used, factor_after(slept), slept) {
-                slept += nap;
+            while let Some(sleep) = next_sleep(used, factor_after(slept), slept) {
+                slept += sleep;
             }
             used + slept
         };
         assert_eq!(total(&|_| Some(200)), used * 200);
         assert_eq!(total(&|_| None), used);
-        assert_eq!(total(&|slept| slept.is_zero().then_some(200)), used + NAP_MAX);
+        assert_eq!(
+            total(&|slept| if slept.is_zero() { Some(200) } else { None }),
+            used + SLEEP_MAX
+        );
     }
 }

@@ -1,7 +1,7 @@
 //! The threads that do the node's heavy work.
 
 use super::throttle::Throttle;
-use crate::run::process::watch::Watch;
+use crate::run::process::watch::ThreadGuard;
 use std::{
     collections::VecDeque,
     sync::{
@@ -14,18 +14,16 @@ use sundog_handles::shell::Shell;
 use sundog_node::{Input, Job};
 use sundog_types::lock;
 
-/// How many batches of each kind may wait for a thread. The node keeps at most a tenth of this under way, so that it
-/// never waits here while its answers wait for it.
+/// How many batches of each priority may wait for a thread. The node keeps at most a tenth of this in flight, so it
+/// never blocks on this queue while the workers block on its input queue.
 const WAITING_MAX: usize = 65_536;
-/// One batch in this many is taken from those that can wait, even if there are urgent ones: votes also come by gossip.
-const DEFERRED_EVERY: u64 = 4;
+/// One batch in this many is a background batch even if urgent ones wait, because votes also arrive through gossip.
+const BACKGROUND_EVERY: u64 = 4;
 
-/// Hands jobs to the threads: first blocks and votes, then work that strangers can cause. Each kind is done in order of
-/// arrival.
+/// The worker pool. Blocks and votes go before work that unverified peers can cause. Each priority is a FIFO queue.
 ///
-/// Threads that wait for a job sleep at once. (Those of a pool for divided work first spin for a while, which suits
-/// work that comes in thousands of small pieces, but took a tenth of all the processor time of a localnet.) Work that a
-/// job divides itself goes to rayon's pool, which sleeps until then.
+/// Idle workers sleep at once. Rayon's threads spin first, which suits thousands of small tasks, but would cost a tenth
+/// of a localnet's CPU time here. So only the parallel parts within a job run on rayon's pool.
 pub(crate) struct Workers {
     queue: Arc<Queue>,
 }
@@ -33,8 +31,8 @@ pub(crate) struct Workers {
 #[derive(Default)]
 struct Queue {
     batches: Mutex<Batches>,
-    arrived: Condvar,
-    room: Condvar,
+    not_empty: Condvar,
+    not_full: Condvar,
     /// Batches that are waiting or running.
     unfinished: AtomicUsize,
     values: Arc<ValueCache>,
@@ -44,31 +42,32 @@ struct Queue {
 #[derive(Default)]
 struct Batches {
     urgent: VecDeque<Vec<Job>>,
-    deferred: VecDeque<Vec<Job>>,
-    taken: u64,
+    background: VecDeque<Vec<Job>>,
+    /// How often a worker has asked for a batch.
+    polls: u64,
     /// Whether no more batches will come.
     closed: bool,
 }
 
 impl Batches {
     fn next(&mut self) -> Option<Vec<Job>> {
-        self.taken += 1;
-        let (first, second) = match self.taken.is_multiple_of(DEFERRED_EVERY) {
-            true => (&mut self.deferred, &mut self.urgent),
-            false => (&mut self.urgent, &mut self.deferred),
-        };
-        first.pop_front().or_else(|| second.pop_front())
+        self.polls += 1;
+        if self.polls.is_multiple_of(BACKGROUND_EVERY) {
+            self.background.pop_front().or_else(|| self.urgent.pop_front())
+        } else {
+            self.urgent.pop_front().or_else(|| self.background.pop_front())
+        }
     }
 }
 
 impl Queue {
-    /// Queues a batch; waits for room.
+    /// Queues a batch. Blocks while the queue for its priority is full.
     fn push(&self, batch: Vec<Job>) {
         let can_wait = batch.iter().all(Job::can_wait);
         let mut batches = lock(&self.batches);
         loop {
             let queue = if can_wait {
-                &mut batches.deferred
+                &mut batches.background
             } else {
                 &mut batches.urgent
             };
@@ -76,28 +75,28 @@ impl Queue {
                 queue.push_back(batch);
                 break;
             }
-            batches = self.room.wait(batches).unwrap_or_else(PoisonError::into_inner);
+            batches = self.not_full.wait(batches).unwrap_or_else(PoisonError::into_inner);
         }
         drop(batches);
-        self.arrived.notify_one();
+        self.not_empty.notify_one();
     }
 
-    /// The next batch; `None` once none is left and no more will come.
+    /// Blocks until there is a batch. Returns `None` once the queue is closed and empty.
     fn take(&self) -> Option<Vec<Job>> {
         let mut batches = lock(&self.batches);
         loop {
-            let full = batches.urgent.len().max(batches.deferred.len()) >= WAITING_MAX;
+            let was_full = batches.urgent.len().max(batches.background.len()) >= WAITING_MAX;
             if let Some(batch) = batches.next() {
                 drop(batches);
-                if full {
-                    self.room.notify_all();
+                if was_full {
+                    self.not_full.notify_all();
                 }
                 return Some(batch);
             }
             if batches.closed {
                 return None;
             }
-            batches = self.arrived.wait(batches).unwrap_or_else(PoisonError::into_inner);
+            batches = self.not_empty.wait(batches).unwrap_or_else(PoisonError::into_inner);
         }
     }
 }
@@ -109,7 +108,8 @@ pub(crate) fn start_shared_pool(threads: usize) -> std::io::Result<usize> {
         0 => std::thread::available_parallelism()?.get(),
         threads => threads,
     };
-    // Fails if there is a pool already, which then serves as well.
+
+    // This fails if the pool already exists, in which case we use that one.
     let _ = rayon::ThreadPoolBuilder::new()
         .num_threads(threads)
         .thread_name(|number| format!("shares-{number}"))
@@ -118,39 +118,41 @@ pub(crate) fn start_shared_pool(threads: usize) -> std::io::Result<usize> {
 }
 
 impl Workers {
-    /// Starts `threads` of them, or as many as there are processors if that is 0. They end when this is dropped.
-    pub(crate) fn start(threads: usize, shell: &Shell, watch: impl Fn() -> Watch) -> std::io::Result<Self> {
+    /// Starts `threads` workers, or one per core if that is 0. They end when this is dropped.
+    pub(crate) fn start(threads: usize, shell: &Shell, new_guard: impl Fn() -> ThreadGuard) -> std::io::Result<Self> {
         let threads = start_shared_pool(threads)?;
         let queue = Arc::<Queue>::default();
         for number in 0..threads {
-            let (queue, lanes, watch) = (Arc::clone(&queue), shell.lanes.clone(), watch());
-            let (verifier, throttle) = (Arc::clone(&shell.verifier), Throttle::new(shell.faults.clone()));
-            std::thread::Builder::new()
-                .name(format!("work-{number}"))
-                .spawn(move || {
-                    let _watch = watch;
-                    while let Some(jobs) = queue.take() {
-                        let answer = |done| lanes.answer(Input::Done(done));
-                        let mut results = Job::run_all(jobs, &verifier, &queue.values);
-                        let is_heard = if throttle.is_on() {
-                            throttle
-                                .run_undivided(|| Vec::from_iter(results))
-                                .into_iter()
-                                .all(answer)
-                        } else {
-                            results.all(answer)
-                        };
-                        if !is_heard {
-                            return;
-                        }
-                        queue.unfinished.fetch_sub(1, Ordering::Release);
+            let queue = Arc::clone(&queue);
+            let lanes = shell.lanes.clone();
+            let guard = new_guard();
+            let verifier = Arc::clone(&shell.verifier);
+            let throttle = Throttle::new(shell.faults.clone());
+
+            let thread = std::thread::Builder::new().name(format!("work-{number}"));
+            thread.spawn(move || {
+                let _guard = guard;
+                while let Some(jobs) = queue.take() {
+                    let deliver = |done| lanes.answer(Input::Done(done));
+                    let mut results = Job::run_all(jobs, &verifier, &queue.values);
+                    let node_is_running = if throttle.is_on() {
+                        // The jobs run as the iterator advances. No result may reach the node before the delay is over.
+                        let results: Vec<_> = throttle.run_single_threaded(|| results.collect());
+                        results.into_iter().all(deliver)
+                    } else {
+                        results.all(deliver)
+                    };
+                    if !node_is_running {
+                        return;
                     }
-                })?;
+                    queue.unfinished.fetch_sub(1, Ordering::Release);
+                }
+            })?;
         }
         Ok(Self { queue })
     }
 
-    /// Runs jobs one after the other. Their answers come through the consensus lane.
+    /// Queues a batch of jobs for one worker. Their results reach the node through its consensus queue.
     pub(crate) fn run(&self, jobs: Vec<Job>) {
         self.queue.unfinished.fetch_add(1, Ordering::Relaxed);
         // If the threads are gone, they have ended the process.
@@ -162,7 +164,7 @@ impl Workers {
         Arc::clone(&self.queue.values)
     }
 
-    /// Whether every job has been answered.
+    /// Whether the result of every job has been delivered.
     pub(crate) fn is_idle(&self) -> bool {
         self.queue.unfinished.load(Ordering::Acquire) == 0
     }
@@ -171,7 +173,7 @@ impl Workers {
 impl Drop for Workers {
     fn drop(&mut self) {
         lock(&self.queue.batches).closed = true;
-        self.queue.arrived.notify_all();
+        self.queue.not_empty.notify_all();
     }
 }
 
@@ -192,26 +194,36 @@ mod tests {
     }
 
     #[test]
-    fn blocks_go_before_what_strangers_send_and_do_not_starve_it() {
+    fn urgent_batches_go_first_without_starving_background_batches() {
         let queue = Queue::default();
-        (0..1_000).for_each(|_| queue.push(gossip()));
-        (0..6).for_each(|id| queue.push(shreds(id)));
+        for _ in 0..1_000 {
+            queue.push(gossip());
+        }
+        for id in 0..6 {
+            queue.push(shreds(id));
+        }
+
         let taken: Vec<&str> = (0..9)
             .filter_map(|_| queue.take())
             .map(|batch| batch[0].name())
             .collect();
-        let (block, other) = ("verify_shreds", "check_gossip");
+        let block = "verify_shreds";
+        let other = "check_gossip";
         assert_eq!(taken, [block, block, block, other, block, block, block, other, other]);
     }
 
     #[test]
-    fn a_full_queue_makes_whoever_hands_in_wait_and_a_closed_one_is_emptied() {
+    fn a_full_queue_blocks_the_producer_and_a_closed_queue_is_drained() {
         let queue = Arc::new(Queue::default());
-        (0..WAITING_MAX).for_each(|_| queue.push(gossip()));
-        let waits = Arc::clone(&queue);
-        let waiting = std::thread::spawn(move || waits.push(gossip()));
+        for _ in 0..WAITING_MAX {
+            queue.push(gossip());
+        }
+
+        let shared = Arc::clone(&queue);
+        let producer = std::thread::spawn(move || shared.push(gossip()));
         assert!(queue.take().is_some());
-        waiting.join().expect("there is room now");
+        producer.join().expect("there is room now");
+
         lock(&queue.batches).closed = true;
         assert_eq!(std::iter::from_fn(|| queue.take()).count(), WAITING_MAX);
     }

@@ -11,6 +11,7 @@
 
 pub(crate) mod alpenglow;
 pub(crate) mod chain_view;
+pub(crate) mod cluster_progress;
 pub(crate) mod cluster_votes;
 mod eligibility;
 pub(crate) mod late_leaders;

@@ -2,8 +2,12 @@
 
 use super::Node;
 use crate::{
-    cluster_slot::{ClusterSlot, reached_by_others},
-    consensus::{obstacle::Obstacle, report::VoteView},
+    cluster_slot::ClusterSlot,
+    consensus::{
+        cluster_progress::{estimate_cluster_slot, reached_by_others},
+        obstacle::Obstacle,
+        report::VoteView,
+    },
     ports::Effect,
     readiness::{HEARD_WITHIN, Observation, Reach},
     view::{BlockTimes, View},
@@ -61,7 +65,7 @@ impl Node {
     }
 
     fn cluster_slot(&self) -> ClusterSlot {
-        ClusterSlot::estimate(self.consensus.votes(), self.publisher.others_reached, chain_view!(self))
+        estimate_cluster_slot(self.consensus.votes(), self.publisher.others_reached, chain_view!(self))
     }
 
     fn highest_seen(&self) -> Slot {

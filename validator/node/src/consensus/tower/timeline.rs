@@ -19,8 +19,7 @@ use super::entries::{Entries, MISSING_SLOTS_MAX, Request};
 use super::leader_rules::{ROTATION_SLOTS, grace_halves};
 use super::pace::Pace;
 use crate::{
-    cluster_slot::reached_by_others,
-    consensus::{chain_view::ChainView, cluster_votes::ClusterVotes, ports::Out},
+    consensus::{chain_view::ChainView, cluster_progress::reached_by_others, cluster_votes::ClusterVotes, ports::Out},
     ports::Effect,
     producer::ports::{Input as Produce, Tick},
     replay::progress::Frozen,

@@ -55,7 +55,6 @@ impl Export {
     /// # Errors
     /// If the node or the destination cannot be reached at the start, or going on would leave a gap or repeat a
     /// slot. Also if it is stopped before the last slot, or while it cannot continue the destination.
-    #[must_use]
     pub fn run<'a>(&'a self, stop: LocalBoxFuture<'a, ()>) -> LocalBoxFuture<'a, Result<Exported, ExportError>> {
         Box::pin(async {
             let stop = stop.shared();

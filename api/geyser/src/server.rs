@@ -40,7 +40,6 @@ pub struct Server {
 
 impl Server {
     /// The server of a node that behaves like this version of Solana.
-    #[must_use]
     pub fn start(
         journal: watch::Receiver<Journal>,
         source: Arc<dyn Source>,
@@ -64,13 +63,11 @@ impl Server {
     }
 
     /// Serves a connection until it ends, within a memory budget of this server's own.
-    #[must_use]
     pub fn serve(&self, connection: Box<dyn Connection>) -> BoxFuture<'static, ()> {
         self.serve_peer(connection, Arc::new(Unscheduled(Purse::new(&self.budget))))
     }
 
     /// Serves a connection within the limits of `peer`, until it ends or is evicted.
-    #[must_use]
     pub fn serve_peer(&self, connection: Box<dyn Connection>, peer: Arc<dyn Peer>) -> BoxFuture<'static, ()> {
         Box::pin(connection::serve(self.routes.clone(), connection, peer))
     }

@@ -114,7 +114,7 @@ impl Timeline {
             return;
         };
         let length = usize::try_from(u64::from_le_bytes(*length)).unwrap_or(usize::MAX);
-        for entry in entries.chunks_exact_mut(ENTRY_BYTES).take(length) {
+        for entry in entries.as_chunks_mut::<ENTRY_BYTES>().0.iter_mut().take(length) {
             let number = entry.first_chunk_mut().expect("an entry starts with its slot");
             *number = self
                 .ledger_slot_from(Slot::new(u64::from_le_bytes(*number)))

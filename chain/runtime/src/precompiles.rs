@@ -58,7 +58,7 @@ fn places<'a>(data: &'a [u8], instructions: &'a [&'a [u8]]) -> Result<impl Itera
     let entries = data
         .get(START..START + count * OFFSETS)
         .ok_or(Fault::InvalidInstructionDataSize)?;
-    Ok(entries.chunks_exact(OFFSETS).map(move |entry| {
+    Ok(entries.as_chunks::<OFFSETS>().0.iter().map(move |entry| {
         let fields = std::array::from_fn(|index| u16::from_le_bytes([entry[2 * index], entry[2 * index + 1]]));
         Place {
             fields,
@@ -117,7 +117,7 @@ pub(crate) fn secp256k1(data: &[u8], instructions: &[&[u8]]) -> Result<(), Fault
     let entries = data
         .get(1..1 + count * SECP256K1_OFFSETS)
         .ok_or(Fault::InvalidInstructionDataSize)?;
-    for entry in entries.chunks_exact(SECP256K1_OFFSETS) {
+    for entry in entries.as_chunks::<SECP256K1_OFFSETS>().0 {
         let field = |at: usize| usize::from(u16::from_le_bytes([entry[at], entry[at + 1]]));
         let from = |at: usize| instructions.get(usize::from(entry[at]));
         let slice = |start: usize, length: usize, at: usize| {

@@ -82,8 +82,8 @@ fn nodes_find_each_other_whatever_order_they_start_in() {
     for first in 0..4 {
         let mut world = World::new(1, 0);
         (0..4).for_each(|number| world.start(config(number)));
-        for number in 0..4 {
-            world.nodes[number].alive = number == first;
+        for (number, node) in world.nodes.iter_mut().enumerate() {
+            node.alive = number == first;
         }
         // The others start ten seconds apart, the entrypoint last unless it is the first.
         for number in (0..4).rev().filter(|number| *number != first) {

@@ -44,11 +44,11 @@ fn blocks_continue_unfinalized_in_bounded_memory_without_a_third_of_the_stake() 
         made >= 100,
         "{made} blocks in 300 slots, a third of which have no leader"
     );
-    for host in 0..3 {
-        let forks = world.hosts[host].node.as_ref().expect("it runs").slots();
+    for (number, host) in world.hosts[..3].iter().enumerate() {
+        let forks = host.node.as_ref().expect("it runs").slots();
         assert!(
             forks.iter().count() <= 400,
-            "node {host} keeps a block per slot at most"
+            "node {number} keeps a block per slot at most"
         );
     }
     world.start(3);

@@ -176,16 +176,16 @@ fn a_validator_stops_when_a_newer_instance_has_its_identity() {
 fn every_node_publishes_its_start_time_and_its_slots() {
     let mut world = three(75);
     run_to_root(&mut world, 12);
-    for host in 0..3 {
-        let view = world.hosts[host].observed.view.as_ref().expect("a view");
+    for (number, host) in world.hosts[..3].iter().enumerate() {
+        let view = host.observed.view.as_ref().expect("a view");
         assert_eq!(view.peers.len(), 3);
         assert!(
             view.peers.iter().all(|peer| peer.outset_us > 0),
-            "node {host} knows since when they run"
+            "node {number} knows since when they run"
         );
         assert!(
             view.gossip.slots_reported > 0,
-            "node {host} heard which slots others have"
+            "node {number} heard which slots others have"
         );
     }
 }

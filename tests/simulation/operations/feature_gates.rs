@@ -123,7 +123,7 @@ fn the_chain_outlives_a_gate_that_raises_the_rent() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/full slow` runs it"]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn the_chain_outlives_each_gate_that_it_lacks() {
     for name in stress::requestable_gates() {
         outlive(name);

@@ -46,9 +46,8 @@ pub(crate) fn compare(
         .collect_set()
     {
         let change = match *address {
-            sysvar::clock::ID => {
-                Some(format!("{} -> {}", clock(other), clock(own))).filter(|_| clock(other) != clock(own))
-            }
+            sysvar::clock::ID if clock(other) == clock(own) => None,
+            sysvar::clock::ID => Some(format!("{} -> {}", clock(other), clock(own))),
             _ => Changes::between(account(other, address), account(own, address), idls).text(),
         };
         if let Some(change) = change {

@@ -165,11 +165,12 @@ fn shorter(best: &Scenario, slot: u64) -> Vec<Scenario> {
     });
     let last = best.steps.last().and_then(|step| step.at).map_or(0, |at| at.0);
     let earlier_end = best.with(|new| new.slots = new.slots.map(|slots| slots.min((slots + last).div_ceil(2))));
-    sooner
-        .into_iter()
-        .chain(halved)
-        .chain(Some(earlier_end).filter(|_| best.slots < Some(slot as u32)))
-        .collect()
+
+    let mut candidates: Vec<_> = sooner.into_iter().chain(halved).collect();
+    if best.slots < Some(slot as u32) {
+        candidates.push(earlier_end);
+    }
+    candidates
 }
 
 #[cfg(test)]

@@ -86,7 +86,10 @@ impl<T> Tree<T> {
 
     /// A block and its ancestors, newest first.
     pub(crate) fn line(&self, block: BlockId) -> impl Iterator<Item = BlockId> + '_ {
-        iter::successors(Some(block), |block| Some(self[*block].parent).filter(|_| *block != 0))
+        iter::successors(
+            Some(block),
+            |block| if *block == 0 { None } else { Some(self[*block].parent) },
+        )
     }
 
     /// The newest block with a slot of at most `slot`, among the block and its ancestors.

@@ -34,8 +34,8 @@ fn a_dead_half_stops_finality_and_its_return_brings_it_back() {
     cluster.run(100);
     assert_eq!((cluster.root(1), cluster.root(2)), (0, 0));
     assert!(cluster.nodes[1].confirmed.is_empty());
-    for node in 1..3 {
-        let votes = cluster.nodes[node].votes.iter().flat_map(|vote| &vote.slots);
+    for node in &cluster.nodes[1..3] {
+        let votes = node.votes.iter().flat_map(|vote| &vote.slots);
         let deepest = votes.map(|&(_, confirmations)| confirmations).max();
         assert_eq!(deepest, Some(8), "a minority does not bind itself for long");
     }

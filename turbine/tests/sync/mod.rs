@@ -245,9 +245,9 @@ fn who_serves_a_block_that_execution_refuses_is_dropped() {
 #[test]
 fn servers_whose_roots_move_are_followed() {
     let mut world = world(7, &[Lie::None; 3]);
-    for place in 1..4 {
+    for node in &mut world.nodes[1..4] {
         let (slot, block) = main_chain().0.range(..=Slot::new(300)).next_back().unwrap();
-        let chain = &mut world.nodes[place].chain;
+        let chain = &mut node.chain;
         (chain.root, chain.root_id) = (*slot, Some(block.id));
     }
     world.introduce();

@@ -111,7 +111,11 @@ pub(super) fn get_transaction(chain: &dyn Chain, mut params: Params, text: &mut 
         slot: found.slot.get(),
         transaction: encode_transaction(chain, &found.record, &shape)?,
         block_time: history.block_time(found.slot),
-        transaction_index: Some(found.index).filter(|_| !chain.node().follows_3_1()),
+        transaction_index: if chain.node().follows_3_1() {
+            None
+        } else {
+            Some(found.index)
+        },
     })
 }
 
@@ -164,7 +168,7 @@ pub(super) fn get_signatures_for_address(
             memo: line.memo,
             block_time: line.block_time,
             confirmation_status: history.commitment(line.slot).map(Into::into),
-            transaction_index: Some(line.index).filter(|_| !is_3_1),
+            transaction_index: if is_3_1 { None } else { Some(line.index) },
         })
     })
 }

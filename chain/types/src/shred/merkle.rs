@@ -109,7 +109,7 @@ pub(crate) fn roots_of(shreds: &[View<'_>]) -> Vec<Option<Hash>> {
 /// The root that a proof leads to from the leaf at `place`. `None` if the proof is empty.
 pub(crate) fn climb(leaf: &[u8], place: usize, proof: &[u8]) -> Option<Hash> {
     let mut root: Option<Hash> = None;
-    for (level, sibling) in proof.chunks_exact(PROOF_ENTRY_SIZE).enumerate() {
+    for (level, sibling) in proof.as_chunks::<PROOF_ENTRY_SIZE>().0.iter().enumerate() {
         let node = root.as_ref().map_or(leaf, Hash::as_ref);
         let pair = if (place >> level).is_multiple_of(2) {
             pair(node, sibling)
@@ -159,7 +159,7 @@ impl Tree {
     /// If `into` does not have the length of a proof in this tree.
     pub(crate) fn write_proof(&self, leaf: usize, into: &mut [u8]) {
         let (mut index, mut width, mut base) = (leaf, self.leaves, 0);
-        let mut entries = into.chunks_exact_mut(PROOF_ENTRY_SIZE);
+        let mut entries = into.as_chunks_mut::<PROOF_ENTRY_SIZE>().0.iter_mut();
         while width > 1 {
             let sibling = base + (index ^ 1).min(width - 1);
             let entry = entries.next().expect("a proof is as long as its tree is high");
@@ -178,7 +178,7 @@ mod tests {
 
     fn climb(tree: &Tree, leaf: usize, proof: &[u8]) -> Hash {
         let mut top = tree.nodes[leaf];
-        for (level, sibling) in proof.chunks_exact(PROOF_ENTRY_SIZE).enumerate() {
+        for (level, sibling) in proof.as_chunks::<PROOF_ENTRY_SIZE>().0.iter().enumerate() {
             let is_left = (leaf >> level).is_multiple_of(2);
             let pair = if is_left {
                 pair(top.as_ref(), sibling)

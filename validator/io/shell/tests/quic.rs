@@ -389,7 +389,7 @@ async fn a_restarted_peer_resets_its_former_connections_and_gets_shreds_again() 
     let sending = tokio::spawn({
         let dialer = Arc::clone(&sender.dialer);
         async move {
-            for number in 2.. {
+            for number in 2..=usize::MAX {
                 dialer.send(address, Some(b.pubkey()), shred(number));
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }

@@ -36,7 +36,8 @@ pub(super) fn pay(state: &mut BankState, kind: RewardKind, due: Due, mut account
     if lamports > 0 || kind == RewardKind::Voting {
         let lamports = i64::try_from(lamports).unwrap_or(i64::MAX);
         // One collector may serve vote accounts with different rates, so Agave reports none.
-        let commission = Some(commission).filter(|_| !state.features.has(&gates::custom_commission_collector::ID));
+        let has_collectors = state.features.has(&gates::custom_commission_collector::ID);
+        let commission = if has_collectors { None } else { Some(commission) };
         state.paid.push(Reward {
             pubkey: key,
             lamports,

@@ -183,8 +183,8 @@ fn check(store: &Arc<dyn Store>, report: &mut Report) -> anyhow::Result<()> {
         spinner.step(format!("verifying slot {}, down to slot {lowest}", expected.slot));
         let (parent, transactions) = expected.check(&ledger, &verifier, authority).map_err(|error| {
             // Rows cannot be removed from a file that cannot be read.
-            report.damaged_slot =
-                Some(expected.slot).filter(|_| !matches!(error.downcast_ref(), Some(LedgerError::Store(_))));
+            let is_unreadable = matches!(error.downcast_ref(), Some(LedgerError::Store(_)));
+            report.damaged_slot = if is_unreadable { None } else { Some(expected.slot) };
             report.damaged_root = report.damaged_slot;
             error.context(format!("slot {}", expected.slot))
         })?;

@@ -285,7 +285,11 @@ impl NodeStatus {
             false => NodeHealth::Down,
             true => NodeHealth::ask(&client),
         };
-        let client = Some(&client).filter(|_| !paused && health != NodeHealth::Down);
+        let client = if paused || health == NodeHealth::Down {
+            None
+        } else {
+            Some(&client)
+        };
         let numbering = client.and_then(|client| client.numbering().ok());
         let slot = |commitment| Some(numbering.as_ref()?.rpc_slot(client?.ledger_slot(commitment).ok()?));
 

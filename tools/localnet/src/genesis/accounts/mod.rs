@@ -177,7 +177,7 @@ impl AccountArgs {
         }
         // Only for a new genesis: an existing localnet resumes whatever its programs are.
         let (rules, deactivated) = features.for_genesis(Duration::MAX, &brought);
-        for arguments in self.programs.chunks_exact(2).chain(self.upgradeable.chunks_exact(3)) {
+        for arguments in self.program_arguments() {
             program::check_loads(&arguments[1], &|gate| rules.activates(gate, &deactivated))?;
         }
         brought.first_slot = self.cloned.first_slot(forked_slot, progress)?.unwrap_or_default();
@@ -186,10 +186,15 @@ impl AccountArgs {
         Ok(brought)
     }
 
+    /// The values of each flag that loads a program: its address, its file and, if it is upgradeable, its authority.
+    fn program_arguments(&self) -> impl Iterator<Item = &[String]> {
+        self.programs.chunks(2).chain(self.upgradeable.chunks(3))
+    }
+
     /// The programs that the flags name.
     pub(crate) fn builds(&self) -> anyhow::Result<BTreeMap<Address, Build>> {
         let mut builds = BTreeMap::new();
-        for words in self.programs.chunks_exact(2).chain(self.upgradeable.chunks_exact(3)) {
+        for words in self.program_arguments() {
             let authority = program::upgrade_authority(words.get(2).map_or("none", String::as_str))?;
             builds.insert(
                 address(&words[0])?,

@@ -26,7 +26,9 @@ impl Checker {
         let (mut at, mut off_line) = (block, None);
         for &(slot, count) in vote.slots.iter().rev() {
             at = self.tree.not_above(at, Slot::new(slot));
-            off_line = Some((slot, count)).filter(|_| self.slot(at).get() != slot).or(off_line);
+            if self.slot(at).get() != slot {
+                off_line = Some((slot, count));
+            }
         }
         if let Some((slot, count)) = off_line {
             let until = Slot::new(last_locked_out(slot, count));

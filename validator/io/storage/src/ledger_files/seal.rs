@@ -72,7 +72,7 @@ impl Row {
             0 => None,
             _ if rest.len() == 8 * SPACES => {
                 let mut all = Numbers::default();
-                for (space, bytes) in all.iter_mut().zip(rest.chunks_exact(8)) {
+                for (space, bytes) in all.iter_mut().zip(rest.as_chunks::<8>().0) {
                     *space = number(bytes)?;
                 }
                 Some(all)

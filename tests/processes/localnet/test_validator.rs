@@ -151,7 +151,7 @@ fn a_proxy_gets_the_requests_for_a_remote_source_and_none_for_the_localnet() -> 
         String::from_utf8_lossy(&refused.stderr).contains("the proxy in ALL_PROXY"),
         "{refused:?}"
     );
-    assert!(requests.try_recv()?.starts_with("CONNECT source.invalid:80"));
+    assert!(requests.try_recv()?.starts_with("POST http://source.invalid/"));
     Ok(())
 }
 

@@ -36,6 +36,7 @@ const PARAMETER_CODES: [i64; 2] = [-32_602, -32_615];
 /// program that it does not index.
 const METHOD_CODES: [i64; 3] = [-32_600, METHOD_NOT_FOUND, -32_010];
 const METHOD_NOT_FOUND: i64 = -32_601;
+const CHECK_PROXY: &str = "; check --url and the proxy in ALL_PROXY, HTTPS_PROXY or HTTP_PROXY";
 /// How providers refuse to scan a large program, in lowercase. They document no code for it.
 const LARGE_SCAN_PHRASES: [&str; 2] = ["too many accounts requested", "getprogramaccountsv2"];
 /// How Agave rejects a token scan for a mint or program that it does not have, in lowercase.
@@ -319,11 +320,14 @@ impl<'a> Remote<'a> {
         let is_transient = code.is_some_and(|code| TRANSIENT_CODES.contains(&code));
         let is_large_scan = message.is_some_and(|message| mentions(message, &LARGE_SCAN_PHRASES));
         let knows_method = code.is_some_and(|code| code != METHOD_NOT_FOUND);
+        // A proxy forwards plain HTTP, so a response that is not JSON-RPC may be its own.
+        let may_be_from_proxy = code.is_none() && self.agent.config().proxy().is_some();
         let (recovery, remedy) = match status.as_u16() {
             _ if is_large_scan => (Recovery::Nothing, "; use another --url"),
             429 | 500..=599 => (Recovery::Retry(delay), ""),
             200 if is_transient => (Recovery::Retry(delay), ""),
             413 => (Recovery::SmallerBatch, "; use another --url"),
+            400..=499 if may_be_from_proxy => (Recovery::Nothing, CHECK_PROXY),
             401 | 403 => (Recovery::Nothing, "; check the API key or password in --url"),
             300..=399 => (Recovery::Nothing, "; use the URL that it redirects to"),
             _ if knows_method => (Recovery::Nothing, "; check the provider's limits, or use another --url"),
@@ -356,10 +360,7 @@ impl<'a> Remote<'a> {
             ureq::Error::BodyExceedsLimit(_) => (Recovery::SmallerBatch, "; use another --url"),
             ureq::Error::Io(error) if dropped.contains(&error.kind()) => (Recovery::Retry(None), ""),
             _ if cause.contains("certificate") => (Recovery::Nothing, "; set SSL_CERT_FILE to trust a private CA"),
-            _ if self.agent.config().proxy().is_some() => (
-                Recovery::Nothing,
-                "; check --url and the proxy in ALL_PROXY, HTTPS_PROXY or HTTP_PROXY",
-            ),
+            _ if self.agent.config().proxy().is_some() => (Recovery::Nothing, CHECK_PROXY),
             _ => (Recovery::Nothing, "; check --url and the network"),
         };
         let message = format!("the request to {} failed ({cause}){remedy}", self.endpoint);

@@ -75,9 +75,9 @@ impl DropReason {
     #[must_use]
     pub const fn words(self) -> &'static str {
         match self {
-            Self::TooLarge => "it is larger than 1,232 bytes",
+            Self::TooLarge => "it is larger than 1,232 bytes, or 4,096 for version 1",
             Self::Malformed | Self::Unsanitary => "it is not a well-formed transaction",
-            Self::Version => "its version is neither legacy nor 0",
+            Self::Version => "its version is not supported",
             Self::SignatureCount => "it has the wrong number of signatures",
             Self::NoInstructions => "it has no instructions",
             Self::TooManyInstructions => "it has too many instructions",

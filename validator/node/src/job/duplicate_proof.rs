@@ -8,8 +8,7 @@ use sundog_types::{
     shred::{Parsed, Shred, signature_holds},
 };
 
-/// Two shreds that, as a node claims in gossip, prove that a leader equivocated in a slot. Nothing of that is
-/// checked yet.
+/// An unverified claim from gossip: two shreds that are meant to prove that a leader equivocated in a slot.
 pub struct ProofCheck {
     pub slot: Slot,
     /// The slot's leader.
@@ -26,10 +25,14 @@ impl ProofCheck {
     #[must_use]
     pub fn run(self) -> Option<Bytes> {
         let parse = |bytes: &[u8]| Shred::raw(Bytes::copy_from_slice(bytes)).parse().ok();
-        let (first, second) = (parse(&self.shreds.first)?, parse(&self.shreds.second)?);
-        let signed = |shred: &Shred<Parsed>| shred.clone().verify(&self.leader, signature_holds).is_ok();
-        let proves = first.slot() == self.slot
-            && duplicate_proof::conflicts(&first, &second, self.shred_version, signed).is_ok();
-        proves.then(|| duplicate_proof::encode(&self.shreds.first, &self.shreds.second))
+        let first = parse(&self.shreds.first)?;
+        let second = parse(&self.shreds.second)?;
+        if first.slot() != self.slot {
+            return None;
+        }
+
+        let is_signed = |shred: &Shred<Parsed>| shred.clone().verify(&self.leader, signature_holds).is_ok();
+        duplicate_proof::conflicts(&first, &second, self.shred_version, is_signed).ok()?;
+        Some(duplicate_proof::encode(&self.shreds.first, &self.shreds.second))
     }
 }

@@ -5,7 +5,7 @@ use sundog_types::sign::{Check, Verifier};
 
 /// For each vote, whether all of its signatures are valid.
 pub(super) fn are_signed(votes: &[Box<VersionedTransaction>], verifier: &Verifier) -> Vec<bool> {
-    let messages = Vec::from_iter(votes.iter().map(|vote| vote.message.serialize()));
+    let messages: Vec<_> = votes.iter().map(|vote| vote.message.serialize()).collect();
     let mut checks = Vec::with_capacity(2 * votes.len());
     for (vote, message) in votes.iter().zip(&messages) {
         let signed = vote.signatures.iter().zip(vote.message.static_account_keys());
@@ -17,12 +17,13 @@ pub(super) fn are_signed(votes: &[Box<VersionedTransaction>], verifier: &Verifie
     }
 
     let verdicts = verifier.holds_all(&checks);
-    let mut rest = verdicts.as_slice();
+    let mut remaining = verdicts.as_slice();
     let mut are_signed = Vec::with_capacity(votes.len());
     for vote in votes {
+        // The `zip` above made a check only for each signature that has a key.
         let count = vote.signatures.len().min(vote.message.static_account_keys().len());
-        let own = rest.split_off(..count).expect("every signature has a verdict");
-        are_signed.push(!own.contains(&false));
+        let vote_verdicts = remaining.split_off(..count).expect("every signature has a verdict");
+        are_signed.push(!vote_verdicts.contains(&false));
     }
     are_signed
 }
@@ -37,17 +38,15 @@ mod tests {
     };
 
     #[test]
-    fn a_forged_signature_spoils_only_its_own_vote() {
+    fn a_forged_signature_invalidates_only_its_own_vote() {
         let [identity, voter] = [1, 2].map(|byte| Keypair::new_from_array([byte; 32]));
         let vote = |slot, voter| {
-            let (vote_account, hash, block_id) = Default::default();
-            let slots = vec![(slot, 1)];
             let vote = VoteOnWire {
-                vote_account,
-                slots,
+                vote_account: Default::default(),
+                slots: vec![(slot, 1)],
                 root: None,
-                hash,
-                block_id,
+                hash: Hash::default(),
+                block_id: Hash::default(),
                 timestamp: None,
                 switch: false,
             };

@@ -7,38 +7,40 @@ use sundog_types::{
     shred::{Parsed, Shred},
 };
 
-/// The lowest slot whose block the ledger has. One that began with a snapshot has none at first.
+/// The lowest slot whose block the ledger has. A ledger that began with a snapshot has no blocks at first, so the slot
+/// after its root stands in.
 pub(crate) fn lowest(ledger: &Ledger) -> Slot {
     let after_root = || ledger.root().ok().flatten().map_or(Slot::ZERO, Slot::next);
     ledger.lowest_slot().ok().flatten().unwrap_or_else(after_root)
 }
 
-/// Reads what a peer asked for. Whatever cannot be read counts as missing. `unwritten`: rooted slots that are not
-/// marked so in the ledger yet; the root that peers are told of is one of them.
+/// Reads the blocks that a peer requested. A block that cannot be read counts as missing.
+///
+/// `unwritten` holds the rooted slots that the ledger has not marked as rooted yet. They include the root that we
+/// announce to peers.
 pub(super) fn load(ledger: &Ledger, unwritten: &[Slot], load: Load) -> Loaded {
     let lowest = lowest(ledger);
     let stored = |slot, shreds| StoredBlock { slot, shreds };
     let (blocks, next) = match load.what {
         LoadWhat::Range { from, count, bytes_max } => match ledger.rooted_blocks(from, count, bytes_max, unwritten) {
-            Ok(range) => (
-                range.blocks.into_iter().map(|b| stored(b.slot, b.shreds)).collect(),
-                range.next,
-            ),
+            Ok(range) => {
+                let blocks = range.blocks.into_iter().map(|block| stored(block.slot, block.shreds));
+                (blocks.collect(), range.next)
+            }
             Err(error) => {
                 tracing::error!(%error, %from, "cannot read the blocks that a peer requested");
                 (Vec::new(), from)
             }
         },
         LoadWhat::Block { slot, block_id } => {
-            let shreds = if may_be_final(ledger, unwritten, slot) {
-                whole(ledger, slot, block_id)
+            let blocks = if may_be_final(ledger, unwritten, slot)
+                && let Some(shreds) = complete_block(ledger, slot, block_id)
+            {
+                vec![stored(slot, shreds)]
             } else {
-                None
+                Vec::new()
             };
-            (
-                shreds.map(|shreds| stored(slot, shreds)).into_iter().collect(),
-                slot.saturating_add(1),
-            )
+            (blocks, slot.saturating_add(1))
         }
     };
     Loaded {
@@ -49,29 +51,34 @@ pub(super) fn load(ledger: &Ledger, unwritten: &[Slot], load: Load) -> Loaded {
     }
 }
 
-/// Whether the block of a slot is on the rooted chain, or beyond it. A block that was abandoned below the root is on
-/// nobody's chain: a node that served it would vouch for a peer that serves blocks built on it.
+/// Whether the block of a slot is on the rooted chain, or beyond it. Serving a block that was abandoned
+/// below the root would vouch for a peer that serves blocks built on it.
 fn may_be_final(ledger: &Ledger, unwritten: &[Slot], slot: Slot) -> bool {
-    let root = unwritten
-        .last()
-        .copied()
-        .or_else(|| ledger.root().ok().flatten())
-        .unwrap_or_default();
+    let root = match unwritten.last() {
+        Some(root) => *root,
+        None => ledger.root().ok().flatten().unwrap_or_default(),
+    };
     slot > root || unwritten.contains(&slot) || ledger.is_rooted(slot).unwrap_or(false)
 }
 
-/// The data shreds of the block with this id, if all of them are here. Its last shred is read before the others: a peer
-/// that asks for blocks that are not here costs little.
-fn whole(ledger: &Ledger, slot: Slot, block_id: Hash) -> Option<Vec<bytes::Bytes>> {
+/// The data shreds of the block with this id, if the ledger has all of them.
+fn complete_block(ledger: &Ledger, slot: Slot, block_id: Hash) -> Option<Vec<bytes::Bytes>> {
+    // Check the last shred before reading the others, so that a request for an unknown block costs little.
     let last = last_shred(ledger, slot).ok()??;
     if last.merkle_root().ok()? != block_id {
         return None;
     }
+
     let shreds = ledger.data_shreds(slot).ok()?;
-    (shreds.len() as u64 == u64::from(last.index().get()) + 1).then_some(shreds)
+    let expected = u64::from(last.index().get()) + 1;
+    if shreds.len() as u64 == expected {
+        Some(shreds)
+    } else {
+        None
+    }
 }
 
-/// The last shred of a block, if it is here.
+/// The last shred of a block, if the ledger has it.
 pub(crate) fn last_shred(ledger: &Ledger, slot: Slot) -> Result<Option<Shred<Parsed>>, sundog_ledger::LedgerError> {
     let highest = ledger
         .highest_data_shred(slot)?
@@ -91,16 +98,18 @@ mod tests {
         store::{Batch, Store as _},
     };
 
-    /// Blocks in slots 5 to 8, of which 6 and 7 are rooted; the id of each.
+    /// A ledger with blocks in slots 5 to 8, of which 6 and 7 are rooted, and the id of each block.
     fn ledger() -> (Ledger, BTreeMap<u64, Hash>) {
         let store = Arc::new(MemoryStore::default());
         let leader = Identity::new(Keypair::new_from_array([1; 32]));
-        let (mut batch, mut ids) = (Batch::default(), BTreeMap::new());
+        let mut batch = Batch::default();
+        let mut ids = BTreeMap::new();
         for slot in 5..9 {
             let mut shredder = Shredder::new(Slot::new(slot), Slot::new(slot - 1), 7, Hash::default()).expect("near");
             let sets = shredder.shred(&[1], 0, true, &leader).expect("short");
-            sets.iter()
-                .for_each(|set| sundog_ledger::put_shreds(&mut batch, &set.data));
+            for set in &sets {
+                sundog_ledger::put_shreds(&mut batch, &set.data);
+            }
             ids.insert(slot, shredder.chained_root());
         }
         sundog_ledger::set_root(&mut batch, Slot::new(7), &[Slot::new(6)]);
@@ -108,7 +117,7 @@ mod tests {
         (Ledger::new(store), ids)
     }
 
-    fn loaded(ledger: &Ledger, slot: u64, block_id: Hash) -> usize {
+    fn served_count(ledger: &Ledger, slot: u64, block_id: Hash) -> usize {
         let what = LoadWhat::Block {
             slot: Slot::new(slot),
             block_id,
@@ -121,12 +130,12 @@ mod tests {
     fn a_rooted_block_is_served_before_its_root_is_written() {
         let (ledger, ids) = ledger();
         let unwritten = [Slot::new(8)];
-        let shown = |what| {
+        let served_slots = |what| {
             let Loaded { blocks, .. } = load(&ledger, &unwritten, Load { id: 1, what });
             blocks.iter().map(|block| block.slot.get()).collect::<Vec<_>>()
         };
         assert_eq!(
-            shown(LoadWhat::Range {
+            served_slots(LoadWhat::Range {
                 from: Slot::new(5),
                 count: 9,
                 bytes_max: usize::MAX
@@ -134,7 +143,7 @@ mod tests {
             [6, 7, 8]
         );
         assert_eq!(
-            shown(LoadWhat::Range {
+            served_slots(LoadWhat::Range {
                 from: Slot::new(5),
                 count: 3,
                 bytes_max: usize::MAX
@@ -142,14 +151,14 @@ mod tests {
             [6, 7]
         );
         assert_eq!(
-            shown(LoadWhat::Block {
+            served_slots(LoadWhat::Block {
                 slot: Slot::new(8),
                 block_id: ids[&8]
             }),
             [8]
         );
         assert_eq!(
-            shown(LoadWhat::Block {
+            served_slots(LoadWhat::Block {
                 slot: Slot::new(5),
                 block_id: ids[&5]
             }),
@@ -160,11 +169,11 @@ mod tests {
     }
 
     #[test]
-    fn a_block_is_served_by_its_id_unless_the_rooted_chain_left_it() {
+    fn a_block_is_served_by_its_id_unless_it_was_abandoned_below_the_root() {
         let (ledger, ids) = ledger();
-        let held: Vec<usize> = ids.iter().map(|(slot, id)| loaded(&ledger, *slot, *id)).collect();
-        assert_eq!(held, [0, 1, 1, 1], "5 was left, 8 is beyond the root");
-        assert_eq!(loaded(&ledger, 6, ids[&7]), 0);
+        let served: Vec<usize> = ids.iter().map(|(slot, id)| served_count(&ledger, *slot, *id)).collect();
+        assert_eq!(served, [0, 1, 1, 1], "5 was left, 8 is beyond the root");
+        assert_eq!(served_count(&ledger, 6, ids[&7]), 0);
     }
 
     #[test]
@@ -175,19 +184,19 @@ mod tests {
         let sets = shredder.shred(&[1; 60_000], 0, true, &leader).expect("short");
         let shreds: Vec<_> = sets.iter().flat_map(|set| set.data.clone()).collect();
         let ledger = Ledger::new(Arc::clone(&store) as _);
-        let held = [&shreds[1..], &shreds[..1]].map(|part| {
+        let served = [&shreds[1..], &shreds[..1]].map(|part| {
             let mut batch = Batch::default();
             sundog_ledger::put_shreds(&mut batch, part);
             store.commit(&batch, true).expect("memory");
-            loaded(&ledger, 5, shredder.chained_root())
+            served_count(&ledger, 5, shredder.chained_root())
         });
-        assert_eq!(held, [0, 1]);
+        assert_eq!(served, [0, 1]);
     }
 
     #[test]
     fn a_request_for_the_highest_slot_returns_nothing() {
         let (ledger, ids) = ledger();
-        assert_eq!(loaded(&ledger, u64::MAX, ids[&6]), 0);
+        assert_eq!(served_count(&ledger, u64::MAX, ids[&6]), 0);
         let what = LoadWhat::Range {
             from: Slot::new(u64::MAX),
             count: u64::MAX,

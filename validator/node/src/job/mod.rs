@@ -46,7 +46,7 @@ pub enum Job {
     CheckVote(Box<VersionedTransaction>),
     /// Check a duplicate proof from gossip.
     CheckProof(ProofCheck),
-    /// Sanitise and verify transactions, one in each packet. The id is Gulf Stream's.
+    /// Sanitize and verify transactions, one in each packet. The id is Gulf Stream's.
     CheckTransactions { id: u64, packets: Vec<Bytes> },
     /// Verify and execute a segment of another leader's block.
     Replay(Box<Replay>),
@@ -57,17 +57,18 @@ pub enum Job {
     },
     /// Freeze the complete bank of the block that this node led.
     Freeze(Box<Bank>),
-    /// Make shreds of entries.
+    /// Shred a batch of entries.
     Shred(Box<ShredJob>),
-    /// Read blocks that a peer asks for. `unwritten`: rooted slots that are not marked so on disk yet, ascending.
+    /// Read the blocks that a peer requested.
     Load {
         load: Load,
         ledger: Ledger,
+        /// Rooted slots that are not marked as rooted on disk yet, ascending.
         unwritten: Arc<Vec<Slot>>,
     },
     /// Check the blocks of a range that a peer served.
     CheckRange(Box<RangeCheck>),
-    /// Work out what a new root changes on disk, if it is to be written: a root that stays in memory costs nothing here.
+    /// Prepare the bank of a new root for squashing and, if `write` is set, compute its changes to the disk.
     Root { bank: Arc<Bank>, write: bool },
     /// A job whose response carries this number, so that a recording can name it.
     Numbered(u64, Box<Job>),
@@ -91,7 +92,7 @@ pub enum Job {
 
 /// The shredding of one entry batch.
 pub struct ShredJob {
-    /// The slot's shredder, lent: it carries the chain of Merkle roots.
+    /// The slot's shredder, which carries the chain of Merkle roots. [`Done::Shredded`] returns it.
     pub shredder: Box<Shredder>,
     pub entries: Vec<Entry>,
     /// Ticks of the slot recorded when the batch was closed.
@@ -102,7 +103,7 @@ pub struct ShredJob {
 
 /// The response to a [`Job`].
 pub enum Done {
-    /// What a datagram from gossip is, or why it is dropped.
+    /// A decoded and verified gossip datagram, or why it is dropped.
     Gossip {
         from: SocketAddr,
         packet: Result<Checked, sundog_gossip::DropReason>,
@@ -111,25 +112,25 @@ pub enum Done {
     Turbine(sundog_turbine::Input),
     /// What bulk sync waits for: the response to [`Job::Load`] or [`Job::CheckRange`].
     Sync(sync::Input),
-    /// A vote from gossip, if its signatures hold.
+    /// A vote from gossip, if its signatures are valid.
     Vote(Option<Box<VersionedTransaction>>),
-    /// The bytes of a duplicate proof, if it holds.
+    /// The bytes of a duplicate proof, if it is valid.
     Proof { slot: Slot, proof: Option<Bytes> },
-    /// By packet, the transactions that Gulf Stream had checked.
+    /// The response to [`Job::CheckTransactions`], with one result for each packet.
     Transactions {
         id: u64,
         results: Vec<Result<VerifiedTransaction, sundog_gulfstream::DropReason>>,
     },
     /// An executed segment of another leader's block.
     Replayed(Box<Replayed>),
-    /// To [`Job::Execute`].
+    /// The response to [`Job::Execute`].
     Executed {
         /// The bank, given back.
         bank: Box<Bank>,
         transactions: Vec<VerifiedTransaction>,
         /// The outcome, not yet committed.
         executed: Box<Executed>,
-        /// What the block has no room for.
+        /// The transactions that exceeded the block's cost limits, and were not executed.
         left: Vec<VerifiedTransaction>,
     },
     /// The bank of our block, with its hash.
@@ -142,16 +143,16 @@ pub enum Done {
     },
     /// The new root, and what changes on disk if it is written.
     Rooted { bank: Arc<Bank>, batch: Option<Batch> },
-    /// To [`Job::Numbered`].
+    /// The response to [`Job::Numbered`].
     Numbered(u64, Box<Done>),
     /// Alpenglow votes and certificates, each with its sender and whether it is valid.
     Ballots(Vec<(Pubkey, Message, bool)>),
-    /// To [`Job::SignVote`].
+    /// The response to [`Job::SignVote`].
     Signed { vote: Vote, signature: Box<Signature> },
 }
 
 impl Job {
-    /// A word for metrics and traces.
+    /// The job's name in metrics and traces.
     #[must_use]
     pub const fn name(&self) -> &'static str {
         match self {
@@ -174,16 +175,16 @@ impl Job {
         }
     }
 
-    const fn bare(&self) -> &Self {
+    const fn unnumbered(&self) -> &Self {
         if let Self::Numbered(_, job) = self { job } else { self }
     }
 
-    /// Whether it is a check of something that others sent. These are many, and each is short. Checks of transactions
-    /// are not among them: they come in batches already.
+    /// Whether it verifies input from peers. These jobs are many, and each is short. Transaction checks do not count,
+    /// because they are batched already.
     #[must_use]
     pub const fn is_check(&self) -> bool {
         matches!(
-            self.bare(),
+            self.unnumbered(),
             Self::CheckGossip { .. } | Self::VerifyShreds { .. } | Self::CheckVote(_) | Self::CheckProof(_)
         )
     }
@@ -191,7 +192,7 @@ impl Job {
     /// Whether it typically takes well under a millisecond. Anything that runs a program is long.
     #[must_use]
     pub fn is_short(&self) -> bool {
-        match self.bare() {
+        match self.unnumbered() {
             Self::CheckGossip { .. } | Self::CheckVote(_) | Self::Recover(_) | Self::ShredMarker { .. } => true,
             Self::VerifyShreds { items, .. } => items.len() <= SHORT_SIGNATURES,
             Self::CheckTransactions { packets, .. } => {
@@ -203,11 +204,11 @@ impl Job {
         }
     }
 
-    /// Whether it serves other nodes, or checks what anybody may send: jobs for blocks and votes go first.
+    /// Whether it yields to the jobs for blocks and votes, because it serves peers or checks what anybody may send.
     #[must_use]
     pub const fn can_wait(&self) -> bool {
         matches!(
-            self.bare(),
+            self.unnumbered(),
             Self::CheckGossip { .. }
                 | Self::CheckProof(_)
                 | Self::CheckTransactions { .. }
@@ -217,13 +218,16 @@ impl Job {
     }
 
     /// Does several jobs. The signatures of gossip datagrams and votes are verified together, after all other jobs.
-    /// `values` spares the copies of a gossip value their decoding.
+    /// The `values` cache avoids decoding the same gossip value twice.
     pub fn run_all<'a>(
         jobs: Vec<Self>,
         verifier: &'a Verifier,
         values: &'a ValueCache,
     ) -> impl Iterator<Item = Done> + use<'a> {
-        let (mut others, mut senders, mut datagrams, mut votes) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        let mut others = Vec::new();
+        let mut senders = Vec::new();
+        let mut datagrams = Vec::new();
+        let mut votes = Vec::new();
         for job in jobs {
             match job {
                 Self::CheckGossip { from, bytes } => {
@@ -235,14 +239,15 @@ impl Job {
             }
         }
 
-        let votes = move || {
+        // The results are lazy, so that the caller can deliver each one before the next job runs.
+        let verify_votes = move || {
             let verdicts = gossip_votes::are_signed(&votes, verifier);
             votes
                 .into_iter()
                 .zip(verdicts)
-                .map(|(vote, is_signed)| Done::Vote(is_signed.then_some(vote)))
+                .map(|(vote, is_signed)| Done::Vote(if is_signed { Some(vote) } else { None }))
         };
-        let gossip = move || {
+        let verify_gossip = move || {
             let packets = sundog_gossip::check_all(&datagrams, verifier, values);
             senders
                 .into_iter()
@@ -251,8 +256,8 @@ impl Job {
         };
         let others = others.into_iter().map(|job| job.run(verifier));
         others
-            .chain(once_with(votes).flatten())
-            .chain(once_with(gossip).flatten())
+            .chain(once_with(verify_votes).flatten())
+            .chain(once_with(verify_gossip).flatten())
     }
 
     /// Does the work. Pure: the same job gives the same result, whatever the verifier remembers.
@@ -273,7 +278,7 @@ impl Job {
             }
             Self::CheckVote(vote) => {
                 let is_signed = gossip_votes::are_signed(std::slice::from_ref(&vote), verifier) == [true];
-                Done::Vote(is_signed.then_some(vote))
+                Done::Vote(if is_signed { Some(vote) } else { None })
             }
             Self::CheckProof(check) => Done::Proof {
                 slot: check.slot,
@@ -317,7 +322,7 @@ impl Job {
             } => Done::Sync(sync::Input::Loaded(load::load(&ledger, &unwritten, load))),
             Self::CheckRange(check) => Done::Sync(sync::Input::Checked(Box::new(check.run()))),
             Self::Root { bank, write } => {
-                let batch = write.then(|| bank.root_batch());
+                let batch = if write { Some(bank.root_batch()) } else { None };
                 bank.prepare_squash();
                 Done::Rooted { bank, batch }
             }
@@ -339,13 +344,19 @@ impl ShredJob {
     }
 }
 
+/// Executes the transactions that fit within the block's cost limits, without committing them.
 fn execute(bank: Box<Bank>, transactions: Vec<VerifiedTransaction>) -> Done {
-    let clone = |of: &[VerifiedTransaction]| -> Vec<_> { of.iter().map(|t| t.transaction().clone()).collect() };
-    let all = clone(&transactions);
+    let clone_all = |batch: &[VerifiedTransaction]| -> Vec<_> {
+        batch.iter().map(|verified| verified.transaction().clone()).collect()
+    };
+    let all = clone_all(&transactions);
     let mut fits = bank.fits(&all).into_iter();
     let (transactions, left): (Vec<_>, Vec<_>) = transactions.into_iter().partition(|_| fits.next().unwrap_or(false));
+
     let hashes: Vec<Hash> = transactions.iter().map(VerifiedTransaction::message_hash).collect();
-    let executed = Box::new(bank.execute_hashed(if left.is_empty() { all } else { clone(&transactions) }, &hashes));
+    // If the whole batch fits, the first copy can be reused.
+    let fitting = if left.is_empty() { all } else { clone_all(&transactions) };
+    let executed = Box::new(bank.execute_hashed(fitting, &hashes));
     Done::Executed {
         bank,
         transactions,

@@ -1,4 +1,4 @@
-//! A segment of another leader's block, verified and executed: a job for the pool.
+//! Verifies and executes a segment of another leader's block, off the node's thread.
 
 use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
@@ -18,13 +18,13 @@ use sundog_types::{
 /// How a block arrived, for the log line of its completion.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Tally {
-    /// Data shreds in it.
+    /// The number of data shreds in the block.
     pub shreds: u32,
-    /// Of them, brought back by erasure coding.
+    /// How many of them were recovered by erasure coding.
     pub recovered: u32,
-    /// Of them, brought by repair.
+    /// How many of them arrived through repair.
     pub repaired: u32,
-    /// From its first shred to frozen, milliseconds.
+    /// Milliseconds from the block's first shred until it was frozen.
     pub ms: u64,
 }
 
@@ -73,9 +73,9 @@ pub struct ChainSoFar {
 pub struct Replay {
     /// The block's slot.
     pub slot: Slot,
-    /// Which attempt at the slot this is: another version of a block may be executed after a first one was given up.
+    /// Identifies this attempt at the slot, because a duplicate block may be replayed after the first one is dumped.
     pub attempt: u64,
-    /// What it continues.
+    /// The bank that the segment starts from.
     pub start: Start,
     /// Entry batches, in order.
     pub batches: Vec<Bytes>,
@@ -106,13 +106,11 @@ impl Start {
             end: bank.max_tick_height(),
             hashes: 0,
         };
-        (
-            bank,
-            ChainSoFar {
-                hash: parent.last_blockhash(),
-                ticks,
-            },
-        )
+        let chain = ChainSoFar {
+            hash: parent.last_blockhash(),
+            ticks,
+        };
+        (bank, chain)
     }
 }
 
@@ -121,7 +119,9 @@ impl Replay {
     /// the process. Otherwise a block that provokes one would end every node, and again after each restart.
     #[must_use]
     pub fn run(self, verifier: &Verifier) -> Replayed {
-        let (slot, attempt, last) = (self.slot, self.attempt, self.last);
+        let Self {
+            slot, attempt, last, ..
+        } = self;
         let run = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| self.execute(verifier)));
         let panicked = "replay panicked; see the log for the location, and please report it with the ledger directory";
         match run.unwrap_or_else(|_| Err(panicked.to_owned())) {
@@ -162,9 +162,12 @@ impl Replay {
             entries: Vec::new(),
             verifier,
         };
-        for (number, batch) in (1..).zip(&self.batches) {
-            segment.replay_batch(batch, self.last && number == self.batches.len())?;
+
+        for (index, batch) in self.batches.iter().enumerate() {
+            let ends_slot = self.last && index + 1 == self.batches.len();
+            segment.replay_batch(batch, ends_slot)?;
         }
+
         if self.last {
             // Entries are checked for too few ticks, but a block may also end in a marker.
             if segment.bank.tick_height() < segment.bank.max_tick_height() {
@@ -188,35 +191,43 @@ struct Segment<'a> {
 
 impl Segment<'_> {
     fn replay_batch(&mut self, batch: &[u8], last: bool) -> Result<(), String> {
-        if self
+        let is_marker = self
             .bank
             .replay_marker_cached(batch, self.verifier.bls())
-            .map_err(|error| error.to_string())?
-        {
+            .map_err(|error| error.to_string())?;
+        if is_marker {
             return Ok(());
         }
+
         let (entries, wire) =
             entry::decode_batch_with_wire(batch).map_err(|error| format!("cannot decode an entry batch: {error}"))?;
         self.bank
             .admit_entries(&entries, last)
             .map_err(|error| error.to_string())?;
+
         let hashes_per_tick = self.bank.hashes_per_tick();
-        let poh = |error: &dyn std::fmt::Display| format!("proof of history is invalid: {error}");
+        let invalid_poh = |error: &dyn std::fmt::Display| format!("proof of history is invalid: {error}");
         let ticks = entries.iter().filter(|entry| entry.is_tick()).count() as u64;
-        sundog_poh::verify_ticks(&mut self.chain.ticks, &entries, hashes_per_tick, last).map_err(|e| poh(&e))?;
+        sundog_poh::verify_ticks(&mut self.chain.ticks, &entries, hashes_per_tick, last)
+            .map_err(|e| invalid_poh(&e))?;
         let budget = sundog_poh::hash_budget(ticks + 1, hashes_per_tick);
-        sundog_poh::verify_entries(self.chain.hash, &entries, budget).map_err(|e| poh(&e))?;
-        self.chain.hash = entries.last().map_or(self.chain.hash, |entry| entry.hash);
+        sundog_poh::verify_entries(self.chain.hash, &entries, budget).map_err(|e| invalid_poh(&e))?;
+        if let Some(last_entry) = entries.last() {
+            self.chain.hash = last_entry.hash;
+        }
         self.entries.extend(entries.iter().map(EntryOutline::from));
+
         // Only the block's last tick changes what transactions see. So those between the other ticks are verified and
         // executed together, which keeps all threads busy.
-        let (mut pending, mut wire) = (Vec::with_capacity(wire.len()), wire.as_slice());
+        let mut pending = Vec::with_capacity(wire.len());
+        let mut wire = wire.as_slice();
         for entry in entries {
             if !entry.is_tick() {
                 pending.extend(entry.transactions);
                 continue;
             }
-            if self.bank.tick_height().next() == self.bank.max_tick_height() {
+            let is_last_tick = self.bank.tick_height().next() == self.bank.max_tick_height();
+            if is_last_tick {
                 let (before, after) = wire.split_at(pending.len());
                 self.commit(std::mem::take(&mut pending), before)?;
                 wire = after;
@@ -231,41 +242,42 @@ impl Segment<'_> {
         if pending.is_empty() {
             return Ok(());
         }
+
         let invalid = |which: &str, why: &dyn std::fmt::Display| {
             Err(format!("a transaction is not valid in this block: {which}: {why}"))
         };
         // The signature lets `sundog poh` find the entry at fault.
-        let number = |index: usize| {
-            format!(
-                "number {index} ({})",
-                first_signature(wire[index].bytes).unwrap_or_default()
-            )
+        let describe = |index: usize| {
+            let signature = first_signature(wire[index].bytes).unwrap_or_default();
+            format!("number {index} ({signature})")
         };
         if let Some(index) = wire.iter().position(|wire| wire.bytes.len() > size_limit(wire.bytes)) {
-            return invalid(&number(index), &"it is longer than its version allows");
+            return invalid(&describe(index), &"it is longer than its version allows");
         }
         let messages: Vec<&[u8]> = wire.iter().map(|wire| wire.message).collect();
         let authority = self.bank.cheat_authority();
         if let Err(index) = sundog_runtime::verify_messages(authority, &pending, &messages, self.verifier) {
-            return invalid(&number(index), &"it failed signature verification");
+            return invalid(&describe(index), &"it failed signature verification");
         }
 
         let hashes: Vec<Hash> = wire.iter().map(WireTransaction::message_hash).collect();
+        // Execute in chunks, to bound the memory that uncommitted account writes take.
         while !pending.is_empty() {
             let first = hashes.len() - pending.len();
             let count = pending.len().min(memory::batch_transactions_max(&self.bank));
             let rest = pending.split_off(count);
-            let executed = self
-                .bank
-                .execute_hashed(std::mem::replace(&mut pending, rest), &hashes[first..][..count]);
+            let chunk = std::mem::replace(&mut pending, rest);
+            let executed = self.bank.execute_hashed(chunk, &hashes[first..][..count]);
             if let Some((index, error)) = executed.first_rejected() {
-                return invalid(&number(first + index), &error);
+                return invalid(&describe(first + index), &error);
             }
             self.committed.extend(self.bank.commit(executed));
         }
-        self.bank
-            .overfull()
-            .map_or(Ok(()), |error| invalid("the batch as a whole", &error))
+
+        match self.bank.overfull() {
+            Some(error) => invalid("the batch as a whole", &error),
+            None => Ok(()),
+        }
     }
 }
 
@@ -350,10 +362,8 @@ mod tests {
     #[test]
     fn impersonation_is_valid_only_by_the_genesis_signer_and_never_for_a_vote() {
         let [authority, other] = [7, 8].map(|byte| Keypair::new_from_array([byte; 32]));
-        let (system, vote) = (
-            Pubkey::default(),
-            Pubkey::from_str_const("Vote111111111111111111111111111111111111111"),
-        );
+        let system = Pubkey::default();
+        let vote = Pubkey::from_str_const("Vote111111111111111111111111111111111111111");
         assert_eq!(replay_impersonation(Some(&authority), &authority, system), Ok(()));
         for (named, signer, program) in [
             (None, &authority, system),
@@ -366,13 +376,16 @@ mod tests {
     }
 
     #[test]
-    fn large_account_writes_replay_in_short_batches_that_name_the_failed_one() {
+    fn large_account_writes_replay_in_chunks_and_errors_keep_the_transaction_index() {
         let large = Pubkey::new_from_array([9; 32]);
         let fixture = Fixture::with_genesis(&[1_000], |genesis| {
             let account = genesis.brought.entry(large).or_default();
-            (account.lamports, account.data, account.owner) = (100_000_000_000, vec![0; 10 << 20], [8; 32].into());
+            account.lamports = 100_000_000_000;
+            account.data = vec![0; 10 << 20];
+            account.owner = [8; 32].into();
         });
-        let (root, faucet) = (fixture.forks.root_bank(), Keypair::new_from_array([201; 32]));
+        let root = fixture.forks.root_bank();
+        let faucet = Keypair::new_from_array([201; 32]);
         let verifier = Verifier::without_memory();
         let pay = |lamports| sundog_types::payments::transfer(&faucet, &large, lamports, root.last_blockhash());
 

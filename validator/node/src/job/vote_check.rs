@@ -16,41 +16,48 @@ pub struct VoteCheck {
     pub(crate) shred_version: u16,
 }
 
+/// The signatures of one vote. They sign the same payload, so they are verified together.
+struct VoteGroup<'a> {
+    ranks: &'a Ranks,
+    senders: Vec<(Pubkey, &'a Signature)>,
+}
+
 impl VoteCheck {
-    /// Each message with whether it is valid, votes first. A certificate is left out if an earlier one proves the same.
+    /// Returns each message with its sender and whether it is valid, votes first. A certificate is left out if an
+    /// earlier one proves the same claim, or if its sender has an invalid vote or an earlier invalid certificate here.
     pub(crate) fn run(self, bls: &BlsCache) -> Vec<(Pubkey, Message, bool)> {
-        let mut alike = BTreeMap::<Vote, (&Ranks, Vec<(Pubkey, &Signature)>)>::new();
+        let mut groups = BTreeMap::<Vote, VoteGroup<'_>>::new();
         for (from, message, ranks) in &self.messages {
             if let Message::Vote(vote, signature) = message {
-                alike
-                    .entry(*vote)
-                    .or_insert((ranks, Vec::new()))
-                    .1
-                    .push((*from, signature));
+                let group = groups.entry(*vote).or_insert(VoteGroup {
+                    ranks,
+                    senders: Vec::new(),
+                });
+                group.senders.push((*from, signature));
             }
         }
+
         let mut checked = Vec::new();
-        for (vote, (ranks, senders)) in alike {
-            let key = |from| {
-                &ranks
-                    .of_node(from)
-                    .and_then(|rank| ranks.get(rank))
-                    .expect("a voter has a rank")
-                    .key
+        for (vote, VoteGroup { ranks, senders }) in groups {
+            let key_of = |from| {
+                let voter = ranks.of_node(from).and_then(|rank| ranks.get(rank));
+                &voter.expect("a voter has a rank").key
             };
             let signed: Vec<_> = senders
                 .iter()
-                .map(|(from, signature)| (key(from), *signature))
+                .map(|(from, signature)| (key_of(from), *signature))
                 .collect();
-            let verdicts = senders
-                .iter()
-                .zip(bls.holds_each(&vote.payload(self.shred_version), &signed));
-            checked.extend(verdicts.map(|((from, signature), holds)| (*from, Message::Vote(vote, **signature), holds)));
+            let verdicts = bls.holds_each(&vote.payload(self.shred_version), &signed);
+            let results = senders.iter().zip(verdicts);
+            checked.extend(
+                results.map(|((from, signature), is_valid)| (*from, Message::Vote(vote, **signature), is_valid)),
+            );
         }
+
         let mut proven = BTreeSet::new();
         let mut malicious_peers = checked
             .iter()
-            .filter(|(.., holds)| !holds)
+            .filter(|(.., is_valid)| !is_valid)
             .map(|(from, ..)| *from)
             .collect_set();
         for (from, message, ranks) in &self.messages {
@@ -60,13 +67,13 @@ impl VoteCheck {
             if proven.contains(&certificate.claim) || malicious_peers.contains(from) {
                 continue;
             }
-            let holds = ranks.verify_cached(certificate, bls, self.shred_version).is_ok();
-            if holds {
+            let is_valid = ranks.verify_cached(certificate, bls, self.shred_version).is_ok();
+            if is_valid {
                 proven.insert(certificate.claim);
             } else {
                 malicious_peers.insert(*from);
             }
-            checked.push((*from, message.clone(), holds));
+            checked.push((*from, message.clone(), is_valid));
         }
         checked
     }

@@ -3,8 +3,8 @@
 //! There are two rules of order:
 //! - The effects of a **part** (consensus, replay, block production, roots) are carried out at once, depth first.
 //! - The effects of a **protocol** (gossip, Turbine, bulk sync, Gulf Stream, and the voting rules inside consensus) join
-//!   one queue, first in, first out. So a long chain of causes never runs in the middle of another: votes choose another
-//!   version of a block, which dumps ours, which changes the votes.
+//!   one queue, first in, first out. So a long chain of causes never runs in the middle of another: votes confirm a
+//!   duplicate block, which dumps the version that we replayed, which changes the votes.
 //!
 //! Only this file drains that queue. `protocols.rs` and `parts.rs` hold the routes.
 
@@ -111,12 +111,13 @@ pub struct Node {
     pub(crate) config: Config,
     /// The time of the current input.
     pub(crate) now: Now,
-    /// The time since the start, less the stalls.
+    /// The time since the start, not counting stalls.
     pub(crate) running_time: Duration,
     /// Whether the time until the next input is a pause that the user asked for.
     pub(crate) was_paused: bool,
+    /// When the periodic maintenance last ran.
     pub(crate) maintained: Now,
-    /// Both are empty between inputs, so they hold no more than one input causes.
+    /// This queue and `out` are empty between inputs, so they are bounded by the effects of one input.
     pub(crate) queue: VecDeque<Queued>,
     pub(crate) out: Effects<Effect>,
 
@@ -147,32 +148,34 @@ impl Machine for Node {
 
     fn handle(&mut self, now: Now, input: Input, out: &mut Effects<Effect>) {
         self.set_time(now);
-        self.publisher.activity.begin_input(if let Input::Done(done) = &input {
-            Some(done)
-        } else {
-            None
-        });
+        let job_result = match &input {
+            Input::Done(done) => Some(done),
+            _ => None,
+        };
+        self.publisher.activity.begin_input(job_result);
         self.route_input(input);
         self.finish(out);
     }
 
     fn handle_timeout(&mut self, now: Now, out: &mut Effects<Effect>) {
         self.set_time(now);
+
+        // Passing `None` runs a protocol's timeout.
         self.gossip(None);
         self.turbine(None);
         self.sync(None);
         self.consensus(consensus::Input::Timeout);
         self.gulfstream(None);
         self.drain();
+
         self.consensus(consensus::Input::LeaderTimeout);
-        if self
-            .producer
-            .block()
-            .is_some_and(|block| self.gulfstream.bundles.auction.is_ready(block.slot))
+        if let Some(block) = self.producer.block()
+            && self.gulfstream.bundles.auction.is_ready(block.slot)
         {
             self.produce(producer::Input::Fill);
         }
         self.produce(producer::Input::Flush);
+
         self.storage.handle_timeout(now, &mut self.out);
         if now.reached(self.maintained.after(MAINTAIN_EVERY)) {
             self.maintain();
@@ -196,7 +199,7 @@ impl Node {
         self.config.identity
     }
 
-    /// What it knows of each slot from its root on.
+    /// The state of each slot from the node's root on.
     #[must_use]
     pub const fn slots(&self) -> &Slots {
         self.replayer.forks()
@@ -234,10 +237,11 @@ impl Node {
         self.consensus.clock_slot(now, chain_view!(self))
     }
 
-    /// The time from one transaction that clients may send over QUIC to the next.
+    /// The interval at which the node admits client transactions over QUIC.
     #[must_use]
     pub fn client_interval(&self) -> Duration {
-        self.consensus.slot_time() / u32::try_from(self.gulfstream.clients_per_slot()).unwrap_or(u32::MAX)
+        let transactions_per_slot = u32::try_from(self.gulfstream.clients_per_slot()).unwrap_or(u32::MAX);
+        self.consensus.slot_time() / transactions_per_slot
     }
 
     /// Takes the shreds of the next inputs with their Merkle roots, which spares this thread the hashing.
@@ -245,8 +249,8 @@ impl Node {
         self.turbine.expect(shreds);
     }
 
-    /// Says that the user has paused this node since its last input. It then misses the slots of that time, whereas its
-    /// clock stands still during a stall that nobody asked for.
+    /// Records that the user has paused this node since its last input. The node misses the slots of a pause, whereas
+    /// its clock stands still during an involuntary stall.
     pub const fn note_pause(&mut self) {
         self.was_paused = true;
     }
@@ -273,13 +277,12 @@ impl Node {
         self.gulfstream.bundles.inherit(&mut predecessor.gulfstream.bundles);
     }
 
-    /// Writes what a later start profits from. The node must not be given another input.
+    /// Writes the newest root and the last slot led, so that the next run replays fewer blocks and skips no leader slot
+    /// needlessly. The node must not be given another input.
     pub fn shut_down(&self, out: &mut Effects<Effect>) {
-        out.extend(
-            self.roots
-                .last_write(self.slots())
-                .map(|batch| Effect::Write { batch, durable: None }),
-        );
+        if let Some(batch) = self.roots.last_write(self.slots()) {
+            out.push(Effect::Write { batch, durable: None });
+        }
         if let Some(led) = self.producer.final_mark() {
             out.extend(Effect::write(|batch| sundog_ledger::put_led(batch, led)));
         }
@@ -291,6 +294,7 @@ impl Node {
             self.queue.is_empty() && self.out.is_empty(),
             "effects are left over from the last input"
         );
+
         self.gossip.check_invariants();
         self.turbine.check_invariants();
         self.sync.machine.check_invariants();
@@ -300,6 +304,7 @@ impl Node {
             self.gulfstream.slot_time() <= slot_time,
             "Gulf Stream has missed a change of the slot time"
         );
+
         self.replayer.check_invariants();
         self.roots.check_invariants(self.slots());
         self.producer.check_invariants();
@@ -368,15 +373,18 @@ impl Node {
         }
         self.produce(producer::Input::EndEarlyIfDue);
         self.drain();
+
         if self.producer.batcher.take_heartbeat(self.running_time) && !self.slowdown.is_on() {
             self.gossip.request_heartbeat();
         }
-        // Votes are saved after the blocks that they are for, which includes the last shreds of our own.
-        if !self.producer.broadcast().owes() {
+
+        // A vote is saved only after the block that it is for. For our block, that includes its last shreds.
+        if !self.producer.broadcast().is_finishing_block() {
             self.storage.save_votes(&mut self.out);
         }
         // No vote waits for these: a restarted node replays the blocks.
         self.storage.write_transactions(self.replayer.forks(), &mut self.out);
+
         self.publish();
         out.append(&mut self.out);
     }
@@ -390,6 +398,7 @@ impl Node {
         if !may_resume {
             return;
         }
+
         // The last blocks of the ledger may not have reached consensus yet.
         self.drain();
         let tip = self.tip();
@@ -425,31 +434,38 @@ impl Node {
     fn maintain(&mut self) {
         self.maintained = self.now;
         self.check_wait();
+
         let clock = self.clock_slot(self.now);
         self.turbine(sundog_turbine::Input::Tip(clock));
         self.announce_leaders(clock);
         self.publisher.activity.log_forwards(clock);
         self.report_standing();
+
         for vote in self.omissions.release() {
             self.consensus(consensus::Input::Cast(vote));
         }
         self.consensus(consensus::Input::Maintain);
-        let last_block = self.roots.ended(self.slots().highest()).unwrap_or(self.config.started);
-        let leaderless = self.consensus.leaderless(last_block, chain_view!(self));
-        if std::mem::replace(&mut self.cluster.leaderless, leaderless) != leaderless {
-            self.out.extend(leaderless.map(Event::Leaderless).map(Effect::Event));
+
+        let last_block_ended = self.roots.ended(self.slots().highest()).unwrap_or(self.config.started);
+        let leaderless = self.consensus.leaderless(last_block_ended, chain_view!(self));
+        let has_changed = self.cluster.leaderless != leaderless;
+        self.cluster.leaderless = leaderless;
+        if has_changed && let Some(leaderless) = leaderless {
+            self.out.push(Effect::Event(Event::Leaderless(leaderless)));
         }
+
         if self.ledger_replay.handle_timeout(self.now, self.replayer.forks()) {
             self.consensus(consensus::Input::LedgerReplayed);
         }
+
         if let Some(account) = self.config.vote_account()
             && !self.ledger_replay.is_running()
         {
-            self.publisher
-                .log_role(account, self.config.is_hot_spare(self.replayer.forks().newest_bank()));
+            let is_hot_spare = self.config.is_hot_spare(self.replayer.forks().newest_bank());
+            self.publisher.log_role(account, is_hot_spare);
         }
-        self.publisher
-            .log_new(&self.consensus.obstacles(chain_view!(self), &Timeline::default()));
+        let obstacles = self.consensus.obstacles(chain_view!(self), &Timeline::default());
+        self.publisher.log_new(&obstacles);
         self.observe_readiness();
     }
 
@@ -460,7 +476,9 @@ impl Node {
         self.running_time += passed.running;
         self.gulfstream.trail.unix_ms = now.unix_ms;
 
-        if !std::mem::take(&mut self.was_paused) && is_later {
+        // Consensus is not told of a requested pause, because it would treat the pause as a stall.
+        let was_paused = std::mem::take(&mut self.was_paused);
+        if is_later && !was_paused {
             self.consensus(consensus::Input::TimePassed(self.slowdown.filter(passed)));
         }
     }

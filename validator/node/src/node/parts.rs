@@ -23,16 +23,17 @@ use sundog_runtime::Bank;
 use sundog_turbine::EpochInfo;
 use sundog_types::{Slot, StakeThreshold, store::Batch};
 
-/// The lowest slot is announced in gossip again each time it has risen by this many slots, not with every root.
-const LOWEST_STEP: u64 = 64;
+/// The lowest slot that we announce in gossip rises in steps of this size, so that it does not change with every root.
+const LOWEST_SLOT_STEP: u64 = 64;
 
 impl Node {
-    /// Carries out the effects of a part, each with all that it causes before the next.
+    /// Carries out the effects of a part, depth first.
     pub(super) fn route<E>(&mut self, out: Outbox<E>, route_part: fn(&mut Self, E)) {
         self.publisher.is_stale |= out.is_view_stale;
         if let Some(counted) = &out.counted {
             self.counters = std::mem::take(&mut self.counters).with(counted);
         }
+
         for effect in out.effects {
             match effect {
                 Routed::External(effect) => self.out.push(effect),
@@ -59,9 +60,9 @@ impl Node {
                 }
             }
             E::Verify(job) => self.verify(job),
-            E::Confirmed(slot) => self.commit(Roots::Confirmed(slot)),
-            E::Rooted(slot) => self.commit(Roots::Rooted(slot)),
-            E::Finalized(slot) => self.commit(Roots::Finalized(slot)),
+            E::Confirmed(slot) => self.update_roots(Roots::Confirmed(slot)),
+            E::Rooted(slot) => self.update_roots(Roots::Rooted(slot)),
+            E::Finalized(slot) => self.update_roots(Roots::Finalized(slot)),
             E::ClockMoved(slot) => self.announce_leaders(slot),
             E::ClockHeld(delay) => {
                 self.gulfstream.postpone_expiry(delay);
@@ -108,7 +109,7 @@ impl Node {
         }
     }
 
-    fn report_batch_time(&mut self, took: std::time::Duration) {
+    fn report_batch_time(&mut self, took: Duration) {
         if !self.slowdown.has_slowed(took, self.running_time) {
             self.consensus(Consensus::Timed(took));
         }
@@ -128,15 +129,13 @@ impl Node {
     }
 
     fn time_block(&mut self, bank: &Bank, tally: Tally) {
-        let (took, was_repaired) = (Duration::from_millis(tally.ms), tally.repaired > 0);
-        let (slot, parent, leader) = (bank.slot(), bank.parent_slot(), bank.leader());
         let stakes = &bank.current_epoch_stakes();
         let block = TimedBlock {
-            slot,
-            parent,
-            leader,
-            took,
-            was_repaired,
+            slot: bank.slot(),
+            parent: bank.parent_slot(),
+            leader: bank.leader(),
+            took: Duration::from_millis(tally.ms),
+            was_repaired: tally.repaired > 0,
             running_time: self.running_time,
             stakes,
         };
@@ -160,19 +159,18 @@ impl Node {
                 ended,
             } => {
                 let slot = stored.slot;
-                self.publisher.count_block(
-                    self.now,
-                    &stored,
-                    (!frozen.mine).then_some(tally.ms),
-                    &mut self.counters,
-                );
+                let replay_ms = if frozen.mine { None } else { Some(tally.ms) };
+                self.publisher
+                    .count_block(self.now, &stored, replay_ms, &mut self.counters);
                 self.roots.add_block(self.now, &frozen, &stored.transactions, ended);
                 self.producer.block_inserted(self.now, &frozen, &stored.transactions);
                 self.time_block(&frozen.bank, tally);
                 self.storage.unwritten_blocks.push(stored);
+
                 self.consensus(Consensus::Frozen(&frozen));
                 self.advance_ledger_replay(slot);
                 self.replay(Replay::ResumeChildren(slot));
+
                 let out = Outbox::of(|out| self.sync.block_frozen(slot, self.replayer.forks(), out));
                 self.route(out, Self::route_catch_up);
             }
@@ -186,8 +184,8 @@ impl Node {
                 self.blame_sync_peer(slot);
             }
             E::Dumped { slot, was_frozen } => {
-                self.storage
-                    .dump(slot, self.turbine.length(slot).unwrap_or_default(), &mut self.out);
+                let length = self.turbine.length(slot).unwrap_or_default();
+                self.storage.dump(slot, length, &mut self.out);
                 if was_frozen {
                     self.produce(Produce::Disown(slot));
                 }
@@ -207,12 +205,16 @@ impl Node {
         }
     }
 
-    pub(super) fn prove(&mut self, step: impl FnOnce(&mut DuplicateProofs, &mut Checks, &mut Outbox<Proven>)) {
+    /// Runs `step` on the duplicate proofs, and tells consensus of each slot that it proves duplicate.
+    pub(super) fn update_duplicate_proofs(
+        &mut self,
+        step: impl FnOnce(&mut DuplicateProofs, &mut Checks, &mut Outbox<Proven>),
+    ) {
         let out = Outbox::of(|out| step(&mut self.duplicate_proofs, &mut self.checks, out));
         self.route(out, |node, Proven(slot)| node.consensus(Consensus::Duplicate(slot)));
     }
 
-    pub(super) fn commit(&mut self, input: Roots) {
+    pub(super) fn update_roots(&mut self, input: Roots) {
         let view = RootsView {
             now: self.now,
             forks: self.replayer.forks(),
@@ -224,8 +226,11 @@ impl Node {
 
     fn route_roots(&mut self, effect: roots::Effect) {
         match effect {
-            roots::Effect::Rooted(bank) if self.schedules.grows_with(&bank) => self.add_epochs(&bank),
-            roots::Effect::Rooted(_) => {}
+            roots::Effect::Rooted(bank) => {
+                if self.schedules.grows_with(&bank) {
+                    self.add_epochs(&bank);
+                }
+            }
             roots::Effect::Write { slot, batch } => {
                 self.storage.write_durably(batch, Awaited::Root(slot), &mut self.out)
             }
@@ -235,22 +240,27 @@ impl Node {
 
     /// Prunes every part to a new root.
     fn set_root(&mut self, root: Slot) {
+        // The chain starts above the old root, so it must be read before the forks are pruned.
         let rooted = self.slots().chain_to(root);
         self.replay(Replay::Root(root));
         self.duplicate_proofs.set_root(root);
         self.sync.fetched.keep_from(&root);
         self.consensus(Consensus::RootMoved);
+
         let bank = Arc::clone(self.slots().root_bank());
         bank.squash();
         self.storage.purge(&rooted, &self.roots.unwritten, &mut self.out);
+
         self.prune_ledger_replay();
         self.produce(Produce::Pruned);
         self.replay(Replay::ResumeDeferred);
+
         self.add_epochs(&bank);
         self.turbine(sundog_turbine::Input::Root(root));
         self.announce_root();
         self.report_standing();
-        self.commit(Roots::Advance);
+
+        self.update_roots(Roots::Advance);
     }
 
     /// Tells all parts about the epochs that a rooted bank fixes.
@@ -283,17 +293,19 @@ impl Node {
         // The reserve depends on what peers announce, and the tip may be several short epochs above the root.
         let window = epoch_slots.max(sundog_gossip::peer_slots::SPAN);
         self.gossip(sundog_gossip::Input::Root { slot, window });
-        let retained = Slot::new(self.storage.retention.from().get().next_multiple_of(LOWEST_STEP));
+
+        let retained = Slot::new(self.storage.retention.from().get().next_multiple_of(LOWEST_SLOT_STEP));
         self.gossip(sundog_gossip::Input::Lowest(self.sync.lowest.max(retained)));
+
         self.announce_slot_time(slot);
     }
 
     /// Tells Gulf Stream who leads from the clock's slot on.
     pub(super) fn announce_leaders(&mut self, clock: Slot) {
         self.announce_slot_time(clock);
-        self.gulfstream(sundog_gulfstream::Input::Leaders(Arc::new(
-            self.schedules.upcoming(clock).collect(),
-        )));
+
+        let leaders = self.schedules.upcoming(clock).collect();
+        self.gulfstream(sundog_gulfstream::Input::Leaders(Arc::new(leaders)));
         let block_height = self.slots().root_bank().block_height();
         self.gulfstream(sundog_gulfstream::Input::Tip {
             slot: clock,
@@ -317,6 +329,7 @@ impl Node {
         }
     }
 
+    /// Tells bulk sync that a block is invalid, if bulk sync fetched it.
     fn blame_sync_peer(&mut self, slot: Slot) {
         if self.sync.fetched.remove(&slot).is_some() {
             self.sync(sundog_turbine::sync::Input::Dead { slot });
@@ -328,6 +341,7 @@ impl Node {
         if self.cluster.wait.is_some() {
             return;
         }
+
         let forks = self.replayer.forks();
         let standing = Standing {
             tip: self.tip().max(forks.root()),

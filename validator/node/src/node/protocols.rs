@@ -28,7 +28,7 @@ use sundog_types::{
 };
 
 /// Gives a protocol an input, or with `None` its timeout, and returns its effects.
-fn turn<M: Machine>(machine: &mut M, now: Now, input: Option<M::Input>) -> impl Iterator<Item = M::Effect> + use<M> {
+fn drive<M: Machine>(machine: &mut M, now: Now, input: Option<M::Input>) -> impl Iterator<Item = M::Effect> + use<M> {
     let mut effects = Vec::new();
     match input {
         Some(input) => machine.handle(now, input, &mut effects),
@@ -39,23 +39,23 @@ fn turn<M: Machine>(machine: &mut M, now: Now, input: Option<M::Input>) -> impl 
 
 impl Node {
     pub(crate) fn gossip(&mut self, input: impl Into<Option<sundog_gossip::Input>>) {
-        self.queue
-            .extend(turn(&mut self.gossip, self.now, input.into()).map(Queued::Gossip));
+        let effects = drive(&mut self.gossip, self.now, input.into());
+        self.queue.extend(effects.map(Queued::Gossip));
     }
 
     pub(crate) fn turbine(&mut self, input: impl Into<Option<sundog_turbine::Input>>) {
-        self.queue
-            .extend(turn(&mut self.turbine, self.now, input.into()).map(Queued::Turbine));
+        let effects = drive(&mut self.turbine, self.now, input.into());
+        self.queue.extend(effects.map(Queued::Turbine));
     }
 
     pub(crate) fn sync(&mut self, input: impl Into<Option<sync::Input>>) {
-        self.queue
-            .extend(turn(&mut self.sync.machine, self.now, input.into()).map(Queued::Sync));
+        let effects = drive(&mut self.sync.machine, self.now, input.into());
+        self.queue.extend(effects.map(Queued::Sync));
     }
 
     pub(crate) fn gulfstream(&mut self, input: impl Into<Option<sundog_gulfstream::Input>>) {
-        self.queue
-            .extend(turn(&mut self.gulfstream, self.now, input.into()).map(Queued::GulfStream));
+        let effects = drive(&mut self.gulfstream, self.now, input.into());
+        self.queue.extend(effects.map(Queued::GulfStream));
     }
 
     pub(super) fn route_input(&mut self, input: Input) {
@@ -87,48 +87,49 @@ impl Node {
             Input::Durable { id } => match self.storage.awaited.remove(&id) {
                 Some(Awaited::Votes(id)) => self.consensus(Consensus::Saved(id)),
                 Some(Awaited::Led(slot)) => self.produce(Produce::Marked(slot)),
-                Some(Awaited::Root(slot)) => self.commit(Roots::Written(slot)),
+                Some(Awaited::Root(slot)) => self.update_roots(Roots::Written(slot)),
                 Some(Awaited::Blocks) | None => {}
             },
             Input::Sync(input) => self.sync(input),
             Input::Snapshot { slot, hash } => {
-                let from = self.config.identity;
                 let hashes = SnapshotHashes {
-                    from,
+                    from: self.config.identity,
                     full: (slot.get(), hash),
                     incremental: Vec::new(),
                     wallclock: 0,
                 };
-                self.gossip(sundog_gossip::Input::Publish(Box::new(CrdsData::SnapshotHashes(
-                    hashes,
-                ))));
+                let value = Box::new(CrdsData::SnapshotHashes(hashes));
+                self.gossip(sundog_gossip::Input::Publish(value));
             }
             Input::Serves { oldest } => self.storage.retention.serve_from(oldest),
             Input::Stored { shreds } => {
                 let first = shreds.first().and_then(|shred| ShredView::read(shred).ok());
                 let slot = first.map_or(Slot::ZERO, |shred| shred.slot());
                 self.consensus(Consensus::Stored(slot));
+
+                // Restore a duplicate proof that was stored with the block.
                 if let Ok(Some(proof)) = self.storage.ledger.duplicate(slot) {
-                    self.prove(|proofs, _, out| {
+                    self.update_duplicate_proofs(|proofs, _, out| {
                         proofs.add(slot, proof, Some("the ledger contains a duplicate proof"), out)
                     });
                 }
+
                 self.ledger_replay.block_read(self.now);
                 self.turbine(Turbine::Stored { shreds });
             }
         }
     }
 
-    /// Runs a check of something from gossip, unless the pool is too far behind.
+    /// Starts a job that verifies input from peers. The input is dropped if the thread pool is too far behind.
     pub(super) fn verify(&mut self, job: Job) {
         if self.checks.begin(&job) {
-            self.out.push(Effect::Run(job))
+            self.out.push(Effect::Run(job));
         } else {
-            self.counters.unchecked += 1
+            self.counters.unchecked += 1;
         }
     }
 
-    /// Takes a transaction from RPC. Clients resend what they hear nothing of, so it may have landed already.
+    /// Takes a transaction from RPC.
     fn submit(&mut self, packet: Bytes, last_valid_block_height: Option<u64>, retries_max: Option<u64>) {
         let signature = signature_of(&packet);
         self.gulfstream(sundog_gulfstream::Input::Submit {
@@ -136,7 +137,10 @@ impl Node {
             last_valid_block_height,
             retries_max,
         });
-        if let Some((signature, confirmed)) = signature.zip(self.slots().get(self.roots.confirmed))
+
+        // Clients resend a transaction until they see its status, so this one may have landed already.
+        if let Some(signature) = signature
+            && let Some(confirmed) = self.slots().get(self.roots.confirmed)
             && confirmed.bank.signature_status(&signature).is_some()
         {
             let block_height = confirmed.bank.block_height();
@@ -159,7 +163,9 @@ impl Node {
             Done::Sync(input) => self.sync(input),
             Done::Vote(Some(vote)) => self.route_gossip_vote(&vote),
             Done::Vote(None) => self.counters.unsigned_votes += 1,
-            Done::Proof { slot, proof } => self.prove(|proofs, _, out| proofs.checked(slot, proof, out)),
+            Done::Proof { slot, proof } => {
+                self.update_duplicate_proofs(|proofs, _, out| proofs.checked(slot, proof, out))
+            }
             Done::Transactions { id, results } => {
                 self.counters.checked += results.len() as u64;
                 for vote in results.iter().flatten().filter(|transaction| transaction.is_vote()) {
@@ -175,12 +181,13 @@ impl Node {
                 executed,
                 left,
             } => {
-                self.produce(Produce::Executed(Box::new(ExecutedBatch {
+                let batch = ExecutedBatch {
                     bank,
                     transactions,
                     executed,
                     left,
-                })));
+                };
+                self.produce(Produce::Executed(Box::new(batch)));
             }
             Done::Frozen(bank) => self.produce(Produce::Frozen(bank)),
             Done::Shredded {
@@ -192,16 +199,18 @@ impl Node {
                 sets,
                 last_in_slot,
             }),
-            Done::Rooted { bank, batch } => self.commit(Roots::Computed { bank, batch }),
+            Done::Rooted { bank, batch } => self.update_roots(Roots::Computed { bank, batch }),
             Done::Ballots(messages) => self.consensus(Consensus::VerifiedMessages(messages)),
             Done::Signed { vote, signature } => self.consensus(Consensus::Signed(vote, signature)),
             Done::Numbered(_, done) => self.route_result(*done),
         }
     }
 
-    /// Counts a verified vote, and offers it for our blocks. Gulf Stream would check it again, even to drop it.
+    /// Counts a verified vote, and offers it for our blocks.
     fn route_gossip_vote(&mut self, vote: &VersionedTransaction) {
         self.consensus(Consensus::VerifiedVote(vote));
+
+        // Gulf Stream verifies every packet that it is given, even one that it then drops.
         if self.gulfstream.is_leading_soon() {
             let packets = vec![encode_transaction(vote).into()];
             self.gulfstream(sundog_gulfstream::Input::Packets {
@@ -237,7 +246,7 @@ impl Node {
                     shred_version: self.config.shred_version,
                     shreds,
                 };
-                self.prove(|proofs, checks, out| proofs.claimed(claim, checks, out));
+                self.update_duplicate_proofs(|proofs, checks, out| proofs.claimed(claim, checks, out));
             }
             E::AnotherInstance { gossip, .. } => {
                 let at = gossip.map_or_else(String::new, |address| format!(" at {address}"));
@@ -248,8 +257,8 @@ impl Node {
                 self.out.push(Effect::Stop { why });
             }
             E::Trouble(warning) => {
-                if let (Some(wait), Trouble::OtherShredVersion { address, theirs, .. }) =
-                    (&mut self.cluster.wait, &warning)
+                if let Some(wait) = &mut self.cluster.wait
+                    && let Trouble::OtherShredVersion { address, theirs, .. } = &warning
                 {
                     wait.note_elsewhere(*address, *theirs);
                 }
@@ -262,6 +271,7 @@ impl Node {
         self.turbine(sundog_turbine::Input::Peers(Arc::clone(peers)));
         self.gulfstream(sundog_gulfstream::Input::Peers(Arc::clone(peers)));
         self.sync(sync::Input::Peers(Arc::clone(peers)));
+
         let stakes = self.slots().root_bank().current_epoch_stakes();
         let is_first_supermajority = self.cluster.set_peers(Arc::clone(peers), self.config.identity, &stakes);
         // The clock of a new chain starts when the cluster is online, not when the first process is.
@@ -269,8 +279,10 @@ impl Node {
             self.consensus(Consensus::StartClock);
         }
         self.check_wait();
-        let vote_port = |peer: &Peer| Some((peer.identity, self.gossip.alpenglow_socket(&peer.identity)?));
-        self.consensus(Consensus::Peers(peers.iter().filter_map(vote_port).collect_map()));
+
+        let vote_address = |peer: &Peer| Some((peer.identity, self.gossip.alpenglow_socket(&peer.identity)?));
+        let vote_addresses = peers.iter().filter_map(vote_address).collect_map();
+        self.consensus(Consensus::Peers(vote_addresses));
     }
 
     /// Starts the clock when the wait after a hard fork ends.
@@ -369,20 +381,19 @@ impl Node {
             } => {
                 self.storage.flush_slot(slot, &mut self.out);
                 self.consensus(Consensus::Arrived(slot));
+
                 let tally = Tally {
                     shreds,
                     recovered,
                     repaired,
                     ms: 0,
                 };
-                self.replay(Replay::Arrived(
-                    slot,
-                    Arrival {
-                        at: self.now,
-                        tally,
-                        block_id,
-                    },
-                ));
+                let arrival = Arrival {
+                    at: self.now,
+                    tally,
+                    block_id,
+                };
+                self.replay(Replay::Arrived(slot, arrival));
             }
             E::Fetched { block, outline, shreds } => self.consensus(Consensus::Fetched(block, &outline, &shreds)),
             E::Dead { slot, why } => self.replay(Replay::Invalid {
@@ -402,7 +413,7 @@ impl Node {
                     why: why.to_string(),
                 }));
                 if let Some(proof) = proof {
-                    self.prove(|proofs, _, out| proofs.add(slot, proof, None, out));
+                    self.update_duplicate_proofs(|proofs, _, out| proofs.add(slot, proof, None, out));
                     let proof = Box::new(DuplicateProof {
                         first: first.into(),
                         second: second.into(),
@@ -443,10 +454,12 @@ impl Node {
                         count += 1;
                     }
                 }
+
                 if count > 0 {
                     let clock = self.clock_slot(self.now);
                     self.publisher.activity.record_forward(self.now, clock, to, count);
                 }
+
                 self.out.push(Effect::SendTransactions {
                     to,
                     address: addr,

@@ -27,9 +27,11 @@ impl Node {
                 }
             }
         }
+
         if !self.publisher.begin_view(self.now, self.config.identity, &self.gossip) {
             return;
         }
+
         self.publisher.skips.follow(self.roots.confirmed, self.replayer.forks());
         let view = View {
             marks: self.gulfstream.trail.take(),
@@ -72,7 +74,7 @@ impl Node {
         self.consensus.votes().highest_seen.max(self.cluster.highest_shred)
     }
 
-    /// The current state. It has no marks, because each of those is published only once.
+    /// The current state. It has no transaction trail marks, because each mark is published only once.
     pub(crate) fn view(&self) -> View {
         let chain = chain_view!(self);
         let forks = self.replayer.forks();
@@ -81,27 +83,26 @@ impl Node {
         let processed = at(self.consensus.processed(chain));
         let confirmed = at(self.roots.confirmed);
         let account = self.config.active_vote_account(&processed);
-        // A fork that is losing may lack a time travel.
-        let untraveled = Timeline::default();
-        let timeline = confirmed.cheats().timeline().map_or(&untraveled, Arc::as_ref);
-        let mut holds = Vec::from_iter(self.consensus.obstacles(chain, timeline).iter().map(Obstacle::hold));
+
+        // The timeline comes from the confirmed bank, because a losing fork may lack a time travel.
+        let default_timeline = Timeline::default();
+        let timeline = confirmed.cheats().timeline().map_or(&default_timeline, Arc::as_ref);
+
+        let queue_status = &self.producer.batcher.queue;
+        let mut holds: Vec<_> = self
+            .consensus
+            .obstacles(chain, timeline)
+            .iter()
+            .map(Obstacle::hold)
+            .collect();
         holds.extend(self.publisher.skips.hold());
         holds.extend(self.consensus.slow_slots(chain, timeline));
-        holds.extend(
-            self.producer
-                .batcher
-                .queue
-                .hold(self.consensus.slot_time(), &self.gulfstream),
-        );
+        holds.extend(queue_status.hold(self.consensus.slot_time(), &self.gulfstream));
 
         View {
             identity: self.config.identity,
             holds,
-            queue: self
-                .producer
-                .batcher
-                .queue
-                .report(self.producer.block(), &self.gulfstream),
+            queue: queue_status.report(self.producer.block(), &self.gulfstream),
             bundles: self.gulfstream.bundles.statuses(),
             confirmed_fork: forks.chain_to(confirmed.slot()),
             is_reconfirming: self.ledger_replay.had_child_of(confirmed.slot()),

@@ -17,7 +17,7 @@ impl Saboteur {
         self.set_faults(node_faults, node.now, node.consensus.slot_time());
     }
 
-    /// Loses or delays one transaction. The next [`Self::handle_timeout`] sends what this order delivers.
+    /// Drops or delays one transaction. If `diversion` releases one, the next [`Self::handle_timeout`] sends it.
     pub fn divert(&mut self, node: &mut Node, diversion: Diversion) {
         self.diversions.obey(diversion, &mut node.gulfstream);
     }
@@ -50,15 +50,12 @@ impl Saboteur {
         // The saboteur's own packets come last, so that no other fault changes them.
         self.diversions.deliver(out);
         if self.is_burst_due(now) {
-            self.flood(
-                &view(node),
-                Moment {
-                    now,
-                    tip: node.tip(),
-                    clock_slot: node.clock_slot(now),
-                },
-                out,
-            );
+            let moment = Moment {
+                now,
+                tip: node.tip(),
+                clock_slot: node.clock_slot(now),
+            };
+            self.flood(&view(node), moment, out);
         }
     }
 
@@ -68,13 +65,11 @@ impl Saboteur {
         earliest(node.poll_timeout(), self.due())
     }
 
-    /// The same for a thread that pays for each wake-up. It leaves out the repair ticks that would do nothing.
+    /// Like [`Self::poll_timeout`], but without the repair ticks that would do nothing. This saves a thread wake-ups.
     #[must_use]
     pub fn poll_wakeup(&self, node: &Node) -> Option<Now> {
-        earliest(
-            earliest(node.turbine.poll_wakeup(), node.poll_other_timeouts()),
-            self.due(),
-        )
+        let node_wakeup = earliest(node.turbine.poll_wakeup(), node.poll_other_timeouts());
+        earliest(node_wakeup, self.due())
     }
 }
 

@@ -20,7 +20,12 @@ pub(crate) enum Batch {
 }
 
 impl Batch {
+    /// A batch of independent transactions, or `None` if there are none.
     pub(crate) fn of(transactions: Vec<VerifiedTransaction>) -> Option<Self> {
-        (!transactions.is_empty()).then_some(Self::Singles(transactions))
+        if transactions.is_empty() {
+            None
+        } else {
+            Some(Self::Singles(transactions))
+        }
     }
 }

@@ -18,11 +18,17 @@ const HEARTBEAT_EVERY: Duration = Duration::from_millis(300);
 #[derive(Default)]
 pub(crate) struct Batcher {
     pub(crate) scheduler: Scheduler,
-    /// The slot of the batch that is being executed, and the node's running time when it was taken.
-    running: Option<(Slot, Duration)>,
-    /// The running time at which that batch needs its next heartbeat.
+    running: Option<RunningBatch>,
+    /// The running time at which the running batch needs its next heartbeat.
     heartbeat_due: Duration,
     pub(crate) queue: QueueStatus,
+}
+
+/// The batch that is being executed.
+struct RunningBatch {
+    slot: Slot,
+    /// The node's running time when the batch was taken.
+    started: Duration,
 }
 
 impl Batcher {
@@ -41,13 +47,20 @@ impl Batcher {
             if !has_work(queue, slot, pool) {
                 continue;
             }
+
             let taken = self.take(queue, bank, view, pool);
             if queue == Queue::Transactions {
-                self.queue.reason = taken.as_ref().err().copied().unwrap_or(QueueReason::Executing);
+                self.queue.reason = match &taken {
+                    Ok(_) => QueueReason::Executing,
+                    Err(reason) => *reason,
+                };
             }
             if let Ok(batch) = taken {
                 self.scheduler.started(queue);
-                self.running = Some((slot, view.running_time));
+                self.running = Some(RunningBatch {
+                    slot,
+                    started: view.running_time,
+                });
                 self.heartbeat_due = view.running_time + HEARTBEAT_EVERY;
                 return Some(batch);
             }
@@ -64,14 +77,16 @@ impl Batcher {
         is_due
     }
 
-    /// Learns from a batch, even if its block was abandoned meanwhile, and returns how long it took.
+    /// Reports a batch's costs to the scheduler, even if its block was abandoned meanwhile. Returns how long it took.
     pub(super) fn executed(&mut self, batch: &ExecutedBatch, view: &ProducerView<'_>) -> Option<Duration> {
-        let (slot, started) = self.running.take_if(|(slot, _)| *slot == batch.bank.slot())?;
+        let RunningBatch { slot, started } = self.running.take_if(|running| running.slot == batch.bank.slot())?;
         let took = view.running_time.saturating_sub(started);
 
         let mut measured = Vec::with_capacity(batch.transactions.len());
         for (transaction, cost) in batch.transactions.iter().zip(batch.executed.costs()) {
-            if let Some(cost) = cost.filter(|_| !transaction.is_vote()) {
+            if let Some(cost) = cost
+                && !transaction.is_vote()
+            {
                 measured.push((work_of(transaction), cost.units()));
             }
         }
@@ -89,6 +104,7 @@ impl Batcher {
         let slot = bank.slot();
         let count_max = BATCH_TRANSACTIONS.min(memory::batch_transactions_max(bank));
 
+        // Votes need no budget, so they also go into a vote-only block.
         let budget = || match self.scheduler.budget(view.now, queue, view.confirmed) {
             _ if slot > view.vote_only_above => Err(QueueReason::VoteOnly),
             Err(Wait::NextSlot) => Err(QueueReason::NoTimeLeft),

@@ -19,11 +19,11 @@ use sundog_types::{
 };
 
 /// The most rejections in a batch that name their fee payer, so that a flood of unfunded payers does not slow the leader.
-const DETAILED_MAX: usize = 16;
+const DETAILED_REJECTIONS_MAX: usize = 16;
 /// The most transactions in a block: what other nodes can replay in a slot. Long transactions run out of shreds sooner.
-const BLOCK_TRANSACTIONS: usize = 16_384;
-/// A block is full once this many transactions have exceeded its cost limits: all that can wait. So those that queue
-/// for one busy account do not keep out the others behind them.
+const BLOCK_TRANSACTIONS_MAX: usize = 16_384;
+/// A block is full once this many transactions have exceeded its cost limits. The limit is Gulf Stream's whole buffer,
+/// so that transactions for one busy account do not keep out the others behind them.
 const LEFT_MAX: usize = sundog_gulfstream::BUFFER_MAX;
 
 #[derive(Default)]
@@ -39,17 +39,17 @@ pub(crate) struct WorkingBlock {
     pub(super) bundle: Option<Candidate>,
     /// The bundle that is being recorded.
     winner: Option<Winner>,
-    /// The ticks that were added while a job had the bank, so fewer than the block has.
+    /// The ticks that were added while a job had the bank. The block's tick count bounds them.
     unregistered_ticks: Vec<Hash>,
     /// Transactions that exceeded the cost limits, and wait for the next block.
     pub(crate) left: Vec<VerifiedTransaction>,
     /// The recorder refused a batch, so the next one waits for a tick.
     awaits_tick: bool,
-    /// A batch was taken since the last tick. Only full ones follow until the next: each costs a round through three
-    /// threads, however little it holds.
+    /// A batch was taken since the last tick. Only full batches follow until the next tick, because even a small
+    /// batch costs a round trip through three threads.
     is_coalescing: bool,
     /// When the last batch was taken.
-    taken: Now,
+    batch_taken_at: Now,
     /// When each batch was recorded, and how many of its transactions are not votes.
     pub(crate) recorded: Vec<(Now, u32)>,
     pub(crate) ticks: u64,
@@ -87,9 +87,14 @@ impl WorkingBlock {
 
     /// When the last batch was taken, if only full ones may follow it until the next tick.
     pub(crate) fn coalescing_since(&self) -> Option<Now> {
-        self.is_coalescing.then_some(self.taken)
+        if self.is_coalescing {
+            Some(self.batch_taken_at)
+        } else {
+            None
+        }
     }
 
+    /// Sets the number of ticks that have passed in the slot, and lets a batch that waited for a tick go ahead.
     pub(super) const fn pass_tick(&mut self, ticks: u64) {
         self.is_coalescing = false;
         self.awaits_tick = false;
@@ -101,17 +106,17 @@ impl WorkingBlock {
             Some(bank) => bank.register_tick(&tick.hash),
             None => self.unregistered_ticks.push(tick.hash),
         }
+
         let end = TickHeight::end_of(self.slot, ticks_per_slot);
-        self.pass_tick(
-            tick.height
-                .get()
-                .saturating_sub(end.saturating_sub(ticks_per_slot).get()),
-        );
+        let start = end.saturating_sub(ticks_per_slot);
+        // The ticks of skipped slots come before `start`, and count as zero.
+        self.pass_tick(tick.height.get().saturating_sub(start.get()));
         self.has_last_tick = tick.height == end;
         assert!(
             self.bank.is_some() || !self.has_last_tick,
             "the last tick changes the bank, so it must wait for it"
         );
+
         let entry = Entry {
             num_hashes: tick.num_hashes,
             hash: tick.hash,
@@ -123,9 +128,9 @@ impl WorkingBlock {
 
     /// The bank, if the block may take a batch.
     pub(super) fn bank_for_batch(&self, pool: &Gulfstream) -> Option<&Bank> {
-        let is_full = self.contents.transactions.len() >= BLOCK_TRANSACTIONS || self.left.len() >= LEFT_MAX;
+        let is_full = self.contents.transactions.len() >= BLOCK_TRANSACTIONS_MAX || self.left.len() >= LEFT_MAX;
         let has_whole_batch = pool.held() >= BATCH_TRANSACTIONS || pool.bundles.auction.is_ready(self.slot);
-        let waits = self.awaits_tick || self.is_coalescing && !has_whole_batch;
+        let waits = self.awaits_tick || (self.is_coalescing && !has_whole_batch);
         if is_full || waits || self.has_last_tick || self.recording.is_some() {
             None
         } else {
@@ -138,17 +143,15 @@ impl WorkingBlock {
             Batch::Singles(transactions) => transactions,
             Batch::Bundle(candidate) => self.bundle.insert(candidate).transactions.clone(),
         };
-        for since in transactions
-            .iter()
-            .filter(|each| !each.is_vote())
-            .filter_map(VerifiedTransaction::held_since)
-        {
+
+        let non_votes = transactions.iter().filter(|transaction| !transaction.is_vote());
+        for since in non_votes.filter_map(VerifiedTransaction::held_since) {
             pool.stages.note(Stage::Queue, view.now.since(since), 1);
             self.is_coalescing = view.config.policies.production.coalesces_batches;
         }
 
         let bank = self.bank.take().expect("the block is ready for a batch");
-        self.taken = view.now;
+        self.batch_taken_at = view.now;
         out.run(Job::Execute { bank, transactions });
     }
 
@@ -169,10 +172,11 @@ impl WorkingBlock {
     ) {
         self.winner = winner;
         if self.winner.is_some() {
-            return self.record_batch(batch, pool, out);
+            self.record_batch(batch, pool, out);
+        } else {
+            self.bank = Some(batch.bank);
+            out.push(Effect::Progress(Progress::Idle));
         }
-        self.bank = Some(batch.bank);
-        out.push(Effect::Progress(Progress::Idle));
     }
 
     /// Reports the rejected transactions of an executed batch, and asks for an entry for the others.
@@ -185,6 +189,7 @@ impl WorkingBlock {
         } = batch;
         let bank = self.bank.insert(bank);
         self.left.extend(left);
+
         let mut rejected = 0;
         let rejections = executed.rejections();
         let mut processed = Vec::with_capacity(transactions.len());
@@ -193,17 +198,23 @@ impl WorkingBlock {
                 processed.push(transaction.transaction());
                 continue;
             };
+
             tracing::debug!(slot = %self.slot, %error, "a transaction cannot be included in this block");
             out.counters().rejected += 1;
-            let step = match error {
-                _ if transaction.is_vote() => continue,
-                TransactionError::AlreadyProcessed => Step::Dropped(DropReason::Duplicate),
-                error => {
-                    rejected += 1;
-                    let problem =
-                        (rejected <= DETAILED_MAX).then(|| fee_payer_problem(bank, transaction.transaction(), error));
-                    Step::Rejected(problem.flatten().unwrap_or_else(|| error.to_string()).into())
-                }
+            if transaction.is_vote() {
+                continue;
+            }
+
+            let step = if *error == TransactionError::AlreadyProcessed {
+                Step::Dropped(DropReason::Duplicate)
+            } else {
+                rejected += 1;
+                let problem = if rejected <= DETAILED_REJECTIONS_MAX {
+                    fee_payer_problem(bank, transaction.transaction(), error)
+                } else {
+                    None
+                };
+                Step::Rejected(problem.unwrap_or_else(|| error.to_string()).into())
             };
             if *error == TransactionError::BlockhashNotFound {
                 pool.trail.mark_expiry(transaction.signature(), step);
@@ -211,8 +222,10 @@ impl WorkingBlock {
                 pool.trail.mark(transaction.signature(), step);
             }
         }
+
         if processed.is_empty() {
-            return out.push(Effect::Progress(Progress::Idle));
+            out.push(Effect::Progress(Progress::Idle));
+            return;
         }
         out.push(Effect::Record {
             slot: self.slot,
@@ -226,7 +239,13 @@ impl WorkingBlock {
     }
 
     /// Commits the batch, now that it is part of the hash chain, and returns its entry.
-    pub(super) fn commit_batch(&mut self, now: Now, hashes: (u64, Hash), pool: &mut Gulfstream) -> Option<Entry> {
+    pub(super) fn commit_batch(
+        &mut self,
+        now: Now,
+        num_hashes: u64,
+        hash: Hash,
+        pool: &mut Gulfstream,
+    ) -> Option<Entry> {
         let Recording {
             transactions,
             executed,
@@ -237,27 +256,28 @@ impl WorkingBlock {
                 .auction
                 .note_winner(now, &winner.candidate, &winner.written);
         }
+
         let mut processed = Vec::with_capacity(transactions.len());
         let mut non_votes = 0;
-        for (transaction, _) in transactions
-            .into_iter()
-            .zip(rejections)
-            .filter(|(_, error)| error.is_none())
-        {
+        for (transaction, rejection) in transactions.into_iter().zip(rejections) {
+            if rejection.is_some() {
+                continue;
+            }
             if !transaction.is_vote() {
                 pool.trail.mark(transaction.signature(), Step::Executed(self.slot));
                 non_votes += 1;
             }
             processed.push(transaction.into_transaction());
         }
-        pool.stages.note(Stage::Execute, now.since(self.taken), non_votes);
+        pool.stages
+            .note(Stage::Execute, now.since(self.batch_taken_at), non_votes);
         self.recorded.push((now, non_votes));
+
         let bank = self
             .bank
             .as_mut()
             .expect("the bank stays here while its entry is recorded");
         self.contents.transactions.extend(bank.commit(*executed));
-        let (num_hashes, hash) = hashes;
         let entry = Entry {
             num_hashes,
             hash,
@@ -267,7 +287,7 @@ impl WorkingBlock {
         Some(entry)
     }
 
-    /// Returns the batch that waits for its entry to Gulf Stream, and whether there was one.
+    /// Gives the batch that is being recorded back to Gulf Stream. Returns false if there is none.
     pub(super) fn cancel_batch(&mut self, pool: &mut Gulfstream) -> bool {
         let Some(recording) = self.recording.take() else {
             return false;
@@ -312,6 +332,7 @@ impl WorkingBlock {
         for (at, transactions) in &self.recorded {
             stages.note(Stage::Block, now.since(*at), *transactions);
         }
+
         let contents = std::mem::take(&mut self.contents);
         let transactions = contents.transactions.len() as u64;
         let frozen = Frozen {

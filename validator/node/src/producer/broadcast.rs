@@ -1,8 +1,8 @@
-//! From entries to shreds: batches of a leader's entries are closed, shredded off the critical path,
-//! and sent, in order, one slot after the other.
+//! Turns a leader's entries into shreds. Entries are collected into batches, shredded off the node's thread, and sent
+//! in order, one slot after the other.
 //!
 //! ```text
-//!  entries -> open batch --(full, waited, slot over)--> queue --(pool: shred, sign)--> held --(slot is marked)--> Turbine
+//!  entries -> open batch --(full, due, slot over)--> queue --(pool: shred, sign)--> unsent --(slot is marked)--> Turbine
 //! ```
 //!
 //! Nothing is dropped on the way, so each queue must hold all that may enter it: a slot makes at most [`SLOT_SETS_MAX`]
@@ -31,23 +31,23 @@ const COALESCE: Duration = Duration::from_millis(50);
 const SET_BYTES: usize = 30_816;
 /// The most bytes in a batch, unless it is a single entry that is longer (protocol/shreds.md#fec-sets).
 const BATCH_BYTES_MAX: usize = 2 * SET_BYTES;
-/// A batch that lacks no more than this of its last set is closed: the padding costs less than waiting
+/// A batch is closed once its last set needs no more padding than this, which costs less than waiting
 /// (protocol/shreds.md#fec-sets).
-const NEARLY_BYTES: usize = SET_BYTES / 20;
+const PADDING_BYTES_MAX: usize = SET_BYTES / 20;
 /// Bytes of the count that a batch begins with.
 const COUNT_BYTES: usize = 8;
 /// Bytes of a tick.
 const TICK_BYTES: usize = 48;
 /// The most FEC sets in a slot: its data shreds have 32,768 indexes (protocol/shreds.md#limits).
 const SLOT_SETS_MAX: usize = MAX_SHREDS_PER_SLOT as usize / SHREDS_PER_KIND;
-/// Sets that [`Broadcast::has_room`] allows for because they may not be filled: those of the open batch and of the next
-/// entry's batch, each closed by time; one before an entry that does not fit; and the slot's last, split in two.
+/// Sets that [`Broadcast::has_room`] reserves because they may be only partly filled: the open batch's and the next
+/// entry's, each closed by time; one before an entry that does not fit; and the slot's last, split in two.
 const PADDED_SETS: usize = 6;
-/// The most batches, and the most sets, on their way: those of two slots, see [`Broadcast::is_behind`]. A batch makes
+/// The most batches, and the most sets, in flight: those of two slots, see [`Broadcast::is_behind`]. A batch makes
 /// at least one set.
-const UNDER_WAY_MAX: usize = 2 * SLOT_SETS_MAX;
-/// Sets given to Turbine in one call, a fraction of a millisecond's work; then other inputs have their turn.
-const SETS_PER_CALL: usize = 4;
+const IN_FLIGHT_MAX: usize = 2 * SLOT_SETS_MAX;
+/// The most sets given to Turbine in one flush. They take under a millisecond, so other inputs do not wait long.
+const SETS_PER_FLUSH: usize = 4;
 
 /// A block's position in the chain.
 #[derive(Clone, Copy)]
@@ -55,7 +55,7 @@ pub(super) struct Position {
     pub(super) slot: Slot,
     pub(super) parent: Slot,
     /// The Merkle root of the parent's last FEC set, if it was known when the block began.
-    pub(super) chained: Option<Hash>,
+    pub(super) chained_root: Option<Hash>,
 }
 
 /// A batch of entries. They are added to it until it is closed.
@@ -65,10 +65,10 @@ struct Batch {
     bytes: usize,
     /// Ticks of the slot when the last entry was recorded.
     ticks: u64,
-    /// When the batch must be closed, if others wait for it: it holds users' transactions, or is the slot's first.
+    /// When the batch must be closed. Only a slot's first batch, or one with user transactions, has a deadline.
     close_at: Option<Now>,
-    /// Sets that the closed batches of the slot make.
-    sets: usize,
+    /// The number of FEC sets in the slot's earlier batches.
+    earlier_sets: usize,
     last_in_slot: bool,
     /// What it carries in place of entries.
     marker: Option<Marker>,
@@ -79,15 +79,16 @@ struct Batch {
 pub(crate) struct Broadcast {
     open: Option<Batch>,
     queue: VecDeque<Batch>,
-    /// The shredder of the slot in work, unless a job has it.
+    /// The shredder of the slot that is being shredded, unless a job has it.
     shredder: Option<Box<Shredder>>,
     /// The slot whose batch a job is shredding.
-    working: Option<Slot>,
+    shredding: Option<Slot>,
     /// The last block that was shredded whole, and the Merkle root of its last FEC set.
     last_root: Option<(Slot, Hash)>,
-    held: VecDeque<FecSet>,
-    /// Set if the last call left over sets that may leave.
-    again: Option<Now>,
+    /// Sets that are shredded, and wait until their slot is durably marked as led.
+    unsent: VecDeque<FecSet>,
+    /// When to flush again, if the last flush stopped at [`SETS_PER_FLUSH`].
+    flush_again_at: Option<Now>,
     /// The FEC sets that the closed batches of the newest block make.
     closed_sets: usize,
     /// The tick from which the newest block's first batch waits only [`COALESCE`].
@@ -97,28 +98,31 @@ pub(crate) struct Broadcast {
 }
 
 impl Batch {
-    fn new(block: Position, sets: usize) -> Self {
+    fn new(block: Position, earlier_sets: usize) -> Self {
         Self {
             block,
             entries: Vec::new(),
             bytes: COUNT_BYTES,
             ticks: 0,
             close_at: None,
-            sets,
+            earlier_sets,
             last_in_slot: false,
             marker: None,
         }
     }
 
-    /// The ticks of its slot when it was closed, as far as the field of a shred holds them.
+    /// The batch's tick count, capped to the six bits that a shred has for it.
     fn reference_tick(&self) -> u8 {
         u8::try_from(self.ticks.min(63)).expect("at most 63")
     }
 
     fn is_due(&self, now: Now) -> bool {
-        let nearly_full = self.bytes.next_multiple_of(SET_BYTES) - self.bytes <= NEARLY_BYTES;
-        let full = nearly_full || self.bytes >= BATCH_BYTES_MAX;
-        !self.entries.is_empty() && (full || self.close_at.is_some_and(|at| now.reached(at)))
+        if self.entries.is_empty() {
+            return false;
+        }
+        let padding = self.bytes.next_multiple_of(SET_BYTES) - self.bytes;
+        let is_full = padding <= PADDING_BYTES_MAX || self.bytes >= BATCH_BYTES_MAX;
+        is_full || self.close_at.is_some_and(|at| now.reached(at))
     }
 }
 
@@ -142,27 +146,24 @@ impl Broadcast {
     }
 
     /// Ends a block that gets no more entries: an empty batch closes its slot, so that nobody waits for more of it
-    /// (protocol/shreds.md#fec-sets). A block of which nothing was closed yet leaves no trace.
+    /// (protocol/shreds.md#fec-sets). A block that has no closed batch yet sends no shreds at all.
     pub(super) fn interrupt(&mut self, ticks_per_slot: u64) {
-        let Some(open) = self.open.take().filter(|open| open.sets > 0) else {
+        let Some(open) = self.open.take() else { return };
+        if open.earlier_sets == 0 {
             return;
+        }
+        let empty = Batch {
+            ticks: ticks_per_slot,
+            ..Batch::new(open.block, open.earlier_sets)
         };
-        self.close(
-            Batch {
-                ticks: ticks_per_slot,
-                ..Batch::new(open.block, open.sets)
-            },
-            true,
-        );
+        self.close(empty, true);
     }
 
-    /// Adds an entry to the open batch. `over`: it is the slot's last tick.
-    pub(super) fn push(&mut self, now: Now, entry: Entry, ticks: u64, over: bool) {
+    /// Adds an entry to the open batch. The slot's last tick closes that batch, and ends the block.
+    pub(super) fn push(&mut self, now: Now, entry: Entry, ticks: u64, is_last_tick: bool) {
         let bytes = entry.encoded_length();
-        if self
-            .open
-            .as_ref()
-            .is_some_and(|open| open.bytes + bytes > BATCH_BYTES_MAX)
+        if let Some(open) = &self.open
+            && open.bytes + bytes > BATCH_BYTES_MAX
         {
             self.close_open();
         }
@@ -170,13 +171,17 @@ impl Broadcast {
 
         // A landed vote counts only once its block is complete, so like a tick it is not worth an FEC set.
         let can_wait = self.fills_batches || entry.is_tick() || entry.transactions.iter().all(is_simple_vote);
-        if !can_wait || (open.sets == 0 && ticks >= self.first_batch_tick) {
-            open.close_at = open.close_at.or_else(|| Some(now.after(COALESCE)));
+        // The first batch tells peers that the slot has begun, so it has a deadline whatever it holds.
+        let announces_slot = open.earlier_sets == 0 && ticks >= self.first_batch_tick;
+        if open.close_at.is_none() && (!can_wait || announces_slot) {
+            open.close_at = Some(now.after(COALESCE));
         }
+
         open.entries.push(entry);
         open.bytes += bytes;
         open.ticks = ticks;
-        if over {
+
+        if is_last_tick {
             let open = self.open.take().expect("it is open");
             self.close(open, true);
         } else {
@@ -191,10 +196,10 @@ impl Broadcast {
         let batch = Batch {
             marker: Some(marker),
             ticks,
-            ..Batch::new(open.block, open.sets)
+            ..Batch::new(open.block, open.earlier_sets)
         };
         // The header also reserves the sets of the footer and the final tick.
-        open.sets += if open.sets == 0 { 3 } else { 1 };
+        open.earlier_sets += if open.earlier_sets == 0 { 3 } else { 1 };
         self.close(batch, false);
     }
 
@@ -203,31 +208,40 @@ impl Broadcast {
     pub(super) fn has_room(&self, bytes: usize, ticks: u64, shreds_max: u64) -> bool {
         let Some(open) = &self.open else { return false };
         let ticks = usize::try_from(ticks).unwrap_or(usize::MAX);
-        let to_come = ticks
+        let bytes_to_come = ticks
             .saturating_mul(TICK_BYTES)
             .saturating_add(open.bytes)
             .saturating_add(bytes);
         // A batch that is closed because it is nearly full holds at least this much per set.
-        let sets = to_come.div_ceil(SET_BYTES - NEARLY_BYTES - COUNT_BYTES);
-        open.sets.saturating_add(sets).saturating_add(PADDED_SETS)
-            <= SLOT_SETS_MAX.min(shreds_max as usize / SHREDS_PER_KIND)
+        let sets_to_come = bytes_to_come.div_ceil(SET_BYTES - PADDING_BYTES_MAX - COUNT_BYTES);
+
+        let sets_needed = open
+            .earlier_sets
+            .saturating_add(sets_to_come)
+            .saturating_add(PADDED_SETS);
+        let sets_allowed = SLOT_SETS_MAX.min(shreds_max as usize / SHREDS_PER_KIND);
+        sets_needed <= sets_allowed
     }
 
-    /// The slots of all sets and batches that are on their way, in the order in which they were led.
-    fn under_way(&self) -> impl Iterator<Item = Slot> {
+    /// The slots of all sets and batches in flight, in the order in which they were led.
+    fn slots_in_flight(&self) -> impl Iterator<Item = Slot> {
         let queued = self.queue.iter().map(|batch| batch.block.slot);
-        self.held.iter().filter_map(slot_of).chain(self.working).chain(queued)
+        self.unsent
+            .iter()
+            .filter_map(slot_of)
+            .chain(self.shredding)
+            .chain(queued)
     }
 
-    /// Whether two slots are on their way: a third would have to wait, and must not begin.
+    /// Whether two slots are in flight. The queues have no capacity for a third, so it must not begin.
     pub(crate) fn is_behind(&self) -> bool {
-        self.under_way().next() != self.under_way().last()
+        self.slots_in_flight().next() != self.slots_in_flight().last()
     }
 
     /// Whether any block that gets no more entries still has sets to be made or sent.
-    pub(crate) fn owes(&self) -> bool {
+    pub(crate) fn is_finishing_block(&self) -> bool {
         let open = self.open.as_ref().map(|open| open.block.slot);
-        self.under_way().any(|slot| Some(slot) != open)
+        self.slots_in_flight().any(|slot| Some(slot) != open)
     }
 
     fn close_due(&mut self, now: Now) {
@@ -240,14 +254,14 @@ impl Broadcast {
         let Some(open) = self.open.take_if(|open| !open.entries.is_empty()) else {
             return;
         };
-        let sets = open.sets + Shredder::sets_for(open.bytes, false);
+        let sets = open.earlier_sets + Shredder::sets_for(open.bytes, false);
         self.open = Some(Batch::new(open.block, sets));
         self.close(open, false);
     }
 
     fn close(&mut self, batch: Batch, last_in_slot: bool) {
         assert!(
-            self.queue.len() < UNDER_WAY_MAX,
+            self.queue.len() < IN_FLIGHT_MAX,
             "a batch is at least a set, and two slots have no more"
         );
         self.closed_sets += Shredder::sets_for(batch.bytes, last_in_slot);
@@ -261,38 +275,43 @@ impl Broadcast {
 
     /// When the open batch must be closed, or left-over sets must be sent.
     pub(super) fn poll_timeout(&self) -> Option<Now> {
-        self.again.or_else(|| self.open.as_ref().and_then(|open| open.close_at))
+        self.flush_again_at.or_else(|| self.open.as_ref()?.close_at)
     }
 
     /// The Merkle root of the last FEC set of a block of ours, if it is the last one that was shredded whole.
     pub(crate) fn last_root(&self, slot: Slot) -> Option<Hash> {
-        self.last_root.filter(|(last, _)| *last == slot).map(|(_, root)| root)
+        let (last_slot, root) = self.last_root?;
+        if last_slot == slot { Some(root) } else { None }
     }
 
     /// The next batch to shred, with its slot's shredder, unless a job has one already. Blocks are shredded in the
     /// order they were made, so the parent's last root is known by now if it is our block.
-    fn next_work(&mut self, shred_version: u16) -> Option<(Box<Shredder>, Batch)> {
-        if self.working.is_some() {
+    fn next_job(&mut self, shred_version: u16) -> Option<(Box<Shredder>, Batch)> {
+        if self.shredding.is_some() {
             return None;
         }
         let batch = self.queue.pop_front()?;
-        let Position { slot, parent, chained } = batch.block;
-        let shredder = self
-            .shredder
-            .take()
-            .filter(|shredder| shredder.slot() == slot)
-            .unwrap_or_else(|| {
-                let chained = self.last_root(parent).or(chained).unwrap_or_default();
-                let shredder = Shredder::new(slot, parent, shred_version, chained);
+        let Position {
+            slot,
+            parent,
+            chained_root,
+        } = batch.block;
+
+        let shredder = match self.shredder.take() {
+            Some(shredder) if shredder.slot() == slot => shredder,
+            _ => {
+                let chained_root = self.last_root(parent).or(chained_root).unwrap_or_default();
+                let shredder = Shredder::new(slot, parent, shred_version, chained_root);
                 Box::new(shredder.expect("a slot is led on an earlier one, not far back"))
-            });
-        self.working = Some(slot);
+            }
+        };
+        self.shredding = Some(slot);
         Some((shredder, batch))
     }
 
     /// Takes back the shredder with the sets it made.
-    pub(super) fn worked(&mut self, shredder: Box<Shredder>, sets: Vec<FecSet>, last_in_slot: bool) {
-        self.working = None;
+    pub(super) fn finish_job(&mut self, shredder: Box<Shredder>, sets: Vec<FecSet>, last_in_slot: bool) {
+        self.shredding = None;
         if last_in_slot {
             // The root that peers see: a fault may have signed the last set again.
             let root = sets.last().map_or(shredder.chained_root(), |set| set.root);
@@ -300,19 +319,19 @@ impl Broadcast {
         } else {
             self.shredder = Some(shredder);
         }
-        self.held.extend(sets);
-        assert!(self.held.len() <= UNDER_WAY_MAX, "two slots have no more sets");
+        self.unsent.extend(sets);
+        assert!(self.unsent.len() <= IN_FLIGHT_MAX, "two slots have no more sets");
     }
 
     /// Whether the next set may leave: its slot is durably marked as led.
     fn may_release(&self, marked: Option<Slot>) -> bool {
-        self.held.front().is_some_and(|set| slot_of(set) <= marked)
+        self.unsent.front().is_some_and(|set| slot_of(set) <= marked)
     }
 
     /// The next set, if it may leave.
     fn release(&mut self, marked: Option<Slot>) -> Option<FecSet> {
         if self.may_release(marked) {
-            self.held.pop_front()
+            self.unsent.pop_front()
         } else {
             None
         }
@@ -321,7 +340,8 @@ impl Broadcast {
     /// Closes a batch that is due, has the next one shredded, and sends the sets of the slots up to `marked`.
     pub(super) fn flush(&mut self, now: Now, marked: Option<Slot>, config: &Config, out: &mut Out) {
         self.close_due(now);
-        if let Some((shredder, batch)) = self.next_work(config.shred_version) {
+
+        if let Some((shredder, batch)) = self.next_job(config.shred_version) {
             let job = Box::new(ShredJob {
                 shredder,
                 reference_tick: batch.reference_tick(),
@@ -334,11 +354,12 @@ impl Broadcast {
                 None => Job::Shred(job),
             });
         }
-        for _ in 0..SETS_PER_CALL {
+
+        for _ in 0..SETS_PER_FLUSH {
             let Some(set) = self.release(marked) else { break };
             out.turbine(sundog_turbine::Input::Own { set });
         }
-        self.again = self.may_release(marked).then_some(now);
+        self.flush_again_at = if self.may_release(marked) { Some(now) } else { None };
     }
 }
 
@@ -374,7 +395,7 @@ mod tests {
         Position {
             slot: Slot::new(slot),
             parent: Slot::new(parent),
-            chained: None,
+            chained_root: None,
         }
     }
 
@@ -386,7 +407,7 @@ mod tests {
     }
 
     /// An entry of `bytes` bytes, or up to two more, in one long transaction.
-    fn loaded(bytes: usize) -> Entry {
+    fn entry_of_size(bytes: usize) -> Entry {
         let entry = |data: usize| {
             let data = vec![7; data];
             let instructions = vec![CompiledInstruction {
@@ -415,7 +436,7 @@ mod tests {
     /// Shreds all that is queued, and returns the sets of each batch.
     fn shred_all(broadcast: &mut Broadcast) -> Vec<Vec<FecSet>> {
         let mut made = Vec::new();
-        while let Some((shredder, batch)) = broadcast.next_work(7) {
+        while let Some((shredder, batch)) = broadcast.next_job(7) {
             let job = ShredJob {
                 shredder,
                 reference_tick: batch.reference_tick(),
@@ -424,7 +445,7 @@ mod tests {
                 signer: Arc::new(Identity::new(Keypair::new_from_array([1; 32]))),
             };
             assert!(
-                broadcast.next_work(7).is_none(),
+                broadcast.next_job(7).is_none(),
                 "one job at a time has the chain of roots"
             );
             let Done::Shredded {
@@ -436,12 +457,12 @@ mod tests {
                 panic!("shreds are answered with sets")
             };
             made.push(sets.clone());
-            broadcast.worked(shredder, sets, last_in_slot);
+            broadcast.finish_job(shredder, sets, last_in_slot);
         }
         made
     }
 
-    /// All ticks of a slot, each at its time; the timer is kept.
+    /// Pushes all ticks of a slot, each at its time, and closes a batch when its deadline passes.
     fn idle_slot(broadcast: &mut Broadcast) {
         for number in 1..=64 {
             let now = after(number);
@@ -453,7 +474,7 @@ mod tests {
     }
 
     #[test]
-    fn an_idle_slot_is_two_sets_one_early_and_one_at_its_end() {
+    fn an_idle_slot_sends_one_early_and_one_final_fec_set() {
         let mut broadcast = Broadcast::default();
         broadcast.open(position(5, 4), 64);
         idle_slot(&mut broadcast);
@@ -470,8 +491,14 @@ mod tests {
     }
 
     #[test]
-    fn the_size_of_a_batch_is_the_one_it_has_on_the_wire() {
-        let entries = vec![tick(), loaded(1), loaded(5_000), tick(), loaded(28_000)];
+    fn the_counted_batch_size_matches_its_wire_size() {
+        let entries = vec![
+            tick(),
+            entry_of_size(1),
+            entry_of_size(5_000),
+            tick(),
+            entry_of_size(28_000),
+        ];
         let counted: usize = entries.iter().map(Entry::encoded_length).sum();
         assert_eq!(COUNT_BYTES + counted, entry::encode_batch(&entries).len());
         assert_eq!(
@@ -497,14 +524,14 @@ mod tests {
             None,
             "ticks alone wait for the end of the slot"
         );
-        broadcast.push(after(10), loaded(10_000), 10, false);
+        broadcast.push(after(10), entry_of_size(10_000), 10, false);
         assert_eq!(broadcast.poll_timeout(), Some(after(10).after(COALESCE)));
-        broadcast.push(after(11), loaded(19_300), 11, false);
+        broadcast.push(after(11), entry_of_size(19_300), 11, false);
         assert_eq!(broadcast.queue.len(), 2, "nearly one set");
-        broadcast.push(after(12), loaded(20_000), 12, false);
-        broadcast.push(after(13), loaded(20_000), 13, false);
+        broadcast.push(after(12), entry_of_size(20_000), 12, false);
+        broadcast.push(after(13), entry_of_size(20_000), 13, false);
         assert_eq!(broadcast.queue.len(), 2);
-        broadcast.push(after(14), loaded(28_000), 14, false);
+        broadcast.push(after(14), entry_of_size(28_000), 14, false);
         assert_eq!(
             broadcast.queue.len(),
             3,
@@ -522,7 +549,7 @@ mod tests {
         broadcast.open(position(5, 4), 64);
         broadcast.push(T0, tick(), 1, false);
         broadcast.close_due(T0.after(COALESCE));
-        broadcast.push(after(9), loaded(5_000), 9, false);
+        broadcast.push(after(9), entry_of_size(5_000), 9, false);
         broadcast.open(position(7, 4), 64);
         broadcast.push(after(10), tick(), 1, true);
         let batches = shred_all(&mut broadcast);
@@ -552,7 +579,7 @@ mod tests {
         let known = Hash::new_from_array([9; 32]);
         broadcast.open(
             Position {
-                chained: Some(known),
+                chained_root: Some(known),
                 ..position(5, 4)
             },
             64,
@@ -563,7 +590,7 @@ mod tests {
         idle_slot(&mut broadcast);
         broadcast.open(
             Position {
-                chained: Some(known),
+                chained_root: Some(known),
                 ..position(7, 4)
             },
             64,
@@ -587,9 +614,9 @@ mod tests {
             assert_eq!(broadcast.is_behind(), slot == 6);
             let batches = shred_all(&mut broadcast);
             let filler = vec![batches[0][0].clone(); SLOT_SETS_MAX - 1];
-            broadcast.held.extend(filler);
+            broadcast.unsent.extend(filler);
         }
-        assert_eq!(broadcast.held.len(), UNDER_WAY_MAX);
+        assert_eq!(broadcast.unsent.len(), IN_FLIGHT_MAX);
         assert!(broadcast.is_behind(), "two slots are held");
         assert!(broadcast.release(None).is_none() && broadcast.release(Some(Slot::new(4))).is_none());
         let first = std::iter::from_fn(|| broadcast.release(Some(Slot::new(5)))).filter_map(|set| slot_of(&set));
@@ -599,19 +626,19 @@ mod tests {
             std::iter::from_fn(|| broadcast.release(Some(Slot::new(8)))).count(),
             SLOT_SETS_MAX
         );
-        assert!(!broadcast.is_behind() && broadcast.held.is_empty());
+        assert!(!broadcast.is_behind() && broadcast.unsent.is_empty());
     }
 
     /// Fills a slot with entries of these sizes, over and over, as long as there is room, then adds the ticks for which
     /// room was kept. Returns how many sets that takes.
-    fn fill(sizes: &[usize], step_us: u64, (missing, late): (u64, bool)) -> usize {
+    fn fill(sizes: &[usize], step_us: u64, missing: u64, late: bool) -> usize {
         let mut broadcast = Broadcast::default();
         broadcast.open(position(5_000, 4), 64);
         let ticks = 64 * (missing + 1);
         let mut now = T0;
         let mut sets = 0;
         let mut left = ticks;
-        let mut ticking = |broadcast: &mut Broadcast, now: Now, count: u64| {
+        let mut push_ticks = |broadcast: &mut Broadcast, now: Now, count: u64| {
             for _ in 0..count {
                 left -= 1;
                 broadcast.push(now, tick(), 0, left == 0);
@@ -621,10 +648,11 @@ mod tests {
         let mut to_come = if late {
             ticks
         } else {
-            ticking(&mut broadcast, now, ticks - 64)
+            push_ticks(&mut broadcast, now, ticks - 64)
         };
+
         for size in sizes.iter().cycle() {
-            let entry = loaded(*size);
+            let entry = entry_of_size(*size);
             let most = size + 2;
             assert!(entry.encoded_length() <= most);
             if !broadcast.has_room(most, to_come, MAX_SHREDS_PER_SLOT.into()) {
@@ -634,31 +662,30 @@ mod tests {
             broadcast.close_due(now);
             broadcast.push(now, entry, 0, false);
             if to_come > 1 && step_us.is_multiple_of(3) {
-                to_come = ticking(&mut broadcast, now, 1);
+                to_come = push_ticks(&mut broadcast, now, 1);
             }
             sets += drain(&mut broadcast);
         }
+
         let end = now.after(COALESCE);
         broadcast.close_due(end);
-        ticking(&mut broadcast, end, to_come);
+        push_ticks(&mut broadcast, end, to_come);
         sets + drain(&mut broadcast)
     }
 
     fn drain(broadcast: &mut Broadcast) -> usize {
         let sets = |batch: Batch| {
-            Shredder::sets_for(
-                COUNT_BYTES + batch.entries.iter().map(Entry::encoded_length).sum::<usize>(),
-                batch.last_in_slot,
-            )
+            let entry_bytes: usize = batch.entries.iter().map(Entry::encoded_length).sum();
+            Shredder::sets_for(COUNT_BYTES + entry_bytes, batch.last_in_slot)
         };
         broadcast.queue.drain(..).map(sets).sum()
     }
 
     #[test]
-    fn a_slot_of_long_transactions_ends_just_before_its_indexes_do() {
-        let full = fill(&[28_000], 1_000, (0, false));
+    fn a_slot_of_large_transactions_stops_just_below_the_shred_limit() {
+        let full = fill(&[28_000], 1_000, 0, false);
         assert!((1_000..=SLOT_SETS_MAX).contains(&full), "{full} sets");
-        let after_missing = fill(&[28_000], 1_000, (MISSING_SLOTS_MAX, false));
+        let after_missing = fill(&[28_000], 1_000, MISSING_SLOTS_MAX, false);
         assert!((980..=SLOT_SETS_MAX).contains(&after_missing), "{after_missing} sets");
     }
 
@@ -671,20 +698,20 @@ mod tests {
             missing in prop_oneof![Just(0), Just(MISSING_SLOTS_MAX), 0..MISSING_SLOTS_MAX],
             late: bool,
         ) {
-            prop_assert!(fill(&sizes, step_us, (missing, late)) <= SLOT_SETS_MAX);
+            prop_assert!(fill(&sizes, step_us, missing, late) <= SLOT_SETS_MAX);
         }
     }
 
     #[test]
     fn votes_that_trickle_in_share_the_last_set_unless_a_transaction_sends_one_sooner() {
-        let (vote_account, hash, block_id, key) = (Pubkey::default(), Hash::default(), Hash::default(), Keypair::new());
-        let slots = vec![(4, 1)];
+        let key = Keypair::new();
+        let hash = Hash::default();
         let vote = VoteOnWire {
-            vote_account,
-            slots,
+            vote_account: Pubkey::default(),
+            slots: vec![(4, 1)],
             root: None,
             hash,
-            block_id,
+            block_id: Hash::default(),
             timestamp: None,
             switch: false,
         };
@@ -698,14 +725,14 @@ mod tests {
             for number in 1..=64 {
                 broadcast.close_due(after(number));
                 let entry = if transaction_at == Some(number) {
-                    loaded(200)
+                    entry_of_size(200)
                 } else {
                     vote.clone()
                 };
                 broadcast.push(after(number), entry, number, false);
                 broadcast.push(after(number), tick(), number, number == 64);
             }
-            Vec::from_iter(broadcast.queue.iter().map(|batch| batch.ticks))
+            broadcast.queue.iter().map(|batch| batch.ticks).collect::<Vec<_>>()
         };
         assert_eq!(closed_at_ticks(5, None), [8, 64]);
         assert_eq!(
@@ -722,7 +749,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_that_must_be_small_sends_no_more_sets_than_its_entries_fill() {
+    fn filling_batches_reduces_the_number_of_fec_sets() {
         let sets = [false, true].map(|fills_batches| {
             let mut broadcast = Broadcast::default();
             broadcast.open(position(5, 4), 64);

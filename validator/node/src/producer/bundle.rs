@@ -20,6 +20,7 @@ pub(super) struct Winner {
 /// Returns the bundle if it is to be recorded. Otherwise the auction gets it back, or reports its failure.
 pub(super) fn settle(mut candidate: Candidate, batch: &ExecutedBatch, auction: &mut Auction) -> Option<Winner> {
     let slot = batch.bank.slot();
+    // The bundle exceeded this block's cost limits, and a part of it must not land alone.
     if !batch.left.is_empty() {
         auction.give_back(candidate, slot.next());
         return None;
@@ -60,17 +61,22 @@ pub(super) fn settle(mut candidate: Candidate, batch: &ExecutedBatch, auction: &
 fn report(candidate: &Candidate, batch: &ExecutedBatch, failure: &Failure, auction: &mut Auction) {
     // A bundle is offered until it is confirmed, so it may be in an ancestor of our block. That fork can still lose.
     let bank = &batch.bank;
-    if candidate
+    let has_landed = candidate
         .transactions
         .iter()
-        .all(|each| bank.signature_status(&each.signature()).is_some())
-    {
+        .all(|transaction| bank.signature_status(&transaction.signature()).is_some());
+    if has_landed {
         return;
     }
 
     // The bank has the right balances only for the first transaction.
-    let first = candidate.transactions.first().filter(|_| failure.index == 0);
-    let detailed = first.and_then(|first| fee_payer_problem(bank, first.transaction(), &failure.error));
+    let detailed = if failure.index == 0
+        && let Some(first) = candidate.transactions.first()
+    {
+        fee_payer_problem(bank, first.transaction(), &failure.error)
+    } else {
+        None
+    };
     let error = detailed.unwrap_or_else(|| failure.error.to_string());
     let reason = format!(
         "transaction {} failed in slot {}: {error}",
@@ -80,11 +86,8 @@ fn report(candidate: &Candidate, batch: &ExecutedBatch, failure: &Failure, aucti
     auction.reject(candidate, reason, &failure.accounts);
 }
 
-/// A rejection's reason goes to the app that sent the bundle.
+/// The bank's slot as RPC clients see it, because the reason for a rejection goes to the app that sent the bundle.
 fn rpc_slot(bank: &Bank) -> RpcSlot {
-    bank.cheats()
-        .timeline()
-        .cloned()
-        .unwrap_or_default()
-        .rpc_slot(bank.slot())
+    let timeline = bank.cheats().timeline().cloned().unwrap_or_default();
+    timeline.rpc_slot(bank.slot())
 }

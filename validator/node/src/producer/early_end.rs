@@ -22,7 +22,7 @@ const RESUME_BLOCKS: u64 = 3;
 #[derive(Default)]
 pub(super) struct EarlyEnd {
     /// The newest block that awaits finality, and when it was frozen.
-    busy: Option<(Slot, Now)>,
+    awaiting_finality: Option<(Slot, Now)>,
     /// The pause after that block, once it is confirmed.
     pause: Option<Duration>,
     /// Our last block that was told to end.
@@ -38,15 +38,21 @@ impl EarlyEnd {
             block.iter().any(|each| !is_simple_vote(&each.transaction))
         };
         if awaits_finality {
-            self.busy = Some((bank.slot(), now));
+            self.awaiting_finality = Some((bank.slot(), now));
             self.pause = None;
         }
     }
 
+    /// Sets the pause, once the block that awaits finality is confirmed.
     pub(super) fn note_confirmed(&mut self, view: &ProducerView<'_>) {
-        let is_unset = view.config.policies.production.adapts_pause && self.pause.is_none();
-        if let Some((_, frozen)) = self.busy.filter(|(slot, _)| is_unset && *slot <= view.confirmed) {
-            self.pause = Some(PAUSE_MAX.min(PAUSE + view.now.since(frozen) * PAUSE_CONFIRMATIONS));
+        if !view.config.policies.production.adapts_pause || self.pause.is_some() {
+            return;
+        }
+        if let Some((slot, frozen_at)) = self.awaiting_finality
+            && slot <= view.confirmed
+        {
+            let confirmation_time = view.now.since(frozen_at);
+            self.pause = Some(PAUSE_MAX.min(PAUSE + confirmation_time * PAUSE_CONFIRMATIONS));
         }
     }
 
@@ -57,25 +63,32 @@ impl EarlyEnd {
         if !may_end || pool.held() > 0 || pool.bundles.auction.has_bids(block.slot) {
             return None;
         }
+
         let parent = &view.forks.get(block.parent)?.bank;
-        let since_resume = view
-            .resumed_at
-            .filter(|height| *height > 0)
-            .and_then(|at| parent.block_height().checked_sub(at));
+        let blocks_since_resume = match view.resumed_at {
+            // A height of zero means a new chain, not a restart.
+            None | Some(0) => None,
+            Some(height) => parent.block_height().checked_sub(height),
+        };
         // The votes for the last block before a restart are gone, and only a new block brings new ones.
-        if block.parent > view.confirmed && since_resume != Some(0) {
+        if block.parent > view.confirmed && blocks_since_resume != Some(0) {
             return None;
         }
-        if since_resume.is_some_and(|blocks| blocks < RESUME_BLOCKS) {
+        if blocks_since_resume.is_some_and(|blocks| blocks < RESUME_BLOCKS) {
             return Some(view.now);
         }
+
         // A localnet is ready once its first block is confirmed.
         if block.has_user_transactions() || block.parent == view.config.first_slot {
             return Some(view.now);
         }
+
         // One more block is finalized, because a new program or lookup table can be used only from the next slot on.
-        let (_, frozen) = self.busy.filter(|(slot, _)| *slot >= view.forks.root())?;
-        Some(frozen.after(self.pause.unwrap_or(PAUSE)))
+        let (slot, frozen_at) = self.awaiting_finality?;
+        if slot < view.forks.root() {
+            return None;
+        }
+        Some(frozen_at.after(self.pause.unwrap_or(PAUSE)))
     }
 
     /// Whether the block is to end now. Returns true once for each block.

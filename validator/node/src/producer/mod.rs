@@ -60,7 +60,7 @@ pub(crate) struct BlockProducer {
     marked: Option<Slot>,
     /// The same, counting the write in flight.
     marking: Option<Slot>,
-    /// Slots in which another version takes the place of any block of ours.
+    /// Slots whose block was dumped, so that replay must handle them even if we were the leader.
     disowned: BoundedMap<Slot, ()>,
     pub(crate) batcher: Batcher,
     broadcast: Broadcast,
@@ -122,15 +122,17 @@ impl BlockProducer {
             Some("has an injected fault")
         } else if self.broadcast.is_behind() {
             Some("is still broadcasting two earlier blocks")
+        } else if turbine.slot_status(slot).is_some() {
+            Some("already has shreds for the slot")
         } else {
-            turbine.slot_status(slot).map(|_| "already has shreds for the slot")
+            None
         }
     }
 
     /// The slot to lower the mark to at shutdown, so that the next run may lead the slots that were not begun.
     pub(crate) fn final_mark(&self) -> Option<Slot> {
         let led = self.last_led().unwrap_or_default();
-        (self.marking > Some(led)).then_some(led)
+        if self.marking > Some(led) { Some(led) } else { None }
     }
 
     /// Notes a block of any leader that has joined the forks.
@@ -140,11 +142,12 @@ impl BlockProducer {
 
     pub(crate) fn handle(&mut self, input: Input, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
         match input {
-            Input::MarkLed(last) if Some(last) > self.marking => {
-                self.marking = Some(last);
-                out.push(Effect::MarkLed(last));
+            Input::MarkLed(last) => {
+                if Some(last) > self.marking {
+                    self.marking = Some(last);
+                    out.push(Effect::MarkLed(last));
+                }
             }
-            Input::MarkLed(_) => {}
             Input::Marked(slot) => {
                 self.marked = self.marked.max(Some(slot));
                 self.flush(view, out);
@@ -160,11 +163,15 @@ impl BlockProducer {
                 self.flush(view, out);
             }
             Input::Ticks(ticks) => self.add_ticks(&ticks, view, pool, out),
-            Input::VirtualTick(ticks) => self.block.iter_mut().for_each(|block| block.pass_tick(ticks)),
+            Input::VirtualTick(ticks) => {
+                if let Some(block) = &mut self.block {
+                    block.pass_tick(ticks);
+                }
+            }
             Input::Fill => self.fill(view, pool, out),
             Input::TimeUp => self.time_up(view, pool, out),
             Input::Executed(batch) => self.executed(*batch, view, pool, out),
-            Input::Recorded { num_hashes, hash } => self.recorded((num_hashes, hash), view, pool, out),
+            Input::Recorded { num_hashes, hash } => self.recorded(num_hashes, hash, view, pool, out),
             Input::Refused => self.refused(view.now, pool, out),
             Input::Seal { footer, tick } => self.end(view.now, |bank| Job::Seal { bank, footer, tick }, pool, out),
             Input::EndEarlyIfDue => {
@@ -185,7 +192,9 @@ impl BlockProducer {
                 out.push(Effect::Completed(Box::new(completed)));
             }
             Input::Release => self.freezing = None,
-            Input::Disown(slot) => drop(self.disowned.insert(slot, ())),
+            Input::Disown(slot) => {
+                self.disowned.insert(slot, ());
+            }
             Input::Pruned => {
                 self.disowned.keep_from(&view.forks.root());
                 self.abandon_if_orphaned(view, pool, out);
@@ -197,7 +206,7 @@ impl BlockProducer {
             } => {
                 let slot = shredder.slot();
                 let roots = sets.iter().map(|set| set.root).collect();
-                self.broadcast.worked(shredder, sets, last_in_slot);
+                self.broadcast.finish_job(shredder, sets, last_in_slot);
                 out.push(Effect::Progress(Progress::Shredded { slot, roots }));
                 self.flush(view, out);
             }
@@ -240,23 +249,22 @@ impl BlockProducer {
         let leader = view.config.identity;
         let parent = frozen.bank.slot();
         self.begun = Some(slot);
-        let block = self.block.insert(WorkingBlock::new(
-            view.now,
-            Box::new(Bank::child(&frozen.bank, slot, leader)),
-        ));
+        let bank = Box::new(Bank::child(&frozen.bank, slot, leader));
+        let block = self.block.insert(WorkingBlock::new(view.now, bank));
         block.contents = Contents::after(frozen);
-        self.broadcast.open(
-            Position {
-                slot,
-                parent,
-                chained: frozen.block_id,
-            },
-            view.config.ticks_per_slot,
-        );
-        // Links may be too slow for our blocks, of which a light load leaves the most for padding.
+
+        let position = Position {
+            slot,
+            parent,
+            chained_root: frozen.block_id,
+        };
+        self.broadcast.open(position, view.config.ticks_per_slot);
+        // Confirmations may have stalled because the links are too slow for our blocks. Under a light load a block is
+        // mostly padding, which full batches avoid.
         if slot > view.confirmed.saturating_add(UNCONFIRMED_SLOTS_MAX) {
             self.broadcast.fill_batches();
         }
+
         out.event(Event::BankCreated {
             slot,
             parent,
@@ -276,12 +284,13 @@ impl BlockProducer {
             let entry = block.add_tick(tick, view.config.ticks_per_slot);
             self.broadcast.push(view.now, entry, block.ticks, block.has_last_tick);
         }
+
         let is_over = block.has_last_tick && block.is_idle();
         self.flush(view, out);
         if is_over {
-            self.end(view.now, Job::Freeze, pool, out)
+            self.end(view.now, Job::Freeze, pool, out);
         } else {
-            self.fill(view, pool, out)
+            self.fill(view, pool, out);
         }
     }
 
@@ -289,12 +298,15 @@ impl BlockProducer {
     fn fill(&mut self, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
         let Some(block) = &mut self.block else { return };
         let Some(bank) = block.bank_for_batch(pool) else { return };
+
         let ticks_to_come = bank.max_tick_height().get().saturating_sub(bank.tick_height().get());
-        if self
+        if !self
             .broadcast
             .has_room(ENTRY_BYTES_MAX, ticks_to_come, bank.data_shreds_max())
-            && let Some(batch) = self.batcher.next(bank, view, pool)
         {
+            return;
+        }
+        if let Some(batch) = self.batcher.next(bank, view, pool) {
             block.execute(batch, view, pool, out);
         }
     }
@@ -315,11 +327,15 @@ impl BlockProducer {
         if let Some(took) = self.batcher.executed(&batch, view) {
             out.push(Effect::Timed(took));
         }
-        if let Some(block) = self.block.as_mut().filter(|block| block.slot == batch.bank.slot()) {
+
+        if let Some(block) = &mut self.block
+            && block.slot == batch.bank.slot()
+        {
             block.register_ticks(&mut batch.bank);
             if let Some(candidate) = block.bundle.take() {
                 let winner = bundle::settle(candidate, &batch, &mut pool.bundles.auction);
-                return block.record_bundle(winner, batch, pool, out);
+                block.record_bundle(winner, batch, pool, out);
+                return;
             }
         }
 
@@ -338,9 +354,9 @@ impl BlockProducer {
         }
     }
 
-    fn recorded(&mut self, hashes: (u64, Hash), view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
+    fn recorded(&mut self, num_hashes: u64, hash: Hash, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
         let Some(block) = &mut self.block else { return };
-        let Some(entry) = block.commit_batch(view.now, hashes, pool) else {
+        let Some(entry) = block.commit_batch(view.now, num_hashes, hash, pool) else {
             return;
         };
         self.broadcast.push(view.now, entry, block.ticks, false);
@@ -354,9 +370,9 @@ impl BlockProducer {
             return;
         }
         if block.has_last_tick {
-            self.end(now, Job::Freeze, pool, out)
+            self.end(now, Job::Freeze, pool, out);
         } else {
-            out.push(Effect::Progress(Progress::Idle))
+            out.push(Effect::Progress(Progress::Idle));
         }
     }
 
@@ -371,11 +387,13 @@ impl BlockProducer {
     }
 
     fn frozen(&mut self, bank: Box<Bank>, view: &ProducerView<'_>, out: &mut Out) {
-        let Some(block) = self.freezing.as_mut().filter(|block| block.slot == bank.slot()) else {
+        let Some(block) = &mut self.freezing else { return };
+        if block.slot != bank.slot() {
             return;
-        };
+        }
         let footer = bank.footer().cloned();
         let bank = block.bank.insert(bank);
+
         // The footer of a sealed block holds the bank hash, so it and the only tick can leave only now.
         if let Some(mut footer) = footer {
             footer.bank_hash = bank.hash();
@@ -401,14 +419,9 @@ impl BlockProducer {
         };
         block.abandon(pool);
         self.broadcast.interrupt(view.config.ticks_per_slot);
-        let parent = view
-            .forks
-            .root_bank()
-            .cheats()
-            .timeline()
-            .cloned()
-            .unwrap_or_default()
-            .rpc_slot(block.parent);
+
+        let timeline = view.forks.root_bank().cheats().timeline().cloned().unwrap_or_default();
+        let parent = timeline.rpc_slot(block.parent);
         let why = format!("this node abandoned it: it builds on {parent}, and a different fork was rooted");
         out.push(Effect::Invalid { slot: block.slot, why });
         out.gulfstream(sundog_gulfstream::Input::Leading { slot: None });

@@ -73,7 +73,7 @@ pub(crate) enum Input {
         num_hashes: u64,
         hash: Hash,
     },
-    /// The other response: the slot was over.
+    /// The response to [`Effect::Record`] if the slot was already over.
     Refused,
     /// End the block with a footer and a single tick.
     Seal {
@@ -86,7 +86,7 @@ pub(crate) enum Input {
     Complete {
         id: Option<Hash>,
     },
-    /// Let go of the frozen block, so that the next may begin.
+    /// Drop the frozen block, so that the next may begin.
     Release,
     /// Leave this slot to replay, even if we produced a block in it.
     Disown(Slot),

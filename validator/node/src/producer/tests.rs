@@ -45,6 +45,13 @@ impl Bench {
         });
     }
 
+    /// Takes the block's bank, as a job would.
+    fn take_bank(&mut self) -> Box<Bank> {
+        let block = self.producer.block.as_mut().expect("a block is in production");
+        block.bank.take().expect("it is idle")
+    }
+
+    /// Handles one input, and returns its jobs without running them.
     fn step(&mut self, input: Input) -> Vec<Job> {
         let Fixture { now, config, forks, .. } = &self.fixture;
         let root = forks.root();
@@ -60,6 +67,7 @@ impl Bench {
         };
         let out = Outbox::of(|out| self.producer.handle(input, &view, &mut self.pool, out));
         self.producer.check_invariants();
+
         let mut jobs = Vec::new();
         for effect in out.effects {
             match effect {
@@ -72,6 +80,7 @@ impl Bench {
         jobs
     }
 
+    /// Handles an input, and then the results of all the jobs that it causes.
     fn give(&mut self, input: Input) {
         for job in self.step(input) {
             self.give(result_of(job));
@@ -137,21 +146,16 @@ fn a_block_freezes_after_its_last_tick_and_its_shreds_wait_for_the_mark() {
 #[test]
 fn the_next_batch_is_shredded_as_soon_as_the_one_before_it_is_done() {
     let mut bench = Bench::new();
+    let now = bench.fixture.now;
+    // More ticks than one batch holds, so that two batches are queued.
     for _ in 0..1_300 {
-        bench.producer.broadcast.push(
-            bench.fixture.now,
-            Entry {
-                num_hashes: 8,
-                ..Entry::default()
-            },
-            20,
-            false,
-        );
+        let tick = Entry {
+            num_hashes: 8,
+            ..Entry::default()
+        };
+        bench.producer.broadcast.push(now, tick, 20, false);
     }
-    bench
-        .producer
-        .broadcast
-        .push(bench.fixture.now, Entry::default(), 64, true);
+    bench.producer.broadcast.push(now, Entry::default(), 64, true);
     let first = bench
         .step(Input::Flush)
         .pop()
@@ -162,12 +166,7 @@ fn the_next_batch_is_shredded_as_soon_as_the_one_before_it_is_done() {
 #[test]
 fn a_block_on_a_pruned_parent_is_abandoned_and_its_late_batch_is_left_out() {
     let mut bench = Bench::new();
-    let bank = bench
-        .producer
-        .block
-        .as_mut()
-        .and_then(|block| block.bank.take())
-        .expect("it is idle");
+    let bank = bench.take_bank();
     let forks = &mut bench.fixture.forks;
     assert!(forks.insert(empty_block(forks, 4, 0)));
     forks.set_root(Slot::new(4));
@@ -192,17 +191,12 @@ fn a_block_on_a_pruned_parent_is_abandoned_and_its_late_batch_is_left_out() {
     );
 }
 
-/// Answers a batch of two transfers, of which only the first fits, and returns whether the second is tried again in the
-/// same block.
+/// Completes a batch of two transfers, of which only the first fits. Returns whether the second is retried in the same
+/// block.
 fn is_retried_after(is_first_valid: bool) -> bool {
     use sundog_gulfstream::{Effect as PoolEffect, Input as PoolInput};
     let mut bench = Bench::new();
-    let bank = bench
-        .producer
-        .block
-        .as_mut()
-        .and_then(|block| block.bank.take())
-        .expect("it is idle");
+    let bank = bench.take_bank();
     let blockhash = if is_first_valid {
         bank.last_blockhash()
     } else {
@@ -214,7 +208,10 @@ fn is_retried_after(is_first_valid: bool) -> bool {
         encode_transaction(&transfer(1)).into(),
         encode_transaction(&transfer(2)).into(),
     ];
-    let (now, pool, mut effects) = (bench.fixture.now, &mut bench.pool, Vec::new());
+
+    let now = bench.fixture.now;
+    let pool = &mut bench.pool;
+    let mut effects = Vec::new();
     pool.handle(
         now,
         PoolInput::Leading {
@@ -235,6 +232,7 @@ fn is_retried_after(is_first_valid: bool) -> bool {
     };
     let results = check_packets(&packets, &Verifier::without_memory());
     pool.handle(now, PoolInput::Checked { id, results }, &mut effects);
+
     let mut transactions = pool.take(2, usize::MAX);
     let left = transactions.split_off(1);
     assert_eq!(left.len(), 1);

@@ -23,6 +23,7 @@ pub(crate) struct Proven(pub(crate) Slot);
 #[derive(Default)]
 struct Status {
     is_proven: bool,
+    /// The number of this slot's proofs that are being checked.
     checking: usize,
 }
 
@@ -58,7 +59,7 @@ impl DuplicateProofs {
         }
     }
 
-    /// Takes the result of such a check: the proof, if it is valid.
+    /// Takes the result of checking a claim. `proof` is `None` if the claim was invalid.
     pub(crate) fn checked(&mut self, slot: Slot, proof: Option<Bytes>, out: &mut Outbox<Proven>) {
         if let Some(status) = self.slots.get_mut(&slot) {
             status.checking = status.checking.saturating_sub(1);
@@ -87,8 +88,7 @@ impl DuplicateProofs {
         if slot <= self.root {
             return None;
         }
-        self.slots
-            .get_or_insert_with(slot, Status::default)
-            .filter(|status| !status.is_proven)
+        let status = self.slots.get_or_insert_with(slot, Status::default)?;
+        if status.is_proven { None } else { Some(status) }
     }
 }

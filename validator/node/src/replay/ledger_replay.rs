@@ -19,31 +19,34 @@ pub(crate) const STORED_SLOTS_MAX: usize = 4_096;
 /// The node stops waiting after this long without progress. Each block was replayed once, so only a fault holds it up.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The wait for those blocks. The methods that return a flag return true once, when the wait ends.
+/// Tracks the earlier run's blocks until they are replayed. [`Self::block_done`], [`Self::prune`] and
+/// [`Self::handle_timeout`] return true on the one call that ends the wait.
 pub(crate) struct LedgerReplay {
     /// The blocks that are still to come, with their parents.
     pending: BTreeMap<Slot, Slot>,
     /// The parents of all the earlier run's blocks. It never grows.
     parents: BTreeSet<Slot>,
     /// When a block was last read or replayed. `None` once the wait is over.
-    progress: Option<Now>,
+    last_progress: Option<Now>,
 }
 
 impl LedgerReplay {
     pub(crate) fn new(now: Now, ledger: &Ledger, root: Slot) -> Result<Self, LedgerError> {
         let mut pending = BTreeMap::new();
         for slot in ledger.shred_slots(root.next(), STORED_SLOTS_MAX)? {
-            let Some(meta) = ledger.slot_meta(slot)?.filter(|meta| meta.executed() && !meta.dead) else {
+            let Some(meta) = ledger.slot_meta(slot)? else { continue };
+            if !meta.executed() || meta.dead {
                 continue;
-            };
+            }
             let has_parent = meta.parent == root || pending.contains_key(&meta.parent);
             // Our block is frozen before its last shreds exist. A node that died in between has not voted for it.
             if has_parent && (meta.last_index.is_some() || last_shred(ledger, slot)?.is_some()) {
                 pending.insert(slot, meta.parent);
             }
         }
+
         Ok(Self {
-            progress: (!pending.is_empty()).then_some(now),
+            last_progress: if pending.is_empty() { None } else { Some(now) },
             parents: pending.values().copied().collect_set(),
             pending,
         })
@@ -56,12 +59,14 @@ impl LedgerReplay {
     }
 
     pub(crate) const fn is_running(&self) -> bool {
-        self.progress.is_some()
+        self.last_progress.is_some()
     }
 
     /// Restarts the timeout, because a block can be late only after it was read.
     pub(crate) fn block_read(&mut self, now: Now) {
-        self.progress = self.progress.map(|_| now);
+        if self.is_running() {
+            self.last_progress = Some(now);
+        }
     }
 
     /// Notes that a slot is frozen or dead.
@@ -69,24 +74,31 @@ impl LedgerReplay {
         if self.pending.remove(&slot).is_none() {
             return false;
         }
-        self.progress = Some(now);
+        self.last_progress = Some(now);
         self.prune(forks)
     }
 
     /// Gives up the blocks whose parent is neither frozen nor still to come.
     pub(crate) fn prune(&mut self, forks: &Slots) -> bool {
+        // Slots ascend, so giving up a block also gives up its descendants.
         for (slot, parent) in std::mem::take(&mut self.pending) {
             if forks.get(parent).is_some() || self.pending.contains_key(&parent) {
                 self.pending.insert(slot, parent);
             }
         }
-        self.pending.is_empty() && self.progress.take().is_some()
+
+        let has_ended = self.is_running() && self.pending.is_empty();
+        if has_ended {
+            self.last_progress = None;
+        }
+        has_ended
     }
 
     pub(crate) fn handle_timeout(&mut self, now: Now, forks: &Slots) -> bool {
-        if self.progress.is_none_or(|progress| now.since(progress) < TIMEOUT) {
+        if self.last_progress.is_none_or(|progress| now.since(progress) < TIMEOUT) {
             return false;
         }
+
         let first = self.pending.keys().next().copied().unwrap_or_default();
         let blocks = self.pending.len();
         tracing::warn!(%first, blocks, "blocks from an earlier run were not replayed; continuing without them");
@@ -108,7 +120,7 @@ mod tests {
         LedgerReplay {
             pending,
             parents: BTreeSet::new(),
-            progress: Some(Now::default()),
+            last_progress: Some(Now::default()),
         }
     }
 

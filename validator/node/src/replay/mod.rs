@@ -87,7 +87,7 @@ pub(crate) enum Effect {
         tally: Tally,
         ended: Now,
     },
-    /// A part of this block that has more than votes took this long to replay.
+    /// A segment of this block that contains non-vote transactions took this long to replay.
     Timed(Slot, Duration),
     Dead(Slot),
     Dumped {
@@ -122,11 +122,13 @@ impl Replayer {
                 is_first,
                 is_last,
             } => {
+                if slot <= self.forks.root() {
+                    return;
+                }
                 match self.forks.block(slot) {
-                    _ if slot <= self.forks.root() => return,
                     Some(Block::Frozen(_) | Block::Deferred(_) | Block::Dead) => return,
                     Some(Block::Replaying(_)) if !is_first => {}
-                    // A first batch restarts the block: Turbine has assembled it again, perhaps in another version.
+                    // A first batch restarts the block: Turbine has assembled it again, perhaps as a duplicate.
                     Some(Block::Replaying(_)) | None => {
                         let block = Replaying {
                             attempt: ids.take(),
@@ -137,6 +139,7 @@ impl Replayer {
                         self.forks.set(slot, Block::Replaying(Box::new(block)));
                     }
                 }
+
                 self.forks.update(slot, |block| {
                     block.batches.push(bytes);
                     block.has_last_batch |= is_last;
@@ -153,16 +156,24 @@ impl Replayer {
             Input::Invalid { slot, why } => self.mark_dead(slot, why, view, out),
             Input::ResumeChildren(parent) => {
                 let is_child = |block: &Block| matches!(block, Block::Replaying(block) if block.parent == parent);
-                let children = self.forks.above(parent).filter(|(_, block)| is_child(block));
-                for child in children.map(|(slot, _)| slot).collect::<Vec<_>>() {
+                let children: Vec<Slot> = self
+                    .forks
+                    .above(parent)
+                    .filter(|(_, block)| is_child(block))
+                    .map(|(slot, _)| slot)
+                    .collect();
+                for child in children {
                     self.start_job(child, view, out);
                 }
                 self.resume_deferred(view, out);
             }
             Input::ResumeDeferred => self.resume_deferred(view, out),
             Input::Defer { slot, parent } => self.forks.set(slot, Block::Deferred(parent)),
-            Input::Clear(slot) if self.forks.get(slot).is_none() => drop(self.forks.remove(slot)),
-            Input::Clear(_) => {}
+            Input::Clear(slot) => {
+                if self.forks.get(slot).is_none() {
+                    self.forks.remove(slot);
+                }
+            }
             Input::Dump(slot) => self.dump(slot, out),
             Input::BlockId { slot, id } => self.forks.set_block_id(slot, id),
             Input::Root(slot) => self.forks.set_root(slot),
@@ -179,16 +190,15 @@ impl Replayer {
             return;
         };
         let parent = self.forks.get(block.parent).map(|parent| Arc::clone(&parent.bank));
-        let child = parent
-            .zip(view.leaders.leader(slot))
-            .map(|(parent, leader)| Start::Child { parent, leader });
-        let Some(job) = self
-            .forks
-            .update(slot, |block| block.next_job(slot, child, view.running_time))
-            .flatten()
-        else {
-            return;
+        let first_start = match (parent, view.leaders.leader(slot)) {
+            (Some(parent), Some(leader)) => Some(Start::Child { parent, leader }),
+            _ => None,
         };
+        let job = self
+            .forks
+            .update(slot, |block| block.next_job(slot, first_start, view.running_time));
+        let Some(job) = job.flatten() else { return };
+
         if let Start::Child { parent, .. } = &job.start {
             let contents = Contents::after(self.forks.get(parent.slot()).expect("the job starts from it"));
             self.forks.update(slot, |block| block.contents = contents);
@@ -212,6 +222,7 @@ impl Replayer {
         } = replayed;
         let started = match self.forks.block(slot) {
             Some(Block::Replaying(block)) if block.attempt == attempt => block.job_started,
+            // The slot was restarted or removed while the job ran.
             _ => return,
         };
         if committed.iter().any(|each| !is_simple_vote(&each.transaction)) {
@@ -231,10 +242,11 @@ impl Replayer {
             block.contents.transactions.extend(committed);
             block.contents.entries.extend(entries);
         });
+
         if frozen {
-            self.try_finish(slot, view, out)
+            self.try_finish(slot, view, out);
         } else {
-            self.start_job(slot, view, out)
+            self.start_job(slot, view, out);
         }
     }
 
@@ -244,15 +256,16 @@ impl Replayer {
             return;
         };
         let Frozen { bank, block_id, .. } = &block.frozen;
+
         // A parent that came without shreds has no id, and passes, as in Agave (protocol/shreds.md#chaining).
-        let parent_ids = self
-            .forks
-            .block_id(bank.parent_slot())
-            .zip(view.turbine.parent_id(slot));
+        let chains_to_parent = match (self.forks.block_id(bank.parent_slot()), view.turbine.parent_id(slot)) {
+            (Some(parent_id), Some(chained_id)) => parent_id == chained_id,
+            _ => true,
+        };
         if block_id.is_none() {
             // The last 32 data shreds must be one set (protocol/shreds.md#last-set).
             self.mark_dead(slot, "the last FEC set is incomplete".to_owned(), view, out);
-        } else if parent_ids.is_some_and(|(replayed, named)| replayed != named) && bank.validates_chained_block_id() {
+        } else if !chains_to_parent && bank.validates_chained_block_id() {
             self.mark_dead(slot, "it does not chain to its parent's block id".to_owned(), view, out);
         } else {
             out.push(Effect::Verify(Box::new(block)));
@@ -273,6 +286,7 @@ impl Replayer {
         if let Some(id) = frozen.block_id {
             bank.set_block_id(id);
         }
+
         if !self.forks.insert(frozen.clone()) {
             if slot > self.forks.root() && !frozen.mine {
                 // The forks are full, so it is replayed again after the root has moved.
@@ -280,8 +294,11 @@ impl Replayer {
             }
             return;
         }
-        // A last index says that every shred is stored, and the last ones of our block may not be made yet.
-        let meta = meta_of(&bank, if frozen.mine { Default::default() } else { tally });
+
+        // A last index in the meta means that every shred is stored. The last shreds of our block may not exist yet, so
+        // its meta gets no shred count.
+        let stored_tally = if frozen.mine { Tally::default() } else { tally };
+        let meta = meta_of(&bank, stored_tally);
         out.write(|batch| sundog_ledger::put_meta(batch, slot, &meta));
         let stored = sundog_ledger::Block {
             slot,
@@ -289,15 +306,15 @@ impl Replayer {
             transactions: contents.transactions,
         };
         let stored = Arc::new(FrozenBlock::new(stored, bank.details(contents.entries)));
-        let (bank_hash, root, block) = (bank.hash(), view.root, Arc::clone(&stored));
+
         out.event(Event::BlockComplete {
             slot,
             parent,
             tally,
             transactions,
-            bank_hash,
-            root,
-            block,
+            bank_hash: bank.hash(),
+            root: view.root,
+            block: Arc::clone(&stored),
         });
         out.gossip(sundog_gossip::Input::Completed(vec![slot]));
         out.push(Effect::Inserted {
@@ -328,9 +345,12 @@ impl Replayer {
         if self.forks.get(slot).is_some() {
             return;
         }
-        out.counters().dead += u64::from(!self.forks.is_dead(slot));
+
+        let is_newly_dead = !self.forks.is_dead(slot);
+        out.counters().dead += u64::from(is_newly_dead);
         self.forks.set(slot, Block::Dead);
         out.event(Event::Dead { slot, why });
+
         let meta = view.ledger.slot_meta(slot).ok().flatten().unwrap_or_default();
         out.write(|batch| sundog_ledger::put_meta(batch, slot, &SlotMeta { dead: true, ..meta }));
         out.push(Effect::Dead(slot));

@@ -6,11 +6,11 @@ use std::{sync::Arc, time::Duration};
 use sundog_runtime::Bank;
 use sundog_types::{Hash, Now, Slot, block::EntryOutline, executed::ExecutedTransaction};
 
-/// A block that is whole, executed and frozen.
+/// A block that is complete, executed and frozen.
 #[derive(Clone)]
 pub struct Frozen {
     pub bank: Arc<Bank>,
-    /// Whether this node made it.
+    /// Whether this node produced it.
     pub mine: bool,
     /// The Merkle root of its last FEC set, once known.
     pub block_id: Option<Hash>,
@@ -88,20 +88,26 @@ impl Replaying {
         self.batches.iter().map(Bytes::len).sum()
     }
 
-    /// The job for the waiting batches, unless another job has the bank. `child` starts the first job, and is `None`
-    /// until the parent is frozen.
-    pub(super) fn next_job(&mut self, slot: Slot, child: Option<Start>, running_time: Duration) -> Option<Replay> {
+    /// The job for the waiting batches, unless another job has the bank. `first_start` starts the first job, and is
+    /// `None` until the parent is frozen.
+    pub(super) fn next_job(
+        &mut self,
+        slot: Slot,
+        first_start: Option<Start>,
+        running_time: Duration,
+    ) -> Option<Replay> {
         if self.batches.is_empty() {
             return None;
         }
-        let start = match (std::mem::replace(&mut self.stage, Stage::Running), child) {
-            (Stage::AwaitingParent, Some(child)) => child,
+        let start = match (std::mem::replace(&mut self.stage, Stage::Running), first_start) {
+            (Stage::AwaitingParent, Some(first_start)) => first_start,
             (Stage::AwaitingBatches(bank, chain), _) => Start::Bank { bank, chain },
             (stage, _) => {
                 self.stage = stage;
                 return None;
             }
         };
+
         self.job_started = running_time;
         let batches = std::mem::take(&mut self.batches);
         Some(Replay {
@@ -123,6 +129,7 @@ impl Replaying {
                 return None;
             }
         };
+
         let contents = std::mem::take(&mut self.contents);
         let frozen = Frozen {
             bank,

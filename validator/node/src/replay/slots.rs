@@ -13,7 +13,7 @@ use std::{
     sync::Arc,
 };
 use sundog_runtime::Bank;
-use sundog_types::{Hash, Slot, compact::CompactCollect};
+use sundog_types::{Hash, Slot};
 
 /// The most slots that are tracked, far more than the cluster needs to move the root. When full, the highest slot that
 /// is not frozen is evicted, and Turbine delivers it again.
@@ -122,7 +122,13 @@ impl Slots {
         let parent = |slot: &Slot| self.get(*slot).map(|frozen| frozen.bank.parent_slot());
         let above = std::iter::successors(Some(slot), parent).take_while(|slot| *slot > self.root);
         let mut chain: Vec<Slot> = above.collect();
-        if chain.last().map_or(Some(slot), parent) != Some(self.root) {
+
+        // The walk also ends at a block that is not frozen, or on a fork that branched off below the root.
+        let base = match chain.last() {
+            Some(lowest) => parent(lowest),
+            None => Some(slot),
+        };
+        if base != Some(self.root) {
             return Vec::new();
         }
         chain.reverse();
@@ -161,27 +167,35 @@ impl Slots {
         self.usage.frozen + FROZEN_RESERVE >= FROZEN_MAX
     }
 
-    /// The highest frozen block that is not above `slot` on the way from `tip` to the root.
+    /// The highest frozen ancestor of `tip`, or `tip` itself, that is not above `slot`.
     pub(crate) fn ancestor_not_above(&self, tip: Slot, slot: Slot) -> Option<Slot> {
-        let mut at = tip;
-        while at > slot {
-            at = self.get(at)?.bank.parent_slot();
+        let mut ancestor = tip;
+        while ancestor > slot {
+            ancestor = self.get(ancestor)?.bank.parent_slot();
         }
-        self.get(at).map(|_| at)
+        if self.get(ancestor).is_some() {
+            Some(ancestor)
+        } else {
+            None
+        }
     }
 
     /// A frozen block and its descendants; empty if the block is not frozen.
     pub(crate) fn subtree(&self, slot: Slot) -> BTreeSet<Slot> {
-        let mut found = self.get(slot).map(|_| slot).into_iter().collect_set();
-        for (at, block) in self.above(slot) {
-            if block
-                .frozen()
-                .is_some_and(|frozen| found.contains(&frozen.bank.parent_slot()))
+        let mut subtree = BTreeSet::new();
+        if self.get(slot).is_some() {
+            subtree.insert(slot);
+        }
+
+        // Slots ascend, so each parent is visited before its children.
+        for (candidate, block) in self.above(slot) {
+            if let Some(frozen) = block.frozen()
+                && subtree.contains(&frozen.bank.parent_slot())
             {
-                found.insert(at);
+                subtree.insert(candidate);
             }
         }
-        found
+        subtree
     }
 
     /// The deferred blocks whose parent is frozen.
@@ -215,6 +229,7 @@ impl Slots {
         }
     }
 
+    /// Replaces the state of a slot. At [`SLOTS_MAX`], this evicts the highest slot that is not frozen.
     pub(crate) fn set(&mut self, slot: Slot, block: Block) {
         self.remove(slot);
         if self.blocks.len() >= SLOTS_MAX
@@ -259,6 +274,8 @@ impl Slots {
     pub(crate) fn set_root(&mut self, root: Slot) {
         assert!(self.get(root).is_some(), "the root {root} is a frozen block");
         self.root = root;
+
+        // Slots ascend, so a frozen block loses its parent before it is visited, and is pruned in the same pass.
         let slots: Vec<Slot> = self.blocks.keys().copied().filter(|slot| *slot != root).collect();
         for slot in slots {
             let is_pruned = match &self.blocks[&slot] {
@@ -283,6 +300,7 @@ impl Slots {
         if self.blocks.len() > RECOUNT_MAX {
             return;
         }
+
         let mut usage = Usage::default();
         let mut last_frozen = None;
         for (slot, block) in &self.blocks {
@@ -291,7 +309,8 @@ impl Slots {
 
             // Most blocks extend the one before them, which spares the lookup.
             let parent = frozen.bank.parent_slot();
-            let has_parent = last_frozen.replace(*slot) == Some(parent) || self.get(parent).is_some();
+            let has_parent = last_frozen == Some(parent) || self.get(parent).is_some();
+            last_frozen = Some(*slot);
             assert!(
                 has_parent || *slot == self.root,
                 "the frozen block {slot} has no parent"

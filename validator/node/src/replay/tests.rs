@@ -73,13 +73,8 @@ impl Bench {
 fn a_first_batch_restarts_the_replay_of_its_slot() {
     let mut bench = Bench::new();
     let mut give = |parent, is_first, bytes: &'static [u8]| {
-        assert!(
-            bench
-                .batch(900, parent, is_first, Bytes::from_static(bytes))
-                .effects
-                .is_empty(),
-            "it has no parent"
-        );
+        let out = bench.batch(900, parent, is_first, Bytes::from_static(bytes));
+        assert!(out.effects.is_empty(), "it has no parent");
         let forks = &bench.replayer.forks;
         let Some(Block::Replaying(block)) = forks.block(Slot::new(900)) else {
             panic!("it waits for its parent")
@@ -165,14 +160,8 @@ fn a_new_root_prunes_every_block_that_cannot_descend_from_it() {
     });
     bench.give(Input::Root(Slot::new(4)));
     assert_eq!(bench.frozen(), [4, 6]);
-    assert!(
-        bench
-            .replayer
-            .forks
-            .above(Slot::ZERO)
-            .map(|(slot, _)| slot.get())
-            .eq([4, 6, 7])
-    );
+    let remaining = bench.replayer.forks.above(Slot::ZERO).map(|(slot, _)| slot.get());
+    assert!(remaining.eq([4, 6, 7]));
 }
 
 #[test]
@@ -191,9 +180,8 @@ fn full_forks_evict_the_highest_slot_that_is_not_frozen() {
 fn only_the_first_proof_of_a_slot_counts_and_the_lowest_slots_are_remembered() {
     let mut proofs = duplicate_proofs::DuplicateProofs::new(Slot::ZERO);
     let mut is_new = |slot| {
-        !Outbox::of(|out| proofs.add(Slot::new(slot), Bytes::new(), None, out))
-            .effects
-            .is_empty()
+        let out = Outbox::of(|out| proofs.add(Slot::new(slot), Bytes::new(), None, out));
+        !out.effects.is_empty()
     };
     assert_eq!(
         (0..2 * SLOTS_MAX as u64).filter(|slot| is_new(*slot)).count(),

@@ -20,8 +20,8 @@ use sundog_types::{
     vote::is_simple_vote,
 };
 
-/// Only every so many roots is written. Each write holds the sysvars and vote accounts, some 45 KB, so writing every
-/// root would be two thirds of what an idle node writes. In return, a restarted node replays as many more blocks.
+/// The bank is written once this many slots are rooted. Each write holds the sysvars and vote accounts, some 45 KB, so
+/// writing every root would be two thirds of what an idle node writes. In return, a restart replays more blocks.
 pub(crate) const WRITE_EVERY: usize = 16;
 /// A busy chain writes its root after this many transactions. Votes queue behind the write, and all nodes make it at the
 /// same moment, so sixteen full blocks at once would stall confirmations for about a slot.
@@ -65,8 +65,14 @@ struct Unconfirmed {
     ended: Now,
     /// Gulf Stream resends these until then, because the fork may be abandoned.
     signatures: Vec<Signature>,
-    /// For our own block: when it was frozen, and how many of its transactions are not votes.
-    produced: Option<(Now, u32)>,
+    /// `None` for another leader's block.
+    produced: Option<Produced>,
+}
+
+/// What is needed to time the confirmation of our block's transactions.
+struct Produced {
+    frozen_at: Now,
+    non_votes: u32,
 }
 
 #[derive(Default)]
@@ -98,18 +104,24 @@ impl Roots {
 
     pub(crate) fn add_block(&mut self, now: Now, block: &Frozen, executed: &[ExecutedTransaction], ended: Now) {
         let signatures = executed.iter().map(ExecutedTransaction::signature).collect();
-        let non_votes = executed
-            .iter()
-            .filter(|executed| !is_simple_vote(&executed.transaction));
-        let produced = block.mine.then(|| (now, non_votes.count() as u32));
-        self.blocks.insert(
-            block.bank.slot(),
-            Unconfirmed {
-                ended,
-                signatures,
-                produced,
-            },
-        );
+        let produced = if block.mine {
+            let non_votes = executed
+                .iter()
+                .filter(|executed| !is_simple_vote(&executed.transaction))
+                .count() as u32;
+            Some(Produced {
+                frozen_at: now,
+                non_votes,
+            })
+        } else {
+            None
+        };
+        let unconfirmed = Unconfirmed {
+            ended,
+            signatures,
+            produced,
+        };
+        self.blocks.insert(block.bank.slot(), unconfirmed);
     }
 
     /// When the last shred of a frozen block arrived, or we recorded its last entry.
@@ -122,7 +134,8 @@ impl Roots {
             Input::Confirmed(slot) if slot > self.confirmed => {
                 self.confirmed = slot;
                 out.event(Event::Confirmed { slot });
-                if let Some(after) = self.ended(slot).map(|ended| view.now.since(ended)) {
+                if let Some(ended) = self.ended(slot) {
+                    let after = view.now.since(ended);
                     self.confirmation_times.note(after, 1);
                     out.gulfstream(sundog_gulfstream::Input::Confirmed { after });
                 }
@@ -141,6 +154,7 @@ impl Roots {
                 out.event(Event::Finalized { slot });
                 self.advance(view.forks, out);
             }
+            // Commitment never moves backward.
             Input::Confirmed(_) | Input::Rooted(_) | Input::Finalized(_) => {}
             Input::Computed { bank, batch } => {
                 let slot = bank.slot();
@@ -199,17 +213,19 @@ impl Roots {
             return;
         };
         let new_roots = forks.chain_to(target).len();
-        if self.moving.is_none() && new_roots > 0 {
-            self.moving = Some(target);
-            let bank = Arc::clone(&forks.get(target).expect("it is an ancestor in the forks").bank);
-            self.unwritten_transactions += bank.transaction_count() - forks.root_bank().transaction_count();
-            let is_busy = self.unwritten_transactions >= WRITE_AFTER_TRANSACTIONS;
-            let write = is_busy || self.unwritten.len() + new_roots >= WRITE_EVERY;
-            if write {
-                self.unwritten_transactions = 0;
-            }
-            out.run(Job::Root { bank, write });
+        if self.moving.is_some() || new_roots == 0 {
+            return;
         }
+        self.moving = Some(target);
+
+        let bank = Arc::clone(&forks.get(target).expect("it is an ancestor in the forks").bank);
+        self.unwritten_transactions += bank.transaction_count() - forks.root_bank().transaction_count();
+        let is_busy = self.unwritten_transactions >= WRITE_AFTER_TRANSACTIONS;
+        let write = is_busy || self.unwritten.len() + new_roots >= WRITE_EVERY;
+        if write {
+            self.unwritten_transactions = 0;
+        }
+        out.run(Job::Root { bank, write });
     }
 
     fn finish_move(&mut self, root: Slot, view: &RootsView<'_>, stages: &mut Stages, out: &mut Out) {
@@ -217,6 +233,8 @@ impl Roots {
         // A node that is catching up may root blocks without ever hearing that they were confirmed.
         self.report_landed(root, view, stages, out);
         self.blocks = self.blocks.split_off(&root);
+
+        // A slot between the old root and the new one was skipped unless it is on the rooted chain.
         let chain = view.forks.chain_to(root);
         let passed = (view.forks.root().next().get()..root.get()).map(Slot::new);
         for slot in passed.filter(|slot| chain.binary_search(slot).is_err()) {
@@ -237,10 +255,11 @@ impl Roots {
                 continue;
             };
             signatures.extend(std::mem::take(&mut block.signatures));
-            if let Some((frozen_at, transactions)) = block.produced.take() {
-                stages.note(Stage::Votes, view.now.since(frozen_at), transactions);
+            if let Some(Produced { frozen_at, non_votes }) = block.produced.take() {
+                stages.note(Stage::Votes, view.now.since(frozen_at), non_votes);
             }
         }
+
         if !signatures.is_empty()
             && let Some(frozen) = view.forks.get(confirmed)
         {

@@ -18,7 +18,7 @@ pub(crate) struct Schedules {
     pub(crate) leaders: Leaders,
     /// The first epoch that has no schedule yet.
     next: Epoch,
-    /// The feature gates for shreds in the epoch before that.
+    /// The feature gates for shreds in the last epoch that has a schedule.
     shred_gates: Option<Gates>,
     /// The stakes that gossip has.
     announced_stakes: Option<Arc<EpochStakes>>,
@@ -49,9 +49,8 @@ impl Schedules {
 
     /// Notes the stakes that gossip is about to get, and returns whether they are new to it.
     pub(crate) fn announce_stakes(&mut self, stakes: &Arc<EpochStakes>) -> bool {
-        self.announced_stakes
-            .replace(Arc::clone(stakes))
-            .is_none_or(|before| !Arc::ptr_eq(&before, stakes))
+        let previous = self.announced_stakes.replace(Arc::clone(stakes));
+        previous.is_none_or(|previous| !Arc::ptr_eq(&previous, stakes))
     }
 
     /// Whether a rooted bank fixes a schedule that is not known yet.
@@ -78,9 +77,11 @@ impl Schedules {
         };
         let gates = bank.shred_gates(Epoch::new(self.next.get() - 1));
         // The root of the forks trails the tower's root, and must not take a feature gate back.
-        if !Gate::ALL.into_iter().any(|gate| gates.has(gate) && !known.has(gate)) {
+        let has_new_gate = Gate::ALL.into_iter().any(|gate| gates.has(gate) && !known.has(gate));
+        if !has_new_gate {
             return Vec::new();
         }
+
         (bank.epoch().get()..self.next.get())
             .filter_map(|epoch| self.epoch_info(bank, Epoch::new(epoch)))
             .collect()
@@ -90,7 +91,8 @@ impl Schedules {
         let stakes = bank.epoch_stakes(epoch)?;
         let first_slot = Slot::new(bank.epoch_schedule().get_first_slot_in_epoch(epoch.get()));
         let slots = bank.epoch_schedule().get_slots_in_epoch(epoch.get());
-        let gates = *self.shred_gates.insert(bank.shred_gates(epoch));
+        let gates = bank.shred_gates(epoch);
+        self.shred_gates = Some(gates);
         Some(EpochInfo {
             epoch,
             first_slot,
@@ -103,11 +105,8 @@ impl Schedules {
 }
 
 pub(crate) fn schedule_of(bank: &Bank, epoch: Epoch, stakes: &EpochStakes) -> Arc<LeaderSchedule> {
-    Arc::new(LeaderSchedule::new(
-        epoch,
-        bank.epoch_schedule().get_slots_in_epoch(epoch.get()),
-        stakes,
-    ))
+    let slots = bank.epoch_schedule().get_slots_in_epoch(epoch.get());
+    Arc::new(LeaderSchedule::new(epoch, slots, stakes))
 }
 
 #[cfg(test)]

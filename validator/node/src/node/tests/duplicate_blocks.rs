@@ -37,7 +37,8 @@ fn mark_dead(harness: &mut TestHarness, slot: Slot) {
 /// Offers another version of a slot as bulk sync does, and returns whether Turbine got it.
 fn offer(harness: &mut TestHarness, slot: u64, parent: u64) -> bool {
     let shreds = harness.version(slot, parent, &[7; 900]);
-    let (slot, id) = (Slot::new(slot), id_of(&shreds));
+    let slot = Slot::new(slot);
+    let id = id_of(&shreds);
     harness.node.consensus(Consensus::Offered {
         from: Pubkey::default(),
         slot,
@@ -48,14 +49,12 @@ fn offer(harness: &mut TestHarness, slot: u64, parent: u64) -> bool {
 
 const OTHER: Hash = Hash::new_from_array([9; 32]);
 
-/// Blocks 1 to 6 in a line, of which the others voted for 3 and what is below.
+/// A node with a chain of blocks 1 to 6. The other validators have voted for block 3.
 fn harness() -> TestHarness {
     let mut harness = TestHarness::new(&[1_000, 600, 400]);
     harness.execute(0, 1..=6);
-    let (hash, id) = (
-        harness.hash(3).expect("executed"),
-        harness.node.slots().get(Slot::new(3)).and_then(|b| b.block_id),
-    );
+    let hash = harness.hash(3).expect("executed");
+    let id = harness.node.slots().block_id(Slot::new(3));
     harness.vote(3, hash, id.expect("whole"));
     harness.events();
     harness
@@ -77,7 +76,8 @@ fn a_duplicate_confirmed_version_replaces_a_block_and_its_descendants() {
 
 #[test]
 fn an_orphan_is_replaced_even_if_no_latest_vote_names_the_other_version() {
-    let (mut harness, slot) = (harness(), Slot::new(9));
+    let mut harness = harness();
+    let slot = Slot::new(9);
     let shreds = harness.version(9, 8, &[1; 900]);
     harness.node.turbine(Input::Synced {
         from: Pubkey::default(),
@@ -146,8 +146,8 @@ fn a_leaders_own_vote_lets_a_stranded_node_trace_its_ancestors() {
     );
 }
 
-/// The slots that a node would ask a peer for now.
-fn asked_for(harness: &mut TestHarness) -> BTreeSet<Slot> {
+/// The slots for which the node would send repair requests now.
+fn requested_repairs(harness: &mut TestHarness) -> BTreeSet<Slot> {
     let peer = Peer {
         identity: harness.keys[0].0.pubkey(),
         addresses: Addresses {
@@ -161,21 +161,20 @@ fn asked_for(harness: &mut TestHarness) -> BTreeSet<Slot> {
         outset_us: 0,
         lowest_slot: Slot::ZERO,
     };
-    let (turbine, mut out) = (&mut harness.node.turbine, Vec::new());
+    let turbine = &mut harness.node.turbine;
+    let mut out = Vec::new();
     turbine.handle(harness.now, Input::Peers(Arc::new(vec![peer])), &mut out);
     turbine.handle_timeout(harness.now.after(Duration::from_secs(1)), &mut out);
-    let request = |effect| match effect {
-        sundog_turbine::Effect::SendRepair { bytes, .. } => Packet::decode(&bytes).ok(),
-        _ => None,
-    };
-    let slot = |packet| {
-        if let Packet::Request(request, _) = packet {
-            Some(request.ask.slot())
-        } else {
-            None
+
+    let mut slots = BTreeSet::new();
+    for effect in out {
+        if let sundog_turbine::Effect::SendRepair { bytes, .. } = effect
+            && let Ok(Packet::Request(request, _)) = Packet::decode(&bytes)
+        {
+            slots.insert(request.ask.slot());
         }
-    };
-    out.into_iter().filter_map(request).filter_map(slot).collect()
+    }
+    slots
 }
 
 #[test]
@@ -194,7 +193,7 @@ fn the_dumped_parent_of_a_block_with_only_one_shred_is_repaired_too() {
     );
 
     harness.vote(5, OTHER, OTHER);
-    assert!(asked_for(&mut harness).contains(&Slot::new(6)));
+    assert!(requested_repairs(&mut harness).contains(&Slot::new(6)));
 }
 
 #[test]
@@ -212,7 +211,7 @@ fn the_dumped_parent_of_a_remaining_block_is_repaired_too() {
             mark_dead(&mut harness, Slot::new(7));
         }
         harness.vote(5, OTHER, OTHER);
-        let asked = asked_for(&mut harness);
+        let asked = requested_repairs(&mut harness);
         assert!(asked.contains(&Slot::new(5)), "{asked:?}");
         assert_eq!(asked.contains(&Slot::new(6)), has_child, "{asked:?}");
     }
@@ -228,6 +227,7 @@ fn bulk_sync_cannot_replace_a_block_that_the_cluster_voted_for() {
         lost.is_empty() && reported[0].contains("from the one the cluster voted for"),
         "{reported:?}"
     );
+
     assert!(offer(&mut harness, 5, 4));
     harness.finish();
     let (lost, reported) = harness.events();
@@ -235,6 +235,7 @@ fn bulk_sync_cannot_replace_a_block_that_the_cluster_voted_for() {
         lost == [5, 6] && reported[0].contains("replacing ours"),
         "{lost:?} {reported:?}"
     );
+
     harness.node.consensus(Consensus::Offered {
         from: Pubkey::default(),
         slot: Slot::ZERO,
@@ -244,15 +245,17 @@ fn bulk_sync_cannot_replace_a_block_that_the_cluster_voted_for() {
 }
 
 #[test]
-fn bulk_sync_replaces_a_partial_block_whichever_version_repair_was_after() {
-    let (mut harness, slot) = (harness(), Slot::new(9));
+fn bulk_sync_replaces_a_partial_block_even_if_repair_chose_another_version() {
+    let mut harness = harness();
+    let slot = Slot::new(9);
     for chosen in [false, true] {
-        let (here, there) = (harness.version(9, 8, &[1; 900]), harness.version(9, 8, &[2; 900]));
+        let partial = harness.version(9, 8, &[1; 900]);
+        let offered = harness.version(9, 8, &[2; 900]);
         let synced = |shreds: &[_]| Input::Synced {
             from: Pubkey::default(),
             shreds: shreds.to_vec(),
         };
-        harness.node.turbine(synced(&here[..4]));
+        harness.node.turbine(synced(&partial[..4]));
         assert_eq!(harness.node.turbine.slot_status(slot), Some(Status::Gathering));
         if chosen {
             harness.node.turbine(Input::Choose {
@@ -265,11 +268,11 @@ fn bulk_sync_replaces_a_partial_block_whichever_version_repair_was_after() {
         harness.node.consensus(Consensus::Offered {
             from: Pubkey::default(),
             slot,
-            shreds: there.clone(),
+            shreds: offered.clone(),
         });
         assert_eq!(
             harness.node.turbine.block_id(slot),
-            Some(id_of(&there)),
+            Some(id_of(&offered)),
             "chosen before: {chosen}"
         );
         harness.node.replay(Replay::Dump(slot));
@@ -281,7 +284,8 @@ fn bulk_sync_replaces_a_partial_block_whichever_version_repair_was_after() {
 
 #[test]
 fn a_dead_block_that_was_voted_for_or_that_peers_agree_on_is_fetched_again() {
-    let (mut harness, slot) = (harness(), Slot::new(9));
+    let mut harness = harness();
+    let slot = Slot::new(9);
     let block = harness.version(9, 8, &[1; 900]);
     for voted in [true, false] {
         harness.node.turbine(Input::Synced {
@@ -307,7 +311,9 @@ fn a_dead_block_that_was_voted_for_or_that_peers_agree_on_is_fetched_again() {
 #[test]
 fn bulk_sync_skips_the_block_that_is_frozen_and_replaces_another_version() {
     let mut harness = TestHarness::new(&[1_000, 600, 400]);
-    let (same, from, slot) = (harness.block(1, 0), Pubkey::default(), Slot::new(1));
+    let same = harness.block(1, 0);
+    let from = Pubkey::default();
+    let slot = Slot::new(1);
     harness.execute(0, [1]);
     harness.node.route_sync(sync::Effect::Block {
         from,
@@ -315,6 +321,7 @@ fn bulk_sync_skips_the_block_that_is_frozen_and_replaces_another_version() {
         shreds: same,
     });
     assert_eq!((harness.node.sync.applied, harness.events().0), (slot, Vec::new()));
+
     let other = harness.version(1, 0, &[7; 900]);
     harness.node.route_sync(sync::Effect::Block {
         from,
@@ -334,10 +341,8 @@ fn bulk_sync_skips_the_block_that_is_frozen_and_replaces_another_version() {
 fn bulk_sync_waits_for_no_block_that_contradicts_the_votes_or_the_root() {
     let mut harness = TestHarness::new(&[1_000, 600, 400]);
     harness.execute(0, [1, 2]);
-    let (hash, id) = (
-        harness.hash(1).expect("executed"),
-        harness.node.slots().get(Slot::new(1)).and_then(|b| b.block_id),
-    );
+    let hash = harness.hash(1).expect("executed");
+    let id = harness.node.slots().block_id(Slot::new(1));
     harness.vote(1, hash, id.expect("whole"));
     for (slot, parent) in [(1, 0), (0, 0)] {
         let other = harness.version(slot.max(1), parent, &[7; 900]);

@@ -29,8 +29,8 @@ fn build_on(node: &mut Node, slot: Slot) {
     ))));
 }
 
-/// The only validator, in the middle of a block of its own, of which a set has left.
-fn in_the_middle() -> (TestHarness, Slot) {
+/// The only validator, in the middle of producing a block. It has sent at least one FEC set of that block.
+fn leader_mid_block() -> (TestHarness, Slot) {
     let mut harness = TestHarness::new(&[1_000]);
     let ready = |block: &WorkingBlock| block.slot > Slot::new(11) && block.bank.is_some() && block.ticks > 20;
     harness.run_until(|node| node.producer.block().is_some_and(ready));
@@ -40,7 +40,7 @@ fn in_the_middle() -> (TestHarness, Slot) {
 
 #[test]
 fn after_a_clean_shutdown_the_node_may_lead_every_slot_that_it_had_not_begun() {
-    let (harness, slot) = in_the_middle();
+    let (harness, slot) = leader_mid_block();
     let led = || {
         Ledger::new(Arc::<MemoryStore>::clone(&harness.store))
             .last_led()
@@ -72,26 +72,19 @@ fn send(harness: &mut TestHarness, transactions: &[VersionedTransaction]) {
 
 #[test]
 fn trickling_transactions_share_one_entry_per_tick_and_are_timed_by_stage() {
-    let (mut harness, slot) = in_the_middle();
-    let (payer, blockhash) = (
-        harness.keys[0].0.insecure_clone(),
-        harness.node.slots().root_bank().last_blockhash(),
-    );
+    let (mut harness, slot) = leader_mid_block();
+    let payer = harness.keys[0].0.insecure_clone();
+    let blockhash = harness.node.slots().root_bank().last_blockhash();
     for lamports in 1..=10 {
-        send(
-            &mut harness,
-            &[sundog_types::payments::transfer(
-                &payer,
-                &Pubkey::from([9; 32]),
-                lamports << 20,
-                blockhash,
-            )],
-        );
+        let transfer = sundog_types::payments::transfer(&payer, &Pubkey::from([9; 32]), lamports << 20, blockhash);
+        send(&mut harness, &[transfer]);
     }
     assert_eq!(harness.node.gulfstream.held(), 9, "the first does not wait");
+
     harness.run_until(|node| node.gulfstream.held() == 0);
     let recorded = harness.node.producer.block().and_then(|block| block.recorded.last());
     assert_eq!(recorded.map(|(_, transactions)| *transactions), Some(9));
+
     harness.run_until(|node| node.roots.confirmed >= slot);
     assert_eq!(
         Stage::ALL.map(|stage| harness.node.gulfstream.stages.of(stage).counts.iter().sum::<u64>()),
@@ -102,11 +95,9 @@ fn trickling_transactions_share_one_entry_per_tick_and_are_timed_by_stage() {
 #[test]
 fn a_queue_for_one_busy_account_does_not_keep_other_transactions_out_of_the_block() {
     use solana_instruction::Instruction;
-    let (mut harness, slot) = in_the_middle();
-    let (busy, blockhash) = (
-        harness.keys[0].0.insecure_clone(),
-        harness.node.slots().root_bank().last_blockhash(),
-    );
+    let (mut harness, slot) = leader_mid_block();
+    let busy = harness.keys[0].0.insecure_clone();
+    let blockhash = harness.node.slots().root_bank().last_blockhash();
     // Each reserves over a million units of its payer's account, so that only a part of each batch has room.
     let costly = |number: u32| {
         let data = [&[2][..], &(1_300_000 + number).to_le_bytes()].concat();
@@ -129,6 +120,7 @@ fn a_queue_for_one_busy_account_does_not_keep_other_transactions_out_of_the_bloc
             .block()
             .is_some_and(|block| block.left.len() > 1_024)
     );
+
     let faucet = solana_keypair::Keypair::new_from_array([201; 32]);
     let other = [sundog_types::payments::transfer(
         &faucet,
@@ -147,7 +139,7 @@ fn a_queue_for_one_busy_account_does_not_keep_other_transactions_out_of_the_bloc
 
 #[test]
 fn a_leader_abandons_its_block_when_another_fork_is_rooted_and_leads_there() {
-    let (mut harness, slot) = in_the_middle();
+    let (mut harness, slot) = leader_mid_block();
     let node = &mut harness.node;
     let parent = node.producer.block().expect("it is made").parent;
     let grandparent = node.slots().get(parent).expect("it is frozen").bank.parent_slot();
@@ -160,6 +152,7 @@ fn a_leader_abandons_its_block_when_another_fork_is_rooted_and_leads_there() {
         ended: harness.now,
     };
     node.replay(Replay::Insert(Box::new(block)));
+
     // Only the reset below is to reach the timeline.
     node.queue.clear();
     build_on(node, other);
@@ -167,6 +160,7 @@ fn a_leader_abandons_its_block_when_another_fork_is_rooted_and_leads_there() {
         node.producer.block().is_some() && timeline(node).next_parent == Some(other),
         "a reset alone lets it go on"
     );
+
     node.replay(Replay::Root(other));
     node.produce(Produce::Pruned);
     let next = node.producer.block().map(|block| block.parent);
@@ -174,7 +168,8 @@ fn a_leader_abandons_its_block_when_another_fork_is_rooted_and_leads_there() {
     assert_eq!(timeline(node).parent(), Some(other));
     let died = |effect: &Effect| matches!(effect, Effect::Event(Event::Dead { slot: dead, .. }) if *dead == slot);
     assert!(node.out.iter().any(died), "it says so");
-    // The root was moved by hand, behind the back of the roots and the tower.
+
+    // The root was moved directly, so the roots and the tower do not know of it.
     harness.checks_invariants = false;
     harness.finish();
     let ended = harness
@@ -186,7 +181,9 @@ fn a_leader_abandons_its_block_when_another_fork_is_rooted_and_leads_there() {
     let end = sundog_types::shred::View::read(&ended)
         .expect("it was made here")
         .flags();
+    // The last-in-slot flags, with the highest reference tick.
     assert_eq!(end, 0xc0 | 63, "nobody waits for more of it");
+
     harness.node.produce(Produce::Pruned);
     assert!(!harness.node.out.iter().any(died), "it is given up once");
 }
@@ -195,15 +192,15 @@ fn a_leader_abandons_its_block_when_another_fork_is_rooted_and_leads_there() {
 /// started again on that one.
 #[test]
 fn the_recorder_restarts_when_the_tower_leaves_our_block_and_when_it_returns() {
-    let (mut harness, slot) = in_the_middle();
-    let (ticks_per_slot, block) = (harness.node.config.ticks_per_slot, harness.node.producer.block());
-    let (parent, bank) = block
-        .map(|block| (block.parent, block.bank.as_ref()))
-        .expect("it is made");
-    let mut height = bank.expect("it was chosen so").tick_height();
+    let (mut harness, slot) = leader_mid_block();
+    let ticks_per_slot = harness.node.config.ticks_per_slot;
+    let block = harness.node.producer.block().expect("it is made");
+    let parent = block.parent;
+    let mut height = block.bank.as_ref().expect("it was chosen so").tick_height();
     while height < TickHeight::end_of(slot, ticks_per_slot) {
         height = height.next();
-        let (generation, hash) = (timeline(&harness.node).generation, Hash::new_from_array([1; 32]));
+        let generation = timeline(&harness.node).generation;
+        let hash = Hash::new_from_array([1; 32]);
         harness.node.consensus(Consensus::Poh(RecorderEffect::Tick {
             generation,
             height,
@@ -216,7 +213,8 @@ fn the_recorder_restarts_when_the_tower_leaves_our_block_and_when_it_returns() {
         harness.node.slots().get(slot).is_some() && harness.node.producer.block().is_none(),
         "it is frozen"
     );
-    let mut starts = |on: Slot| {
+
+    let mut restart_height = |on: Slot| {
         build_on(&mut harness.node, on);
         let started = harness.node.out.drain(..).filter_map(|effect| match effect {
             Effect::Poh(RecorderInput::Start { tick_height, .. }) => Some(tick_height),
@@ -224,7 +222,7 @@ fn the_recorder_restarts_when_the_tower_leaves_our_block_and_when_it_returns() {
         });
         started.last()
     };
-    assert_eq!(starts(slot), None, "the chain goes through it");
-    assert_eq!(starts(parent), Some(TickHeight::end_of(parent, ticks_per_slot)));
-    assert_eq!(starts(slot), Some(TickHeight::end_of(slot, ticks_per_slot)));
+    assert_eq!(restart_height(slot), None, "the chain goes through it");
+    assert_eq!(restart_height(parent), Some(TickHeight::end_of(parent, ticks_per_slot)));
+    assert_eq!(restart_height(slot), Some(TickHeight::end_of(slot, ticks_per_slot)));
 }

@@ -34,7 +34,7 @@ fn a_corruption_is_caught_at_the_input_that_caused_it() {
 }
 
 #[test]
-fn a_block_that_chains_to_another_block_id_than_its_parents_is_dead() {
+fn a_block_that_does_not_chain_to_its_parents_block_id_is_dead() {
     let mut harness = TestHarness::new(&[1_000, 1]);
     harness.execute(0, [1]);
     let chained = harness.block(2, 1);

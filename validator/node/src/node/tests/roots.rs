@@ -13,7 +13,7 @@ use sundog_types::{
 };
 
 /// A node with some roots in memory that are not on disk, and the newest of these roots.
-fn with_unwritten() -> (TestHarness, Slot) {
+fn with_unwritten_roots() -> (TestHarness, Slot) {
     let mut harness = TestHarness::new(&[1_000]);
     harness.run_until(|node| {
         (3..WRITE_EVERY).contains(&node.roots.unwritten.len())
@@ -26,20 +26,17 @@ fn with_unwritten() -> (TestHarness, Slot) {
 
 #[test]
 fn a_clean_shutdown_writes_the_newest_root() {
-    let (mut harness, root) = with_unwritten();
+    let (mut harness, root) = with_unwritten_roots();
     let store = Arc::clone(&harness.store);
     let restored = || {
         let accounts = RootedAccounts::new(Arc::<MemoryStore>::clone(&store));
         Bank::restore(Arc::new(accounts)).expect("it was written here")
     };
     assert!(restored().slot() < root);
+
     let node = &mut harness.node;
-    store
-        .commit(
-            &node.roots.last_write(node.slots()).expect("the root is not on disk"),
-            false,
-        )
-        .expect("memory");
+    let last_write = node.roots.last_write(node.slots()).expect("the root is not on disk");
+    store.commit(&last_write, false).expect("memory");
     let bank = restored();
     assert_eq!((bank.slot(), bank.hash()), (root, node.slots().root_bank().hash()));
     let ledger = Ledger::new(Arc::<MemoryStore>::clone(&store));
@@ -59,8 +56,8 @@ fn a_clean_shutdown_writes_the_newest_root() {
 }
 
 #[test]
-fn blocks_on_top_of_the_bank_on_disk_are_not_removed_however_old() {
-    let (mut harness, root) = with_unwritten();
+fn blocks_above_the_bank_on_disk_are_never_purged() {
+    let (mut harness, root) = with_unwritten_roots();
     let node = &mut harness.node;
     let bounds = Retention {
         slots: 1,
@@ -71,6 +68,7 @@ fn blocks_on_top_of_the_bank_on_disk_are_not_removed_however_old() {
     let [Effect::Write { batch, .. }] = &node.out[..] else {
         panic!("older blocks go")
     };
+
     let first = node
         .roots
         .unwritten
@@ -91,10 +89,8 @@ fn blocks_on_top_of_the_bank_on_disk_are_not_removed_however_old() {
 fn a_busy_block_is_written_when_it_is_rooted() {
     let mut harness = TestHarness::new(&[1_000]);
     harness.run_until(|node| node.producer.block().is_some_and(|block| block.slot.get() == 3));
-    let (payer, blockhash) = (
-        harness.keys[0].0.insecure_clone(),
-        harness.node.slots().root_bank().last_blockhash(),
-    );
+    let payer = harness.keys[0].0.insecure_clone();
+    let blockhash = harness.node.slots().root_bank().last_blockhash();
     for number in 0..WRITE_AFTER_TRANSACTIONS {
         let transfer = sundog_types::payments::transfer(&payer, &[9; 32].into(), 1_000_000 + number, blockhash);
         let packet = sundog_types::transaction::encode_transaction(&transfer).into();

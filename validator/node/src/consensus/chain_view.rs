@@ -13,8 +13,8 @@ use sundog_runtime::Bank;
 use sundog_turbine::Turbine;
 use sundog_types::{Hash, Now, Slot, alpenglow::BlockRef, schedule::Leaders};
 
-/// The end of the leader schedule that is spent with care (protocol/epochs.md#the-reserve). It outlasts the 256 slots of
-/// lockout that a validator can gather on a minority fork. With short epochs, it is the whole schedule.
+/// The last slots of the leader schedule, which leaders use sparingly (protocol/epochs.md#the-reserve). They outlast the
+/// 256 slots of lockout that a validator can gather on a minority fork. With short epochs, they are the whole schedule.
 const RESERVE_SLOTS: u64 = 384;
 /// A longer schedule is of no use this far beyond the root, because nodes stop leading at their limit of unrooted blocks.
 const UNROOTED_SLOTS_MAX: u64 = (FROZEN_MAX - FROZEN_RESERVE) as u64;
@@ -109,7 +109,7 @@ impl ChainView<'_> {
             .is_some_and(|frozen| frozen == block || frozen.id == Hash::default())
     }
 
-    /// The children of `slot` and of the frozen blocks on it. They may belong to the version that is to come.
+    /// The children of `slot` and of the frozen blocks on it. They may build on the replacement version.
     pub(super) fn orphans(&self, slot: Slot, subtree: &BTreeSet<Slot>) -> Vec<Orphan> {
         let mut orphans = Vec::new();
         for (child, block) in self.forks.above(slot) {
@@ -118,7 +118,9 @@ impl ChainView<'_> {
                 Block::Dead => self.turbine.parent(child),
                 Block::Deferred(_) | Block::Frozen(_) => None,
             };
-            if let Some(parent) = parent.filter(|parent| *parent == slot || subtree.contains(parent)) {
+            if let Some(parent) = parent
+                && (parent == slot || subtree.contains(&parent))
+            {
                 orphans.push(Orphan {
                     slot: child,
                     parent,

@@ -13,11 +13,11 @@ use sundog_types::Slot;
 /// `others_reached` is a recent result of [`reached_by_others`].
 pub(crate) fn estimate_cluster_slot(votes: &ClusterVotes, others_reached: Slot, chain: &ChainView<'_>) -> ClusterSlot {
     let quorum = chain.forks.root_bank().consensus().quorum();
+    let voted = votes.reached_by(quorum, chain.forks);
+    let replayed = highest_shared_block(votes, chain);
     ClusterSlot {
-        voted: votes.reached_by(quorum, chain.forks),
-        unreplayed_slots: others_reached
-            .get()
-            .saturating_sub(highest_shared_block(votes, chain).get()),
+        voted,
+        unreplayed_slots: others_reached.get().saturating_sub(replayed.get()),
     }
 }
 
@@ -31,10 +31,8 @@ pub(crate) fn reached_by_others(votes: &ClusterVotes, chain: &ChainView<'_>) -> 
     for (account, validator) in &stakes.by_vote_account {
         if Some(*account) != ours && validator.node != chain.config.identity {
             let voted = votes.latest.get(account).copied().unwrap_or_default();
-            progress.push((
-                voted.max(chain.cluster.begun_blocks.reached(&validator.node)),
-                validator.stake,
-            ));
+            let led = chain.cluster.begun_blocks.reached(&validator.node);
+            progress.push((voted.max(led), validator.stake));
         }
     }
     highest_slot_of(progress, root.consensus().byzantine_limit(), stakes.total()).unwrap_or_default()
@@ -74,14 +72,14 @@ mod tests {
     }
 
     #[test]
-    fn one_block_is_not_the_clusters_progress_whatever_its_leaders_stake() {
+    fn a_single_block_does_not_count_as_cluster_progress() {
         let mut fixture = Fixture::new(&[1_000, 600, 400]);
         assert_eq!(reached(&mut fixture, &[(0, 8), (0, 79), (0, 79)]), 8);
         assert_eq!(reached(&mut fixture, &[(0, 78)]), 78);
     }
 
     #[test]
-    fn blocks_count_only_with_more_stake_than_the_protocol_lets_be_byzantine() {
+    fn blocks_count_only_when_their_stake_exceeds_the_byzantine_limit() {
         let blocks = [(1, 90), (1, 91), (2, 92), (2, 93)];
         assert_eq!(
             reached(&mut Fixture::new(&[1_000, 600, 400]), &blocks),

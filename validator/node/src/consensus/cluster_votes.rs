@@ -31,12 +31,14 @@ enum CatchUp {
 
 impl CatchUp {
     fn next(self, gap: u64, now: Now, timeout: Duration) -> Self {
+        if gap <= BEHIND_SLOTS {
+            return Self::NotBehind;
+        }
         match self {
-            _ if gap <= BEHIND_SLOTS => Self::NotBehind,
             Self::NotBehind => Self::Closing { gap, at: now },
             Self::Closing { gap: smallest, .. } if gap < smallest => Self::Closing { gap, at: now },
             Self::Closing { at, .. } if now.since(at) >= timeout => Self::TimedOut,
-            _ => self,
+            Self::Closing { .. } | Self::TimedOut => self,
         }
     }
 }
@@ -88,6 +90,7 @@ impl ClusterVotes {
         self.reached_without(None, threshold, forks)
     }
 
+    /// Like [`Self::reached_by`], but ignores the votes of one account.
     pub(super) fn reached_without(
         &self,
         excluded: Option<Pubkey>,
@@ -126,16 +129,19 @@ impl ClusterVotes {
                 .collect();
             self.first_voted = highest_slot_of(heard, StakeThreshold::OverOneThird, stakes.total());
         }
-        self.catch_up = self
-            .catch_up
-            .next(self.gap(forks), now, TIMEOUT_MIN.max(slot_time * TIMEOUT_SLOTS));
+
+        let timeout = TIMEOUT_MIN.max(slot_time * TIMEOUT_SLOTS);
+        self.catch_up = self.catch_up.next(self.gap(forks), now, timeout);
     }
 
     pub(super) fn lag(&self, forks: &Slots, may_give_up: bool) -> Lag {
-        match self.gap(forks) {
-            _ if may_give_up && self.catch_up == CatchUp::TimedOut => Lag::GaveUp,
-            gap if gap > BEHIND_SLOTS => Lag::Behind(gap),
-            _ => Lag::None,
+        let gap = self.gap(forks);
+        if may_give_up && self.catch_up == CatchUp::TimedOut {
+            Lag::GaveUp
+        } else if gap > BEHIND_SLOTS {
+            Lag::Behind(gap)
+        } else {
+            Lag::None
         }
     }
 

@@ -15,7 +15,7 @@ use sundog_types::{
 
 /// From one window to its next, a leader's lateness grows or shrinks by at most this factor. One long pause in the middle
 /// of a block then does not slow the cluster for long.
-const STEP: u32 = 4;
+const CHANGE_FACTOR_MAX: u32 = 4;
 /// The most that a punctual leader's first late window counts for. Any outage makes one, and afterward every window of an
 /// offline leader costs the whole allowance.
 const FIRST_STEP_SLOTS: u32 = 2;
@@ -54,8 +54,9 @@ pub(crate) struct TimedBlock<'a> {
 struct Lateness {
     /// The leader's newest window that has a block.
     window: u64,
-    /// Its lateness before that window, and since.
+    /// The leader's lateness before that window.
     before: Duration,
+    /// Its lateness including that window's blocks so far.
     current: Duration,
     noted: Now,
 }
@@ -90,14 +91,12 @@ impl LateLeaders {
     }
 
     pub(super) fn note_block(&mut self, now: Now, block: &TimedBlock<'_>, slot_time: Duration) {
-        let took = self.leaders_time(now, block);
-        self.frozen.insert(
-            block.slot,
-            FrozenAt {
-                now,
-                running_time: block.running_time,
-            },
-        );
+        let took = self.time_attributed_to_leader(now, block);
+        let frozen_at = FrozenAt {
+            now,
+            running_time: block.running_time,
+        };
+        self.frozen.insert(block.slot, frozen_at);
 
         // Lateness within the protocols' margin can never add to the allowance.
         let ignored = slot_time * MARGIN_SLOTS / BLOCKS_ALLOWED;
@@ -110,17 +109,19 @@ impl LateLeaders {
             leader.current > ignored && now.since(leader.noted) < MEMORY + leader.current * MEMORY_WINDOWS
         });
 
-        self.allowance = (self.common_lateness(block.stakes) * BLOCKS_ALLOWED).saturating_sub(slot_time * MARGIN_SLOTS);
+        let needed = self.common_lateness(block.stakes) * BLOCKS_ALLOWED;
+        self.allowance = needed.saturating_sub(slot_time * MARGIN_SLOTS);
     }
 
-    /// The part of a block's time that was up to its leader. This node's own stalls were not.
-    fn leaders_time(&self, now: Now, block: &TimedBlock<'_>) -> Duration {
+    /// The part of a block's time that its leader is responsible for, which excludes this node's own stalls.
+    fn time_attributed_to_leader(&self, now: Now, block: &TimedBlock<'_>) -> Duration {
         let Some(parent) = self.frozen.get(&block.parent) else {
             return block.took;
         };
         let since_parent = block.running_time.saturating_sub(parent.running_time);
 
-        // Only within a window is the time before a block's first shred up to its leader, unless that shred was lost.
+        // The leader is responsible for the time before a block's first shred only within its window, and only if that
+        // shred was not lost.
         let continues_window =
             block.parent.next() == block.slot && !block.slot.get().is_multiple_of(LEADER_WINDOW_SLOTS);
         if continues_window && !block.was_repaired {
@@ -139,13 +140,13 @@ impl LateLeaders {
             *leader = Lateness {
                 window,
                 before: leader.current,
-                current: leader.current / STEP,
+                current: leader.current / CHANGE_FACTOR_MAX,
                 noted: now,
             };
         }
-        leader.current = leader
-            .current
-            .max(late.min((slot_time * FIRST_STEP_SLOTS).max(leader.before * STEP)));
+
+        let limit = (slot_time * FIRST_STEP_SLOTS).max(leader.before * CHANGE_FACTOR_MAX);
+        leader.current = leader.current.max(late.min(limit));
         leader.noted = now;
     }
 
@@ -158,17 +159,15 @@ impl LateLeaders {
         let by_node = stakes.by_node();
         let mut late = Vec::new();
         for (leader, lateness) in self.leaders.iter() {
-            late.push((
-                Reverse(lateness.current),
-                by_node.get(leader).copied().unwrap_or_default(),
-            ));
+            let stake = by_node.get(leader).copied().unwrap_or_default();
+            late.push((Reverse(lateness.current), stake));
         }
         late.compact_sort();
 
-        let mut stake = 0;
-        for (Reverse(lateness), more) in late {
-            stake += u128::from(more);
-            if StakeThreshold::OverOneThird.is_met(stake, stakes.total()) {
+        let mut late_stake = 0;
+        for (Reverse(lateness), stake) in late {
+            late_stake += u128::from(stake);
+            if StakeThreshold::OverOneThird.is_met(late_stake, stakes.total()) {
                 return lateness;
             }
         }
@@ -219,13 +218,14 @@ mod tests {
             }
         }
 
-        /// A window with one block that is so late. Returns the allowance in milliseconds.
+        /// Adds a window whose only block is `late_ms` late. Returns the allowance in milliseconds.
         fn window(&mut self, leader: usize, late_ms: u64) -> u128 {
             let took = SLOT + RELAY_TIME + Duration::from_millis(late_ms);
             let parent = self.slot;
             self.slot = parent.saturating_add(LEADER_WINDOW_SLOTS);
             self.now = self.now.after(took);
-            let (leader, stakes) = (key(leader), &self.stakes);
+            let leader = key(leader);
+            let stakes = &self.stakes;
             let running_time = self.now.since(Now::default());
             let block = TimedBlock {
                 slot: self.slot,
@@ -272,7 +272,8 @@ mod tests {
     fn a_block_is_not_late_by_the_time_that_it_waited_for_its_parent() {
         let mut cluster = Cluster::new(&[1]);
         cluster.window(0, 0);
-        let (parent, took) = (cluster.slot, Duration::from_secs(60));
+        let parent = cluster.slot;
+        let took = Duration::from_secs(60);
         let stakes = &cluster.stakes;
         let running_time = cluster.now.after(SLOT).since(Now::default());
         let block = TimedBlock {

@@ -117,8 +117,8 @@ impl Consensus {
         either!(self, protocol => protocol.votes())
     }
 
-    /// Whether this node would get the votes of the peers that it hears in gossip. Alpenglow's take another way, on which
-    /// even a halted cluster repeats them every ten seconds.
+    /// Whether this node would get the votes of the peers that it hears in gossip. Alpenglow's votes do not travel by
+    /// gossip, but even a halted cluster repeats them every ten seconds.
     pub(crate) fn hears_votes(&self, now: Now, within: Duration) -> bool {
         match self {
             Self::Tower(_) => true,
@@ -141,21 +141,28 @@ impl Consensus {
         };
         let is_stalled = chain.now.since(last_block) > self.slot_time() * ROTATION_SLOTS as u32;
         let voted = self.votes().reached_by(StakeThreshold::OverOneThird, chain.forks);
-        (is_stalled && used_up >= from && voted < Some(from)).then_some(Leaderless { from, root: chain.root })
+        if is_stalled && used_up >= from && voted < Some(from) {
+            Some(Leaderless { from, root: chain.root })
+        } else {
+            None
+        }
     }
 
     /// Everything that keeps this node from voting or leading, one for each cause.
     ///
     /// The `timeline` numbers the slots in their text. The log keeps the ledger's slots, and passes the default.
     pub(crate) fn obstacles(&self, chain: &ChainView<'_>, timeline: &Timeline) -> Vec<Obstacle> {
+        let mut obstacles = Vec::new();
         // This comes first, because the protocols see only its symptoms.
-        let mut obstacles = Vec::from_iter(eligibility::obstacle(chain.config, chain.forks.newest_bank()));
+        obstacles.extend(eligibility::obstacle(chain.config, chain.forks.newest_bank()));
         obstacles.extend(either!(self, protocol => protocol.obstacles(chain, timeline)));
         if let Some(Leaderless { from, root }) = chain.cluster.leaderless {
-            let [from, root] = [from, root].map(|slot| timeline.rpc_slot(slot));
+            let from = timeline.rpc_slot(from);
+            let root = timeline.rpc_slot(root);
             let why = format!("has no leader schedule from slot {from} on: its root is stuck at {root}");
             obstacles.push(Obstacle::observed(Cause::NoLeaderSchedule, why));
         }
+
         obstacles.compact_sort_by_key(|obstacle| obstacle.cause);
         obstacles.dedup_by_key(|obstacle| obstacle.cause);
         obstacles
@@ -163,11 +170,12 @@ impl Consensus {
 
     /// Why slots take much longer than they should, if they do.
     pub(crate) fn slow_slots(&self, chain: &ChainView<'_>, timeline: &Timeline) -> Option<Hold> {
-        let hashing = match self {
-            Self::Tower(tower) => tower.timeline.slow_hashing(),
-            Self::Alpenglow(_) => None,
-        };
-        hashing.or_else(|| either!(self, protocol => protocol.slow_block_wait.slow_slots.hold(chain.now, timeline)))
+        if let Self::Tower(tower) = self
+            && let Some(hashing) = tower.timeline.slow_hashing()
+        {
+            return Some(hashing);
+        }
+        either!(self, protocol => protocol.slow_block_wait.slow_slots.diagnosis(chain.now, timeline))
     }
 
     /// The protocol's state, for RPC clients.

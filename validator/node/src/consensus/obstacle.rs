@@ -15,6 +15,7 @@ pub(crate) struct Obstacle {
 }
 
 impl Obstacle {
+    /// An obstacle to one of this node's duties, such as voting or leading.
     pub(super) fn to(duty: Duty, cause: Cause, why: impl Into<String>) -> Self {
         Self {
             cause,
@@ -41,6 +42,7 @@ impl Obstacle {
         }
     }
 
+    /// This obstacle as an entry of the cluster's diagnosis.
     pub(crate) fn hold(&self) -> Hold {
         match self.duty {
             Some(duty) => Hold::of_duty(duty, self.cause, &self.after_duty()),
@@ -73,9 +75,9 @@ impl Obstacle {
 
 /// Which stake a restarted node is waiting for.
 pub(super) fn waiting_for(online_stake: &OnlineStake, timeline: &Timeline) -> String {
-    OnlineStake {
+    let renumbered = OnlineStake {
         slot: timeline.number(online_stake.slot),
         ..online_stake.clone()
-    }
-    .to_string()
+    };
+    renumbered.to_string()
 }

@@ -39,6 +39,7 @@ pub(crate) enum Input<'a> {
     /// The blocks of that run have been replayed.
     LedgerReplayed,
 
+    /// A block's first batch has arrived. Under Alpenglow it holds the header.
     FirstBatch(Slot, &'a [u8]),
     /// A block has all its shreds.
     Arrived(Slot),
@@ -62,7 +63,7 @@ pub(crate) enum Input<'a> {
 
     /// A vote transaction from gossip, not verified yet.
     GossipVote(Pubkey, Box<VersionedTransaction>),
-    /// The same, after [`Effect::Verify`].
+    /// A vote transaction from gossip, after [`Effect::Verify`].
     VerifiedVote(&'a VersionedTransaction),
     /// A verified vote transaction that was sent straight to this node.
     DirectVote(&'a VersionedTransaction),
@@ -70,12 +71,13 @@ pub(crate) enum Input<'a> {
     Announced(Pubkey, &'a [Slot]),
     /// A datagram on the vote port.
     Message(Pubkey, &'a [u8]),
-    /// Such messages, each with its sender and whether it is valid.
+    /// Messages from the vote port after verification, each with its sender and whether it is valid.
     VerifiedMessages(Vec<(Pubkey, Message, bool)>),
     /// The peers have changed, and these have a vote port.
     Peers(BTreeMap<Pubkey, SocketAddr>),
     /// The response to [`Effect::Vote`]: sign and send it.
     Cast(OurVote),
+    /// The worker pool has signed our Alpenglow vote.
     Signed(Vote, Box<Signature>),
     /// The response to [`Effect::Save`].
     Saved(u64),
@@ -89,11 +91,11 @@ pub(crate) enum Input<'a> {
     Poh(RecorderEffect),
     OurBlock(Progress),
 
-    /// This precedes the input that woke the node.
+    /// Time has passed. This precedes the input that woke the node.
     TimePassed(Passed),
     /// A batch of transactions took this long to execute or replay.
     Timed(Duration),
-    /// This precedes [`Self::Frozen`].
+    /// How long a block took. This precedes [`Self::Frozen`].
     BlockTimed(&'a TimedBlock<'a>),
     /// The node has been told how fast its machine hashes.
     HashRate,

@@ -1,4 +1,4 @@
-//! Holds the slot clock for a block that is slow rather than missing (protocol/poh.md#slow-blocks).
+//! Stops the slot clock for a block that is slow rather than missing (protocol/poh.md#slow-blocks).
 //!
 //! Both protocols skip a leader whose block is not replayed in time. Safety rests on no timeout, so a node is free to wait
 //! longer. There are two rules:
@@ -8,7 +8,8 @@
 //! - On separate hosts, that would let one validator hold up all others. So every window gets the same extra time, which
 //!   [`LateLeaders`] sets.
 //!
-//! Under both, a node waits for its own block and out its own stalls. To the others, that is no worse than its death.
+//! Under both, the clock also stops for our own overdue block and during our own stalls. To the others, that is no worse
+//! than a crash of this node.
 
 use super::{
     chain_view::ChainView,
@@ -38,7 +39,7 @@ const BLOCKS_SEARCHED: usize = 64;
 const SPENT_SLOTS_MAX: usize = 8_192;
 
 /// What a protocol's clock says after some time has passed.
-pub(super) struct Reading<'a> {
+pub(super) struct ClockReading<'a> {
     /// The time since the last reading.
     pub(super) passed: Passed,
     /// The block that the next one should build on.
@@ -67,16 +68,22 @@ impl Awaited {
     }
 }
 
+#[derive(Clone, Copy, Default)]
+struct TimedBatch {
+    took: Duration,
+    finished: Now,
+}
+
 pub(super) struct SlowBlockWait {
-    /// The longest recent batch, and when it finished.
-    slowest: (Duration, Now),
+    /// The longest recent batch.
+    slowest: TimedBatch,
     /// Until when a slower node may still be replaying the batches that we have finished, or be stalled as we were.
     others_busy_until: Now,
     late_leaders: LateLeaders,
     /// How long we have waited for the leader of each slot. A window's budget is spent by the sum over its slots.
     spent: BoundedMap<Slot, Duration>,
-    /// The slot that was last awaited, and how much of that wait the clock has not been set back by yet.
     last_awaited: Slot,
+    /// The part of the wait for `last_awaited` that has not been applied to the clock yet.
     unapplied: Duration,
     pub(super) slow_slots: SlowSlots,
 }
@@ -84,7 +91,7 @@ pub(super) struct SlowBlockWait {
 impl Default for SlowBlockWait {
     fn default() -> Self {
         Self {
-            slowest: Default::default(),
+            slowest: TimedBatch::default(),
             others_busy_until: Now::default(),
             late_leaders: LateLeaders::default(),
             spent: BoundedMap::new(SPENT_SLOTS_MAX, Evict::Highest),
@@ -98,7 +105,7 @@ impl Default for SlowBlockWait {
 impl SlowBlockWait {
     pub(super) fn note_batch(&mut self, now: Now, took: Duration) {
         if took >= self.slowest_batch(now) {
-            self.slowest = (took, now);
+            self.slowest = TimedBatch { took, finished: now };
         }
         self.others_busy_until = self.others_busy_until.max(now.after(2 * took));
     }
@@ -111,23 +118,24 @@ impl SlowBlockWait {
     }
 
     /// How far to set the clock back, so that it stands still while a slow block is overdue.
-    pub(super) fn hold(&mut self, clock: &Reading<'_>, chain: &ChainView<'_>) -> Option<Duration> {
+    pub(super) fn hold(&mut self, clock: &ClockReading<'_>, chain: &ChainView<'_>) -> Option<Duration> {
         self.others_busy_until = self.others_busy_until.max(chain.now.after(2 * clock.passed.stalled));
         self.slow_slots.add(chain.now, Reason::Stall, clock.passed.stalled);
 
         let awaited = self.awaited(clock, chain)?;
-        if std::mem::replace(&mut self.last_awaited, awaited.slot()) != awaited.slot() {
+        if self.last_awaited != awaited.slot() {
+            self.last_awaited = awaited.slot();
             self.unapplied = Duration::ZERO;
         }
 
-        let mut waited = clock
-            .passed
-            .running
-            .min(chain.now.since((clock.slot_end)(awaited.slot())?));
+        let due = (clock.slot_end)(awaited.slot())?;
+        let overdue = chain.now.since(due);
+        let mut waited = clock.passed.running.min(overdue);
         if let Awaited::Leader(slot) = awaited
             && !waited.is_zero()
         {
-            waited = self.spend(slot, waited.min(self.budget(slot, clock.slot_time, chain)));
+            let budget = self.budget(slot, clock.slot_time, chain);
+            waited = self.spend(slot, waited.min(budget));
         }
 
         // Every block is frozen a little after its slot, and that must not slow the chain.
@@ -135,6 +143,7 @@ impl SlowBlockWait {
         if self.unapplied <= clock.slot_time / 4 {
             return None;
         }
+
         let reason = match awaited {
             Awaited::OwnWork(slot) => Reason::OwnWork(slot),
             Awaited::Leader(slot) if chain.config.timing.shares_machine => Reason::Leader(slot),
@@ -173,23 +182,31 @@ impl SlowBlockWait {
         wait
     }
 
-    fn awaited(&self, clock: &Reading<'_>, chain: &ChainView<'_>) -> Option<Awaited> {
+    fn awaited(&self, clock: &ClockReading<'_>, chain: &ChainView<'_>) -> Option<Awaited> {
         if chain.is_producing() {
             return Some(Awaited::OwnWork(chain.producer.last_begun()?));
         }
         if chain.config.timing.shares_machine {
-            return self.block_under_way(clock, chain);
+            return self.block_in_progress(clock, chain);
         }
 
-        // What has arrived plays no part here, so no leader can send its way to a longer wait.
+        // What has arrived plays no part here, so a leader cannot extend the wait by sending shreds.
         let slot = clock.open.max(window_start(clock.last_due));
-        (!chain.is_leader(slot)).then_some(Awaited::Leader(slot))
+        if chain.is_leader(slot) {
+            None
+        } else {
+            Some(Awaited::Leader(slot))
+        }
     }
 
     /// The block on the tip that somebody on this machine is working on.
-    fn block_under_way(&self, clock: &Reading<'_>, chain: &ChainView<'_>) -> Option<Awaited> {
+    fn block_in_progress(&self, clock: &ClockReading<'_>, chain: &ChainView<'_>) -> Option<Awaited> {
         // The next leader cannot begin before it has replayed the tip.
-        let mut awaited = (!chain.now.reached(self.others_busy_until)).then_some(Awaited::Leader(clock.open));
+        let mut awaited = None;
+        if !chain.now.reached(self.others_busy_until) {
+            awaited = Some(Awaited::Leader(clock.open));
+        }
+
         for (slot, block) in chain.forks.above(clock.tip).take(BLOCKS_SEARCHED) {
             match block {
                 Block::Replaying(block) if block.parent != clock.tip => {}
@@ -216,7 +233,7 @@ impl SlowBlockWait {
     }
 
     fn slowest_batch(&self, now: Now) -> Duration {
-        let (took, finished) = self.slowest;
+        let TimedBatch { took, finished } = self.slowest;
         if now.since(finished) < MEMORY + took * MEMORY_BATCHES {
             took
         } else {

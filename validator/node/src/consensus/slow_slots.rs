@@ -21,7 +21,7 @@ pub(super) enum Reason {
 }
 
 impl Reason {
-    fn is_like(self, other: Self) -> bool {
+    fn is_same_kind(self, other: Self) -> bool {
         std::mem::discriminant(&self) == std::mem::discriminant(&other)
     }
 }
@@ -46,28 +46,24 @@ impl SlowSlots {
         let second = second_of(now);
         while self
             .waits
-            .pop_front_if(|wait| wait.second + WINDOW_SECONDS <= second)
-            .is_some()
-        {}
-
-        match self
-            .waits
-            .iter_mut()
-            .rfind(|wait| wait.second == second && wait.reason.is_like(reason))
+            .front()
+            .is_some_and(|wait| wait.second + WINDOW_SECONDS <= second)
         {
-            Some(wait) => {
-                *wait = Wait {
-                    second,
-                    reason,
-                    time: wait.time + time,
-                }
-            }
-            None => self.waits.push_back(Wait { second, reason, time }),
+            self.waits.pop_front();
+        }
+
+        let is_mergeable = |wait: &Wait| wait.second == second && wait.reason.is_same_kind(reason);
+        if let Some(wait) = self.waits.iter_mut().rfind(|wait| is_mergeable(wait)) {
+            // The report names the slot of the latest wait.
+            wait.reason = reason;
+            wait.time += time;
+        } else {
+            self.waits.push_back(Wait { second, reason, time });
         }
     }
 
     /// Reports slow slots with the reason that cost the most time.
-    pub(super) fn hold(&self, now: Now, timeline: &Timeline) -> Option<Hold> {
+    pub(super) fn diagnosis(&self, now: Now, timeline: &Timeline) -> Option<Hold> {
         let recent = || {
             self.waits
                 .iter()
@@ -80,7 +76,7 @@ impl SlowSlots {
 
         let cost = |reason: &Reason| -> Duration {
             recent()
-                .filter(|wait| wait.reason.is_like(*reason))
+                .filter(|wait| wait.reason.is_same_kind(*reason))
                 .map(|wait| wait.time)
                 .sum()
         };
@@ -108,7 +104,7 @@ mod tests {
     #[test]
     fn waits_for_half_of_the_window_are_reported_with_their_main_reason() {
         let at = |ms| Now::default().after(Duration::from_millis(ms));
-        let text = |slow: &SlowSlots, ms| slow.hold(at(ms), &Timeline::default()).map(|hold| hold.text);
+        let text = |slow: &SlowSlots, ms| slow.diagnosis(at(ms), &Timeline::default()).map(|hold| hold.text);
         let mut slow = SlowSlots::default();
         for tenth in 1..=600 {
             slow.add(at(tenth * 100), Reason::Stall, Duration::from_millis(20));

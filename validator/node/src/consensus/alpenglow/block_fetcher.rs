@@ -38,7 +38,7 @@ const REPAIR_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// The version of a slot that Turbine is assembling, or has assembled.
 struct Received {
-    /// As its header names it.
+    /// The parent that the block's header names.
     parent: BlockRef,
     /// Known once all its shreds are here.
     block: Option<BlockRef>,
@@ -48,17 +48,19 @@ pub(crate) struct BlockFetcher {
     received: BoundedMap<Slot, Received>,
     /// Other versions in the ledger, with their parents.
     alternates: BoundedMap<BlockRef, BlockRef>,
-    finals: BoundedMap<BlockRef, ()>,
+    /// The blocks that certificates have finalized.
+    finalized: BoundedMap<BlockRef, ()>,
     /// The blocks that Votor has asked for.
     wanted: BoundedMap<BlockRef, ()>,
     /// The block at which the last walk ended, and since when.
     missing: Option<(BlockRef, Now)>,
     /// A certified block that is dead here.
     pub(super) invalid: Option<Slot>,
-    /// The lowest block above the root whose footer has another bank hash than replay gave.
+    /// The lowest block above the root whose footer disagrees with replay on the bank hash.
     pub(super) mismatch: Option<Slot>,
     /// What ordinary repair was last asked for.
     repairing: BTreeSet<Slot>,
+    /// When to search for missing blocks next.
     pub(super) due: Option<Now>,
 }
 
@@ -67,7 +69,7 @@ impl BlockFetcher {
         Self {
             received: BoundedMap::new(REMEMBERED_MAX, Evict::Highest),
             alternates: BoundedMap::new(REMEMBERED_MAX, Evict::Highest),
-            finals: BoundedMap::new(REMEMBERED_MAX, Evict::Highest),
+            finalized: BoundedMap::new(REMEMBERED_MAX, Evict::Highest),
             wanted: BoundedMap::new(WANTED_MAX, Evict::Lowest),
             missing: None,
             invalid: None,
@@ -87,18 +89,22 @@ impl BlockFetcher {
         self.wake(now);
     }
 
-    pub(super) fn add_final(&mut self, block: BlockRef) {
-        self.finals.insert(block, ());
+    pub(super) fn add_finalized(&mut self, block: BlockRef) {
+        self.finalized.insert(block, ());
     }
 
     /// Roots the newest final block that is frozen here.
-    pub(super) fn root_newest_final(&mut self, chain: &ChainView<'_>, out: &mut Out) {
+    pub(super) fn root_newest_finalized(&mut self, chain: &ChainView<'_>, out: &mut Out) {
         self.wake(chain.now);
         let end = BlockRef {
             slot: chain.forks.highest().next(),
             ..BlockRef::default()
         };
-        if let Some((block, ())) = self.finals.range(..end).rfind(|(block, ())| chain.is_frozen(**block)) {
+        if let Some((block, ())) = self
+            .finalized
+            .range(..end)
+            .rfind(|(block, ())| chain.is_frozen(**block))
+        {
             out.push(Effect::Rooted(block.slot));
             out.push(Effect::Finalized(block.slot));
         }
@@ -111,11 +117,14 @@ impl BlockFetcher {
         };
         self.received.keep_from(&above.slot);
         self.alternates.keep_from(&above);
-        self.finals.keep_from(&above);
+        self.finalized.keep_from(&above);
         self.wanted.keep_from(&above);
-        self.mismatch.take_if(|slot| *slot <= root);
+        if self.mismatch.is_some_and(|slot| slot <= root) {
+            self.mismatch = None;
+        }
     }
 
+    /// Reads a block's parent from its header, and forgets any earlier version of the slot.
     pub(super) fn first_batch(&mut self, now: Now, slot: Slot, batch: &[u8]) {
         self.received.remove(&slot);
         if let Ok(Some(Marker::Header(parent))) = Marker::decode(batch) {
@@ -136,7 +145,9 @@ impl BlockFetcher {
             parent: received.parent,
             roots,
         };
-        let block = *received.block.insert(BlockRef { slot, id: outline.id() });
+        let block = BlockRef { slot, id: outline.id() };
+        received.block = Some(block);
+
         out.write(|batch| sundog_ledger::put_outline(batch, slot, &outline));
         report_parent(block, outline.parent, chain, out);
     }
@@ -157,52 +168,63 @@ impl BlockFetcher {
             self.mismatch = Some(self.mismatch.map_or(slot, |earlier| earlier.min(slot)));
             return Err(format!("{}: replay gave {}", MarkerError::BankHash, bank.hash()));
         }
-        let block = self.received.get(&slot).and_then(|received| received.block);
-        bank.set_block_id(block.ok_or("there was no room to compute its block id")?.id);
+
+        let Some(block) = self.received.get(&slot).and_then(|received| received.block) else {
+            return Err("there was no room to compute its block id".to_owned());
+        };
+        bank.set_block_id(block.id);
         Ok(())
     }
 
     /// Replays what it can on the way to the block that the node needs most, then requests the rest.
     pub(super) fn search_if_due(&mut self, votor: &Votor, chain: &ChainView<'_>, out: &mut Out) {
-        if self.due.take_if(|due| chain.now.reached(*due)).is_none() {
+        if !self.due.is_some_and(|due| chain.now.reached(due)) {
             return;
         }
+        self.due = None;
         self.invalid = None;
+
         let needed = self.needed_block(votor, chain).filter(|block| !chain.is_frozen(*block));
         let missing = needed.and_then(|block| self.walk_down(block, chain, out));
+        // The repair timeout keeps running for as long as the same block is missing.
         if missing != self.missing.map(|(block, _)| block) {
             self.missing = missing.map(|block| (block, chain.now));
         }
-        out.push(Effect::Then(Step::Alpenglow(AlpenglowStep::Request {
+
+        let step = AlpenglowStep::Request {
             is_behind: needed.is_some(),
-        })));
+        };
+        out.push(Effect::Then(Step::Alpenglow(step)));
     }
 
+    /// Requests the blocks that are still missing, by id or through ordinary repair.
     pub(super) fn request(&mut self, is_behind: bool, votes: &ClusterVotes, chain: &ChainView<'_>, out: &mut Out) {
         // Votor's requests are fetched by id until they are here.
         let (arrived, mut fetches): (Vec<BlockRef>, _) =
             self.wanted.keys().partition(|block| self.parent_of(**block).is_some());
         self.wanted.retain(|block, ()| !arrived.contains(block));
+
         // So is the missing block, if ordinary repair is too slow or has brought another version.
         if let Some((block, since)) = self.missing {
-            let has_other = chain.turbine.block_id(block.slot).is_some() || chain.forks.is_dead(block.slot);
-            if (has_other || chain.now.since(since) >= REPAIR_TIMEOUT) && !chain.is_syncing {
+            let has_other_version = chain.turbine.block_id(block.slot).is_some() || chain.forks.is_dead(block.slot);
+            if (has_other_version || chain.now.since(since) >= REPAIR_TIMEOUT) && !chain.is_syncing {
                 fetches.push(block);
             }
         }
+
         if is_behind || !fetches.is_empty() {
             self.due = Some(chain.now.after(SEARCH_EVERY));
         }
         for block in fetches {
             out.turbine(Turbine::Fetch(block));
         }
+
         // Ordinary repair gets the missing block's slot, and the slots that others have notarized.
-        let slots = self
-            .missing
-            .map(|(block, _)| block.slot)
+        let missing_slot = self.missing.map(|(block, _)| block.slot);
+        let notarized = votes.latest.values().copied();
+        let slots = missing_slot
             .into_iter()
-            .chain(votes.latest.values().copied());
-        let slots = slots
+            .chain(notarized)
             .filter(|slot| chain.forks.lacks(*slot) && chain.leaders.leader(*slot).is_some())
             .collect_set();
         if slots != self.repairing {
@@ -221,6 +243,7 @@ impl BlockFetcher {
             out.replay(Replay::Clear(slot));
             return true;
         }
+
         let mut subtree = chain.forks.subtree(slot);
         subtree.insert(slot);
         for orphan in chain.orphans(slot, &subtree) {
@@ -264,6 +287,7 @@ impl BlockFetcher {
         if !chain.is_frozen(votor.finalized()) && votor.finalized().slot > chain.root {
             return Some(votor.finalized());
         }
+
         let first = window_of(votor.current()).start;
         let mut ready = votor.ready_parents(first).filter(|parent| parent.slot > chain.root);
         match self.received.get(&first) {
@@ -284,12 +308,15 @@ impl BlockFetcher {
                 break;
             }
             // Only with over 20 % Byzantine stake can a certified block name a later slot as its parent.
-            block = Some(parent).filter(|parent| parent.slot < block.slot)?;
+            if parent.slot >= block.slot {
+                return None;
+            }
+            block = parent;
         }
         None
     }
 
-    /// Makes a block whose data is here the one that its slot replays.
+    /// Replays a block whose data is here, replacing any other version of its slot.
     fn swap_in(&mut self, block: BlockRef, parent: BlockRef, chain: &ChainView<'_>, out: &mut Out) {
         let slot = block.slot;
         if chain.producer.is_busy() && chain.producer.last_begun() == Some(slot) {
@@ -309,6 +336,7 @@ impl BlockFetcher {
             }
             return;
         }
+
         // A block that has just been fetched may still be on its way into the ledger.
         let stored = chain.ledger.alternate_shreds(block).unwrap_or_default();
         let shreds: Vec<_> = stored
@@ -332,6 +360,7 @@ impl BlockFetcher {
         else {
             return;
         };
+
         let shreds = chain.ledger.data_shreds(slot).unwrap_or_default();
         if let Some(roots) = chain.turbine.set_roots(slot)
             && chain.turbine.length(slot) == Some(shreds.len() as u32)
@@ -342,14 +371,14 @@ impl BlockFetcher {
     }
 }
 
-/// Tells Votor a block's parent, by the id under which it knows a parent that is frozen.
+/// Tells Votor a block's parent. Votor knows a frozen root without an id under the default id, whatever id the child's
+/// header names.
 fn report_parent(block: BlockRef, named: BlockRef, chain: &ChainView<'_>, out: &mut Out) {
     let parent = if chain.is_frozen(named) {
         chain.frozen_block(named.slot).unwrap_or(named)
     } else {
         named
     };
-    out.push(Effect::Then(Step::Alpenglow(AlpenglowStep::Input(Box::new(
-        Input::Parent { block, parent },
-    )))));
+    let step = AlpenglowStep::Input(Box::new(Input::Parent { block, parent }));
+    out.push(Effect::Then(Step::Alpenglow(step)));
 }

@@ -32,6 +32,7 @@ pub(super) struct Clock {
 }
 
 impl Clock {
+    /// The duration of one tick.
     pub(super) fn tick(&self, chain: &ChainView<'_>) -> Duration {
         self.slot_time / u32::try_from(chain.config.ticks_per_slot).expect("a genesis has a few thousand at most")
     }
@@ -42,9 +43,9 @@ impl Clock {
 struct Window {
     first: Slot,
     since: Now,
-    /// How long before their slots its blocks end.
+    /// How long before the end of its slot each block ends.
     handover: Duration,
-    /// The slot that is still to begin.
+    /// The next slot to begin.
     next: Slot,
 }
 
@@ -92,10 +93,14 @@ impl Leader {
     /// Takes the current window if it is ours and has a ready parent.
     pub(super) fn plan_window(&mut self, clock: Clock, votor: &Votor, chain: &ChainView<'_>, out: &mut Out) {
         let first = clock.slot;
-        if first <= self.planned || votor.ready_parents(first).next().is_none() || chain.leaders.leader(first).is_none()
-        {
+        if first <= self.planned {
             return;
         }
+        let has_ready_parent = votor.ready_parents(first).next().is_some();
+        if !has_ready_parent || chain.leaders.leader(first).is_none() {
+            return;
+        }
+
         self.planned = first;
         if chain.is_leader(first) && Some(first) > chain.producer.last_led() && !chain.forks.is_nearly_full() {
             self.window = Some(Window {
@@ -115,10 +120,15 @@ impl Leader {
     /// How early the blocks of a window that begins now must end. While the parent's votes were on their way to us, others
     /// may have counted them, and started the timeouts for our slots.
     fn handover(&self, clock: Clock) -> Duration {
-        let parent = self.frozen.filter(|(slot, _)| slot.next() == clock.slot);
-        let waited = parent.map_or(Duration::ZERO, |(_, frozen_at)| clock.since.since(frozen_at));
+        let waited = match self.frozen {
+            Some((parent, frozen_at)) if parent.next() == clock.slot => clock.since.since(frozen_at),
+            _ => Duration::ZERO,
+        };
+        let shortest = HANDOVER_MIN.min(clock.slot_time * 7 / 25);
+        let longest = clock.slot_time / 2;
+
         // We wait for two hops, in which the block reaches a voter and its vote reaches us. Others are one hop ahead at most.
-        (waited * 2 / 3).clamp(HANDOVER_MIN.min(clock.slot_time * 7 / 25), clock.slot_time / 2)
+        (waited * 2 / 3).clamp(shortest, longest)
     }
 
     /// Begins the window's next block as soon as its parent is frozen.
@@ -127,6 +137,7 @@ impl Leader {
         if chain.is_producing() {
             return;
         }
+
         let slot = window.next;
         let has_skipped = votor.history().votes().any(|vote| vote == Vote::Skip(slot));
         if slot >= window_of(window.first).end || votor.current() > slot || has_skipped {
@@ -138,6 +149,8 @@ impl Leader {
             self.window = None;
             return;
         }
+
+        // A window's first block builds on a ready parent, and each later one on our previous block.
         let parent = if slot == window.first {
             votor
                 .ready_parents(slot)
@@ -153,11 +166,13 @@ impl Leader {
             slot: bank.slot(),
             id: bank.block_id().unwrap_or_default(),
         };
+
         let index = u32::try_from(slot.get() - window.first.get()).expect("a window has four slots");
         let mut ends = window.since.after(slot_time * (index + 1) - window.handover);
         if chain.config.policies.production.discards_saved_time {
             ends = ends.min(chain.now.after(slot_time));
         }
+
         self.window = Some(Window {
             next: slot.next(),
             ..window
@@ -171,6 +186,7 @@ impl Leader {
                 roots: Vec::new(),
             },
         });
+
         out.produce(Produce::Begin {
             slot,
             parent: parent.slot,
@@ -181,25 +197,27 @@ impl Leader {
         out.produce(Produce::Fill);
     }
 
-    /// Has our block take the next batch, or seals it if its time is over.
+    /// Tells our block to take the next batch, or seals it if its time is over.
     pub(super) fn pace(&self, tick: Duration, votor: &Votor, chain: &ChainView<'_>, out: &mut Out) {
         let Some(block) = &self.block else { return };
         let Some(working) = chain.producer.block().filter(|block| block.is_idle()) else {
             return;
         };
         if votor.current() > block.slot {
-            return self.seal(votor, chain, out);
+            self.seal(votor, chain, out);
+            return;
         }
         if chain.now.reached(block.ends) {
-            return out.produce(Produce::TimeUp);
+            out.produce(Produce::TimeUp);
+            return;
         }
-        if working
-            .coalescing_since()
-            .is_some_and(|taken| chain.now.reached(taken.after(tick)))
+
+        // There are no PoH ticks, so the clock decides when a batch that is not full may be taken.
+        if let Some(taken) = working.coalescing_since()
+            && chain.now.reached(taken.after(tick))
         {
-            out.produce(Produce::VirtualTick(
-                chain.now.since(working.began).div_duration_f64(tick) as u64,
-            ));
+            let elapsed_ticks = chain.now.since(working.began).div_duration_f64(tick) as u64;
+            out.produce(Produce::VirtualTick(elapsed_ticks));
         }
         out.produce(Produce::Fill);
     }
@@ -209,49 +227,49 @@ impl Leader {
             .block
             .as_mut()
             .expect("entries are recorded for a block in production");
-        block.hash = Chain::new(block.hash, None)
+        let entry = Chain::new(block.hash, None)
             .record(mixin)
-            .expect("a chain without ticks takes everything")
-            .hash;
+            .expect("a chain without ticks takes everything");
+        block.hash = entry.hash;
         out.produce(Produce::Recorded {
             num_hashes: 1,
             hash: block.hash,
         });
     }
 
+    /// Ends our block with its footer and its only tick.
     pub(super) fn seal(&self, votor: &Votor, chain: &ChainView<'_>, out: &mut Out) {
         let Some(bank) = chain.producer.block().and_then(|block| block.bank.as_ref()) else {
             return;
         };
         let Some(block) = &self.block else { return };
-        let times = bank.footer_times();
+
+        let allowed_times = bank.footer_times();
+        let now_ns = chain.now.unix_ms.saturating_mul(1_000_000);
         let is_checkable = |slot: Slot| slot < bank.slot() && bank.ranks_at(slot).is_some();
         let mut footer = Box::new(Footer {
-            time_ns: chain
-                .now
-                .unix_ms
-                .saturating_mul(1_000_000)
-                .min(*times.end())
-                .max(*times.start()),
+            time_ns: now_ns.min(*allowed_times.end()).max(*allowed_times.start()),
             user_agent: USER_AGENT.into(),
             finality: votor.finality().filter(|finality| is_checkable(finality.block.slot)),
             ..Footer::default()
         });
+
         if let Some(slot) = bank.reward_slot() {
             votor.prove_votes(slot, &mut footer);
         }
-        let tick = sundog_poh::next_hash(
-            block.hash,
-            &Entry {
-                num_hashes: 1,
-                ..Entry::default()
-            },
-        );
+
+        let tick_entry = Entry {
+            num_hashes: 1,
+            ..Entry::default()
+        };
+        let tick = sundog_poh::next_hash(block.hash, &tick_entry);
         out.produce(Produce::Seal { footer, tick });
     }
 
     pub(super) fn shredded(&mut self, slot: Slot, roots: Vec<Hash>) {
-        if let Some(block) = self.block.as_mut().filter(|block| block.slot == slot) {
+        if let Some(block) = &mut self.block
+            && block.slot == slot
+        {
             block.outline.roots.extend(roots);
         }
     }
@@ -262,6 +280,7 @@ impl Leader {
         let Some(block) = self.block.take_if(|block| broadcast.last_root(block.slot).is_some()) else {
             return;
         };
+
         // The parent may have been dumped while the block was sealed.
         if chain.is_frozen(block.outline.parent) {
             out.produce(Produce::Complete {

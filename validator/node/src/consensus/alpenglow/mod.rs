@@ -16,7 +16,7 @@ use super::{
     cluster_votes::{ClusterVotes, Lag},
     ports::{Effect, Input, OurVote, Out, Phase, Step},
     report::Report,
-    slow_block_wait::{Reading, SlowBlockWait},
+    slow_block_wait::{ClockReading, SlowBlockWait},
 };
 use crate::{job::Job, ports::Event, producer::ports::Progress, stalls::Passed};
 use block_fetcher::BlockFetcher;
@@ -127,14 +127,10 @@ impl Alpenglow {
             Input::VerifiedMessages(messages) => self.transport.verified(now, messages, &self.votor, out),
             Input::Peers(ports) => self.transport.set_peers(&ports, &self.votor, chain, out),
             Input::Cast(OurVote::Alpenglow(vote)) => self.sign(vote, chain, out),
-            Input::Signed(vote, signature) => self.feed(
-                now,
-                I::Signed {
-                    vote,
-                    signature: *signature,
-                },
-                out,
-            ),
+            Input::Signed(vote, signature) => {
+                let signature = *signature;
+                self.feed(now, I::Signed { vote, signature }, out);
+            }
             Input::Saved(id) => self.feed(now, I::Saved { id }, out),
             Input::Record { mixin, .. } => self.leader.record(&mixin, out),
             Input::OurBlock(Progress::Idle) | Input::LeaderTimeout => {
@@ -143,7 +139,7 @@ impl Alpenglow {
             Input::OurBlock(Progress::EndEarly(_) | Progress::Filled) => self.leader.seal(&self.votor, chain, out),
             Input::OurBlock(Progress::Shredded { slot, roots }) => self.leader.shredded(slot, roots),
             Input::OurBlock(Progress::Abandoned) => self.leader.abandon(),
-            Input::TimePassed(passed) => self.hold_clock(passed, chain, out),
+            Input::TimePassed(passed) => self.postpone_clock(passed, chain, out),
             Input::Timed(took) => self.slow_block_wait.note_batch(now, took),
             Input::BlockTimed(block) => self.slow_block_wait.note_block(block, self.clock.slot_time, chain),
             Input::Timeout => {
@@ -167,13 +163,9 @@ impl Alpenglow {
     }
 
     pub(super) fn poll_timeout(&self, chain: &ChainView<'_>) -> Option<Now> {
-        earliest(
-            earliest(
-                earliest(self.votor.poll_timeout(), self.transport.poll_timeout()),
-                self.blocks.due,
-            ),
-            self.leader.poll_timeout(self.clock.tick(chain), chain),
-        )
+        let mut deadline = earliest(self.votor.poll_timeout(), self.transport.poll_timeout());
+        deadline = earliest(deadline, self.blocks.due);
+        earliest(deadline, self.leader.poll_timeout(self.clock.tick(chain), chain))
     }
 
     pub(super) fn check_invariants(&self, chain: &ChainView<'_>) {
@@ -196,10 +188,9 @@ impl Alpenglow {
     }
 
     pub(super) fn elapsed_slot(&self, now: Now) -> Slot {
-        let elapsed = now.since(self.clock.since).as_micros() / self.clock.slot_time.as_micros().max(1);
-        self.clock
-            .slot
-            .saturating_add(u64::try_from(elapsed).unwrap_or(u64::MAX))
+        let elapsed_slots = now.since(self.clock.since).as_micros() / self.clock.slot_time.as_micros().max(1);
+        let elapsed_slots = u64::try_from(elapsed_slots).unwrap_or(u64::MAX);
+        self.clock.slot.saturating_add(elapsed_slots)
     }
 
     pub(super) const fn slot_time(&self) -> Duration {
@@ -293,8 +284,8 @@ impl Alpenglow {
                 out.counters().finalized_slow += u64::from(!fast);
                 out.event(Event::Certified { block, fast });
                 self.finalized_at = chain.now;
-                self.blocks.add_final(block);
-                self.blocks.root_newest_final(chain, out);
+                self.blocks.add_finalized(block);
+                self.blocks.root_newest_finalized(chain, out);
             }
             E::Fetch(block) => self.blocks.want(chain.now, block),
         }
@@ -303,19 +294,17 @@ impl Alpenglow {
     fn add_epoch(&mut self, root: &Bank, epoch: Epoch, chain: &ChainView<'_>, out: &mut Out) {
         let Some(ranks) = root.ranks(epoch) else { return };
         let first = |epoch: Epoch| Slot::new(root.epoch_schedule().get_first_slot_in_epoch(epoch.get()));
-        let ranks = successors::add(&ranks, root).unwrap_or(ranks);
+        let ranks = successors::with_successors(&ranks, root).unwrap_or(ranks);
         let own = self.own_rank(&ranks, chain);
         let slot_time = root.slot_time(first(epoch)).duration;
-        self.feed(
-            chain.now,
-            I::Epoch(EpochRanks {
-                slots: first(epoch)..first(epoch.next()),
-                ranks,
-                own,
-                slot_time,
-            }),
-            out,
-        );
+        let slots = first(epoch)..first(epoch.next());
+        let epoch_ranks = EpochRanks {
+            slots,
+            ranks,
+            own,
+            slot_time,
+        };
+        self.feed(chain.now, I::Epoch(epoch_ranks), out);
     }
 
     fn frozen(&mut self, bank: &Bank, chain: &ChainView<'_>, out: &mut Out) {
@@ -323,50 +312,51 @@ impl Alpenglow {
         let parent = chain
             .frozen_block(bank.parent_slot())
             .expect("a frozen block has its parent");
+
         self.check_history(bank, chain, out);
         self.follow_identities(bank, chain, out);
         self.leader.note_frozen(bank.slot(), chain.now);
+
         // After time travel, a feature gate can shorten the slots in the middle of an epoch.
         if bank.cheat_authority().is_some() {
-            self.votor
-                .shorten_slots(chain.forks.root_bank().slot_time(chain.root).duration);
+            let slot_time = chain.forks.root_bank().slot_time(chain.root).duration;
+            self.votor.shorten_slots(slot_time);
         }
+
         // A node that is catching up learns of finality only from footers.
         if let Some(finality) = bank.footer().and_then(|footer| footer.finality.as_ref()) {
-            self.blocks.add_final(finality.block);
-            if self
-                .votor
-                .wants_certificate(Claim::FastFinalize(finality.block))
-                .is_ok()
-            {
+            self.blocks.add_finalized(finality.block);
+            let claim = Claim::FastFinalize(finality.block);
+            if self.votor.wants_certificate(claim).is_ok() {
                 for certificate in finality.certificates(chain.config.signer.scheme()).unwrap_or_default() {
-                    self.feed(
-                        chain.now,
-                        I::Certificate {
-                            certificate,
-                            relay: false,
-                        },
-                        out,
-                    );
+                    let input = I::Certificate {
+                        certificate,
+                        relay: false,
+                    };
+                    self.feed(chain.now, input, out);
                 }
             }
         }
+
+        // A voter moves its tip when it notarizes a block. Any other node follows replay.
         let has_rank = self.votor.epoch(block.slot).is_some_and(|epoch| epoch.own.is_some());
-        if !(has_rank && self.startup.may_vote_in(block.slot)) {
+        let may_vote = has_rank && self.startup.may_vote_in(block.slot);
+        if !may_vote {
             self.move_tip(block.slot, chain);
         }
         self.feed(chain.now, I::Block { block, parent }, out);
-        self.blocks.root_newest_final(chain, out);
+        self.blocks.root_newest_finalized(chain, out);
     }
 
     /// A node that catches up can vote for, or replay, a block of a window that the cluster skipped long ago. That must
-    /// not take `processed` back.
+    /// not move `processed` backward.
     fn move_tip(&mut self, slot: Slot, chain: &ChainView<'_>) {
         if slot > self.tip(chain) {
             self.tip = slot;
         }
     }
 
+    /// Abstains for a while if `bank` holds a vote of ours that the saved history lacks.
     fn check_history(&mut self, bank: &Bank, chain: &ChainView<'_>, out: &mut Out) {
         if let Some(through) = self.startup.find_lost_votes(bank, &self.votor, chain.config) {
             self.feed(chain.now, I::AbstainThrough(through), out);
@@ -375,11 +365,12 @@ impl Alpenglow {
     }
 
     /// Postpones Votor's timeouts by the time that should not count against any leader.
-    fn hold_clock(&mut self, passed @ Passed { stalled, .. }: Passed, chain: &ChainView<'_>, out: &mut Out) {
+    fn postpone_clock(&mut self, passed: Passed, chain: &ChainView<'_>, out: &mut Out) {
+        let stalled = passed.stalled;
         let slot_end = &|slot| Some(self.votor.slot_end(slot)?.after(stalled));
         let tip = self.tip(chain);
         let open = self.votor.current().max(tip.next());
-        let clock = Reading {
+        let clock = ClockReading {
             passed,
             tip,
             open,
@@ -387,6 +378,7 @@ impl Alpenglow {
             slot_time: self.clock.slot_time,
             slot_end,
         };
+
         let delay = stalled + self.slow_block_wait.hold(&clock, chain).unwrap_or_default();
         if !delay.is_zero() {
             self.votor.postpone(delay);
@@ -419,15 +411,17 @@ impl Alpenglow {
         self.transport.enqueue(from, message, &self.votor, chain)
     }
 
-    /// Notes how far a validator has come. Its connection vouches for that, so it counts even in an epoch whose keys
-    /// this node does not know yet, which is how a node finds out that it must catch up.
+    /// Notes which slot a validator has reached. The connection authenticates the sender, so the vote counts even in an
+    /// epoch whose keys this node does not know yet. That is how a node finds out that it must catch up.
     fn note_vote(&mut self, voter: Pubkey, vote: Vote, chain: &ChainView<'_>) {
         let ranks = nearest_ranks(&self.votor, vote.slot(), chain);
         let Some(member) = ranks.and_then(|ranks| ranks.get(ranks.of_node(&voter)?)) else {
             return;
         };
+
         let Vote::Notarize(block) = vote else {
-            return self.votes.hear(member.vote_account, vote.slot());
+            self.votes.hear(member.vote_account, vote.slot());
+            return;
         };
         self.votes.add(member.vote_account, block.slot);
         let reached = self
@@ -453,26 +447,25 @@ impl Alpenglow {
 
     /// The key of a rank, if that is our vote account's rank.
     fn key_of(&self, ranks: &Ranks, rank: Rank, chain: &ChainView<'_>) -> Option<&Arc<Keypair>> {
-        let member = ranks
-            .get(rank)
-            .filter(|member| Some(member.vote_account) == chain.config.vote_account())?;
+        let member = ranks.get(rank)?;
+        if Some(member.vote_account) != chain.config.vote_account() {
+            return None;
+        }
         self.keys.iter().find(|key| *key.key() == member.key)
     }
 }
 
 /// The extra time for the window at `slot`. Skipped slots are gone for good, and only finality extends the leader
-/// schedule. Near its end, the timeouts must therefore outgrow a slow spell within a few windows.
+/// schedule. Near its end, the timeouts must therefore outgrow a slowdown within a few windows.
 fn backoff(slot: Slot, finalized: Slot, chain: &ChainView<'_>) -> Duration {
-    let wasted = chain
-        .depth_in_reserve(slot)
-        .unwrap_or_default()
-        .min(slot.get() - finalized.get());
-    match wasted.checked_sub(BACKOFF_AFTER_SLOTS) {
-        Some(slots) => {
-            sundog_votor::TIMEOUT_MARGIN * (1 << (slots / BACKOFF_DOUBLING_SLOTS).min(BACKOFF_DOUBLINGS_MAX))
-        }
-        None => Duration::ZERO,
-    }
+    let depth_in_reserve = chain.depth_in_reserve(slot).unwrap_or_default();
+    let wasted = depth_in_reserve.min(slot.get() - finalized.get());
+    let Some(excess) = wasted.checked_sub(BACKOFF_AFTER_SLOTS) else {
+        return Duration::ZERO;
+    };
+
+    let doublings = (excess / BACKOFF_DOUBLING_SLOTS).min(BACKOFF_DOUBLINGS_MAX);
+    sundog_votor::TIMEOUT_MARGIN * (1 << doublings)
 }
 
 fn queue(effects: Vec<sundog_votor::Effect>, out: &mut Out) {

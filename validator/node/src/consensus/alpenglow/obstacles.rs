@@ -16,7 +16,10 @@ const SILENCE: Duration = Duration::from_secs(5);
 
 impl Alpenglow {
     pub(crate) fn obstacles(&self, chain: &ChainView<'_>, timeline: &Timeline) -> Vec<Obstacle> {
-        let mut obstacles = Vec::from_iter(self.invalid_block(timeline).into_iter().chain(self.silent_stake(chain)));
+        let mut obstacles = Vec::new();
+        obstacles.extend(self.invalid_block(timeline));
+        obstacles.extend(self.silent_stake(chain));
+
         let mut add = |cause, why: String| obstacles.push(Obstacle::to(Duty::Vote, cause, why));
         if let Some(wait) = &chain.cluster.wait {
             add(Cause::Starting, waiting_for(&wait.online_stake, timeline));
@@ -30,10 +33,9 @@ impl Alpenglow {
                 "it is waiting for its peers and their latest block".to_owned(),
             );
         }
-        if let Some(through) = self
-            .startup
-            .abstains_through
-            .filter(|through| self.votor.current() <= *through)
+
+        if let Some(through) = self.startup.abstains_through
+            && self.votor.current() <= through
         {
             add(
                 Cause::LostTower,
@@ -50,13 +52,14 @@ impl Alpenglow {
     }
 
     fn vote_account_problem(&self, chain: &ChainView<'_>) -> Option<String> {
-        let epoch = self
-            .votor
-            .epoch(self.votor.current())
-            .filter(|epoch| epoch.own.is_none())?;
+        let epoch = self.votor.epoch(self.votor.current())?;
+        if epoch.own.is_some() {
+            return None;
+        }
+
         let identity = &chain.config.identity;
         let account = chain.config.active_vote_account(chain.forks.newest_bank());
-        Some(match (epoch.ranks.of_node(identity), account) {
+        let problem = match (epoch.ranks.of_node(identity), account) {
             // The rank's votes come from a new identity, or this node is that identity's hot spare.
             (Some(rank), None) if epoch.ranks.successor(rank).is_some() => return None,
             (Some(_), None) => "it has stake, but was started without a vote account".to_owned(),
@@ -72,23 +75,19 @@ impl Alpenglow {
                 format!("its vote account {account} is not admitted, which takes stake, a BLS key and the ticket")
             }
             (None, None) => return None,
-        })
+        };
+        Some(problem)
     }
 
     fn invalid_block(&self, timeline: &Timeline) -> Option<Obstacle> {
         let slot = self.blocks.invalid?;
-        Some(if self.blocks.mismatch == Some(slot) {
-            let what = format!(
-                "disagrees with the cluster on the bank hash of the certified slot {}",
-                timeline.rpc_slot(slot)
-            );
-            Obstacle::observed(Cause::BankHashMismatch, what)
-        } else {
-            Obstacle::observed(
-                Cause::InvalidBlock,
-                format!("cannot replay the certified slot {}", timeline.rpc_slot(slot)),
-            )
-        })
+        let rpc_slot = timeline.rpc_slot(slot);
+        if self.blocks.mismatch == Some(slot) {
+            let what = format!("disagrees with the cluster on the bank hash of the certified slot {rpc_slot}");
+            return Some(Obstacle::observed(Cause::BankHashMismatch, what));
+        }
+        let what = format!("cannot replay the certified slot {rpc_slot}");
+        Some(Obstacle::observed(Cause::InvalidBlock, what))
     }
 
     /// Stake that has sent nothing during a stall, if the rest cannot make a certificate.
@@ -97,6 +96,7 @@ impl Alpenglow {
         if chain.now.since(self.finalized_at) <= timeout {
             return None;
         }
+
         let ranks = nearest_ranks(&self.votor, self.votor.current(), chain)?;
         let is_heard = |node: &Pubkey| {
             *node == chain.config.identity
@@ -111,9 +111,13 @@ impl Alpenglow {
                 heard += member.stake;
             }
         }
-        let percent = u128::from(heard) * 100 / u128::from(ranks.total().max(1));
+
         let quorum = ConsensusKind::Alpenglow.quorum();
+        if quorum.is_met(heard, ranks.total()) {
+            return None;
+        }
+        let percent = u128::from(heard) * 100 / u128::from(ranks.total().max(1));
         let what = format!("hears from {percent} % of the stake, and a certificate needs {quorum}");
-        (!quorum.is_met(heard, ranks.total())).then_some(Obstacle::observed(Cause::StakeOffline, what))
+        Some(Obstacle::observed(Cause::StakeOffline, what))
     }
 }

@@ -11,7 +11,7 @@ use sundog_types::{
 };
 use sundog_votor::Votor;
 
-/// The most slots whose votes a view has, the newest.
+/// A report has the votes of at most this many of the newest slots.
 const ROUNDS_MAX: usize = 16;
 
 /// A node's votes, certificates and blocks at one moment.
@@ -69,16 +69,16 @@ impl AlpenglowReport {
         let root = finalized.slot();
         let total_stake = finalized.current_epoch_stakes().total();
         let block = |&(slot, parent, hash): &(Slot, Slot, Hash)| {
-            let notarized = self
+            let notarized_per_mille = self
                 .rounds
                 .iter()
                 .find(|round| round.slot == slot.get())
                 .map_or(0, |round| round.notarize);
-            let stake = (u128::from(total_stake) * u128::from(notarized) / 1_000) as u64;
+            let stake = (u128::from(total_stake) * u128::from(notarized_per_mille) / 1_000) as u64;
             ForkBlock {
                 slot: slot.get(),
                 bank_hash: hash.to_string(),
-                parent: (slot > root).then_some(parent.get()),
+                parent: if slot > root { Some(parent.get()) } else { None },
                 leader: leaders.leader(slot).map(|leader| leader.to_string()),
                 stake_at: stake,
                 stake_above: stake,
@@ -87,6 +87,7 @@ impl AlpenglowReport {
                 settled: slot <= confirmed,
             }
         };
+
         ForksFacts {
             root: root.get(),
             confirmed: confirmed.get(),

@@ -15,13 +15,14 @@ use sundog_votor::{Effect, Votor, window_of};
 const PEERS_WAIT: Duration = Duration::from_secs(3);
 
 pub(super) struct Startup {
-    /// What Votor knew from its history.
+    /// The effects of restoring Votor, which are queued when the node starts.
     pub(super) restored: Vec<Effect>,
     /// The slot of a hard fork whose block this node has yet to fetch. Nothing up to there is open to a vote.
     pub(super) pending_hard_fork: Option<Slot>,
     pub(super) is_voting: bool,
     /// Set until this run casts a vote, while votes on the chain may show that the history is missing or stale.
-    is_unproven: bool,
+    is_history_unverified: bool,
+    /// The last slot that an earlier run may have voted in, if its votes are missing from the history.
     pub(super) abstains_through: Option<Slot>,
     /// The last slot that the saved history covers.
     last_saved: Slot,
@@ -41,6 +42,7 @@ pub(super) fn restore(origin: &Origin<'_>) -> Result<(Votor, Startup), HistoryEr
         _ => History::default(),
     };
     let last_saved = history.last_slot();
+
     let slot = origin.root.slot();
     let id = if slot == first_slot {
         None
@@ -52,20 +54,17 @@ pub(super) fn restore(origin: &Origin<'_>) -> Result<(Votor, Startup), HistoryEr
         scheme: origin.config.signer.scheme(),
         first_slot,
     };
-    let (votor, restored) = Votor::new(
-        config,
-        started,
-        BlockRef {
-            slot,
-            id: id.unwrap_or_default(),
-        },
-        history,
-    );
+    let root = BlockRef {
+        slot,
+        id: id.unwrap_or_default(),
+    };
+    let (votor, restored) = Votor::new(config, started, root, history);
+
     let startup = Startup {
         restored,
         pending_hard_fork: origin.restarts.forks.last().filter(|hard_fork| *hard_fork > slot),
         is_voting: false,
-        is_unproven: origin.config.voter.is_some() && !origin.are_votes_void && !origin.may_vote_without,
+        is_history_unverified: origin.config.voter.is_some() && !origin.are_votes_void && !origin.may_vote_without,
         abstains_through: None,
         last_saved,
         has_history: origin.saved.is_some() || origin.are_votes_void || origin.may_vote_without,
@@ -77,14 +76,19 @@ impl Startup {
     /// Whether the node votes from now on, if that has changed. Until its history is known to be complete, it votes
     /// only while it has replayed the latest final block, because that is where its earlier votes would show.
     pub(super) fn update(&mut self, votor: &Votor, chain: &ChainView<'_>) -> Option<bool> {
-        if self.is_voting && !self.is_unproven {
+        if self.is_voting && !self.is_history_unverified {
             return None;
         }
+
         let has_peers = chain.cluster.saw_supermajority || chain.now.since(chain.config.started) >= PEERS_WAIT;
         let is_up = has_peers && chain.cluster.wait.is_none() && !chain.is_replaying_ledger;
-        let needs_proof = self.is_unproven && !chain.config.is_hot_spare(chain.forks.newest_bank());
-        let is_ready = is_up && (!needs_proof || chain.is_frozen(votor.finalized()));
-        (std::mem::replace(&mut self.is_voting, is_ready) != is_ready).then_some(is_ready)
+        let must_verify_history = self.is_history_unverified && !chain.config.is_hot_spare(chain.forks.newest_bank());
+        let is_ready = is_up && (!must_verify_history || chain.is_frozen(votor.finalized()));
+        if is_ready == self.is_voting {
+            return None;
+        }
+        self.is_voting = is_ready;
+        Some(is_ready)
     }
 
     pub(super) fn may_vote_in(&self, slot: Slot) -> bool {
@@ -92,31 +96,35 @@ impl Startup {
     }
 
     pub(super) fn voted_in(&mut self, slot: Slot) {
-        self.is_unproven &= slot <= self.last_saved;
+        // From now on, a landed vote that the saved history lacks may be this run's.
+        if slot > self.last_saved {
+            self.is_history_unverified = false;
+        }
     }
 
     /// The slot to abstain through, if the bank has a vote of ours that the history lacks. The earlier run can have
     /// voted one window beyond what the cluster has reached, and no further.
     pub(super) fn find_lost_votes(&mut self, bank: &Bank, votor: &Votor, config: &Config) -> Option<Slot> {
-        if !(self.is_unproven && self.is_voting) || config.is_hot_spare(bank) {
+        if !self.is_history_unverified || !self.is_voting || config.is_hot_spare(bank) {
             return None;
         }
         let ours = bank
             .vote_accounts()
             .into_iter()
             .find(|account| Some(account.pubkey) == config.vote_account())?;
-        let landed = ours
-            .lockouts
-            .last()
-            .map(|(slot, _)| Slot::new(*slot))
-            .filter(|slot| *slot > self.last_saved)?;
+        let &(landed, _) = ours.lockouts.last()?;
+        let landed = Slot::new(landed);
+        if landed <= self.last_saved {
+            return None;
+        }
+
         let through = window_of(votor.current()).end.saturating_add(LEADER_WINDOW_SLOTS - 1);
         tracing::warn!(
             %landed, %through,
             "this node does not vote until the cluster has passed the slots that it may have voted in: its vote \
              history is missing or stale; if the cluster needs its stake, restart it with --vote-without-tower"
         );
-        self.is_unproven = false;
+        self.is_history_unverified = false;
         self.has_history = false;
         self.abstains_through = Some(through);
         Some(through)

@@ -11,12 +11,12 @@ use sundog_types::alpenglow::{Rank, Ranks};
 use sundog_votor::{EpochRanks, Input};
 
 impl Alpenglow {
-    /// Gives the identities that a bank's vote accounts name their ranks in every known epoch.
+    /// In every known epoch, gives each vote account's rank to the identity that the account names in `bank`.
     pub(super) fn follow_identities(&mut self, bank: &Bank, chain: &ChainView<'_>, out: &mut Out) {
         let mut slot = self.votor.finalized().slot;
         while let Some(epoch) = self.votor.epoch(slot) {
             slot = epoch.slots.end;
-            let changed = add(&epoch.ranks, bank);
+            let changed = with_successors(&epoch.ranks, bank);
             let own = self.own_rank(changed.as_ref().unwrap_or(&epoch.ranks), chain);
             if changed.is_none() && own == epoch.own {
                 continue;
@@ -37,6 +37,7 @@ impl Alpenglow {
     pub(super) fn own_rank(&self, ranks: &Ranks, chain: &ChainView<'_>) -> Option<Rank> {
         let identity = &chain.config.identity;
         let rank = ranks.of_node(identity)?;
+        // A rank is of no use without its BLS key.
         self.key_of(ranks, rank, chain)?;
 
         // The old identity votes until its epochs end. Only its history shows that this node has replaced it.
@@ -52,7 +53,7 @@ impl Alpenglow {
 /// The ranks with the successors that a bank names, if any is new.
 ///
 /// A successor stays if the block that named it is skipped, because the old identity may have stopped by then.
-pub(super) fn add(ranks: &Ranks, bank: &Bank) -> Option<Arc<Ranks>> {
+pub(super) fn with_successors(ranks: &Ranks, bank: &Bank) -> Option<Arc<Ranks>> {
     let mut changed = None;
     for (member, rank) in ranks.members().iter().zip(0..) {
         if let Some(named) = bank.validator_identity(&member.vote_account)

@@ -17,14 +17,15 @@ use sundog_types::{
 };
 use sundog_votor::{Input, Refusal, Votor};
 
-/// The most messages of one peer that wait for verification. Further ones are dropped, and repeats bring them again.
-const WAITING_EACH_MAX: usize = 64;
+/// The most messages of one peer that wait for verification. Further ones are dropped, and arrive again
+/// when the peer repeats them.
+const WAITING_PER_PEER_MAX: usize = 64;
 /// A peer that sends an invalid signature is ignored for this long, as in Agave.
-const BAN: Duration = Duration::from_secs(10);
+const BAN_DURATION: Duration = Duration::from_secs(10);
 /// The most unstaked peers that get every message. The others learn of finality from block footers.
 const FOLLOWERS_MAX: usize = 64;
 /// The most messages for a peer that has just appeared, which is within the burst that Agave allows.
-const GREETING_MAX: usize = 24;
+const CATCH_UP_MESSAGES_MAX: usize = 24;
 /// Validators of the next epoch get messages from this many slots before it.
 const AHEAD_SLOTS: u64 = 64;
 /// When the fast path is verified first, other messages wait this long. Most are stale by then.
@@ -61,17 +62,24 @@ struct Sender {
     heard_at: Now,
 }
 
+#[derive(PartialEq, Eq)]
+struct Recipient {
+    address: SocketAddr,
+    /// When the peer's process started, so that a restart shows as a change.
+    outset_us: u64,
+}
+
 #[derive(Default)]
 pub(super) struct Transport {
     /// Only validators with a rank, so an epoch has at most 2,000.
     senders: BTreeMap<Pubkey, Sender>,
+    /// Whether the waiting messages need another look: one has arrived, or our own vote has been counted.
     has_waiting: bool,
     /// One batch is verified at a time, so that a busy pool makes the next one larger.
     is_verifying: bool,
     /// When the deferred messages are verified.
     deferred_until: Option<Now>,
-    /// Each with its address and its start time.
-    recipients: BTreeMap<Pubkey, (SocketAddr, u64)>,
+    recipients: BTreeMap<Pubkey, Recipient>,
 }
 
 impl Transport {
@@ -79,7 +87,7 @@ impl Transport {
         self.senders.get(node).map(|sender| sender.heard_at)
     }
 
-    /// Decodes a datagram, if its sender is a validator in good standing.
+    /// Decodes a datagram, if its sender has a rank and is not banned.
     pub(super) fn decode(
         &mut self,
         from: Pubkey,
@@ -92,6 +100,7 @@ impl Transport {
         if !is_ranked || from == chain.config.identity {
             return Err(DropReason::Unstaked);
         }
+
         let sender = self.senders.entry(from).or_default();
         if sender.banned_until.is_some_and(|until| !chain.now.reached(until)) {
             return Err(DropReason::Banned);
@@ -108,11 +117,12 @@ impl Transport {
         chain: &ChainView<'_>,
     ) -> Result<(), DropReason> {
         ranks_if_wanted(&from, &message, votor, chain)?;
+
         let waiting = &mut self.senders.entry(from).or_default().waiting;
         if waiting.contains(&message) {
             return Err(DropReason::Duplicate);
         }
-        if waiting.len() >= WAITING_EACH_MAX {
+        if waiting.len() >= WAITING_PER_PEER_MAX {
             return Err(DropReason::QueueFull);
         }
         waiting.push(message);
@@ -122,10 +132,15 @@ impl Transport {
 
     /// Verifies the waiting messages that still matter.
     pub(super) fn verify_waiting(&mut self, votor: &Votor, chain: &ChainView<'_>, out: &mut Out) {
-        let is_due = self.deferred_until.is_some_and(|until| chain.now.reached(until));
-        if self.is_verifying || !(std::mem::take(&mut self.has_waiting) || is_due) {
+        if self.is_verifying {
             return;
         }
+        let is_deferral_over = self.deferred_until.is_some_and(|until| chain.now.reached(until));
+        if !self.has_waiting && !is_deferral_over {
+            return;
+        }
+        self.has_waiting = false;
+
         let mut messages = Vec::new();
         for (from, sender) in &mut self.senders {
             for message in sender.waiting.drain(..) {
@@ -135,6 +150,7 @@ impl Transport {
                 }
             }
         }
+
         if chain.config.policies.votes.verifies_fast_path_first {
             self.defer(&mut messages, votor, chain.now);
         }
@@ -151,11 +167,18 @@ impl Transport {
     /// takes a core for a millisecond, and the nodes of a localnet share a few cores with the test that waits.
     fn defer(&mut self, messages: &mut Vec<Waiting>, votor: &Votor, now: Now) {
         let urgent = take_urgent(messages, votor);
-        if urgent.is_empty() && self.deferred_until.take_if(|until| now.reached(*until)).is_some() {
+        let is_deferral_over = self.deferred_until.is_some_and(|until| now.reached(until));
+        if urgent.is_empty() && is_deferral_over {
+            self.deferred_until = None;
             return;
         }
+
         let rest = std::mem::replace(messages, urgent);
-        self.deferred_until = (!rest.is_empty()).then(|| self.deferred_until.unwrap_or(now.after(DEFERRAL)));
+        if rest.is_empty() {
+            self.deferred_until = None;
+        } else if self.deferred_until.is_none() {
+            self.deferred_until = Some(now.after(DEFERRAL));
+        }
         for (from, message, _) in rest {
             self.senders.entry(from).or_default().waiting.push(message);
         }
@@ -167,7 +190,8 @@ impl Transport {
     }
 
     pub(super) fn poll_timeout(&self) -> Option<Now> {
-        self.deferred_until.filter(|_| !self.is_verifying)
+        // Nothing more is verified until the running batch returns, and that wakes the node.
+        if self.is_verifying { None } else { self.deferred_until }
     }
 
     /// Passes valid messages to Votor, and bans the senders of the others.
@@ -177,11 +201,12 @@ impl Transport {
         for (from, message, is_valid) in messages {
             if !is_valid {
                 let sender = self.senders.entry(from).or_default();
-                sender.banned_until = Some(now.after(BAN));
+                sender.banned_until = Some(now.after(BAN_DURATION));
                 sender.waiting.clear();
                 DropReason::BadSignature.count(out);
                 continue;
             }
+
             let input = match message {
                 Message::Vote(vote, signature) => {
                     let Some(rank) = votor.epoch(vote.slot()).and_then(|epoch| epoch.ranks.of_node(&from)) else {
@@ -200,9 +225,8 @@ impl Transport {
                     relay: true,
                 },
             };
-            out.push(ports::Effect::Then(Step::Alpenglow(AlpenglowStep::Input(Box::new(
-                input,
-            )))));
+            let step = AlpenglowStep::Input(Box::new(input));
+            out.push(ports::Effect::Then(Step::Alpenglow(step)));
         }
     }
 
@@ -210,7 +234,7 @@ impl Transport {
         let Some(bytes) = datagram(message, votor, chain) else {
             return;
         };
-        for (&to, &(address, _)) in &self.recipients {
+        for (&to, &Recipient { address, .. }) in &self.recipients {
             out.external(Effect::SendVote {
                 to,
                 address,
@@ -229,30 +253,51 @@ impl Transport {
     ) {
         let epochs = [0, AHEAD_SLOTS].map(|ahead| nearest_ranks(votor, votor.current().saturating_add(ahead), chain));
         let is_ranked = |node: &Pubkey| epochs.iter().flatten().any(|ranks| ranks.of_node(node).is_some());
-        let others = chain
-            .cluster
-            .peers
-            .iter()
-            .filter(|peer| peer.identity != chain.config.identity);
-        let routes = others.filter_map(|peer| Some((peer.identity, (*ports.get(&peer.identity)?, peer.outset_us))));
-        let (mut recipients, followers): (BTreeMap<_, _>, BTreeMap<_, _>) =
-            routes.partition(|(node, _)| is_ranked(node));
-        recipients.extend(followers.into_iter().take(FOLLOWERS_MAX));
-        for (&to, &(address, _)) in recipients
-            .iter()
-            .filter(|(to, route)| self.recipients.get(to) != Some(route))
-        {
-            for bytes in votor
-                .recent()
-                .take(GREETING_MAX)
-                .filter_map(|message| datagram(&message, votor, chain))
-            {
-                out.external(Effect::SendVote { to, address, bytes });
+
+        let mut recipients = BTreeMap::new();
+        let mut followers = BTreeMap::new();
+        for peer in chain.cluster.peers.iter() {
+            if peer.identity == chain.config.identity {
+                continue;
+            }
+            let Some(&address) = ports.get(&peer.identity) else {
+                continue;
+            };
+            let recipient = Recipient {
+                address,
+                outset_us: peer.outset_us,
+            };
+            if is_ranked(&peer.identity) {
+                recipients.insert(peer.identity, recipient);
+            } else {
+                followers.insert(peer.identity, recipient);
             }
         }
+        recipients.extend(followers.into_iter().take(FOLLOWERS_MAX));
+
+        for (&to, recipient) in &recipients {
+            if self.recipients.get(&to) == Some(recipient) {
+                continue;
+            }
+            let address = recipient.address;
+            for message in votor.recent().take(CATCH_UP_MESSAGES_MAX) {
+                if let Some(bytes) = datagram(&message, votor, chain) {
+                    out.external(Effect::SendVote { to, address, bytes });
+                }
+            }
+        }
+
         self.recipients = recipients;
         self.senders.retain(|node, _| is_ranked(node));
     }
+}
+
+/// The stake behind one vote.
+struct VoteStake {
+    /// The stake that Votor has counted, plus that of the waiting messages visited so far.
+    taken: u64,
+    /// The stake that Votor has counted, plus that of all waiting messages.
+    possible: u64,
 }
 
 /// Takes out the fewest notarize votes that finalize a block on the fast path, and all skip and fallback votes.
@@ -262,27 +307,36 @@ fn take_urgent(messages: &mut Vec<Waiting>, votor: &Votor) -> Vec<Waiting> {
         Message::Vote(vote, _) if vote.slot() > votor.finalized().slot => Some(*vote),
         _ => None,
     };
-    // For each vote: the stake that is counted or taken, and that together with all that waits.
-    let mut stakes = BTreeMap::<Vote, (u64, u64)>::new();
+
+    let mut stakes = BTreeMap::new();
     for waiting in messages.iter() {
         let Some(vote) = open_vote(waiting) else { continue };
         let counted = votor.stake_for(vote);
-        stakes.entry(vote).or_insert((counted, counted)).1 += stake_of(waiting);
+        let stake = stakes.entry(vote).or_insert(VoteStake {
+            taken: counted,
+            possible: counted,
+        });
+        stake.possible += stake_of(waiting);
     }
+
+    // Taking the largest stakes first reaches the threshold with the fewest signatures.
     messages.sort_by_cached_key(|waiting| Reverse(stake_of(waiting)));
     let is_urgent = |waiting: &mut Waiting| match open_vote(waiting) {
         None | Some(Vote::Finalize(_)) => false,
         Some(vote @ Vote::Notarize(_)) => {
-            let (taken, possible) = stakes.get_mut(&vote).expect("it was just added");
-            let is_enough = |stake| waiting.2.reaches(stake, FAST_FINALIZE_PERCENT);
-            let is_needed = is_enough(*possible) && !is_enough(*taken);
-            *taken += stake_of(waiting);
+            let (_, _, ranks) = &*waiting;
+            let is_enough = |stake| ranks.reaches(stake, FAST_FINALIZE_PERCENT);
+            let stake = stakes.get_mut(&vote).expect("it was just added");
+            let is_needed = is_enough(stake.possible) && !is_enough(stake.taken);
+            stake.taken += stake_of(waiting);
             is_needed
         }
         Some(_) => true,
     };
     let mut urgent: Vec<Waiting> = messages.extract_if(.., is_urgent).collect();
-    // With the largest stake last, the count is likely to leap over the slow path, which would cost a finalize vote.
+
+    // With the largest stake last, the count is likely to jump past the slow path's threshold, which would
+    // cost a finalize vote.
     urgent.reverse();
     urgent
 }
@@ -303,12 +357,12 @@ fn ranks_if_wanted<'a>(
     chain: &ChainView<'_>,
 ) -> Result<&'a Arc<Ranks>, DropReason> {
     let Some(epoch) = votor.epoch(message.slot()) else {
-        return Err(if message.slot() <= chain.forks.root() {
-            DropReason::Stale
-        } else {
-            DropReason::Early
-        });
+        if message.slot() <= chain.forks.root() {
+            return Err(DropReason::Stale);
+        }
+        return Err(DropReason::Early);
     };
+
     let wanted = match message {
         Message::Vote(vote, _) => votor.wants_vote(epoch.ranks.of_node(from).ok_or(DropReason::Unstaked)?, *vote),
         Message::Certificate(certificate) => votor.wants_certificate(certificate.claim),
@@ -324,6 +378,7 @@ fn ranks_if_wanted<'a>(
 
 /// The datagram of a message, if peers would accept it from this node.
 fn datagram(message: &Message, votor: &Votor, chain: &ChainView<'_>) -> Option<Bytes> {
+    // Peers drop messages from a node without a rank.
     nearest_ranks(votor, message.slot(), chain)?.of_node(&chain.config.identity)?;
     Some(message.encode(chain.config.shred_version).into())
 }

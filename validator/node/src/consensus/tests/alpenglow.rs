@@ -11,7 +11,7 @@ fn block(slot: u64, version: u8) -> BlockRef {
     }
 }
 
-impl Bench {
+impl Harness {
     /// The certificates arrive together.
     fn certify(&mut self, claims: impl IntoIterator<Item = Claim>) {
         for claim in claims {
@@ -24,18 +24,17 @@ impl Bench {
                 certificate,
                 relay: false,
             };
-            self.step(Input::Step(ports::Step::Alpenglow(AlpenglowStep::Input(Box::new(
-                input,
-            )))));
+            let step = AlpenglowStep::Input(Box::new(input));
+            self.step(Input::Step(ports::Step::Alpenglow(step)));
         }
-        self.finish();
+        self.run_phases();
     }
 
     fn replayed(&mut self, block: BlockRef, parent: u64) {
         let frozen = empty_block(&self.fixture.forks, block.slot.get(), parent);
         frozen.bank.set_block_id(block.id);
         assert!(self.fixture.forks.insert(frozen.clone()));
-        self.give(Input::Frozen(&frozen));
+        self.handle(Input::Frozen(&frozen));
     }
 
     fn take_fetches(&mut self) -> Vec<BlockRef> {
@@ -51,28 +50,30 @@ impl Bench {
 
     fn wait(&mut self, ms: u64) {
         self.fixture.now = self.fixture.now.after(Duration::from_millis(ms));
-        self.give(Input::Timeout);
+        self.handle(Input::Timeout);
     }
 }
 
-fn follower() -> Bench {
-    Bench::new(Fixture::alpenglow(&[1_000_000, 1]))
+fn follower() -> Harness {
+    Harness::new(Fixture::alpenglow(&[1_000_000, 1]))
 }
 
 /// The slot and parent of the block that a sole leader begins after these certificates. It has replayed version 1 of
 /// slots 1 to 3.
 fn begun_after(notarized: &[BlockRef], skipped: std::ops::Range<u64>) -> Option<(u64, u64)> {
-    let mut bench = Bench::new(Fixture::alpenglow(&[1_000]));
-    (1..4).for_each(|slot| bench.replayed(block(slot, 1), slot - 1));
-    bench.effects.clear();
-    bench.certify(
+    let mut harness = Harness::new(Fixture::alpenglow(&[1_000]));
+    for slot in 1..4 {
+        harness.replayed(block(slot, 1), slot - 1);
+    }
+    harness.effects.clear();
+    harness.certify(
         notarized
             .iter()
             .copied()
             .map(Claim::NotarizeFallback)
             .chain(skipped.map(Slot::new).map(Claim::Skip)),
     );
-    bench.take_begun().first().copied()
+    harness.take_begun().first().copied()
 }
 
 #[test]
@@ -99,47 +100,48 @@ fn a_leader_makes_no_block_for_a_window_that_it_has_missed() {
 
 #[test]
 fn a_certified_block_is_left_to_turbine_for_a_while_before_it_is_fetched() {
-    let mut bench = follower();
-    bench.certify([Claim::FastFinalize(block(1, 1))]);
-    bench.wait(250);
-    assert_eq!(bench.take_fetches(), []);
-    bench.wait(50);
-    assert_eq!(bench.take_fetches(), [block(1, 1)]);
+    let mut harness = follower();
+    harness.certify([Claim::FastFinalize(block(1, 1))]);
+    harness.wait(250);
+    assert_eq!(harness.take_fetches(), []);
+    harness.wait(50);
+    assert_eq!(harness.take_fetches(), [block(1, 1)]);
 }
 
 #[test]
 fn a_certified_block_is_fetched_at_once_if_its_slot_is_dead() {
-    let mut bench = follower();
-    bench.fixture.forks.set(Slot::new(1), Block::Dead);
-    bench.certify([Claim::FastFinalize(block(1, 1))]);
-    assert_eq!(bench.take_fetches(), [block(1, 1)]);
+    let mut harness = follower();
+    harness.fixture.forks.set(Slot::new(1), Block::Dead);
+    harness.certify([Claim::FastFinalize(block(1, 1))]);
+    assert_eq!(harness.take_fetches(), [block(1, 1)]);
 }
 
 #[test]
 fn fetched_versions_of_a_slot_are_limited_and_never_crowd_out_the_final_one() {
-    let mut bench = follower();
-    bench.certify([Claim::FastFinalize(block(1, 1))]);
+    let mut harness = follower();
+    harness.certify([Claim::FastFinalize(block(1, 1))]);
     for version in 0..50 {
         let fetch = AlpenglowStep::Effect(sundog_votor::Effect::Fetch(block(2, version)));
-        bench.give(Input::Step(ports::Step::Alpenglow(fetch)));
+        harness.handle(Input::Step(ports::Step::Alpenglow(fetch)));
     }
 
-    bench.effects.clear();
-    bench.wait(300);
+    harness.effects.clear();
+    harness.wait(300);
     assert_eq!(
-        bench.take_fetches(),
+        harness.take_fetches(),
         [block(2, 46), block(2, 47), block(2, 48), block(2, 49), block(1, 1)]
     );
 }
 
 #[test]
-fn a_late_block_or_vote_for_an_older_slot_does_not_take_processed_back() {
-    let mut bench = follower();
-    let (newer, older) = (block(8, 1), block(4, 1));
+fn processed_does_not_move_backward_for_a_late_block_or_vote() {
+    let mut harness = follower();
+    let newer = block(8, 1);
+    let older = block(4, 1);
     for block in [newer, older] {
-        bench.replayed(block, 0);
+        harness.replayed(block, 0);
         let sign = AlpenglowStep::Effect(sundog_votor::Effect::Sign(Vote::Notarize(block)));
-        bench.give(Input::Step(ports::Step::Alpenglow(sign)));
-        assert_eq!(bench.consensus.processed(&bench.fixture.chain()), newer.slot);
+        harness.handle(Input::Step(ports::Step::Alpenglow(sign)));
+        assert_eq!(harness.consensus.processed(&harness.fixture.chain()), newer.slot);
     }
 }

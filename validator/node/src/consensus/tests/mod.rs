@@ -27,8 +27,8 @@ use sundog_types::{
     vote::{VoteOnWire, tower_sync_transaction},
 };
 
-/// Gives consensus its own steps back, and keeps its other effects.
-struct Bench {
+/// Drives consensus as the node does: feeds its steps back, and collects its other effects.
+struct Harness {
     fixture: Fixture,
     consensus: Consensus,
     queue: VecDeque<ports::Step>,
@@ -36,7 +36,7 @@ struct Bench {
     counters: Counters,
 }
 
-impl Bench {
+impl Harness {
     fn new(fixture: Fixture) -> Self {
         let root = std::sync::Arc::clone(fixture.forks.root_bank());
         let origin = Origin {
@@ -52,19 +52,18 @@ impl Bench {
             .boot
             .consensus(&origin, &fixture.ledger)
             .expect("there is nothing to restore");
-        let (queue, effects, counters) = Default::default();
-        let mut bench = Self {
+        let mut harness = Self {
             fixture,
             consensus,
-            queue,
-            effects,
-            counters,
+            queue: VecDeque::new(),
+            effects: Vec::new(),
+            counters: Counters::default(),
         };
         for input in [Input::Epoch(&root, Epoch::ZERO), Input::Start, Input::StartClock] {
-            bench.step(input);
+            harness.step(input);
         }
-        bench.finish();
-        bench
+        harness.run_phases();
+        harness
     }
 
     fn step(&mut self, input: Input<'_>) {
@@ -79,7 +78,7 @@ impl Bench {
         }
     }
 
-    fn finish(&mut self) {
+    fn run_phases(&mut self) {
         for phase in Phase::ALL {
             self.step(Input::Phase(phase));
             while let Some(step) = self.queue.pop_front() {
@@ -88,15 +87,15 @@ impl Bench {
         }
     }
 
-    fn give(&mut self, input: Input<'_>) {
+    fn handle(&mut self, input: Input<'_>) {
         self.step(input);
-        self.finish();
+        self.run_phases();
     }
 
     fn freeze(&mut self, slot: u64, parent: u64) -> Hash {
         let frozen = empty_block(&self.fixture.forks, slot, parent);
         assert!(self.fixture.forks.insert(frozen.clone()));
-        self.give(Input::Frozen(&frozen));
+        self.handle(Input::Frozen(&frozen));
         frozen.bank.hash()
     }
 
@@ -113,24 +112,19 @@ impl Bench {
             timestamp: None,
             switch: false,
         };
-        self.give(Input::VerifiedVote(&tower_sync_transaction(
-            &vote,
-            Hash::default(),
-            &key,
-            &key,
-        )));
+        let transaction = tower_sync_transaction(&vote, Hash::default(), &key, &key);
+        self.handle(Input::VerifiedVote(&transaction));
     }
 
     /// Takes the effects so far, and picks from those that go to the other parts.
     fn take<T>(&mut self, pick: impl Fn(Effect) -> Option<T>) -> Vec<T> {
-        let picked = self.effects.drain(..).map(|each| {
-            if let Routed::Part(effect) = each {
-                pick(effect)
-            } else {
-                None
+        let mut picked = Vec::new();
+        for routed in self.effects.drain(..) {
+            if let Routed::Part(effect) = routed {
+                picked.extend(pick(effect));
             }
-        });
-        picked.flatten().collect()
+        }
+        picked
     }
 
     fn take_votes(&mut self) -> Vec<OurVote> {
@@ -154,48 +148,48 @@ impl Bench {
 #[test]
 fn both_protocols_begin_the_first_block_of_a_sole_validator() {
     for fixture in [Fixture::new(&[1_000]), Fixture::alpenglow(&[1_000])] {
-        assert_eq!(Bench::new(fixture).take_begun(), [(1, 0)]);
+        assert_eq!(Harness::new(fixture).take_begun(), [(1, 0)]);
     }
 }
 
 #[test]
-fn tower_saves_a_vote_before_it_casts_it_and_signs_only_what_the_node_hands_back() {
-    let mut bench = Bench::new(Fixture::new(&[1_000_000, 1]));
-    bench.freeze(1, 0);
-    let saves = bench.take(|effect| match effect {
+fn tower_saves_a_vote_first_and_signs_it_only_on_the_cast_input() {
+    let mut harness = Harness::new(Fixture::new(&[1_000_000, 1]));
+    harness.freeze(1, 0);
+    let saves = harness.take(|effect| match effect {
         Effect::Save { id, .. } => Some(id),
         Effect::Vote(_) => panic!("the tower is not durable yet"),
         _ => None,
     });
-    bench.give(Input::Saved(saves[0]));
-    let vote = bench.take_votes().pop().expect("the tower is durable");
+    harness.handle(Input::Saved(saves[0]));
+    let vote = harness.take_votes().pop().expect("the tower is durable");
     assert!(matches!(&vote, OurVote::Tower(vote) if vote.slot == Slot::new(1)));
-    assert_eq!(bench.counters.votes, 0);
-    bench.give(Input::Cast(vote));
+    assert_eq!(harness.counters.votes, 0);
+    harness.handle(Input::Cast(vote));
     assert!(
-        bench
+        harness
             .effects
             .iter()
-            .any(|each| matches!(each, Routed::Gossip(sundog_gossip::Input::PublishVote { .. })))
+            .any(|item| matches!(item, Routed::Gossip(sundog_gossip::Input::PublishVote { .. })))
     );
-    assert_eq!(bench.counters.votes, 1);
+    assert_eq!(harness.counters.votes, 1);
 }
 
 #[test]
 fn tower_confirms_the_version_that_a_supermajority_votes_for_and_dumps_any_other() {
-    let mut bench = Bench::new(Fixture::new(&[1_000_000, 1]));
-    let hashes = [(1, 0), (2, 1), (3, 2)].map(|(slot, parent)| bench.freeze(slot, parent));
-    bench.vote(&[(1, 1)], hashes[0]);
+    let mut harness = Harness::new(Fixture::new(&[1_000_000, 1]));
+    let hashes = [(1, 0), (2, 1), (3, 2)].map(|(slot, parent)| harness.freeze(slot, parent));
+    harness.vote(&[(1, 1)], hashes[0]);
     assert_eq!(
-        bench.take(|effect| if let Effect::Confirmed(slot) = effect {
+        harness.take(|effect| if let Effect::Confirmed(slot) = effect {
             Some(slot.get())
         } else {
             None
         }),
         [1]
     );
-    bench.vote(&[(1, 2), (2, 1)], Hash::new_from_array([9; 32]));
-    let dumped = bench.take(|effect| {
+    harness.vote(&[(1, 2), (2, 1)], Hash::new_from_array([9; 32]));
+    let dumped = harness.take(|effect| {
         if let Effect::Replay(Replay::Dump(slot)) = effect {
             Some(slot.get())
         } else {
@@ -206,14 +200,14 @@ fn tower_confirms_the_version_that_a_supermajority_votes_for_and_dumps_any_other
 }
 
 #[test]
-fn a_vote_beyond_the_leader_schedule_leads_to_the_scheduled_slots_on_the_way_there() {
-    let mut bench = Bench::new(Fixture::with_genesis(&[1_000, 1], |genesis| {
+fn a_vote_beyond_the_leader_schedule_requests_repair_of_the_last_scheduled_slots() {
+    let mut harness = Harness::new(Fixture::with_genesis(&[1_000, 1], |genesis| {
         genesis.slots_per_epoch = 32
     }));
-    assert_eq!(bench.fixture.schedules.leaders.known_end(), Slot::new(64));
+    assert_eq!(harness.fixture.schedules.leaders.known_end(), Slot::new(64));
     let mut wanted_after = |slots: &[(u64, u32)]| {
-        bench.vote(slots, Hash::default());
-        let wanted = bench.effects.drain(..).find_map(|effect| match effect {
+        harness.vote(slots, Hash::default());
+        let wanted = harness.effects.drain(..).find_map(|effect| match effect {
             Routed::Turbine(sundog_turbine::Input::Wanted(slots)) => Some(slots),
             _ => None,
         });
@@ -237,24 +231,29 @@ fn a_vote_beyond_the_leader_schedule_leads_to_the_scheduled_slots_on_the_way_the
 
 #[test]
 fn alpenglow_votes_to_skip_a_window_without_blocks() {
-    let mut bench = Bench::new(Fixture::alpenglow(&[1_000_000, 1]));
-    assert!(bench.take_votes().is_empty());
-    bench.fixture.now = bench.fixture.now.after(Duration::from_secs(5));
-    bench.give(Input::Timeout);
-    let vote = bench.take_votes().into_iter().next().expect("the window has timed out");
+    let mut harness = Harness::new(Fixture::alpenglow(&[1_000_000, 1]));
+    assert!(harness.take_votes().is_empty());
+    harness.fixture.now = harness.fixture.now.after(Duration::from_secs(5));
+    harness.handle(Input::Timeout);
+    let vote = harness
+        .take_votes()
+        .into_iter()
+        .next()
+        .expect("the window has timed out");
     assert!(matches!(vote, OurVote::Alpenglow(Vote::Skip(slot)) if slot == Slot::new(1)));
-    bench.give(Input::Cast(vote));
+    harness.handle(Input::Cast(vote));
     assert!(matches!(
-        bench.effects[..],
+        harness.effects[..],
         [Routed::External(crate::Effect::Run(Job::SignVote { .. }))]
     ));
 }
 
 #[test]
 fn alpenglow_counts_a_dropped_message_by_its_reason() {
-    let mut bench = Bench::new(Fixture::alpenglow(&[1_000_000, 1]));
-    bench.give(Input::Message(bench.fixture.keys[0].0.pubkey(), b"not a vote"));
-    assert_eq!(Vec::from_iter(bench.counters.ballots_dropped), [("malformed", 1)]);
+    let mut harness = Harness::new(Fixture::alpenglow(&[1_000_000, 1]));
+    harness.handle(Input::Message(harness.fixture.keys[0].0.pubkey(), b"not a vote"));
+    let dropped: Vec<_> = harness.counters.ballots_dropped.into_iter().collect();
+    assert_eq!(dropped, [("malformed", 1)]);
 }
 
 /// What a validator says about its accounts after a change to the genesis, which also gets its identity and vote keypairs.
@@ -269,14 +268,14 @@ fn account_problem(rules: &GenesisRules, change: impl FnOnce(&mut GenesisConfig,
 }
 
 fn account_problem_of(fixture: Fixture) -> String {
-    let bench = Bench::new(fixture);
-    let obstacles = bench
+    let harness = Harness::new(fixture);
+    let obstacles = harness
         .consensus
-        .obstacles(&bench.fixture.chain(), &sundog_cheats::Timeline::default());
+        .obstacles(&harness.fixture.chain(), &sundog_cheats::Timeline::default());
     obstacles
         .iter()
-        .filter(|each| each.cause == Cause::VoteAccount)
-        .map(|each| each.hold().text)
+        .filter(|item| item.cause == Cause::VoteAccount)
+        .map(|item| item.hold().text)
         .collect()
 }
 
@@ -286,7 +285,7 @@ fn a_staked_validator_that_can_never_lead_is_told_why() {
     for (rules, has_tickets) in [(tower.clone(), false), (tower.with_alpenglow(), true)] {
         assert_eq!(account_problem(&rules, |_, _, _| ()), "");
 
-        let said = account_problem(&rules, |genesis, _, vote| {
+        let text = account_problem(&rules, |genesis, _, vote| {
             let data = &mut genesis.accounts.get_mut(&vote.pubkey()).expect("it exists").data;
             let key = bls_key(vote);
             let at = data
@@ -297,17 +296,17 @@ fn a_staked_validator_that_can_never_lead_is_told_why() {
             data[at - 1..at + key.len()].fill(0);
             data[at..].rotate_left(key.len());
         });
-        assert!(said.contains("has no BLS key"), "{said}");
+        assert!(text.contains("has no BLS key"), "{text}");
 
-        let said = account_problem(&rules, |genesis, _, vote| {
+        let text = account_problem(&rules, |genesis, _, vote| {
             genesis.accounts.get_mut(&vote.pubkey()).expect("it exists").lamports = 100_000_000;
         });
-        assert_eq!(said.contains("lamports that admission takes"), has_tickets, "{said}");
+        assert_eq!(text.contains("lamports that admission takes"), has_tickets, "{text}");
 
-        let said = account_problem(&rules, |genesis, identity, _| {
-            drop(genesis.accounts.remove(&identity.pubkey()))
+        let text = account_problem(&rules, |genesis, identity, _| {
+            genesis.accounts.remove(&identity.pubkey());
         });
-        assert_eq!(said.contains("cannot pay the fee"), !has_tickets, "{said}");
+        assert_eq!(text.contains("cannot pay the fee"), !has_tickets, "{text}");
     }
 }
 
@@ -315,7 +314,7 @@ fn a_staked_validator_that_can_never_lead_is_told_why() {
 fn a_staked_validator_with_the_wrong_vote_account_is_told_the_right_one() {
     for mut fixture in [Fixture::new(&[1_000, 100]), Fixture::alpenglow(&[1_000, 100])] {
         let right = std::mem::take(&mut fixture.config.voter.as_mut().expect("it votes").account);
-        let said = account_problem_of(fixture);
-        assert!(said.ends_with(&format!("--vote-account {right}")), "{said}");
+        let text = account_problem_of(fixture);
+        assert!(text.ends_with(&format!("--vote-account {right}")), "{text}");
     }
 }

@@ -25,13 +25,13 @@ use sundog_types::{
     compact::CompactCollect,
 };
 
-/// What the decisions rest on.
-pub(super) struct Known<'a> {
+/// This node's tower and blocks, as [`DuplicateRepair`] reads them.
+pub(super) struct LocalState<'a> {
     pub(super) tower: &'a Consensus,
     pub(super) chain: &'a ChainView<'a>,
 }
 
-impl SlotStates for Known<'_> {
+impl SlotStates for LocalState<'_> {
     fn root(&self) -> Slot {
         self.tower.root()
     }
@@ -53,16 +53,19 @@ impl SlotStates for Known<'_> {
 
     fn our_block(&self, slot: Slot) -> OurBlock {
         let ChainView { forks, turbine, .. } = self.chain;
-        let mut block = OurBlock::default();
-        block.bank_hash = forks.get(slot).map(|frozen| frozen.bank.hash());
-        block.block_id = self.chain.last_merkle_root(slot);
-        block.parent = block
-            .block_id
-            .and_then(|_| turbine.parent(slot))
-            .zip(turbine.parent_id(slot));
-        block.is_dead = forks.is_dead(slot);
-        block.is_mixed = turbine.is_mixed(slot);
-        block
+        let block_id = self.chain.last_merkle_root(slot);
+        let parent = if block_id.is_some() {
+            turbine.parent(slot).zip(turbine.parent_id(slot))
+        } else {
+            None
+        };
+        OurBlock {
+            bank_hash: forks.get(slot).map(|frozen| frozen.bank.hash()),
+            block_id,
+            parent,
+            is_dead: forks.is_dead(slot),
+            is_mixed: turbine.is_mixed(slot),
+        }
     }
 }
 
@@ -80,7 +83,7 @@ pub(crate) struct DuplicateBlocks {
     pub(crate) versions: DuplicateRepair,
     /// The tower soon evicts the votes that show a dispute, so it is kept here.
     disputes: BoundedMap<Slot, Dispute>,
-    /// The ledger says up to this slot which blocks are duplicate-confirmed.
+    /// The highest slot that the ledger records as duplicate-confirmed.
     stored_to: Slot,
 }
 
@@ -105,12 +108,15 @@ impl DuplicateBlocks {
     /// The first disputed slot above `confirmed`, if the dispute is about a duplicate block.
     pub(super) fn first_duplicate(&self, confirmed: Slot) -> Option<Slot> {
         let (slot, dispute) = self.disputes.range(confirmed.next()..).next()?;
-        (*dispute != Dispute::OtherBankHash).then_some(*slot)
+        match dispute {
+            Dispute::OtherBlock | Dispute::ProvenDuplicate => Some(*slot),
+            Dispute::OtherBankHash => None,
+        }
     }
 
     /// More than 52 % of the stake voted for a version of a slot that this node does not have, or that is dead here.
-    pub(super) fn other_version(&mut self, slot: Slot, hash: Hash, known: &Known<'_>, out: &mut Out) {
-        let action = self.versions.on_duplicate_confirmed(known.chain.now, slot, hash, known);
+    pub(super) fn other_version(&mut self, slot: Slot, hash: Hash, state: &LocalState<'_>, out: &mut Out) {
+        let action = self.versions.on_duplicate_confirmed(state.chain.now, slot, hash, state);
         let remedy = if action.is_some() {
             "; dumping and repairing the slot"
         } else {
@@ -119,22 +125,23 @@ impl DuplicateBlocks {
         let why = format!("the cluster voted for a different version of this duplicate block, {hash}{remedy}");
         out.event(Event::Duplicate { slot, why });
         if let Some(action) = action {
-            carry_out(action, known.chain, out);
+            apply_repair(action, state.chain, out);
         }
     }
 
     /// Replaces the ancestor, if any, whose wrong version holds up a block that others voted for.
-    pub(super) fn trace(&mut self, voted: Slot, known: &Known<'_>, out: &mut Out) {
-        if let Some(action) = self.versions.trace_ancestors(known.chain.now, voted, known) {
-            carry_out(action, known.chain, out);
+    pub(super) fn trace(&mut self, voted: Slot, state: &LocalState<'_>, out: &mut Out) {
+        if let Some(action) = self.versions.trace_ancestors(state.chain.now, voted, state) {
+            apply_repair(action, state.chain, out);
         }
     }
 
-    pub(super) fn give_up(&mut self, known: &Known<'_>, out: &mut Out) {
-        if known.chain.is_syncing {
+    /// Gives up on the versions that no peer has supplied, and repairs any version of those slots instead.
+    pub(super) fn expire_repairs(&mut self, state: &LocalState<'_>, out: &mut Out) {
+        if state.chain.is_syncing {
             return;
         }
-        for slot in self.versions.expire_repairs(known.chain.now, known) {
+        for slot in self.versions.expire_repairs(state.chain.now, state) {
             out.counters().versions_given_up += 1;
             out.turbine(Turbine::Choose {
                 slot,
@@ -146,8 +153,8 @@ impl DuplicateBlocks {
     }
 
     /// Asks peers about a block that cannot be replayed here, and records what the latest votes have shown.
-    pub(super) fn review(&mut self, known: &Known<'_>, out: &mut Out) {
-        let chain = known.chain;
+    pub(super) fn review(&mut self, state: &LocalState<'_>, out: &mut Out) {
+        let chain = state.chain;
         let dead = chain
             .forks
             .above(chain.root)
@@ -159,28 +166,35 @@ impl DuplicateBlocks {
         if let Some(slot) = self.versions.next_ancestor_request(chain.now, stuck) {
             out.turbine(Turbine::AskAncestors(slot));
         }
-        self.store_duplicate_confirmed(known, out);
-        let is_disputed = |slot: Slot| slot > chain.confirmed && known.tower.rival_votes(slot).next().is_some();
-        if let Some((slot, ours)) = chain.forks.iter().find(|(slot, _)| is_disputed(*slot)) {
-            let is_same_block = known
-                .tower
-                .rival_votes(slot)
-                .any(|block_id| Some(block_id) == ours.block_id);
-            let dispute = if is_same_block {
-                Dispute::OtherBankHash
-            } else {
-                Dispute::OtherBlock
-            };
-            self.disputes.insert(
-                slot,
-                self.disputes.get(&slot).map_or(dispute, |before| dispute.max(*before)),
-            );
-        }
+
+        self.store_duplicate_confirmed(state, out);
+        self.record_first_dispute(state);
+    }
+
+    /// Records the first unconfirmed frozen block that has votes for a rival version.
+    fn record_first_dispute(&mut self, state: &LocalState<'_>) {
+        let LocalState { tower, chain } = state;
+        let is_disputed = |slot: Slot| slot > chain.confirmed && tower.rival_votes(slot).next().is_some();
+        let Some((slot, ours)) = chain.forks.iter().find(|(slot, _)| is_disputed(*slot)) else {
+            return;
+        };
+
+        let is_same_block = tower.rival_votes(slot).any(|block_id| Some(block_id) == ours.block_id);
+        let dispute = if is_same_block {
+            Dispute::OtherBankHash
+        } else {
+            Dispute::OtherBlock
+        };
+        let strongest = self
+            .disputes
+            .get(&slot)
+            .map_or(dispute, |earlier| dispute.max(*earlier));
+        self.disputes.insert(slot, strongest);
     }
 
     /// Over half of the peers that were asked agree on the bank hashes from a slot downward.
-    pub(super) fn ancestors_agreed(&mut self, hashes: &[(Slot, Hash)], known: &Known<'_>, out: &mut Out) {
-        let Some(action) = self.versions.on_ancestor_hashes(known.chain.now, hashes, known) else {
+    pub(super) fn ancestors_agreed(&mut self, hashes: &[(Slot, Hash)], state: &LocalState<'_>, out: &mut Out) {
+        let Some(action) = self.versions.on_ancestor_hashes(state.chain.now, hashes, state) else {
             return;
         };
         let (RepairAction::Replace { slot, .. } | RepairAction::Refetch(slot)) = action;
@@ -190,36 +204,41 @@ impl DuplicateBlocks {
             slot,
             why: why.to_owned(),
         });
-        carry_out(action, known.chain, out);
+        apply_repair(action, state.chain, out);
     }
 
     /// Clears a slot for a version that bulk sync peers call final. Returns false if ours must stay.
-    pub(super) fn make_way(&mut self, slot: Slot, block_id: Option<Hash>, known: &Known<'_>, out: &mut Out) -> bool {
-        let turbine = known.chain.turbine;
-        let verdict = self.versions.on_synced_block(known.chain.now, slot, block_id, known);
+    pub(super) fn clear_for_synced_block(
+        &mut self,
+        slot: Slot,
+        block_id: Option<Hash>,
+        state: &LocalState<'_>,
+        out: &mut Out,
+    ) -> bool {
+        let turbine = state.chain.turbine;
+        let verdict = self.versions.on_synced_block(state.chain.now, slot, block_id, state);
         let why = match verdict {
             SyncVerdict::Accept => {
                 // No shred of ours may stay in the ledger: parts of two versions make a dead block.
-                out.replay(if turbine.slot_status(slot).is_some() {
-                    Replay::Dump(slot)
+                if turbine.slot_status(slot).is_some() {
+                    out.replay(Replay::Dump(slot));
                 } else {
-                    Replay::Clear(slot)
-                });
-                let choose = Turbine::Choose {
-                    slot,
-                    block_id,
-                    lost: None,
-                    fetch: false,
-                };
-                out.turbine(if turbine.is_chosen(slot) {
-                    choose
+                    out.replay(Replay::Clear(slot));
+                }
+                if turbine.is_chosen(slot) {
+                    out.turbine(Turbine::Choose {
+                        slot,
+                        block_id,
+                        lost: None,
+                        fetch: false,
+                    });
                 } else {
-                    Turbine::Forget(slot)
-                });
+                    out.turbine(Turbine::Forget(slot));
+                }
                 return true;
             }
             SyncVerdict::Replace(action) => {
-                carry_out(action, known.chain, out);
+                apply_repair(action, state.chain, out);
                 "bulk sync peers finalized a different version of this block; replacing ours"
             }
             SyncVerdict::PeerIsWrong => {
@@ -239,27 +258,27 @@ impl DuplicateBlocks {
     }
 
     /// Stores the highest duplicate-confirmed block and its ancestors, for peers that request ancestor hashes.
-    fn store_duplicate_confirmed(&mut self, known: &Known<'_>, out: &mut Out) {
-        let forks = known.chain.forks;
-        let is_confirmed = |(slot, frozen): &(Slot, &Frozen)| known.is_duplicate_confirmed(*slot, frozen.bank.hash());
+    fn store_duplicate_confirmed(&mut self, state: &LocalState<'_>, out: &mut Out) {
+        let forks = state.chain.forks;
+        let is_confirmed = |(slot, frozen): &(Slot, &Frozen)| state.is_duplicate_confirmed(*slot, frozen.bank.hash());
         let mut unstored = forks.iter().rev().take_while(|(slot, _)| *slot > self.stored_to);
         let Some((highest, _)) = unstored.find(is_confirmed) else {
             return;
         };
+
         out.write(|batch| {
-            for slot in forks
-                .chain_to(highest)
-                .into_iter()
-                .filter(|slot| *slot > self.stored_to)
-            {
-                sundog_ledger::put_settled(batch, slot, &forks.get(slot).expect("a chain is frozen").bank.hash());
+            for slot in forks.chain_to(highest) {
+                if slot > self.stored_to {
+                    let frozen = forks.get(slot).expect("a chain is frozen");
+                    sundog_ledger::put_settled(batch, slot, &frozen.bank.hash());
+                }
             }
         });
         self.stored_to = highest;
     }
 }
 
-fn carry_out(action: RepairAction, chain: &ChainView<'_>, out: &mut Out) {
+fn apply_repair(action: RepairAction, chain: &ChainView<'_>, out: &mut Out) {
     match action {
         RepairAction::Replace {
             slot,
@@ -292,14 +311,18 @@ fn dump_subtree(slot: Slot, block_id: Option<Hash>, chain: &ChainView<'_>, out: 
             forget(orphan.slot, out);
         }
     }
+
     let mut needed = orphans.iter().map(|orphan| orphan.parent).collect_set();
     // Turbine asks for a block's parent only once, at its first shred, which may be long before replay sees the block.
-    let later = (1..=SLOTS_MAX as u64).map(|ahead| slot.saturating_add(ahead));
-    needed.extend(
-        later
-            .filter(|child| !subtree.contains(child))
-            .filter_map(|child| chain.turbine.parent(child)),
-    );
+    for ahead in 1..=SLOTS_MAX as u64 {
+        let child = slot.saturating_add(ahead);
+        if !subtree.contains(&child)
+            && let Some(parent) = chain.turbine.parent(child)
+        {
+            needed.insert(parent);
+        }
+    }
+
     for &descendant in subtree.range(slot.next()..) {
         let fetch = needed.contains(&descendant);
         out.replay(Replay::Dump(descendant));
@@ -322,7 +345,6 @@ fn dump_subtree(slot: Slot, block_id: Option<Hash>, chain: &ChainView<'_>, out: 
 
 /// Tells the tower that a block which was never frozen will arrive again.
 fn forget(slot: Slot, out: &mut Out) {
-    out.push(Effect::Then(Step::Tower(TowerStep::Input(
-        sundog_tower::Input::Forgotten { slot, proven: false },
-    ))));
+    let input = sundog_tower::Input::Forgotten { slot, proven: false };
+    out.push(Effect::Then(Step::Tower(TowerStep::Input(input))));
 }

@@ -13,7 +13,7 @@ use std::collections::VecDeque;
 use sundog_poh::{Chain, RecorderInput, Refusal};
 use sundog_types::{Hash, Slot, TickHeight, entry::Entry, schedule::LEADER_WINDOW_SLOTS};
 
-/// The most missing slots that a block makes up for: their ticks are entries of the block (48 bytes each, 64 a slot),
+/// The most skipped slots that a block covers: their ticks are entries of the block (48 bytes each, 64 a slot),
 /// and must leave space for a full block's transactions among the slot's 32,768 data shreds.
 pub(crate) const MISSING_SLOTS_MAX: u64 = 3_072;
 /// The most ticks that wait for a block: those of the missing slots and of the windows after them.
@@ -34,11 +34,13 @@ pub(super) struct Request {
 pub(super) struct Entries {
     /// Ticks that no block holds yet.
     ticks: VecDeque<Tick>,
-    /// The hash of our block's last entry, and the height of its last tick.
+    /// The hash of our block's last entry.
     last_hash: Hash,
+    /// The height of our block's last tick.
     end: TickHeight,
     /// Whether every tick must have the same number of hashes, so that an entry uses one up.
     has_fixed_ticks: bool,
+    /// The batch that is waiting for its entry.
     request: Option<Request>,
     /// Why the recorder refused that request, if it has.
     refusal: Option<Refusal>,
@@ -69,21 +71,26 @@ impl Entries {
         }
     }
 
-    /// Gives our block its ticks, and tells it if its time is up.
-    pub(super) fn pass(&mut self, out: &mut Out) {
+    /// Gives our block all its ticks but the last, and tells the block if its time is up.
+    pub(super) fn release_ticks(&mut self, out: &mut Out) {
         out.produce(self.take_ticks(self.end.saturating_sub(1)));
 
-        let is_time_up = self.has_ticks();
-        match (self.request, self.refusal) {
-            (Some(request), Some(_)) if is_time_up => self.record_late(&request.mixin, out),
-            (None, _) if is_time_up => out.produce(Produce::TimeUp),
-            (Some(_) | None, _) => {}
+        // The last tick remains in the queue, and shows that the slot is over.
+        if !self.has_ticks() {
+            return;
+        }
+        match self.request {
+            Some(request) if self.refusal.is_some() => self.record_late(&request.mixin, out),
+            // The recorder has not responded yet.
+            Some(_) => {}
+            None => out.produce(Produce::TimeUp),
         }
     }
 
     /// Asks again for an entry that came too early, once the recorder has made up the ticks before our slot.
     pub(super) fn retry_at(&mut self, height: TickHeight, chain: &ChainView<'_>, out: &mut Out) {
-        if let Some(request) = self.request.filter(|_| self.refusal == Some(Refusal::SlotNotBegun))
+        if self.refusal == Some(Refusal::SlotNotBegun)
+            && let Some(request) = self.request
             && height.next().slot(chain.config.ticks_per_slot) >= request.slot
         {
             self.request(request, out);
@@ -117,7 +124,7 @@ impl Entries {
         let is_untimely = matches!(why, Refusal::SlotOver | Refusal::SlotNotBegun);
         if is_untimely {
             self.refusal = Some(why);
-            self.pass(out);
+            self.release_ticks(out);
         } else {
             self.give_up(out);
         }
@@ -128,10 +135,11 @@ impl Entries {
         out.produce(self.take_ticks(self.end));
     }
 
+    /// Records a batch that outlasted its slot, and recomputes the last tick to follow it.
     fn record_late(&mut self, mixin: &Hash, out: &mut Out) {
         let tick = self.ticks.front_mut().expect("the last tick is held back");
         let num_hashes = if self.has_fixed_ticks { tick.num_hashes - 1 } else { 1 };
-        // Earlier batches have used up the tick. This one goes first in the next block.
+        // Earlier batches have used up the tick. This batch goes first in the next block.
         if num_hashes == 0 {
             return self.give_up(out);
         }
@@ -139,14 +147,12 @@ impl Entries {
         let entry = Chain::new(self.last_hash, None)
             .record(mixin)
             .expect("a chain without ticks takes everything");
+        let tick_entry = Entry {
+            num_hashes,
+            ..Entry::default()
+        };
         tick.num_hashes = num_hashes;
-        tick.hash = sundog_poh::next_hash(
-            entry.hash,
-            &Entry {
-                num_hashes,
-                ..Entry::default()
-            },
-        );
+        tick.hash = sundog_poh::next_hash(entry.hash, &tick_entry);
         self.has_run_over = true;
         self.recorded(entry.num_hashes, entry.hash, out);
     }
@@ -157,10 +163,11 @@ impl Entries {
     }
 
     fn take_ticks(&mut self, last: TickHeight) -> Produce {
-        let ticks = Vec::from_iter(std::iter::from_fn(|| {
-            self.ticks.pop_front_if(|tick| tick.height <= last)
-        }));
-        self.last_hash = ticks.last().map_or(self.last_hash, |tick| tick.hash);
+        let mut ticks = Vec::new();
+        while let Some(tick) = self.ticks.pop_front_if(|tick| tick.height <= last) {
+            self.last_hash = tick.hash;
+            ticks.push(tick);
+        }
         Produce::Ticks(ticks)
     }
 }

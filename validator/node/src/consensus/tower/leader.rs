@@ -8,7 +8,7 @@ use crate::{
     consensus::{
         chain_view::ChainView,
         ports::{Effect, Out},
-        slow_block_wait::Reading,
+        slow_block_wait::ClockReading,
         slow_slots::Reason,
     },
     ports::Event,
@@ -24,10 +24,12 @@ impl TowerBft {
     /// Builds on `parent` from now on, or as soon as our block is done.
     pub(super) fn build_on(&mut self, parent: Slot, chain: &ChainView<'_>, out: &mut Out) {
         let producer = chain.producer;
-        if producer.block().is_some() || producer.freezing().is_some_and(|block| block.slot != parent) {
+        let is_freezing_other_block = producer.freezing().is_some_and(|block| block.slot != parent);
+        if producer.block().is_some() || is_freezing_other_block {
             self.timeline.next_parent = Some(parent);
             return;
         }
+
         let Some(frozen) = chain.forks.get(parent) else { return };
         self.timeline.reset(frozen, chain, out);
         self.saved_time = Duration::ZERO;
@@ -36,24 +38,23 @@ impl TowerBft {
         self.try_lead(chain, out);
     }
 
-    /// Starts the timeline again, and has one leader go at once: the first after the one that was interrupted. If
-    /// several hurried, they would fork.
+    /// Restarts the timeline after the whole cluster has restarted. Only the first leader after the interrupted one
+    /// begins at once, because several would fork.
     pub(super) fn resume(&mut self, chain: &ChainView<'_>, out: &mut Out) {
         let parent = self.tip(chain);
         let mut leaders = (1..=ROTATION_SLOTS).filter_map(|ahead| chain.leaders.leader(parent.saturating_add(ahead)));
         let interrupted = leaders.next();
         let first = leaders.find(|leader| Some(*leader) != interrupted).or(interrupted);
-        self.timeline.resumed_from = (first == Some(chain.config.identity)).then_some(parent);
+        let we_lead_first = first == Some(chain.config.identity);
+        self.timeline.resumed_from = if we_lead_first { Some(parent) } else { None };
         self.build_on(parent, chain, out);
     }
 
-    /// Starts the timeline again if this machine hashes too slowly for the plan that was made without knowing that.
+    /// Restarts the timeline if this machine hashes slowly, because the current plan was made before that was known.
     pub(super) fn follow_hash_rate(&mut self, chain: &ChainView<'_>, out: &mut Out) {
         let tip = self.tip(chain);
-        let is_slow = chain
-            .forks
-            .get(tip)
-            .is_some_and(|parent| Pace::after(&parent.bank, chain.config).is_slow());
+        let Some(parent) = chain.forks.get(tip) else { return };
+        let is_slow = Pace::after(&parent.bank, chain.config).is_slow();
         if is_slow && !chain.producer.is_busy() {
             self.build_on(tip, chain, out);
         }
@@ -69,28 +70,25 @@ impl TowerBft {
         };
         if self.timeline.catch_up(slot, &self.observed.cluster, chain, out) {
             tracing::info!(%slot, "skipped our leader slot: this node was late, and the cluster has moved on");
-            return self.timeline.plan(slot.next(), chain, out);
+            self.timeline.plan(slot.next(), chain, out);
+            return;
         }
 
         let is_early = self.timeline.resumed_from.take() == Some(self.tip(chain));
         if Some(slot) > chain.producer.last_begun() {
-            let obstacle = chain.producer.obstacle(slot, chain.turbine).map(str::to_owned);
-            match obstacle.or_else(|| {
-                Some(
-                    self.leader_obstacle(slot, chain, &Timeline::default())?
-                        .hold()
-                        .to_string(),
-                )
-            }) {
+            match self.reason_to_skip(slot, chain) {
                 Some(why) => tracing::info!(%slot, "skipped our leader slot: this node {why}"),
                 None => {
+                    // The cluster has just restarted, so the ticks of the skipped slots need not wait for the clock.
                     if is_early {
                         self.timeline.finish_slot(slot.saturating_sub(1), out);
                     }
-                    return self.timeline.begin(slot, chain, out);
+                    self.timeline.begin(slot, chain, out);
+                    return;
                 }
             }
         }
+
         let parent = self.tip(chain);
         if let Some(last) = self.tower.newest_own(parent)
             && !self.tower.may_build(parent, slot)
@@ -101,13 +99,22 @@ impl TowerBft {
         self.timeline.plan(slot.next(), chain, out);
     }
 
+    /// Why we cannot lead `slot`, worded to follow "this node".
+    fn reason_to_skip(&self, slot: Slot, chain: &ChainView<'_>) -> Option<String> {
+        if let Some(why) = chain.producer.obstacle(slot, chain.turbine) {
+            return Some(why.to_owned());
+        }
+        let obstacle = self.leader_obstacle(slot, chain, &Timeline::default())?;
+        Some(obstacle.hold().to_string())
+    }
+
     /// Postpones the timeline by the time that should not count against any leader.
-    pub(super) fn hold_clock(&mut self, passed @ Passed { stalled, .. }: Passed, chain: &ChainView<'_>, out: &mut Out) {
-        // Our own block can spare a short stall. The leaders of a large localnet have several in every window.
-        let stalled = if chain.is_producing() && stalled <= self.slot_time() / 4 {
+    pub(super) fn postpone_clock(&mut self, passed: Passed, chain: &ChainView<'_>, out: &mut Out) {
+        // Our own block can absorb a short stall. The leaders of a large localnet have several in every window.
+        let stalled = if chain.is_producing() && passed.stalled <= self.slot_time() / 4 {
             Duration::ZERO
         } else {
-            stalled
+            passed.stalled
         };
         let tip = self.tip(chain);
         let slot_end = &|slot| Some(self.timeline.slot_end(slot)?.after(stalled));
@@ -121,7 +128,7 @@ impl TowerBft {
             late
         } else {
             let last_due = self.clock_slot(before(chain.now, stalled), chain).saturating_sub(1);
-            let clock = Reading {
+            let clock = ClockReading {
                 passed,
                 tip,
                 open: tip.next(),
@@ -131,6 +138,7 @@ impl TowerBft {
             };
             stalled + self.slow_block_wait.hold(&clock, chain).unwrap_or_default()
         };
+
         if !delay.is_zero() {
             self.timeline.postpone(delay);
             out.push(Effect::ClockHeld(delay));

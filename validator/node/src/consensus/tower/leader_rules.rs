@@ -9,40 +9,40 @@ use sundog_types::{
 
 /// Within this many slots some leader is online, if more than a third of the stake is.
 pub(crate) const ROTATION_SLOTS: u64 = 32;
-/// A block farther than this from the root holds only votes, so that others catch up cheaply, and so that there is room
-/// for the votes that move the root at last (protocol/votes.md#levels).
+/// A block farther than this from the root holds only votes. That lets others catch up cheaply, and leaves room for the
+/// votes that will move the root (protocol/votes.md#levels).
 const VOTE_ONLY_BEYOND: u64 = 400;
-/// If the others' votes have not moved for this many slots, the cluster stands still and does not go on without this
-/// node.
-const STILL_SLOTS: u32 = 32;
+/// If the other validators' votes have not advanced for this many slots, the cluster is stalled without this node.
+const STALLED_SLOTS: u32 = 32;
 
 /// A block above this slot holds only votes.
 pub(crate) const fn vote_only_above(root: Slot) -> Slot {
     root.saturating_add(VOTE_ONLY_BEYOND)
 }
 
-/// How many half slots of grace the previous leader gets. They count from the beginning of `first`, the first own slot
-/// after the block that is built on. There are as many as there are own slots in a row, at most four
-/// (protocol/poh.md#grace). There are none if the block built on is the previous leader's last one, is not near, or is
-/// this node's own.
-pub(super) fn grace_halves(leaders: &Leaders, me: &Pubkey, reset: (Slot, bool), first: Slot) -> u32 {
-    let (reset, mine) = reset;
-    let near = reset.next() < first && first.get() <= reset.get() + LEADER_WINDOW_SLOTS;
-    let others = (first.get().saturating_sub(LEADER_WINDOW_SLOTS)..first.get())
-        .rev()
-        .map(Slot::new);
-    let last_of_another = others.into_iter().find(|slot| leaders.leader(*slot) != Some(*me));
-    if mine || !near || last_of_another == Some(reset) {
+/// The previous leader's grace period, in half slots (protocol/poh.md#grace).
+///
+/// It counts from the start of `first`, our first slot after `parent`, and is one half slot for each of our consecutive
+/// slots, at most four. There is none if the parent is ours, is the previous leader's last block, or is more than a
+/// window back.
+pub(super) fn grace_half_slots(leaders: &Leaders, me: &Pubkey, parent: Slot, is_parent_ours: bool, first: Slot) -> u32 {
+    let is_ours = |slot: Slot| leaders.leader(slot) == Some(*me);
+    let is_short_gap = parent.next() < first && first.get() <= parent.get() + LEADER_WINDOW_SLOTS;
+    let preceding = first.get().saturating_sub(LEADER_WINDOW_SLOTS)..first.get();
+    let previous_leaders_last = preceding.map(Slot::new).rfind(|slot| !is_ours(*slot));
+    if is_parent_ours || !is_short_gap || previous_leaders_last == Some(parent) {
         return 0;
     }
-    let row = (0..LEADER_WINDOW_SLOTS).take_while(|next| leaders.leader(first.saturating_add(*next)) == Some(*me));
-    u32::try_from(row.count()).expect("at most four")
+
+    let consecutive = (0..LEADER_WINDOW_SLOTS).take_while(|ahead| is_ours(first.saturating_add(*ahead)));
+    u32::try_from(consecutive.count()).expect("at most four")
 }
 
-/// Whether this node's votes land. This is checked once after a start: a node that receives nothing, sends nothing or
-/// is far behind makes no block while the cluster goes on without it (protocol/votes.md#levels). By the protocol the
-/// vote must be rooted, and the operator says when a whole cluster is started. Here the vote only has to be in a block,
-/// and the node sees for itself whether the cluster stands still.
+/// Tracks whether a vote of this node has landed since it started (protocol/votes.md#levels).
+///
+/// A node that receives nothing, sends nothing or is far behind must not lead while the cluster advances without it.
+/// Agave requires a rooted vote, and its operator waives that when a whole cluster starts. Here the vote only has to be
+/// in a block, and the node detects a stalled cluster itself.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct FirstVote {
     /// Whether a vote of this run is in a block.
@@ -63,7 +63,7 @@ impl FirstVote {
         }
     }
 
-    /// Notes that something of this slot was on disk at the start.
+    /// Notes that shreds of this slot were on disk at the start.
     pub(super) fn was_stored(&mut self, slot: Slot) {
         self.stored = self.stored.max(slot);
     }
@@ -76,20 +76,25 @@ impl FirstVote {
     }
 
     /// The vote to look for in the bank of `slot`, or a newer one, if the node still waits for one to land.
-    pub(super) fn looks_for(&self, slot: Slot) -> Option<Slot> {
-        self.cast.filter(|_| !self.landed && slot > self.stored)
+    pub(super) fn awaited_vote(&self, slot: Slot) -> Option<Slot> {
+        if self.landed || slot <= self.stored {
+            return None;
+        }
+        self.cast
     }
 
-    /// Whether our leader slot is skipped: the others voted beyond all that was on disk here, they still vote on, and
-    /// no vote of this run has landed.
-    pub(super) fn waits(&self, now: Now, slot: Duration) -> bool {
-        !self.landed && self.others_advance(now, slot)
+    /// Whether to skip our leader slot, because none of our votes has landed and the cluster advances without us.
+    pub(super) fn must_wait(&self, now: Now, slot_time: Duration) -> bool {
+        !self.landed && self.others_advance(now, slot_time)
     }
 
     /// Whether a supermajority is making progress without this node.
-    pub(super) fn others_advance(&self, now: Now, slot: Duration) -> bool {
-        self.others
-            .is_some_and(|(voted, at)| voted > self.stored && now.since(at) < slot * STILL_SLOTS)
+    pub(super) fn others_advance(&self, now: Now, slot_time: Duration) -> bool {
+        let Some((voted, advanced_at)) = self.others else {
+            return false;
+        };
+        // Votes for slots that we had stored may date from before a restart of the whole cluster.
+        voted > self.stored && now.since(advanced_at) < slot_time * STALLED_SLOTS
     }
 }
 
@@ -130,7 +135,7 @@ mod tests {
     }
 
     /// The first slot of a window of `me` that follows the other node's window.
-    fn takes_over(leaders: &Leaders, me: &Pubkey) -> Slot {
+    fn first_slot_after_handover(leaders: &Leaders, me: &Pubkey) -> Slot {
         let own = |slot: u64| leaders.leader(Slot::new(slot)) == Some(*me);
         let mut windows = (8..8_000).step_by(4);
         Slot::new(
@@ -142,9 +147,10 @@ mod tests {
 
     #[test]
     fn grace_ticks_go_only_to_a_leader_whose_blocks_may_still_arrive() {
-        let (leaders, me) = (leaders(), key(1));
-        let first = takes_over(&leaders, &me);
-        let on = |below: u64, mine| grace_halves(&leaders, &me, (first.saturating_sub(below), mine), first);
+        let leaders = leaders();
+        let me = key(1);
+        let first = first_slot_after_handover(&leaders, &me);
+        let on = |below: u64, mine| grace_half_slots(&leaders, &me, first.saturating_sub(below), mine, first);
         assert_eq!(on(1, false), 0, "it has finished");
         assert_eq!(
             [2, 3, 4].map(|below| on(below, false)),
@@ -165,24 +171,25 @@ mod tests {
 
     #[test]
     fn the_grace_period_is_at_most_half_of_the_remaining_leader_window() {
-        let (leaders, me) = (leaders(), key(1));
+        let leaders = leaders();
+        let me = key(1);
         let own = |slot: u64| leaders.leader(Slot::new(slot)) == Some(me);
         let mut windows = (8..8_000).step_by(4);
         let alone = windows
             .find(|slot| own(*slot) && !own(slot - 4) && !own(slot + 4))
             .expect("a single window");
         for (taken, halves) in [(1, 3), (2, 2), (3, 1)] {
-            // The first slots were made on another block; the leader before comes late with a block of its own.
+            // Our first slots were built on another block, and then the previous leader's block arrives late.
             let first = Slot::new(alone + taken);
             assert_eq!(
-                grace_halves(&leaders, &me, (Slot::new(alone - 1), false), first),
+                grace_half_slots(&leaders, &me, Slot::new(alone - 1), false, first),
                 0,
                 "its last one"
             );
-            let reset = (Slot::new(alone - 1 - (3 - taken).min(1)), false);
-            let near = first.get() <= reset.0.get() + 4 && reset.0.get() != alone - 1;
+            let parent = Slot::new(alone - 1 - (3 - taken).min(1));
+            let near = first.get() <= parent.get() + 4 && parent.get() != alone - 1;
             assert_eq!(
-                grace_halves(&leaders, &me, reset, first),
+                grace_half_slots(&leaders, &me, parent, false, first),
                 if near { halves } else { 0 },
                 "{taken} taken"
             );
@@ -190,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn beyond_four_hundred_slots_from_the_root_a_block_holds_votes_alone() {
+    fn blocks_more_than_400_slots_above_the_root_are_vote_only() {
         let root = Slot::new(1_000);
         assert_eq!(
             [1_001, 1_400, 1_401].map(|slot| Slot::new(slot) > vote_only_above(root)),
@@ -199,34 +206,34 @@ mod tests {
     }
 
     #[test]
-    fn a_node_whose_vote_has_not_landed_waits_while_the_others_go_on() {
+    fn a_node_without_a_landed_vote_does_not_lead_while_the_cluster_advances() {
         let start = Now { mono_us: 0, unix_ms: 0 };
         let mut first = FirstVote::default();
-        assert!(!first.waits(start, SLOT), "nobody votes");
+        assert!(!first.must_wait(start, SLOT), "nobody votes");
         first.was_stored(Slot::new(90));
         first.others_voted(start, Slot::new(90));
         assert!(
-            !first.waits(start, SLOT),
+            !first.must_wait(start, SLOT),
             "all stopped together: what they voted for was on disk here"
         );
         first.others_voted(start.after(SLOT), Slot::new(120));
-        assert!(first.waits(start.after(SLOT), SLOT), "they went on");
-        assert!(!first.waits(start.after(SLOT * 33), SLOT), "and stopped");
+        assert!(first.must_wait(start.after(SLOT), SLOT), "they went on");
+        assert!(!first.must_wait(start.after(SLOT * 33), SLOT), "and stopped");
 
         first.others_voted(start.after(SLOT * 40), Slot::new(160));
-        assert_eq!(first.looks_for(Slot::new(161)), None, "nothing was voted for yet");
+        assert_eq!(first.awaited_vote(Slot::new(161)), None, "nothing was voted for yet");
         first.cast = Some(Slot::new(158));
         assert_eq!(
-            first.looks_for(Slot::new(90)),
+            first.awaited_vote(Slot::new(90)),
             None,
             "what was there before shows nothing"
         );
-        assert_eq!(first.looks_for(Slot::new(161)), Some(Slot::new(158)));
+        assert_eq!(first.awaited_vote(Slot::new(161)), Some(Slot::new(158)));
         first.landed = true;
         assert_eq!(
             (
-                first.looks_for(Slot::new(162)),
-                first.waits(start.after(SLOT * 40), SLOT)
+                first.awaited_vote(Slot::new(162)),
+                first.must_wait(start.after(SLOT * 40), SLOT)
             ),
             (None, false)
         );

@@ -25,7 +25,7 @@ use super::{
     slow_block_wait::SlowBlockWait,
 };
 use crate::{ports::Event, replay::progress::Frozen};
-use duplicate_blocks::{DuplicateBlocks, Known};
+use duplicate_blocks::{DuplicateBlocks, LocalState};
 use leader_rules::FirstVote;
 use observed_votes::ObservedVotes;
 use report::TowerReport;
@@ -50,7 +50,7 @@ pub(crate) struct TowerBft {
     pub(crate) timeline: Timeline,
     pub(super) slow_block_wait: SlowBlockWait,
     reserve: Reserve,
-    /// How long the reserve has held the clock since the last block.
+    /// How long the reserve has stopped the clock since the last block.
     saved_time: Duration,
     pub(crate) observed: ObservedVotes,
     voting: Voting,
@@ -86,7 +86,7 @@ impl TowerBft {
     pub(super) fn handle(&mut self, input: Input<'_>, chain: &ChainView<'_>, out: &mut Out) {
         use sundog_tower::Input as I;
         let now = chain.now;
-        let known = &Known {
+        let state = &LocalState {
             tower: &self.tower,
             chain,
         };
@@ -108,15 +108,17 @@ impl TowerBft {
                 self.duplicates.proven(slot);
                 self.feed(now, I::Duplicate(slot), out);
             }
-            Input::Ancestors(hashes) => self.duplicates.ancestors_agreed(hashes, known, out),
+            Input::Ancestors(hashes) => self.duplicates.ancestors_agreed(hashes, state, out),
             Input::Offered { from, slot, shreds } => {
                 let block_id = shreds.last().map(|shred| shred.merkle_root());
-                if self.duplicates.make_way(slot, block_id, known, out) {
+                if self.duplicates.clear_for_synced_block(slot, block_id, state, out) {
                     out.turbine(sundog_turbine::Input::Synced { from, shreds });
                 }
             }
             Input::RootMoved => self.duplicates.set_root(chain.forks.root()),
-            Input::GossipVote(from, transaction) => observed_votes::filter(from, transaction, &self.tower, chain, out),
+            Input::GossipVote(from, transaction) => {
+                observed_votes::verify_if_relevant(from, transaction, &self.tower, chain, out)
+            }
             Input::VerifiedVote(transaction) => self.observed.count(transaction, chain, out),
             Input::DirectVote(transaction) if chain.config.policies.votes.broadcasts => {
                 self.observed.count(transaction, chain, out)
@@ -131,7 +133,7 @@ impl TowerBft {
             }
             Input::Poh(effect) => self.timeline.handle_poh(effect, chain, out),
             Input::OurBlock(progress) => self.our_block(progress, chain, out),
-            Input::TimePassed(passed) => self.hold_clock(passed, chain, out),
+            Input::TimePassed(passed) => self.postpone_clock(passed, chain, out),
             Input::Timed(took) => self.slow_block_wait.note_batch(now, took),
             Input::BlockTimed(block) => self.slow_block_wait.note_block(block, self.timeline.slot_time, chain),
             Input::HashRate => self.follow_hash_rate(chain, out),
@@ -157,11 +159,12 @@ impl TowerBft {
     }
 
     pub(super) fn poll_timeout(&self, chain: &ChainView<'_>) -> Option<Now> {
-        let leading = self
-            .timeline
-            .poll_timeout(chain)
-            .filter(|_| !self.is_saving_slots(chain));
-        earliest(earliest(self.tower.poll_timeout(), self.voting.poll_timeout()), leading)
+        let mut leading = self.timeline.poll_timeout(chain);
+        if leading.is_some() && self.is_saving_slots(chain) {
+            leading = None;
+        }
+        let voting = earliest(self.tower.poll_timeout(), self.voting.poll_timeout());
+        earliest(voting, leading)
     }
 
     pub(super) fn check_invariants(&self, chain: &ChainView<'_>) {
@@ -189,7 +192,7 @@ impl TowerBft {
         }
     }
 
-    /// The slot that the clock would be in if the reserve had not held it.
+    /// The slot that the clock would be in if the reserve had not stopped it.
     pub(super) fn elapsed_slot(&self, chain: &ChainView<'_>) -> Slot {
         let saved_slots = self.saved_time.div_duration_f64(self.slot_time()) as u64;
         self.clock_slot(chain.now, chain).saturating_add(saved_slots)
@@ -209,17 +212,13 @@ impl TowerBft {
 
     /// A node keeps catching up for as long as a supermajority makes progress without it.
     pub(super) fn lag(&self, chain: &ChainView<'_>) -> Lag {
-        let gives_up = !self.first_vote.others_advance(chain.now, self.slot_time());
-        self.votes().lag(chain.forks, gives_up)
+        let may_give_up = !self.first_vote.others_advance(chain.now, self.slot_time());
+        self.votes().lag(chain.forks, may_give_up)
     }
 
     pub(super) fn report(&self, chain: &ChainView<'_>) -> Report {
-        Report::Tower(Box::new(TowerReport::new(
-            &self.tower,
-            self.voting.abstained,
-            chain.forks,
-            chain.confirmed,
-        )))
+        let report = TowerReport::new(&self.tower, self.voting.abstained, chain.forks, chain.confirmed);
+        Report::Tower(Box::new(report))
     }
 
     fn add_epoch(&mut self, now: Now, bank: &Bank, epoch: Epoch, out: &mut Out) {
@@ -252,16 +251,17 @@ impl TowerBft {
         self.drive(|tower, effects| tower.handle(now, input, effects), out);
     }
 
-    fn drive(&mut self, turn: impl FnOnce(&mut Tower, &mut Vec<sundog_tower::Effect>), out: &mut Out) {
+    /// Runs one step of the tower, and queues its effects.
+    fn drive(&mut self, step: impl FnOnce(&mut Tower, &mut Vec<sundog_tower::Effect>), out: &mut Out) {
         let mut effects = Vec::new();
-        turn(&mut self.tower, &mut effects);
+        step(&mut self.tower, &mut effects);
         for effect in effects {
             out.push(Effect::Queue(Step::Tower(TowerStep::Effect(effect))));
         }
     }
 
     fn step(&mut self, step: TowerStep, chain: &ChainView<'_>, out: &mut Out) {
-        let known = &Known {
+        let state = &LocalState {
             tower: &self.tower,
             chain,
         };
@@ -272,17 +272,18 @@ impl TowerBft {
                 self.replan(chain, out);
                 self.feed(chain.now, sundog_tower::Input::Forgotten { slot, proven }, out);
             }
-            TowerStep::Trace(slot) => self.duplicates.trace(slot, known, out),
-            TowerStep::GiveUp => self.duplicates.give_up(known, out),
+            TowerStep::Trace(slot) => self.duplicates.trace(slot, state, out),
+            TowerStep::GiveUp => self.duplicates.expire_repairs(state, out),
             TowerStep::Review => {
-                self.duplicates.review(known, out);
+                self.duplicates.review(state, out);
+
                 // Only a supermajority without our stake finalizes blocks without us. Any less needs our votes, and
                 // our blocks to carry them if we are locked out on another fork.
                 let us = chain.config.vote_account();
-                if let Some(voted) = self
+                let others_voted = self
                     .votes()
-                    .reached_without(us, StakeThreshold::OverTwoThirds, chain.forks)
-                {
+                    .reached_without(us, StakeThreshold::OverTwoThirds, chain.forks);
+                if let Some(voted) = others_voted {
                     self.first_vote.others_voted(chain.now, voted);
                 }
                 self.observed
@@ -315,7 +316,8 @@ impl TowerBft {
             E::Confirmed { slot, hash } => {
                 out.push(Effect::Confirmed(slot));
                 // A root may take more slots than a short schedule has left, and a confirmed block is not rolled back.
-                if let Some(Frozen { bank, .. }) = chain.forks.get(slot).filter(|block| block.bank.hash() == hash)
+                if let Some(Frozen { bank, .. }) = chain.forks.get(slot)
+                    && bank.hash() == hash
                     && chain.depth_in_reserve(slot).is_some()
                 {
                     out.push(Effect::FixSchedule(Arc::clone(bank)));
@@ -323,15 +325,11 @@ impl TowerBft {
             }
             E::Finalized { slot } => out.push(Effect::Finalized(slot)),
             E::OtherVersion { slot, hash } => {
-                self.duplicates.other_version(
-                    slot,
-                    hash,
-                    &Known {
-                        tower: &self.tower,
-                        chain,
-                    },
-                    out,
-                );
+                let state = LocalState {
+                    tower: &self.tower,
+                    chain,
+                };
+                self.duplicates.other_version(slot, hash, &state, out);
             }
             E::Diverged(found) => out.event(Event::Diverged(Box::new(found))),
             E::Abandoned { slot, hash, root } => out.event(Event::Abandoned { slot, hash, root }),
@@ -341,10 +339,11 @@ impl TowerBft {
 
     fn frozen(&mut self, frozen: &Frozen, chain: &ChainView<'_>, out: &mut Out) {
         let bank = &frozen.bank;
-        if let Some(first) = self.first_vote.looks_for(bank.slot()) {
+        if let Some(first) = self.first_vote.awaited_vote(bank.slot()) {
             let landed = voting::our_state(bank, chain.config).and_then(|ours| ours.lockouts.last().copied());
             self.first_vote.landed = landed.is_some_and(|(slot, _)| slot >= first.get());
         }
+
         let epoch_stakes = bank.current_epoch_stakes();
         let block = Block {
             slot: bank.slot(),
@@ -359,28 +358,28 @@ impl TowerBft {
             total_stake: epoch_stakes.total(),
             epoch_stakes,
         };
-        self.tower
-            .keep_lockouts_short(chain.depth_in_reserve(chain.forks.highest()).is_some());
+
+        let is_in_reserve = chain.depth_in_reserve(chain.forks.highest()).is_some();
+        self.tower.keep_lockouts_short(is_in_reserve);
         self.feed(chain.now, sundog_tower::Input::Frozen(block), out);
     }
 
     fn maintain(&mut self, chain: &ChainView<'_>, out: &mut Out) {
-        // Our last block on this fork has not propagated for too long.
+        // Broadcast our last block on this fork again if it is taking too long to propagate.
         if let Some(slot) = self.tower.resend(chain.now) {
             let mut shreds = chain.ledger.data_shreds(slot).unwrap_or_default();
             shreds.truncate(RESENT_SHREDS_MAX);
             out.counters().spread_again += 1;
             out.turbine(sundog_turbine::Input::OwnAgain { shreds });
         }
+
         // The newest votes may all be for blocks that are not duplicate-confirmed, and no trace begins at those.
         let mut voted = self.observed.wanted(chain).into_iter().collect_set();
         voted.extend(self.tower.newest_chosen().filter(|slot| chain.forks.lacks(*slot)));
-        for step in voted
-            .into_iter()
-            .map(TowerStep::Trace)
-            .chain([TowerStep::GiveUp, TowerStep::Review])
-        {
-            out.push(Effect::Then(Step::Tower(step)));
+        for slot in voted {
+            out.push(Effect::Then(Step::Tower(TowerStep::Trace(slot))));
         }
+        out.push(Effect::Then(Step::Tower(TowerStep::GiveUp)));
+        out.push(Effect::Then(Step::Tower(TowerStep::Review)));
     }
 }

@@ -38,13 +38,15 @@ pub(crate) struct ObservedVotes {
 impl ObservedVotes {
     /// Counts a verified vote toward optimistic confirmation, and requests its block if this node lacks it.
     pub(super) fn count(&mut self, transaction: &VersionedTransaction, chain: &ChainView<'_>, out: &mut Out) {
-        let Some(parsed) = parse_vote(transaction).filter(|vote| is_authorized(vote, chain)) else {
+        let Some(parsed) = parse_vote(transaction) else { return };
+        if !is_authorized(&parsed, chain) {
             return;
-        };
+        }
         let ParsedVote {
             vote_account, voted, ..
         } = parsed;
         let slot = Slot::new(parsed.last_slot);
+
         // This comes first: the vote may confirm a block, and RPC clients compare the two.
         if self.cluster.add(vote_account, slot) {
             if slot >= chain.leaders.known_end() {
@@ -66,6 +68,7 @@ impl ObservedVotes {
         }
         self.cluster.highest_seen = self.cluster.highest_seen.max(slot);
         announce_missing_blocks(&voted, chain, out);
+
         let seen = Input::VoteSeen {
             vote_account,
             slot,
@@ -84,6 +87,7 @@ impl ObservedVotes {
             };
             out.push(Effect::Then(Step::Tower(TowerStep::Input(Input::OwnVote(ours)))));
         }
+
         if chain.forks.lacks(slot) {
             out.turbine(sundog_turbine::Input::Wanted(self.wanted(chain)));
         }
@@ -100,8 +104,8 @@ impl ObservedVotes {
     ///
     /// Shreds of a slot beyond the leader schedule cannot be verified. For such a vote, the highest scheduled slot of its
     /// tower is wanted too: replaying it moves the root, which extends the schedule. On a halted cluster, no later vote
-    /// or shred would lead there. Nor may the tower, whose later votes can have expired, so the last slots of the last
-    /// scheduled leader windows are tried as well.
+    /// or shred would lead there. The tower may not lead there either, because its later votes can have expired, so the
+    /// last slots of the last scheduled leader windows are tried as well.
     ///
     /// Older votes are ignored, because repair finds a missing block from whatever is built on it. Agave also requests
     /// slots that 52 % of the stake announce in EpochSlots, but an announcement carries no hash, so it says no more
@@ -114,18 +118,20 @@ impl ObservedVotes {
             .iter()
             .filter(|(account, _)| stakes.of_vote_account(account) > 0);
         let mut slots = staked.map(|(_, slot)| *slot).collect_set();
+
         let end = chain.leaders.known_end();
-        for tower in self
-            .distant_towers
-            .values()
-            .filter(|tower| tower.iter().any(|slot| *slot >= end))
-        {
+        for tower in self.distant_towers.values() {
+            // The schedule may have grown to cover this tower since it was stored.
+            if tower.iter().all(|slot| *slot < end) {
+                continue;
+            }
             let Some(scheduled) = tower.iter().copied().filter(|slot| *slot < end).max() else {
                 continue;
             };
             let window_ends = (0..WINDOWS_TRIED).map(|back| end.saturating_sub(1 + back * LEADER_WINDOW_SLOTS));
             slots.extend(window_ends.filter(|slot| *slot > scheduled).chain([scheduled]));
         }
+
         slots
             .into_iter()
             .filter(|slot| chain.forks.lacks(*slot))
@@ -159,9 +165,9 @@ fn announce_missing_blocks(vote: &VoteOnWire, chain: &ChainView<'_>, out: &mut O
     }
 }
 
-/// Has the signatures of a vote from gossip verified, if it could count. A vote in our name comes from an earlier run or
-/// a duplicate instance, and matters only if the tower does not know it.
-pub(super) fn filter(
+/// Submits a vote from gossip for signature verification, if it could count. A vote in our name comes from an earlier
+/// run or a duplicate instance, and matters only if the tower does not know it.
+pub(super) fn verify_if_relevant(
     from: Pubkey,
     vote: Box<VersionedTransaction>,
     tower: &Consensus,
@@ -174,6 +180,7 @@ pub(super) fn filter(
     if is_from_us && (!is_our_account || tower.knows_vote(&parsed.voted.slots, parsed.voted.root)) {
         return;
     }
+
     if is_authorized(&parsed, chain) {
         out.push(Effect::Verify(Job::CheckVote(vote)));
     } else if !is_from_us {

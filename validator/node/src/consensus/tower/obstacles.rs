@@ -24,10 +24,11 @@ impl TowerBft {
     /// Why this node would not begin a block in `slot`.
     pub(super) fn leader_obstacle(&self, slot: Slot, chain: &ChainView<'_>, timeline: &Timeline) -> Option<Obstacle> {
         let obstacle = |cause, why: &str| Some(Obstacle::to(Duty::Lead, cause, why));
-        // A block made before the others' votes arrived does not entitle a node that never votes to lead for good.
+        // A node that has never voted still needs a landed vote, even if it led before the others' votes arrived.
         let never_voted = self.first_vote.cast.is_none();
         let is_untried = chain.producer.last_begun().is_none() || never_voted;
         let needs_vote = is_untried && !chain.config.leads_without_vote;
+
         if let Some(wait) = &chain.cluster.wait {
             obstacle(Cause::Starting, &waiting_for(&wait.online_stake, timeline))
         } else if chain.is_replaying_ledger {
@@ -51,7 +52,7 @@ impl TowerBft {
                 Cause::Propagation,
                 "the leader schedule is short, and too little stake has the last blocks",
             )
-        } else if needs_vote && self.first_vote.waits(chain.now, self.slot_time()) {
+        } else if needs_vote && self.first_vote.must_wait(chain.now, self.slot_time()) {
             obstacle(Cause::Starting, "none of its votes has landed since it started")
         } else if chain.config.leads_without_vote && self.votes().may_repeat_block(slot, chain) {
             obstacle(
@@ -65,15 +66,17 @@ impl TowerBft {
 
     pub(crate) fn obstacles(&self, chain: &ChainView<'_>, timeline: &Timeline) -> Vec<Obstacle> {
         let clock = self.clock_slot(chain.now, chain);
-        let mut obstacles = Vec::from_iter(
-            self.tower
-                .decision()
-                .and_then(|decision| abstention(decision, clock, timeline)),
-        );
-        if !obstacles.is_empty() || self.elapsed_slot(chain) > chain.confirmed.saturating_add(STALLED_SLOTS) {
+        let mut obstacles = Vec::new();
+        if let Some(decision) = self.tower.decision() {
+            obstacles.extend(abstention(decision, clock, timeline));
+        }
+
+        let stalled_after = chain.confirmed.saturating_add(STALLED_SLOTS);
+        if !obstacles.is_empty() || self.elapsed_slot(chain) > stalled_after {
             obstacles.extend(self.bad_block(chain, timeline));
             obstacles.extend(self.absent_stake(chain));
         }
+
         if let Some(slot) = self.tower.diverged() {
             let what = format!(
                 "disagrees with over a third of the stake on the bank hash of slot {}",
@@ -81,16 +84,12 @@ impl TowerBft {
             );
             obstacles.push(Obstacle::observed(Cause::BankHashMismatch, what));
         }
-        let is_staked = chain
-            .forks
-            .root_bank()
-            .current_epoch_stakes()
-            .of_node(&chain.config.identity)
-            > 0;
         if let Some(why) = self.vote_account_problem(chain) {
             obstacles.push(Obstacle::to(Duty::Vote, Cause::VoteAccount, why));
         }
-        if is_staked {
+
+        let stakes = chain.forks.root_bank().current_epoch_stakes();
+        if stakes.of_node(&chain.config.identity) > 0 {
             obstacles.extend(self.leader_obstacle(clock, chain, timeline));
         }
         obstacles
@@ -103,13 +102,14 @@ impl TowerBft {
             .forks
             .get(decision.best.0)
             .map_or(chain.forks.newest_bank(), |best| &best.bank);
-        Some(
-            match (chain.config.active_vote_account(bank), self.voting.missing_voter) {
-                (_, Some(voter)) => format!("it does not have the keypair for the authorized voter {voter}"),
-                (Some(account), _) if lacks_stake => format!("no stake is delegated to its vote account {account}"),
-                _ => return None,
-            },
-        )
+
+        if let Some(voter) = self.voting.missing_voter {
+            return Some(format!("it does not have the keypair for the authorized voter {voter}"));
+        }
+        if lacks_stake && let Some(account) = chain.config.active_vote_account(bank) {
+            return Some(format!("no stake is delegated to its vote account {account}"));
+        }
+        None
     }
 
     /// The first unconfirmed block that is duplicate, or else dead. Blocks on the other version of a duplicate are dead
@@ -122,6 +122,7 @@ impl TowerBft {
             );
             return Some(Obstacle::observed(Cause::DuplicateBlock, what));
         }
+
         let (slot, _) = chain
             .forks
             .above(chain.confirmed)
@@ -145,8 +146,12 @@ impl TowerBft {
                 absent += u128::from(vote.stake);
             }
         }
+
         let total = u128::from(stakes.total().max(1));
+        if absent * 3 < total {
+            return None;
+        }
         let what = format!("sees {} % of the stake offline", absent * 100 / total);
-        (absent * 3 >= total).then_some(Obstacle::observed(Cause::StakeOffline, what))
+        Some(Obstacle::observed(Cause::StakeOffline, what))
     }
 }

@@ -42,18 +42,20 @@ impl Pace {
         self.hashing * USUAL_SPEEDUP > self.nominal
     }
 
-    /// How long before our slot the recorder starts, if so many slots before it have no block.
+    /// How long before our slot the recorder starts, if the `missing` slots before it have no block.
     pub(super) fn head_start(self, missing: u32) -> Duration {
-        let for_each = (self.nominal / (USUAL_SPEEDUP / 2)).max(2 * self.hashing);
-        self.slot_time() + for_each * missing.min(MISSING_SLOTS_MAX)
+        let per_missing_slot = (self.nominal / (USUAL_SPEEDUP / 2)).max(2 * self.hashing);
+        self.slot_time() + per_missing_slot * missing.min(MISSING_SLOTS_MAX)
     }
 
     /// Reports hashing that makes slots at least a quarter longer.
-    pub(super) fn hold(self) -> Option<Hold> {
+    pub(super) fn diagnosis(self) -> Option<Hold> {
         if self.hashing < self.nominal + self.nominal / 4 || self.hashing.is_zero() {
             return None;
         }
-        let [hashing, nominal] = [self.hashing, self.nominal].map(|time| time.as_millis());
+
+        let hashing = self.hashing.as_millis();
+        let nominal = self.nominal.as_millis();
         let text =
             format!("needs {hashing} ms for the hashes of a {nominal} ms slot, because its genesis asks for too many");
         Some(Hold::new(Cause::SlowSlots, text))

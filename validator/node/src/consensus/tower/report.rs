@@ -84,28 +84,31 @@ pub fn fork_blocks(choice: &ForkChoice, leaders: &Leaders) -> (Vec<ForkBlock>, u
     known.drain(..left_out);
     let mut blocks: Vec<ForkBlock> = known
         .iter()
-        .map(|((slot, hash), standing)| ForkBlock {
+        .map(|((slot, hash), status)| ForkBlock {
             slot: slot.get(),
             bank_hash: hash.to_string(),
-            parent: standing.parent.map(|(parent, _)| parent.get()),
+            parent: status.parent.map(|(parent, _)| parent.get()),
             leader: leaders.leader(*slot).map(|leader| leader.to_string()),
-            stake_at: standing.stake_at,
-            stake_above: standing.stake_subtree,
+            stake_at: status.stake_at,
+            stake_above: status.stake_subtree,
             voters: Vec::new(),
-            valid: standing.is_candidate(),
-            settled: standing.duplicate_confirmed,
+            valid: status.is_candidate(),
+            settled: status.duplicate_confirmed,
         })
         .collect();
+
     for (voter, voted, _) in choice.latest_votes() {
         if let Ok(index) = known.binary_search_by_key(&voted, |(key, _)| *key) {
             blocks[index].voters.push(voter.to_string());
         }
     }
-    blocks.iter_mut().for_each(|block| block.voters.compact_sort());
+    for block in &mut blocks {
+        block.voters.compact_sort();
+    }
     (blocks, left_out)
 }
 
-/// The part of the facts that a tower alone knows.
+/// The fields of [`TowerFacts`] that need only the tower: its root, its lockouts and its last vote.
 #[must_use]
 pub fn votes_of(tower: &Tower) -> TowerFacts {
     let vote = |lockout: &sundog_tower::Lockout| TowerVote {
@@ -177,7 +180,7 @@ pub(super) fn abstention(decision: &Decision, clock: Slot, timeline: &Timeline) 
     ))
 }
 
-/// Why a block was not voted for, for people.
+/// Explains an abstention to the operator.
 fn reason(why: &Abstain, timeline: &Timeline) -> String {
     let number = |slot| timeline.rpc_slot(slot);
     let share = |stake: u64, total: u64| 100.0 * stake as f64 / total.max(1) as f64;
@@ -258,7 +261,8 @@ mod tests {
 
     fn every_reason() -> [Abstain; 11] {
         let [last, by, until, slot] = [1, 2, 3, 4].map(Slot::new);
-        let (stake, total) = (381, 1_000);
+        let stake = 381;
+        let total = 1_000;
         [
             Abstain::NotNewer { last },
             Abstain::LockedOut { by, until },
@@ -288,22 +292,22 @@ mod tests {
                 why.name()
             );
         }
-        let said = every_reason().map(|why| reason(&why, &Timeline::default()));
+        let text = every_reason().map(|why| reason(&why, &Timeline::default()));
         assert_eq!(
-            said[1],
+            text[1],
             "the vote for 2 is locked out until 3, and this block does not descend from 2"
         );
         assert!(
-            said[2].contains("threshold: only 38.1 % of the stake is still locked out on 4 on this fork"),
+            text[2].contains("threshold: only 38.1 % of the stake is still locked out on 4 on this fork"),
             "{}",
-            said[2]
+            text[2]
         );
         assert!(
-            said[3].contains("only 38.1 % of the stake is locked out on other forks"),
+            text[3].contains("only 38.1 % of the stake is locked out on other forks"),
             "{}",
-            said[3]
+            text[3]
         );
-        assert!(said[9].contains("our vote for 1 is not in the tower"), "{}", said[9]);
+        assert!(text[9].contains("our vote for 1 is not in the tower"), "{}", text[9]);
     }
 
     #[test]
@@ -311,12 +315,12 @@ mod tests {
         let jump = (None::<u64>, 0_u64, vec![(0_u64, 7_770_u64)]);
         let traveled: Timeline = bincode::deserialize(&bincode::serialize(&jump).unwrap()).unwrap();
         for why in every_reason() {
-            let said = reason(&why, &traveled);
+            let text = reason(&why, &traveled);
             assert!(
-                !said.split([' ', ',']).any(|word| ["1", "2", "3", "4"].contains(&word)),
-                "{said}"
+                !text.split([' ', ',']).any(|word| ["1", "2", "3", "4"].contains(&word)),
+                "{text}"
             );
-            assert_eq!(said.replace("777", ""), reason(&why, &Timeline::default()));
+            assert_eq!(text.replace("777", ""), reason(&why, &Timeline::default()));
         }
     }
 
@@ -335,7 +339,9 @@ mod tests {
         let key = |slot: u64| (Slot::new(slot), Hash::new_from_array([slot as u8; 32]));
         let last = BLOCKS_MAX as u64 + 2;
         let mut choice = ForkChoice::new(key(0));
-        (1..=last).for_each(|slot| assert!(choice.add(key(slot), key(slot - 1))));
+        for slot in 1..=last {
+            assert!(choice.add(key(slot), key(slot - 1)));
+        }
         let [one, other] = [7, 8].map(|byte| Pubkey::new_from_array([byte; 32]));
         choice.vote([(one, key(last)), (other, key(last - 1))], |_, _| 10);
         let (blocks, left_out) = fork_blocks(&choice, &Leaders::new(Default::default()));

@@ -28,13 +28,11 @@ impl Reserve {
     }
 
     pub(super) fn note_announced(&mut self, node: Pubkey, slots: &[Slot], chain: &ChainView<'_>) {
-        let Some(&highest) = slots
-            .iter()
-            .max()
-            .filter(|slot| chain.depth_in_reserve(**slot).is_some())
-        else {
+        let Some(&highest) = slots.iter().max() else { return };
+        if chain.depth_in_reserve(highest).is_none() {
             return;
-        };
+        }
+
         let newest = chain.forks.get(chain.forks.highest()).expect("the root is frozen");
         if newest.bank.current_epoch_stakes().of_node(&node) > 0 {
             self.raise(node, highest);
@@ -44,11 +42,10 @@ impl Reserve {
     /// Whether no block may be built on `tip` until more of the cluster has caught up.
     pub(super) fn holds(&self, tip: Slot, votes: &ClusterVotes, chain: &ChainView<'_>) -> bool {
         let fork = std::iter::successors(chain.forks.get(tip), |block| chain.forks.get(block.bank.parent_slot()));
-        let is_open = |slot: Slot| slot > chain.confirmed.max(chain.root) && chain.depth_in_reserve(slot).is_some();
-        let Some(oldest) = fork
-            .take_while(|block| is_open(block.bank.slot()))
-            .nth(UNSEEN_BLOCKS_MAX - 1)
-        else {
+        let is_unconfirmed_in_reserve =
+            |slot: Slot| slot > chain.confirmed.max(chain.root) && chain.depth_in_reserve(slot).is_some();
+        let mut unconfirmed = fork.take_while(|block| is_unconfirmed_in_reserve(block.bank.slot()));
+        let Some(oldest) = unconfirmed.nth(UNSEEN_BLOCKS_MAX - 1) else {
             return false;
         };
 

@@ -13,26 +13,21 @@ use sundog_types::{HardForks, Pubkey, Slot, StakeThreshold, sign::Sign};
 
 /// A chain with no votes or shreds further than this from its first slot is new: nobody can have rooted any of it.
 const NEW_CHAIN_SLOTS: u64 = 31;
-/// Within this time after its genesis was made, a chain of which nothing is heard counts as new at once; later, only
-/// after [`LISTEN_FOR`].
+/// Within this time of its genesis, a chain without known activity counts as new at once. Later, the node first listens
+/// for [`LISTEN_FOR`].
 const NEW_CHAIN_FOR: Duration = Duration::from_secs(60);
 /// How long gossip pulls eagerly: after that, this node has the values in its peers' tables.
 const LISTEN_FOR: Duration = Duration::from_secs(5);
 /// A node has caught up when it is this near to what more than a third of the stake votes for.
 const NEAR_SLOTS: u64 = 32;
-/// A node that has heard of no votes at all for this long goes on: nobody votes.
+/// A node that has heard of no votes at all for this long concludes that nobody is voting.
 const SILENCE: Duration = Duration::from_secs(60);
 
 /// The slots of a tower file's root and votes, ascending. `None` if it is not this identity's tower.
 pub(crate) fn saved_votes(saved: &[u8], identity: &Pubkey) -> Option<Vec<Slot>> {
     let lockouts = SavedTower::decode(saved, identity).ok()?.lockouts;
-    Some(
-        lockouts
-            .root()
-            .into_iter()
-            .chain(lockouts.votes().iter().map(|vote| vote.slot))
-            .collect(),
-    )
+    let votes = lockouts.votes().iter().map(|vote| vote.slot);
+    Some(lockouts.root().into_iter().chain(votes).collect())
 }
 
 /// The tower file of `owner`, signed by another identity. `None` if it is not that owner's tower.
@@ -53,11 +48,13 @@ pub(super) fn restore(origin: &Origin<'_>) -> Result<Restored, SavedError> {
         reexecute: origin.is_replaying_ledger,
         ..Start::default()
     };
+
     let decoded = origin
         .saved
         .map(|bytes| SavedTower::decode(bytes, &config.identity))
         .transpose();
     let saved = if origin.are_votes_void {
+        // Void votes lock nothing out, so an unreadable file is no error here.
         let last_void = decoded.ok().flatten().and_then(|tower| tower.lockouts.last_voted());
         start.known_to = last_void.max(Some(origin.root.slot()));
         None
@@ -65,6 +62,7 @@ pub(super) fn restore(origin: &Origin<'_>) -> Result<Restored, SavedError> {
         start.listen = origin.saved.is_none() && config.voter.is_some();
         decoded?
     };
+
     let root = root_fork(origin.root, saved.as_ref(), &origin.restarts.forks);
     let last_vote = saved.as_ref().and_then(|tower| tower.lockouts.last_voted());
     let settings = ConsensusConfig {
@@ -90,6 +88,7 @@ pub(super) fn has_listened(votes: &ClusterVotes, tip: Slot, chain: &ChainView<'_
     if has_peers && is_new_chain && (is_young || uptime >= LISTEN_FOR) {
         return true;
     }
+
     match votes.reached_by(StakeThreshold::OverOneThird, chain.forks) {
         Some(voted) => has_peers && uptime >= LISTEN_FOR && voted <= tip.saturating_add(NEAR_SLOTS),
         None => uptime >= SILENCE,
@@ -121,10 +120,13 @@ mod tests {
         harness.execute(0, [1, 2, 5, 9]);
         let root = &harness.node.slots().get(Slot::new(9)).expect("it is executed").bank;
         let tower = SavedTower::of(&Tower::restore(Lockouts::from_parts(&[(3, 10)], Some(2)), None, 0));
-        let told = |forks: &[Slot]| root_fork(root, Some(&tower), &HardForks::new(forks));
+        let fork_after = |forks: &[Slot]| root_fork(root, Some(&tower), &HardForks::new(forks));
         let key = (root.slot(), root.hash());
         let whole = RootFork::new(key, [5, 2, 1, 0].map(Slot::new));
-        assert_eq!((told(&[]), told(&[Slot::new(1)])), (whole.clone(), whole));
-        assert_eq!((told(&[Slot::new(2)]), told(&[Slot::new(5)])), (key.into(), key.into()));
+        assert_eq!((fork_after(&[]), fork_after(&[Slot::new(1)])), (whole.clone(), whole));
+        assert_eq!(
+            (fork_after(&[Slot::new(2)]), fork_after(&[Slot::new(5)])),
+            (key.into(), key.into())
+        );
     }
 }

@@ -8,15 +8,15 @@
 //! `N` begins at `t + (N - R - 1) * slot`. The recorder hashes the ticks of the missing slots before that moment, fast,
 //! so that a slot after missing leaders still begins on time.
 //!
-//! The timeline is postponed while the node is stalled or a block is slow, so a slow machine skips no slots. It never runs
-//! ahead of the hashes either: slots take as long as their [`Pace`] says, and ours waits for a recorder that is late.
+//! The timeline is postponed while the node is stalled or a block is slow, so a slow machine skips no slots. It never
+//! runs ahead of the hashes either: slots take as long as their [`Pace`] says, and our slot waits for a late recorder.
 //!
-//! A block can make up for a limited number of missing slots, and leaders are known for one epoch ahead. A cluster that
-//! had no block for longer goes on all the same: the timeline starts over at the slot after the parent, as often as
-//! needed, and on all nodes alike.
+//! A block can cover only a limited number of skipped slots, and leaders are known for one epoch ahead. To survive a
+//! longer gap, the timeline starts over at the slot after the parent, as often as needed and on all nodes alike. Each
+//! such pass is a *lap*.
 
 use super::entries::{Entries, MISSING_SLOTS_MAX, Request};
-use super::leader_rules::{ROTATION_SLOTS, grace_halves};
+use super::leader_rules::{ROTATION_SLOTS, grace_half_slots};
 use super::pace::Pace;
 use crate::{
     consensus::{chain_view::ChainView, cluster_progress::reached_by_others, cluster_votes::ClusterVotes, ports::Out},
@@ -31,7 +31,7 @@ use sundog_types::{Hash, Now, Slot, TickHeight, bounded::before, schedule::LEADE
 
 /// How far ahead the schedule is searched for our next slot.
 const LOOKAHEAD_SLOTS: u64 = 2_048;
-/// The most leader slots in a row that are passed over because they already have shreds. The next reset looks further.
+/// The most leader slots in a row that are skipped because they already have shreds. The next reset looks further.
 const TAKEN_SLOTS_MAX: usize = 64;
 /// After a whole cluster has restarted, the leader that goes first gives the others this long to find their peers.
 const RESUME_WAIT: Duration = Duration::from_millis(50);
@@ -42,6 +42,7 @@ struct Reset {
     slot: Slot,
     /// When the slot after it begins.
     at: Now,
+    /// Whether we produced the parent.
     mine: bool,
 }
 
@@ -53,8 +54,9 @@ struct Plan {
     since: Now,
     /// When the recorder must start in order to be ready.
     wake: Now,
+    /// When the slot begins, after any grace period for the previous leader.
     start: Now,
-    /// Whether its start has come, and it waits only for the recorder.
+    /// Whether `start` has passed, and the slot waits only for the recorder.
     is_due: bool,
 }
 
@@ -74,12 +76,12 @@ pub(crate) struct Timeline {
     ticking_to: Option<Slot>,
     /// Whether the timeline was postponed after the recorder started.
     is_recorder_ahead: bool,
-    /// By how much it was postponed since the last block of another leader.
+    /// The total postponement since the last block of another leader.
     postponed: Duration,
     pub(super) entries: Entries,
     /// Our block that the recorder's chain runs through, so that the next block may use the ticks that follow.
-    carried: Option<Slot>,
-    /// The block that the whole cluster has restarted from, if we are to go first, until our first slot is due.
+    recorded_slot: Option<Slot>,
+    /// The block that the whole cluster has restarted from, if we lead first. Cleared when our slot is due.
     pub(super) resumed_from: Option<Slot>,
 }
 
@@ -98,7 +100,7 @@ impl Timeline {
             is_recorder_ahead: false,
             postponed: Duration::ZERO,
             entries: Entries::default(),
-            carried: None,
+            recorded_slot: None,
             resumed_from: None,
         }
     }
@@ -112,22 +114,33 @@ impl Timeline {
     }
 
     pub(super) fn poll_timeout(&self, chain: &ChainView<'_>) -> Option<Now> {
-        let plan = if chain.is_producing() { None } else { self.plan }?;
+        if chain.is_producing() {
+            return None;
+        }
+        let plan = self.plan?;
         if self.ticking_to.is_none() {
             return Some(plan.wake);
         }
-        // The recorder's ticks wake the node.
-        (!plan.is_due || !self.is_hashing_late(plan)).then_some(plan.start)
+
+        // A slot that waits only for the recorder needs no timer, because each tick wakes the node.
+        if plan.is_due && self.is_hashing_late(plan) {
+            return None;
+        }
+        Some(plan.start)
     }
 
-    /// For how long our slot has been waiting for the recorder.
+    /// How long our slot has been waiting for the recorder.
     pub(super) fn hashing_delay(&self, chain: &ChainView<'_>) -> Option<Duration> {
-        let plan = self.plan.filter(|plan| plan.is_due && self.is_hashing_late(*plan))?;
-        Some(chain.now.since(plan.start))
+        let plan = self.plan?;
+        if plan.is_due && self.is_hashing_late(plan) {
+            Some(chain.now.since(plan.start))
+        } else {
+            None
+        }
     }
 
     pub(crate) fn slow_hashing(&self) -> Option<Hold> {
-        self.pace.hold()
+        self.pace.diagnosis()
     }
 
     pub(super) fn check_invariants(&self) {
@@ -147,11 +160,9 @@ impl Timeline {
             return chain.forks.root();
         };
         let reset = self.current_lap(reset, now, chain);
-        let elapsed = now.since(reset.at).as_micros() / self.slot_time.as_micros().max(1);
-        reset
-            .slot
-            .next()
-            .saturating_add(u64::try_from(elapsed).unwrap_or(u64::MAX))
+        let elapsed_slots = now.since(reset.at).as_micros() / self.slot_time.as_micros().max(1);
+        let elapsed_slots = u64::try_from(elapsed_slots).unwrap_or(u64::MAX);
+        reset.slot.next().saturating_add(elapsed_slots)
     }
 
     /// When the block of a slot after the parent is due.
@@ -165,31 +176,32 @@ impl Timeline {
     pub(super) fn postpone(&mut self, delay: Duration) {
         let Some(reset) = &mut self.reset else { return };
         reset.at = reset.at.after(delay);
-        if let Some(Plan { since, wake, start, .. }) = &mut self.plan {
-            [*since, *wake, *start] = [*since, *wake, *start].map(|time| time.after(delay));
+        if let Some(plan) = &mut self.plan {
+            plan.since = plan.since.after(delay);
+            plan.wake = plan.wake.after(delay);
+            plan.start = plan.start.after(delay);
         }
         self.postponed += delay;
         self.is_recorder_ahead = self.ticking_to.is_some();
     }
 
-    /// Takes postponements back if the other validators have passed our `slot` meanwhile, and returns whether it did. The
+    /// Undoes postponements if the other validators have passed our `slot` meanwhile, and returns whether it did. The
     /// cluster has not waited for this node, so a block in that slot would only be a fork.
     pub(super) fn catch_up(&mut self, slot: Slot, votes: &ClusterVotes, chain: &ChainView<'_>, out: &mut Out) -> bool {
-        // The ticks up to a later slot would take this machine as long again, by when that slot would have passed too.
+        // A slow machine cannot catch up: by the time it had hashed up to a later slot, that slot would have passed too.
         if self.pace.is_slow() || self.postponed < self.slot_time {
             return false;
         }
-        let passed = reached_by_others(votes, chain).get().saturating_sub(slot.get());
-        if passed == 0 {
+        let slots_behind = reached_by_others(votes, chain).get().saturating_sub(slot.get());
+        if slots_behind == 0 {
             return false;
         }
 
         let Some(reset) = &mut self.reset else { return false };
-        let behind = self
-            .postponed
-            .min(self.slot_time * u32::try_from(passed).unwrap_or(u32::MAX));
-        reset.at = before(reset.at, behind);
-        self.postponed -= behind;
+        let time_behind = self.slot_time * u32::try_from(slots_behind).unwrap_or(u32::MAX);
+        let undone = self.postponed.min(time_behind);
+        reset.at = before(reset.at, undone);
+        self.postponed -= undone;
         self.stop_recorder(out);
         true
     }
@@ -198,7 +210,7 @@ impl Timeline {
     pub(super) fn reset(&mut self, parent: &Frozen, chain: &ChainView<'_>, out: &mut Out) {
         let slot = parent.bank.slot();
         // After our own block the old timeline continues, and so does the recorder if it is still in step.
-        let continues = parent.mine && self.ticking_to.is_some() && self.carried == Some(slot);
+        let continues = parent.mine && self.ticking_to.is_some() && self.recorded_slot == Some(slot);
         let is_in_step = continues && !self.is_recorder_ahead && !self.entries.has_run_over;
         let mut at = if continues {
             self.slot_end(slot).expect("our block had a parent")
@@ -208,6 +220,7 @@ impl Timeline {
         if !is_in_step || chain.config.policies.production.discards_saved_time {
             at = at.min(chain.now);
         }
+
         if !is_in_step {
             self.stop_recorder(out);
         }
@@ -235,26 +248,37 @@ impl Timeline {
             self.next_plan(from, chain)
         };
         let Some(plan) = self.plan else { return };
-        if Some(plan.since) != self.reset.map(|reset| reset.at) || Some(plan.slot) > self.ticking_to {
+
+        let is_other_lap = Some(plan.since) != self.reset.map(|reset| reset.at);
+        let ends_too_early = Some(plan.slot) > self.ticking_to;
+        if is_other_lap || ends_too_early {
             self.stop_recorder(out);
         }
     }
 
     /// Starts the recorder when it is time, and returns the planned slot once that has begun.
     pub(super) fn due_slot(&mut self, chain: &ChainView<'_>, out: &mut Out) -> Option<Slot> {
-        let plan = if chain.is_producing() { None } else { self.plan }?;
-        // Slow hashes are worth more than the right time for our ticks.
+        if chain.is_producing() {
+            return None;
+        }
+        let plan = self.plan?;
+
+        // A recorder that started before a postponement would tick too early, so it starts again. On a slow machine,
+        // keeping the hashes matters more than the timing of our ticks.
         if self.is_recorder_ahead && chain.now.reached(plan.start) && !plan.is_due && !self.pace.is_slow() {
             self.stop_recorder(out);
         }
         if self.ticking_to.is_none() && chain.now.reached(plan.wake) {
             self.start_recorder(plan, chain, out);
         }
+
         if !chain.now.reached(plan.start) {
             return None;
         }
         if self.is_hashing_late(plan) {
-            self.plan = self.plan.map(|plan| Plan { is_due: true, ..plan });
+            if let Some(plan) = &mut self.plan {
+                plan.is_due = true;
+            }
             return None;
         }
         Some(plan.slot)
@@ -265,46 +289,40 @@ impl Timeline {
         let Some(Frozen { bank, .. }) = self.parent().and_then(|parent| chain.forks.get(parent)) else {
             return;
         };
-        let ends = self
-            .slot_end(slot)
-            .unwrap_or(chain.now)
-            .min(chain.now.after(self.slot_time));
+
+        let scheduled_end = self.slot_end(slot).unwrap_or(chain.now);
+        let ends = scheduled_end.min(chain.now.after(self.slot_time));
         out.produce(Produce::Begin {
             slot,
             parent: bank.slot(),
             ends,
         });
 
-        self.carried = Some(slot);
+        self.recorded_slot = Some(slot);
         let last_tick = TickHeight::end_of(slot, self.recorder.ticks_per_slot);
-        self.entries.begin(
-            bank.last_blockhash(),
-            last_tick,
-            self.recorder.hashes_per_tick.is_some(),
-        );
-        self.entries.pass(out);
+        let has_fixed_ticks = self.recorder.hashes_per_tick.is_some();
+        self.entries.begin(bank.last_blockhash(), last_tick, has_fixed_ticks);
+        self.entries.release_ticks(out);
     }
 
     /// Gives our block its ticks. They also go out during a long batch, and show the others that the block has begun.
     pub(super) fn pass_ticks(&mut self, chain: &ChainView<'_>, out: &mut Out) {
         if chain.producer.block().is_some() {
-            self.entries.pass(out);
+            self.entries.release_ticks(out);
         }
     }
 
     pub(super) fn record(&mut self, id: u64, slot: Slot, mixin: Hash, out: &mut Out) {
-        self.entries.request(
-            Request {
-                generation: self.generation,
-                id,
-                slot,
-                mixin,
-            },
-            out,
-        );
+        let request = Request {
+            generation: self.generation,
+            id,
+            slot,
+            mixin,
+        };
+        self.entries.request(request, out);
     }
 
-    /// Has the recorder make the remaining ticks of a slot at once.
+    /// Tells the recorder to make the remaining ticks of a slot at once.
     pub(super) fn finish_slot(&self, slot: Slot, out: &mut Out) {
         out.external(Effect::Poh(RecorderInput::Finish {
             generation: self.generation,
@@ -352,7 +370,7 @@ impl Timeline {
         self.generation += 1;
         self.entries = Entries::default();
         self.is_recorder_ahead = false;
-        self.carried = None;
+        self.recorded_slot = None;
         if self.ticking_to.take().is_some() {
             out.external(Effect::Poh(RecorderInput::Sleep));
         }
@@ -373,24 +391,28 @@ impl Timeline {
             self.plan = None;
             return;
         };
+
         // A feature gate may have changed the slot time.
         let time = bank.slot_time(plan.slot);
         let ticks_per_slot = self.recorder.ticks_per_slot;
         let slot_time = Pace::of(plan.slot, bank, chain.config).slot_time();
         let tick = slot_time / u32::try_from(ticks_per_slot).expect("a genesis has a few thousand at most");
-        let pace = RecorderConfig {
+        let config = RecorderConfig {
             ticks_per_slot,
             tick,
             hashes_per_tick: time.hashes_per_tick,
         };
-        if std::mem::replace(&mut self.recorder, pace) != pace {
-            out.external(Effect::Poh(RecorderInput::Pace(pace)));
+        if self.recorder != config {
+            self.recorder = config;
+            out.external(Effect::Poh(RecorderInput::Pace(config)));
         }
-        // The recorder runs on through our slots that follow, two windows at most.
+
+        // The recorder keeps running through our consecutive slots, for at most two more windows.
         let following = (1..=2 * LEADER_WINDOW_SLOTS).map(|next| plan.slot.saturating_add(next));
         let ours = following.take_while(|slot| chain.is_leader(*slot) && bank.slot_time(*slot) == time);
         let last = ours.last().unwrap_or(plan.slot);
         out.produce(Produce::MarkLed(last));
+
         self.reset = Some(Reset {
             at: plan.since,
             ..reset
@@ -406,9 +428,9 @@ impl Timeline {
         }));
     }
 
-    /// The reset as of `now`, on a timeline that starts over after every [`reach`].
+    /// The reset as of `now`, on a timeline that starts over after every [`slots_per_lap`].
     fn current_lap(&self, reset: Reset, now: Now, chain: &ChainView<'_>) -> Reset {
-        let lap = self.slot_time * reach(reset.slot, chain);
+        let lap = self.slot_time * slots_per_lap(reset.slot, chain);
         let laps = now.since(reset.at).as_micros() / lap.as_micros().max(1);
         Reset {
             at: reset.at.after(lap * u32::try_from(laps).unwrap_or(u32::MAX)),
@@ -420,28 +442,31 @@ impl Timeline {
     fn next_plan(&self, from: Slot, chain: &ChainView<'_>) -> Option<Plan> {
         let this_lap = self.current_lap(self.reset?, chain.now, chain);
         let next_lap = Reset {
-            at: this_lap.at.after(self.slot_time * reach(this_lap.slot, chain)),
+            at: this_lap.at.after(self.slot_time * slots_per_lap(this_lap.slot, chain)),
             ..this_lap
         };
         self.plan_in(this_lap, from, chain)
             .or_else(|| self.plan_in(next_lap, next_lap.slot.next(), chain))
     }
 
+    /// Plans our first slot at or after `from`, unless that slot lies beyond this lap.
     fn plan_in(&self, lap: Reset, from: Slot, chain: &ChainView<'_>) -> Option<Plan> {
-        let first = next_free_slot(
-            lap.slot.max(chain.producer.last_led().unwrap_or_default()).next(),
-            chain,
-        )?;
-        let halves = grace_halves(chain.leaders, &chain.config.identity, (lap.slot, lap.mine), first);
+        let last_led = chain.producer.last_led().unwrap_or_default();
+        let first = next_free_slot(lap.slot.max(last_led).next(), chain)?;
+
+        // Skip our slots that the previous leader's grace period covers, and those that the clock has passed.
+        let halves = grace_half_slots(chain.leaders, &chain.config.identity, lap.slot, lap.mine, first);
         let mut not_before = from.max(first.saturating_add(u64::from(halves / 2)));
         if chain.now.since(lap.at) > self.slot_time {
             not_before = not_before.max(self.slot_at(chain.now, chain));
         }
         let slot = next_free_slot(not_before, chain)?;
+
         let missing = |slot: Slot| u32::try_from(slot.get().saturating_sub(lap.slot.next().get())).unwrap_or(u32::MAX);
-        if missing(slot) >= reach(lap.slot, chain) {
+        if missing(slot) >= slots_per_lap(lap.slot, chain) {
             return None;
         }
+
         let begins = |slot| lap.at.after(self.slot_time.saturating_mul(missing(slot)));
         let start = begins(slot).max(begins(first).after(self.slot_time * halves / 2));
         if self.resumed_from == Some(lap.slot) {
@@ -454,8 +479,9 @@ impl Timeline {
                 is_due: false,
             });
         }
-        let early = self.pace.head_start(missing(slot));
-        let wake = lap.at.after(begins(slot).since(lap.at).saturating_sub(early));
+
+        let head_start = self.pace.head_start(missing(slot));
+        let wake = lap.at.after(begins(slot).since(lap.at).saturating_sub(head_start));
         Some(Plan {
             slot,
             since: lap.at,
@@ -466,15 +492,17 @@ impl Timeline {
     }
 }
 
-/// How many slots after `parent` the next block may come. It can make up for a limited number of missing slots. And only
-/// half of the slots whose leaders are known are used: the rest is left for moving the root, which schedules more.
-fn reach(parent: Slot, chain: &ChainView<'_>) -> u32 {
+/// The length of a lap: how many slots after `parent` the next block may come.
+///
+/// A block can cover only a limited number of skipped slots. A lap also uses only half of the known leader schedule. The
+/// rest is left for moving the root, which extends the schedule.
+fn slots_per_lap(parent: Slot, chain: &ChainView<'_>) -> u32 {
     let scheduled = chain
         .leaders
         .known_end()
         .since(parent.next())
         .map_or(0, |slots| slots.get());
-    // If no leader is known after it, nothing follows, whatever the time.
+    // If no leader is known after the parent, no block can follow, so the schedule sets no limit.
     let usable = if scheduled == 0 {
         u64::MAX
     } else {

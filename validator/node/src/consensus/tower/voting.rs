@@ -57,6 +57,7 @@ impl Voting {
         if chain.config.is_hot_spare(bank) {
             return None;
         }
+
         match voter.key(bank) {
             Ok(key) => {
                 self.missing_voter = None;
@@ -68,7 +69,8 @@ impl Voting {
                 })
             }
             Err(authorized) => {
-                if self.missing_voter.replace(authorized) != Some(authorized) {
+                let previous = self.missing_voter.replace(authorized);
+                if previous != Some(authorized) {
                     tracing::warn!(account = %voter.account, voter = %authorized, "not voting: the keypair for the vote \
                         account's authorized voter is missing; pass it with --authorized-voter");
                 }
@@ -89,6 +91,7 @@ impl Voting {
         out.event(ours.event());
         out.counters().votes += 1;
         self.last_cast = Some(ours.slot);
+
         self.unpublished = Some((ours.slot, transaction.clone()));
         self.publish_if_due(chain, out);
         if let Some(bytes) = offer_to_leader(&transaction, out) {
@@ -104,9 +107,13 @@ impl Voting {
     }
 
     pub(super) fn publish_if_due(&mut self, chain: &ChainView<'_>, out: &mut Out) {
-        let Some((slot, transaction)) = self.unpublished.take_if(|_| chain.now.reached(self.publish_at)) else {
+        if !chain.now.reached(self.publish_at) {
+            return;
+        }
+        let Some((slot, transaction)) = self.unpublished.take() else {
             return;
         };
+
         out.gossip(sundog_gossip::Input::PublishVote { transaction, slot });
         if chain.config.policies.votes.throttles_gossip && chain.cluster.peers.len() <= BROADCAST_RECIPIENTS_MAX {
             self.publish_at = chain.now.after(GOSSIP_EVERY);
@@ -114,16 +121,21 @@ impl Voting {
     }
 
     pub(super) fn poll_timeout(&self) -> Option<Now> {
-        self.unpublished.as_ref().map(|_| self.publish_at)
+        if self.unpublished.is_some() {
+            Some(self.publish_at)
+        } else {
+            None
+        }
     }
 
     /// Counts an abstention, and logs what to do if an earlier run is the reason.
     pub(super) fn abstain(&mut self, slot: Slot, why: Abstain, out: &mut Out) {
         *out.counters().abstained.entry(why.name()).or_default() += 1;
-        let before = self.abstained.replace((slot, why));
-        if before.is_some_and(|(_, before)| before.name() == why.name()) {
+        let previous = self.abstained.replace((slot, why));
+        if previous.is_some_and(|(_, previous)| previous.name() == why.name()) {
             return;
         }
+
         match why {
             Abstain::Forgotten { last } => tracing::error!(
                 %last,
@@ -172,20 +184,26 @@ fn recipients(clock: Slot, chain: &ChainView<'_>) -> Vec<SocketAddr> {
         .filter_map(|offset| chain.leaders.leader(clock.saturating_add(*offset)))
         .collect();
     leaders.dedup();
+
     let peers = &chain.cluster.peers;
-    let others = peers.iter().filter(|peer| !leaders.contains(&peer.identity));
-    let others = others.take(if chain.config.policies.votes.broadcasts {
+    let leader_peers = leaders
+        .iter()
+        .filter_map(|leader| peers.iter().find(|peer| peer.identity == *leader));
+    let others_max = if chain.config.policies.votes.broadcasts {
         BROADCAST_RECIPIENTS_MAX
     } else {
         0
-    });
-    let leaders = leaders
+    };
+    let other_peers = peers
         .iter()
-        .filter_map(|leader| peers.iter().find(|peer| peer.identity == *leader));
-    let recipients = leaders
-        .chain(others)
-        .filter(|peer| peer.identity != chain.config.identity);
-    recipients.filter_map(|peer| peer.addresses.tpu_vote).collect()
+        .filter(|peer| !leaders.contains(&peer.identity))
+        .take(others_max);
+
+    leader_peers
+        .chain(other_peers)
+        .filter(|peer| peer.identity != chain.config.identity)
+        .filter_map(|peer| peer.addresses.tpu_vote)
+        .collect()
 }
 
 /// This node's vote account in a bank.
@@ -204,7 +222,8 @@ pub(super) fn voter_states(bank: &Bank, config: &Config) -> Vec<VoterState> {
     let mut voters = Vec::new();
     for account in bank.vote_accounts() {
         let stake = stakes.of_vote_account(&account.pubkey);
-        if stake > 0 || account.stake > 0 && Some(account.pubkey) == config.vote_account() {
+        let is_ours_and_delegated = account.stake > 0 && Some(account.pubkey) == config.vote_account();
+        if stake > 0 || is_ours_and_delegated {
             voters.push(VoterState {
                 stake,
                 ..voter_state(account)
